@@ -7,6 +7,7 @@
  * - A "slice" is a pointer and a length, and doesn't own its bytes. A slice with p == NULL stands for null in
  *   Kafka's protocol. A slice with len == 0 and p != NULL is empty, but not null. */
 #pragma once
+#include "base/words.h"
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -20,6 +21,11 @@ struct slice {
 
 #define SLICE(str) ((struct slice){.p = (uint8_t *)(str), .len = strlen(str)})
 #define SLICE_NULL ((struct slice){0})
+
+/* The two arguments with which "%.*s" prints a slice: printf("topic %.*s", STR(name)). STR_HEAD() prints at
+ * most `limit` bytes, for text that a client has chosen. Both evaluate the slice twice. */
+#define STR(s)             (int)(s).len, (const char *)(s).p
+#define STR_HEAD(s, limit) (int)min((s).len, (size_t)(limit)), (const char *)(s).p
 
 static inline struct slice slice_of(const void *p, size_t len)
 {
@@ -35,6 +41,25 @@ static inline bool slice_eq(struct slice a, struct slice b)
 int slice_cmp(struct slice a, struct slice b);
 /* Copies the bytes of `s` to `to`, which is newly allocated memory. Returns a slice of the copy. */
 struct slice slice_copy_to(void *to, struct slice s);
+
+/* Returns the bytes of `n` elements. A product that overflows, as that of a negative count does, becomes
+ * SIZE_MAX, which no allocation grants. */
+static inline size_t array_bytes(size_t n, size_t element_bytes)
+{
+    size_t bytes;
+
+    return __builtin_mul_overflow(n, element_bytes, &bytes) ? SIZE_MAX : bytes;
+}
+
+/* Allocate `n` zeroed elements, as heap_alloc() and arena_alloc() do, and return a pointer of the right type.
+ * `element` is a type or an example of that type:
+ *
+ *     int32_t *ids = heap_array(heap, int32_t, n);
+ *     out->topics.v = arena_array(arena, *out->topics.v, n); */
+#define heap_array(heap, element, n)                                                                         \
+    ((__typeof__(element) *)heap_alloc(heap, array_bytes((size_t)(n), sizeof(element))))
+#define arena_array(arena, element, n)                                                                       \
+    ((__typeof__(element) *)arena_alloc(arena, array_bytes((size_t)(n), sizeof(element))))
 
 struct heap;
 /* Creates a heap. A `tracked` heap keeps a list of its allocations, so that heap_drop() can free those that

@@ -50,7 +50,7 @@ static bool is_missed(const struct candidate *c)
 /* True if all brokers of c's rack are down. A single broker is no loss of a rack if other racks can take its place. */
 static bool is_rack_lost(const struct draft *d, const struct candidate *c)
 {
-    bool *is_rack_up = arena_alloc(d->a, (size_t)d->n_racks * sizeof(*is_rack_up));
+    bool *is_rack_up = arena_array(d->a, bool, d->n_racks);
     int racks_up = 0, missed = 0;
 
     for (const struct candidate *other = d->candidates; other < d->candidates + d->n_candidates; other++) {
@@ -76,8 +76,7 @@ static const char *find_outage(const struct draft *d, const struct balance_input
         up += c->is_up;
         missed += is_missed(c);
         if (is_missed(c) && c->broker->fenced && is_rack_lost(d, c))
-            return arena_printf(d->a, "all brokers of rack %.*s are down", (int)c->broker->rack.len,
-                                c->broker->rack.p);
+            return arena_printf(d->a, "all brokers of rack %.*s are down", STR(c->broker->rack));
     }
     if (missed > 0 && missed >= up)
         return arena_printf(d->a, "%d of %d brokers are down", missed, missed + up);
@@ -173,8 +172,7 @@ static const char *find_unknown_rack(const struct draft *d, struct slice rack)
     for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
         if (slice_eq(c->broker->rack, rack))
             return NULL;
-    return arena_printf(d->a, "no broker is in rack %.*s: correct or delete balancer.leader.rack",
-                        (int)rack.len, rack.p);
+    return arena_printf(d->a, "no broker is in rack %.*s: correct or delete balancer.leader.rack", STR(rack));
 }
 
 /* Spreading a topic is no reason to begin: the topics of an even cluster stay as they are. */
@@ -271,7 +269,7 @@ static struct draft draft_whole_plan(struct arena *a, const struct balance_input
 static struct balance_step begin_move(struct draft *d, struct planned_move *move)
 {
     const struct view_partition *p = move->part->seen;
-    int32_t *replicas = arena_alloc(d->a, (size_t)p->n * sizeof(*replicas));
+    int32_t *replicas = arena_array(d->a, int32_t, p->n);
 
     for (int i = 0; i < p->n; i++)
         replicas[i] = i == move->at ? move->to->broker->id : p->v[i].broker;
@@ -332,9 +330,9 @@ struct balance_round balance_next(struct arena *a, const struct balance_input *i
 
     round.obstacle = d.obstacle;
     round.steps_left = d.moves.n;
-    for (int i = 0; i < d.moves.n; i++) {
-        round.bytes_left += d.moves.v[i].part->size;
-        round.replacements += d.moves.v[i].is_ready && d.moves.v[i].reason <= BALANCE_GONE;
+    each (move, d.moves) {
+        round.bytes_left += move->part->size;
+        round.replacements += move->is_ready && move->reason <= BALANCE_GONE;
     }
     for (struct candidate *c = d.candidates; c <= d.candidates + d.n_candidates; c++)
         memcpy(c->load, c->first_load, sizeof(c->load));

@@ -54,20 +54,20 @@ static void brokers_check(struct examination *x)
             if (b->host.len == 0) /* Kafka 3.9 doesn't report the address of a fenced broker */
                 SUBJECT_PRINTF(x, &down, "%d", b->id);
             else
-                SUBJECT_PRINTF(x, &down, "%d (%.*s:%d)", b->id, (int)b->host.len, b->host.p, b->port);
+                SUBJECT_PRINTF(x, &down, "%d (%.*s:%d)", b->id, STR(b->host), b->port);
             SUBJECT_PRINTF(x, &down_ids, "%d", b->id);
             blame_broker(x, b, FINDING_BROKER_DOWN);
         } else if (b->hanging_dirs.n > 0) {
             continue; /* that explains why it is silent or late */
         } else if (b->silent && !b->controller_only) {
-            SUBJECT_PRINTF(x, &silent, "%d (%.*s:%d)", b->id, (int)b->host.len, b->host.p, b->port);
+            SUBJECT_PRINTF(x, &silent, "%d (%.*s:%d)", b->id, STR(b->host), b->port);
         } else if (b->status_error) {
             SUBJECT_PRINTF(x, &refusing, "%d", b->id);
             refusal = b->status_error;
         } else if (b->late_threads.n > 0) {
             SUBJECT_PRINTF(x, &late, "%d", b->id);
-            for (int i = 0; i < b->late_threads.n; i++)
-                subject_add(&threads, b->late_threads.v[i]);
+            each_value (late_thread, b->late_threads)
+                subject_add(&threads, late_thread);
         }
     }
     add_cause(x, FINDING_BROKER_DOWN, &down, subjects_with_noun(x->arena, "broker", &down_ids));
@@ -86,7 +86,7 @@ static bool names_have(struct view_names names, struct slice name)
 
 static const char *dir_name(struct examination *x, const struct view_broker *b, struct slice path)
 {
-    return arena_printf(x->arena, "%.*s of %s", (int)path.len, path.p, node_name(x, b));
+    return arena_printf(x->arena, "%.*s of %s", STR(path), node_name(x, b));
 }
 
 static void unhealthy_dirs_check(struct examination *x, enum finding_id id)
@@ -96,8 +96,8 @@ static void unhealthy_dirs_check(struct examination *x, enum finding_id id)
     for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++) {
         const struct view_names paths = id == FINDING_DIRECTORY_FULL ? b->full_dirs : b->hanging_dirs;
 
-        for (int i = 0; i < paths.n; i++) {
-            subject_add(&dirs, SLICE(dir_name(x, b, paths.v[i])));
+        each_value (path, paths) {
+            subject_add(&dirs, SLICE(dir_name(x, b, path)));
             blame_broker(x, b, id);
         }
     }
@@ -136,12 +136,12 @@ static void network_check(struct examination *x)
     struct subjects cuts = {0};
 
     for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++)
-        for (int i = 0; i < b->unreachable_leaders.n; i++) {
-            const enum finding_id known = broker_cause(x, b->unreachable_leaders.v[i]);
+        each_value (unreachable_leader, b->unreachable_leaders) {
+            const enum finding_id known = broker_cause(x, unreachable_leader);
 
             if (known == FINDING_BROKER_DOWN || known == FINDING_DIRECTORY_HANGS)
                 continue;
-            SUBJECT_PRINTF(x, &cuts, "broker %d from broker %d", b->id, b->unreachable_leaders.v[i]);
+            SUBJECT_PRINTF(x, &cuts, "broker %d from broker %d", b->id, unreachable_leader);
             blame_broker(x, b, FINDING_LEADER_UNREACHABLE);
         }
     add_cause(x, FINDING_LEADER_UNREACHABLE, &cuts, NULL);
@@ -192,8 +192,7 @@ static void state_memory_check(struct examination *x)
                 continue;
             if (use->largest_user.p)
                 largest = arena_printf(x->arena, ", %.0f%% by user %.*s",
-                                       (double)use->largest_bytes * percent_per_byte,
-                                       (int)use->largest_user.len, use->largest_user.p);
+                                       (double)use->largest_bytes * percent_per_byte, STR(use->largest_user));
             SUBJECT_PRINTF(x, &s, "%s on node %d (%.0f%% used%s)", stored_kind_name(use->kind), b->id,
                            percent, largest);
         }
@@ -214,8 +213,7 @@ static void versions_check(struct examination *x)
         for (const struct view_broker *same = b; same < end; same++)
             if (slice_eq(same->version, b->version))
                 SUBJECT_PRINTF(x, &nodes, "%d", same->id);
-        SUBJECT_PRINTF(x, &texts, "%.*s (%s)", (int)b->version.len, b->version.p,
-                       subjects_with_noun(x->arena, "node", &nodes));
+        SUBJECT_PRINTF(x, &texts, "%.*s (%s)", STR(b->version), subjects_with_noun(x->arena, "node", &nodes));
     }
     if (versions.n > 1)
         add_cause(x, FINDING_VERSIONS_DIFFER, &texts, NULL);
@@ -275,8 +273,7 @@ static void repairs_check(struct examination *x)
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
         for (int i = 0; i < p->n; i++)
             if (p->v[i].in_repair) {
-                SUBJECT_PRINTF(x, &s, "%.*s-%d on broker %d", (int)p->topic.len, p->topic.p, p->id,
-                               p->v[i].broker);
+                SUBJECT_PRINTF(x, &s, "%.*s-%d on broker %d", STR(p->topic), p->id, p->v[i].broker);
                 n++;
             }
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
@@ -284,14 +281,12 @@ static void repairs_check(struct examination *x)
             SUBJECT_PRINTF(x, &s, "on broker %d", b->id);
         if (b->unverified_replicas > 0)
             SUBJECT_PRINTF(x, &unverified, "%d", b->id);
-        for (int i = 0; i < b->offline_replicas.n; i++)
-            SUBJECT_PRINTF(x, &offline, "%.*s on broker %d", (int)b->offline_replicas.v[i].len,
-                           b->offline_replicas.v[i].p, b->id);
+        each_value (offline_replica, b->offline_replicas)
+            SUBJECT_PRINTF(x, &offline, "%.*s on broker %d", STR(offline_replica), b->id);
         if (b->metadata_damaged)
             subject_add(&metadata, SLICE(node_name(x, b)));
         for (int i = 0; i < b->committed_set_aside.n; i++)
-            SUBJECT_PRINTF(x, &truncated, "%.*s on broker %d", (int)b->committed_set_aside.v[i].len,
-                           b->committed_set_aside.v[i].p, b->id);
+            SUBJECT_PRINTF(x, &truncated, "%.*s on broker %d", STR(b->committed_set_aside.v[i]), b->id);
         if (b->committed_set_aside.n > 0)
             subject_add(&set_aside, SLICE(node_name(x, b)));
         if (b->unconfirmed_set_aside)
@@ -316,11 +311,10 @@ static void losses_check(struct examination *x)
         return;
     for (const struct view_loss *l = first; l < first + x->view->lost.n; l++)
         SUBJECT_PRINTF(x, &s, "offsets %lld-%lld of %.*s-%d", (long long)l->first, (long long)l->last,
-                       (int)l->topic.len, l->topic.p, l->partition);
+                       STR(l->topic), l->partition);
     add_cause(x, FINDING_RECORDS_LOST, &s,
-              arena_printf(x->arena, "--topic %.*s --partition %d --skip %lld-%lld", (int)first->topic.len,
-                           first->topic.p, first->partition, (long long)first->first,
-                           (long long)first->last));
+              arena_printf(x->arena, "--topic %.*s --partition %d --skip %lld-%lld", STR(first->topic),
+                           first->partition, (long long)first->first, (long long)first->last));
 }
 
 /* ---- controllers ---- */
@@ -382,7 +376,7 @@ enum finding_id partition_problem(const struct view *v, const struct view_partit
     if (p->leader < 0 || !is_broker_up(v, p->leader))
         return FINDING_PARTITIONS_OFFLINE;
     /* The effective min.insync.replicas is at most the number of replicas, without those that are still being copied. */
-    if (in_sync - stopped < (p->min_isr < counted ? p->min_isr : counted))
+    if (in_sync - stopped < min(p->min_isr, counted))
         return FINDING_UNDER_MIN_ISR;
     if (stopped > 0 && v->controller < 0)
         return FINDING_ISR_STUCK;
@@ -456,10 +450,9 @@ static void describe_logs(struct examination *x, enum finding_id cause, const st
     for (const struct view_replica *r = p->v; r < p->v + p->n; r++)
         if (is_broker_up(x->view, r->broker))
             SUBJECT_PRINTF(x, &logs, "broker %d has %s", r->broker, holdings_text(x->view, r));
-    add_advice(
-        x, cause, FINDING_PRESENT_LOGS,
-        (struct values){.names = arena_printf(x->arena, "%.*s-%d", (int)p->topic.len, p->topic.p, p->id),
-                        .detail = subjects_text(x->arena, &logs)});
+    add_advice(x, cause, FINDING_PRESENT_LOGS,
+               (struct values){.names = arena_printf(x->arena, "%.*s-%d", STR(p->topic), p->id),
+                               .detail = subjects_text(x->arena, &logs)});
 }
 
 static void affected_add(struct examination *x, struct affected *to, const struct view_partition *p)
@@ -609,8 +602,8 @@ static void throttles_check(struct examination *x)
         view_count_operator_moves(v) > 0 || v->controller < 0; /* only a controller knows of moves */
 
     for (int i = 0; i < v->n_partitions; i++)
-        for (int k = 0; k < v->partitions[i].n; k++)
-            may_move = may_move || v->partitions[i].v[k].next.p;
+        each (partition, v->partitions[i])
+            may_move = may_move || partition->next.p;
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers && !may_move; b++) {
         if (!b->throttles)
             continue;
@@ -678,8 +671,7 @@ static const char *group_flags(struct arena *a, const struct subjects *groups)
     for (int i = 0; i < groups->n; i++) {
         if (i == NAMED_MAX || !slice_is_shell_word(groups->v[i]))
             return "--all-groups";
-        flags =
-            arena_printf(a, "%s%s--group %.*s", flags, i ? " " : "", (int)groups->v[i].len, groups->v[i].p);
+        flags = arena_printf(a, "%s%s--group %.*s", flags, i ? " " : "", STR(groups->v[i]));
     }
     return flags;
 }
@@ -700,9 +692,7 @@ static void troubled_groups_check(struct examination *x)
     struct slice reason = SLICE("");
     int used = 0;
 
-    for (int i = 0; i < x->view->troubled.n; i++) {
-        const struct view_troubled_group *g = &x->view->troubled.v[i];
-
+    each (g, x->view->troubled) {
         if (g->rebalance_reason.len > 0) {
             subject_add(&rebalancing, g->id);
             reason = rebalancing.n == 1 ? g->rebalance_reason : reason;
@@ -711,12 +701,11 @@ static void troubled_groups_check(struct examination *x)
             subject_add(&overtaken, g->id);
         } else if (g->retention_used > 0) {
             subject_add(&endangered, g->id);
-            used = g->retention_used > used ? g->retention_used : used;
+            used = max(g->retention_used, used);
         }
     }
     add_cause(x, FINDING_GROUP_KEEPS_REBALANCING, &rebalancing,
-              arena_printf(x->arena, "%s%.*s", rebalancing.n > 1 ? "in the first, " : "", (int)reason.len,
-                           reason.p));
+              arena_printf(x->arena, "%s%.*s", rebalancing.n > 1 ? "in the first, " : "", STR(reason)));
     x->causes[FINDING_GROUP_KEEPS_REBALANCING].groups = subjects_copy(x->arena, &rebalancing);
     lagging_groups_report(x, FINDING_RETENTION_OVERTAKES, FINDING_MAY_DESCRIBE_GROUPS, &endangered,
                           used / 10);
@@ -744,9 +733,7 @@ static void share_groups_check(struct examination *x)
     struct slice reason = SLICE("");
     int64_t lag = 0, waiting = 0;
 
-    for (int i = 0; i < x->view->share_groups.n; i++) {
-        const struct view_share_group *g = &x->view->share_groups.v[i];
-
+    each (g, x->view->share_groups) {
         if (g->stuck > 0) {
             subject_add(&stuck, g->id);
             waiting = count_add(waiting, g->stuck);
@@ -758,7 +745,7 @@ static void share_groups_check(struct examination *x)
     }
     lagging_groups_report(x, FINDING_SHARE_GROUPS_BEHIND, FINDING_MAY_DESCRIBE_SHARE_GROUPS, &behind, lag);
     add_cause(x, FINDING_DEAD_LETTERS_STUCK, &stuck,
-              arena_printf(x->arena, "%.*s (%lld waiting)", (int)reason.len, reason.p, (long long)waiting));
+              arena_printf(x->arena, "%.*s (%lld waiting)", STR(reason), (long long)waiting));
     x->causes[FINDING_DEAD_LETTERS_STUCK].groups = subjects_copy(x->arena, &stuck);
 }
 
@@ -767,9 +754,7 @@ static void sql_queries_check(struct examination *x)
     struct subjects failing = {0}, waiting = {0};
     const char *error = NULL;
 
-    for (int i = 0; i < x->view->stopped_queries.n; i++) {
-        const struct view_stopped_query *q = &x->view->stopped_queries.v[i];
-
+    each (q, x->view->stopped_queries) {
         subject_add(q->error ? &failing : &waiting, q->id);
         error = error ?: q->error;
     }
@@ -905,7 +890,7 @@ static void restore_check(struct examination *x)
 /* Causes are looked for before their effects. */
 static void examine(struct examination *x)
 {
-    x->broker_causes = arena_alloc(x->arena, ((size_t)x->view->n_brokers + 1) * sizeof(*x->broker_causes));
+    x->broker_causes = arena_array(x->arena, *x->broker_causes, x->view->n_brokers + 1);
     for (int i = 0; i < x->view->n_brokers; i++)
         x->broker_causes[i] = NO_FINDING;
     brokers_check(x);

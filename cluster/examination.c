@@ -21,8 +21,8 @@ const char *subjects_text(struct arena *a, const struct subjects *s)
         const bool cut = s->v[i].len > NAME_BYTES_MAX;
         const char *separator = i + 1 == s->n ? " and " : ", ";
 
-        out = arena_printf(a, "%s%s%.*s%s", out, i ? separator : "", cut ? NAME_BYTES_MAX : (int)s->v[i].len,
-                           s->v[i].p, cut ? "..." : "");
+        out = arena_printf(a, "%s%s%.*s%s", out, i ? separator : "", cut ? NAME_BYTES_MAX : STR(s->v[i]),
+                           cut ? "..." : "");
     }
     return s->n > NAMED_MAX ? arena_printf(a, "%s and %d more", out, s->n - NAMED_MAX) : out;
 }
@@ -34,7 +34,7 @@ const char *subjects_with_noun(struct arena *a, const char *noun, const struct s
 
 struct view_names subjects_copy(struct arena *a, const struct subjects *s)
 {
-    const int n = s->n < FINDING_NAMES_MAX ? s->n : FINDING_NAMES_MAX;
+    const int n = min(s->n, FINDING_NAMES_MAX);
 
     return (struct view_names){(const void *)arena_copy(a, slice_of(s->v, (size_t)n * sizeof(*s->v))).p, n};
 }
@@ -62,7 +62,7 @@ static const char *expand_template(struct arena *a, const char *template, struct
         const struct slice value =
             slice_cut(&rest, '}', &placeholder) ? placeholder_value(a, placeholder, values) : SLICE("");
 
-        out = arena_printf(a, "%s%.*s%.*s", out, (int)text.len, text.p, (int)value.len, value.p);
+        out = arena_printf(a, "%s%.*s%.*s", out, STR(text), STR(value));
     }
     return out;
 }

@@ -20,7 +20,7 @@ struct view_broker image_view_broker(const struct image *image, int32_t id)
 struct view_partition image_view_partition(struct arena *a, const struct image_topic *t,
                                            const struct image_partition *p, int min_isr)
 {
-    struct view_replica *v = arena_alloc(a, p->n_replicas * sizeof(*v));
+    struct view_replica *v = arena_array(a, struct view_replica, p->n_replicas);
     struct meta_record record;
     const struct record_partition *r = &record.partition;
 

@@ -125,8 +125,8 @@ struct load_rows load_sum_busiest(const struct load_sum *s, enum load_view view,
         }
     if (all.n > 0)
         qsort(all.v, (size_t)all.n, sizeof(*all.v), busiest_first);
-    best.n = all.n < limit ? all.n : limit;
-    best.v = arena_alloc(s->arena, (size_t)best.n * sizeof(*best.v));
+    best.n = min(all.n, limit);
+    best.v = arena_array(s->arena, *best.v, best.n);
     for (int i = 0; i < best.n; i++)
         best.v[i] = *all.v[i].row;
     vector_drop(s->arena->heap, &all);

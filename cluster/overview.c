@@ -4,8 +4,8 @@
 static void names_write(struct json *j, const char *key, struct view_names names)
 {
     json_open(j, key, '[');
-    for (int i = 0; i < names.n; i++)
-        json_text(j, NULL, names.v[i]);
+    each_value (name, names)
+        json_text(j, NULL, name);
     json_close(j, ']');
 }
 
@@ -13,9 +13,7 @@ static void findings_write(struct json *j, const char *key, const struct diagnos
                            const int64_t *since_ms)
 {
     json_open(j, key, '[');
-    for (int i = 0; i < d->n; i++) {
-        const struct finding *f = &d->v[i];
-
+    each (f, *d) {
         json_open(j, NULL, '{');
         json_str(j, "id", finding_kinds[f->id].name);
         json_str(j, "level", verdict_name(f->level));
@@ -43,9 +41,7 @@ void overview_write_balancer(struct json *j, struct arena *a, const struct Balan
     json_text(j, "mode", s->mode);
     json_str(j, "summary", balancer_status_summary(a, s));
     json_open(j, "moves", '[');
-    for (int i = 0; i < s->moves.n; i++) {
-        const struct BalancerStatus_Move *m = &s->moves.v[i];
-
+    each (m, s->moves) {
         json_open(j, NULL, '{');
         json_text(j, "topic", m->topic);
         json_int(j, "partition", m->partition);

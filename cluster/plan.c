@@ -21,13 +21,12 @@ static struct plan plan_from_draft(const struct draft *d)
 {
     struct plan plan = {.fewer_racks = d->fewer_racks};
 
-    plan.moves.v = arena_alloc(d->a, ((size_t)d->n_parts + 1) * sizeof(*plan.moves.v));
-    plan.before.v = arena_alloc(d->a, ((size_t)d->n_parts + 1) * sizeof(*plan.before.v));
+    plan.moves.v = arena_array(d->a, *plan.moves.v, d->n_parts + 1);
+    plan.before.v = arena_array(d->a, *plan.before.v, d->n_parts + 1);
     for (const struct planned *p = d->parts; p < d->parts + d->n_parts; p++) {
         if (!p->is_changed)
             continue;
-        int32_t *now = arena_alloc(d->a, ((size_t)p->seen->n + 1) * sizeof(*now)),
-                *then = draft_replica_ids(d, p);
+        int32_t *now = arena_array(d->a, int32_t, p->seen->n + 1), *then = draft_replica_ids(d, p);
         int copies = 0, n = 0;
 
         for (int k = 0; k < p->seen->n; k++)
@@ -174,7 +173,7 @@ static int choose_spare_replica(const struct planned *p)
 
 static void resize_partition(struct draft *d, struct planned *p, int replicas)
 {
-    struct planned_replica *all = arena_alloc(d->a, (size_t)replicas * sizeof(*all));
+    struct planned_replica *all = arena_array(d->a, struct planned_replica, replicas);
     const int had = p->n;
 
     planned_count(p, -1);
@@ -264,12 +263,12 @@ struct assignments plan_generate(struct arena *a, const struct view *v, const st
                                  uint32_t seed)
 {
     struct draft d = draft_begin(a, v, NO_BROKERS, 0);
-    struct candidate **order = arena_alloc(a, ((size_t)n_brokers + 1) * sizeof(struct candidate *));
+    struct candidate **order = arena_array(a, struct candidate *, n_brokers + 1);
     const int n = brokers_interleave(&d, brokers, n_brokers, racks, order);
-    struct assignments out = {.v = arena_alloc(a, ((size_t)d.n_parts + 1) * sizeof(*out.v))};
+    struct assignments out = {.v = arena_array(a, *out.v, d.n_parts + 1)};
 
     for (struct planned *p = d.parts; p < d.parts + d.n_parts; p++) {
-        const int replicas = p->n < n ? p->n : n;
+        const int replicas = min(p->n, n);
         bool wanted = false;
 
         for (int k = 0; k < n_topics; k++)
@@ -289,7 +288,7 @@ struct assignments plan_generate(struct arena *a, const struct view *v, const st
 struct load *plan_loads(struct arena *a, const struct view *v, const struct assignments *moved, int *n)
 {
     struct draft d = draft_begin(a, v, NO_BROKERS, 0);
-    struct load *out = arena_alloc(a, ((size_t)d.n_candidates + 1) * sizeof(*out));
+    struct load *out = arena_array(a, struct load, d.n_candidates + 1);
 
     for (const struct planned *p = d.parts; p < d.parts + d.n_parts; p++) {
         const struct assignment *to = moved ? assignments_find(moved, p->seen->topic, p->seen->id) : NULL;

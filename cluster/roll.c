@@ -10,7 +10,7 @@ enum {
 
 static int32_t effective_min_isr(const struct view_partition *p)
 {
-    return p->min_isr > 1 ? p->min_isr : 1;
+    return max(p->min_isr, 1);
 }
 
 /* Nothing depends on such a replica yet, and a throttled copy may take hours. */
@@ -117,8 +117,8 @@ static bool partitions_allow_restart(const struct view *v, int32_t id, struct ro
         if (!own || is_being_copied(own) || roll_makes_unavailable(p, id) || others >= effective_min_isr(p))
             continue;
         snprintf(out->why, sizeof(out->why),
-                 "partition %.*s-%d has %d in-sync replicas without node %d, and needs %d", (int)p->topic.len,
-                 p->topic.p, p->id, others, id, effective_min_isr(p));
+                 "partition %.*s-%d has %d in-sync replicas without node %d, and needs %d", STR(p->topic),
+                 p->id, others, id, effective_min_isr(p));
         return false;
     }
     return true;
@@ -138,8 +138,7 @@ static bool replaced_brokers_allow_restart(const struct roll *r, const struct vi
             if (!b || b->id == id || b->program != (other->in_sync ? PROGRAM_UNKNOWN : r->program))
                 continue;
             snprintf(out->why, sizeof(out->why), "node %d, which has a replica of %.*s-%d too, %s", b->id,
-                     (int)p->topic.len, p->topic.p, p->id,
-                     other->in_sync ? "doesn't respond" : "isn't in its ISR yet");
+                     STR(p->topic), p->id, other->in_sync ? "doesn't respond" : "isn't in its ISR yet");
             return false;
         }
     }
@@ -196,7 +195,7 @@ static bool is_restarted_node_ready(const struct roll *r, const struct view *v, 
         if (!own || own->in_sync || is_being_copied(own))
             continue;
         snprintf(out->why, sizeof(out->why), "the replica of %.*s-%d on node %d isn't in the ISR yet",
-                 (int)p->topic.len, p->topic.p, p->id, r->restarting);
+                 STR(p->topic), p->id, r->restarting);
         return false;
     }
     return true;

@@ -70,9 +70,9 @@ bool view_replica_is_offline(const struct view *v, const struct view_partition *
 
     if (!b || b->offline_replicas.n == 0)
         return false;
-    (void)snprintf(name, sizeof(name), "%.*s-%d", (int)p->topic.len, p->topic.p, p->id);
-    for (int i = 0; i < b->offline_replicas.n; i++)
-        if (slice_eq(b->offline_replicas.v[i], SLICE(name)))
+    (void)snprintf(name, sizeof(name), "%.*s-%d", STR(p->topic), p->id);
+    each_value (offline_replica, b->offline_replicas)
+        if (slice_eq(offline_replica, SLICE(name)))
             return true;
     return false;
 }
@@ -183,11 +183,10 @@ static void add_traffic(struct view_partition *p, struct view_traffic t)
 static void add_sizes(struct view *v, int32_t broker,
                       const struct DescribeLogDirsResponse_DescribeLogDirsResult *d)
 {
-    for (int i = 0; i < d->topics.n; i++)
-        for (int k = 0; k < d->topics.v[i].partitions.n; k++) {
-            const struct DescribeLogDirsResponse_DescribeLogDirsPartition *from =
-                &d->topics.v[i].partitions.v[k];
-            struct view_partition *p = view_partition(v, d->topics.v[i].name, from->partition_index);
+    each (topic, d->topics)
+        each (partition, topic->partitions) {
+            const struct DescribeLogDirsResponse_DescribeLogDirsPartition *from = partition;
+            struct view_partition *p = view_partition(v, topic->name, from->partition_index);
             struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
 
             v->unlisted_replicas += !p;
@@ -208,10 +207,8 @@ void view_add_dirs(struct arena *a, struct view *v, struct view_broker *b,
     if (!out)
         return;
     v->forbidden |= out->error_code == err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
-    b->dirs = arena_alloc(a, ((size_t)out->results.n + 1) * sizeof(*b->dirs));
-    for (int k = 0; k < out->results.n; k++) {
-        const struct DescribeLogDirsResponse_DescribeLogDirsResult *d = &out->results.v[k];
-
+    b->dirs = arena_array(a, *b->dirs, out->results.n + 1);
+    each (d, out->results) {
         b->dirs[b->n_dirs++] = (struct view_dir){.path = d->log_dir,
                                                  .error = d->error_code,
                                                  .total = d->total_bytes,
@@ -299,7 +296,7 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     b->replicas_in_repair = status->replicas_in_repair;
     if (status->dirs.n > 0) {
         b->n_dirs = status->dirs.n;
-        b->dirs = arena_alloc(a, (size_t)b->n_dirs * sizeof(*b->dirs));
+        b->dirs = arena_array(a, *b->dirs, b->n_dirs);
     }
     for (int i = 0; i < status->dirs.n; i++) {
         const struct NodeStatusResponse_Dir *d = &status->dirs.v[i];
@@ -309,25 +306,20 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
                                        .total = d->total_bytes,
                                        .usable = d->usable_bytes};
     }
-    for (int i = 0; i < status->lost_records.n; i++) {
-        const struct NodeStatusResponse_LostRange *r = &status->lost_records.v[i];
-
+    each (r, status->lost_records) {
         *vector_add(a, &v->lost) =
             (struct view_loss){r->topic, r->partition, r->first_offset, r->last_offset};
     }
-    for (int i = 0; i < status->leaderless_logs.n; i++)
-        add_leaderless_log(a, v, b->id, &status->leaderless_logs.v[i]);
+    each (leaderless_log, status->leaderless_logs)
+        add_leaderless_log(a, v, b->id, leaderless_log);
     for (int i = 0; i < status->share_groups.n; i++)
         add_share_group(a, v, &status->share_groups.v[i]);
-    for (int i = 0; i < status->troubled_groups.n; i++) {
-        const struct NodeStatusResponse_TroubledGroup *g = &status->troubled_groups.v[i];
-
+    each (g, status->troubled_groups) {
         *vector_add(a, &v->troubled) =
             (struct view_troubled_group){g->group, g->rebalance_reason, g->retention_used};
     }
-    for (int i = 0; i < status->lagging_groups.n; i++)
-        *vector_add(a, &v->lagging) =
-            (struct view_lagging_group){status->lagging_groups.v[i].group, status->lagging_groups.v[i].lag};
+    each (lagging_group, status->lagging_groups)
+        *vector_add(a, &v->lagging) = (struct view_lagging_group){lagging_group->group, lagging_group->lag};
 }
 
 const struct NodeStatusResponse_BucketStatus *view_backup(const struct view *v)

@@ -240,7 +240,7 @@ int view_count_in_sync(const struct view_partition *p);
 /* Returns how many in-sync replicas the partition needs for a write with acks=all. */
 static inline int view_needed_replicas(const struct view_partition *p)
 {
-    return p->min_isr > 1 ? p->min_isr : 1;
+    return max(p->min_isr, 1);
 }
 /* Returns a rack whose loss would leave the partition with fewer than min.insync.replicas replicas. Returns a
  * null slice if there is no such rack, or if the partition wouldn't survive the loss of a single broker

@@ -92,13 +92,12 @@ static enum err check_listener_setting(const struct config *c, struct slice reso
 
     if (config_classify_override(name, &listener) == OWN_SECURITY && resource.len == 0)
         return fail_with_reason(E_INVALID_REQUEST, why, why_size,
-                                "%.*s can be changed for single brokers only", (int)name.len, name.p);
+                                "%.*s can be changed for single brokers only", STR(name));
     if (!is_accepted(verdict))
-        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: %s", (int)name.len, name.p,
-                                verdict.why);
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: %s", STR(name), verdict.why);
     if (!config_uses_listener(c, listener))
         return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener",
-                                (int)name.len, name.p);
+                                STR(name));
     return E_OK;
 }
 
@@ -125,7 +124,7 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
             E_INVALID_REQUEST, why, why_size,
             "%.*s: config providers and ${…} work only in the settings file, so that clients "
             "can't read the broker's files or environment",
-            (int)name.len, name.p);
+            STR(name));
     if (config_classify_override(name, &listener) != OWN_NONE)
         return check_listener_setting(c, resource, name, value, a, why, why_size);
     if (id == CONFIG_COUNT)
@@ -369,7 +368,7 @@ enum err config_check_all(const struct config *c, enum config_resource type, str
     if (err)
         return err;
     arena_init(&a, c->heap, SIZE_MAX);
-    now = arena_alloc(&a, (size_t)(n + 1) * sizeof(*now));
+    now = arena_array(&a, *now, n + 1);
     for (int i = 0; i < n; i++)
         now[i] = (struct config_entry){.name = names[i], .value = values[i]};
     if (type == CONFIG_TOPIC)

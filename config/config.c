@@ -60,7 +60,7 @@ static int by_layer_and_name(const void *a, const void *b)
  * because a request may have a hundred thousand. */
 static void unknown_deduplicate(struct config *c)
 {
-    struct config_unknown **sorted = heap_alloc(c->heap, ((size_t)c->unknown.n + 1) * sizeof(*sorted));
+    struct config_unknown **sorted = heap_array(c->heap, struct config_unknown *, c->unknown.n + 1);
     int n = 0;
 
     for (int i = 0; i < c->unknown.n; i++)

@@ -123,10 +123,10 @@ const char *config_advertised_host(const struct config *c, const struct config_l
  * null. The value is normalized: it has no blanks around it or around its elements, and a boolean is "true"
  * or "false". */
 const char *config_listener_value(const struct config *c, const char *listener, const char *setting);
-/* Calls `each` for every security setting that is set for this listener or for all listeners. That includes
+/* Calls `visit` for every security setting that is set for this listener or for all listeners. That includes
  * settings that another setting overrides. */
 void config_each_security_setting(const struct config *c, const char *listener,
-                                  void (*each)(void *arg, const char *name, const char *value), void *arg);
+                                  void (*visit)(void *arg, const char *name, const char *value), void *arg);
 /* Returns the environment variable KAFKA_OPTS, which may name a JAAS file. Returns NULL if the variable isn't
  * set, or if secure=true has configured the logins instead. */
 const char *config_java_options(const struct config *c);

@@ -60,7 +60,7 @@ static void begin_description(struct config_described *d, const struct config_ro
         .sensitive = row->type == CONFIG_PASSWORD,
         .type = (int8_t)row->type,
         .doc = config_doc(row, a),
-        .synonyms = arena_alloc(a, SYNONYMS_MAX * sizeof(*d->synonyms)),
+        .synonyms = arena_array(a, *d->synonyms, SYNONYMS_MAX),
     };
 }
 
@@ -109,7 +109,7 @@ static struct config_described describe_other_name(const struct config *c, bool 
 static int describe_other_names(const struct config *c, bool cluster, struct arena *a,
                                 struct config_described *out)
 {
-    struct config_unknown *v = arena_alloc(a, (size_t)(c->unknown.n + 1) * sizeof(*v));
+    struct config_unknown *v = arena_array(a, struct config_unknown, c->unknown.n + 1);
     int n_entries = 0, n = 0;
 
     for (int i = 0; i < c->unknown.n; i++)
@@ -189,7 +189,7 @@ struct config_described *config_describe(const struct config *c, enum config_res
                                          bool cluster_default, const struct config_entry *own, int n,
                                          struct arena *a, int *n_out)
 {
-    struct config_described *out = arena_alloc(a, (size_t)(CONFIG_COUNT + c->unknown.n) * sizeof(*out));
+    struct config_described *out = arena_array(a, struct config_described, CONFIG_COUNT + c->unknown.n);
 
     if (resource == CONFIG_BROKER)
         *n_out = describe_broker(c, cluster_default, a, out);

@@ -28,7 +28,7 @@ void config_resolve_directories(struct config *c)
 {
     const struct config_list given = config_list(c, config_is_null(c, C_log_dirs) ? C_log_dir : C_log_dirs);
     const char *metadata = config_str(c, C_metadata_log_dir);
-    const char **v = arena_alloc(&c->arena, (size_t)(given.n + 1) * sizeof(*v));
+    const char **v = arena_array(&c->arena, const char *, given.n + 1);
 
     for (int i = 0; i < given.n; i++)
         v[i] = normalize_path(c, SLICE(given.v[i]), &c->arena);
@@ -80,7 +80,7 @@ bool config_check_cordoned_dirs(const struct config *c, struct slice value, char
         one = slice_trim(one);
         if (config_find_log_dir(c, one) < 0) {
             snprintf(why, why_size, "cordoned.log.dirs: %.*s isn't in log.dirs; use * alone for all of them",
-                     (int)one.len, (const char *)one.p);
+                     STR(one));
             return false;
         }
     }

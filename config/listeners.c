@@ -80,7 +80,7 @@ static bool read_listeners(struct config *c, char *why, size_t why_size)
     struct arena *a = &c->arena;
     struct config_endpoint ep;
 
-    c->listeners = arena_alloc(a, (size_t)texts.n * sizeof(*c->listeners));
+    c->listeners = arena_array(a, *c->listeners, texts.n);
     c->n_listeners = 0;
     for (int i = 0; i < texts.n; i++) {
         struct config_listener *l = &c->listeners[i];
@@ -261,20 +261,17 @@ static bool names_listener(struct slice who, const char *name)
 }
 
 void config_each_security_setting(const struct config *c, const char *listener,
-                                  void (*each)(void *arg, const char *name, const char *value), void *arg)
+                                  void (*visit)(void *arg, const char *name, const char *value), void *arg)
 {
     struct slice who;
 
     for (enum config_id id = 0; id < CONFIG_COUNT; id++)
         if (config_is_given(c, id) && c->shown[id] && config_is_security(SLICE(config_row(id)->name)))
-            each(arg, config_row(id)->name, c->shown[id]);
-    for (int i = 0; i < c->unknown.n; i++) {
-        const struct config_unknown *u = &c->unknown.v[i];
-
+            visit(arg, config_row(id)->name, c->shown[id]);
+    each (u, c->unknown)
         if (u->shown && config_classify_override(SLICE(u->name), &who) == OWN_SECURITY &&
             names_listener(who, listener))
-            each(arg, u->name, u->shown);
-    }
+            visit(arg, u->name, u->shown);
 }
 
 static const struct {
@@ -309,8 +306,8 @@ bool config_uses_listener(const struct config *c, struct slice who)
     for (int i = 0; i < c->n_listeners; i++)
         if (names_listener(who, c->listeners[i].name))
             return true;
-    for (int i = 0; i < names.n; i++)
-        if (names_listener(who, names.v[i]))
+    each_value (name, names)
+        if (names_listener(who, name))
             return true;
     for (int i = 0; i < HTTP_LISTENERS; i++)
         if (names_listener(who, http_listeners[i].name))
@@ -337,7 +334,7 @@ bool config_maps_listener(const struct config *c, struct slice who)
 
     while (slice_cut(&rest, ',', &one) && slice_cut(&one, ':', &name)) {
         name = slice_trim(name);
-        snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
+        snprintf(text, sizeof(text), "%.*s", STR(name));
         if (names_listener(who, text))
             return true;
     }
@@ -350,8 +347,7 @@ static void read_listener_limits(struct config *c)
     for (int i = 0; i < c->n_listeners; i++)
         c->listeners[i].connections_max = c->listeners[i].creation_rate = INT32_MAX;
     for (int layer = LAYER_COUNT - 1; layer >= 0; layer--)
-        for (int i = 0; i < c->unknown.n; i++) {
-            const struct config_unknown *u = &c->unknown.v[i];
+        each (u, c->unknown) {
             struct slice who;
             enum config_own what = config_classify_override(SLICE(u->name), &who);
             int64_t n;
@@ -377,7 +373,7 @@ static bool read_voters(struct config *c, char *why, size_t why_size)
     if (texts.n > CONFIG_VOTERS_MAX)
         return fail_with_reason(why, why_size, "controller.quorum.voters: there can be at most %d voters",
                                 CONFIG_VOTERS_MAX);
-    c->voters = arena_alloc(&c->arena, (size_t)texts.n * sizeof(*c->voters));
+    c->voters = arena_array(&c->arena, *c->voters, texts.n);
     c->n_voters = 0;
     for (int i = 0; i < texts.n; i++) {
         struct config_voter *v = &c->voters[i];

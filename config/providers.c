@@ -151,8 +151,7 @@ static const struct provider_kind KINDS[] = {
 static const char *provider_setting(const struct properties *settings, struct slice provider,
                                     const char *name, struct arena *a)
 {
-    return properties_get(settings,
-                          arena_printf(a, PROVIDERS_PREFIX "%.*s.%s", (int)provider.len, provider.p, name));
+    return properties_get(settings, arena_printf(a, PROVIDERS_PREFIX "%.*s.%s", STR(provider), name));
 }
 
 static bool is_listed(const struct properties *settings, struct slice provider)
@@ -258,7 +257,7 @@ static const char *resolve(struct lookup *l, const struct properties *settings, 
     return fail(l, arena_printf(a,
                                 "weir can't run Java classes: " PROVIDERS_PREFIX "%.*s.class must be " KAFKAS
                                 "EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider",
-                                (int)r->provider.len, r->provider.p));
+                                STR(r->provider)));
 }
 
 struct slice config_without_line_end(struct slice secret)
@@ -302,9 +301,7 @@ const char *config_expand_client(const struct config_world *w, struct properties
     struct lookup l = {.world = w, .arena = a, .drops_line_end = true};
     struct properties expanded = {0};
 
-    for (int i = 0; i < settings->n; i++) {
-        struct property p = settings->v[i];
-
+    each_value (p, *settings) {
         if (slice_starts_with(SLICE(p.name), config_row(C_config_providers)->name))
             continue;
         p.value = expand(&l, settings, p.value);

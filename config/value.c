@@ -102,7 +102,7 @@ static bool is_client_match_rule(struct slice s, struct heap *heap)
     rest = slice_trim(rest);
     if (name.len == 0 || name.len > 40 || rest.len == 0 || rest.len >= MATCH_BYTES_MAX)
         return false;
-    snprintf(wanted, sizeof(wanted), ",%.*s,", (int)name.len, (const char *)name.p);
+    snprintf(wanted, sizeof(wanted), ",%.*s,", STR(name));
     return strstr(names, wanted) && regex_is_valid(heap, rest, REGEX_JAVA);
 }
 
@@ -238,7 +238,7 @@ static bool parse_list(const struct config_row *row, struct slice s, struct aren
         *fault = "it has too many elements";
         return false;
     }
-    v = arena_alloc(a, (size_t)capacity * sizeof(*v));
+    v = arena_array(a, *v, capacity);
     while (next_element(&s, &one)) {
         bool twice = false;
 
@@ -352,7 +352,7 @@ static const char *builtin_part(const struct config_row *row, struct slice text,
     while (slice_cut(&text, ',', &one)) {
         one = slice_trim(one);
         if (is_among(row->builtin, row->rules & CASELESS, one))
-            bytes_printf(&part, "%s%.*s", part.len ? "," : "", (int)one.len, one.p);
+            bytes_printf(&part, "%s%.*s", part.len ? "," : "", STR(one));
         else if (one.len > 0 || row->type != CONFIG_LIST)
             *all = false;
     }

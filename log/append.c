@@ -137,8 +137,7 @@ bool log_roll_is_near(const struct log *log)
     int64_t soon_ms = log->env->now_ms + ROLL_NEAR_MS;
 
     return s->size >= ROLL_NEAR_BYTES || s->size >= log->config->segment_bytes / 4 ||
-           are_indexes_full(log, s) ||
-           is_roll_due_by_time(log, s, s->max_timestamp > soon_ms ? s->max_timestamp : soon_ms, soon_ms);
+           are_indexes_full(log, s) || is_roll_due_by_time(log, s, max(s->max_timestamp, soon_ms), soon_ms);
 }
 
 static bool roll_needs_sync(const struct log *log)

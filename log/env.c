@@ -33,10 +33,10 @@ void log_env_drop(struct log_env *env)
     ASSERT(list_empty(&env->logs) && env->files_n == 0 && env->pages_n == 0);
     ASSERT(env->segments_n == 0 && env->owners.count == 0);
     map_drop(&env->owners);
-    for (int i = 0; i < env->dirs.n; i++) {
-        log_removals_drop(env->heap, &env->dirs.v[i]->removals);
-        heap_free(env->heap, env->dirs.v[i]->path);
-        heap_free(env->heap, env->dirs.v[i]);
+    each (dir, env->dirs) {
+        log_removals_drop(env->heap, &(*dir)->removals);
+        heap_free(env->heap, (*dir)->path);
+        heap_free(env->heap, *dir);
     }
     vector_drop(env->heap, &env->dirs);
     heap_free(env->heap, env);
@@ -192,13 +192,13 @@ int64_t log_env_run_due(struct log_env *env, int64_t now_ms)
 {
     int64_t next = log_env_close_idle(env, now_ms);
 
-    for (int i = 0; i < env->dirs.n; i++) {
+    each_value (dir, env->dirs) {
         struct list due;
-        int64_t later = log_removals_take_due(env, env->dirs.v[i], now_ms, &due);
+        int64_t later = log_removals_take_due(env, dir, now_ms, &due);
 
         while (!list_empty(&due))
             log_removals_step(env->io, &due);
-        next = later < next ? later : next;
+        next = min(later, next);
     }
     return next;
 }

@@ -81,13 +81,12 @@ static bool is_empty(const struct follow_replica *r)
 /* A replica's high watermark lags. After a clean election, what the leader lacks wasn't committed. After an unclean one it may have been. */
 static int64_t committed_end(const struct follow_replica *r, const struct follow_answer *a, int64_t offset)
 {
-    if (r->unclean_epoch > 0 &&
-        epochs_at(r->log.epochs, offset > r->log.start ? offset : r->log.start) < r->unclean_epoch)
+    if (r->unclean_epoch > 0 && epochs_at(r->log.epochs, max(offset, r->log.start)) < r->unclean_epoch)
         return r->log.end;
     /* A source that was copied from a compacted log lacks the epochs of the removed batches. That is no loss. */
     if (a->verdict == FOLLOW_DIVERGES && r->is_compacted && a->diverging.end >= r->log.end)
         return 0;
-    return r->hw < r->vouched_end ? r->hw : r->vouched_end;
+    return min(r->hw, r->vouched_end);
 }
 
 /* The replica's records from `offset` on aren't the source's. If none stays, nothing shows that its start is right, unless it is in the ISR,
@@ -112,7 +111,7 @@ static struct follow_step decide_for_divergence(const struct follow_replica *r, 
 {
     const int64_t own_end = epochs_end_of(r->log.epochs, a->diverging.epoch, r->log.end).end;
 
-    return remove_from(r, a, own_end < a->diverging.end ? own_end : a->diverging.end);
+    return remove_from(r, a, min(own_end, a->diverging.end));
 }
 
 static struct follow_step decide_out_of_range(const struct follow_replica *r, const struct follow_answer *a)
@@ -208,7 +207,7 @@ struct follow_step follow_decide_for_past(const struct follow_replica *r, const 
     const int64_t fork = was_deleted          ? r->log.end
                          : past->epochs.n > 0 ? follow_confirmed_end(r->log, &past->epochs)
                                               : r->log.start;
-    const int64_t saved_end = fork < past->end ? fork : past->end;
+    const int64_t saved_end = min(fork, past->end);
 
     return (struct follow_step){.action = FOLLOW_RESTART,
                                 .offset = past->end,
@@ -225,19 +224,16 @@ void follow_make_entry(struct log_claim log, int32_t leader_epoch, int64_t kept_
 {
     const int32_t first = epochs_at(log.epochs, kept_end - 1);
 
-    for (int i = 0; i < log.epochs->n; i++) {
-        const struct epoch_row row = log.epochs->v[i];
-
+    each_value (row, *log.epochs)
         if (row.epoch >= first && row.epoch <= leader_epoch)
             (void)epochs_assign(out, row.epoch, row.start);
-    }
     (void)epochs_assign(out, leader_epoch, log.end);
     ASSERT(!follow_entry_is_outdated(log, out));
 }
 
 static int64_t first_described(struct log_claim log, const struct epochs *entry)
 {
-    return entry->v[0].start > log.start ? entry->v[0].start : log.start;
+    return max(entry->v[0].start, log.start);
 }
 
 /* Returns the first offset to which the entry gives another epoch than the log, or log.end. */
@@ -250,9 +246,9 @@ static int64_t first_difference(struct log_claim log, const struct epochs *entry
         const int64_t in_log = epochs_end_of(log.epochs, epoch, log.end).end;
         const int64_t in_entry = epochs_end_of(entry, epoch, log.end).end;
 
-        at = in_log < in_entry ? in_log : in_entry;
+        at = min(in_log, in_entry);
     }
-    return at < log.end ? at : log.end;
+    return min(at, log.end);
 }
 
 int64_t follow_confirmed_end(struct log_claim log, const struct epochs *entry)
@@ -276,7 +272,7 @@ int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struc
     /* The entry doesn't lead into the tail. The manifest still confirms the epoch before the tail. */
     if (end < tail.first || (tail.first > log.start && first_described(log, entry) >= tail.first))
         end = epochs_end_of(log.epochs, epochs_at(log.epochs, tail.first - 1), log.end).end;
-    end = end > tail.first ? end : tail.first;
+    end = max(end, tail.first);
     return end < tail.end ? end : -1;
 }
 

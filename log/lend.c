@@ -12,7 +12,7 @@ struct log_env *log_env_fork(struct log_env *home)
     struct log_env *fork;
 
     config.codecs = codec_cache_new(home->heap);
-    config.files_max = config.files_max < FORK_FILES_MAX ? config.files_max : FORK_FILES_MAX;
+    config.files_max = min(config.files_max, FORK_FILES_MAX);
     config.index_pages_max = FORK_PAGES_MAX;
     config.never_wait = false;
     config.silent = true;

@@ -434,7 +434,7 @@ int64_t log_last_stable(struct log *log, int64_t hw)
 {
     int64_t stable = producers_last_stable_offset(&log->producers, hw);
 
-    return stable > log->start ? stable : log->start;
+    return max(stable, log->start);
 }
 
 int64_t log_oldest_transaction_ms(struct log *log, int64_t now_ms)

@@ -287,14 +287,14 @@ enum { BASE_DIGITS = 20 };                    /* digits of the offset in a segme
 void log_segment_push(struct log *log, struct segment *s);
 enum err log_create_dir(struct log *log); /* creates the partition directory, and writes partition.metadata */
 enum err log_recover(struct log *log, const struct log_start *from);
-/* log_visit_headers() calls `each` for the batches from the offset `from` on. Usually only the headers are
- * read, so `each` also gets a batch whose records are damaged. But transaction markers, and the batches for
+/* log_visit_headers() calls `visit` for the batches from the offset `from` on. Usually only the headers are
+ * read, so `visit` also gets a batch whose records are damaged. But transaction markers, and the batches for
  * which `needs_batch` returns true, are read whole, and are skipped if their CRC is wrong. `needs_batch` may
  * be NULL. */
 typedef enum err (*log_batch_fn)(struct log *log, const struct batch_view *v, void *arg);
 enum err log_visit_headers(struct log *log, int64_t from,
                            bool (*needs_batch)(const struct log *log, const struct batch_view *v),
-                           log_batch_fn each, void *arg);
+                           log_batch_fn visit, void *arg);
 /* Rebuilds the producer state from the newest snapshot and the batches after that snapshot. It also rewrites
  * the .txnindex entries of the transaction markers from the offset `rewrite_from` on. */
 enum err log_producers_rebuild(struct log *log, int64_t rewrite_from);

@@ -176,7 +176,7 @@ int64_t log_newest_timestamp(const struct log *log, int64_t offset)
 
         if (s->unscanned || (s->row.size > 0 && s->row.max_timestamp < 0))
             return INT64_MAX;
-        newest = s->row.max_timestamp > newest ? s->row.max_timestamp : newest;
+        newest = max(s->row.max_timestamp, newest);
     }
     return newest;
 }
@@ -224,8 +224,8 @@ enum err log_inherit_claim(struct log *copy, const struct log *original)
     if (err || copy->end < original->end || epochs_are_equal(&copy->epochs, &original->epochs))
         return err;
     (void)epochs_truncate_end(&copy->epochs, 0);
-    for (int i = 0; i < original->epochs.n; i++)
-        (void)epochs_assign(&copy->epochs, original->epochs.v[i].epoch, original->epochs.v[i].start);
+    each (epoch, original->epochs)
+        (void)epochs_assign(&copy->epochs, epoch->epoch, epoch->start);
     copy->epochs_dirty = copy->manifest.dirty = true;
     return E_OK;
 }

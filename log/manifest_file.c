@@ -90,9 +90,9 @@ void manifest_encode(struct manifest *m, struct bytes *out)
     for (int i = 0; i < m->closed.n; i++)
         put_segment(out, &m->closed.v[i]);
     put(out, m->epochs.n, 4);
-    for (int i = 0; i < m->epochs.n; i++) {
-        put(out, m->epochs.v[i].epoch, 4);
-        put(out, m->epochs.v[i].start, 8);
+    each (epoch, m->epochs) {
+        put(out, epoch->epoch, 4);
+        put(out, epoch->start, 8);
     }
     put(out, m->damage.n, 4);
     for (int i = 0; i < m->damage.n; i++) {
@@ -356,7 +356,7 @@ enum err manifest_checkpoint_save(struct io *io, const char *dir, struct slice r
     return err;
 }
 
-bool manifest_checkpoint_decode(struct slice file, manifest_tip_fn each, void *arg)
+bool manifest_checkpoint_decode(struct slice file, manifest_tip_fn visit, void *arg)
 {
     struct input in = open_input(file);
 
@@ -370,12 +370,12 @@ bool manifest_checkpoint_decode(struct slice file, manifest_tip_fn each, void *a
         tip.manifest_crc = (uint32_t)take(&in, CRC_BYTES);
         take_tip(&in, &tip);
         if (in.is_valid)
-            each(arg, topic_id, partition, &tip);
+            visit(arg, topic_id, partition, &tip);
     }
     return in.is_valid;
 }
 
-enum err manifest_checkpoint_load(struct io *io, const char *dir, manifest_tip_fn each, void *arg)
+enum err manifest_checkpoint_load(struct io *io, const char *dir, manifest_tip_fn visit, void *arg)
 {
     char *path = path_join(io_heap(io), dir, MANIFEST_CHECKPOINT);
     struct bytes file;
@@ -383,7 +383,7 @@ enum err manifest_checkpoint_load(struct io *io, const char *dir, manifest_tip_f
 
     bytes_init(&file, io_heap(io));
     err = whole_file_read(io, path, FILE_BYTES_MAX, &file);
-    if (!err && !manifest_checkpoint_decode(bytes_slice(&file), each, arg))
+    if (!err && !manifest_checkpoint_decode(bytes_slice(&file), visit, arg))
         err = E_MALFORMED;
     bytes_drop(&file);
     heap_free(io_heap(io), path);

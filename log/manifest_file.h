@@ -86,9 +86,9 @@ void manifest_checkpoint_add(struct bytes *rows, struct uuid topic_id, int32_t p
 enum err manifest_checkpoint_save(struct io *io, const char *dir, struct slice rows);
 typedef void (*manifest_tip_fn)(void *arg, struct uuid topic_id, int32_t partition,
                                 const struct manifest_tip *tip);
-/* Calls `each` for every partition in `file`, the content of weir-manifest-checkpoint. Returns false if the
+/* Calls `visit` for every partition in `file`, the content of weir-manifest-checkpoint. Returns false if the
  * content is invalid. */
-bool manifest_checkpoint_decode(struct slice file, manifest_tip_fn each, void *arg);
-/* Reads weir-manifest-checkpoint in the log directory `dir`, and calls `each` for every partition in it. A
+bool manifest_checkpoint_decode(struct slice file, manifest_tip_fn visit, void *arg);
+/* Reads weir-manifest-checkpoint in the log directory `dir`, and calls `visit` for every partition in it. A
  * missing file counts as empty. Returns E_MALFORMED if the file is invalid. */
-enum err manifest_checkpoint_load(struct io *io, const char *dir, manifest_tip_fn each, void *arg);
+enum err manifest_checkpoint_load(struct io *io, const char *dir, manifest_tip_fn visit, void *arg);

@@ -180,7 +180,7 @@ static enum err read_from_segments(struct log *log, int64_t offset, const struct
 
     if (damaged <= offset)
         return E_CORRUPT_MESSAGE;
-    whole.up_to = damaged < limits->up_to ? damaged : limits->up_to;
+    whole.up_to = min(damaged, limits->up_to);
     /* E_EOF: compaction removed those offsets; read on in the next segment */
     for (uint32_t i = log_segment_number(log, log_segment_at(log, offset));
          err == E_EOF && i < log->segments_n; i++)
@@ -230,7 +230,7 @@ static enum err check_passed_batch(struct segment_walk *w, const struct batch_vi
     return err ? err : E_CORRUPT_MESSAGE;
 }
 
-static enum err walk_headers(struct log *log, const struct log_range *range, log_header_fn each, void *arg)
+static enum err walk_headers(struct log *log, const struct log_range *range, log_header_fn visit, void *arg)
 {
     int64_t end = range->at + (int64_t)range->len;
     struct segment_walk w;
@@ -247,20 +247,20 @@ static enum err walk_headers(struct log *log, const struct log_range *range, log
             err = E_CORRUPT_MESSAGE;
         if (!err && w.at <= end && v.len <= COLD_SCAN_MAX)
             err = check_passed_batch(&w, &v);
-        if (err || w.at > end || !each(arg, &v, at))
+        if (err || w.at > end || !visit(arg, &v, at))
             break;
     }
     segment_walk_close(&w);
     return err;
 }
 
-enum err log_read_headers(struct log *log, const struct log_range *range, log_header_fn each, void *arg,
+enum err log_read_headers(struct log *log, const struct log_range *range, log_header_fn visit, void *arg,
                           struct log_range *cold)
 {
     enum err err;
 
     cold_begin(log);
-    err = cold_end(log, walk_headers(log, range, each, arg), cold);
+    err = cold_end(log, walk_headers(log, range, visit, arg), cold);
     return err && err != E_COLD && err != E_PENDING ? log_handle_error(log, err, "reading") : err;
 }
 
@@ -396,7 +396,7 @@ static enum err search_headers(struct log *log, struct log_search *s, struct seg
             s->largest_from = s->from;
         }
         s->from = v.last_offset + 1;
-        err = charge_search_budget(log, s, v.len < TIME_AHEAD ? v.len : TIME_AHEAD);
+        err = charge_search_budget(log, s, min(v.len, TIME_AHEAD));
     }
     segment_walk_close(&w);
     return err == E_EOF ? E_OK : err;

@@ -79,10 +79,10 @@ enum err log_reindex(struct log *log);
  * header's fields are set, and head->p is NULL. The callback returns false to stop the iteration. It must not
  * use any log. */
 typedef bool (*log_header_fn)(void *arg, const struct batch_view *head, int64_t at);
-/* Calls `each` with the header of every batch that lies wholly in `range`, which log_read() must just have
+/* Calls `visit` with the header of every batch that lies wholly in `range`, which log_read() must just have
  * returned. Checks the CRC of each batch that has at most COLD_SCAN_MAX bytes. The errors are those of
  * log_read(). After E_COLD, *cold is the range to bring into the page cache. */
-enum err log_read_headers(struct log *log, const struct log_range *range, log_header_fn each, void *arg,
+enum err log_read_headers(struct log *log, const struct log_range *range, log_header_fn visit, void *arg,
                           struct log_range *cold);
 
 /* ---- by timestamp ---- */

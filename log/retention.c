@@ -140,7 +140,7 @@ int retention_thousandths(int64_t used, int64_t limit)
 int log_retention_used(const struct log *log, int64_t offset, int64_t now_ms)
 {
     const struct log_config *c = log->config;
-    const struct segment *s = log_segment_at(log, offset > log->start ? offset : log->start);
+    const struct segment *s = log_segment_at(log, max(offset, log->start));
     int64_t later_bytes = 0;
 
     if (!c->cleanup_delete || !s)
@@ -151,7 +151,7 @@ int log_retention_used(const struct log *log, int64_t offset, int64_t now_ms)
     const int64_t largest_ms = largest_timestamp(s);
     const int by_time = largest_ms < 0 ? 0 : retention_thousandths(now_ms - largest_ms, c->retention_ms);
     const int by_size = retention_thousandths(later_bytes, c->retention_bytes);
-    return by_time > by_size ? by_time : by_size;
+    return max(by_time, by_size);
 }
 
 /* ---- work ---- */

@@ -61,8 +61,7 @@ static enum err write_copy(struct io *io, const struct log_range *from, const ch
     for (size_t done = 0; done < from->len && got > 0 && !err; done += got) {
         const size_t left = from->len - done;
 
-        err = file_read(from->file, from->at + (int64_t)done, buffer, left < COPY_BYTES ? left : COPY_BYTES,
-                        &got);
+        err = file_read(from->file, from->at + (int64_t)done, buffer, min(left, COPY_BYTES), &got);
         if (!err)
             err = file_write(to, (int64_t)done, &(struct slice){buffer, got}, 1);
     }
@@ -160,7 +159,7 @@ bool set_aside_has_room(struct io *io, const char *dir, int64_t keep_free, int64
 static enum err set_offsets_aside(struct log *log, struct offset_range offsets, int64_t committed_end,
                                   int64_t max_bytes, bool is_optional)
 {
-    int64_t from = offsets.first > log->start ? offsets.first : log->start, at = 0, bytes = 0;
+    int64_t from = max(offsets.first, log->start), at = 0, bytes = 0;
     const uint32_t end = log_count_segments_up_to(log, offsets.end - 1);
     uint32_t first;
     enum err err;

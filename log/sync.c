@@ -365,13 +365,12 @@ void log_sync_run(struct log_sync *sync)
 /* Closed files are skipped, because nobody appends to them. An error shows in the sync of the file. */
 void log_sync_write_back(struct log_sync *sync)
 {
-    for (int i = 0; i < sync->files.n; i++) {
-        const struct sync_file *f = &sync->files.v[i];
+    each (f, sync->files) {
         const int64_t end = f->unwritten.at + f->unwritten.len;
         struct file_range piece = {.file = f->file, .at = f->unwritten.at};
 
         for (; f->file && end - piece.at >= WRITE_BACK_FROM; piece.at += piece.len) {
-            piece.len = end - piece.at < PIECE_BYTES_ALONE ? end - piece.at : PIECE_BYTES_ALONE;
+            piece.len = min(end - piece.at, PIECE_BYTES_ALONE);
             if (file_write_back(&piece, 1))
                 return;
         }
@@ -443,8 +442,7 @@ enum err log_sync_end(struct log_sync *sync)
     struct heap *h = sync->heap;
     enum err first = sync->add_err;
 
-    for (int i = 0; i < sync->parts.n; i++) {
-        struct sync_part *part = &sync->parts.v[i];
+    each (part, sync->parts) {
         enum err err = end_part(sync, part);
 
         first = first ? first : err;
@@ -452,10 +450,10 @@ enum err log_sync_end(struct log_sync *sync)
         bytes_drop(&part->manifest);
         bytes_drop(&part->epochs);
     }
-    for (int i = 0; i < sync->files.n; i++) {
-        if (sync->files.v[i].file)
-            file_unref(sync->files.v[i].file);
-        heap_free(h, sync->files.v[i].path);
+    each (file, sync->files) {
+        if (file->file)
+            file_unref(file->file);
+        heap_free(h, file->path);
     }
     vector_drop(h, &sync->parts);
     vector_drop(h, &sync->files);

@@ -54,8 +54,8 @@ static enum err fail_halfway(struct log *log, enum err err)
 /* After a truncation, adjusts the synced offsets, the leader epochs and the producer state to the new end. */
 static enum err adjust_state_to_new_end(struct log *log)
 {
-    log->synced = log->synced < log->end ? log->synced : log->end;
-    log->recovered = log->recovered < log->end ? log->recovered : log->end;
+    log->synced = min(log->synced, log->end);
+    log->recovered = min(log->recovered, log->end);
     log->epochs_dirty |= epochs_truncate_end(&log->epochs, log->end);
     log_damage_trim(log);
     return log_producers_rebuild(log, log->end);
@@ -401,8 +401,7 @@ enum err log_delete_unsynced(struct log *log, int64_t now_ms)
 
 void log_deletions_sync(struct log_env *env)
 {
-    for (int i = 0; i < env->dirs.n; i++) {
-        struct log_dir *dir = env->dirs.v[i];
+    each_value (dir, env->dirs) {
         enum err err = dir->deletions_unsynced && !dir->offline ? dir_sync(env->io, dir->path) : E_OK;
 
         /* Without space or a descriptor, the next call tries again. */

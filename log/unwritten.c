@@ -74,7 +74,7 @@ struct log_piece log_take_piece(struct log *log, int64_t max_bytes)
     const int64_t most = round_down(r.at + max_bytes + PIECE_UNIT - 1) - r.at;
 
     ASSERT(r.len > 0 && most > 0);
-    r.len = r.len < most ? r.len : most;
+    r.len = min(r.len, most);
     mark_written(s, &r);
     return (struct log_piece){segment_path(s, SEGMENT_LOG, s->suffix), r.at, r.len};
 }

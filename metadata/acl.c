@@ -170,7 +170,7 @@ static struct slice search_key(struct acl_search *c, size_t len)
 {
     c->key[c->head] = c->prefixed ? ACL_PREFIXED : ACL_LITERAL;
     c->len = c->head + 1;
-    c->len += encode_name(c->key + c->len, slice_of(c->name.p, len < NAME_SOUGHT ? len : NAME_SOUGHT));
+    c->len += encode_name(c->key + c->len, slice_of(c->name.p, min(len, NAME_SOUGHT)));
     if (len <= NAME_SOUGHT)
         c->key[c->len++] = 0xff;
     return slice_of(c->key, c->len);
@@ -194,7 +194,7 @@ static void search_begin(struct acl_search *c, const struct pmap *map, const uin
 
 static size_t common_prefix_len(struct slice a, struct slice b)
 {
-    size_t n = a.len < b.len ? a.len : b.len, i = 0;
+    size_t n = min(a.len, b.len), i = 0;
 
     while (i < n && a.p[i] == b.p[i])
         i++;

@@ -26,7 +26,7 @@ static void build_batch(const struct batch_place *at, const struct batch_record 
 void batches_write_data_packed(const struct batch_place *at, struct slice values, const size_t *ends, int n,
                                struct codec_cache *codecs, struct arena *a, struct bytes *out)
 {
-    struct batch_record *v = arena_alloc(a, (size_t)n * sizeof(*v));
+    struct batch_record *v = arena_array(a, struct batch_record, n);
     size_t from = 0, longest = 0, start = out->len;
 
     for (int i = 0; i < n; from = ends[i++]) {
@@ -66,7 +66,7 @@ struct control_record control_record_of(enum control_type type, const struct pro
 void batches_write_control(const struct batch_place *at, const struct control_record *v, int n,
                            struct arena *a, struct bytes *out)
 {
-    struct batch_record *r = arena_alloc(a, (size_t)n * sizeof(*r));
+    struct batch_record *r = arena_array(a, struct batch_record, n);
 
     for (int i = 0; i < n; i++) {
         uint8_t *key = arena_alloc(a, 4); /* version 0, type */
@@ -106,9 +106,9 @@ static enum err read_records(struct record_iter *it, struct arena *a, struct bat
     enum err err;
 
     if (out->is_control)
-        out->control = control = arena_alloc(a, (size_t)it->batch.count * sizeof(*control));
+        out->control = control = arena_array(a, *control, it->batch.count);
     else
-        out->records = records = arena_alloc(a, (size_t)it->batch.count * sizeof(*records));
+        out->records = records = arena_array(a, *records, it->batch.count);
     if (!control && !records)
         return E_NOMEM;
     for (out->n = 0; !(err = record_next(it, &r)); out->n++) {

@@ -81,7 +81,7 @@ static void *set_find(struct set s, const struct set_kind *kind, const void *key
 /* Room for the first `max` of `n` elements. */
 static struct set set_new(struct heap *h, const struct set_kind *kind, int n, int max)
 {
-    n = n < max ? n : max;
+    n = min(n, max);
     return n > 0 ? (struct set){heap_alloc(h, (size_t)n * kind->size), n} : (struct set){0};
 }
 
@@ -160,14 +160,12 @@ static void count_cuts_from(struct broker_health *a, struct broker_report *from)
 /* Computes what follows from the reports: `any`, the numbers of cuts, and whether cuts wait. */
 static void sum_up(struct broker_health *a)
 {
-    for (int i = 0; i < a->brokers.n; i++)
-        a->brokers.v[i].n_reported = a->brokers.v[i].n_accepted = 0;
-    for (int i = 0; i < a->brokers.n; i++)
-        count_cuts_from(a, &a->brokers.v[i]);
+    each (broker, a->brokers)
+        broker->n_reported = broker->n_accepted = 0;
+    each (broker, a->brokers)
+        count_cuts_from(a, broker);
     a->any = a->has_waiting_cut = false;
-    for (int i = 0; i < a->brokers.n; i++) {
-        struct broker_report *b = &a->brokers.v[i];
-
+    each (b, a->brokers) {
         b->is_blamed &= b->n_accepted > 0;
         a->has_waiting_cut |= b->has_waiting_cut;
         a->any |= b->unwritable.n > 0 || b->damaged.n > 0 || b->n_reported > 0;
@@ -232,10 +230,10 @@ static bool are_most_accused(const struct broker_health *a)
 {
     int n_active = 0, n_accused = 0;
 
-    for (int i = 0; i < a->brokers.n; i++)
-        n_active += a->brokers.v[i].active;
-    for (int i = 0; i < a->brokers.n; i++)
-        n_accused += is_accused(a, &a->brokers.v[i], n_active);
+    each (broker, a->brokers)
+        n_active += broker->active;
+    each (broker, a->brokers)
+        n_accused += is_accused(a, broker, n_active);
     return 2 * n_accused > n_active;
 }
 
@@ -303,7 +301,7 @@ void health_charge_moves(struct broker_health *a, int32_t n_partitions, int64_t 
     const int64_t unpaid_ms = a->paid_ms > now_ms ? a->paid_ms - now_ms : 0;
     const int64_t cost_ms = unpaid_ms + (int64_t)n_partitions * MOVE_COST_MS;
 
-    a->paid_ms = now_ms + (cost_ms < MOVES_COST_MAX_MS ? cost_ms : MOVES_COST_MAX_MS);
+    a->paid_ms = now_ms + min(cost_ms, MOVES_COST_MAX_MS);
 }
 
 /* ---- reports ---- */
@@ -396,9 +394,9 @@ enum health_news health_note(struct broker_health *a, const struct BrokerHeartbe
 
 void health_set_overdue(struct broker_health *a)
 {
-    for (int i = 0; i < a->brokers.n; i++)
-        if (a->brokers.v[i].state == REPORT_AWAITED)
-            a->brokers.v[i].state = REPORT_OVERDUE;
+    each (broker, a->brokers)
+        if (broker->state == REPORT_AWAITED)
+            broker->state = REPORT_OVERDUE;
     sum_up(a);
 }
 

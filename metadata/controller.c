@@ -382,7 +382,7 @@ static bool is_glued_to_previous(const struct controller *c, int i)
 static int records_that_fit(const struct controller *c, int max)
 {
     int left = c->out.records.n - c->at;
-    int n = left < max ? left : max;
+    int n = min(left, max);
 
     while (n > 0 && n < left && is_glued_to_previous(c, c->at + n))
         n--;

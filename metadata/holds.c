@@ -77,15 +77,15 @@ struct ids holds_list_brokers(struct arena *a, struct holds holds)
 {
     VECTOR(int32_t) ids = {0};
 
-    for (int i = 0; i < holds.n; i++)
-        if (holds.v[i].kind == HOLD_BROKER)
-            *vector_add(a, &ids) = holds.v[i].broker;
+    each (hold, holds)
+        if (hold->kind == HOLD_BROKER)
+            *vector_add(a, &ids) = hold->broker;
     return (struct ids){ids.v, ids.n};
 }
 
 int64_t hold_ms_left(const struct hold *h, int64_t now_ms, int64_t hold_ms)
 {
-    const int64_t age_ms = (now_ms > 0 ? now_ms : 0) - h->begin_ms;
+    const int64_t age_ms = max(now_ms, 0) - h->begin_ms;
 
     if (age_ms >= hold_ms || -age_ms >= hold_ms)
         return 0;
@@ -106,7 +106,7 @@ struct hold_changes holds_begin(const struct image *tip, struct ctl_out *o)
 
 static void begin_hold(struct hold_changes *c, struct hold h)
 {
-    h.begin_ms = c->out->now_ms > 0 ? c->out->now_ms : 0;
+    h.begin_ms = max(c->out->now_ms, 0);
     for (int i = c->holds.n - 1; i >= 0; i--)
         if (c->holds.v[i].kind == h.kind && c->holds.v[i].broker == h.broker &&
             uuid_eq(c->holds.v[i].topic, h.topic))

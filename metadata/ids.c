@@ -23,7 +23,7 @@ bool ids_is_subset(struct ids small, struct ids large)
 
 struct ids ids_copy(struct arena *a, struct ids v)
 {
-    int32_t *to = arena_alloc(a, ((size_t)v.n + 1) * sizeof(*to));
+    int32_t *to = arena_array(a, int32_t, v.n + 1);
 
     if (v.n)
         memcpy(to, v.v, (size_t)v.n * sizeof(*to));
@@ -32,7 +32,7 @@ struct ids ids_copy(struct arena *a, struct ids v)
 
 struct ids ids_except(struct arena *a, struct ids from, struct ids gone)
 {
-    int32_t *to = arena_alloc(a, ((size_t)from.n + 1) * sizeof(*to));
+    int32_t *to = arena_array(a, int32_t, from.n + 1);
     int n = 0;
 
     for (int i = 0; i < from.n; i++)

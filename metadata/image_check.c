@@ -94,11 +94,12 @@ static const char *partition_epoch_regression(const struct image *i, const struc
     const struct image_partition *p = t ? image_partition(t, r->index) : NULL;
 
     if (p && r->leader_epoch < p->leader_epoch)
-        return arena_printf(a, "the leader epoch of %.*s-%d goes back from %d to %d", TEXT(t->name), r->index,
-                            p->leader_epoch, r->leader_epoch);
+        return arena_printf(a, "the leader epoch of %.*s-%d goes back from %d to %d",
+                            STR_HEAD(t->name, SHOWN_BYTES_MAX), r->index, p->leader_epoch, r->leader_epoch);
     if (p && r->partition_epoch < p->partition_epoch)
-        return arena_printf(a, "the partition epoch of %.*s-%d goes back from %d to %d", TEXT(t->name),
-                            r->index, p->partition_epoch, r->partition_epoch);
+        return arena_printf(a, "the partition epoch of %.*s-%d goes back from %d to %d",
+                            STR_HEAD(t->name, SHOWN_BYTES_MAX), r->index, p->partition_epoch,
+                            r->partition_epoch);
     return NULL;
 }
 
@@ -115,7 +116,8 @@ const char *image_check_regression(const struct image *i, const struct meta_reco
     if (r->type == RECORD_PARTITION)
         return partition_epoch_regression(i, &r->partition, a);
     if (r->type == RECORD_FEATURE && r->feature.feature_level < 0)
-        return arena_printf(a, "feature %.*s gets level %d", TEXT(r->feature.name), r->feature.feature_level);
+        return arena_printf(a, "feature %.*s gets level %d", STR_HEAD(r->feature.name, SHOWN_BYTES_MAX),
+                            r->feature.feature_level);
     return NULL;
 }
 
@@ -124,7 +126,7 @@ const char *image_check_regression(const struct image *i, const struct meta_reco
 struct faults {
     const struct image *image;
     struct arena arena;
-    image_fault_fn each;
+    image_fault_fn visit;
     void *arg;
     const struct image_topic *topic;
     int32_t index;
@@ -136,7 +138,10 @@ struct faults {
 
 static void report_partition_fault(struct faults *f, bool note, const char *what)
 {
-    f->each(f->arg, arena_printf(&f->arena, "%.*s-%d: %s", TEXT(f->topic->name), f->index, what), note);
+    f->visit(
+        f->arg,
+        arena_printf(&f->arena, "%.*s-%d: %s", STR_HEAD(f->topic->name, SHOWN_BYTES_MAX), f->index, what),
+        note);
 }
 
 static void check_eligible(struct faults *f, const char *name, struct ids ids, struct ids replicas)
@@ -218,9 +223,9 @@ static void check_partition(struct faults *f, const struct image_partition *p)
         FAULT(f, "it breaks rule %s", partition_list_fault(r));
     check_eligible(f, "the list of eligible leaders", r->elr, r->replicas);
     check_eligible(f, "the last known list of eligible leaders", r->last_elr, r->replicas);
-    for (int n = 0; n < r->elr.n; n++)
-        if (ids_has(r->isr, r->elr.v[n]))
-            FAULT(f, "broker %d is in both the ISR and the list of eligible leaders", r->elr.v[n]);
+    each_value (id, r->elr)
+        if (ids_has(r->isr, id))
+            FAULT(f, "broker %d is in both the ISR and the list of eligible leaders", id);
     if (r->leader < 0)
         check_leaderless(f, r);
     else
@@ -237,22 +242,26 @@ static void check_topic(struct faults *f)
         arena_reset(&f->arena);
     }
     if (f->index == 0)
-        f->each(f->arg, arena_printf(&f->arena, "topic %.*s has no partition", TEXT(f->topic->name)), false);
+        f->visit(
+            f->arg,
+            arena_printf(&f->arena, "topic %.*s has no partition", STR_HEAD(f->topic->name, SHOWN_BYTES_MAX)),
+            false);
 }
 
 /* Reports states that are allowed only while a decision is still visiting the partitions. */
 static void report_notes(struct faults *f)
 {
     if (f->stranded)
-        f->each(f->arg,
-                arena_printf(&f->arena,
-                             "%" PRId64
-                             " partitions have no leader, but one broker could lead: this is normal while it "
-                             "is being fenced, stopped or unfenced",
-                             f->stranded),
-                true);
+        f->visit(
+            f->arg,
+            arena_printf(&f->arena,
+                         "%" PRId64
+                         " partitions have no leader, but one broker could lead: this is normal while it "
+                         "is being fenced, stopped or unfenced",
+                         f->stranded),
+            true);
     if (f->leaving)
-        f->each(
+        f->visit(
             f->arg,
             arena_printf(&f->arena,
                          "%" PRId64
@@ -262,9 +271,9 @@ static void report_notes(struct faults *f)
             true);
 }
 
-void image_report_faults(const struct image *i, struct heap *h, image_fault_fn each, void *arg)
+void image_report_faults(const struct image *i, struct heap *h, image_fault_fn visit, void *arg)
 {
-    struct faults f = {.image = i, .each = each, .arg = arg};
+    struct faults f = {.image = i, .visit = visit, .arg = arg};
     struct image_topics topics = image_topics_from(i, SLICE_NULL);
     struct image_configs configs = image_configs_all(i);
     const struct image_config *c;
@@ -272,15 +281,15 @@ void image_report_faults(const struct image *i, struct heap *h, image_fault_fn e
 
     arena_init(&f.arena, h, SIZE_MAX);
     if ((gap = image_find_partition_gap(i, &f.arena)))
-        each(arg, gap, false);
+        visit(arg, gap, false);
     while ((f.topic = image_topics_next(&topics)))
         check_topic(&f);
     for (; (c = image_configs_next(&configs)); arena_reset(&f.arena))
         if (c->type == CONFIG_TOPIC && !image_topic_by_name(i, c->resource))
-            each(arg,
-                 arena_printf(&f.arena, "%.*s is set on topic %.*s, which doesn't exist", TEXT(c->name),
-                              TEXT(c->resource)),
-                 false);
+            visit(arg,
+                  arena_printf(&f.arena, "%.*s is set on topic %.*s, which doesn't exist",
+                               STR_HEAD(c->name, SHOWN_BYTES_MAX), STR_HEAD(c->resource, SHOWN_BYTES_MAX)),
+                  false);
     report_notes(&f);
     arena_drop(&f.arena);
 }

@@ -34,7 +34,7 @@ enum err image_replay_batch_with(struct image *draft, struct free_list *fl, stru
  * an explanation, or NULL if nothing is wrong. */
 const char *image_check_regression(const struct image *i, const struct meta_record *r, struct arena *a);
 
-/* image_report_faults() calls `each` for everything in the image that breaks one of the rules below.
+/* image_report_faults() calls `visit` for everything in the image that breaks one of the rules below.
  * `sentence` is valid only during the call. `note` is true for a harmless finding.
  * 1. The ELR and the last known ELR name no broker twice. No broker is in both the ISR and the ELR.
  * 2. The ELR and the last known ELR contain only replicas. A breach is only a note, because Kafka 4.3.1
@@ -51,4 +51,4 @@ const char *image_check_regression(const struct image *i, const struct meta_reco
  * - a partition has no leader, although the only broker in its ISR could lead;
  * - a leader is about to shut down while another broker of the ISR could lead. */
 typedef void (*image_fault_fn)(void *arg, const char *sentence, bool note);
-void image_report_faults(const struct image *i, struct heap *h, image_fault_fn each, void *arg);
+void image_report_faults(const struct image *i, struct heap *h, image_fault_fn visit, void *arg);

@@ -71,8 +71,8 @@ static const char *check_liveness(const struct image *i, const struct record_par
 {
     if (p->replicas.n > 1 && p->leader != LEADER_NONE && !broker_is_unfenced(i, p->leader))
         return "10: no leader is fenced";
-    for (int n = 0; n < p->isr.n; n++)
-        if (p->isr.n > 1 && !broker_is_unfenced(i, p->isr.v[n]))
+    each_value (id, p->isr)
+        if (p->isr.n > 1 && !broker_is_unfenced(i, id))
             return "10: no broker in the ISR is fenced";
     return NULL;
 }
@@ -140,8 +140,8 @@ static const char *check_brokers(const struct image *i, struct heap *h)
 
     map_init(&dirs, h, 1);
     while ((b = image_brokers_next(&w)))
-        for (int n = 0; n < b->reg.dirs.n; n++)
-            if (map_put(&dirs, slice_of(b->reg.dirs.v[n].b, sizeof(struct uuid)), (void *)b))
+        each (dir, b->reg.dirs)
+            if (map_put(&dirs, slice_of(dir->b, sizeof(struct uuid)), (void *)b))
                 fault = "11: each directory id occurs once";
     map_drop(&dirs);
     return fault;

@@ -7,8 +7,7 @@ void mentions_init(struct mentions *t, struct arena *a, uint64_t seed, int max)
 
     while (capacity < 2 * (uint32_t)max)
         capacity *= 2;
-    *t = (struct mentions){
-        .seed = seed, .mask = capacity - 1, .rows = arena_alloc(a, capacity * sizeof(*t->rows))};
+    *t = (struct mentions){.seed = seed, .mask = capacity - 1, .rows = arena_array(a, *t->rows, capacity)};
 }
 
 /* The key's row, or the free row for it. */

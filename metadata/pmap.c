@@ -23,7 +23,7 @@ static struct pnode *node_new(struct free_list *fl, const struct pmap_kind *kind
     struct pnode *node;
 
     while (capacity < n || (height && capacity < VALUES_MAX))
-        capacity = capacity * 2 + 1 < VALUES_MAX ? capacity * 2 + 1 : VALUES_MAX;
+        capacity = min(capacity * 2 + 1, VALUES_MAX);
     node = heap_alloc(fl->heap, node_size(height, capacity));
     node->refs = 1;
     node->capacity = (uint8_t)capacity;
@@ -44,7 +44,7 @@ static void copy_slots(struct pnode *to, const struct pnode *from)
 static struct pnode *make_exclusive(struct free_list *fl, struct pnode **at, int more)
 {
     struct pnode *old = *at;
-    int want = old->n + more < VALUES_MAX ? old->n + more : VALUES_MAX;
+    int want = min(old->n + more, VALUES_MAX);
     struct pnode *node;
 
     if (old->refs == 1 && old->capacity >= want)

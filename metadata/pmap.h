@@ -90,12 +90,12 @@ const struct pval *pmap_next(struct pmap_iter *it); /* returns NULL at the end *
  * pmap_from() if the key is near. The iterator never moves back. */
 void pmap_skip_to(struct pmap_iter *it, struct slice key);
 
-/* pmap_diff() calls `each` for every difference between two maps, in the order of the keys. In the callback,
+/* pmap_diff() calls `visit` for every difference between two maps, in the order of the keys. In the callback,
  * `before` is NULL if the key is new, and `after` is NULL if the key was removed. Subtrees that both maps
  * share are skipped. Values are compared by their addresses, so a value that was replaced by an equal value
  * counts as changed. */
 typedef void (*pmap_diff_fn)(void *arg, const struct pval *before, const struct pval *after);
-void pmap_diff(const struct pmap *before, const struct pmap *after, pmap_diff_fn each, void *arg);
+void pmap_diff(const struct pmap *before, const struct pmap *after, pmap_diff_fn visit, void *arg);
 
 size_t pmap_count_nodes(const struct pmap *m); /* counts the tree's nodes; for tests */
 bool pmap_is_valid(const struct pmap *m);      /* checks the invariants listed under "Always"; for tests */

@@ -50,7 +50,7 @@ static void enter_subtree(struct walker *w, const struct pnode *tree)
 
 /* Compares the next values of both maps and advances. At least one item is a value, and neither is a subtree. */
 static void compare_values(const struct pmap_kind *kind, struct walker *a, struct walker *b, struct item x,
-                           struct item y, pmap_diff_fn each, void *arg)
+                           struct item y, pmap_diff_fn visit, void *arg)
 {
     int c = !y.value             ? -1
             : !x.value           ? 1
@@ -58,14 +58,14 @@ static void compare_values(const struct pmap_kind *kind, struct walker *a, struc
                                  : slice_cmp(kind->key(x.value), kind->key(y.value));
 
     if (x.value != y.value)
-        each(arg, c <= 0 ? x.value : NULL, c >= 0 ? y.value : NULL);
+        visit(arg, c <= 0 ? x.value : NULL, c >= 0 ? y.value : NULL);
     if (c <= 0)
         skip_item(a);
     if (c >= 0)
         skip_item(b);
 }
 
-void pmap_diff(const struct pmap *before, const struct pmap *after, pmap_diff_fn each, void *arg)
+void pmap_diff(const struct pmap *before, const struct pmap *after, pmap_diff_fn visit, void *arg)
 {
     struct walker a = {.depth = 0}, b = {.depth = 0};
     const struct pmap_kind *kind = after->kind ? after->kind : before->kind;
@@ -87,7 +87,7 @@ void pmap_diff(const struct pmap *before, const struct pmap *after, pmap_diff_fn
         } else if (y.tree) {
             enter_subtree(&b, y.tree);
         } else if (x.value || y.value) {
-            compare_values(kind, &a, &b, x, y, each, arg);
+            compare_values(kind, &a, &b, x, y, visit, arg);
         } else {
             return;
         }

@@ -69,9 +69,8 @@ enum node_program program_of_peer(const struct ApiVersionsResponse *versions)
 
     if (!versions)
         return PROGRAM_UNKNOWN;
-    for (int i = 0; i < versions->supported_features.n; i++)
-        note_feature(&s, versions->supported_features.v[i].name,
-                     versions->supported_features.v[i].max_version);
+    each (supported_feature, versions->supported_features)
+        note_feature(&s, supported_feature->name, supported_feature->max_version);
     return recognize(&s);
 }
 
@@ -92,7 +91,7 @@ bool registration_is_too_old(const struct BrokerRegistrationRequest *req)
 {
     struct supported s = {0};
 
-    for (int i = 0; i < req->features.n; i++)
-        note_feature(&s, req->features.v[i].name, req->features.v[i].max_supported_version);
+    each (feature, req->features)
+        note_feature(&s, feature->name, feature->max_supported_version);
     return is_too_old(&s);
 }

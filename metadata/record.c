@@ -143,14 +143,14 @@ static bool read_dirs(struct uuids dirs, int32_t replicas, struct arena *a, stru
     *out = dirs;
     if (dirs.n > 0)
         return true;
-    *out = (struct uuids){.v = arena_alloc(a, (size_t)replicas * sizeof(struct uuid)), .n = replicas};
+    *out = (struct uuids){.v = arena_array(a, struct uuid, replicas), .n = replicas};
     return out->v != NULL;
 }
 
 static bool has_nonzero_dir(struct uuids dirs)
 {
-    for (int i = 0; i < dirs.n; i++)
-        if (!uuid_is_zero(dirs.v[i]))
+    each_value (dir, dirs)
+        if (!uuid_is_zero(dir))
             return true;
     return false;
 }
@@ -275,8 +275,7 @@ static int16_t write_quota(const struct record_quota *r, struct ClientQuotaRecor
 static bool read_quota(const struct ClientQuotaRecord *m, struct record_quota *r, struct arena *a)
 {
     *r = (struct record_quota){.name = m->key, .value = m->value, .remove = m->remove};
-    for (int i = 0; i < m->entity.n; i++) {
-        const struct ClientQuotaRecord_EntityData *e = &m->entity.v[i];
+    each (e, m->entity) {
         enum quota_entity type;
 
         if (!quota_entity_find(e->entity_type, &type)) {

@@ -1,8 +1,6 @@
 #include "metadata/record_text.h"
 #include "metadata/image.h"
 
-#define TEXT(s) (int)(s).len, (const char *)(s).p
-
 const char *meta_resource_text(int8_t type, struct slice name, struct arena *a)
 {
     const char *kind = type == CONFIG_TOPIC            ? "topic"
@@ -14,8 +12,8 @@ const char *meta_resource_text(int8_t type, struct slice name, struct arena *a)
 
     if (type == CONFIG_BROKER && name.len == 0)
         return "all brokers";
-    return kind ? arena_printf(a, "%s %.*s", kind, TEXT(name))
-                : arena_printf(a, "resource %d %.*s", type, TEXT(name));
+    return kind ? arena_printf(a, "%s %.*s", kind, STR(name))
+                : arena_printf(a, "resource %d %.*s", type, STR(name));
 }
 
 static const char *name_or_number(const char *name, int number, struct arena *a)
@@ -27,11 +25,11 @@ const char *meta_acl_text(const struct AccessControlEntryRecord *acl, struct are
 {
     return arena_printf(a, "%s %.*s from %.*s: %s on %s%s %.*s",
                         name_or_number(acl_permission_name(acl->permission_type), acl->permission_type, a),
-                        TEXT(acl->principal), TEXT(acl->host),
+                        STR(acl->principal), STR(acl->host),
                         name_or_number(acl_operation_name(acl->operation), acl->operation, a),
                         acl->pattern_type == ACL_PREFIXED ? "PREFIXED " : "",
                         name_or_number(acl_resource_name(acl->resource_type), acl->resource_type, a),
-                        TEXT(acl->resource_name));
+                        STR(acl->resource_name));
 }
 
 const char *meta_quota_entity_text(const struct record_quota *q, struct arena *a)
@@ -42,6 +40,6 @@ const char *meta_quota_entity_text(const struct record_quota *q, struct arena *a
         if (q->of[i].how != QUOTA_ANY)
             text = arena_printf(a, "%s%s%s %.*s", text, *text ? ", " : "",
                                 quota_entity_name((enum quota_entity)i),
-                                TEXT(q->of[i].how == QUOTA_NAMED ? q->of[i].name : SLICE("default")));
+                                STR(q->of[i].how == QUOTA_NAMED ? q->of[i].name : SLICE("default")));
     return text;
 }

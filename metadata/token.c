@@ -18,8 +18,8 @@ bool token_is_expired(const struct DelegationTokenRecord *t, int64_t now_ms)
 
 bool token_may_renew(const struct DelegationTokenRecord *t, struct slice principal)
 {
-    for (int i = 0; i < t->renewers.n; i++)
-        if (slice_eq(t->renewers.v[i], principal))
+    each_value (renewer, t->renewers)
+        if (slice_eq(renewer, principal))
             return true;
     return slice_eq(t->owner, principal);
 }
@@ -137,7 +137,7 @@ static enum err make_token(const struct image *tip, const struct token_request *
         .token_id = arena_copy(o->arena, SLICE(id)),
         .owner = ask->owner,
         .requester = ask->requester,
-        .renewers = {arena_alloc(o->work, (size_t)req->renewers.n * sizeof(struct slice)), req->renewers.n},
+        .renewers = {arena_array(o->work, struct slice, req->renewers.n), req->renewers.n},
         .issue_timestamp = o->now_ms,
         .max_timestamp =
             time_after(o->now_ms, granted_ms(req->max_lifetime_ms, ask->lifetime_ms), INT64_MAX)};

@@ -83,8 +83,8 @@ int voters_count_voting(const struct voters *voters)
 {
     int n = 0;
 
-    for (int i = 0; i < voters->n; i++)
-        n += voters->v[i].role == VOTER_VOTES;
+    each (voter, *voters)
+        n += voter->role == VOTER_VOTES;
     return n;
 }
 

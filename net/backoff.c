@@ -6,7 +6,7 @@ int64_t backoff_ms(int failures, int64_t first_ms, int64_t max_ms)
 
     for (int i = 0; i < failures && ms < max_ms; i++)
         ms *= 2;
-    return ms < max_ms ? ms : max_ms;
+    return min(ms, max_ms);
 }
 
 void backoff_init(struct backoff *b, void (*retry)(struct timer *timer))

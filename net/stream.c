@@ -96,7 +96,7 @@ static void prefetch_file_part(struct pool_job *job)
 /* Copies the next bytes of a part. Returns 0 if they must be read from disk first, or can't be read. */
 static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, size_t capacity)
 {
-    size_t left = part_len(p) - l->off, n = left < capacity ? left : capacity;
+    size_t left = part_len(p) - l->off, n = min(left, capacity);
     enum err err;
 
     if (!p->file) {

@@ -38,7 +38,7 @@ struct tls {
 static int bio_read(BIO *bio, char *to, int len)
 {
     struct tls *t = BIO_get_data(bio);
-    size_t n = t->in.len < (size_t)len ? t->in.len : (size_t)len;
+    size_t n = min(t->in.len, (size_t)len);
 
     BIO_clear_retry_flags(bio);
     if (n == 0) {
@@ -217,7 +217,7 @@ static enum err protocols_set(const struct loading *l)
         if (!version)
             return reject_setting(l, "ssl.enabled.protocols", "only TLSv1.2 and TLSv1.3 are supported");
         min = !min || version < min ? version : min;
-        max = version > max ? version : max;
+        max = max(version, max);
     }
     ASSERT(SSL_CTX_set_min_proto_version(l->ctx, min) && SSL_CTX_set_max_proto_version(l->ctx, max));
     return E_OK;
@@ -258,7 +258,7 @@ static enum err ciphers_set(const struct loading *l, bool server)
         if (c)
             bytes_printf(to, "%s%s", to->len ? ":" : "", SSL_CIPHER_get_name(c));
         else if (server)
-            TRACE(l->io, cipher_suite_ignored, (int)word.len, (const char *)word.p);
+            TRACE(l->io, cipher_suite_ignored, STR(word));
     }
     if (old.len + new.len == 0)
         err = reject_setting(l, "ssl.cipher.suites",

@@ -171,7 +171,7 @@ static enum err join_stream_bytes(struct record_iter *it, size_t len)
             if (it->rest.len == 0)
                 return E_EOF;
         }
-        n = len < it->rest.len ? len : it->rest.len;
+        n = min(len, it->rest.len);
         bytes_add(&it->joined, it->rest.p, n);
         it->rest = slice_of(it->rest.p + n, it->rest.len - n);
         len -= n;
@@ -226,7 +226,7 @@ static inline bool take_bytes(const uint8_t **p, const uint8_t *end, struct slic
     if (!varint_read_i32(p, end, &len) || len < -1 || len > end - *p)
         return false;
     *out = len < 0 ? SLICE_NULL : slice_of(*p, (size_t)len);
-    *p += len < 0 ? 0 : len;
+    *p += max(len, 0);
     return true;
 }
 

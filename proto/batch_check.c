@@ -88,7 +88,7 @@ static inline bool skip_field(const uint8_t **p, const uint8_t *end, int32_t min
     if (!read_zigzag32(p, end, &len) || len < min_len || len > end - *p)
         return false;
     *out = (struct field){*p, len};
-    *p += len < 0 ? 0 : len;
+    *p += max(len, 0);
     return true;
 }
 
@@ -145,11 +145,11 @@ static inline bool parse_simple_record(const uint8_t *p, const uint8_t *end, str
         !(p = read_short_zigzag(p, &key)) || key < -1 || key > end - p)
         return false;
     w->key = (struct field){p, key};
-    p += key < 0 ? 0 : key;
+    p += max(key, 0);
     if (!(p = read_short_zigzag(p, &value)) || value < -1 || value > end - p)
         return false;
     w->value = (struct field){p, value};
-    p += value < 0 ? 0 : value;
+    p += max(value, 0);
     w->time_delta = time_delta;
     return p < end && read_short_zigzag(p, &headers_n) == end && headers_n == 0;
 }
@@ -223,7 +223,7 @@ static enum err stream_skip_field(struct walk *k, int64_t *left, int64_t min_len
     for (int i = 0; i < SCHEMA_PREFIX && len > 0; i++, len--)
         if ((err = stream_read_byte(k, left, &prefix[i])))
             return err;
-    *left -= len < 0 ? 0 : len;
+    *left -= max(len, 0);
     while (len > 0) {
         if (k->p == k->end) {
             err = decompress_next_piece(k);
@@ -477,7 +477,7 @@ static enum err header_check(const struct batch_rules *r, struct batch_checked *
 
     if (v->base_offset != 0)
         return reject_as_invalid(out, "the base offset of a batch from a client must be 0");
-    if (v->len > (size_t)(r->max_message_bytes < 0 ? 0 : r->max_message_bytes))
+    if (v->len > (size_t)max(r->max_message_bytes, 0))
         return E_MESSAGE_TOO_LARGE;
     if (!batch_crc_ok(v))
         return E_CORRUPT_MESSAGE;

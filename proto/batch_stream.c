@@ -3,7 +3,7 @@
 /* Takes bytes off `rest` until the stream has seen `len` of the current batch. */
 static struct slice take_up_to(struct batch_stream *s, struct slice *rest, size_t len)
 {
-    struct slice taken = slice_of(rest->p, len - s->seen < rest->len ? len - s->seen : rest->len);
+    struct slice taken = slice_of(rest->p, min(len - s->seen, rest->len));
 
     *rest = slice_of(rest->p + taken.len, rest->len - taken.len);
     s->seen += taken.len;

@@ -123,7 +123,7 @@ uint64_t core_last_index(const struct core *c)
 
 uint64_t core_committed(const struct core *c)
 {
-    return c->commit < c->stored ? c->commit : c->stored; /* rule 10 */
+    return min(c->commit, c->stored); /* rule 10 */
 }
 
 uint64_t core_barrier(const struct core *c)
@@ -248,7 +248,7 @@ static void attach_entries_to_call(struct core *c, struct call *call, struct ent
             ? raft_malloc(1)
             : NULL; /* the library needs an allocation here, and frees it unless it sets RAFT_UPDATE_ENTRIES */
 
-    call->v = heap_alloc(c->heap, (n + 1) * sizeof(call->v[0]));
+    call->v = heap_array(c->heap, call->v[0], n + 1);
     call->entries = entries;
     call->n = n;
     call->first = first;
@@ -308,9 +308,7 @@ static bool prepare_submit_batch_call(struct core *c, struct call *call, struct 
  * again and again. So each time that one was too late, the next gets twice as long, until one has caught up. */
 static void adapt_catch_up_limits(struct core *c)
 {
-    for (int i = 0; i < c->voters.now.n; i++) {
-        const struct voter *v = &c->voters.now.v[i];
-
+    each (v, c->voters.now) {
         if (v->role == VOTER_VOTES)
             continue;
         if (core_catch_up_status(c, v->server_id) != RAFT_CATCH_UP_ABORTED)
@@ -393,9 +391,9 @@ static void ask_for_pre_votes(struct core *c, struct core_effects *out)
 
     m.request_vote.term++;
     m.request_vote.pre_vote = true;
-    for (int i = 0; i < voters->n; i++) {
-        m.server_id = (raft_id)voters->v[i].server_id;
-        if (voters->v[i].role == VOTER_VOTES && voters->v[i].server_id != c->server_id)
+    each (voter, *voters) {
+        m.server_id = (raft_id)voter->server_id;
+        if (voter->role == VOTER_VOTES && voter->server_id != c->server_id)
             e->pre_votes[out->n_messages++] = m;
     }
     out->messages = e->pre_votes;

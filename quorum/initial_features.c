@@ -42,8 +42,8 @@ enum err bootstrap_write(struct io *io, const char *dir, const struct initial_fe
     image = image_new(&g);
     for (int i = 0; i < FEATURE_COUNT; i++)
         feature_add(image, &g, FEATURES[i].name, initial_level(features, &FEATURES[i]));
-    for (int i = 0; i < users->n; i++)
-        image_replay(image, &g, &(struct meta_record){.type = RECORD_SCRAM, .scram = users->v[i]});
+    each_value (user, *users)
+        image_replay(image, &g, &(struct meta_record){.type = RECORD_SCRAM, .scram = user});
     image_seal(image);
     bytes_init(&out, io_heap(io));
     snapshot_start(&w, io_heap(io), image, NULL);
@@ -65,7 +65,7 @@ static void users_read(const struct image *image, struct arena *a, struct initia
 
     while (image_scrams_next(&w))
         n++;
-    v = arena_alloc(a, (size_t)n * sizeof(*v));
+    v = arena_array(a, *v, n);
     *out = (struct initial_users){.v = v};
     for (w = image_scrams_all(image); (s = image_scrams_next(&w)); out->n++)
         v[out->n] = (struct UserScramCredentialRecord){.name = arena_copy(a, s->scram.name),

@@ -407,9 +407,8 @@ bool messages_receive(struct messages *m, int32_t node, struct slice bytes, stru
     if (in->kind_case == QUORUM__MESSAGE__KIND_APPEND &&
         !(message_read_entries(in, &out->entries) && continues_log(m->core, in->append, &out->entries)))
         return report_invalid(m, node);
-    for (int i = 0; i < out->entries.n;
-         i++) /* with a wrong stamp in its log, this node wouldn't start again */
-        if (!stamps_fit_log(out->entries.v[i].batch, m->env->settings.cluster_id))
+    each (entry, out->entries) /* with a wrong stamp in its log, this node wouldn't start again */
+        if (!stamps_fit_log(entry->batch, m->env->settings.cluster_id))
             return report_invalid(m, node);
     convert_to_raft_message(m, node, in, &out->raft);
     if (in->kind_case == QUORUM__MESSAGE__KIND_APPEND_RESULT && in->append_result->rejected_index > 0 &&

@@ -250,7 +250,7 @@ enum err opening_load_and_choose_role(struct quorum_files *d, bool fetches, bool
     if (!err && !o->disk.observes)
         kafka_state_reserve_space(d->io, d->path);
     o->disk.epoch = o->state.epoch;
-    o->disk.voted = o->state.voted_id > 0 ? o->state.voted_id : 0;
+    o->disk.voted = max(o->state.voted_id, 0);
     if (err)
         opened_drop(o, &d->free_list);
     if (!err && !o->image) {

@@ -199,7 +199,7 @@ static void store_vote(struct quorum *q, bool has_changed)
 
     q->storing_ns += took_ns;
     if (has_changed)
-        q->ignores_pre_votes_until_ns = ended + (took_ns < most_ns ? took_ns : most_ns);
+        q->ignores_pre_votes_until_ns = ended + min(took_ns, most_ns);
 }
 
 static void apply_effects(struct quorum *q, const struct core_effects *fx)

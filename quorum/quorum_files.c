@@ -367,7 +367,7 @@ static int64_t required_end_offset(const struct quorum_files *d, const struct qu
 
     if (follows || d->reached == 0)
         return 0;
-    return d->reached > d->newest.offset ? d->reached : d->newest.offset;
+    return max(d->reached, d->newest.offset);
 }
 
 /* Writes the batches after weir-log-end again. Their sync may have failed in a process that couldn't truncate them any more. Then they are
@@ -375,7 +375,7 @@ static int64_t required_end_offset(const struct quorum_files *d, const struct qu
 static enum err rewrite_unsynced_batches(struct quorum_files *d)
 {
     const struct log_limits limits = {.up_to = log_end(d->log), .max_bytes = INT32_MAX, .min_one = true};
-    int64_t offset = d->reached > d->newest.offset ? d->reached : d->newest.offset;
+    int64_t offset = max(d->reached, d->newest.offset);
     struct log_range r;
     enum err err = E_OK;
 
@@ -641,7 +641,7 @@ static struct epoch_end find_epoch_up_to(const struct log *log, int32_t epoch)
 {
     const int32_t latest = epochs_latest(log_epochs(log));
 
-    return log_epoch_end(log, epoch < latest ? epoch : latest);
+    return log_epoch_end(log, min(epoch, latest));
 }
 
 /* Returns true if the reader has another batch before its offset. That is known only of committed batches, because later ones may still be
@@ -712,7 +712,7 @@ static enum err read_snapshot(struct quorum_files *d, struct quorum_read *r)
     r->range = (struct log_range){.file = file, .at = r->offset};
     if (rest <= 0)
         return E_POSITION_OUT_OF_RANGE;
-    r->range.len = (size_t)rest < r->max_bytes ? (size_t)rest : r->max_bytes;
+    r->range.len = min((size_t)rest, r->max_bytes);
     return E_OK;
 }
 

@@ -159,7 +159,7 @@ static void sync_end_if_due(struct storage *s)
         quorum_files_sync_end(&s->files);
     const int64_t ended = io_clock(s->env->io), pause_ns = END_SYNC_SHARE * (ended - began);
 
-    s->end_sync_due_ns = ended + (pause_ns > NS_PER_S ? pause_ns : NS_PER_S);
+    s->end_sync_due_ns = ended + max(pause_ns, NS_PER_S);
 }
 
 static enum err sync_writes(struct storage *s)

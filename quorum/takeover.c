@@ -16,7 +16,7 @@ static void refuse_feature(struct quorum_files *d, const struct image_feature *f
     char what[200];
 
     snprintf(what, sizeof(what), "the cluster has %.*s=%d, which this version of weir doesn't know",
-             (int)f->name.len, (const char *)f->name.p, f->level);
+             STR(f->name), f->level);
     (void)!quorum_files_record_error(d, E_UNSUPPORTED_VERSION, what);
 }
 
@@ -71,13 +71,13 @@ static void send_status(struct takeover *t, int32_t node)
 {
     const struct takeover_status *own = &t->election.own;
 
-    message_send(
-        t->env, node, own->epoch,
-        MESSAGE_TAKEOVER_STATUS(.end_offset = own->end.offset, .last_epoch = own->end.epoch,
-                                .has_voted = own->voted >= 0, .voted = own->voted >= 0 ? own->voted : 0,
-                                .leads = own->leads, .blocked = election_is_blocked(&t->election),
-                                .snapshot_source = t->fetch.source, .snapshot_offset = t->fetch.id.offset,
-                                .snapshot_position = t->fetch.position));
+    message_send(t->env, node, own->epoch,
+                 MESSAGE_TAKEOVER_STATUS(.end_offset = own->end.offset, .last_epoch = own->end.epoch,
+                                         .has_voted = own->voted >= 0, .voted = max(own->voted, 0),
+                                         .leads = own->leads, .blocked = election_is_blocked(&t->election),
+                                         .snapshot_source = t->fetch.source,
+                                         .snapshot_offset = t->fetch.id.offset,
+                                         .snapshot_position = t->fetch.position));
 }
 
 static void broadcast_status(struct takeover *t)

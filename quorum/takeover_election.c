@@ -110,8 +110,8 @@ static bool holds_for_majority(const struct takeover_election *e, int64_t now_ms
 {
     int n = 0;
 
-    for (int i = 0; i < e->voters.n; i++) {
-        const struct takeover_status *s = find_status(e, &e->voters.v[i], now_ms);
+    each (voter, e->voters) {
+        const struct takeover_status *s = find_status(e, voter, now_ms);
 
         n += s && holds(e, s);
     }

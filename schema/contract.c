@@ -223,7 +223,7 @@ struct contract contract_parse(struct arena *a, struct slice text)
     if (text.len == 0)
         return (struct contract){0};
 
-    const char *object = arena_printf(a, "{%.*s}", (int)text.len, (const char *)text.p);
+    const char *object = arena_printf(a, "{%.*s}", STR(text));
     const struct doc *d = doc_parse(a, SLICE(object), &(struct doc_options){.allows_nul = true}, NULL);
 
     return d ? contract_read(a, doc_get(d, METADATA.name), doc_get(d, RULE_SET.name))

@@ -14,7 +14,7 @@ static int compare_names(const void *left, const void *right)
 
 static const struct reference **sort_by_name(struct schema_work *w, const struct references *all)
 {
-    const struct reference **sorted = arena_alloc(w->arena, (size_t)all->n * sizeof(*sorted));
+    const struct reference **sorted = arena_array(w->arena, const struct reference *, all->n);
 
     for (int i = 0; i < all->n; i++)
         sorted[i] = &all->v[i];

@@ -26,8 +26,7 @@ static bool check_source(struct schema_work *w, enum schema_type type, const str
         const struct schema_import *import = &source->imports[i];
 
         if (import->schema->format != FORMATS[type])
-            return schema_fail(w, "the reference %.*s isn't of the type %s", (int)import->name.len,
-                               (const char *)import->name.p, NAMES[type]);
+            return schema_fail(w, "the reference %.*s isn't of the type %s", STR(import->name), NAMES[type]);
     }
     return true;
 }

@@ -310,11 +310,11 @@ static bool finish_own_queries(struct sql_session *session, bool ok, struct sql_
     struct sql_edits removals = {0};
     struct sql_error ignored;
 
-    for (int i = 0; i < queries->n; i++)
-        if (queries->v[i].is_private) {
-            *vector_add(session->heap, &own) = queries->v[i].definition;
+    each (query, *queries)
+        if (query->is_private) {
+            *vector_add(session->heap, &own) = query->definition;
             *vector_add(session->heap, &removals) =
-                (struct sql_edit){.kind = SQL_EDIT_QUERY, .name = queries->v[i].definition->id};
+                (struct sql_edit){.kind = SQL_EDIT_QUERY, .name = query->definition->id};
         }
     if (ok && !(ok = sql_tasks_run(&runner, own.v, own.n, e)))
         e->place = SLICE_NULL;

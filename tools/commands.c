@@ -102,7 +102,7 @@ static const char *subcommands_text(struct tool *t, const char *name)
 
 static void report_unknown_command(struct tool *t, const char *word)
 {
-    const char **names = arena_alloc(&t->arena, (size_t)commands_n * sizeof(*names));
+    const char **names = arena_array(&t->arena, const char *, commands_n);
     const char *near;
 
     for (int i = 0; i < commands_n; i++)
@@ -243,9 +243,9 @@ static bool parse_arguments(struct tool *t, const struct command *c)
     else
         parsed = flags_parse(&t->flags, c->flags, t->argc, t->argv, c->words, &t->arena, &why);
     if (!parsed && why.p[why.len - 1] == '.') /* the message already ends with advice */
-        tool_usage(t, "%.*s", (int)why.len, (char *)why.p);
+        tool_usage(t, "%.*s", STR(why));
     else if (!parsed)
-        tool_usage(t, "%.*s%s `weir %s --help` lists the flags", (int)why.len, (char *)why.p,
+        tool_usage(t, "%.*s%s `weir %s --help` lists the flags", STR(why),
                    why.p[why.len - 1] == '?' ? "" : ";", full_name(t, c->name, c->second));
     bytes_drop(&why);
     return parsed;

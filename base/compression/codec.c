@@ -296,7 +296,7 @@ static void snappy_compress_framed(struct slice in, struct bytes *out)
     put_be32(head + 8, 1);
     put_be32(head + 12, 1);
     while (in.len > 0) {
-        size_t n = in.len < SNAPPY_BLOCK_BYTES ? in.len : SNAPPY_BLOCK_BYTES, before = out->len;
+        size_t n = min(in.len, SNAPPY_BLOCK_BYTES), before = out->len;
         size_t len = snappy_max_compressed_length(n);
         uint8_t *to = bytes_more(out, 4 + len);
         ASSERT(snappy_compress((const char *)in.p, n, (char *)to + 4, &len) == SNAPPY_OK);
@@ -341,7 +341,7 @@ static void lz4_compress_frame(struct codec_cache *c, int level, struct slice in
     head[5] = 4 << 4;
     head[6] = (uint8_t)(xxh32(slice_of(head + 4, 2)) >> 8);
     while (in.len > 0) {
-        size_t n = in.len < LZ4_BLOCK_BYTES ? in.len : LZ4_BLOCK_BYTES, before = out->len;
+        size_t n = min(in.len, LZ4_BLOCK_BYTES), before = out->len;
         uint8_t *to = bytes_more(out, 4 + n);
         int len = lz4_compress_block(c, level, in.p, (int)n, to + 4,
                                      (int)n - 1); /* 0: the block is incompressible */

@@ -59,9 +59,9 @@ bool unpacker_has_capacity(const struct unpacker *u)
 static int count_jobs_at_once(struct io *io)
 {
     int by_cores = io_cores(io) / CORES_PER_JOB, by_memory = (int)(io_memory_max(io) >> 30) / GIB_PER_JOB;
-    int jobs = by_cores < by_memory ? by_cores : by_memory;
+    int jobs = min(by_cores, by_memory);
 
-    return jobs > 1 ? jobs : 1;
+    return max(jobs, 1);
 }
 
 struct unpacker *unpacker_new(struct io *io, struct pool *pool)

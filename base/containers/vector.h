@@ -2,9 +2,9 @@
  *
  *     VECTOR(struct row) rows = {0};
  *
- *     *vector_add(heap, &rows) = row;
- *     for (int i = 0; i < rows.n; i++)
- *         use(&rows.v[i]);
+ *     *vector_add(heap, &rows) = first_row;
+ *     each (row, rows)
+ *         use(row);
  *     vector_drop(heap, &rows);
  *
  * A struct that has an unnamed VECTOR member can itself be passed to these macros, and may have further

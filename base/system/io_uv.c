@@ -240,8 +240,8 @@ void io_uv_drop(struct io *io)
     }
     if (io->scheduler)
         scheduler_drop(io->scheduler, heap);
-    for (int i = 0; i < io->tickets.n; i++)
-        close(io->tickets.v[i].fd);
+    each (ticket, io->tickets)
+        close(ticket->fd);
     vector_drop(heap, &io->tickets);
     write_backs_drop(io);
     log_writer_end(io);

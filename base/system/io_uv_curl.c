@@ -175,7 +175,7 @@ static int status_of(const struct transfer *t)
 
 static size_t smaller(size_t a, size_t b)
 {
-    return a < b ? a : b;
+    return min(a, b);
 }
 
 /* A body that grew step by step would be copied, and take half as much again. */

@@ -319,7 +319,7 @@ static enum err read_names(DIR *dir, struct arena *a, struct names *names)
     return err_of_errno(errno);
 }
 
-enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
+enum err dir_list(struct io *io, const char *path, dir_cb visit, void *arg)
 {
     struct arena a;
     struct names names = {0};
@@ -333,8 +333,8 @@ enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
     closedir(dir);
     if (!err && names.n > 0) {
         qsort(names.v, (size_t)names.n, sizeof(*names.v), compare_names);
-        for (int i = 0; i < names.n; i++)
-            each(arg, names.v[i] + 1, names.v[i][0] == 'd');
+        each_value (name, names)
+            visit(arg, name + 1, name[0] == 'd');
     }
     arena_drop(&a);
     return err;

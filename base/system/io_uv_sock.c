@@ -158,7 +158,7 @@ static void on_readable(struct conn *c)
             c->paused = true;
             return;
         }
-        size_t want = buffer.len < budget ? buffer.len : budget;
+        size_t want = min(buffer.len, budget);
         ssize_t n = socket_receive(c->fd, buffer.p, want, c->loop->step_from, &s->arrived_at);
         if (n < 0 && errno == EINTR)
             continue;
@@ -237,7 +237,7 @@ static void advance_send_position(struct conn *c, size_t n)
 {
     c->sock->sent += (int64_t)n;
     while (n > 0) {
-        size_t left = part_len(&c->head->v[c->part]) - c->off, take = n < left ? n : left;
+        size_t left = part_len(&c->head->v[c->part]) - c->off, take = min(n, left);
         c->off += take;
         n -= take;
         complete_sent_outputs(c);
@@ -291,8 +291,7 @@ static ssize_t send_file_part(const struct conn *c)
     const struct part *p = &c->head->v[c->part];
     off_t at = p->at + (off_t)c->off;
     size_t left = p->len - c->off;
-    ssize_t n =
-        socket_send_file(c->fd, p->file->fd, at, left < WRITE_BYTES_PER_TURN ? left : WRITE_BYTES_PER_TURN);
+    ssize_t n = socket_send_file(c->fd, p->file->fd, at, min(left, WRITE_BYTES_PER_TURN));
 
     if (n == 0)
         errno = EIO; /* the file is shorter than the range to send */

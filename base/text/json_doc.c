@@ -115,7 +115,7 @@ static void merge_duplicates(struct doc *object)
 /* `items` are the members as they were read. */
 static bool index_members(struct parser *r, struct doc *object, const struct item *items)
 {
-    object->by_name = arena_alloc(r->arena, (size_t)object->n * sizeof(*object->by_name));
+    object->by_name = arena_array(r->arena, *object->by_name, object->n);
     sort_members(object);
 
     const struct doc *duplicate = find_duplicate(object);
@@ -206,7 +206,7 @@ static bool close_container(struct parser *r, int index, enum doc_kind kind)
 
     container->kind = kind;
     container->n = r->items.n - index - 1;
-    container->v = arena_alloc(r->arena, (size_t)container->n * sizeof(*container->v));
+    container->v = arena_array(r->arena, *container->v, container->n);
     for (int i = 0; i < container->n; i++)
         container->v[i] = items[i].doc;
     r->items.n = index + 1;

@@ -278,7 +278,7 @@ static int64_t hidden_work(const struct regex *r, const pcre2_callout_block *b)
     size_t longest = 0;
 
     if (len >= 4 && memcmp(item, "(?<", 3) == 0 && is_one_of(item[3], "=!")) /* each alternative walks back */
-        return (int64_t)(at < r->behind_max ? at : r->behind_max) * (1 + r->n_bars);
+        return (int64_t)min(at, r->behind_max) * (1 + r->n_bars);
     if (len < 2 || item[0] != '\\' || !is_one_of(item[1], "k123456789"))
         return 0;
     for (size_t i = 2; i < 2 * b->capture_top; i += 2)

@@ -27,7 +27,7 @@ bool slice_cut(struct slice *rest, uint8_t at, struct slice *head)
 
 struct slice slice_head(struct slice s, size_t max)
 {
-    return slice_of(s.p, s.len < max ? s.len : max);
+    return slice_of(s.p, min(s.len, max));
 }
 
 bool slice_is(struct slice s, const char *text)
@@ -87,10 +87,10 @@ int slice_edit_distance(struct slice a, struct slice b)
         row[0] = (int)i;
         for (size_t j = 1; j <= b.len; j++) {
             const int replaced = diagonal + (a.p[i - 1] != b.p[j - 1]);
-            const int shifted = (row[j] < row[j - 1] ? row[j] : row[j - 1]) + 1;
+            const int shifted = min(row[j], row[j - 1]) + 1;
 
             diagonal = row[j];
-            row[j] = replaced < shifted ? replaced : shifted;
+            row[j] = min(replaced, shifted);
         }
     }
     return row[b.len];

@@ -158,8 +158,7 @@ static void log_if_internal(const struct request *r, struct slice name, enum err
         return;
     if (why.len == 0)
         why = SLICE(err_text(err));
-    TRACE_CLIENT(r->net->net, r->peer, internal_topic_not_created, (int)name.len, (const char *)name.p,
-                 (int)why.len, (const char *)why.p);
+    TRACE_CLIENT(r->net->net, r->peer, internal_topic_not_created, STR(name), STR(why));
 }
 
 /* The client doesn't get the controller's errors. If its topic is still missing, its next request tries the creation again. */

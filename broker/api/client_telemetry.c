@@ -49,7 +49,7 @@ static void write_subscription(const struct telemetry_call *c, struct GetTelemet
     out->push_interval_ms = c->subscription.interval_ms;
     out->telemetry_max_bytes = payload_bytes_max(c->node);
     out->delta_temporality = true;
-    out->requested_metrics.v = arena_alloc(a, (size_t)metrics->n * sizeof(struct slice));
+    out->requested_metrics.v = arena_array(a, struct slice, metrics->n);
     out->requested_metrics.n = metrics->n;
     for (int i = 0; i < metrics->n; i++)
         out->requested_metrics.v[i] = arena_copy(a, metrics->v[i]);

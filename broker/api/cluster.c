@@ -30,7 +30,7 @@ void cluster_view_init(struct cluster_view *c, struct request *r)
     const struct image_broker *b;
 
     c->n = 0;
-    c->v = arena_alloc(&r->arena, image->brokers.count * sizeof(*c->v));
+    c->v = arena_array(&r->arena, *c->v, image->brokers.count);
     while ((b = image_brokers_next(&walk)))
         c->v[c->n++] = (struct node_view){.id = b->reg.id, .broker = b, .at = broker_endpoint(b, listener)};
     ASSERT(c->n == (int)image->brokers.count);
@@ -105,7 +105,7 @@ static struct ids list_offline_replicas(const struct cluster_view *c, struct are
         n += is_replica_offline(c, replicas, dirs, i);
     if (n == 0)
         return (struct ids){0};
-    v = arena_alloc(arena, (size_t)n * sizeof(*v));
+    v = arena_array(arena, *v, n);
     n = 0;
     for (int32_t i = 0; i < replicas.n; i++)
         if (is_replica_offline(c, replicas, dirs, i))
@@ -115,7 +115,7 @@ static struct ids list_offline_replicas(const struct cluster_view *c, struct are
 
 static struct ids filter_alive_brokers(const struct cluster_view *c, struct arena *arena, struct ids all)
 {
-    int32_t *v = arena_alloc(arena, (size_t)all.n * sizeof(*v));
+    int32_t *v = arena_array(arena, int32_t, all.n);
     int32_t n = 0;
 
     for (int32_t i = 0; i < all.n; i++)
@@ -206,8 +206,7 @@ static void add_brokers(struct request *r, const struct cluster_view *c, bool fe
     int32_t n = 0;
 
     PROTO_ARRAY_NEW(&r->arena, DescribeClusterResponse_DescribeClusterBroker, out->brokers, c->n);
-    for (int i = 0; i < c->n; i++) {
-        const struct node_view *b = &c->v[i];
+    each (b, *c) {
         if (!b->at || (b->broker->reg.fenced && !fenced_too))
             continue;
         out->brokers.v[n++] = (struct DescribeClusterResponse_DescribeClusterBroker){
@@ -310,10 +309,9 @@ static void add_registry_url(struct request *r)
 
     if (!node->registry_port || !registry_port_is_reachable(node->registry_port, r->peer))
         return;
-    for (int i = 0; i < out->brokers.n; i++)
-        if (out->brokers.v[i].broker_id == node->id)
-            out->schema_registry =
-                SLICE(registry_port_url(node->registry_port, out->brokers.v[i].host, &r->arena));
+    each (broker, out->brokers)
+        if (broker->broker_id == node->id)
+            out->schema_registry = SLICE(registry_port_url(node->registry_port, broker->host, &r->arena));
 }
 
 static void describe_brokers(struct request *r)

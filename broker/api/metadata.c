@@ -125,8 +125,8 @@ static bool has_topic_ids(const struct request *r)
 {
     const struct MetadataRequest *in = r->in;
 
-    for (int32_t i = 0; i < in->topics.n; i++)
-        if (!uuid_is_zero(in->topics.v[i].topic_id))
+    each (topic, in->topics)
+        if (!uuid_is_zero(topic->topic_id))
             return true;
     return false;
 }
@@ -155,12 +155,11 @@ static void collect_requested(struct request *r, bool ids, struct requested *req
 
     requested->n = 0;
     requested->ids = ids;
-    requested->v = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*requested->v));
-    requested->errors = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*requested->errors));
+    requested->v = arena_array(&r->arena, *requested->v, in->topics.n);
+    requested->errors = arena_array(&r->arena, *requested->errors, in->topics.n);
     io_random(r->net->node->io, &seed, sizeof(seed));
     map_init(&seen, r->net->node->heap, seed);
-    for (int32_t i = 0; i < in->topics.n; i++) {
-        const struct MetadataRequest_MetadataRequestTopic *t = &in->topics.v[i];
+    each (t, in->topics) {
         struct slice key = ids ? slice_of(t->topic_id.b, sizeof(t->topic_id.b)) : t->name;
         if ((ids && uuid_is_zero(t->topic_id)) || map_get(&seen, key))
             continue;
@@ -313,8 +312,8 @@ static bool is_request_valid(const struct request *r, bool ids)
 {
     const struct MetadataRequest *in = r->in;
 
-    for (int32_t i = 0; i < in->topics.n; i++)
-        if (!in->topics.v[i].name.p && (!ids || r->version < TOPIC_IDS_FROM))
+    each (topic, in->topics)
+        if (!topic->name.p && (!ids || r->version < TOPIC_IDS_FROM))
             return false;
     return !ids || r->version >= TOPIC_IDS_FROM;
 }

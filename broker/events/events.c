@@ -231,8 +231,8 @@ static void log_if_rebalance(struct event_history *h, const recorded_event *e)
     const struct slice member = e->names.n > 0 ? e->names.v[0] : SLICE("");
 
     if (slice_is(e->kind, EVENT_GROUP))
-        TRACE(container_of(h, struct events, history)->node->io, group_rebalances, (int)e->text.len,
-              e->text.p, member.len > 0 ? ": " : "", (int)member.len, member.p, (long long)e->count);
+        TRACE(container_of(h, struct events, history)->node->io, group_rebalances, STR(e->text),
+              member.len > 0 ? ": " : "", STR(member), (long long)e->count);
 }
 
 /* ---- start and stop ---- */

@@ -38,7 +38,7 @@ static struct slice printable(struct arena *a, struct slice text, size_t max)
 
     for (size_t i = 0; (i += utf8_printable_len(slice_of(s.p + i, s.len - i))) < s.len;)
         s.p[i] = '?';
-    return text.len > max ? SLICE(arena_printf(a, "%.*s...", (int)s.len, s.p)) : s;
+    return text.len > max ? SLICE(arena_printf(a, "%.*s...", STR(s))) : s;
 }
 
 static void encode(const recorded_event *e, struct bytes *out)
@@ -191,10 +191,10 @@ static void count_repetition(struct event_history *h, struct series *s, struct s
     for (int i = 0; i < newest.names.n && e.names.n < EVENT_NAMES_MAX; i++)
         if (!has_name(&e, newest.names.v[i]))
             names[e.names.n++] = newest.names.v[i];
-    for (int i = 0; i < before.topic_hashes.n; i++)
-        *vector_add(&a, &topics) = before.topic_hashes.v[i];
-    for (int i = 0; i < newest.topic_hashes.n; i++)
-        event_topics_add(&topics, &a, newest.topic_hashes.v[i]);
+    each_value (topic_hash, before.topic_hashes)
+        *vector_add(&a, &topics) = topic_hash;
+    each_value (topic_hash, newest.topic_hashes)
+        event_topics_add(&topics, &a, topic_hash);
     e.topic_hashes.v = topics.v;
     e.topic_hashes.n = topics.n;
     bytes_init(&sum, h->heap);
@@ -263,8 +263,7 @@ void event_history_tick(struct event_history *h, int64_t now_ms)
             continue;
         }
         bytes_drop(&s->counted);
-        s->due_ms =
-            now_ms + (now_ms - s->began_ms < SERIES_LONGEST_MS ? now_ms - s->began_ms : SERIES_LONGEST_MS);
+        s->due_ms = now_ms + min(now_ms - s->began_ms, SERIES_LONGEST_MS);
     }
 }
 

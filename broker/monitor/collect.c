@@ -123,7 +123,7 @@ static void collect_on_control_loop(struct msg *msg)
 
     record_queue_wait(s);
     s->n_nets = n->n_net;
-    s->nets = arena_alloc(&s->arena, (size_t)n->n_net * sizeof(struct net_loop *));
+    s->nets = arena_array(&s->arena, struct net_loop *, n->n_net);
     memcpy(s->nets, n->net, (size_t)n->n_net * sizeof(struct net_loop *));
     s->quorum = node_report_quorum(n);
     s->lacks_vote = control_lacks_vote(n->control);
@@ -156,7 +156,7 @@ static void follower_add(struct share *s, const struct replica *r, int64_t lag)
     f->partitions++;
     f->out_of_sync += !r->in_isr;
     f->lag += lag;
-    f->max_lag = lag > f->max_lag ? lag : f->max_lag;
+    f->max_lag = max(lag, f->max_lag);
 }
 
 static void collect_loaded_partition(struct share *s, const struct partition *p,
@@ -178,7 +178,7 @@ static void collect_loaded_partition(struct share *s, const struct partition *p,
     for (int i = 0; i < r->n && out->leads; i++) {
         int64_t lag = follower_lag(p, &r->followers[i]);
         follower_add(s, &r->followers[i], lag);
-        out->lag = lag > out->lag ? lag : out->lag;
+        out->lag = max(lag, out->lag);
     }
 }
 
@@ -300,8 +300,7 @@ static void merge_request_counts(struct collection *c, const struct share *s)
 {
     struct numbers *n = &c->numbers;
 
-    for (int i = 0; i < s->counts.apis.n; i++) {
-        const struct api_counts *from = &s->counts.apis.v[i];
+    each (from, s->counts.apis) {
         struct api_counts *to = n->apis;
         while (to < n->apis + n->n_apis && (to->key != from->key || to->origin != from->origin))
             to++;
@@ -311,8 +310,7 @@ static void merge_request_counts(struct collection *c, const struct share *s)
         }
         api_counts_merge(to, from);
     }
-    for (int i = 0; i < s->counts.errors.n; i++) {
-        const struct error_counts *from = &s->counts.errors.v[i];
+    each (from, s->counts.errors) {
         struct error_counts *to = n->errors;
         while (to < n->errors + n->n_errors && (to->key != from->key || to->code != from->code))
             to++;
@@ -344,7 +342,7 @@ static void merge_followers(struct numbers *n, const struct share *s)
         to->partitions += from->partitions;
         to->out_of_sync += from->out_of_sync;
         to->lag += from->lag;
-        to->max_lag = from->max_lag > to->max_lag ? from->max_lag : to->max_lag;
+        to->max_lag = max(from->max_lag, to->max_lag);
     }
 }
 
@@ -380,7 +378,7 @@ static void add_partition_to_totals(struct numbers *n, struct topic_numbers *t, 
     const bool is_behind = p->isr < p->n && is_under_replicated(p->isr, p->n, count_adding(n->image, p));
     t->led++;
     t->under_replicated += is_behind;
-    t->lag = p->lag > t->lag ? p->lag : t->lag;
+    t->lag = max(p->lag, t->lag);
     t->received_bytes += p->received_bytes;
     t->received_records += p->received_records;
     n->led++;
@@ -443,17 +441,17 @@ static void topics_merge(struct collection *c, int partitions)
     struct map names, ids;
 
     partitions += n->image ? (int)n->image->n_partitions : 0;
-    n->partitions = arena_alloc(&c->arena, (size_t)partitions * sizeof(*n->partitions));
-    n->topics = arena_alloc(&c->arena, (size_t)partitions * sizeof(*n->topics));
+    n->partitions = arena_array(&c->arena, *n->partitions, partitions);
+    n->topics = arena_array(&c->arena, *n->topics, partitions);
     map_init(&names, heap, (uint64_t)c->began_ns);
     map_init(&ids, heap, (uint64_t)c->began_ns);
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
         if (!s->back || s->partitions.n == 0)
             continue;
-        for (int i = 0; i < s->partitions.n; i++) {
+        each_value (partition, s->partitions) {
             struct partition_numbers *p = &n->partitions[n->n_partitions++];
-            *p = s->partitions.v[i];
+            *p = partition;
             if (!t || t->name.p != p->topic.p)
                 t = find_or_add_topic(c, &names, p->topic);
             add_partition_to_totals(n, t, p);
@@ -530,9 +528,9 @@ static void merge_shares(struct collection *c)
     }
     n->set_aside_bytes = c->of->node->set_aside_bytes;
     n->set_aside_committed_bytes = c->of->node->set_aside_committed_bytes;
-    n->syncs = arena_alloc(&c->arena, (size_t)(config_log_dirs(node->config).n + 1) * sizeof(*n->syncs));
-    n->apis = arena_alloc(&c->arena, (size_t)apis * sizeof(*n->apis));
-    n->errors = arena_alloc(&c->arena, (size_t)errors * sizeof(*n->errors));
+    n->syncs = arena_array(&c->arena, *n->syncs, config_log_dirs(node->config).n + 1);
+    n->apis = arena_array(&c->arena, *n->apis, apis);
+    n->errors = arena_array(&c->arena, *n->errors, errors);
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
         if (s->loop != c->of->loop)

@@ -150,17 +150,15 @@ static void add_consumer_members(struct group *g,
     g->state = from->group_state;
     g->protocol = SLICE("consumer");
     g->assignor = from->assignor_name;
-    for (int i = 0; i < from->members.n; i++) {
-        const struct ConsumerGroupDescribeResponse_Member *in = &from->members.v[i];
+    each (in, from->members) {
         struct member *m = vector_add(g->arena, &g->members);
 
         *m = (struct member){.id = in->member_id,
                              .instance = in->instance_id,
                              .client = in->client_id,
                              .host = in->client_host};
-        for (int k = 0; k < in->assignment.topic_partitions.n; k++) {
-            const struct ConsumerGroupDescribeResponse_TopicPartitions *t =
-                &in->assignment.topic_partitions.v[k];
+        each (topic_partition, in->assignment.topic_partitions) {
+            const struct ConsumerGroupDescribeResponse_TopicPartitions *t = topic_partition;
 
             assign(g, m, t->topic_name, t->partitions.v, t->partitions.n);
         }
@@ -177,9 +175,9 @@ static void add_classic_assignment(struct group *g, struct member *m, struct sli
     arena_init(&scratch, g->arena->heap, STATUS_BYTES_MAX);
     if (bytes.len >= 2 && !proto_decode_prefix(&ConsumerProtocolAssignment_type, 0,
                                                slice_of(bytes.p + 2, bytes.len - 2), &scratch, &in, &used))
-        for (int i = 0; i < in.assigned_partitions.n; i++)
-            assign(g, m, in.assigned_partitions.v[i].topic, in.assigned_partitions.v[i].partitions.v,
-                   in.assigned_partitions.v[i].partitions.n);
+        each (assigned_partition, in.assigned_partitions)
+            assign(g, m, assigned_partition->topic, assigned_partition->partitions.v,
+                   assigned_partition->partitions.n);
     arena_drop(&scratch);
 }
 
@@ -188,8 +186,7 @@ static void add_classic_members(struct group *g, const struct DescribeGroupsResp
     g->state = from->group_state;
     g->protocol = SLICE("classic");
     g->assignor = from->protocol_data;
-    for (int i = 0; i < from->members.n; i++) {
-        const struct DescribeGroupsResponse_DescribedGroupMember *in = &from->members.v[i];
+    each (in, from->members) {
         struct member *m = vector_add(g->arena, &g->members);
 
         *m = (struct member){.id = in->member_id,
@@ -205,14 +202,14 @@ static void add_share_rows(
     struct group *g,
     const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseGroup *from)
 {
-    for (int i = 0; i < from->topics.n; i++)
-        for (int k = 0; k < from->topics.v[i].partitions.n; k++) {
+    each (topic, from->topics)
+        each (partition, topic->partitions) {
             const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponsePartition *p =
-                &from->topics.v[i].partitions.v[k];
+                partition;
             const bool known = !p->error_code && p->lag >= 0;
 
             *vector_add(g->arena, &g->rows) =
-                (struct row){.offsets = {.topic = from->topics.v[i].topic_name,
+                (struct row){.offsets = {.topic = topic->topic_name,
                                          .partition = p->partition_index,
                                          .committed = p->error_code ? -1 : p->start_offset,
                                          .end = known ? count_add(p->start_offset, p->lag) : -1},
@@ -225,14 +222,12 @@ static void add_share_members(struct group *g, const struct ShareGroupDescribeRe
     g->state = from->group_state;
     g->protocol = SLICE("share");
     g->assignor = from->assignor_name;
-    for (int i = 0; i < from->members.n; i++) {
-        const struct ShareGroupDescribeResponse_Member *in = &from->members.v[i];
+    each (in, from->members) {
         struct member *m = vector_add(g->arena, &g->members);
 
         *m = (struct member){.id = in->member_id, .client = in->client_id, .host = in->client_host};
-        for (int k = 0; k < in->assignment.topic_partitions.n; k++) {
-            const struct ShareGroupDescribeResponse_TopicPartitions *t =
-                &in->assignment.topic_partitions.v[k];
+        each (topic_partition, in->assignment.topic_partitions) {
+            const struct ShareGroupDescribeResponse_TopicPartitions *t = topic_partition;
 
             assign(g, m, t->topic_name, t->partitions.v, t->partitions.n);
         }
@@ -259,10 +254,10 @@ static void assign_tasks(struct group *g, struct member *m, const subtopology *a
         ((int64_t)s->source_topics.n + s->repartition_source_topics.n) * tasks->partitions.n;
     if (g->task_partitions > TASK_PARTITIONS_MAX)
         return;
-    for (int i = 0; i < s->source_topics.n; i++)
-        assign(g, m, s->source_topics.v[i], tasks->partitions.v, tasks->partitions.n);
-    for (int i = 0; i < s->repartition_source_topics.n; i++)
-        assign(g, m, s->repartition_source_topics.v[i].name, tasks->partitions.v, tasks->partitions.n);
+    each_value (source_topic, s->source_topics)
+        assign(g, m, source_topic, tasks->partitions.v, tasks->partitions.n);
+    each (repartition_source_topic, s->repartition_source_topics)
+        assign(g, m, repartition_source_topic->name, tasks->partitions.v, tasks->partitions.n);
 }
 
 static void add_streams_members(struct group *g,
@@ -275,8 +270,7 @@ static void add_streams_members(struct group *g,
     g->protocol = SLICE("streams");
     g->assignor = from->assignor_name;
     sort(all, n, sizeof(*all), by_subtopology_id);
-    for (int i = 0; i < from->members.n; i++) {
-        const struct StreamsGroupDescribeResponse_Member *in = &from->members.v[i];
+    each (in, from->members) {
         struct member *m = vector_add(g->arena, &g->members);
 
         *m = (struct member){.id = in->member_id,
@@ -348,8 +342,8 @@ static void rows_write(struct json *j, const struct group *g)
 {
     int64_t lag = 0;
 
-    for (int i = 0; i < g->rows.n; i++)
-        lag = count_add(lag, g->rows.v[i].lag);
+    each (row, g->rows)
+        lag = count_add(lag, row->lag);
     json_int(j, "lag", lag);
     json_int(j, "partitionCount", g->rows.n);
     json_open(j, "partitions", '[');

@@ -52,7 +52,7 @@ static void add_piece_lag(const struct piece *p, struct group_numbers *g, int64_
             continue;
         g->partitions++;
         g->end += (uint64_t)end;
-        g->moved_ms = c->moved_ms > g->moved_ms ? c->moved_ms : g->moved_ms;
+        g->moved_ms = max(c->moved_ms, g->moved_ms);
         if (end <= c->offset)
             continue;
         if (__builtin_add_overflow(g->lag, end - c->offset, &g->lag))
@@ -168,7 +168,7 @@ static void start_summing_lags(struct record_ages *ages)
     l->next_copy = 0;
     for (int i = 0; i < l->n_copies; i++)
         series += (size_t)l->copies[i].series;
-    l->groups = arena_alloc(l->arena, series * sizeof(*l->groups));
+    l->groups = arena_array(l->arena, *l->groups, series);
     loop_post(l->net->loop, &l->step, sum_next_copy);
 }
 
@@ -184,7 +184,7 @@ static void want_ages(struct group_lag *l, struct offsets_copy *c, struct piece 
                 : NULL;
 
         if (age && !p->ages)
-            p->ages = arena_alloc(&c->arena, (size_t)p->n * sizeof(*p->ages));
+            p->ages = arena_array(&c->arena, *p->ages, p->n);
         if (age)
             p->ages[i] = age;
     }
@@ -312,7 +312,7 @@ void group_lag_start(struct group_lag *l)
                                       .deadline = loop_now(l->net->loop) + NS_PER_S};
     arena_init(&l->scratch, node->heap, SIZE_MAX);
     end_offsets_init(&l->ends, l->net, on_end_offsets_known);
-    l->copies = arena_alloc(&l->scratch, (size_t)n * sizeof(*l->copies));
+    l->copies = arena_array(&l->scratch, *l->copies, n);
     for (int32_t i = 0; i < n; i++) {
         const struct image_partition *p = image_partition(offsets, i);
 

@@ -16,7 +16,7 @@ enum {
 
 static int64_t larger(int64_t x, int64_t y)
 {
-    return x > y ? x : y;
+    return max(x, y);
 }
 
 /* ---- partitions and topics ---- */

@@ -108,8 +108,7 @@ static void share_groups_advance(struct lag_watch *w, const struct share_group_n
 
     histories_advance(&w->share_histories, n->lags.v, n->lags.n, FINDING_SHARE_GROUPS_BEHIND);
     memset(&w->share_groups, 0, sizeof(w->share_groups));
-    for (int i = 0; i < n->lags.n; i++) {
-        const struct group_numbers *g = &n->lags.v[i];
+    each (g, n->lags) {
         const struct lag_history *h = history_find(&w->share_histories, g);
 
         if (!row || !slice_eq(row->group, g->group)) {

@@ -290,7 +290,7 @@ struct status_get {
 static void send_combined_status(struct msg *call)
 {
     struct status_get *g = container_of(call, struct status_get, stop);
-    struct node_response *nodes = arena_alloc(&g->arena, ((size_t)g->n_queries + 1) * sizeof(*nodes));
+    struct node_response *nodes = arena_array(&g->arena, struct node_response, g->n_queries + 1);
     struct json j = {.out = &g->text};
 
     nodes[0] = (struct node_response){.node = g->monitor->node->id, .status = &g->own.out};
@@ -388,9 +388,8 @@ static void request_other_nodes(struct status_get *g, const struct image *image,
     const struct image_broker *b;
     const struct image_controller *k;
 
-    g->queries =
-        arena_alloc(&g->arena, (image->brokers.count + image->controllers.count + (size_t)q->n_voters) *
-                                   sizeof(*g->queries));
+    g->queries = arena_array(&g->arena, *g->queries,
+                             image->brokers.count + image->controllers.count + (size_t)q->n_voters);
     while ((b = image_brokers_next(&brokers)))
         if (b->reg.id != self)
             request_node_status(g, DIAL_BROKERS, b->reg.id);

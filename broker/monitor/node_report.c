@@ -63,7 +63,7 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
     out->limits_reached = limits_reached(node, now);
     out->metadata_damaged = trace_count(io_trace(node->io), TR_metadata_log_damaged) > 0;
     add_set_aside(r, s->set_aside);
-    out->offline_replicas.v = arena_alloc(&r->arena, (size_t)s->n_offline_replicas * sizeof(struct slice));
+    out->offline_replicas.v = arena_array(&r->arena, struct slice, s->n_offline_replicas);
     for (int i = 0; i < s->n_offline_replicas; i++)
         out->offline_replicas.v[out->offline_replicas.n++] = arena_copy(&r->arena, s->offline_replicas[i]);
     out->unconfirmed_set_aside = node->set_aside_bytes > node->set_aside_committed_bytes;
@@ -72,8 +72,8 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
     out->awaited_follower = node->awaited_follower;
     out->unknown_partitions = node->unknown_partitions;
     out->stray_partitions = node->stray_partitions;
-    out->full_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));
-    out->hanging_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));
+    out->full_log_dirs.v = arena_array(&r->arena, struct slice, s->n_dirs);
+    out->hanging_log_dirs.v = arena_array(&r->arena, struct slice, s->n_dirs);
     for (int i = 0; i < s->n_dirs; i++) {
         if (s->dirs[i].full)
             out->full_log_dirs.v[out->full_log_dirs.n++] = SLICE(s->dirs[i].path);
@@ -203,7 +203,7 @@ static void add_disks_and_threads(struct node_report *r, const struct numbers *n
     }
     out->unverified_replicas = n->damage.unverified_replicas;
     out->replicas_in_repair = n->damage.replicas_in_repair;
-    out->late_threads.v = arena_alloc(a, (size_t)n->n_loops * sizeof(struct slice));
+    out->late_threads.v = arena_array(a, struct slice, n->n_loops);
     for (int i = 0; i < n->n_loops; i++)
         if (n->loops[i].late)
             out->late_threads.v[out->late_threads.n++] = arena_copy(a, SLICE(n->loops[i].name));

@@ -22,7 +22,7 @@ const char *node_response_error(const struct node_response *r)
 static void nodes_fill(struct arena *a, struct view *v, const struct image *image,
                        const struct node_response *nodes, int n_nodes)
 {
-    v->brokers = arena_alloc(a, (size_t)n_nodes * sizeof(*v->brokers));
+    v->brokers = arena_array(a, *v->brokers, n_nodes);
     for (const struct node_response *r = nodes; r < nodes + n_nodes; r++) {
         struct view_broker *b = &v->brokers[v->n_brokers++];
 
@@ -42,7 +42,7 @@ static void voters_fill(struct arena *a, struct view *v, const struct numbers *n
 {
     const struct quorum_view *q = &n->quorum;
 
-    v->voters = arena_alloc(a, (size_t)q->n_voters * sizeof(*v->voters));
+    v->voters = arena_array(a, *v->voters, q->n_voters);
     for (int i = 0; i < q->n_voters; i++) {
         const struct view_broker *node = view_broker(v, q->voters[i]);
         int64_t caught_up_ms = node && node->controller_only && node->silent ? -1 : n->wall_ms;

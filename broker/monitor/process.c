@@ -64,7 +64,7 @@ static void read_thread_cpu(void *arg, const char *name, bool is_dir)
         return;
     if (t == out->threads + out->n_threads) {
         out->n_threads++;
-        snprintf(t->name, sizeof(t->name), "%.*s", (int)thread.len, (char *)thread.p);
+        snprintf(t->name, sizeof(t->name), "%.*s", STR(thread));
         t->cpu_seconds = 0;
     }
     t->cpu_seconds += cpu_seconds_from_stat(text);

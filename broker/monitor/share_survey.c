@@ -52,9 +52,9 @@ static void add_topic_lag(
     const struct image_topic *topic = image_topic_by_id(s->image, from->topic_id);
     struct group_numbers g = {0};
 
-    for (int i = 0; i < from->partitions.n; i++) {
+    each (partition, from->partitions) {
         const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponsePartition *p =
-            &from->partitions.v[i];
+            partition;
 
         if (p->error_code || p->lag < 0)
             continue;
@@ -107,7 +107,7 @@ static void call_this_broker(struct run *r, struct node_call *call)
 static void describe_more_groups(struct run *r)
 {
     const struct ListGroupsResponse *out = r->list.out;
-    const int n = out->groups.n < SHARE_SURVEY_GROUPS_MAX ? out->groups.n : SHARE_SURVEY_GROUPS_MAX;
+    const int n = min(out->groups.n, SHARE_SURVEY_GROUPS_MAX);
 
     while (r->next_group < n && r->pending <= CALLS_MAX &&
            loop_now(r->survey->net->loop) < r->survey->deadline) {

@@ -110,7 +110,7 @@ static struct troubles topic_troubles(const struct view *v, const struct image_t
         const enum trouble trouble = partition_trouble(v, t, (int32_t)i);
 
         all.partitions[trouble]++;
-        all.worst = trouble < all.worst ? trouble : all.worst;
+        all.worst = min(trouble, all.worst);
     }
     return all;
 }

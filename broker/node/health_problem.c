@@ -1,10 +1,11 @@
 #include "broker/node/health_problem.h"
+#include "base/words.h"
 
 static int64_t next_hold_ms(const struct health_problem *a, int64_t now_ms)
 {
     if (a->hold_ms == 0 || now_ms - a->since_ms > PROBLEM_RELAPSE_MS)
         return PROBLEM_HOLD_FIRST_MS;
-    return 2 * a->hold_ms < PROBLEM_HOLD_MAX_MS ? 2 * a->hold_ms : PROBLEM_HOLD_MAX_MS;
+    return min(2 * a->hold_ms, PROBLEM_HOLD_MAX_MS);
 }
 
 bool health_problem_observe(struct health_problem *a, bool symptom, int64_t now_ms)

@@ -174,7 +174,7 @@ static void warn_of_references(struct publisher *p, const struct config_entry *v
 {
     for (int i = 0; i < n; i++)
         if (config_has_reference(v[i].value))
-            TRACE(p->node->io, setting_ignored, (int)v[i].name.len, (char *)v[i].name.p,
+            TRACE(p->node->io, setting_ignored, STR(v[i].name),
                   "config providers work only in the settings file, so the value that it was to override "
                   "applies");
 }
@@ -222,10 +222,9 @@ static void publish_to_slot(struct publisher *p, struct image_slot *slot, struct
 
 static void wake_loops(struct publisher *p, bool all)
 {
-    for (int i = 0; i < p->slots.n; i++)
-        if ((all || p->slots.v[i]->serves_requests) &&
-            atomic_load_explicit(&p->slots.v[i]->newest, memory_order_relaxed))
-            loop_wake(p->slots.v[i]->loop);
+    each (slot, p->slots)
+        if ((all || (*slot)->serves_requests) && atomic_load_explicit(&(*slot)->newest, memory_order_relaxed))
+            loop_wake((*slot)->loop);
 }
 
 static void wake_all(struct timer *timer)
@@ -271,9 +270,9 @@ int64_t publisher_adopted_offset(const struct publisher *p)
 {
     int64_t lowest = INT64_MAX;
 
-    for (int i = 0; i < p->slots.n; i++)
-        if (p->slots.v[i]->serves_requests && p->slots.v[i]->adopted_offset < lowest)
-            lowest = p->slots.v[i]->adopted_offset;
+    each_value (slot, p->slots)
+        if (slot->serves_requests && slot->adopted_offset < lowest)
+            lowest = slot->adopted_offset;
     return lowest;
 }
 
@@ -319,8 +318,8 @@ void publisher_publish(struct publisher *p, struct image *image)
         image_diff(p->last, image, &ops);
     if (changed)
         config_renew(p, image);
-    for (int i = 0; i < p->slots.n; i++)
-        publish_to_slot(p, p->slots.v[i], image);
+    each_value (slot, p->slots)
+        publish_to_slot(p, slot, image);
     wake_loops_rate_limited(p);
     image_ref(image);
     if (p->last)
@@ -335,12 +334,12 @@ void publisher_stop(struct publisher *p)
 
 void publisher_drop(struct publisher *p)
 {
-    for (int i = 0; i < p->slots.n; i++) {
-        struct published *left = atomic_exchange_explicit(&p->slots.v[i]->newest, NULL, memory_order_acq_rel);
+    each (slot, p->slots) {
+        struct published *left = atomic_exchange_explicit(&(*slot)->newest, NULL, memory_order_acq_rel);
         if (left)
             copy_free(container_of(left, struct copy, pub));
-        if (p->slots.v[i]->now)
-            copy_free(container_of(p->slots.v[i]->now, struct copy, pub));
+        if ((*slot)->now)
+            copy_free(container_of((*slot)->now, struct copy, pub));
     }
     if (p->last)
         image_unref(p->last, p->free_list);

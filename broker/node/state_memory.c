@@ -29,6 +29,6 @@ void state_memory_report_refusal(struct state_memory *m, struct io *io, struct l
     }
     m->quiet_until_ns[kind] = loop_now(loop) + QUIET_S * NS_PER_S;
     TRACE(io, state_memory_full, kinds[kind].name, state_memory_max(io, kind) >> 20,
-          id.p ? ". The request was for " : "", (int)(id.len < ID_SHOWN_MAX ? id.len : ID_SHOWN_MAX),
+          id.p ? ". The request was for " : "", (int)min(id.len, ID_SHOWN_MAX),
           id.p ? (const char *)id.p : "");
 }

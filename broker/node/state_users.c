@@ -48,9 +48,7 @@ void state_use_read(const struct node *node, const struct image *image, struct a
         out[kind] = (struct state_use){.max = state_memory_max(node->io, LIMITS[kind])};
     if (!config_is_controller(node->config))
         out[ACCOUNT_METADATA].max = node->state_memory.metadata_max;
-    for (int i = 0; i < entries.n; i++) {
-        const struct state_entry *e = &entries.v[i];
-
+    each (e, entries) {
         out[e->kind].used += e->bytes;
         if (e->user.p && e->bytes > out[e->kind].largest.bytes)
             out[e->kind].largest = *e;

@@ -38,7 +38,7 @@ static int64_t attempt_timeout_ms(const struct controller_call *c)
 
     if (most > 0 && left > most)
         left = most;
-    return left > 1 ? left : 1;
+    return max(left, 1);
 }
 
 static enum err attempt_prepare(struct node_call *attempt)

@@ -58,8 +58,8 @@ void dial_renew_credentials(struct node *node, const struct config *c, enum dial
 void dial_format_address(char to[DIAL_TEXT_MAX], struct slice host, uint16_t port)
 {
     ASSERT(host.len <= DIAL_HOST_MAX);
-    (void)snprintf(to, DIAL_TEXT_MAX, memchr(host.p, ':', host.len) ? "[%.*s]:%u" : "%.*s:%u", (int)host.len,
-                   (const char *)host.p, port);
+    (void)snprintf(to, DIAL_TEXT_MAX, memchr(host.p, ':', host.len) ? "[%.*s]:%u" : "%.*s:%u", STR(host),
+                   port);
 }
 
 const struct endpoint *dial_broker_endpoint(const struct node *node, const struct image_broker *b)

@@ -29,8 +29,8 @@ struct topic_ends *end_offsets_topic(struct end_offsets *e, const struct image_t
     t = arena_alloc(&e->arena, sizeof(*t));
     t->topic = topic;
     t->partitions = topic->partitions.count;
-    t->wanted = arena_alloc(&e->arena, t->partitions * sizeof(*t->wanted));
-    t->end = arena_alloc(&e->arena, t->partitions * sizeof(*t->end));
+    t->wanted = arena_array(&e->arena, *t->wanted, t->partitions);
+    t->end = arena_array(&e->arena, *t->end, t->partitions);
     for (uint32_t i = 0; i < t->partitions; i++)
         t->end[i] = -1;
     t->name = arena_copy(&e->arena, topic->name);
@@ -58,12 +58,11 @@ int64_t end_offset(const struct topic_ends *t, int32_t partition)
 
 static void store_end_offsets(struct end_offsets *e, const struct ListOffsetsResponse *out)
 {
-    for (int32_t i = 0; i < out->topics.n; i++) {
-        struct topic_ends *t = map_get(&e->topics, out->topics.v[i].name);
+    each (topic, out->topics) {
+        struct topic_ends *t = map_get(&e->topics, topic->name);
 
-        for (int32_t j = 0; j < out->topics.v[i].partitions.n; j++) {
-            const struct ListOffsetsResponse_ListOffsetsPartitionResponse *p =
-                &out->topics.v[i].partitions.v[j];
+        each (partition, topic->partitions) {
+            const struct ListOffsetsResponse_ListOffsetsPartitionResponse *p = partition;
 
             if (topic_ends_has(t, p->partition_index) && !p->error_code && p->offset >= 0)
                 t->end[p->partition_index] = p->offset;

@@ -14,9 +14,9 @@ struct ages_of_leader {
 
 static struct ages_of_leader *find_or_add_leader(struct record_ages *a, int32_t id)
 {
-    for (int i = 0; i < a->leaders.n; i++)
-        if (a->leaders.v[i]->id == id)
-            return a->leaders.v[i];
+    each_value (leader, a->leaders)
+        if (leader->id == id)
+            return leader;
     struct ages_of_leader *l = *vector_add(a->arena, &a->leaders) = arena_alloc(a->arena, sizeof(*l));
     l->all = a;
     l->id = id;

@@ -140,8 +140,7 @@ static void set_timer(struct sender *s)
 
 static void set_due(struct send_item *item, int64_t retry_at_ms)
 {
-    deadline_set(&item->sender->deadlines, &item->due,
-                 retry_at_ms < item->timeout_at_ms ? retry_at_ms : item->timeout_at_ms);
+    deadline_set(&item->sender->deadlines, &item->due, min(retry_at_ms, item->timeout_at_ms));
     set_timer(item->sender);
 }
 

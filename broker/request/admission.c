@@ -175,7 +175,7 @@ size_t request_growth_left(const struct net_request *q)
 {
     int64_t left = q->growth_max - atomic_load(&q->grown);
 
-    return (size_t)(left > GROWTH_FREE ? left : GROWTH_FREE);
+    return (size_t)max(left, GROWTH_FREE);
 }
 
 void request_charge_to_conn(struct net_request *q)

@@ -26,8 +26,7 @@ static char *caller_text(char to[WHO_MAX], const struct principal *who, const st
     char ip[IP_TEXT_MAX], name[CLIENT_NAME_MAX];
 
     ip_text(peer->ip, ip);
-    (void)snprintf(to, WHO_MAX, "%.*s:%s from %s", (int)who->type.len, who->type.p,
-                   client_name_text(name, who->name), ip);
+    (void)snprintf(to, WHO_MAX, "%.*s:%s from %s", STR(who->type), client_name_text(name, who->name), ip);
     return to;
 }
 

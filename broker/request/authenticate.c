@@ -95,7 +95,7 @@ void login_frame_grow(struct conn *c)
     size_t left = q->r.frame.len - c->read;
 
     q->buf.len = c->read;
-    (void)bytes_more(&q->buf, left < c->read ? left : c->read);
+    (void)bytes_more(&q->buf, min(left, c->read));
     q->r.frame.p = q->buf.p;
     if (q->buf.capacity > c->login_frame_bytes)
         c->login_frame_bytes = q->buf.capacity;
@@ -150,7 +150,7 @@ bool identity_set_from_certificate(struct conn *c)
             c->authentication.name =
                 heap_copy(c->net->heap, slice_of(name.len ? name.p : (uint8_t *)"", name.len));
         else
-            TRACE_CLIENT(c->net, &c->peer, net_no_name_rule, (int)subject.len, (char *)subject.p);
+            TRACE_CLIENT(c->net, &c->peer, net_no_name_rule, STR(subject));
     }
     const char *why = ok ? login_refusal_reason(c, c->authentication.name) : NULL;
     if (why)
@@ -239,7 +239,7 @@ void sasl_handshake(struct request *r)
         err = authentication_handshake(&r->conn->authentication, rules, r->net->node->heap, in->mechanism,
                                        r->version == 0, loop_now(r->net->loop));
     out->error_code = err_wire(err);
-    out->mechanisms.v = arena_alloc(&r->arena, SASL_MECHANISMS * sizeof(*out->mechanisms.v));
+    out->mechanisms.v = arena_array(&r->arena, *out->mechanisms.v, SASL_MECHANISMS);
     for (int i = 0; i < SASL_MECHANISMS && rules; i++)
         if (sasl_is_enabled(rules, (enum sasl_mechanism)i))
             out->mechanisms.v[n++] = SLICE(sasl_name((enum sasl_mechanism)i));

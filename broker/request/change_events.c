@@ -10,8 +10,6 @@
 #include "proto/schema/OffsetDelete.h"
 #include "proto/schema/WriteTxnMarkers.h"
 
-#define TEXT(s) (int)(s).len, (const char *)(s).p
-
 /* What one request has changed. */
 struct change {
     const struct request *request;
@@ -34,7 +32,7 @@ static void add_partition(struct change *c, struct slice topic, int32_t index, c
 
     if (event_wants_name(&c->event))
         name = arena_printf(
-            &c->arena, "%.*s-%d%s", TEXT(topic), index,
+            &c->arena, "%.*s-%d%s", STR(topic), index,
             relation && offset >= 0 ? arena_printf(&c->arena, " %s offset %" PRId64, relation, offset) : "");
     add_topic(c, topic, SLICE(name));
 }
@@ -77,9 +75,7 @@ static bool is_repartition_topic(struct slice topic)
 /* After a timeout the leader has deleted the records, and only a follower is late. */
 static void tell_deleted_records(struct change *c, const struct DeleteRecordsResponse *out)
 {
-    for (int32_t i = 0; i < out->topics.n; i++) {
-        const struct DeleteRecordsResponse_DeleteRecordsTopicResult *t = &out->topics.v[i];
-
+    each (t, out->topics) {
         for (int32_t j = 0; j < t->partitions.n && !is_repartition_topic(t->name); j++) {
             const struct DeleteRecordsResponse_DeleteRecordsPartitionResult *p = &t->partitions.v[j];
 
@@ -98,12 +94,11 @@ static void tell_ended_transactions(struct change *c, const struct WriteTxnMarke
 
     if (!c->request->conn || c->request->conn->has_broker_client_id)
         return;
-    for (int32_t i = 0; i < in->markers.n; i++)
-        commits |= in->markers.v[i].transaction_result;
-    for (int32_t i = 0; i < out->markers.n; i++)
-        for (int32_t j = 0; j < out->markers.v[i].topics.n; j++) {
-            const struct WriteTxnMarkersResponse_WritableTxnMarkerTopicResult *t =
-                &out->markers.v[i].topics.v[j];
+    each (marker, in->markers)
+        commits |= marker->transaction_result;
+    each (marker, out->markers)
+        for (int32_t j = 0; j < marker->topics.n; j++) {
+            const struct WriteTxnMarkersResponse_WritableTxnMarkerTopicResult *t = &marker->topics.v[j];
 
             for (int32_t k = 0; k < t->partitions.n; k++)
                 if (!t->partitions.v[k].error_code)
@@ -119,9 +114,9 @@ static void tell_deleted_groups(struct change *c, const struct DeleteGroupsRespo
 {
     int n = 0;
 
-    for (int32_t i = 0; i < out->results.n; i++)
-        if (!out->results.v[i].error_code && n++ < REQUEST_EVENTS_MAX)
-            tell(c, "deleted group ", out->results.v[i].group_id);
+    each (result, out->results)
+        if (!result->error_code && n++ < REQUEST_EVENTS_MAX)
+            tell(c, "deleted group ", result->group_id);
     if (n > REQUEST_EVENTS_MAX)
         tell(c, "deleted further groups with the same request", SLICE_NULL);
 }

@@ -137,7 +137,7 @@ static void start_stopwatch(const struct conn *c, struct request *r)
 {
     const int64_t arrived_at = c->stream.sock.arrived_at > 0 ? c->stream.sock.arrived_at : r->received_at;
 
-    r->stopwatch.since = arrived_at > c->held_back_until ? arrived_at : c->held_back_until;
+    r->stopwatch.since = max(arrived_at, c->held_back_until);
     stopwatch_enter(&r->stopwatch, TIME_LOCAL, r->received_at);
 }
 
@@ -173,7 +173,7 @@ static void on_frame_complete(struct conn *c)
 /* Moves the bytes into `to` unless they were read there. */
 static size_t copy_unless_in_place(uint8_t *to, size_t want, struct slice in)
 {
-    size_t n = in.len < want ? in.len : want;
+    size_t n = min(in.len, want);
 
     if (to != in.p)
         memcpy(to, in.p, n);
@@ -258,7 +258,7 @@ static struct slice conn_get_buffer(struct sock *s)
         size_t len = c->reading->r.frame.len,
                capacity = c->reading->buf.capacity; /* smaller only before the login */
 
-        return slice_of(c->reading->r.frame.p + c->read, (len < capacity ? len : capacity) - c->read);
+        return slice_of(c->reading->r.frame.p + c->read, min(len, capacity) - c->read);
     }
     if (!may_read_next_request(c))
         return SLICE_NULL;
@@ -339,7 +339,7 @@ static void gather_response_parts(struct conn *c, struct net_request *first, int
     int n = 0;
 
     if (n_parts > first->n_parts) {
-        v = arena_alloc(&first->r.arena, (size_t)n_parts * sizeof(*v));
+        v = arena_array(&first->r.arena, *v, n_parts);
         list_each (it, &c->in_send) {
             struct net_request *q = container_of(it, struct net_request, r.link);
 

@@ -6,7 +6,7 @@ struct element_steps {
     struct net_request *request;
     int32_t at, n;
     void *state;
-    element_fn each;
+    element_fn visit;
     void (*done)(void *state);
 };
 
@@ -18,7 +18,7 @@ static void run_step(struct request *r)
     const int32_t end = r->conn && s->n - s->at > ELEMENTS_PER_STEP ? s->at + ELEMENTS_PER_STEP : s->n;
 
     while (s->at < end && !allowance_exceeded(r->arena.allowance))
-        s->each(r, s->at++, s->state);
+        s->visit(r, s->at++, s->state);
     if (allowance_exceeded(r->arena.allowance)) {
         request_respond(r);
     } else if (s->at >= s->n) {
@@ -43,12 +43,12 @@ static void on_step_due(struct msg *msg)
         request_continue(&q->r, run_step);
 }
 
-void request_for_each(struct request *r, int32_t n, void *state, element_fn each, void (*done)(void *state))
+void request_for_each(struct request *r, int32_t n, void *state, element_fn visit, void (*done)(void *state))
 {
     struct net_request *q = container_of(r, struct net_request, r);
 
     q->steps = arena_alloc(&r->arena, sizeof(*q->steps));
-    *q->steps = (struct element_steps){.request = q, .n = n, .state = state, .each = each, .done = done};
+    *q->steps = (struct element_steps){.request = q, .n = n, .state = state, .visit = visit, .done = done};
     run_step(r);
 }
 

@@ -44,7 +44,7 @@ static void override_add(struct io *io, struct heap *h, struct slice text, struc
 
 static int32_t lower_of(int32_t a, int32_t b)
 {
-    return a < b ? a : b;
+    return min(a, b);
 }
 
 /* As in Kafka, a controller counts its connections apart from the broker's, against the same settings. */
@@ -99,7 +99,7 @@ static int32_t connections_max(struct io *io, const struct config *c)
 
     if (max == INT32_MAX && memory < max) /* it isn't set */
         max = memory;
-    return (int32_t)(max < files ? max : files);
+    return (int32_t)min(max, files);
 }
 
 void net_limits_from_config(struct io *io, struct heap *h, const struct config *c, struct net_limits *out)

@@ -29,7 +29,7 @@ static void rate_init(struct rate *r, int32_t per_second)
 /* When the next connection is allowed. */
 static int64_t rate_due(const struct rate *r, int64_t now)
 {
-    return r->next > now ? r->next : now;
+    return max(r->next, now);
 }
 
 static void count_against_rate(struct rate *r, int64_t now)
@@ -159,7 +159,7 @@ static int64_t admission_due(const struct net_listener *d, int64_t now)
         return now;
     if (s->n_targets == 0)
         return INT64_MAX;
-    return own > all ? own : all;
+    return max(own, all);
 }
 
 static struct net *choose_net_loop(const struct conn *c)
@@ -342,7 +342,7 @@ enum err listeners_add(struct net_shared *s, struct net_loop *acceptor, struct l
     s->loop = acceptor->loop;
     s->acceptor = acceptor->net;
     if (!s->net_listeners)
-        s->net_listeners = heap_alloc(s->heap, NET_LISTENERS_MAX * sizeof(*s->net_listeners));
+        s->net_listeners = heap_array(s->heap, *s->net_listeners, NET_LISTENERS_MAX);
     err = net_listener_open(s, &s->net_listeners[s->n_net_listeners], v);
     s->n_net_listeners += !err;
     return err;
@@ -357,7 +357,7 @@ void listeners_close(struct net_shared *s)
 
 void listeners_set_net_loops(struct net_shared *s, struct net_loop *const *v, int n)
 {
-    struct net **targets = heap_alloc(s->heap, (size_t)n * sizeof(struct net *));
+    struct net **targets = heap_array(s->heap, struct net *, n);
 
     atomic_store(&s->serves, true);
     for (int i = 0; i < n; i++)

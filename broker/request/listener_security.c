@@ -36,7 +36,7 @@ static void read_session_lifetimes(struct listener_security *s, const struct sec
         (void)snprintf(name, sizeof(name), "%s.connections.max.reauth.ms", sasl_name((enum sasl_mechanism)i));
         ms = security_setting(settings, name) ? setting_as_number(settings, name)
                                               : setting_as_number(settings, "connections.max.reauth.ms");
-        s->session_ms[i] = ms > 0 ? ms : 0;
+        s->session_ms[i] = max(ms, 0);
     }
 }
 
@@ -58,7 +58,7 @@ static enum err check_keytab(struct io *io, const struct sasl_rules *rules, char
     bytes_init(&reason, io_heap(io));
     err = kerberos_check(io, sasl_kerberos(rules), &reason);
     if (err)
-        (void)snprintf(why, why_size, "GSSAPI: %.*s", (int)reason.len, (char *)reason.p);
+        (void)snprintf(why, why_size, "GSSAPI: %.*s", STR(reason));
     bytes_drop(&reason);
     return err ? E_INVALID_CONFIG : E_OK;
 }

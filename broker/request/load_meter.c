@@ -31,7 +31,7 @@ static int64_t mean_weight(const struct load_meter *m)
 /* How much of the time from `from_ms` to `to_ms` lies before the end of the counter's pause. */
 static int64_t pause_within(const struct load_counter *c, int64_t from_ms, int64_t to_ms)
 {
-    const int64_t end = c->throttled_until_ms < to_ms ? c->throttled_until_ms : to_ms;
+    const int64_t end = min(c->throttled_until_ms, to_ms);
 
     return end > from_ms ? end - from_ms : 0;
 }

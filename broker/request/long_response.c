@@ -158,8 +158,8 @@ static struct long_response *response_new(struct net *net, const struct request 
 
 static void response_free(struct long_response *a)
 {
-    for (int i = 0; i < a->pages.n; i++)
-        bytes_drop(&a->pages.v[i]);
+    each (page, a->pages)
+        bytes_drop(page);
     vector_drop(a->net->heap, &a->pages);
     heap_free(a->net->heap, a->who_type.p);
     heap_free(a->net->heap, a->who_name.p);

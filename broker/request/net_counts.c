@@ -64,9 +64,9 @@ void api_counts_merge(struct api_counts *to, const struct api_counts *from)
 
 static struct error_counts *find_or_add_error_counts(struct net_counts *c, int16_t key, int16_t code)
 {
-    for (int i = 0; i < c->errors.n; i++)
-        if (c->errors.v[i].key == key && c->errors.v[i].code == code)
-            return &c->errors.v[i];
+    each (error, c->errors)
+        if (error->key == key && error->code == code)
+            return error;
     if (c->errors.n < ERROR_ROWS_MAX)
         *vector_add(c->heap, &c->errors) = (struct error_counts){.key = key, .code = code};
     return &c->errors.v[c->errors.n - 1];

@@ -125,8 +125,7 @@ static void write_denial(const struct request *r, const struct denial *d, const 
         name = client_name_text(buffer, x->last_name);
     (void)snprintf(to, PROTO_MESSAGE_MAX,
                    "%.*s:%s lacks the right %s on the %s%s%s; `weir acls` lists and grants rights",
-                   (int)r->principal->type.len, (const char *)r->principal->type.p,
-                   client_name_text(user, r->principal->name),
+                   STR(r->principal->type), client_name_text(user, r->principal->name),
                    operations_text(x->denied[d->type], operations), d->noun, name ? " " : "",
                    name ? name : "");
 }

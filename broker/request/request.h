@@ -164,19 +164,19 @@ void request_resume_connection(struct request *r, int64_t busy_ns);
 /* Calls `run` for a request that has paused its connection, and then resumes the connection. `run` may end
  * the request, or pause the connection again. r->conn must exist. */
 void request_continue(struct request *r, void (*run)(struct request *r));
-/* request_for_each() works through a long list of a request without blocking the loop. It calls each() for
+/* request_for_each() works through a long list of a request without blocking the loop. It calls visit() for
  * the indexes 0 to n - 1, and then done(). A handler may use it only before the handler has waited for
  * anything.
  * Loop:   after every ELEMENTS_PER_STEP calls there is a pause, in which the loop serves other connections. A
  *         request without a connection runs without such pauses.
- * Memory: r->net->image can change in a pause, so each() must keep no pointer into the image. What each()
+ * Memory: r->net->image can change in a pause, so visit() must keep no pointer into the image. What visit()
  *         keeps must come from r->arena.
  * Order:  the connection's next request isn't read until done() has returned.
  * Ends:   if the connection closes or the request exceeds its memory limit, the request ends and done() isn't
  *         called. */
 enum { ELEMENTS_PER_STEP = 512 };
 typedef void (*element_fn)(struct request *r, int32_t index, void *state);
-void request_for_each(struct request *r, int32_t n, void *state, element_fn each, void (*done)(void *state));
+void request_for_each(struct request *r, int32_t n, void *state, element_fn visit, void (*done)(void *state));
 /* Returns the name of the user who is charged for the request's memory, quotas and CPU time. That is the
  * logged-in user, unless the request names another payer (metadata/payer.h). */
 static inline struct slice request_payer(const struct request *r)

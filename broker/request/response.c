@@ -180,9 +180,9 @@ void request_free(struct net_request *q)
 {
     struct net *net = q->net;
 
-    for (int i = 0; i < q->r.ranges.n; i++)
-        if (q->r.ranges.v[i].file)
-            file_unref(q->r.ranges.v[i].file);
+    each (range, q->r.ranges)
+        if (range->file)
+            file_unref(range->file);
     held_files_add(&q->files, -q->files.n);
     if (q->load)
         load_end_request(q);
@@ -225,7 +225,7 @@ void request_count(struct net_request *q)
 static void set_throttle_time_field(struct request *r)
 {
     const struct proto_field *f = proto_field_find(r->handler->out, "throttleTimeMs");
-    const int32_t ms = r->throttle_ms > r->payer_wait_ms ? r->throttle_ms : r->payer_wait_ms;
+    const int32_t ms = max(r->throttle_ms, r->payer_wait_ms);
 
     if (f)
         memcpy((char *)r->out + f->offset, &ms, sizeof(ms));
@@ -238,11 +238,8 @@ static void split_into_parts(struct net_request *q, const struct proto_cuts *cut
         most = 2 * cuts->n + 1 + pages + q->r.ranges.n, n = 0, range = 0;
     size_t at = 0;
 
-    q->parts =
-        most <= PARTS_INLINE ? q->inline_parts : arena_alloc(&q->r.arena, (size_t)most * sizeof(*q->parts));
-    for (int i = 0; i < cuts->n; i++) {
-        const struct proto_cut *cut = &cuts->v[i];
-
+    q->parts = most <= PARTS_INLINE ? q->inline_parts : arena_array(&q->r.arena, *q->parts, most);
+    each (cut, *cuts) {
         if (cut->at > at)
             q->parts[n++] =
                 (struct part){.mem = slice_of(q->encoded.p + at, cut->at - at), .len = cut->at - at};

@@ -223,7 +223,7 @@ static void read_identity(struct identity_query *a, const struct NodeIdentityRes
     m->loaded = out->loaded;
     m->holder = NULL;
     if (out->holder.p) {
-        snprintf(a->holder, sizeof(a->holder), "%.*s", (int)out->holder.len, (const char *)out->holder.p);
+        snprintf(a->holder, sizeof(a->holder), "%.*s", STR(out->holder));
         m->holder = a->holder;
     }
     if (out->error_code) {
@@ -237,12 +237,10 @@ static void read_identity(struct identity_query *a, const struct NodeIdentityRes
         mark_incompatible(a, why);
     } else if (out->cluster_id.len) {
         m->state = MACHINE_MEMBER;
-        snprintf(a->cluster_id, sizeof(a->cluster_id), "%.*s", (int)out->cluster_id.len,
-                 (const char *)out->cluster_id.p);
+        snprintf(a->cluster_id, sizeof(a->cluster_id), "%.*s", STR(out->cluster_id));
         m->cluster_id = a->cluster_id;
     } else if (f->self >= 0 && !slice_eq(out->voters, SLICE(f->voters))) {
-        snprintf(why, sizeof(why), "was started with another list of machines: %.*s", (int)out->voters.len,
-                 (const char *)out->voters.p);
+        snprintf(why, sizeof(why), "was started with another list of machines: %.*s", STR(out->voters));
         mark_incompatible(a, why);
     } else {
         m->state = MACHINE_EMPTY;
@@ -383,8 +381,8 @@ static void machines_add(struct forming *f)
     const struct config_voter *voters = config_voters(c, &n);
 
     f->self = -1;
-    f->v = heap_alloc(f->node.heap, (size_t)(n + servers.n) * sizeof(*f->v));
-    f->machines = heap_alloc(f->node.heap, (size_t)(n + servers.n) * sizeof(*f->machines));
+    f->v = heap_array(f->node.heap, *f->v, n + servers.n);
+    f->machines = heap_array(f->node.heap, *f->machines, n + servers.n);
     for (int i = 0; i < n; i++) {
         dial_format_address(name, SLICE(voters[i].host), voters[i].port);
         machine_add(f, voters[i].id, name);

@@ -149,7 +149,7 @@ static bool read_machine(struct presets_builder *f, enum config_id id, struct sl
             f,
             "%s must be host names or addresses, separated by commas, each with :PORT if the controller "
             "there doesn't listen on %d; \"%.*s\" is neither",
-            config_row(id)->name, CONTROLLER_PORT, (int)text.len, (const char *)text.p);
+            config_row(id)->name, CONTROLLER_PORT, STR(text));
         return false;
     }
     e->host = arena_str(f->arena, host);
@@ -292,7 +292,7 @@ static const char *host_port(struct presets_builder *f, const char *host, unsign
 
 static void add_replication_presets(struct presets_builder *f, int n)
 {
-    const int copies = n < 3 ? n : 3, needed = n < 2 ? n : 2;
+    const int copies = min(n, 3), needed = min(n, 2);
 
     add_preset(f, "offsets.topic.replication.factor=%d", copies);
     add_preset(f, "transaction.state.log.replication.factor=%d", copies);
@@ -349,7 +349,7 @@ static void add_single_node_presets(struct presets_builder *f)
 
 static void add_topic_presets(struct presets_builder *f)
 {
-    add_preset(f, "default.replication.factor=%d", f->n < 3 ? f->n : 3);
+    add_preset(f, "default.replication.factor=%d", min(f->n, 3));
     if (f->n >= 3)
         add_preset(f, "min.insync.replicas=2");
     add_replication_presets(f, f->n);
@@ -564,8 +564,7 @@ static void host_add(struct presets_builder *f, const char **list, struct slice 
     uint8_t ip[IP_BYTES];
 
     if (host.len)
-        *list = arena_printf(f->arena, "%s,%s:%.*s", *list, ip_parse(host, ip) ? "IP" : "DNS", (int)host.len,
-                             (const char *)host.p);
+        *list = arena_printf(f->arena, "%s,%s:%.*s", *list, ip_parse(host, ip) ? "IP" : "DNS", STR(host));
 }
 
 /* All names by which a client or another node may connect. */

@@ -10,7 +10,7 @@ const char *ordinal_expand(struct arena *a, const char *text, int ordinal)
     while (slice_cut(&rest, '{', &plain)) {
         int64_t base = 0;
 
-        done = arena_printf(a, "%s%.*s", done, (int)plain.len, (const char *)plain.p);
+        done = arena_printf(a, "%s%.*s", done, STR(plain));
         if (!slice_cut(&rest, '}', &inside))
             break;
         if (memchr(inside.p, '+', inside.len) && slice_cut(&inside, '+', &number) &&

@@ -53,7 +53,7 @@ static void build_broker_registration(struct server *s)
     for (int i = 0; i < FEATURE_COUNT; i++)
         r->features.v[i] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURES[i].name),
                                                                       FEATURES[i].min, FEATURES[i].max};
-    r->log_dirs.v = arena_alloc(&s->arena, (size_t)s->log_dirs.n * sizeof(struct uuid));
+    r->log_dirs.v = arena_array(&s->arena, struct uuid, s->log_dirs.n);
     for (int i = 0; i < s->log_dirs.n; i++)
         if (!s->log_dirs.dirs[i].offline)
             r->log_dirs.v[r->log_dirs.n++] = s->log_dirs.dirs[i].meta.directory_id;
@@ -96,7 +96,7 @@ void server_report_cordoned(struct server *s, const struct image *image)
     if (!self || self->reg.epoch != s->broker_epoch ||
         image_feature(image, FEATURE_METADATA) < METADATA_VERSION_CORDONED)
         return;
-    dirs = heap_alloc(s->node.heap, (size_t)s->log_dirs.n * sizeof(*dirs));
+    dirs = heap_array(s->node.heap, *dirs, s->log_dirs.n);
     for (int i = 0; i < s->log_dirs.n; i++)
         if (!s->log_dirs.dirs[i].offline && config_is_cordoned(config, i))
             dirs[n++] = s->log_dirs.dirs[i].meta.directory_id;

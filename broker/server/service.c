@@ -23,7 +23,7 @@ static int count_other_nodes(const struct server *s, const struct image *image)
         n += c->reg.id != s->node.id && !image_broker(image, c->reg.id);
     (void)config_voters(s->node.config, &voters);
     voters -= config_is_controller(s->node.config);
-    return voters > n ? voters : n; /* a new cluster's other voters may not have registered yet */
+    return max(voters, n); /* a new cluster's other voters may not have registered yet */
 }
 
 static const char *describe_start(const struct server *s)

@@ -77,7 +77,7 @@ static void start_controller_net_loops(struct server *s)
     struct node *n = &s->node;
 
     n->net_shared = net_shared_new(n, &s->limits, handler_find);
-    n->net = heap_alloc(n->heap, FIRST_SERVING_LOOP * sizeof(struct net_loop *));
+    n->net = heap_array(n->heap, struct net_loop *, FIRST_SERVING_LOOP);
     for (; n->n_net < FIRST_SERVING_LOOP; n->n_net++)
         n->net[n->n_net] = net_loop_start(s, n->n_net);
     for (int i = 0; i < s->n_listeners; i++)

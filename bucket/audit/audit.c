@@ -1,7 +1,6 @@
 #include "bucket/audit/audit.h"
 #include "bucket/store/jobs.h"
 #include <stdio.h>
-#include <sys/param.h>
 
 enum {
     PACK_LISTS = 16, /* one for each first digit of their folders */
@@ -120,7 +119,7 @@ static enum err note_if_lost(struct auditor *x, const struct bucket_call *c, enu
     io_lock(x->io);
     note_cause(x, c);
     if (range_is_lost(range))
-        loss = (struct lost_offsets){MIN(range->first, loss.first), MAX(range->end, loss.end), range->object};
+        loss = (struct lost_offsets){min(range->first, loss.first), max(range->end, loss.end), range->object};
     *range = loss;
     io_unlock(x->io);
     return E_OK;
@@ -152,7 +151,7 @@ static enum err audit_page(struct bucket_call *c, void *state, int i)
 
         if (!p)
             continue;
-        const int64_t first = MAX(run->first, p->runs_from);
+        const int64_t first = max(run->first, p->runs_from);
         x->n_offsets[index_of(x, p)] += (uint64_t)(run->end - first);
         err = note_if_lost(x, c, check_object(x, c, &run->index.id),
                            &x->result->partitions[index_of(x, p)].runs,
@@ -166,8 +165,8 @@ static enum err audit_page(struct bucket_call *c, void *state, int i)
 static enum err note_if_tier_lost(struct auditor *x, const struct bucket_call *c, enum err err,
                                   const struct point_partition *p, struct lost_offsets loss)
 {
-    loss.first = MAX(loss.first, p->start);
-    loss.end = MIN(loss.end, p->runs_from);
+    loss.first = max(loss.first, p->start);
+    loss.end = min(loss.end, p->runs_from);
     return note_if_lost(x, c, err, &x->result->partitions[index_of(x, p)].tiered, loss);
 }
 
@@ -247,12 +246,12 @@ enum err audit_point(struct bucket_call *c, const struct object_filter *listed,
     const size_t n_partitions = (size_t)point->partitions.n;
     struct auditor x = {.listed = listed,
                         .io = bucket_io(c->bucket),
-                        .n_offsets = arena_alloc(a, n_partitions * sizeof(*x.n_offsets)),
+                        .n_offsets = arena_array(a, *x.n_offsets, n_partitions),
                         .result = out,
                         .arena = a};
     enum err err;
 
-    *out = (struct audit){.partitions = arena_alloc(a, n_partitions * sizeof(*out->partitions))};
+    *out = (struct audit){.partitions = arena_array(a, *out->partitions, n_partitions)};
     point_choice_init(&x.choice, c, point, chosen, n);
     if (!(err = audit_snapshot(&x, c, point)) &&
         !(err = bucket_for_each(c, x.choice.pages.n, audit_page, &x)) &&

@@ -1,20 +1,19 @@
 #include "bucket/audit/filter.h"
 #include "base/containers/map.h"
-#include <sys/param.h>
 
 enum { BYTES_PER_OBJECT = 32, OBJECTS_MIN = 2048 };
 
 void object_filter_init(struct object_filter *f, struct bucket_call *c, int64_t expected_objects,
                         size_t bytes_max, int probes_max)
 {
-    const uint64_t objects = (uint64_t)MAX(expected_objects, OBJECTS_MIN);
-    const size_t bytes = MIN(objects, bytes_max / BYTES_PER_OBJECT) * BYTES_PER_OBJECT;
+    const uint64_t objects = (uint64_t)max(expected_objects, OBJECTS_MIN);
+    const size_t bytes = min(objects, bytes_max / BYTES_PER_OBJECT) * BYTES_PER_OBJECT;
     const uint64_t best_probes = bytes * 8 / objects * 2 / 3; /* they set half of all bits */
 
     *f = (struct object_filter){.heap = c->heap,
                                 .bits = heap_alloc(c->heap, bytes),
                                 .n_bits = 8 * bytes,
-                                .n_probes = (int)MIN(MAX(best_probes, 1), (uint64_t)probes_max)};
+                                .n_probes = (int)min(max(best_probes, 1), (uint64_t)probes_max)};
     io_random(bucket_io(c->bucket), &f->seed, sizeof(f->seed));
 }
 

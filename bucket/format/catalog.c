@@ -6,7 +6,6 @@
  *              list of the bytes of the producers' snapshot */
 #include "base/check.h"
 #include "bucket/format/encoding.h"
-#include <sys/param.h>
 
 /* With full packs, a page of a catalog stands for 4 GiB. */
 enum { TAIL_RUNS_MAX = 256, EPOCH_ROW_BYTES = 12 };
@@ -16,9 +15,9 @@ static struct run_page summarize(const struct run *v, int n)
     struct run_page page = {.first = n ? v[0].first : 0, .max_timestamp = -1, .n_runs = n};
 
     for (int i = 0; i < n; i++) {
-        page.first = MIN(page.first, v[i].first);
-        page.end = MAX(page.end, v[i].end);
-        page.max_timestamp = MAX(page.max_timestamp, v[i].max_timestamp);
+        page.first = min(page.first, v[i].first);
+        page.end = max(page.end, v[i].end);
+        page.max_timestamp = max(page.max_timestamp, v[i].max_timestamp);
         page.bytes += v[i].bytes;
     }
     return page;
@@ -131,8 +130,8 @@ static void decode_catalog(struct decoder *d, void *out)
     x->start = decode_natural(d, 8);
     x->end = decode_natural(d, 8);
     decode_vector(d, &x->pages, PAGE_SUMMARY_BYTES);
-    for (int i = 0; i < x->pages.n; i++)
-        x->pages.v[i] = decode_page_summary(d);
+    each (page, x->pages)
+        *page = decode_page_summary(d);
     decode_runs(d, &x->tail);
     decode_require(d, catalog_has_no_gap(x));
     decode_vector(d, &x->epochs, EPOCH_ROW_BYTES);
@@ -166,9 +165,9 @@ static void encode_catalog(const struct tier_catalog *x, struct bytes *to)
     encode_pages(to, x->pages.v, x->pages.n);
     runs_encode(x->tail.v, x->tail.n, to);
     encode_int(to, 4, x->epochs.n);
-    for (int i = 0; i < x->epochs.n; i++) {
-        encode_int(to, 4, x->epochs.v[i].epoch);
-        encode_int(to, 8, x->epochs.v[i].start);
+    each (epoch, x->epochs) {
+        encode_int(to, 4, epoch->epoch);
+        encode_int(to, 8, epoch->start);
     }
     encode_slice(to, x->producers);
 }
@@ -235,7 +234,7 @@ enum err tier_catalog_trim(struct bucket_call *c, struct object_stamp stamp, str
         epochs++;
     vector_remove(&catalog->epochs, 0, epochs);
     if (catalog->epochs.n > 0)
-        catalog->epochs.v[0].start = MAX(catalog->epochs.v[0].start, start);
+        catalog->epochs.v[0].start = max(catalog->epochs.v[0].start, start);
     catalog->start = start;
     if (start > catalog->end)
         *catalog = (struct tier_catalog){
@@ -249,21 +248,21 @@ int64_t tier_catalog_bytes(const struct tier_catalog *catalog)
 {
     int64_t bytes = summarize(catalog->tail.v, catalog->tail.n).bytes;
 
-    for (int i = 0; i < catalog->pages.n; i++)
-        bytes += catalog->pages.v[i].bytes;
+    each (page, catalog->pages)
+        bytes += page->bytes;
     return bytes;
 }
 
-static bool visit_runs(const struct runs *runs, int64_t offset, run_fn each, void *arg)
+static bool visit_runs(const struct runs *runs, int64_t offset, run_fn visit, void *arg)
 {
     for (int i = count_runs_below(runs, offset); i < runs->n; i++)
-        if (!each(arg, &runs->v[i]))
+        if (!visit(arg, &runs->v[i]))
             return false;
     return true;
 }
 
 enum err tier_catalog_walk(struct bucket_call *c, const struct tier_catalog *catalog, int64_t offset,
-                           run_fn each, void *arg)
+                           run_fn visit, void *arg)
 {
     enum err err = E_OK;
     bool more = true;
@@ -276,10 +275,10 @@ enum err tier_catalog_walk(struct bucket_call *c, const struct tier_catalog *cat
             continue;
         arena_reset(&a);
         err = tier_page_read(c, &catalog->pages.v[i], &a, &runs);
-        more = !err && visit_runs(&runs, offset, each, arg);
+        more = !err && visit_runs(&runs, offset, visit, arg);
     }
     arena_drop(&a);
     if (more)
-        visit_runs(&catalog->tail, offset, each, arg);
+        visit_runs(&catalog->tail, offset, visit, arg);
     return err;
 }

@@ -14,7 +14,6 @@
 #include "base/check.h"
 #include "bucket/format/encoding.h"
 #include "proto/batch.h"
-#include <sys/param.h>
 
 enum { RUN_BYTES = 36 + OBJECT_REF_BYTES, BLOCK_ROW_BYTES = 28, ABORTED_ROW_BYTES = 32 };
 
@@ -73,9 +72,7 @@ static void decode_blocks(struct decoder *d, const struct run *run, struct run_i
 
     decode_require(d, offset == run->first);
     decode_vector(d, &x->blocks, BLOCK_ROW_BYTES);
-    for (int i = 0; i < x->blocks.n; i++) {
-        struct run_block *b = &x->blocks.v[i];
-
+    each (b, x->blocks) {
         *b = (struct run_block){.first = offset, .ref = {.id = run->index.id, .at = (uint32_t)at}};
         b->end = offset = decode_natural(d, 8);
         b->max_timestamp = (int64_t)decode_int(d, 8);
@@ -97,9 +94,7 @@ static void decode_index(struct decoder *d, void *out)
     x->partition = (int32_t)decode_natural(d, 4);
     decode_blocks(d, read->run, x);
     decode_vector(d, &x->aborted, ABORTED_ROW_BYTES);
-    for (int i = 0; i < x->aborted.n; i++) {
-        struct aborted *a = &x->aborted.v[i];
-
+    each (a, x->aborted) {
         a->producer_id = (int64_t)decode_int(d, 8);
         a->first = decode_natural(d, 8);
         a->last = decode_natural(d, 8);
@@ -138,7 +133,7 @@ enum err run_read_blocks(struct bucket_call *c, const struct run_block *v, int n
     if (n == 0)
         return E_OK;
     const size_t at = v[0].ref.at, len = v[n - 1].ref.at + v[n - 1].ref.len - at;
-    bytes_more(to, len < PACK_BYTES ? len : PACK_BYTES); /* so that it needn't grow while the bytes arrive */
+    bytes_more(to, min(len, PACK_BYTES)); /* so that it needn't grow while the bytes arrive */
     for (int attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
         const enum err err = bucket_get(c, object_name(&v[0].ref.id, name), (int64_t)at, len, to);
         bool intact = !err && to->len == len;
@@ -178,8 +173,8 @@ enum err runs_read(struct bucket_call *c, const struct run *v, int n, struct byt
     char name[BUCKET_NAME_MAX];
 
     for (int i = 0; i < n; i++) {
-        at = MIN(at, v[i].index.at - v[i].bytes);
-        end = MAX(end, v[i].index.at + v[i].index.len);
+        at = min(at, v[i].index.at - v[i].bytes);
+        end = max(end, v[i].index.at + v[i].index.len);
     }
     for (int attempt = 0; attempt < READ_ATTEMPTS && err == E_CORRUPT_MESSAGE; attempt++) {
         err = bucket_get(c, object_name(&v[0].index.id, name), at, end - at, to);
@@ -264,16 +259,16 @@ static void add_batch(struct pack_writer *w, const struct batch_view *batch)
     struct run_block *block = w->index.blocks.n ? &w->index.blocks.v[w->index.blocks.n - 1] : NULL;
 
     if (!block)
-        w->run.first = w->run.end = MIN(w->run.first, batch->base_offset);
+        w->run.first = w->run.end = min(w->run.first, batch->base_offset);
     w->disordered |= batch->base_offset < w->run.end;
     if (!block || block->ref.len + batch->len > BLOCK_BYTES) {
         block = vector_add(w->heap, &w->index.blocks);
         *block = (struct run_block){.max_timestamp = -1, .ref.at = (uint32_t)w->content.len};
     }
     block->end = w->run.end = batch->last_offset + 1;
-    block->max_timestamp = MAX(block->max_timestamp, batch->max_timestamp);
+    block->max_timestamp = max(block->max_timestamp, batch->max_timestamp);
     block->ref.len += (uint32_t)batch->len;
-    w->run.max_timestamp = MAX(w->run.max_timestamp, batch->max_timestamp);
+    w->run.max_timestamp = max(w->run.max_timestamp, batch->max_timestamp);
     w->run.bytes += (uint32_t)batch->len;
     bytes_add(&w->content, batch->p, batch->len);
 }

@@ -86,8 +86,8 @@ static void encode_version_2(struct bytes *to, const struct restore_point *x)
     encode_int(to, 4, x->lineage);
     encode_slice(to, x->partial_why);
     encode_id(to, &x->last_complete);
-    for (int i = 0; i < x->partitions.n; i++)
-        n_stale += x->partitions.v[i].is_stale;
+    each (partition, x->partitions)
+        n_stale += partition->is_stale;
     encode_int(to, 4, n_stale);
     for (int i = 0; i < x->partitions.n; i++)
         if (x->partitions.v[i].is_stale)
@@ -138,8 +138,8 @@ static void decode_point(struct decoder *d, void *out)
         decode_require(d, !__builtin_add_overflow(bytes, p->bytes, &bytes));
     }
     decode_vector(d, &x->pages, PAGE_SUMMARY_BYTES);
-    for (int i = 0; i < x->pages.n; i++)
-        x->pages.v[i] = decode_page_summary(d);
+    each (page, x->pages)
+        *page = decode_page_summary(d);
     if (d->version > FORMAT_VERSION)
         decode_version_2(d, x);
     for (int i = 0; i < x->snapshot.n; i++)
@@ -169,8 +169,8 @@ static enum err write_once(struct bucket_call *c, const struct restore_point *po
     encode_int(&b, 4, point->generation);
     encode_ref(&b, point->snapshot.n > 0 ? point->snapshot.v : &(struct object_ref){0});
     encode_int(&b, 4, point->partitions.n);
-    for (int i = 0; i < point->partitions.n; i++)
-        encode_partition(&b, &point->partitions.v[i]);
+    each (partition, point->partitions)
+        encode_partition(&b, partition);
     encode_pages(&b, point->pages.v, point->pages.n);
     if (point->lineage || point_is_partial(point) || point->snapshot.n > 1 || b.len > DOCUMENT_BYTES_MAX) {
         version = 2;
@@ -270,18 +270,18 @@ static enum err sort_out_unconfirmed(struct bucket_call *c, const struct point_i
 {
     int n = 0;
 
-    for (int i = 0; i < ids->n; i++) {
-        const struct object_id receipt = point_receipt(&ids->v[i]);
+    each (id, *ids) {
+        const struct object_id receipt = point_receipt(id);
         const bool is_listed = listed->n > 0 && bsearch(&receipt, listed->v, (size_t)listed->n,
                                                         sizeof(receipt), point_ids_compare);
         const enum err err = is_listed ? E_OK : object_check_exists(c, &receipt);
 
         if (err == E_NOENT)
-            *vector_add(a, &ids->unconfirmed) = ids->v[i];
+            *vector_add(a, &ids->unconfirmed) = *id;
         else if (err && !object_is_lost(err)) /* an archived receipt is one */
             return err;
         else
-            ids->v[n++] = ids->v[i];
+            ids->v[n++] = *id;
     }
     ids->n = n;
     if (listed->n > 0)

@@ -35,9 +35,9 @@ static void sort_runs(struct runs *runs)
 
     if (runs->n > 1)
         qsort(runs->v, (size_t)runs->n, sizeof(*runs->v), compare_runs);
-    for (int i = 0; i < runs->n; i++)
-        if (runs->v[i].first < runs->v[i].end && (n == 0 || compare_runs(&runs->v[n - 1], &runs->v[i])))
-            runs->v[n++] = runs->v[i];
+    each (run, *runs)
+        if (run->first < run->end && (n == 0 || compare_runs(&runs->v[n - 1], run)))
+            runs->v[n++] = *run;
     runs->n = n;
 }
 
@@ -51,11 +51,12 @@ static struct runs runs_of_partition(const struct runs *sorted, const struct poi
 
 struct runs *point_assign_runs(const struct restore_point *point, struct runs all, struct arena *a)
 {
-    struct runs *each = arena_alloc(a, (size_t)point->partitions.n * sizeof(*each));
+    struct runs *each = arena_array(a, struct runs, point->partitions.n);
 
     sort_runs(&all);
     for (int i = 0; i < point->partitions.n; i++)
-        each[i] = runs_of_partition(&all, &point->partitions.v[i]);
+        each
+            [i] = runs_of_partition(&all, &point->partitions.v[i]);
     return each;
 }
 
@@ -167,7 +168,7 @@ enum err point_read_runs(struct bucket_call *c, const struct restore_point *poin
     const struct runs sorted = {
         .v = (struct run *)arena_copy(a, slice_of(x.runs.v, (size_t)x.runs.n * sizeof(*x.runs.v))).p,
         .n = x.runs.n};
-    *out = arena_alloc(a, (size_t)x.choice.n * sizeof(**out));
+    *out = arena_array(a, **out, x.choice.n);
     for (int i = 0; i < x.choice.n; i++) {
         const struct point_partition *p = point_choice_at(&x.choice, i);
 

@@ -12,7 +12,6 @@
 #include "bucket/format/encoding.h"
 #include "bucket/format/point.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { RECEIPT_VERSION = 2, SUMMARY_AT = OBJECT_HEADER_BYTES + 2, SUMMARY_BYTES = 33 };
 enum { SCOPE_BYTES = 2, NAME_BYTES = 16 };
@@ -84,9 +83,8 @@ struct disk_hashes disk_hashes_of(const struct image *image, struct arena *a)
     struct disk_hashes disks = {0};
 
     for (const struct image_broker *b; (b = image_brokers_next(&brokers));)
-        for (int i = 0; i < b->reg.dirs.n; i++)
-            *vector_add(a, &disks) =
-                (uint32_t)xxh3_64(slice_of(b->reg.dirs.v[i].b, sizeof(b->reg.dirs.v[i].b)));
+        each (dir, b->reg.dirs)
+            *vector_add(a, &disks) = (uint32_t)xxh3_64(slice_of(dir->b, sizeof(dir->b)));
     if (disks.n > 1)
         qsort(disks.v, (size_t)disks.n, sizeof(*disks.v), compare_hashes);
     return disks;
@@ -110,9 +108,9 @@ static void encode_summary(struct bytes *to, const char *name, const struct rest
     int64_t bytes = 0;
     int n_stale = 0;
 
-    for (int i = 0; i < point->partitions.n; i++) {
-        bytes += point->partitions.v[i].bytes;
-        n_stale += point->partitions.v[i].is_stale;
+    each (partition, point->partitions) {
+        bytes += partition->bytes;
+        n_stale += partition->is_stale;
     }
     encode_int(to, 1, point_is_partial(point));
     encode_int(to, 4, point->lineage);
@@ -137,9 +135,9 @@ enum err receipt_write(struct bucket_call *c, const struct restore_point *point)
     encode_int(&b, 1, r->is_broken);
     encode_int(&b, 8, r->renewal_credit);
     encode_int(&b, 4, point->pages.n);
-    for (int i = 0; i < point->pages.n; i++) {
-        encode_int(&b, 1, point->pages.v[i].scope.bits);
-        encode_int(&b, 1, point->pages.v[i].scope.prefix);
+    each (page, point->pages) {
+        encode_int(&b, 1, page->scope.bits);
+        encode_int(&b, 1, page->scope.prefix);
     }
     encode_int(&b, 4, r->names.known_from);
     encode_int(&b, 4, r->names.n);
@@ -149,8 +147,8 @@ enum err receipt_write(struct bucket_call *c, const struct restore_point *point)
         encode_int(&b, 4, r->names.v[i].last_point);
     }
     encode_int(&b, 4, r->disks.n);
-    for (int i = 0; i < r->disks.n; i++)
-        encode_int(&b, 4, r->disks.v[i]);
+    each_value (disk, r->disks)
+        encode_int(&b, 4, disk);
     const enum err err = put_sealed(c, name, &b);
     bytes_drop(&b);
     return err;
@@ -189,23 +187,21 @@ static void decode_receipt(struct decoder *d, void *out)
     r->renewal_credit = (int64_t)decode_int(d, 8);
     decode_require(d, r->renewal_credit > INT64_MIN / 2 && r->renewal_credit < INT64_MAX / 2);
     decode_vector(d, &x->scopes, SCOPE_BYTES);
-    for (int i = 0; i < x->scopes.n; i++) {
-        struct page_scope *s = &x->scopes.v[i];
-
+    each (s, x->scopes) {
         s->bits = (uint8_t)decode_int(d, 1);
         s->prefix = (uint8_t)decode_int(d, 1);
         decode_require(d, s->bits <= PAGE_SCOPE_BITS_MAX && s->prefix >> s->bits == 0);
     }
     r->names.known_from = (uint32_t)decode_int(d, 4);
     decode_vector(d, &r->names, NAME_BYTES);
-    for (int i = 0; i < r->names.n; i++) {
-        r->names.v[i].name_hash = decode_int(d, 8);
-        r->names.v[i].id_hash = (uint32_t)decode_int(d, 4);
-        r->names.v[i].last_point = (uint32_t)decode_int(d, 4);
+    each (name, r->names) {
+        name->name_hash = decode_int(d, 8);
+        name->id_hash = (uint32_t)decode_int(d, 4);
+        name->last_point = (uint32_t)decode_int(d, 4);
     }
     decode_vector(d, &r->disks, 4);
-    for (int i = 0; i < r->disks.n; i++)
-        r->disks.v[i] = (uint32_t)decode_int(d, 4);
+    each (disk, r->disks)
+        *disk = (uint32_t)decode_int(d, 4);
 }
 
 /* A reader does without hints that it can't use. */

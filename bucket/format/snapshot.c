@@ -2,7 +2,6 @@
 #include "bucket/format/snapshot.h"
 #include "bucket/format/encoding.h"
 #include "metadata/snapshot.h"
-#include <sys/param.h>
 
 enum { IMAGE_LIMIT_MIN = 1 << 30 };
 
@@ -47,7 +46,7 @@ enum err bucket_snapshot_read(struct bucket_call *c, const struct snapshot_parts
                               struct image **out)
 {
     const size_t limit =
-        heap_used(fl->heap) + (size_t)MAX(io_memory_max(bucket_io(c->bucket)) / 2, IMAGE_LIMIT_MIN);
+        heap_used(fl->heap) + (size_t)max(io_memory_max(bucket_io(c->bucket)) / 2, IMAGE_LIMIT_MIN);
     const struct object_id *first = parts->n > 0 ? &parts->v[0].id : &(struct object_id){0};
     struct bytes b = {.heap = c->heap};
     struct snapshot_reader r;

@@ -13,7 +13,7 @@ static bool refuse_log(struct restore *r, const struct restored_partition *p)
         "Others have written to %.*s-%d or deleted from it since the restore began, as Kafka "
         "allows. To keep the topic as it is, remove its setting " SETTING_RESTORE_POINT ". To get the "
         "point's records, restore it under another name with --topic and --as.",
-        TEXT(p->topic->wanted.name), p->saved.index);
+        STR(p->topic->wanted.name), p->saved.index);
 }
 
 /* Sets p->found, unless the log has nothing to check. Returns why it must be tried again. */
@@ -62,8 +62,8 @@ static bool find_last_batch(struct restore *r, struct restored_partition *p)
     while (is_being_filled(p->topic) && p->topic->was_begun && !p->topic->is_tiered && goal_end(p) > 0) {
         struct refusal why =
             restore_refusal_of(p->leader < 0 ? E_LEADER_NOT_AVAILABLE : read_last_batch(r, p));
-        const char *subject = arena_printf(&r->scratch, "%.*s-%d can't be checked",
-                                           TEXT(p->topic->wanted.name), p->saved.index);
+        const char *subject =
+            arena_printf(&r->scratch, "%.*s-%d can't be checked", STR(p->topic->wanted.name), p->saved.index);
 
         why.is_temporary |= why.err == E_REPLICA_NOT_AVAILABLE || why.err == E_CORRUPT_MESSAGE;
         why.is_temporary |= why.err == E_CLUSTER_AUTHORIZATION_FAILED; /* the topic has just opened */
@@ -105,9 +105,9 @@ static void plan_comparison(struct download *d, struct restored_partition *p)
         return;
     if (batch_view(p->last_batch, &extra) == E_OK)
         compare_batch(d, p, &extra);
-    for (int i = 0; i < p->runs.n; i++)
-        if (p->runs.v[i].first <= last)
-            download_add(d, p, &(struct runs){.v = &p->runs.v[i], .n = 1}, last);
+    each (run, p->runs)
+        if (run->first <= last)
+            download_add(d, p, &(struct runs){.v = run, .n = 1}, last);
     if (ranges_contain(&p->lost, last)) /* its original is lost by now */
         p->is_foreign = false;
 }

@@ -84,8 +84,7 @@ const char *restore_list_names(struct restore *r, const struct topic_list *topic
     const char *names = "";
 
     for (int i = 0; i < at_most(topics->n, NAMES_SHOWN); i++)
-        names =
-            arena_printf(&r->arena, "%s%s%.*s", names, i > 0 ? ", " : "", TEXT(topics->v[i]->wanted.name));
+        names = arena_printf(&r->arena, "%s%s%.*s", names, i > 0 ? ", " : "", STR(topics->v[i]->wanted.name));
     return topics->n > NAMES_SHOWN ? arena_printf(&r->arena, "%s and %d more", names, topics->n - NAMES_SHOWN)
                                    : names;
 }

@@ -60,11 +60,11 @@ static void note_stale_partitions(struct restore *r)
 
         if (topic && (restore_find_topic(r, topic->name) || topic_is_internal(topic->name)) &&
             n++ < STALE_SHOWN)
-            names = arena_printf(&r->scratch, "%s%s%.*s-%d", names, n > 1 ? ", " : "", TEXT(topic->name),
+            names = arena_printf(&r->scratch, "%s%s%.*s-%d", names, n > 1 ? ", " : "", STR(topic->name),
                                  p->index);
     }
     restore_note(r, "This point is partial: %.*s. It may have only a part of a transaction.",
-                 TEXT(r->point.partial_why));
+                 STR(r->point.partial_why));
     if (n > 0)
         restore_note(r,
                      "These partitions are stale, so they lack their newest records, or all: %s%s. Groups' "
@@ -198,7 +198,7 @@ bool restore_choose_point(struct restore *r, const struct object_id *given)
     if (r->plan.is_partial && r->o.refuses_partial && !r->plan.has_begun)
         return restore_fail(r, E_INVALID_REQUEST,
                             "Point %u is partial: %.*s. `--point %u` restores what it has.",
-                            point_number(&id), TEXT(r->point.partial_why), point_number(&id));
+                            point_number(&id), STR(r->point.partial_why), point_number(&id));
     if (r->plan.is_partial)
         note_stale_partitions(r);
     if (r->needs_audit)

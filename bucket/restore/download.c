@@ -6,9 +6,9 @@ enum { FLUSH_BYTES = 48 << 20, FLUSH_RUNS = 16 << 10 };
 
 void download_add(struct download *d, struct restored_partition *p, const struct runs *runs, int64_t from)
 {
-    for (int i = 0; i < runs->n; i++)
-        if (runs->v[i].end > from)
-            run_reader_add(&d->reader, d->restore->heap, (struct wanted_run){.run = &runs->v[i], .owner = p});
+    each (run, *runs)
+        if (run->end > from)
+            run_reader_add(&d->reader, d->restore->heap, (struct wanted_run){.run = run, .owner = p});
 }
 
 /* Returns the end of the last lost range that begins at or before `offset`, or 0. */
@@ -109,7 +109,7 @@ bool download_run(struct download *d)
 }
 
 /* A coordinator, too, gives up at a batch that it can't read. */
-void download_each_record(struct download *d, const struct batch_view *batch, record_fn each)
+void download_each_record(struct download *d, const struct batch_view *batch, record_fn visit)
 {
     struct restore *r = d->restore;
     struct record_iter it;
@@ -118,7 +118,7 @@ void download_each_record(struct download *d, const struct batch_view *batch, re
 
     record_iter_open(&it, r->heap, r->codecs, batch, RECORD_BYTES_MAX);
     while (!(err = record_next(&it, &record)))
-        each(d, batch, &record);
+        visit(d, batch, &record);
     record_iter_close(&it);
     if (err != E_EOF)
         restore_fail(r, err, "The point has an unreadable batch of groups or schemas, at offset %lld.",

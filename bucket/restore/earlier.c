@@ -29,9 +29,7 @@ bool restore_plan_finished(struct restore *r)
 
     if (!restore_update_topics(r))
         return false;
-    for (int i = 0; i < r->topics.n; i++) {
-        struct restored_topic *t = r->topics.v[i];
-
+    each_value (t, r->topics) {
         if (t->state == TOPIC_MISSING)
             *vector_add(&r->arena, &missing) = t;
         else if (!t->has_old_epoch)
@@ -46,7 +44,7 @@ bool restore_plan_finished(struct restore *r)
         restore_note(r,
                      "`weir restore --topic %.*s --cluster-id %.*s --point %u` brings one back. If its name "
                      "is taken or refused, add `--as NAME`.",
-                     TEXT((missing.n > 0 ? missing : taken).v[0]->wanted.name), TEXT(r->point.cluster_id),
+                     STR((missing.n > 0 ? missing : taken).v[0]->wanted.name), STR(r->point.cluster_id),
                      point_number(&r->point.id));
     end_finished_plan(r);
     return true;
@@ -79,7 +77,7 @@ void restore_refuse_other_point(struct restore *r, struct slice label, int stage
                      "The restore of %s into this cluster has finished. Single topics of another point come "
                      "with `weir restore --topic NAME --cluster-id %.*s --point %u`. Another restore of a "
                      "whole cluster first needs " DELETE_PROGRESS ".",
-                     begun, TEXT(r->point.cluster_id), point_number(&r->point.id));
+                     begun, STR(r->point.cluster_id), point_number(&r->point.id));
     else
         restore_fail(r, E_INVALID_REQUEST,
                      "This restore has begun with %s, and no other point can continue it. If that point has "

@@ -8,8 +8,7 @@ static const char *advise(struct restore *r, const struct topic_list *failed)
     bool has_loss = false, has_closed = false, has_uncreated = false;
     struct bytes text = {.heap = r->heap};
 
-    for (int i = 0; i < failed->n; i++) {
-        const struct restored_topic *t = failed->v[i];
+    each_value (t, *failed) {
         const bool stays_closed =
             t->state == TOPIC_RESTORING || (t->state == TOPIC_MISSING && t->lost_object && !r->o.topic);
 
@@ -61,7 +60,7 @@ bool restore_check_failures(struct restore *r)
     } else {
         bytes_printf(&text, "%d %s failed:\n", failed.n, failed.n == 1 ? "topic has" : "topics have");
         for (int i = 0; i < failed.n; i++)
-            bytes_printf(&text, "  %.*s: %s\n", TEXT(failed.v[i]->wanted.name), failed.v[i]->failure);
+            bytes_printf(&text, "  %.*s: %s\n", STR(failed.v[i]->wanted.name), failed.v[i]->failure);
         bytes_printf(&text, "%s", advice + (advice[0] == ' '));
     }
     r->err = failed.v[0]->err;
@@ -76,14 +75,12 @@ bool restore_plan_failures(struct restore *r)
     struct topic_list failing = {0};
     int taken_names = 0;
 
-    for (int i = 0; i < r->topics.n; i++) {
-        struct restored_topic *t = r->topics.v[i];
-
+    each_value (t, r->topics) {
         taken_names += t->err == E_TOPIC_ALREADY_EXISTS;
         if (!is_chosen(t) || !(t->failure || (t->is_planned && t->lost_object)))
             continue;
         *vector_add(&r->arena, &failing) = t;
-        restore_note(r, "The topic %.*s will fail%s: %s", TEXT(t->wanted.name),
+        restore_note(r, "The topic %.*s will fail%s: %s", STR(t->wanted.name),
                      t->failure ? "" : ", unless it has those records already", t->failure ?: t->lost_object);
     }
     r->plan.failing_topics = failing.n;

@@ -127,9 +127,9 @@ bool restore_fill_topics(struct restore *r)
         return false;
     if (!r->o.topic) /* another command may have created the topics */
         restore_check_names(r);
-    for (int i = 0; i < r->topics.n; i++)
-        if (r->topics.v[i]->is_planned && !r->topics.v[i]->failure)
-            *vector_add(&r->arena, &turns) = r->topics.v[i];
+    each_value (topic, r->topics)
+        if (topic->is_planned && !topic->failure)
+            *vector_add(&r->arena, &turns) = topic;
     if (turns.n > 1)
         qsort(turns.v, (size_t)turns.n, sizeof(*turns.v), compare_turns);
     restore_begin_step(r, "Restoring records", r->plan.local_bytes + r->plan.tiered_bytes);

@@ -18,8 +18,8 @@ void restore_note_busy_groups(struct restore *r)
     struct map saved;
 
     map_init(&saved, r->heap, r->seed);
-    for (int i = 0; i < r->offsets.n; i++)
-        map_put(&saved, r->offsets.v[i].group, &r->offsets.v[i]);
+    each (offset, r->offsets)
+        map_put(&saved, offset->group, offset);
     for (int i = 0; i < r->running_brokers.n; i++) {
         arena_reset(&r->scratch);
         restore_init_call(r, &call, client_node(r->running_brokers.v[i]), API_ListGroups,
@@ -31,7 +31,7 @@ void restore_note_busy_groups(struct restore *r)
             if (!slice_is(out->groups.v[k].group_state, "Empty") &&
                 map_get(&saved, out->groups.v[k].group_id))
                 restore_note(r, "The group %.*s has members. Stop them first, or it gets no offsets back.",
-                             TEXT(out->groups.v[k].group_id));
+                             STR(out->groups.v[k].group_id));
     }
     map_drop(&saved);
 }
@@ -48,7 +48,7 @@ struct commit {
 
 static int32_t *list_partitions(const struct commit *c, struct arena *a)
 {
-    int32_t *v = arena_alloc(a, (size_t)c->n * sizeof(*v));
+    int32_t *v = arena_array(a, int32_t, c->n);
 
     for (int i = 0; i < c->n; i++)
         v[i] = c->v[i].partition;
@@ -174,14 +174,14 @@ static void note_lost_offsets(struct restore *r, const struct commit *c, const c
     struct bytes text = {.heap = r->heap};
 
     bytes_printf(&text, "The group %.*s hasn't got its offsets back: %s. They were, as PARTITION=OFFSET:",
-                 TEXT(group), why);
+                 STR(group), why);
     for (int i = 0; i < c->n; i++)
         bytes_printf(&text, " %d=%lld", c->v[i].partition, (long long)c->v[i].offset);
     bytes_printf(
         &text,
         ". While the group has no members, `weir %s-groups --reset-offsets --execute --group %.*s --topic "
         "%.*s:PARTITION --to-offset OFFSET` sets one.",
-        c->v->is_share ? "share" : "consumer", TEXT(group), TEXT(topic));
+        c->v->is_share ? "share" : "consumer", STR(group), STR(topic));
     *vector_add(&r->arena, &r->plan.notes) = arena_str(&r->arena, bytes_slice(&text));
     bytes_drop(&text);
 }
@@ -194,7 +194,7 @@ static void give_up(struct restore *r, struct commit *c, struct refusal why)
     if (r->o.topic)
         note_lost_offsets(r, c, has_members ? "it has members" : why.text);
     else
-        restore_fail(r, why.err, "The group %.*s can't get its offsets back: %s.", TEXT(c->v->group),
+        restore_fail(r, why.err, "The group %.*s can't get its offsets back: %s.", STR(c->v->group),
                      has_members ? "it has members. Stop them" : why.text);
     c->n = 0;
 }
@@ -212,7 +212,7 @@ static bool drop_metadata(struct restore *r, struct commit *c)
         restore_note(r,
                      "The group %.*s gets offsets in %.*s without their metadata, which exceeds "
                      "offset.metadata.max.bytes.",
-                     TEXT(c->v->group), TEXT(c->v->topic->wanted.name));
+                     STR(c->v->group), STR(c->v->topic->wanted.name));
     return had_metadata;
 }
 
@@ -259,9 +259,9 @@ static void drop_offsets_of_other_topics(struct restore *r)
 {
     int n = 0;
 
-    for (int i = 0; i < r->offsets.n; i++)
-        if (r->offsets.v[i].topic->state == TOPIC_RESTORING)
-            r->offsets.v[n++] = r->offsets.v[i];
+    each (offset, r->offsets)
+        if (offset->topic->state == TOPIC_RESTORING)
+            r->offsets.v[n++] = *offset;
     r->offsets.n = n;
 }
 
@@ -277,7 +277,7 @@ bool restore_commit_offsets(struct restore *r)
         arena_reset(&r->scratch);
         while (n < COMMITS_AT_ONCE && at < r->offsets.n)
             commits[n++] = next_commit(r, &at);
-        struct client_call *calls = arena_alloc(&r->scratch, (size_t)n * sizeof(*calls));
+        struct client_call *calls = arena_array(&r->scratch, struct client_call, n);
         for (int i = 0; i < n; i++)
             prepare_call(r, &commits[i], &calls[i]);
         r->o.host.send(r->o.host.arg, calls, n);

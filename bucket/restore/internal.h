@@ -36,8 +36,6 @@
 /* The largest batch after decompression. Produce accepts no larger batch either. */
 enum { RECORD_BYTES_MAX = 128 << 20 };
 
-#define TEXT(s) (int)(s).len, (const char *)(s).p /* the two arguments that print a slice with "%.*s" */
-
 struct restored_partition {
     struct restored_topic *topic; /* NULL for a partition of a coordinator's topic, which is only read */
     struct point_partition saved;
@@ -203,7 +201,7 @@ struct restore {
 
 static inline int at_most(int n, int max)
 {
-    return n < max ? n : max;
+    return min(n, max);
 }
 
 static inline bool has_catalog(const struct restored_partition *p)
@@ -309,7 +307,7 @@ void download_add(struct download *d, struct restored_partition *p, const struct
  * restore has failed. */
 bool download_run(struct download *d);
 typedef void (*record_fn)(struct download *d, const struct batch_view *batch, const struct record *record);
-void download_each_record(struct download *d, const struct batch_view *batch, record_fn each);
+void download_each_record(struct download *d, const struct batch_view *batch, record_fn visit);
 
 /* ---- the steps ---- */
 
@@ -337,12 +335,12 @@ typedef bool (*slice_fn)(struct restore *r, void *arg);
 int64_t restore_estimate_runs(const struct restore *r, const struct restored_partition *p);
 /* Goes through the partitions in `all`, a few at a time (a "slice"), to bound the memory. For each slice, it
  * puts the partitions into r->partitions, loads the descriptions of their runs (uploaded ranges of batches)
- * as far as those can be read, and calls `each`. */
-bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
+ * as far as those can be read, and calls `visit`. */
+bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn visit, void *arg);
 /* Like restore_read_slices(), it loads the lists of uploaded batches for a few partitions at a time, and
- * calls `each`. But it leaves out the ranges of batches that the plan skips entirely as missing or damaged.
+ * calls `visit`. But it leaves out the ranges of batches that the plan skips entirely as missing or damaged.
  * If a partition lacks any offsets that the plan doesn't skip, the partition's topic fails. */
-bool restore_load_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg);
+bool restore_load_slices(struct restore *r, struct partition_list all, slice_fn visit, void *arg);
 /* Adds to `holes` the offsets within `all` that none of the `runs` (uploaded ranges of batches) covers. If a
  * run begins beyond the end of `all`, the hole before that run reaches beyond `all` too. */
 void restore_find_holes(struct restore *r, const struct runs *runs, struct offset_range all,

@@ -2,7 +2,6 @@
  * loss before anything changes. Each partition keeps only its holes, by which runs.c later leaves out the same runs,
  * and download.c the same blocks. */
 #include "bucket/restore/internal.h"
-#include <sys/param.h>
 
 static void note_loss(struct restore *r, struct restored_partition *p, int64_t first, int64_t end)
 {
@@ -13,7 +12,7 @@ static void note_loss(struct restore *r, struct restored_partition *p, int64_t f
     if (p->topic)
         p->topic->has_holes = true;
     restore_note(r, "%.*s-%d loses the offsets %lld to %lld.",
-                 TEXT(image_topic_by_id(r->image, p->saved.topic)->name), p->saved.index, (long long)first,
+                 STR(image_topic_by_id(r->image, p->saved.topic)->name), p->saved.index, (long long)first,
                  (long long)end - 1);
 }
 
@@ -54,8 +53,8 @@ static void complete_holes(struct restore *r, const struct runs *runs, struct of
     struct ranges set = {0};
 
     restore_find_holes(r, runs, all, holes);
-    for (int i = 0; i < holes->n; i++)
-        ranges_add(&set, r->heap, range_intersection(holes->v[i], all));
+    each_value (hole, *holes)
+        ranges_add(&set, r->heap, range_intersection(hole, all));
     for (holes->n = 0; holes->n < set.n; holes->n++)
         holes->v[holes->n] = set.v[holes->n];
     vector_drop(r->heap, &set);
@@ -70,16 +69,14 @@ static void note_holes(struct restore *r, struct restored_partition *p)
     for (const struct offset_range *h = p->tiered_holes.v; h < p->tiered_holes.v + p->tiered_holes.n; h++)
         note_loss(r, p, h->first, h->end);
     for (const struct offset_range *h = p->holes.v; h < p->holes.v + p->holes.n; h++)
-        note_loss(r, p, MAX(h->first, p->tiered_end), h->end);
+        note_loss(r, p, max(h->first, p->tiered_end), h->end);
 }
 
 static bool check_slice(struct restore *r, void *arg)
 {
     struct download d = {.restore = r, .lose = add_damage};
 
-    for (int i = 0; i < r->partitions.n; i++) {
-        struct restored_partition *p = r->partitions.v[i];
-
+    each_value (p, r->partitions) {
         download_add(&d, p, &p->tiered_runs, p->saved.start);
         download_add(&d, p, &p->runs, p->saved.start);
     }

@@ -9,7 +9,7 @@ enum { FILLER_OFFSETS = 1 << 30, FILLERS_MAX = 1 << 16 };
 
 static const char *partition_name(struct restore *r, const struct restored_partition *p)
 {
-    return arena_printf(&r->scratch, "%.*s-%d", TEXT(p->topic->wanted.name), p->saved.index);
+    return arena_printf(&r->scratch, "%.*s-%d", STR(p->topic->wanted.name), p->saved.index);
 }
 
 /* ---- a round of requests ---- */
@@ -39,8 +39,8 @@ static struct leader_request *find_request(struct restore *r, struct round *roun
     struct leader_request *q;
     int full = 0;
 
-    for (int i = 0; i < round->requests.n; i++) {
-        q = &round->requests.v[i];
+    each (request, round->requests) {
+        q = request;
         if (q->leader == leader && q->bytes < REQUEST_BYTES && q->entries.n < REQUEST_PARTITIONS)
             return q;
         full += q->leader == leader;
@@ -128,8 +128,7 @@ static void take_response(struct restore *r, struct round *round, const struct l
 
 static void run_round(struct restore *r, struct round *round)
 {
-    for (int i = 0; i < r->partitions.n; i++) {
-        struct restored_partition *p = r->partitions.v[i];
+    each_value (p, r->partitions) {
         struct leader_request *q;
 
         if (!is_being_filled(p->topic)) { /* it has failed, another tool has finished it, or it was deleted */
@@ -143,7 +142,7 @@ static void run_round(struct restore *r, struct round *round)
     }
     if (round->requests.n == 0)
         return;
-    struct client_call *calls = arena_alloc(&r->scratch, (size_t)round->requests.n * sizeof(*calls));
+    struct client_call *calls = arena_array(&r->scratch, struct client_call, round->requests.n);
     for (int i = 0; i < round->requests.n; i++) {
         struct leader_request *q = &round->requests.v[i];
 
@@ -189,8 +188,7 @@ static bool fill_gap(struct restore *r, struct restored_partition *p, int64_t en
     spec.max_timestamp = -1;
     for (; p->queued_end < end; p->queued_end += spec.last_offset_delta + 1) {
         spec.base_offset = p->queued_end;
-        spec.last_offset_delta =
-            (int32_t)(end - p->queued_end < FILLER_OFFSETS ? end - p->queued_end : FILLER_OFFSETS) - 1;
+        spec.last_offset_delta = (int32_t)min(end - p->queued_end, FILLER_OFFSETS) - 1;
         batch_build(NULL, &spec, &p->queue);
         p->is_due = true;
     }
@@ -257,35 +255,30 @@ static bool send_missing_records(struct restore *r)
     struct download d = {.restore = r, .take = queue_batch, .flush = flush_queues};
     struct batch_view last;
 
-    for (int i = 0; i < r->partitions.n; i++) {
-        struct restored_partition *p = r->partitions.v[i];
-
-        p->queued_end = p->next > p->saved.start ? p->next : p->saved.start;
+    each_value (p, r->partitions) {
+        p->queued_end = max(p->next, p->saved.start);
         p->is_behind = p->is_complete || (p->topic->is_tiered && p->next < p->tiered_end);
         if (!p->is_behind)
             download_add(&d, p, &p->runs, p->queued_end);
     }
     if (!download_run(&d))
         return false;
-    for (int i = 0; i < r->partitions.n; i++) {
-        struct restored_partition *p = r->partitions.v[i];
-
+    each_value (p, r->partitions)
         if (!p->is_behind && fill_gap(r, p, p->saved.end) && batch_view(p->last_batch, &last) == E_OK)
             queue_batch(&d, p, &last);
-    }
     return !r->err && send_due_partitions(r);
 }
 
 /* Asks all leaders. Returns NULL if all partitions are complete, or after an error. */
 static const struct restored_partition *find_incomplete(struct restore *r)
 {
-    for (int i = 0; i < r->partitions.n; i++)
-        r->partitions.v[i]->is_due = true;
+    each_value (partition, r->partitions)
+        partition->is_due = true;
     if (!send_due_partitions(r))
         return NULL;
-    for (int i = 0; i < r->partitions.n; i++)
-        if (!r->partitions.v[i]->is_complete)
-            return r->partitions.v[i];
+    each_value (partition, r->partitions)
+        if (!partition->is_complete)
+            return partition;
     return NULL;
 }
 

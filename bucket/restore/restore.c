@@ -127,9 +127,9 @@ static bool read_brokers(struct restore *r)
     r->stalled_since = 0;
     r->cluster_id = arena_str(&r->arena, out->cluster_id);
     r->n_brokers = out->brokers.n;
-    for (int i = 0; i < out->brokers.n; i++)
-        if (!out->brokers.v[i].is_fenced)
-            *vector_add(&r->arena, &r->running_brokers) = out->brokers.v[i].broker_id;
+    each (broker, out->brokers)
+        if (!broker->is_fenced)
+            *vector_add(&r->arena, &r->running_brokers) = broker->broker_id;
     return !r->err;
 }
 
@@ -169,7 +169,7 @@ static struct slice make_label(struct restore *r)
     const bool renames = r->o.topic && strcmp(r->o.topic, r->o.new_name) != 0;
     char name[BUCKET_NAME_MAX];
     const char *label =
-        arena_printf(&r->arena, "%.*s/%s%s%s", TEXT(r->point.cluster_id), object_name(&r->point.id, name),
+        arena_printf(&r->arena, "%.*s/%s%s%s", STR(r->point.cluster_id), object_name(&r->point.id, name),
                      renames ? ":" : "", renames ? r->o.topic : "");
 
     return SLICE(label);
@@ -194,7 +194,7 @@ static bool check_same_point(struct restore *r)
         return restore_fail(
             r, E_INVALID_REQUEST,
             "This restore has begun with another point: %.*s. To begin anew, delete the topic.",
-            TEXT(r->begun_label));
+            STR(r->begun_label));
     if (!restore_ask_controller(r, (struct RestoreMetadataRequest){0}))
         return false;
     if (r->o.topic && r->shares_point && r->cluster_stage < RESTORE_OPENING)
@@ -287,9 +287,7 @@ static bool end_if_all_are_open(struct restore *r)
     r->watched = r->topics;
     if (!restore_update_topics(r))
         return false;
-    for (int i = 0; i < r->topics.n; i++) {
-        struct restored_topic *t = r->topics.v[i];
-
+    each_value (t, r->topics) {
         if (t->state == TOPIC_RESTORING)
             *vector_add(&r->arena, &closed) = t;
         if (t->state != TOPIC_OTHER && !(is_chosen(t) && t->failure))
@@ -306,7 +304,7 @@ static bool end_if_all_are_open(struct restore *r)
             r,
             "These topics aren't restored, because the cluster has other topics with their names: %s. "
             "`--topic TOPIC --as NAME --cluster-id %.*s --point %u` restores one under another name.",
-            restore_list_names(r, &taken), TEXT(r->point.cluster_id), point_number(&r->point.id));
+            restore_list_names(r, &taken), STR(r->point.cluster_id), point_number(&r->point.id));
     if (left.n > 0)
         restore_note(r,
                      "These topics are still closed: %s. Unless another command is at work on them, run "

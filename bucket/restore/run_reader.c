@@ -97,8 +97,8 @@ static bool is_wanted(const struct run_reader *reader, const struct span *s)
 static enum err read_together(struct bucket_call *c, const struct span *s)
 {
     struct span_result *result = s->result;
-    struct run *runs = arena_alloc(&result->arena, (size_t)s->n * sizeof(*runs));
-    struct slice *batches = arena_alloc(&result->arena, (size_t)s->n * sizeof(*batches));
+    struct run *runs = arena_array(&result->arena, struct run, s->n);
+    struct slice *batches = arena_array(&result->arena, struct slice, s->n);
 
     for (int i = 0; i < s->n; i++)
         runs[i] = *s->v[i].run;
@@ -178,7 +178,7 @@ static enum err read_span(struct bucket_call *c, void *state, int i)
     s->result = heap_alloc(c->heap, sizeof(*s->result));
     s->result->bytes.heap = c->heap;
     arena_init(&s->result->arena, c->heap, SIZE_MAX);
-    s->result->runs = arena_alloc(&s->result->arena, (size_t)s->n * sizeof(*s->result->runs));
+    s->result->runs = arena_array(&s->result->arena, *s->result->runs, s->n);
     const enum err err = read_together(c, s);
     return object_is_lost(err) ? read_one_by_one(c, s) : err;
 }
@@ -216,8 +216,8 @@ enum err run_reader_read(struct run_reader *reader, struct bucket_call *c)
                                                                   .state = &spans,
                                                                   .take = take_span,
                                                                   .bytes_of = bytes_of_span});
-    for (int i = 0; i < spans.n; i++)
-        drop_result(c->heap, &spans.v[i]);
+    each (span, spans)
+        drop_result(c->heap, span);
     vector_drop(c->heap, &spans);
     run_reader_drop(reader, c->heap);
     return err;

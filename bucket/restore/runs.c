@@ -48,12 +48,12 @@ static void read_tiered_runs(struct restore *r, struct restored_partition *p)
 
 static bool read_runs(struct restore *r)
 {
-    int *chosen = arena_alloc(&r->lists, ((size_t)r->partitions.n + 1) * sizeof(*chosen)), n = 0;
+    int *chosen = arena_array(&r->lists, int, r->partitions.n + 1), n = 0;
     struct runs *runs;
 
-    for (int i = 0; i < r->partitions.n; i++)
-        if (r->partitions.v[i]->index_in_point >= 0)
-            chosen[n++] = r->partitions.v[i]->index_in_point;
+    each_value (partition, r->partitions)
+        if (partition->index_in_point >= 0)
+            chosen[n++] = partition->index_in_point;
     const enum err err = point_read_runs(&r->source, &r->point, chosen, n, &r->lists, &runs);
     for (int i = 0; i < r->partitions.n && !r->err; i++) {
         struct restored_partition *p = r->partitions.v[i];
@@ -70,9 +70,7 @@ static bool read_runs(struct restore *r)
 
 static void unload_runs(struct restore *r)
 {
-    for (int i = 0; i < r->partitions.n; i++) {
-        struct restored_partition *p = r->partitions.v[i];
-
+    each_value (p, r->partitions) {
         ASSERT(r->err || p->queue.len == 0); /* invariant 2 */
         bytes_drop(&p->queue);
         p->runs = p->tiered_runs = (struct runs){0};
@@ -83,7 +81,7 @@ static void unload_runs(struct restore *r)
     arena_init(&r->lists, r->heap, SIZE_MAX);
 }
 
-bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg)
+bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn visit, void *arg)
 {
     ASSERT(r->partitions.n == 0);
     for (int at = 0; at < all.n && !r->err;) {
@@ -96,7 +94,7 @@ bool restore_read_slices(struct restore *r, struct partition_list all, slice_fn 
             *vector_add(&r->lists, &r->partitions) = all.v[at];
         }
         if (r->partitions.n > 0 && read_runs(r))
-            each(r, arg);
+            visit(r, arg);
         unload_runs(r);
     }
     return !r->err;
@@ -135,9 +133,9 @@ static bool match_plan(struct restore *r, struct runs *runs, struct offset_range
     struct ranges found = {0};
     int n = 0;
 
-    for (int i = 0; i < runs->n; i++)
-        if (runs->v[i].end > all.first && !is_given_up(&runs->v[i], all, planned))
-            runs->v[n++] = runs->v[i];
+    each (run, *runs)
+        if (run->end > all.first && !is_given_up(run, all, planned))
+            runs->v[n++] = *run;
     runs->n = n;
     restore_find_holes(r, runs, all, &found);
     for (int i = 0; i < found.n; i++)
@@ -165,7 +163,7 @@ static void settle_runs(struct restore *r, struct restored_partition *p)
 }
 
 struct loading {
-    slice_fn each;
+    slice_fn visit;
     void *arg;
 };
 
@@ -173,12 +171,12 @@ static bool settle_slice(struct restore *r, void *arg)
 {
     const struct loading *l = arg;
 
-    for (int i = 0; i < r->partitions.n; i++)
-        settle_runs(r, r->partitions.v[i]);
-    return !r->err && l->each(r, l->arg);
+    each_value (partition, r->partitions)
+        settle_runs(r, partition);
+    return !r->err && l->visit(r, l->arg);
 }
 
-bool restore_load_slices(struct restore *r, struct partition_list all, slice_fn each, void *arg)
+bool restore_load_slices(struct restore *r, struct partition_list all, slice_fn visit, void *arg)
 {
-    return restore_read_slices(r, all, settle_slice, &(struct loading){each, arg});
+    return restore_read_slices(r, all, settle_slice, &(struct loading){visit, arg});
 }

@@ -168,8 +168,8 @@ static bool replay_slice(struct restore *r, void *replay)
     struct download *d = &((struct replay *)replay)->download;
 
     *d = (struct download){.restore = r, .take = replay_batch};
-    for (int i = 0; i < r->partitions.n; i++)
-        download_add(d, r->partitions.v[i], &r->partitions.v[i]->runs, 0);
+    each (partition, r->partitions)
+        download_add(d, *partition, &(*partition)->runs, 0);
     return download_run(d);
 }
 

@@ -17,9 +17,9 @@ enum { FEATURE_UPGRADE = 1, TIMEOUT_MS = 30000, REQUEST_BYTES = 256 << 10 };
 
 static int16_t finalized_level(const struct ApiVersionsResponse *cluster, const char *name)
 {
-    for (int i = 0; i < cluster->finalized_features.n; i++)
-        if (slice_is(cluster->finalized_features.v[i].name, name))
-            return cluster->finalized_features.v[i].max_version_level;
+    each (finalized_feature, cluster->finalized_features)
+        if (slice_is(finalized_feature->name, name))
+            return finalized_feature->max_version_level;
     return 0;
 }
 
@@ -75,7 +75,7 @@ static struct slice adapt_broker_setting(struct restore *r, const struct image_c
     if (slice_is(c->name, SETTING_RESTORE_PROGRESS) || setting_is_balancer_state(c->name))
         return SLICE_NULL;
     if (c->resource.len > 0) {
-        restore_note(r, "The setting %s of broker %.*s is left out.", name, TEXT(c->resource));
+        restore_note(r, "The setting %s of broker %.*s is left out.", name, STR(c->resource));
         return SLICE_NULL;
     }
     if (config_is_security(c->name) || strstr(name, "max.connection") || strstr(name, "throttled") ||
@@ -137,7 +137,7 @@ static void plan_acls(struct restore *r, enum acl_permission permission)
             restore_note(r,
                          "The ACL \"%s %.*s %s on the cluster\" is left out: you aren't in super.users, so "
                          "it might lock out you or the nodes.",
-                         acl_permission_name(permission), TEXT(a->principal),
+                         acl_permission_name(permission), STR(a->principal),
                          acl_operation_name(a->operation));
         else
             *vector_add(&r->arena, &r->access) = (struct meta_record){.type = RECORD_ACL, .acl = *a};
@@ -147,8 +147,8 @@ static void plan_acls(struct restore *r, enum acl_permission permission)
 
 static bool has_user(const struct DescribeUserScramCredentialsResponse *users, struct slice name)
 {
-    for (int i = 0; i < users->results.n; i++)
-        if (slice_eq(users->results.v[i].user, name))
+    each (result, users->results)
+        if (slice_eq(result->user, name))
             return true;
     return false;
 }
@@ -170,7 +170,7 @@ static bool plan_users(struct restore *r)
             r->plan.users += !slice_eq(c->name, last);
         } else if (!slice_eq(c->name, last) && !r->plan.has_begun) {
             restore_note(r, "The user %.*s exists in this cluster, and keeps its new password.",
-                         TEXT(c->name));
+                         STR(c->name));
         }
     }
     return users;
@@ -260,7 +260,7 @@ static void apply_cluster_settings(struct restore *r)
         const struct refusal why = alter_cluster(r, &r->settings.v[i], 1);
 
         if (why.err)
-            restore_note(r, "The cluster-wide setting %.*s is left out: %s", TEXT(r->settings.v[i].name),
+            restore_note(r, "The cluster-wide setting %.*s is left out: %s", STR(r->settings.v[i].name),
                          why.text);
     }
 }

@@ -3,13 +3,12 @@
 #include "base/text/units.h"
 #include "bucket/restore/internal.h"
 #include "proto/schema/DescribeLogDirs.h"
-#include <sys/param.h>
 
 #define DIRECTORY_BYTES_MAX (INT64_C(1) << 56) /* so that no sum of a broker's figures overflows */
 
 static int64_t add_bytes(int64_t sum, int64_t more)
 {
-    return MIN(sum + MIN(MAX(more, 0), DIRECTORY_BYTES_MAX), DIRECTORY_BYTES_MAX);
+    return min(sum + min(max(more, 0), DIRECTORY_BYTES_MAX), DIRECTORY_BYTES_MAX);
 }
 
 static bool is_to_be_filled(const struct restored_topic *t)
@@ -35,13 +34,13 @@ static int64_t read_room(struct restore *r, int32_t broker)
         if (dir->error_code || dir->usable_bytes < 0)
             return -1;
         room = add_bytes(room, dir->usable_bytes);
-        for (int i = 0; i < dir->topics.n; i++) {
-            const struct slice name = dir->topics.v[i].name;
+        each (topic, dir->topics) {
+            const struct slice name = topic->name;
             const bool is_planned =
                 r->o.topic ? slice_is(name, r->o.new_name) : is_to_be_filled(restore_find_topic(r, name));
 
-            for (int k = 0; is_planned && k < dir->topics.v[i].partitions.n; k++)
-                room = add_bytes(room, dir->topics.v[i].partitions.v[k].partition_size);
+            for (int k = 0; is_planned && k < topic->partitions.n; k++)
+                room = add_bytes(room, topic->partitions.v[k].partition_size);
         }
     }
     return room;
@@ -55,14 +54,14 @@ bool restore_check_space(struct restore *r)
 
     if (one_copy == 0)
         return true;
-    for (int i = 0; i < r->topics.n; i++)
-        for (int k = 0; is_to_be_filled(r->topics.v[i]) && k < r->topics.v[i]->wanted.replication_factor; k++)
-            needed = add_bytes(needed, r->topics.v[i]->local_bytes);
-    for (int i = 0; i < r->running_brokers.n; i++) {
-        const int64_t bytes = read_room(r, r->running_brokers.v[i]);
+    each_value (topic, r->topics)
+        for (int k = 0; is_to_be_filled(topic) && k < topic->wanted.replication_factor; k++)
+            needed = add_bytes(needed, topic->local_bytes);
+    each_value (running_broker, r->running_brokers) {
+        const int64_t bytes = read_room(r, running_broker);
 
         n_silent -= bytes >= 0;
-        room = add_bytes(room, MIN(bytes, one_copy));
+        room = add_bytes(room, min(bytes, one_copy));
     }
     if (n_silent > 0)
         restore_note(r, "%d of %d brokers don't report their free space. The replicas need %s.", n_silent,

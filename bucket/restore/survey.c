@@ -6,7 +6,6 @@
 #include "bucket/audit/audit.h"
 #include "bucket/restore/internal.h"
 #include "bucket/store/jobs.h"
-#include <sys/param.h>
 
 enum { SAMPLED_OBJECTS = 200, SAMPLED_CATALOGS = 16 };
 
@@ -98,7 +97,7 @@ static void count_run(struct survey *s, const struct point_partition *saved, con
 
     p->saved.bytes += run->bytes;
     p->saved.n_runs += p->saved.n_runs < INT32_MAX;
-    s->n_offsets[index] += (uint64_t)(run->end - MAX(run->first, saved->runs_from));
+    s->n_offsets[index] += (uint64_t)(run->end - max(run->first, saved->runs_from));
     if (run->first <= saved->runs_from)
         p->oldest_ms = run->max_timestamp;
     if (s->restore->o.topic)
@@ -130,14 +129,14 @@ bool restore_survey_point(struct restore *r, struct point_losses *out)
 {
     const size_t n_partitions = (size_t)r->point.partitions.n + 1;
     struct survey *s = arena_alloc(&r->point_arena, sizeof(*s));
-    int *chosen = arena_alloc(&r->point_arena, n_partitions * sizeof(*chosen)), n = 0;
+    int *chosen = arena_array(&r->point_arena, int, n_partitions), n = 0;
 
     s->restore = r;
-    s->partitions = arena_alloc(&r->point_arena, n_partitions * sizeof(*s->partitions));
-    s->n_offsets = arena_alloc(&r->point_arena, n_partitions * sizeof(*s->n_offsets));
-    for (int i = 0; i < r->topics.n; i++)
-        for (int32_t k = 0; k < r->topics.v[i]->wanted.num_partitions; k++) {
-            struct restored_partition *p = &r->topics.v[i]->partitions[k];
+    s->partitions = arena_array(&r->point_arena, *s->partitions, n_partitions);
+    s->n_offsets = arena_array(&r->point_arena, *s->n_offsets, n_partitions);
+    each (topic, r->topics)
+        for (int32_t k = 0; k < (*topic)->wanted.num_partitions; k++) {
+            struct restored_partition *p = &(*topic)->partitions[k];
 
             p->saved.bytes = p->saved.n_runs = 0;
             if (p->index_in_point >= 0)
@@ -175,10 +174,10 @@ static const char *find_lost_object(struct restore *r, const struct audit *audit
         if (!lost || !range_is_lost(lost))
             continue;
         if (lost->object.kind == OBJECT_PACK)
-            *oldest_ms = MIN(*oldest_ms, lost->object.stamp.ms);
+            *oldest_ms = min(*oldest_ms, lost->object.stamp.ms);
         if (!why)
             why = arena_printf(
-                &r->arena, "%.*s-%d needs %s, which is missing, archived or damaged", TEXT(topic->name), i,
+                &r->arena, "%.*s-%d needs %s, which is missing, archived or damaged", STR(topic->name), i,
                 lost->object.kind ? arena_printf(&r->scratch, "%s/%s", bucket_url(r->source.bucket),
                                                  object_name(&lost->object, name))
                                   : "an object in pages/");
@@ -206,8 +205,7 @@ static const struct image_topic *group_topic(const struct restore *r, size_t i)
 
 static void note_losses(struct restore *r, const struct audit *audit, struct point_losses *out)
 {
-    for (int i = 0; i < r->topics.n; i++) {
-        struct restored_topic *t = r->topics.v[i];
+    each_value (t, r->topics) {
         const char *why =
             t->wish == RESTORE_EXCLUDED ? NULL : find_lost_object(r, audit, t->saved, &out->oldest_ms);
 
@@ -225,14 +223,14 @@ static void note_losses(struct restore *r, const struct audit *audit, struct poi
 
 bool restore_audit_point(struct restore *r, struct point_losses *out)
 {
-    int *chosen = arena_alloc(&r->point_arena, ((size_t)r->point.partitions.n + 1) * sizeof(*chosen)), n = 0;
+    int *chosen = arena_array(&r->point_arena, int, r->point.partitions.n + 1), n = 0;
     struct audit audit;
 
     *out = (struct point_losses){.oldest_ms = INT64_MAX};
     r->needs_audit = false;
-    for (int i = 0; i < r->topics.n; i++)
-        if (r->topics.v[i]->wish != RESTORE_EXCLUDED)
-            choose_partitions(r, r->topics.v[i]->saved, chosen, &n);
+    each_value (topic, r->topics)
+        if (topic->wish != RESTORE_EXCLUDED)
+            choose_partitions(r, topic->saved, chosen, &n);
     for (size_t i = 0; i < sizeof(GROUP_TOPICS) / sizeof(*GROUP_TOPICS); i++)
         choose_partitions(r, group_topic(r, i), chosen, &n);
     if ((!r->listed.bits &&

@@ -87,8 +87,8 @@ static enum err read_usable_catalog(const struct restore *r, struct bucket_call 
     if (err || !r->o.skips_damaged)
         return err;
     out->pages.n = out->tail.n = 0;
-    for (int i = 0; i < p->tiered_runs.n; i++)
-        *vector_add(a, &out->tail) = p->tiered_runs.v[i];
+    each_value (tiered_run, p->tiered_runs)
+        *vector_add(a, &out->tail) = tiered_run;
     out->start = p->saved.start;
     return E_OK;
 }
@@ -168,14 +168,14 @@ static enum err measure_tier(struct bucket_call *unused, void *lanes, int i)
 /* Also for the topics that this command only creates, because their settings depend on their oldest records. */
 bool restore_plan_tiers(struct restore *r)
 {
-    struct lane *lanes = arena_alloc(&r->arena, BUCKET_JOBS_AT_ONCE * sizeof(*lanes));
+    struct lane *lanes = arena_array(&r->arena, struct lane, BUCKET_JOBS_AT_ONCE);
 
-    for (int i = 0; i < r->topics.n; i++)
-        if (r->topics.v[i]->is_planned || r->stage <= RESTORE_CREATING)
-            restore_add_partitions(r, r->topics.v[i], &r->partitions);
-    for (int i = 0; i < r->partitions.n; i++)
-        if (has_catalog(r->partitions.v[i]))
-            measure_by_snapshot(r, r->partitions.v[i]);
+    each_value (topic, r->topics)
+        if (topic->is_planned || r->stage <= RESTORE_CREATING)
+            restore_add_partitions(r, topic, &r->partitions);
+    each_value (partition, r->partitions)
+        if (has_catalog(partition))
+            measure_by_snapshot(r, partition);
     for (int at = 0, n; (n = assign_lanes(r, &at, is_unmeasured, lanes)) > 0;)
         run_lanes(r, measure_tier, lanes, n);
     r->partitions = (struct partition_list){0};
@@ -313,7 +313,7 @@ static void send_tiers(struct restore *r, const struct lane *all, int n_all)
         if (err && err != E_INVALID_UPDATE_VERSION) /* else an earlier attempt has installed its catalog */
             restore_fail_topic(r, lanes[i]->partition->topic, err,
                                "The controller refuses the tiered records of %.*s: %s.",
-                               TEXT(lanes[i]->partition->topic->wanted.name), err_text(err));
+                               STR(lanes[i]->partition->topic->wanted.name), err_text(err));
         restore_count_bytes(r, lanes[i]->partition->tiered_bytes);
     }
 }
@@ -325,7 +325,7 @@ static bool lacks_tier(const struct restored_partition *p)
 
 bool restore_install_tiers(struct restore *r)
 {
-    struct lane *lanes = arena_alloc(&r->lists, BUCKET_JOBS_AT_ONCE * sizeof(*lanes));
+    struct lane *lanes = arena_array(&r->lists, struct lane, BUCKET_JOBS_AT_ONCE);
     char why[BUCKET_WHY_MAX];
 
     for (int i = 0; i < r->partitions.n && r->is_folder_full; i++)

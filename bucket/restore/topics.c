@@ -21,7 +21,7 @@ static void note_topic_state(struct restore *r, struct restored_topic *t,
     t->has_old_epoch = now->leader_epoch >= RESTORE_LOST_EPOCHS;
     if (now->refusal.p)
         restore_fail_topic(r, t, E_INVALID_REQUEST, "The controller refuses to create the topic: %.*s",
-                           TEXT(now->refusal));
+                           STR(now->refusal));
     if (is_ours)
         t->is_tiered = now->is_tiered;
     if (is_ours && now->is_damaged && !r->o.skips_damaged)
@@ -105,7 +105,7 @@ const struct restored_topic *restore_check_names(struct restore *r)
         else if (is_name_taken(r, t))
             restore_fail_topic(r, t, E_TOPIC_ALREADY_EXISTS,
                                "The topic %.*s exists, and a restore overwrites no topic.%s",
-                               TEXT(t->wanted.name), r->o.topic ? " Choose another name with --as." : "");
+                               STR(t->wanted.name), r->o.topic ? " Choose another name with --as." : "");
     }
     return r->err ? NULL : registry;
 }
@@ -215,7 +215,7 @@ static struct slice adapt_setting(struct planner *p, struct restored_topic *t, c
 
     if (id == CONFIG_COUNT || id == T_leader_replication_throttled_replicas ||
         id == T_follower_replication_throttled_replicas) {
-        add_remark(p, t, arena_printf(&r->scratch, "The setting %.*s is left out", TEXT(c->name)));
+        add_remark(p, t, arena_printf(&r->scratch, "The setting %.*s is left out", STR(c->name)));
         return SLICE_NULL;
     }
     if (id == T_remote_storage_enable && slice_is_true(c->value) && !t->is_tiered) {
@@ -245,9 +245,7 @@ static void plan_topic_settings(struct planner *p, struct restored_topic *t)
         if (value.p)
             *vector_add(&r->arena, &all) = (entry){c->name, value};
     }
-    for (int i = 0; i < p->old_defaults.n; i++) {
-        const struct property *old = &p->old_defaults.v[i];
-
+    each (old, p->old_defaults) {
         if (!loses_default(p, t, old))
             continue;
         *vector_add(&r->arena, &all) = (entry){SLICE(old->name), SLICE(old->value)};
@@ -275,7 +273,8 @@ static void plan_topic_settings(struct planner *p, struct restored_topic *t)
 
 struct restored_partition *restore_find_partitions(struct restore *r, const struct image_topic *saved)
 {
-    struct restored_partition *v = arena_alloc(&r->arena, (saved->partitions.count + 1) * sizeof(*v));
+    struct restored_partition *v =
+        arena_array(&r->arena, struct restored_partition, saved->partitions.count + 1);
 
     for (int32_t i = 0; i < (int32_t)saved->partitions.count; i++) {
         const struct point_partition *found = point_find_partition(&r->point, saved->id, i);
@@ -371,7 +370,7 @@ static void note_unrestorable_topics(struct restore *r)
     for (const struct image_topic *saved; !r->o.topic && (saved = image_topics_next(&it));)
         if (was_being_restored(r, saved))
             restore_note(r, "The point lacks the topic %.*s, which was itself being restored.",
-                         TEXT(saved->name));
+                         STR(saved->name));
 }
 
 static void count_topic(struct restore *r, struct restored_topic *t)
@@ -448,7 +447,7 @@ bool restore_plan_topics(struct restore *r)
             count_topic(r, t);
         plan_creation(&p, t);
     }
-    for (int i = 0; i < p.remarks.n; i++)
-        restore_note(r, "%s: %s.", p.remarks.v[i].text, restore_list_names(r, &p.remarks.v[i].topics));
+    each (remark, p.remarks)
+        restore_note(r, "%s: %s.", remark->text, restore_list_names(r, &remark->topics));
     return !r->err;
 }

@@ -30,7 +30,7 @@ enum err bucket_wait(struct bucket_call *c, int64_t ms)
     for (; !c->bucket->canceled && !(c->canceled && *c->canceled); ms -= WAIT_STEP_MS) {
         if (ms <= 0)
             return E_OK;
-        io_sleep(c->bucket->io, (ms < WAIT_STEP_MS ? ms : WAIT_STEP_MS) * NS_PER_MS);
+        io_sleep(c->bucket->io, min(ms, WAIT_STEP_MS) * NS_PER_MS);
     }
     return bucket_fail(c, E_CANCELED, "the work with the bucket was stopped");
 }
@@ -216,16 +216,16 @@ enum err bucket_copy(struct bucket_call *c, struct bucket *from, const char *nam
                            : end_call(c, BUCKET_WRITING, "copy to", name, err);
 }
 
-enum err bucket_list(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg)
+enum err bucket_list(struct bucket_call *c, const char *prefix, bucket_list_fn visit, void *arg)
 {
-    const enum err err = bucket_wait(c, 0) ?: c->bucket->kind->list(c, prefix, each, arg);
+    const enum err err = bucket_wait(c, 0) ?: c->bucket->kind->list(c, prefix, visit, arg);
 
     return end_call(c, BUCKET_READING, "list", prefix ?: "", err);
 }
 
-enum err bucket_list_folders(struct bucket_call *c, bucket_list_fn each, void *arg)
+enum err bucket_list_folders(struct bucket_call *c, bucket_list_fn visit, void *arg)
 {
-    return bucket_list(c, NULL, each, arg);
+    return bucket_list(c, NULL, visit, arg);
 }
 
 void bucket_count(struct bucket *b, struct bucket_counts *out)

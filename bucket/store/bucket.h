@@ -84,9 +84,9 @@ enum err bucket_copy(struct bucket_call *c, struct bucket *from, const char *nam
 /* The callback of a listing, for one object. `name` includes the prefix that was asked for, and the same name
  * may come twice. The callback may itself use the bucket. It returns false to stop the listing. */
 typedef bool (*bucket_list_fn)(void *arg, const char *name, int64_t size);
-enum err bucket_list(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg);
-/* Calls `each` for the folders directly below the bucket's own folder. Their names have no slash. */
-enum err bucket_list_folders(struct bucket_call *c, bucket_list_fn each, void *arg);
+enum err bucket_list(struct bucket_call *c, const char *prefix, bucket_list_fn visit, void *arg);
+/* Calls `visit` for the folders directly below the bucket's own folder. Their names have no slash. */
+enum err bucket_list_folders(struct bucket_call *c, bucket_list_fn visit, void *arg);
 
 /* Tests the bucket: it writes, reads, lists and removes a test object. */
 enum err bucket_check(struct bucket_call *c);

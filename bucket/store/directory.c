@@ -150,7 +150,7 @@ static enum err directory_get(struct bucket_call *c, const char *name, int64_t a
 struct walk {
     struct bucket_call *call;
     const char *prefix; /* NULL: it lists folders */
-    bucket_list_fn each;
+    bucket_list_fn visit;
     void *arg;
     char name[BUCKET_NAME_MAX + 1]; /* of the current entry. One that is cut off here is invalid */
     bool is_stopped;
@@ -187,7 +187,7 @@ static void visit_file(struct walk *w)
     if (err)
         return;
     file_unref(file);
-    w->is_stopped = !w->each(w->arg, w->name, size);
+    w->is_stopped = !w->visit(w->arg, w->name, size);
 }
 
 static void visit_entry(void *arg, const char *entry, bool is_dir)
@@ -198,7 +198,7 @@ static void visit_entry(void *arg, const char *entry, bool is_dir)
     snprintf(w->name + parent, sizeof(w->name) - parent, "%s", entry);
     if (!w->err && !w->is_stopped && bucket_name_is_valid(w->name)) {
         if (!w->prefix) {
-            w->is_stopped = is_dir && !w->each(w->arg, w->name, 0);
+            w->is_stopped = is_dir && !w->visit(w->arg, w->name, 0);
         } else if (is_dir) {
             memcpy(w->name + strlen(w->name), "/", sizeof("/"));
             visit_directory(w);
@@ -209,9 +209,9 @@ static void visit_entry(void *arg, const char *entry, bool is_dir)
     w->name[parent] = 0;
 }
 
-static enum err directory_list(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg)
+static enum err directory_list(struct bucket_call *c, const char *prefix, bucket_list_fn visit, void *arg)
 {
-    struct walk w = {.call = c, .prefix = prefix, .each = each, .arg = arg};
+    struct walk w = {.call = c, .prefix = prefix, .visit = visit, .arg = arg};
 
     c->bucket->lists++;
     visit_directory(&w);

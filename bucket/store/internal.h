@@ -21,7 +21,7 @@ struct bucket_kind {
     enum err (*copy)(struct bucket_call *c, const struct bucket *from, const char *name);
     /* Lists the objects whose names begin with `prefix`. If `prefix` is NULL, it lists the top-level folders
      * instead. */
-    enum err (*list)(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg);
+    enum err (*list)(struct bucket_call *c, const char *prefix, bucket_list_fn visit, void *arg);
 };
 extern const struct bucket_kind BUCKET_DIRECTORY, BUCKET_S3;
 

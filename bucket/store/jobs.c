@@ -8,7 +8,6 @@
  * A worker that stops waiting wakes the next one. That way a result doesn't wake all 64 of them. */
 #include "bucket/store/jobs.h"
 #include "base/check.h"
-#include <sys/param.h>
 
 struct schedule {
     const struct bucket_jobs *jobs;
@@ -112,13 +111,13 @@ enum err bucket_run_jobs(struct bucket_call *c, const struct bucket_jobs *jobs)
                          .pattern = *c,
                          .has_room = io_condition_new(io),
                          .has_result = io_condition_new(io),
-                         .has_ended = heap_alloc(c->heap, (size_t)jobs->n * sizeof(bool))};
+                         .has_ended = heap_array(c->heap, bool, jobs->n)};
 
     ASSERT(jobs->take || !jobs->bytes_of);
     s.pattern.run_at_once = NULL;
     s.pattern.canceled = c->canceled ?: &s.has_failed;
     if (c->run_at_once && jobs->n > 1)
-        c->run_at_once(c->heap, work, &s, MIN(jobs->n, jobs->at_once) + (jobs->take != NULL));
+        c->run_at_once(c->heap, work, &s, min(jobs->n, jobs->at_once) + (jobs->take != NULL));
     else
         work(&s, 0);
     heap_free(c->heap, s.has_ended);

@@ -382,7 +382,7 @@ struct listing {
     struct bucket_call *call;
     bool of_folders;
     const char *prefix; /* of the keys */
-    bucket_list_fn each;
+    bucket_list_fn visit;
     void *arg;
     char *token; /* asks for the next page; NULL: for the first */
     int empty_pages;
@@ -411,7 +411,7 @@ static bool read_entry(struct listing *l, struct arena *a, struct slice entry)
         name = arena_str(a, slice_of(name, strcspn(name, "/")));
     if (bucket_name_is_valid(name)) {
         l->empty_pages = 0;
-        l->is_done = !l->each(l->arg, name, is_archived(entry) ? BUCKET_ARCHIVED : size);
+        l->is_done = !l->visit(l->arg, name, is_archived(entry) ? BUCKET_ARCHIVED : size);
     }
     return true;
 }
@@ -453,9 +453,9 @@ static enum err list_page(struct listing *l, struct arena *a)
     return err;
 }
 
-static enum err s3_list(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg)
+static enum err s3_list(struct bucket_call *c, const char *prefix, bucket_list_fn visit, void *arg)
 {
-    struct listing l = {.call = c, .of_folders = !prefix, .each = each, .arg = arg};
+    struct listing l = {.call = c, .of_folders = !prefix, .visit = visit, .arg = arg};
     enum err err = E_OK;
 
     while (!err && !l.is_done) {

@@ -22,8 +22,8 @@ void damage_add_point(struct backup_damage *d, struct arena *a, const struct res
             *vector_add(a, &d->series) = point->partitions.v[i].series;
     if (d->series.n > 1)
         qsort(d->series.v, (size_t)d->series.n, sizeof(*d->series.v), compare_series);
-    for (int i = 0; i < audit->lost_pages.n; i++)
-        *vector_add(a, &d->objects) = audit->lost_pages.v[i];
+    each_value (lost_page, audit->lost_pages)
+        *vector_add(a, &d->objects) = lost_page;
     if (audit->is_snapshot_lost)
         *vector_add(a, &d->objects) = point->snapshot.v[0].id;
     if (d->why.len == 0)
@@ -38,8 +38,8 @@ bool damage_has_series(const struct backup_damage *d, uint64_t series)
 
 bool damage_has_object(const struct backup_damage *d, const struct object_id *id)
 {
-    for (int i = 0; i < d->objects.n; i++)
-        if (d->objects.v[i].random == id->random && object_id_eq(&d->objects.v[i], id))
+    each (object, d->objects)
+        if (object->random == id->random && object_id_eq(object, id))
             return true;
     return false;
 }
@@ -62,8 +62,8 @@ static void decode_damage(struct decoder *d, void *out)
         decode_require(d, i == 0 || x->series.v[i - 1] <= x->series.v[i]);
     }
     decode_vector(d, &x->objects, OBJECT_ID_BYTES);
-    for (int i = 0; i < x->objects.n; i++)
-        x->objects.v[i] = decode_id(d);
+    each (object, x->objects)
+        *object = decode_id(d);
     decode_vector(d, &x->tiers, TIER_BYTES);
     for (int i = 0; i < x->tiers.n; i++) {
         x->tiers.v[i].topic = decode_uuid(d);
@@ -93,13 +93,13 @@ enum err damage_write(struct bucket_call *c, uint32_t cluster, const struct back
     for (int i = 0; i < d->series.n; i++)
         encode_int(&b, 8, d->series.v[i]);
     encode_int(&b, 4, d->objects.n);
-    for (int i = 0; i < d->objects.n; i++)
-        encode_id(&b, &d->objects.v[i]);
+    each (object, d->objects)
+        encode_id(&b, object);
     encode_int(&b, 4, d->tiers.n);
-    for (int i = 0; i < d->tiers.n; i++) {
-        bytes_add(&b, d->tiers.v[i].topic.b, sizeof(d->tiers.v[i].topic.b));
-        encode_int(&b, 4, d->tiers.v[i].index);
-        encode_int(&b, 8, d->tiers.v[i].end);
+    each (tier, d->tiers) {
+        bytes_add(&b, tier->topic.b, sizeof(tier->topic.b));
+        encode_int(&b, 4, tier->index);
+        encode_int(&b, 8, tier->end);
     }
     encode_slice(&b, d->why);
     const enum err err = document_check(c, FORMAT_VERSION, bytes_slice(&b), decode_damage,

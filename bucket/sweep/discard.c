@@ -2,7 +2,6 @@
 #include "bucket/format/encoding.h"
 #include "bucket/store/jobs.h"
 #include "metadata/kinds/tiers.h"
-#include <sys/param.h>
 
 enum { POINTS_SAMPLED = 16 };
 
@@ -43,7 +42,7 @@ static bool count_run(void *planner, const struct run *run)
     }
     use->bytes = (use->root == p->root ? use->bytes : 0) + run->bytes + run->index.len;
     use->root = p->root;
-    use->most_bytes = MAX(use->most_bytes, use->bytes);
+    use->most_bytes = max(use->most_bytes, use->bytes);
     return true;
 }
 
@@ -56,7 +55,7 @@ static bool spare_run(void *planner, const struct run *run)
     return true;
 }
 
-static enum err walk_catalog(struct planner *p, const struct object_ref *ref, run_fn each)
+static enum err walk_catalog(struct planner *p, const struct object_ref *ref, run_fn visit)
 {
     struct tier_catalog catalog;
     struct arena a;
@@ -64,7 +63,7 @@ static enum err walk_catalog(struct planner *p, const struct object_ref *ref, ru
     p->root++;
     arena_init(&a, p->call->heap, SIZE_MAX);
     const enum err err =
-        tier_catalog_read(p->call, ref, &a, &catalog) ?: tier_catalog_walk(p->call, &catalog, 0, each, p);
+        tier_catalog_read(p->call, ref, &a, &catalog) ?: tier_catalog_walk(p->call, &catalog, 0, visit, p);
     arena_drop(&a);
     return err;
 }
@@ -87,9 +86,9 @@ static enum err count_partitions(struct planner *p, const struct restore_point *
     point_choice_init(&choice, p->call, root, chosen, n);
     for (int i = 0; i < choice.pages.n && !err; i++, runs.n = 0) {
         err = unless_lost(page_read(p->call, choice.pages.v[i], &a, &runs));
-        for (int k = 0; k < runs.n; k++)
-            if (point_choice_find(&choice, &runs.v[k]))
-                count_run(p, &runs.v[k]);
+        each (run, runs)
+            if (point_choice_find(&choice, run))
+                count_run(p, run);
     }
     for (int i = 0; i < n && !err; i++)
         if (root->partitions.v[chosen[i]].catalog.id.kind)

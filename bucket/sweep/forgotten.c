@@ -5,7 +5,6 @@
 #include "proto/batch.h"
 #include "proto/order.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { CATALOGS_MAX = 1 << 23 };
 
@@ -101,7 +100,7 @@ static bool choose_catalog(const struct image *image, const struct forgotten_tie
     out->known_end = tier ? tier->end : 0;
     if (older && older != v)
         out->older = older->catalog;
-    out->start = older ? older->start : MAX(v->start, out->known_start);
+    out->start = older ? older->start : max(v->start, out->known_start);
     return out->start < out->end &&
            (out->end > out->known_end || ((is_lost || older) && out->end == out->known_end));
 }
@@ -124,9 +123,9 @@ static enum err read_digest(struct bucket_call *c, const struct run *run, int64_
     enum err err = run_read_index(c, run, a, &index);
 
     *digest = 0;
-    for (int i = 0; i < index.blocks.n; i++)
-        if (index.blocks.v[i].first <= offset && offset < index.blocks.v[i].end)
-            err = run_read_blocks(c, &index.blocks.v[i], 1, &batches);
+    each (block, index.blocks)
+        if (block->first <= offset && offset < block->end)
+            err = run_read_blocks(c, block, 1, &batches);
     for (struct slice rest = bytes_slice(&batches); !err && rest.len > 0 && !batch_next(&rest, &v);)
         if (v.base_offset <= offset && offset <= v.last_offset)
             *digest = batch_digest(&v);
@@ -138,14 +137,14 @@ static enum err read_digest(struct bucket_call *c, const struct run *run, int64_
 static enum err check_for_fork(struct bucket_call *c, const struct tier_catalog *known,
                                struct forgotten_tier *f)
 {
-    const int64_t last = MIN(known->end, f->end) - 1;
+    const int64_t last = min(known->end, f->end) - 1;
     struct tier_catalog other;
     struct run runs[2] = {0};
     uint32_t digests[2];
     struct arena a;
     enum err err;
 
-    if (last < MAX(known->start, f->start))
+    if (last < max(known->start, f->start))
         return E_OK;
     arena_init(&a, c->heap, SIZE_MAX);
     if (!(err = tier_catalog_walk(c, known, last, take_run, &runs[0])) &&

@@ -2,7 +2,6 @@
 #include "bucket/sweep/history.h"
 #include "quorum/recover.h"
 #include <inttypes.h>
-#include <sys/param.h>
 
 /* Returns the index of the span with the key's epoch and mark. If there is none, returns the index at which to insert it. */
 static int find_span(const struct history *h, struct epoch_span key, bool *found)
@@ -28,8 +27,8 @@ bool history_add(struct history *h, struct arena *a, struct epoch_span span)
     const int at = find_span(h, span, &found);
 
     if (found) {
-        h->v[at].first = MIN(h->v[at].first, span.first);
-        h->v[at].last = MAX(h->v[at].last, span.last);
+        h->v[at].first = min(h->v[at].first, span.first);
+        h->v[at].last = max(h->v[at].last, span.last);
     } else if (h->n < HISTORY_SPANS_MAX || at > 0) {
         *vector_insert(a, h, at) = span;
         vector_remove(h, 0, h->n > HISTORY_SPANS_MAX);
@@ -52,7 +51,7 @@ const char *history_find_break(const struct history *h, struct arena *a)
     for (int i = 1; i < h->n; i++) {
         const struct epoch_span *before = &h->v[i - 1], *s = &h->v[i];
 
-        highest = MAX(highest, before->last);
+        highest = max(highest, before->last);
         if (s->epoch != before->epoch)
             of_earlier_epochs = highest;
         if ((int64_t)s->epoch - before->epoch >= RECOVER_EPOCHS / 2)

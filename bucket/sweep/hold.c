@@ -32,7 +32,7 @@ enum err sweep_read_hold(struct bucket_call *c, char reason[BUCKET_WHY_MAX])
     const enum err err = sealed_read(c, HOLD_NAME, &a, decode_hold, &text);
     if (err)
         text = SLICE(err == E_CORRUPT_MESSAGE ? c->why : "");
-    (void)snprintf(reason, BUCKET_WHY_MAX, "%.*s", (int)text.len, (const char *)text.p);
+    (void)snprintf(reason, BUCKET_WHY_MAX, "%.*s", STR(text));
     arena_drop(&a);
     return object_is_lost(err) ? E_OK : err;
 }

@@ -2,7 +2,6 @@
 #include "bucket/sweep/marks.h"
 #include "base/containers/map.h"
 #include "metadata/kinds/tiers.h"
-#include <sys/param.h>
 
 /* A sweep marks each run of each point, so the filter must be fast rather than exact. */
 enum { FILTER_PROBES = 2, SLOTS_MIN = 256, SLOTS_MAX = 2 << 20 };
@@ -51,8 +50,8 @@ static void key_set_make_room(struct key_set *s, struct heap *heap)
         memset(s->slots, 0, SLOTS_MAX * sizeof(*s->slots));
         return;
     }
-    s->capacity = MAX(2 * old.capacity, SLOTS_MIN);
-    s->slots = heap_alloc(heap, s->capacity * sizeof(*s->slots));
+    s->capacity = max(2 * old.capacity, SLOTS_MIN);
+    s->slots = heap_array(heap, *s->slots, s->capacity);
     for (size_t i = 0; i < old.capacity; i++)
         if (old.slots[i])
             key_set_add(s, old.slots[i]);
@@ -75,8 +74,8 @@ static bool visit(struct marks *m, const struct object_ref *ref)
 
 static void mark_runs(struct marks *m, const struct runs *runs)
 {
-    for (int i = 0; i < runs->n; i++)
-        mark_object(m, &runs->v[i].index.id);
+    each (run, *runs)
+        mark_object(m, &run->index.id);
 }
 
 static enum err mark_pages(struct marks *m, const struct run_page *v, int n)
@@ -127,8 +126,8 @@ enum err mark_tiers(struct marks *m, const struct image *image)
             const struct slice name = image_topic_by_id(image, t->topic)->name;
 
             memcpy(cause, m->call->why, sizeof(cause));
-            return bucket_fail(m->call, err, "the catalog of %.*s-%d can't be read: %s", (int)name.len,
-                               (const char *)name.p, t->index, cause);
+            return bucket_fail(m->call, err, "the catalog of %.*s-%d can't be read: %s", STR(name), t->index,
+                               cause);
         }
     }
     return E_OK;

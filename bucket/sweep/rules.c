@@ -2,18 +2,17 @@
 #include "bucket/sweep/rules.h"
 #include "base/check.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 int count_expired_points(const struct point_ids *points, const struct sweep_settings *settings,
                          int64_t idle_ms)
 {
-    const int64_t step_max = MAX(settings->retention_ms / 8, 2 * MIN(settings->interval_ms, INT64_MAX / 2));
+    const int64_t step_max = max(settings->retention_ms / 8, 2 * min(settings->interval_ms, INT64_MAX / 2));
     int64_t left = settings->retention_ms - (settings->interval_ms > 0 ? 0 : idle_ms);
     int n = points->n;
 
     while (n > 0 && left > 0)
         if (--n > 0)
-            left -= MIN(step_max, MAX(0, points->v[n].stamp.ms - points->v[n - 1].stamp.ms));
+            left -= min(step_max, max(0, points->v[n].stamp.ms - points->v[n - 1].stamp.ms));
     return n;
 }
 
@@ -48,7 +47,7 @@ bool candidates_count(struct candidates *c, struct heap *heap, uint64_t key, boo
         *vector_add(heap, c) = key | COUNTED | 1;
     if (!found || *found == key || *found & COUNTED)
         return false;
-    const uint64_t sweeps = MIN((*found & SWEEPS_MASK) + 1, SWEEPS_UNTIL_REMOVAL);
+    const uint64_t sweeps = min((*found & SWEEPS_MASK) + 1, SWEEPS_UNTIL_REMOVAL);
     *found = key | COUNTED | sweeps;
     return sweeps == SWEEPS_UNTIL_REMOVAL;
 }

@@ -43,8 +43,8 @@ enum err sweep_state_write(struct bucket_call *c, struct sweep_state *state)
     encode_history(&b, &state->history);
     encode_history(&b, &state->accepted);
     encode_int(&b, 4, state->candidates.n);
-    for (int i = 0; i < state->candidates.n; i++)
-        encode_int(&b, 8, state->candidates.v[i]);
+    each_value (candidate, state->candidates)
+        encode_int(&b, 8, candidate);
     const enum err err = sealed_write(c, STATE_NAME, 0, bytes_slice(&b));
     bytes_drop(&b);
     return err;

@@ -164,8 +164,7 @@ static bool has_expired(const struct sweep *s, int i)
  * it may have come too late, and no command could give it up. */
 static enum err mark_unconfirmed(struct sweep *s, struct marks *m)
 {
-    for (int i = 0; i < s->points.unconfirmed.n; i++) {
-        const struct object_id *id = &s->points.unconfirmed.v[i];
+    each (id, s->points.unconfirmed) {
         const bool is_own = s->n_older == 0 || point_ids_compare(id, &s->points.v[s->n_older - 1]) > 0;
         const bool is_old = s->first_kept > s->n_older && !object_id_eq(id, &s->last_complete) &&
                             point_ids_compare(id, &s->points.v[s->first_kept - 1]) < 0;
@@ -318,7 +317,7 @@ static void note_damage(struct sweep *s)
                   "they still have; `weir backup verify --quick` names the offsets; put the others back, or "
                   "delete those records)"
                 : "objects of the newest restore point are missing, and their partitions are uploaded again",
-            (int)s->damage.why.len, (const char *)s->damage.why.p));
+            STR(s->damage.why)));
 }
 
 /* Old metadata may name a catalog that is gone. So the stamps are checked, and the roots audited, even if a root can't be read. */

@@ -19,14 +19,14 @@ static void add_disk_for_each_dir(struct draft *d, struct candidate *c)
 {
     const struct view_broker *b = c->broker;
 
-    c->n_dirs = b->n_dirs < DIRS_MAX ? b->n_dirs : DIRS_MAX;
-    c->disk_of_dir = arena_alloc(d->a, ((size_t)c->n_dirs + 1) * sizeof(struct disk *));
+    c->n_dirs = min(b->n_dirs, DIRS_MAX);
+    c->disk_of_dir = arena_array(d->a, struct disk *, c->n_dirs + 1);
     for (int i = 0; i < c->n_dirs; i++) {
         const struct view_dir *dir = &b->dirs[i];
 
         if (dir->error || dir->usable < 0 || dir->total <= 0)
             continue;
-        const int64_t total = dir->total < DISK_BYTES_MAX ? dir->total : DISK_BYTES_MAX;
+        const int64_t total = min(dir->total, DISK_BYTES_MAX);
         c->disk_of_dir[i] = arena_alloc(d->a, sizeof(struct disk));
         *c->disk_of_dir[i] =
             (struct disk){.total = total, .used = dir->usable < total ? total - dir->usable : 0};
@@ -117,16 +117,16 @@ static bool is_within(const struct disk *disk, int64_t bytes, int64_t growth, en
 
 bool disks_have_room(const struct candidate *c, const struct planned *p, enum fill_limit limit)
 {
-    for (int i = 0; i < c->open_disks.n; i++)
-        if (!is_within(c->open_disks.v[i], c->open_disks.v[i]->incoming + p->size, p->growth, limit))
+    each_value (open_disk, c->open_disks)
+        if (!is_within(open_disk, open_disk->incoming + p->size, p->growth, limit))
             return false;
     return is_writable(c);
 }
 
 bool disks_fit_in_place(const struct candidate *c, const struct disk *source, int64_t bytes)
 {
-    for (int i = 0; i < c->open_disks.n; i++)
-        if (c->open_disks.v[i] != source)
+    each_value (open_disk, c->open_disks)
+        if (open_disk != source)
             return false;
     return source && is_writable(c) && source->incoming + bytes <= (source->total - source->used) / 2;
 }
@@ -141,8 +141,8 @@ bool disks_stay_below(const struct candidate *c, const struct disk *source, cons
     if (!source || !disks_have_room(c, p, FILL_TO_ALARM))
         return false;
     const double limit = fullness_with(source, source->total / NOISE_FRACTION - source->outgoing);
-    for (int i = 0; i < c->open_disks.n; i++)
-        if (fullness_with(c->open_disks.v[i], c->open_disks.v[i]->incoming + p->size) > limit)
+    each_value (open_disk, c->open_disks)
+        if (fullness_with(open_disk, open_disk->incoming + p->size) > limit)
             return false;
     return true;
 }
@@ -152,9 +152,7 @@ bool disks_reserve(struct candidate *c, const struct planned *p, int64_t bytes, 
     bool surely_fits = true;
 
     c->incoming += bytes;
-    for (int i = 0; i < c->open_disks.n; i++) {
-        struct disk *disk = c->open_disks.v[i];
-
+    each_value (disk, c->open_disks) {
         surely_fits &= is_within(disk, c->incoming, p->growth, limit);
         disk->incoming += bytes / c->open_disks.n;
         disk->growth += p->growth / c->open_disks.n;

@@ -1,7 +1,6 @@
 /* Builds a draft from a view, and keeps its sums right while replicas move. */
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { NEGLIGIBLE_FRACTION = 64 /* of the mean size of a replica */, SIZE_CLASSES = 65 };
 enum { MOVE_COST_BYTES = 1 << 20 }; /* the move of an empty replica isn't free either */
@@ -35,7 +34,7 @@ static bool has_open_dir(const struct view_broker *b)
 static void add_candidates(struct draft *d, struct ids leaving)
 {
     d->n_candidates = d->view->n_brokers;
-    d->candidates = arena_alloc(d->a, ((size_t)d->n_candidates + 1) * sizeof(*d->candidates));
+    d->candidates = arena_array(d->a, *d->candidates, d->n_candidates + 1);
     for (int i = 0; i < d->n_candidates; i++) {
         const struct view_broker *b = &d->view->brokers[i];
         struct candidate *c = &d->candidates[i];
@@ -85,7 +84,7 @@ static void add_partition(struct draft *d, const struct view_partition *seen,
                           .v = replicas,
                           .size = draft_limit_size(d, view_partition_size(seen)),
                           .traffic = draft_limit_size(d, seen->traffic.bytes_per_s),
-                          .growth = MAX(MIN(seen->traffic.growth, d->size_max), -d->size_max)};
+                          .growth = max(min(seen->traffic.growth, d->size_max), -d->size_max)};
     for (const struct view_replica *r = seen->v; r < seen->v + seen->n; r++) {
         struct candidate *c = draft_candidate(d, r->broker);
 
@@ -142,7 +141,7 @@ static void sort_by_size(struct draft *d)
 {
     int next[SIZE_CLASSES + 1] = {0};
 
-    d->by_size = arena_alloc(d->a, ((size_t)d->n_parts + 1) * sizeof(struct planned *));
+    d->by_size = arena_array(d->a, struct planned *, d->n_parts + 1);
     for (int i = 0; i < d->n_parts; i++)
         next[size_class(&d->parts[i]) + 1]++;
     for (int i = 0; i < SIZE_CLASSES; i++)
@@ -160,8 +159,8 @@ struct draft draft_begin(struct arena *a, const struct view *v, struct ids leavi
         n_replicas += (size_t)v->partitions[i].n;
     d.size_max = INT64_MAX / 8 / ((int64_t)n_replicas + v->n_brokers);
     add_candidates(&d, leaving);
-    d.parts = arena_alloc(a, ((size_t)v->n_partitions + 1) * sizeof(*d.parts));
-    struct planned_replica *replicas = arena_alloc(a, n_replicas * sizeof(*replicas));
+    d.parts = arena_array(a, *d.parts, v->n_partitions + 1);
+    struct planned_replica *replicas = arena_array(a, struct planned_replica, n_replicas);
     for (int i = 0; i < v->n_partitions; i++) {
         add_partition(&d, &v->partitions[i], replicas);
         replicas += v->partitions[i].n;
@@ -179,16 +178,16 @@ const int *draft_topic_counts(const struct draft *d, struct planned_topic *t)
 {
     if (t->replicas_on)
         return t->replicas_on;
-    t->replicas_on = arena_alloc(d->a, ((size_t)d->n_candidates + 1) * sizeof(*t->replicas_on));
-    for (int k = 0; k < t->parts.n; k++)
-        for (int i = 0; i < t->parts.v[k]->n; i++)
-            t->replicas_on[t->parts.v[k]->v[i].on->index]++;
+    t->replicas_on = arena_array(d->a, *t->replicas_on, d->n_candidates + 1);
+    each_value (part, t->parts)
+        for (int i = 0; i < part->n; i++)
+            t->replicas_on[part->v[i].on->index]++;
     return t->replicas_on;
 }
 
 int32_t *draft_replica_ids(const struct draft *d, const struct planned *p)
 {
-    int32_t *ids = arena_alloc(d->a, ((size_t)p->n + 1) * sizeof(*ids));
+    int32_t *ids = arena_array(d->a, int32_t, p->n + 1);
 
     for (int i = 0; i < p->n; i++)
         ids[i] = p->v[i].seen ? p->v[i].seen->broker : p->v[i].on->broker->id;
@@ -282,12 +281,12 @@ int64_t draft_tolerated_gap(const struct draft *d, const struct tolerance *t, en
 {
     const int64_t gap = (int64_t)((double)d->mean[k] * t->percent / 100);
 
-    return k == BYTES ? MAX(gap, t->bytes) : k == REPLICAS ? MAX(gap, 1) : MAX(2 * gap, t->bytes_per_s);
+    return k == BYTES ? max(gap, t->bytes) : k == REPLICAS ? max(gap, 1) : max(2 * gap, t->bytes_per_s);
 }
 
 static int64_t excess(int64_t gap, int64_t tolerated)
 {
-    return MAX(llabs(gap) - tolerated, 0);
+    return max(llabs(gap) - tolerated, 0);
 }
 
 bool draft_has_slack(const struct draft *d, const struct tolerance *t, const struct candidate *from,

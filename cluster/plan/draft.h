@@ -168,7 +168,7 @@ struct tolerance {
 
 /* A format and its arguments, which print a struct planned as topic-partition with printf(). */
 #define PARTITION_FORMAT  "%.*s-%d"
-#define PARTITION_ARGS(x) (int)(x)->seen->topic.len, (x)->seen->topic.p, (x)->seen->id
+#define PARTITION_ARGS(x) STR((x)->seen->topic), (x)->seen->id
 
 /* ---- draft.c ---- */
 

@@ -39,9 +39,9 @@ static int count_led(const struct election *e, const struct candidate *c)
 
 static void count_topic(struct election *e, const struct planned_topic *t, int sign)
 {
-    for (int i = 0; i < t->parts.n; i++)
-        if (t->parts.v[i]->n > 0)
-            leader_at(e, t->parts.v[i], 0)->in_topic += sign;
+    each_value (part, t->parts)
+        if (part->n > 0)
+            leader_at(e, part, 0)->in_topic += sign;
 }
 
 static bool may_lead(const struct election *e, const struct planned *p, int at)
@@ -113,8 +113,8 @@ static bool hand_over_along_chain(struct election *e)
 
         l->origin = l->own = count_led(e, &e->d->candidates[i]);
         l->link = NULL;
-        most = l->own > most ? l->own : most;
-        least = l->own < least ? l->own : least;
+        most = max(l->own, most);
+        least = min(l->own, least);
     }
     if (!e->in_total)
         count_topic(e, e->topics[0], -1);
@@ -157,11 +157,11 @@ bool leaders_are_uneven(const struct draft *d, const struct tolerance *tolerance
 
 bool leaders_even_out(struct draft *d, const struct tolerance *tolerance, bool in_total)
 {
-    struct leader *leaders = arena_alloc(d->a, ((size_t)d->n_candidates + 1) * sizeof(*leaders));
+    struct leader *leaders = arena_array(d->a, struct leader, d->n_candidates + 1);
     bool has_changed = false;
 
-    for (int i = 0; i < d->topics.n; i++)
-        has_changed |= even_out(&(struct election){d, tolerance, leaders, &d->topics.v[i], 1, false});
+    each (topic, d->topics)
+        has_changed |= even_out(&(struct election){d, tolerance, leaders, topic, 1, false});
     if (in_total)
         has_changed |= even_out(&(struct election){d, tolerance, leaders, d->topics.v, d->topics.n, true});
     return has_changed;

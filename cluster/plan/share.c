@@ -68,8 +68,7 @@ static void list_offers(struct market *m)
     const struct draft *d = m->d;
 
     for (int i = 0; i < d->n_candidates; i++)
-        m->traders[i].offers =
-            arena_alloc(d->a, ((size_t)d->candidates[i].load[REPLICAS] + 1) * sizeof(struct offer));
+        m->traders[i].offers = arena_array(d->a, struct offer, (size_t)d->candidates[i].load[REPLICAS] + 1);
     for (int i = 0; i < d->n_parts; i++) {
         struct planned *p = d->by_size[i];
         uint32_t racks = 0, shared = 0;
@@ -91,7 +90,7 @@ static void list_offers(struct market *m)
 static void estimate_variances(struct market *m)
 {
     for (const struct planned *p = m->d->parts; p < m->d->parts + m->d->n_parts; p++) {
-        const double swing = (double)(p->weight < SWING_MAX ? p->weight : SWING_MAX);
+        const double swing = (double)min(p->weight, SWING_MAX);
 
         for (int at = 0; at < p->n; at++) {
             m->traders[p->v[at].on->index].variance[BYTES] += swing * swing;
@@ -106,12 +105,12 @@ static struct market open_market(struct draft *d, const struct tolerance *tolera
     struct market m = {.d = d,
                        .tolerance = tolerance,
                        .of_traffic = tolerance,
-                       .traders = arena_alloc(d->a, (n + 1) * sizeof(*m.traders))};
+                       .traders = arena_array(d->a, *m.traders, n + 1)};
 
     estimate_variances(&m);
     for (size_t i = 0; i < n; i++)
         for (int k = 0; k < SHARED; k++) {
-            m.traders[i].searches[k] = arena_alloc(d->a, n * sizeof(struct search));
+            m.traders[i].searches[k] = arena_array(d->a, struct search, n);
             m.traders[i].is_served[k] = !d->candidates[i].is_usable;
         }
     return m;
@@ -177,8 +176,7 @@ static bool meets_demand(const struct market *m, const struct pair *pair, const 
         return true;
     /* Half of the lack stays for smaller replicas, or a new broker would collect all the giants. */
     if (surplus > 0 && lack > 0 &&
-        p->weight >
-            (surplus < lack / 2 ? surplus : lack / 2) + draft_tolerated_gap(d, m->tolerance, BYTES) / 2)
+        p->weight > min(surplus, lack / 2) + draft_tolerated_gap(d, m->tolerance, BYTES) / 2)
         return false;
     const int *counts = draft_topic_counts(d, p->topic);
     const int has = counts[pair->to->index];

@@ -5,7 +5,6 @@
  * before them, because on a new broker a share of each topic is also a share of all three. */
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { SMALL_FRACTION = 4 /* of the mean size of a replica */, SMALL_BYTES = 16 << 20 };
 enum { GAP_FRACTION = 10 }; /* of a broker's share of a topic: so many replicas more or fewer don't matter */
@@ -33,7 +32,7 @@ static bool is_worth_its_bytes(const struct spreading *s, const struct planned *
 {
     const int64_t *mean = s->d->mean, giver = from->load[BYTES], taker = to->load[BYTES];
 
-    if (p->weight <= MAX(mean[BYTES] / mean[REPLICAS] / SMALL_FRACTION, SMALL_BYTES))
+    if (p->weight <= max(mean[BYTES] / mean[REPLICAS] / SMALL_FRACTION, SMALL_BYTES))
         return true;
     return giver > mean[BYTES] && taker < mean[BYTES] &&
            giver - taker > draft_tolerated_gap(s->d, s->tolerance, BYTES);
@@ -80,7 +79,7 @@ static struct planned *next_partition(struct spreading *s, const struct candidat
 static void spread_topic(struct spreading *s, struct planned_topic *t)
 {
     s->topic = t;
-    s->tolerated = MAX(t->n_replicas / MAX(s->d->n_usable, 1) / GAP_FRACTION, 1);
+    s->tolerated = max(t->n_replicas / max(s->d->n_usable, 1) / GAP_FRACTION, 1);
     s->counts = draft_topic_counts(s->d, t);
     memset(s->looked_at, 0, (size_t)s->d->n_candidates * sizeof(*s->looked_at));
     for (const struct candidate *giver; (giver = find_giver(s));)
@@ -109,17 +108,16 @@ static int hottest_first(const void *a, const void *b)
 
 void spread_topics(struct draft *d, const struct tolerance *tolerance)
 {
-    struct ranked_topic *ranked = arena_alloc(d->a, ((size_t)d->topics.n + 1) * sizeof(*ranked));
-    struct spreading s = {.d = d,
-                          .tolerance = tolerance,
-                          .looked_at = arena_alloc(d->a, ((size_t)d->n_candidates + 1) * sizeof(int))};
+    struct ranked_topic *ranked = arena_array(d->a, struct ranked_topic, d->topics.n + 1);
+    struct spreading s = {
+        .d = d, .tolerance = tolerance, .looked_at = arena_array(d->a, int, d->n_candidates + 1)};
 
     for (int i = 0; i < d->topics.n; i++) {
         struct planned_topic *t = d->topics.v[i];
 
         ranked[i] = (struct ranked_topic){.topic = t, .position = i};
-        for (int k = 0; k < t->parts.n; k++)
-            ranked[i].heat += planned_heat(t->parts.v[k]) / t->parts.n;
+        each_value (part, t->parts)
+            ranked[i].heat += planned_heat(part) / t->parts.n;
     }
     qsort(ranked, (size_t)d->topics.n, sizeof(*ranked), hottest_first);
     for (int i = 0; i < d->topics.n; i++)

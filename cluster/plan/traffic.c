@@ -138,9 +138,7 @@ static bool hand_over_best(const struct movable *list, int64_t tolerated)
     double most = 0;
     int best_at = 0;
 
-    for (int i = 0; i < list->n; i++) {
-        struct planned *p = list->v[i];
-
+    each_value (p, *list) {
         for (int at = 1; at < p->n; at++) {
             const int64_t gap = p->v[0].on->load[TRAFFIC] - p->v[at].on->load[TRAFFIC];
             const double gain = (double)planned_sent(p) * (double)(gap - planned_sent(p));

@@ -21,7 +21,6 @@
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/segment/aborted.h"
-#include <sys/param.h>
 
 enum phase { MAP, COPY, SWAP, DONE };
 enum { STEP_BYTES_MIN = 4096 };
@@ -75,7 +74,7 @@ static struct clean *clean_of(struct log_task *task)
  * index.interval.bytes, because counting its rows would need a file descriptor. */
 static struct clean_view summarize_log(const struct log *log)
 {
-    struct clean_segment *v = heap_alloc(log->env->heap, log->segments_n * sizeof(*v));
+    struct clean_segment *v = heap_array(log->env->heap, struct clean_segment, log->segments_n);
 
     for (uint32_t i = 0; i < log->segments_n; i++) {
         const struct segment *s = log->segments[i];
@@ -84,7 +83,7 @@ static struct clean_view summarize_log(const struct log *log)
         v[i] = (struct clean_segment){
             .base = s->base,
             .bytes = s->size,
-            .index_bytes = (s->size / (interval > BATCH_HEAD ? interval : BATCH_HEAD) + 1) * TIME_ROW,
+            .index_bytes = (s->size / max(interval, BATCH_HEAD) + 1) * TIME_ROW,
             .first_timestamp = s->first_timestamp,
             .largest_timestamp = s->max_timestamp,
         };
@@ -114,7 +113,7 @@ int64_t clean_known_offset(const struct log *log, int64_t checkpoint)
 {
     int64_t repaired = log_damage_state(log)->compact_from;
 
-    return repaired < checkpoint ? repaired : checkpoint;
+    return min(repaired, checkpoint);
 }
 
 enum err clean_find_range(const struct log *log, int64_t checkpoint, int64_t stable_end, int64_t now_ms,
@@ -199,10 +198,10 @@ static enum err load_aborted(struct clean *c)
     return err;
 }
 
-/* Calls `each` for the segment's next batches, until it fails or about step_bytes are read. At the segment's end it goes to the
+/* Calls `visit` for the segment's next batches, until it fails or about step_bytes are read. At the segment's end it goes to the
  * next segment and returns E_EOF. */
 static enum err visit_next_batches(struct clean *c,
-                                   enum err (*each)(struct clean *c, const struct batch_view *v))
+                                   enum err (*visit)(struct clean *c, const struct batch_view *v))
 {
     struct segment *s = c->task.view->segments[c->segment];
     struct segment_walk w;
@@ -218,7 +217,7 @@ static enum err visit_next_batches(struct clean *c,
     while (!err && w.at < w.ahead_end) {
         err = segment_scan_next(&w, &c->seen, &v);
         if (!err)
-            err = each(c, &v);
+            err = visit(c, &v);
     }
     c->progress.bytes_read += w.at - began;
     if (err == E_EOF) {
@@ -297,7 +296,7 @@ static enum err keep_last_aborted_row(struct clean *c, const struct batch_view *
 /* Rule 1 of clean/purges.h, for a batch whose purge is due. Returns false if the purge has to wait. */
 static bool admit_purge(struct purges *p, const struct batch_view *v, int64_t now_ms)
 {
-    const int64_t offset = MAX(v->last_offset + 1, p->next_offset), horizon_ms = MAX(v->base_timestamp, 0);
+    const int64_t offset = max(v->last_offset + 1, p->next_offset), horizon_ms = max(v->base_timestamp, 0);
     const bool may_wait = now_ms - horizon_ms < p->wait.max_ms;
 
     if (may_wait && offset > p->wait.copied_below) {
@@ -419,7 +418,7 @@ static enum err renew_purge_wait(struct clean *c)
 {
     struct purges *p = &c->purges;
 
-    p->next_offset = MIN(log_purged_below(c->task.log) + 1, c->task.log->end);
+    p->next_offset = min(log_purged_below(c->task.log) + 1, c->task.log->end);
     if (p->find_wait)
         p->wait = p->find_wait(p->arg);
     return c->phase == SWAP && p->awaited_offset > p->wait.copied_below ? E_CANCELED : E_OK;
@@ -496,7 +495,7 @@ struct clean *clean_new(struct log *log, const struct clean_range *range, uint64
 void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes)
 {
     c->map_load = map_load;
-    c->step_bytes = step_bytes < STEP_BYTES_MIN ? STEP_BYTES_MIN : step_bytes;
+    c->step_bytes = max(step_bytes, STEP_BYTES_MIN);
 }
 
 void clean_leave_no_empty_batches(struct clean *c)

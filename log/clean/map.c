@@ -10,14 +10,14 @@ void clean_map_open(struct clean_map *m, struct heap *h, int64_t from, int64_t u
                     const uint64_t key[2])
 {
     const uint64_t offsets = (uint64_t)(upto - from), bits_max = bytes / BITMAP_SHARE * 8;
-    const uint64_t bits = offsets < bits_max ? offsets : bits_max, bitmap_bytes = (bits + 7) / 8;
+    const uint64_t bits = min(offsets, bits_max), bitmap_bytes = (bits + 7) / 8;
     const uint64_t fit = (bytes - bitmap_bytes) / sizeof(struct clean_slot);
 
     *m = (struct clean_map){.heap = h,
                             .key = {key[0], key[1]},
-                            .slots = heap_alloc(h, SLOTS_MIN * sizeof(*m->slots)),
+                            .slots = heap_array(h, *m->slots, SLOTS_MIN),
                             .n_slots = SLOTS_MIN,
-                            .n_slots_max = fit > SLOTS_MIN ? fit : SLOTS_MIN,
+                            .n_slots_max = max(fit, SLOTS_MIN),
                             .bitmap = heap_alloc(h, bitmap_bytes),
                             .bitmap_from = from,
                             .bitmap_upto = from + (int64_t)bits};
@@ -52,7 +52,7 @@ static void grow_table(struct clean_map *m)
 {
     const uint64_t old = m->n_slots;
 
-    m->n_slots = 2 * old < m->n_slots_max ? 2 * old : m->n_slots_max;
+    m->n_slots = min(2 * old, m->n_slots_max);
     m->slots = heap_resize(m->heap, m->slots, m->n_slots * sizeof(*m->slots));
     memset(m->slots + old, 0, (m->n_slots - old) * sizeof(*m->slots));
     for (uint64_t i = 0; i < old; i++)

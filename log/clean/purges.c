@@ -28,7 +28,7 @@ int64_t log_missed_purges_below(const struct log *log)
 
 void log_note_missed_purges(struct log *log, int64_t below)
 {
-    log_damage_edit(log)->missed_purges_below = below < OFFSET_MAX ? below : OFFSET_MAX;
+    log_damage_edit(log)->missed_purges_below = min(below, OFFSET_MAX);
     log_raise_doubt(log, DOUBT_WRONG_RECORDS);
 }
 

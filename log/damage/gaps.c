@@ -91,7 +91,7 @@ void log_note_hole(struct log *log, struct offset_range offsets)
         missing->row.end = log->segments_n > 0 ? log->segments[0]->base : log->end;
         log_segments_splice(log, 0, 0, &missing, 1);
     }
-    log->start = offsets.first < log->start ? offsets.first : log->start;
+    log->start = min(offsets.first, log->start);
     log_note_damage(log, offsets);
     log_assert_valid(log);
 }

@@ -43,8 +43,8 @@ void log_note_damage(struct log *log, struct offset_range r)
 
     if (log->is_metadata)
         TRACE(log->env->io, metadata_log_damaged, (long long)r.first);
-    r.first = r.first > log->start ? r.first : log->start;
-    r.end = r.end < log->end ? r.end : log->end;
+    r.first = max(r.first, log->start);
+    r.end = min(r.end, log->end);
     known = ranges_next(log_damage(log), r.first);
     if (log->is_metadata || log_is_lent(log) || r.first >= r.end ||
         (known.first <= r.first && r.end <= known.end))
@@ -58,7 +58,7 @@ void log_note_missing(struct log *log, struct offset_range r)
 {
     struct offset_range known;
 
-    r.first = r.first > log->start ? r.first : log->start;
+    r.first = max(r.first, log->start);
     known = ranges_next(log_damage(log), r.first);
     if (r.first < r.end && (known.first > r.first || known.end < r.end))
         TRACE(log->env->io, log_offsets_missing, log->name, (long long)r.first, (long long)r.end - 1);

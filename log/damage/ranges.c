@@ -30,8 +30,8 @@ void ranges_add(struct ranges *set, struct heap *heap, struct offset_range r)
     if (r.first >= r.end)
         return;
     while (i < set->n && set->v[i].first <= r.end) {
-        r.first = set->v[i].first < r.first ? set->v[i].first : r.first;
-        r.end = set->v[i].end > r.end ? set->v[i].end : r.end;
+        r.first = min(set->v[i].first, r.first);
+        r.end = max(set->v[i].end, r.end);
         vector_remove(set, i, 1);
     }
     *vector_insert(heap, set, i) = r;

@@ -42,7 +42,7 @@ static struct repair *repair_of(struct log_task *task)
 
 static int64_t lower(int64_t a, int64_t b)
 {
-    return a < b ? a : b;
+    return min(a, b);
 }
 
 static enum err give_up(struct repair *r, enum repair_outcome outcome)
@@ -255,7 +255,7 @@ static enum err take_own_by_offset(struct repair *r)
         r->offset = limits.up_to;
         return E_OK;
     }
-    r->offset = range.base_offset > r->offset ? range.base_offset : r->offset;
+    r->offset = max(range.base_offset, r->offset);
     is_good = read_bytes(r, range.file, range.at, range.len) && !batch_view(bytes_slice(&r->batch), &v) &&
               may_come_next(r, &v);
     log_range_drop(&range);

@@ -280,7 +280,7 @@ static enum err scrub_stretch(struct log_task *task)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
     struct stretch x = {.scrub = scrub, .s = task->view->segments[0], .first = scrub->seen.end};
-    int64_t most = scrub->max_bytes < x.s->size ? scrub->max_bytes : x.s->size;
+    int64_t most = min(scrub->max_bytes, x.s->size);
     size_t ahead = most < SCRUB_AHEAD ? (size_t)most : SCRUB_AHEAD;
     struct file *file;
     enum err err = log_restore_dir(task->view);
@@ -448,7 +448,7 @@ static struct segment *choose_segment(struct log_scrub *scrub)
 
     if (s && s->unscanned)
         return s;
-    scrub->next = scrub->next > log->start ? scrub->next : log->start;
+    scrub->next = max(scrub->next, log->start);
     if (is_at_empty_segment(log, scrub->next) || (log->start == log->end && log->segments_n > 0))
         return log_active(log);
     return scrub->next < log->end ? log_segment_at(log, scrub->next) : NULL;

@@ -88,9 +88,9 @@ void log_keep_survey(struct log *log, const struct survey *s)
     if (!segment || segment->base != s->seen.base)
         return;
     scans = segment_scans(segment);
-    for (int i = 0; i < s->rows.n; i++) {
-        while (at < scans->surveyed.n && scans->surveyed.v[at].size < s->rows.v[i].size)
+    each (row, s->rows) {
+        while (at < scans->surveyed.n && scans->surveyed.v[at].size < row->size)
             at++;
-        *vector_insert(log->env->heap, &scans->surveyed, at) = s->rows.v[i];
+        *vector_insert(log->env->heap, &scans->surveyed, at) = *row;
     }
 }

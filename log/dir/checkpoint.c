@@ -29,7 +29,7 @@ void checkpoint_drop(struct checkpoint *c)
 
 static struct slice format_row_key(char *to, struct slice topic, int32_t partition)
 {
-    int n = snprintf(to, KEY_MAX, "%.*s-%d", (int)topic.len, (char *)topic.p, partition);
+    int n = snprintf(to, KEY_MAX, "%.*s-%d", STR(topic), partition);
 
     return slice_of(to, (size_t)n < KEY_MAX ? (size_t)n : KEY_MAX - 1);
 }

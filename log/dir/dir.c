@@ -375,7 +375,7 @@ bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topi
 }
 
 struct dir_listing {
-    log_dir_cb each;
+    log_dir_cb visit;
     void *arg;
 };
 
@@ -387,12 +387,12 @@ static void on_dir_entry(void *arg, const char *name, bool is_dir)
     int32_t partition;
 
     if (is_dir && log_dir_parse(name, &kind, &topic, &partition))
-        l->each(l->arg, name, kind, topic, partition);
+        l->visit(l->arg, name, kind, topic, partition);
 }
 
-enum err log_dir_list(struct io *io, const char *dir, log_dir_cb each, void *arg)
+enum err log_dir_list(struct io *io, const char *dir, log_dir_cb visit, void *arg)
 {
-    struct dir_listing l = {.each = each, .arg = arg};
+    struct dir_listing l = {.visit = visit, .arg = arg};
 
     return dir_list(io, dir, on_dir_entry, &l);
 }
@@ -410,7 +410,7 @@ char *log_dir_unique_name(struct io *io, const char *name, const char *ending)
 
     io_random(io, id, sizeof id);
     bytes_init(&to, io_heap(io));
-    bytes_printf(&to, "%.*s%s.", (int)(topic < topic_max ? topic : topic_max), name, partition);
+    bytes_printf(&to, "%.*s%s.", (int)min(topic, topic_max), name, partition);
     for (size_t i = 0; i < sizeof id; i++)
         bytes_printf(&to, "%02x", id[i]);
     bytes_printf(&to, "%s", ending);

@@ -106,8 +106,8 @@ enum log_dir_kind { LOG_DIR_LIVE, LOG_DIR_DELETE, LOG_DIR_STRAY, LOG_DIR_FUTURE 
 /* The callback of log_dir_list(), for one partition directory. `topic` points into `name`. */
 typedef void (*log_dir_cb)(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
                            int32_t partition);
-/* Calls `each` for every partition directory, in name order, without opening it. */
-enum err log_dir_list(struct io *io, const char *dir, log_dir_cb each, void *arg);
+/* Calls `visit` for every partition directory, in name order, without opening it. */
+enum err log_dir_list(struct io *io, const char *dir, log_dir_cb visit, void *arg);
 /* Splits the name of a partition directory, such as "orders-3", into its kind, topic and partition. Returns
  * false if `name` is no such name. */
 bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topic, int32_t *partition);

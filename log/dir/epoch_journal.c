@@ -51,9 +51,9 @@ void epoch_journal_encode(struct bytes *entries, struct uuid topic_id, int32_t p
 {
     put_key(bytes_more(entries, KEY_BYTES), topic_id, partition);
     put_be32(bytes_more(entries, 4), (uint32_t)epochs->n);
-    for (int i = 0; i < epochs->n; i++) {
-        put_be32(bytes_more(entries, 4), (uint32_t)epochs->v[i].epoch);
-        put_be64(bytes_more(entries, 8), (uint64_t)epochs->v[i].start);
+    each (epoch, *epochs) {
+        put_be32(bytes_more(entries, 4), (uint32_t)epoch->epoch);
+        put_be64(bytes_more(entries, 8), (uint64_t)epoch->start);
     }
 }
 
@@ -202,7 +202,7 @@ static enum err write_block(const struct epoch_journal *j, struct journal_file *
 
 static void raise_room(struct epoch_journal *j, size_t room)
 {
-    j->room = room > j->room ? room : j->room;
+    j->room = max(room, j->room);
 }
 
 /* Rule 2. A write that fails may still have made the other file the newer one. */
@@ -277,7 +277,7 @@ enum err epoch_journal_maintain(struct epoch_journal *j, int n_replicas)
         (on_disk.number != f->number || on_disk.size != f->size || on_disk.crc != f->crc)) {
         COVER(epoch_journal_is_written_again);
         f->number = on_disk.number;
-        f->generation = on_disk.generation > f->generation ? on_disk.generation : f->generation;
+        f->generation = max(on_disk.generation, f->generation);
         j->must_switch = true;
     }
     if (!err && (j->must_switch || f->size == 0))

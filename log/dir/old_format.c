@@ -38,7 +38,7 @@ bool is_old_format(struct slice bytes)
 struct search {
     struct io *io;
     const char *dir;
-    old_format_cb each;
+    old_format_cb visit;
     void *arg;
     enum err err;
     struct checkpoint log_starts;
@@ -62,7 +62,7 @@ static enum err report_if_old(struct search *s, struct file *file, int64_t at, s
     enum err err = file_read(file, at, message, len, &len);
 
     if (!err && is_old_format(slice_of(message, len))) {
-        s->each(s->arg, s->partition, message[BATCH_MAGIC_AT]);
+        s->visit(s->arg, s->partition, message[BATCH_MAGIC_AT]);
         s->is_checked = true;
     }
     heap_free(io_heap(s->io), message);
@@ -136,9 +136,9 @@ static void check_partition(void *arg, const char *name, enum log_dir_kind kind,
     heap_free(io_heap(s->io), s->path);
 }
 
-enum err log_dir_find_old_formats(struct io *io, const char *dir, old_format_cb each, void *arg)
+enum err log_dir_find_old_formats(struct io *io, const char *dir, old_format_cb visit, void *arg)
 {
-    struct search s = {.io = io, .dir = dir, .each = each, .arg = arg};
+    struct search s = {.io = io, .dir = dir, .visit = visit, .arg = arg};
     enum err err;
 
     checkpoint_init(&s.log_starts, io_heap(io), 0);

@@ -160,7 +160,7 @@ void log_evict_excess_producers(struct log_env *env)
     enum { ADDED_MAX = 16384 }; /* between two counts */
     int64_t max = producers_max(env), excess;
 
-    if (max == 0 || ++env->producers_added <= (max / 16 < ADDED_MAX ? max / 16 : ADDED_MAX))
+    if (max == 0 || ++env->producers_added <= min(max / 16, ADDED_MAX))
         return;
     env->producers_added = 0;
     excess = count_producers(env) - max;

@@ -70,7 +70,7 @@ static void grow_table(struct producers *p)
         slots *= 2;
     if (slots != p->index_mask + 1 || !p->index) {
         heap_free(p->heap, p->index);
-        p->index = heap_alloc(p->heap, slots * sizeof(*p->index));
+        p->index = heap_array(p->heap, *p->index, slots);
         p->index_mask = slots - 1;
         index_rebuild(p);
     }
@@ -282,7 +282,7 @@ int64_t producers_last_stable_offset(struct producers *p, int64_t hw)
     p->replicated = hw;
     for (; p->unstable_from < p->unstable_n; p->unstable_from++, u++)
         if (u->marker < 0 || u->marker >= hw)
-            return u->first < hw ? u->first : hw;
+            return min(u->first, hw);
     p->unstable_from = p->unstable_n = 0;
     return hw;
 }

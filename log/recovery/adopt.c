@@ -59,7 +59,7 @@ static enum err find_recovery_point(struct adoption *a)
     if (!err && is_open && (s ? s->base : 0) < r->listing.limit)
         err = recovery_write_limit(r, s ? s->base : 0);
     a->written_by_kafka |= r->listing.limit < INT64_MAX;
-    a->synced = a->point = r->listing.limit < a->point ? r->listing.limit : a->point;
+    a->synced = a->point = min(r->listing.limit, a->point);
     return err;
 }
 
@@ -282,7 +282,7 @@ static void claim_checkpointed_offsets(const struct adoption *a)
     if (log->is_metadata || (!from->past.clean && log->segments_n > 0))
         return;
     if (log->segments_n > 0 ? from->start >= 0 && from->start < first : first > 0) {
-        struct segment *s = segment_new(log, log->start < first ? log->start : first, "");
+        struct segment *s = segment_new(log, min(log->start, first), "");
 
         s->row.end = first;
         s->no_index = true;

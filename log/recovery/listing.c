@@ -36,7 +36,7 @@ static void add_name(void *arg, const char *name, bool is_dir)
     if (is_dir)
         return;
     if (generation > 0) {
-        l->generation = generation > l->generation ? generation : l->generation;
+        l->generation = max(generation, l->generation);
         l->n_manifests++;
     } else if (ends_with(name, ".deleted") || ends_with(name, ".tmp")) {
         bytes_add(&l->leftovers, name, strlen(name) + 1);

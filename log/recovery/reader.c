@@ -62,7 +62,7 @@ enum err batch_reader_check_crc(struct batch_reader *r, int64_t at, const struct
 
         if (err)
             return err;
-        crc = crc32c(crc, bytes.p, bytes.len < v->len - done ? bytes.len : v->len - done);
+        crc = crc32c(crc, bytes.p, min(bytes.len, v->len - done));
     }
     return crc == v->crc ? E_OK : E_CORRUPT_MESSAGE;
 }

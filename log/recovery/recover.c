@@ -26,8 +26,8 @@ static bool is_manifest_outdated(const struct recovery *r, const struct manifest
     const bool is_merged = r->log->config->cleanup_compact && !may_be_restarting &&
                            !listing_has_file(&r->listing, last->base, SEGMENT_LOG);
 
-    for (int i = 0; i < r->listing.segments.n; i++) {
-        const int64_t base = r->listing.segments.v[i].base;
+    each (segment, r->listing.segments) {
+        const int64_t base = segment->base;
 
         if (base > last->end && base > tip_end && (base <= r->from->recovery_point || is_merged))
             return true;
@@ -274,7 +274,7 @@ static enum err recover_state(struct recovery *r)
     if (!err)
         err = recover_epochs(r);
     if (!err)
-        err = log_producers_rebuild(log, r->rewrite_from < log->recovered ? r->rewrite_from : log->recovered);
+        err = log_producers_rebuild(log, min(r->rewrite_from, log->recovered));
     if (!err)
         err = log_sync_rewritten_txn_indexes(log);
     if (!err && log_end_is_damaged(log))

@@ -24,7 +24,7 @@ static enum err compare_at(struct log *log, const struct epochs *saved, int64_t 
      * So the file counts, and the scan finds that batch damaged if it differs. */
     if (v.count == 0 && log->opening->is_replicated && offset < log->recovered - 1)
         return E_OK;
-    if (epochs_at(saved, v.base_offset > log->start ? v.base_offset : log->start) != v.leader_epoch)
+    if (epochs_at(saved, max(v.base_offset, log->start)) != v.leader_epoch)
         return E_MALFORMED;
     return epochs_at(saved, v.last_offset) == v.leader_epoch ? E_OK : E_MALFORMED;
 }

@@ -8,7 +8,7 @@ enum { HEADS_AHEAD = 65536, ONE_HEAD_AHEAD = 8192 };
 
 enum err log_visit_headers(struct log *log, int64_t from,
                            bool (*needs_batch)(const struct log *log, const struct batch_view *v),
-                           log_batch_fn each, void *arg)
+                           log_batch_fn visit, void *arg)
 {
     struct segment *s = log_segment_at(log, from);
     enum err err = E_OK;
@@ -31,7 +31,7 @@ enum err log_visit_headers(struct log *log, int64_t from,
                 if (err)
                     break;
             }
-            err = each(log, &v, arg);
+            err = visit(log, &v, arg);
         }
         segment_walk_close(&w);
         err = err == E_EOF ? E_OK : err;
@@ -134,7 +134,7 @@ static enum err find_unreplicated_markers(struct log *log, int64_t hw)
         markers = p->rows[i].coordinator_epoch >= 0;
     if (!markers || p->snapshot <= hw)
         return E_OK;
-    err = log_visit_headers(log, hw > log->start ? hw : log->start, NULL, record_last_marker, &last);
+    err = log_visit_headers(log, max(hw, log->start), NULL, record_last_marker, &last);
     if (last >= 0)
         producers_unstable_put(&log->producers, (struct unstable){.first = log->start, .marker = last});
     return err;
@@ -226,7 +226,7 @@ static enum err load_snapshot(struct log *log, int64_t end)
     char *path = log_path(log);
     enum err err;
 
-    end = end > log->start ? end : log->start;
+    end = max(end, log->start);
     do {
         err = snapshot_reload(p, log->env->io, path, after, end, io_wall_ms(log->env->io),
                               log->env->config.producer_expiration_ms);
@@ -258,7 +258,7 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
     enum err err = aborted_truncate_from(log, &rewrite_from);
 
     if (!err)
-        err = load_snapshot(log, rewrite_from < log->end ? rewrite_from : log->end);
+        err = load_snapshot(log, min(rewrite_from, log->end));
     if (from && from->past.clean)
         p->snapshot_dirty = false;
     if (!err && rewrite_from >= log->recovered && p->end < log->recovered && had_no_producers(log))

@@ -77,7 +77,7 @@ enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t si
     enum err err;
 
     ASSERT(size > at);
-    err = file_read(file, at, buf, len < BATCH_HEAD ? len : BATCH_HEAD, &got);
+    err = file_read(file, at, buf, min(len, BATCH_HEAD), &got);
     if (!err && !is_all_zero(slice_of(buf, got))) {
         buf = heap_resize(h, buf, len);
         err = file_read(file, at, buf, len, &got);
@@ -127,6 +127,6 @@ enum err tail_find_unused(const struct log *log, struct file *file, int64_t at, 
     enum err err =
         is_preallocated(log, file, size) ? tail_find_final_zeros(log->env->heap, file, at, &zeros) : E_OK;
 
-    *out = zeros < size ? zeros : size;
+    *out = min(zeros, size);
     return err;
 }

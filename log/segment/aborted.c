@@ -82,7 +82,7 @@ static enum err rows_read(struct segment *s, uint32_t i, uint32_t n, struct rows
     size_t got = 0;
     enum err err = segment_file(s, SEGMENT_ABORTED, &file);
 
-    n = n < s->aborted_n - i ? n : s->aborted_n - i;
+    n = min(n, s->aborted_n - i);
     if (!err)
         err = cold_read(s, SEGMENT_ABORTED, file, (int64_t)i * ABORTED_ROW, bytes, (size_t)n * ABORTED_ROW,
                         &got);

@@ -160,7 +160,7 @@ static enum err open_segment_file(struct segment *s, enum segment_file kind, int
     err = open_or_create(s, kind, how, &file);
     /* The process has run out of descriptors: lower files_max and retry. */
     if (err == E_FILES && env->files_n > SEGMENT_FILES) {
-        env->config.files_max = env->files_n / 2 > SEGMENT_FILES ? env->files_n / 2 : SEGMENT_FILES;
+        env->config.files_max = max(env->files_n / 2, SEGMENT_FILES);
         files_close_excess(env, s);
         err = open_or_create(s, kind, how, &file);
     }

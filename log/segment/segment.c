@@ -83,7 +83,7 @@ int32_t segment_index_interval(const struct segment *s)
     enum { INTERVAL_MAX = 1 << 20 };
     int32_t bytes = s->log->config->index_interval_bytes;
 
-    return bytes < INTERVAL_MAX ? bytes : INTERVAL_MAX;
+    return min(bytes, INTERVAL_MAX);
 }
 
 enum err segment_index_batch(struct segment *s, const struct batch_view *b, int64_t at)

@@ -28,9 +28,9 @@ enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahe
     w->s = s;
     w->file = file ? file_ref(file) : NULL;
     w->next = s->base;
-    w->end = end < max_end ? end : max_end;
+    w->end = min(end, max_end);
     ahead = (int64_t)ahead < s->size ? ahead : (size_t)s->size;
-    w->ahead = ahead > FIND_AHEAD ? ahead : FIND_AHEAD;
+    w->ahead = max(ahead, FIND_AHEAD);
     w->ahead_end = INT64_MAX;
     w->buf = ahead > FIND_AHEAD ? heap_resize(log->env->heap, NULL, ahead) : w->near;
     return E_OK;
@@ -119,7 +119,7 @@ static enum err check_crc_in_pieces(struct segment_walk *w, const struct batch_v
     enum err err = cold_check_scan(w->s, (int64_t)v->len);
 
     for (size_t done = BATCH_CRC_FROM; done < v->len && !err; done += PIECE) {
-        const size_t len = v->len - done < PIECE ? v->len - done : PIECE;
+        const size_t len = min(v->len - done, PIECE);
 
         err = fill_walk_buffer(w, w->at + (int64_t)done, len, &in);
         if (!err && in.len < len)
@@ -421,7 +421,7 @@ enum err segment_walk_time(struct segment_walk *w, struct segment *s, int64_t ti
         err = time_row_find(s, timestamp - 1, &row);
     if (err == E_MALFORMED)
         return segment_walk_to(w, s, offset, ahead);
-    return err ? err : segment_walk_to(w, s, row.offset > offset ? row.offset : offset, ahead);
+    return err ? err : segment_walk_to(w, s, max(row.offset, offset), ahead);
 }
 
 /* Updates the segment's largest timestamp. A timestamp that the time index doesn't confirm is only taken from a batch with a valid CRC,

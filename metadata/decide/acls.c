@@ -42,7 +42,7 @@ static struct api_error check_host(const struct image *tip, struct ctl_out *o, s
                          metadata_version_name(METADATA_VERSION_CIDR));
     if (!ip_range_parse(host, &range))
         return api_error(o, E_INVALID_REQUEST, "`%.*s` is no range such as 10.0.0.0/8 or 2001:db8::/32.",
-                         SLICE_ARG(host));
+                         QUOTED(host));
     return API_OK;
 }
 
@@ -62,7 +62,7 @@ static struct api_error check_acl(const struct image *tip, struct ctl_out *o,
         return api_error(o, E_INVALID_REQUEST,
                          "Could not parse principal from `%.*s` (no colon is present separating the "
                          "principal type from the principal name)",
-                         SLICE_ARG(a->principal));
+                         QUOTED(a->principal));
     return check_host(tip, o, a->host);
 }
 
@@ -99,8 +99,8 @@ static bool acl_equal(const struct AccessControlEntryRecord *a, const struct Acc
 static bool is_new_acl(const struct image *tip, const struct ctl_out *o,
                        const struct AccessControlEntryRecord *a)
 {
-    for (int i = 0; i < o->records.n; i++) /* of this step, at most CTL_STEP_MAX */
-        if (acl_equal(&o->records.v[i].record.acl, a))
+    each (record, o->records) /* of this step, at most CTL_STEP_MAX */
+        if (acl_equal(&record->record.acl, a))
             return false;
     return !acl_has_duplicate(tip, a);
 }
@@ -163,8 +163,8 @@ static struct deletion *deletion_begin(const struct DeleteAclsRequest *req, stru
 {
     struct deletion *d = arena_alloc(o->arena, sizeof(*d));
 
-    d->filters = arena_alloc(o->arena, ((size_t)req->filters.n + 1) * sizeof(*d->filters));
-    d->matches = arena_alloc(o->arena, ((size_t)req->filters.n + 1) * sizeof(*d->matches));
+    d->filters = arena_array(o->arena, *d->filters, req->filters.n + 1);
+    d->matches = arena_array(o->arena, *d->matches, req->filters.n + 1);
     PROTO_ARRAY_NEW(o->arena, DeleteAclsResponse_DeleteAclsFilterResult, resp->filter_results,
                     req->filters.n);
     for (int i = 0; i < req->filters.n; i++) {

@@ -53,8 +53,8 @@ static bool is_still_safe(const struct changer *c, const struct change *ch, int3
 {
     const struct broker_health *health = c->out->rules->health;
 
-    for (int i = 0; i < ch->isr.n; i++)
-        if (!health_is_whole(health, &ch->old, ch->isr.v[i]))
+    each_value (id, ch->isr)
+        if (!health_is_whole(health, &ch->old, id))
             return false;
     return !partition_is_reassigning(&ch->old) &&
            (to == NOBODY || (broker_is_active(c->tip, to) && health_has_writable_dir(health, to) &&
@@ -106,7 +106,7 @@ static void take_step(struct changer *c, const struct balancing_step *step, int 
         done->reordered += ch.now.partition_epoch != ch.old.partition_epoch;
         return;
     }
-    m.begin_ms = c->out->now_ms > 0 ? c->out->now_ms : 0;
+    m.begin_ms = max(c->out->now_ms, 0);
     *vector_add(c->out->work, running) = m;
     *vector_add(c->out->arena, &done->begun) = m;
 }

@@ -34,8 +34,8 @@ void decide_bootstrap(const struct image *tip, const void *in, void *out, struct
             emit_elr_prerequisites(tip, o);
         emit_feature(o, f->name, initial_level(&b->features, f));
     }
-    for (int i = 0; i < b->users.n; i++)
-        ctl_emit(o, RECORD_SCRAM, true)->scram = b->users.v[i];
+    each_value (user, b->users)
+        ctl_emit(o, RECORD_SCRAM, true)->scram = user;
     if (b->balances)
         ctl_emit(o, RECORD_CONFIG, true)->config =
             (struct ConfigRecord){.resource_type = CONFIG_BROKER,
@@ -81,9 +81,9 @@ static enum err check_dirs(const struct image *tip, const struct BrokerRegistrat
 static const struct BrokerRegistrationRequest_Feature *find_feature(
     const struct BrokerRegistrationRequest *req, struct slice name)
 {
-    for (int i = 0; i < req->features.n; i++)
-        if (slice_eq(req->features.v[i].name, name))
-            return &req->features.v[i];
+    each (feature, req->features)
+        if (slice_eq(feature->name, name))
+            return feature;
     return NULL;
 }
 
@@ -95,8 +95,7 @@ static enum err check_features(const struct image *tip, const struct BrokerRegis
 
     if (req->features.n > FEATURES_MAX || !find_feature(req, SLICE(FEATURE_METADATA)))
         return E_INVALID_REGISTRATION;
-    for (int i = 0; i < req->features.n; i++) {
-        const struct BrokerRegistrationRequest_Feature *b = &req->features.v[i];
+    each (b, req->features) {
         int level = image_feature_slice(tip, b->name);
 
         if (level < b->min_supported_version || level > b->max_supported_version)
@@ -110,8 +109,8 @@ static enum err check_features(const struct image *tip, const struct BrokerRegis
 
 static bool shares_directory(const struct image_broker *old, const struct BrokerRegistrationRequest *req)
 {
-    for (int i = 0; i < old->reg.dirs.n; i++)
-        if (uuids_have((struct uuids){req->log_dirs.v, req->log_dirs.n}, old->reg.dirs.v[i]))
+    each_value (dir, old->reg.dirs)
+        if (uuids_have((struct uuids){req->log_dirs.v, req->log_dirs.n}, dir))
             return true;
     return false;
 }
@@ -140,10 +139,10 @@ static struct uuids dirs_missing(const struct image_broker *old, const struct Br
 
     if (!old)
         return (struct uuids){0};
-    missing = arena_alloc(o->work, ((size_t)old->reg.dirs.n + 1) * sizeof(*missing));
-    for (int i = 0; i < old->reg.dirs.n; i++)
-        if (!uuids_have(dirs, old->reg.dirs.v[i]))
-            missing[n++] = old->reg.dirs.v[i];
+    missing = arena_array(o->work, *missing, old->reg.dirs.n + 1);
+    each_value (dir, old->reg.dirs)
+        if (!uuids_have(dirs, dir))
+            missing[n++] = dir;
     return (struct uuids){missing, n};
 }
 
@@ -189,8 +188,8 @@ static struct meta_record build_registration_record(const struct image *tip,
                                                     const struct image_broker *old, bool same,
                                                     struct ctl_out *o)
 {
-    struct endpoint *e = arena_alloc(o->work, ((size_t)req->listeners.n + 1) * sizeof(*e));
-    struct feature_range *f = arena_alloc(o->work, ((size_t)req->features.n + 1) * sizeof(*f));
+    struct endpoint *e = arena_array(o->work, struct endpoint, req->listeners.n + 1);
+    struct feature_range *f = arena_array(o->work, struct feature_range, req->features.n + 1);
     struct meta_record r = {.type = RECORD_REGISTER_BROKER};
 
     for (int i = 0; i < req->listeners.n; i++)
@@ -291,8 +290,8 @@ void decide_controller_registration(const struct image *tip, const void *in, voi
 {
     const struct ControllerRegistrationRequest *req = in;
     struct ControllerRegistrationResponse *resp = out;
-    struct endpoint *e = arena_alloc(o->work, ((size_t)req->listeners.n + 1) * sizeof(*e));
-    struct feature_range *f = arena_alloc(o->work, ((size_t)req->features.n + 1) * sizeof(*f));
+    struct endpoint *e = arena_array(o->work, struct endpoint, req->listeners.n + 1);
+    struct feature_range *f = arena_array(o->work, struct feature_range, req->features.n + 1);
     struct meta_record r = {.type = RECORD_REGISTER_CONTROLLER};
 
     if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_CONTROLLERS) {

@@ -243,7 +243,7 @@ bool changer_begin_change(struct changer *c, int32_t index, struct change *ch)
 /* As the leader computes it. */
 static int effective_min_isr(const struct changer *c, const struct change *ch)
 {
-    return c->min_isr < ch->replicas.n ? c->min_isr : ch->replicas.n;
+    return min(c->min_isr, ch->replicas.n);
 }
 
 static bool has_online_directory(const struct change *ch, const struct image_broker *b)
@@ -309,8 +309,8 @@ static bool is_bad_exchange(const struct changer *c, const struct change *ch)
         return false;
     const int32_t from = ch->removing.v[0], to = ch->adding.v[0];
     bool is_worse = !health_is_whole(a, &ch->old, to);
-    for (int i = 0; i < ch->isr.n; i++) /* each may lead next, and then rule 2 applies */
-        is_worse |= changer_health(c, ch, to, ch->isr.v[i]) > changer_health(c, ch, ch->isr.v[i], NOBODY);
+    each_value (id, ch->isr) /* each may lead next, and then rule 2 applies */
+        is_worse |= changer_health(c, ch, to, id) > changer_health(c, ch, id, NOBODY);
     return is_worse && ids_has(ch->isr, from);
 }
 
@@ -344,7 +344,7 @@ static struct ids compute_elr(struct changer *c, const struct change *ch)
 
     if (c->elr ? ch->isr.n >= effective_min_isr(c, ch) : ch->old.isr.n > 0 || ch->isr.n > 0)
         return (struct ids){0};
-    v = arena_alloc(c->out->work, (size_t)(ch->old.elr.n + ch->old.isr.n + 1) * sizeof(*v));
+    v = arena_array(c->out->work, *v, ch->old.elr.n + ch->old.isr.n + 1);
     for (int i = 0; i < ch->old.elr.n + ch->old.isr.n; i++) {
         int32_t id = i < ch->old.elr.n ? ch->old.elr.v[i] : ch->old.isr.v[i - ch->old.elr.n];
         int at = n;
@@ -429,12 +429,9 @@ static int32_t best_candidate(const struct changer *c, const struct change *ch, 
 {
     int32_t best = NOBODY;
 
-    for (int i = 0; i < ch->replicas.n; i++) {
-        int32_t id = ch->replicas.v[i];
-
+    each_value (id, ch->replicas)
         if ((best == NOBODY || is_better_leader(c, ch, id, best)) && is_candidate(c, ch, among, id))
             best = id;
-    }
     return best;
 }
 
@@ -499,9 +496,8 @@ static const struct reported_log *describe_contender(const struct changer *c, co
 
 static int32_t elect_by_logs(struct changer *c, const struct change *ch, struct ids elr, bool *unclean)
 {
-    struct log_election e = {.v = arena_alloc(c->out->work, (size_t)ch->replicas.n * sizeof(*e.v)),
-                             .timed_out = true,
-                             .is_overdue = true};
+    struct log_election e = {
+        .v = arena_array(c->out->work, *e.v, ch->replicas.n), .timed_out = true, .is_overdue = true};
     struct election_result result;
 
     if (ch->election >= ELECT_UNCLEAN)
@@ -534,8 +530,7 @@ static int32_t worst_follower(const struct changer *c, const struct change *ch, 
     enum replica_health worst_health = changer_health(c, ch, leader, NOBODY);
     int32_t worst = NOBODY;
 
-    for (int i = 0; i < ch->isr.n; i++) {
-        int32_t id = ch->isr.v[i];
+    each_value (id, ch->isr) {
         enum replica_health health = changer_health(c, ch, id, leader);
 
         if (health > worst_health ||
@@ -636,7 +631,7 @@ static struct ids next_witnesses(struct changer *c, const struct change *ch,
 
     if (ch->is_unclean || (ch->is_proposal && now->isr.n >= effective_min_isr(c, ch)))
         return now->isr;
-    v = arena_alloc(c->out->work, (size_t)now->replicas.n * sizeof(*v));
+    v = arena_array(c->out->work, *v, now->replicas.n);
     for (const int32_t *id = now->replicas.v; id < now->replicas.v + now->replicas.n; id++)
         if ((ch->is_proposal && ids_has(now->isr, *id)) ||
             (is_witness_of(&ch->old, *id) && *id != c->unregistered && *id != ch->emptied))
@@ -663,7 +658,7 @@ static void put_last_elr(struct changer *c, const struct change *ch, struct reco
 
 static void put_replicas_and_dirs(struct changer *c, struct change *ch, struct record_partition_change *r)
 {
-    struct uuid *dirs = arena_alloc(c->out->work, ((size_t)ch->replicas.n + 1) * sizeof(*dirs));
+    struct uuid *dirs = arena_array(c->out->work, struct uuid, ch->replicas.n + 1);
     bool same = ch->replicas.n == ch->old.dirs.n;
 
     for (int i = 0; i < ch->replicas.n; i++) {

@@ -59,7 +59,7 @@ static struct api_error check_exists(const struct image *tip, struct ctl_out *o,
 
     if (t->type == CONFIG_TOPIC && !image_topic_by_name(tip, t->name))
         return api_error(o, E_UNKNOWN_TOPIC_OR_PARTITION, "The topic '%.*s' does not exist.",
-                         SLICE_ARG(t->name));
+                         QUOTED(t->name));
     if (t->type == CONFIG_BROKER && slice_int(t->name, INT32_MIN, INT32_MAX, &id) &&
         !image_broker(tip, (int32_t)id) && !image_controller(tip, (int32_t)id))
         return api_error(o, E_BROKER_ID_NOT_REGISTERED, "No node with id %d found.", (int)id);
@@ -95,8 +95,8 @@ static struct api_error check_resulting_settings(const struct image *tip, struct
     map_changes_by_name(o, v, n, &changed);
     while (image_configs_next(&w))
         count++;
-    names = arena_alloc(o->work, (size_t)(count + n + 1) * sizeof(*names));
-    values = arena_alloc(o->work, (size_t)(count + n + 1) * sizeof(*values));
+    names = arena_array(o->work, *names, count + n + 1);
+    values = arena_array(o->work, *values, count + n + 1);
     w = image_configs_of(tip, type, resource);
     for (count = 0; (c = image_configs_next(&w));) {
         if (map_get(&changed, c->name))
@@ -126,7 +126,7 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
 
         if (v[i].value.len > INT16_MAX) /* more than a record can hold: a list that has been appended to */
             return api_error(o, E_INVALID_CONFIG, "The value of %.*s can't have %zu bytes.",
-                             SLICE_ARG(v[i].name), v[i].value.len);
+                             QUOTED(v[i].name), v[i].value.len);
         if (o->is_restore) /* see restore.c; readers pass over an invalid value */
             continue;
         if (type == CONFIG_TOPIC && slice_is(v[i].name, SETTING_RESTORE_POINT) && v[i].value.p &&
@@ -178,7 +178,7 @@ static struct api_error apply_config_operation(const struct image *tip, struct c
     case CONFIG_SUBTRACT:
         if (!o->rules->is_list(o->rules->arg, t->type, c->name))
             return api_error(o, E_INVALID_CONFIG, "Can't %s to key %.*s because its type is not LIST.",
-                             op == CONFIG_APPEND ? "APPEND" : "SUBTRACT", SLICE_ARG(c->name));
+                             op == CONFIG_APPEND ? "APPEND" : "SUBTRACT", QUOTED(c->name));
         if (!now.p)
             now = o->rules->fallback(o->rules->arg, t->type, c->name);
         c->value = list_value_change(o->arena, ctl_random(o), now, c->value, op == CONFIG_APPEND);
@@ -214,7 +214,7 @@ typedef void (*partition_fn)(const struct image *tip, struct ctl_out *o, const s
 
 /* Works in steps. true: all partitions of the target are done, and `w` is ready for the next one. */
 static bool visit_partitions(const struct image *tip, struct ctl_out *o, const struct target *t,
-                             struct walk *w, partition_fn each)
+                             struct walk *w, partition_fn visit)
 {
     const bool is_one_topic = t->type == CONFIG_TOPIC;
     const struct image_partition *p;
@@ -223,7 +223,7 @@ static bool visit_partitions(const struct image *tip, struct ctl_out *o, const s
         w->name = t->name;
     walk_resume(w, tip, o);
     while ((p = walk_next(w)) && (!is_one_topic || slice_eq(w->topic->name, t->name)))
-        each(tip, o, w->topic, p);
+        visit(tip, o, w->topic, p);
     if (!p && !w->over)
         return false;
     *w = (struct walk){0};
@@ -396,7 +396,7 @@ static int compare_change_names(const void *a, const void *b)
 
 static struct api_error check_keys(struct ctl_out *o, const struct target *t, const int8_t *ops)
 {
-    struct config_change *sorted = arena_alloc(o->work, ((size_t)t->n + 1) * sizeof(*sorted));
+    struct config_change *sorted = arena_array(o->work, struct config_change, t->n + 1);
     struct bytes nulls;
     struct api_error e = API_OK;
 
@@ -409,10 +409,9 @@ static struct api_error check_keys(struct ctl_out *o, const struct target *t, co
     bytes_init(&nulls, o->work->heap);
     for (int i = 0; i < t->n; i++)
         if (!t->v[i].value.p && !(ops && ops[i] == CONFIG_DELETE))
-            bytes_printf(&nulls, "%s%.*s", nulls.len ? ", " : "", SLICE_ARG(t->v[i].name));
+            bytes_printf(&nulls, "%s%.*s", nulls.len ? ", " : "", QUOTED(t->v[i].name));
     if (nulls.len)
-        e = api_error(o, E_INVALID_REQUEST, "Null value not supported for : %.*s", (int)nulls.len,
-                      (const char *)nulls.p);
+        e = api_error(o, E_INVALID_REQUEST, "Null value not supported for : %.*s", STR(nulls));
     bytes_drop(&nulls);
     return e;
 }
@@ -440,7 +439,7 @@ static struct api_error check_changes(const struct image *tip, const inc_resourc
     *t = (struct target){.type = (enum config_resource)r->resource_type,
                          .name = r->resource_name,
                          .n = r->configs.n,
-                         .v = arena_alloc(o->arena, ((size_t)r->configs.n + 1) * sizeof(*t->v))};
+                         .v = arena_array(o->arena, *t->v, r->configs.n + 1)};
     for (int i = 0; i < t->n; i++) {
         t->v[i] = (struct config_change){r->configs.v[i].name, r->configs.v[i].value};
         ops[i] = r->configs.v[i].config_operation;
@@ -509,7 +508,7 @@ static struct api_error check_legacy_resource(const struct image *tip, const leg
     *t = (struct target){.type = (enum config_resource)r->resource_type,
                          .name = r->resource_name,
                          .n = r->configs.n,
-                         .v = arena_alloc(o->arena, capacity * sizeof(*t->v))};
+                         .v = arena_array(o->arena, *t->v, capacity)};
     for (int i = 0; i < t->n; i++)
         t->v[i] = (struct config_change){r->configs.v[i].name, r->configs.v[i].value};
     e = check_target(o, t, r->resource_type, count, NULL);

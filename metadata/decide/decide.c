@@ -15,7 +15,7 @@ struct api_error api_error(struct ctl_out *o, enum err err, const char *fmt, ...
     len = vsnprintf(first, sizeof(first), fmt, args);
     va_end(args);
     ASSERT(len >= 0);
-    len = len < INT16_MAX ? len : INT16_MAX;
+    len = min(len, INT16_MAX);
     e.text.p = arena_alloc(o->arena, (size_t)len + 1);
     e.text.len = (size_t)len;
     if (e.text.len < sizeof(first))

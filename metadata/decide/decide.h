@@ -18,10 +18,10 @@ struct api_error api_error(struct ctl_out *o, enum err err, const char *fmt, ...
 struct api_error api_error_plain(enum err err);
 /* Stores the error in the ErrorCode and ErrorMessage fields of a response. */
 void api_error_set(struct api_error e, int16_t *code, struct slice *text);
-/* SLICE_ARG(s) gives the two arguments for "%.*s" in an error message. It truncates the text to
+/* QUOTED(s) gives the two arguments for "%.*s" in an error message. It truncates the text to
  * QUOTED_BYTES_MAX, because a response may repeat the message for thousands of partitions. */
 enum { QUOTED_BYTES_MAX = 500 };
-#define SLICE_ARG(s) (int)((s).len < QUOTED_BYTES_MAX ? (s).len : QUOTED_BYTES_MAX), (const char *)(s).p
+#define QUOTED(s) STR_HEAD(s, QUOTED_BYTES_MAX)
 
 /* The most log directories that one broker may have. */
 enum { DIRS_MAX = 1000 };

@@ -85,10 +85,10 @@ static void delete_by_name(const struct image *tip, struct slice name, struct de
 static void refuse_all(const struct DeleteTopicsRequest *req, struct DeleteTopicsResponse *resp,
                        struct api_error e)
 {
-    for (int i = 0; i < req->topics.n; i++)
-        (void)add_delete_result(resp, req->topics.v[i].name, req->topics.v[i].topic_id, e);
-    for (int i = 0; i < req->topic_names.n; i++)
-        (void)add_delete_result(resp, req->topic_names.v[i], (struct uuid){{0}}, e);
+    each (topic, req->topics)
+        (void)add_delete_result(resp, topic->name, topic->topic_id, e);
+    each_value (topic_name, req->topic_names)
+        (void)add_delete_result(resp, topic_name, (struct uuid){{0}}, e);
 }
 
 /* NULL, or why this way of naming a topic is refused. */

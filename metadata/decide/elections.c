@@ -75,9 +75,9 @@ static void elect_in_topic(struct changer *c, const struct ElectLeadersRequest *
         struct api_error e = api_error_plain(err);
 
         if (!t)
-            e = api_error(o, err, "No such topic as %.*s", SLICE_ARG(requested->topic));
+            e = api_error(o, err, "No such topic as %.*s", QUOTED(requested->topic));
         else if (err == E_UNKNOWN_TOPIC_OR_PARTITION)
-            e = api_error(o, err, "No such partition as %.*s-%d", SLICE_ARG(requested->topic), index);
+            e = api_error(o, err, "No such partition as %.*s-%d", QUOTED(requested->topic), index);
         p->partition_id = index;
         api_error_set(e, &p->error_code, &p->error_message);
     }
@@ -129,7 +129,7 @@ static void refuse_all(const struct ElectLeadersRequest *req, struct ElectLeader
                        struct ctl_out *o)
 {
     struct api_error e = api_error(o, E_INVALID_REQUEST, "Unknown election type %d", req->election_type);
-    int n = req->topic_partitions.n > 0 ? req->topic_partitions.n : 0;
+    int n = max(req->topic_partitions.n, 0);
 
     resp->error_code = err_wire(e.err);
     PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_ReplicaElectionResult, resp->replica_election_results, n);
@@ -196,7 +196,7 @@ static struct elections *get_election_state(const struct image *tip, struct ctl_
     if (s)
         return s;
     s = o->state = arena_alloc(o->arena, sizeof(*s));
-    s->shares = arena_alloc(o->arena, tip->brokers.count * sizeof(*s->shares));
+    s->shares = arena_array(o->arena, *s->shares, tip->brokers.count);
     while ((b = image_brokers_next(&brokers)))
         s->shares[s->n++].id = b->reg.id;
     return s;
@@ -319,9 +319,9 @@ static bool has_unhealthy_member(const struct broker_health *a, const struct ima
     if (!health_has_problems(a))
         return false;
     partition_record(t, p, &r);
-    for (int i = 0; i < isr.n; i++)
-        if (health_has_cut(a, isr.v[i], p->leader) ||
-            health_of_replica(a, &r.partition, isr.v[i], partition_dir_of(p, isr.v[i])) != HEALTH_GOOD)
+    each_value (id, isr)
+        if (health_has_cut(a, id, p->leader) ||
+            health_of_replica(a, &r.partition, id, partition_dir_of(p, id)) != HEALTH_GOOD)
             return true;
     return false;
 }

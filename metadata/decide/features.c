@@ -15,7 +15,7 @@ enum { UPGRADE = 1, SAFE_DOWNGRADE = 2, UNSAFE_DOWNGRADE = 3 };
 static struct api_error invalid_level_error(struct ctl_out *o, struct slice name, int level, const char *why)
 {
     return api_error(o, E_INVALID_UPDATE_VERSION, "Invalid update version %d for feature %.*s. %s", level,
-                     SLICE_ARG(name), why);
+                     QUOTED(name), why);
 }
 
 static struct api_error unsupported_level_error(struct ctl_out *o, struct slice name, int level,
@@ -74,9 +74,9 @@ static struct api_error check_supported(const struct image *tip, struct ctl_out 
 static int level_after_request(const struct image *tip, const struct UpdateFeaturesRequest *req,
                                const char *name)
 {
-    for (int i = 0; i < req->feature_updates.n; i++)
-        if (slice_eq(req->feature_updates.v[i].feature, SLICE(name)))
-            return req->feature_updates.v[i].max_version_level;
+    each (feature_update, req->feature_updates)
+        if (slice_eq(feature_update->feature, SLICE(name)))
+            return feature_update->max_version_level;
     return image_feature(tip, name);
 }
 
@@ -127,8 +127,7 @@ static void list_elr_losses(const struct image *tip, struct losses *l)
 
         while ((p = image_partitions_next(&w)))
             if (p->n_elr || p->n_last_elr)
-                add_loss(l, "the eligible leaders of PARTITION %.*s-%d", SLICE_ARG(t->name),
-                         partition_index(p));
+                add_loss(l, "the eligible leaders of PARTITION %.*s-%d", QUOTED(t->name), partition_index(p));
     }
 }
 
@@ -148,7 +147,7 @@ static struct api_error check_downgrade_losses(const struct image *tip, struct s
             o, E_INVALID_UPDATE_VERSION,
             "Invalid update version %d for feature %.*s. Refusing to perform the requested downgrade "
             "because it would delete: %.*s",
-            level, SLICE_ARG(name), (int)l.text.len, (const char *)l.text.p);
+            level, QUOTED(name), STR(l.text));
     bytes_drop(&l.text);
     return e;
 }
@@ -241,9 +240,7 @@ static void emit_levels(const struct image *tip, const struct UpdateFeaturesRequ
         if (!clear_elrs(tip, w, o))
             return;
     }
-    for (int i = 0; i < req->feature_updates.n; i++) {
-        const struct UpdateFeaturesRequest_FeatureUpdateKey *u = &req->feature_updates.v[i];
-
+    each (u, req->feature_updates) {
         if (!feature_find(u->feature) && image_feature_slice(tip, u->feature) == 0) /* it stays disabled */
             continue;
         if (slice_eq(u->feature, SLICE(FEATURE_WEIR)) && u->max_version_level == 0)
@@ -280,8 +277,7 @@ static struct UpdateFeaturesRequest without_duplicates(const struct UpdateFeatur
     PROTO_ARRAY_NEW(o->arena, UpdateFeaturesRequest_FeatureUpdateKey, out.feature_updates,
                     req->feature_updates.n);
     map_init(&seen, o->work->heap, ctl_random(o));
-    for (int i = 0; i < req->feature_updates.n; i++) {
-        const struct UpdateFeaturesRequest_FeatureUpdateKey *u = &req->feature_updates.v[i];
+    each (u, req->feature_updates) {
         struct UpdateFeaturesRequest_FeatureUpdateKey *at = map_get(&seen, u->feature);
 
         if (!at)
@@ -337,7 +333,7 @@ static bool check_request(const struct image *tip, const struct UpdateFeaturesRe
             api_error(o, e.err,
                       "The update failed for all features since the following feature had an "
                       "error: %.*s",
-                      (int)e.text.len, (const char *)e.text.p)
+                      STR(e.text))
                 .text;
     } else if (o->version <= 1) {
         PROTO_ARRAY_NEW(o->arena, UpdateFeaturesResponse_UpdatableFeatureResult, resp->results,

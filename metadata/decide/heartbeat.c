@@ -135,16 +135,16 @@ static bool run_transition(struct beat *s, struct changer *c, const struct image
 static bool handle_failed_dirs(struct changer *c, const struct image_broker *b, struct walk *w,
                                struct uuids offline)
 {
-    struct uuid *left = arena_alloc(c->out->work, ((size_t)b->reg.dirs.n + 1) * sizeof(*left));
-    struct uuid *lost = arena_alloc(c->out->work, ((size_t)b->reg.dirs.n + 1) * sizeof(*lost));
+    struct uuid *left = arena_array(c->out->work, struct uuid, b->reg.dirs.n + 1);
+    struct uuid *lost = arena_array(c->out->work, struct uuid, b->reg.dirs.n + 1);
     struct record_broker_change r = empty_broker_change(b);
     int n_left = 0, n_lost = 0;
 
-    for (int i = 0; i < b->reg.dirs.n; i++) {
-        if (uuids_have(offline, b->reg.dirs.v[i]))
-            lost[n_lost++] = b->reg.dirs.v[i];
+    each_value (dir, b->reg.dirs) {
+        if (uuids_have(offline, dir))
+            lost[n_lost++] = dir;
         else
-            left[n_left++] = b->reg.dirs.v[i];
+            left[n_left++] = dir;
     }
     if (n_lost == 0)
         return true;

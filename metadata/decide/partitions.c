@@ -24,7 +24,7 @@ static struct new_isr requested_isr(const alter *a, struct ctl_out *o)
 
     if (o->version < 3)
         return (struct new_isr){.ids = {a->new_isr.v, a->new_isr.n}};
-    v = arena_alloc(o->work, ((size_t)a->new_isr_with_epochs.n + 1) * sizeof(*v));
+    v = arena_array(o->work, *v, a->new_isr_with_epochs.n + 1);
     for (int i = 0; i < a->new_isr_with_epochs.n; i++)
         v[i] = a->new_isr_with_epochs.v[i].broker_id;
     return (struct new_isr){.ids = {v, a->new_isr_with_epochs.n}, .states = a->new_isr_with_epochs.v};
@@ -53,8 +53,8 @@ static bool is_isr_eligible(const struct image *tip, const struct new_isr *isr)
 /* Rule 2 of broker_health.h. */
 static bool adds_unreported_follower(const struct broker_health *a, const struct change *ch)
 {
-    for (int i = 0; i < ch->isr.n; i++)
-        if (!ids_has(ch->old.isr, ch->isr.v[i]) && health_await_report(a, ch->isr.v[i]))
+    each_value (id, ch->isr)
+        if (!ids_has(ch->old.isr, id) && health_await_report(a, id))
             return true;
     return false;
 }

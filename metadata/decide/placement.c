@@ -112,8 +112,8 @@ static struct rack *find_or_add_rack(struct placer *p, struct slice name, uint32
             return &p->racks[i];
     r = &p->racks[p->n_racks++];
     r->name = name;
-    r->up.brokers = arena_alloc(p->out->work, capacity * sizeof(*r->up.brokers));
-    r->down.brokers = arena_alloc(p->out->work, capacity * sizeof(*r->down.brokers));
+    r->up.brokers = arena_array(p->out->work, *r->up.brokers, capacity);
+    r->down.brokers = arena_array(p->out->work, *r->down.brokers, capacity);
     return r;
 }
 
@@ -122,9 +122,9 @@ static bool all_cordoned(const struct image_broker *b)
 {
     int n = 0;
 
-    for (int i = 0; i < b->reg.dirs.n; i++)
+    each_value (dir, b->reg.dirs)
         for (int j = 0; j < b->reg.cordoned.n; j++)
-            n += uuid_eq(b->reg.dirs.v[i], b->reg.cordoned.v[j]);
+            n += uuid_eq(dir, b->reg.cordoned.v[j]);
     return n > 0 && n >= b->reg.dirs.n;
 }
 
@@ -200,7 +200,7 @@ struct api_error placer_new(const struct image *tip, struct ctl_out *o, int repl
     p->out = o;
     p->replicas = replicas;
     p->relieved = list_relieved_brokers(tip, o);
-    p->racks = arena_alloc(o->work, (tip->brokers.count + 1) * sizeof(*p->racks));
+    p->racks = arena_array(o->work, *p->racks, tip->brokers.count + 1);
     while ((b = image_brokers_next(&w))) {
         const bool can_lead = is_active(b) && health_has_writable_dir(health, b->reg.id);
         struct rack *r;
@@ -286,7 +286,7 @@ void placer_next(struct placer *p, int32_t *replicas)
 
 static void copy_ring_to_arena(struct ring *r, struct arena *a)
 {
-    struct broker_load *to = arena_alloc(a, ((size_t)r->n + 1) * sizeof(*to));
+    struct broker_load *to = arena_array(a, struct broker_load, r->n + 1);
 
     if (r->n)
         memcpy(to, r->brokers, (size_t)r->n * sizeof(*to));
@@ -299,7 +299,7 @@ struct placer *placer_copy(const struct placer *p, struct arena *a)
 
     *k = *p;
     k->relieved = ids_copy(a, p->relieved);
-    k->racks = arena_alloc(a, (size_t)p->n_racks * sizeof(*k->racks));
+    k->racks = arena_array(a, *k->racks, p->n_racks);
     memcpy(k->racks, p->racks, (size_t)p->n_racks * sizeof(*k->racks));
     for (int i = 0; i < k->n_racks; i++) {
         k->racks[i].name = SLICE_NULL; /* was lent by the first step's tip, and isn't needed any more */
@@ -319,7 +319,7 @@ bool broker_is_active(const struct image *tip, int32_t id)
 /* The healthiest replicas on active brokers. If min.insync.replicas needs others too, they join with their first fetch. */
 static struct ids initial_isr(const struct image *tip, struct ctl_out *o, const struct record_partition *p)
 {
-    int32_t *isr = arena_alloc(o->work, (size_t)p->replicas.n * sizeof(*isr));
+    int32_t *isr = arena_array(o->work, int32_t, p->replicas.n);
     enum replica_health best = HEALTH_UNWRITABLE;
     int n = 0;
 
@@ -340,7 +340,7 @@ static struct ids initial_isr(const struct image *tip, struct ctl_out *o, const 
 bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topic, int32_t index,
                     struct ids replicas, struct slice owner, bool glued)
 {
-    struct uuid *dirs = arena_alloc(o->work, (size_t)replicas.n * sizeof(*dirs));
+    struct uuid *dirs = arena_array(o->work, struct uuid, replicas.n);
     struct record_partition p = {
         .topic = topic, .index = index, .replicas = replicas, .dirs = {dirs, replicas.n}, .owner = owner};
 
@@ -364,7 +364,7 @@ struct api_error check_manual_assignment(const struct image *tip, struct ctl_out
     if (replicas.n <= 0)
         return api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
                          "The manual partition assignment includes an empty replica list.");
-    v = arena_alloc(o->work, (size_t)replicas.n * sizeof(*v));
+    v = arena_array(o->work, *v, replicas.n);
     memcpy(v, replicas.v, (size_t)replicas.n * sizeof(*v));
     qsort(v, (size_t)replicas.n, sizeof(*v), compare_int32s);
     for (int i = 0; i < replicas.n; i++) {

@@ -32,7 +32,7 @@ static int key_find(struct slice name)
 static struct api_error check_value(struct ctl_out *o, int key, struct slice name, double value, bool of_ip)
 {
     if (key == KEYS || keys[key].of_ip != of_ip)
-        return api_error(o, E_INVALID_REQUEST, "Invalid configuration key %.*s", SLICE_ARG(name));
+        return api_error(o, E_INVALID_REQUEST, "Invalid configuration key %.*s", QUOTED(name));
     if (!isfinite(value))
         return api_error(o, E_INVALID_REQUEST, "Quota %s must be a finite number", keys[key].name);
     if (!(value > 0))
@@ -48,8 +48,8 @@ static struct api_error check_value(struct ctl_out *o, int key, struct slice nam
 static bool only_removes_stored_quotas(const struct image *tip, const entry *e,
                                        const struct quota_part of[QUOTA_ENTITIES])
 {
-    for (int i = 0; i < e->ops.n; i++)
-        if (!e->ops.v[i].remove || !image_quota(tip, of, e->ops.v[i].key))
+    each (op, e->ops)
+        if (!op->remove || !image_quota(tip, of, op->key))
             return false;
     return e->ops.n > 0;
 }
@@ -68,7 +68,7 @@ static struct api_error read_entity(const struct image *tip, struct ctl_out *o, 
 
         if (!quota_entity_find(e->entity.v[i].entity_type, &type))
             return api_error(o, E_INVALID_REQUEST, "Unhandled client quota entity type: %.*s",
-                             SLICE_ARG(e->entity.v[i].entity_type));
+                             QUOTED(e->entity.v[i].entity_type));
         if (of[type].how != QUOTA_ANY)
             return api_error(o, E_INVALID_REQUEST, "Invalid client quota entity, duplicate entity entry %s",
                              quota_entity_name(type));
@@ -90,8 +90,7 @@ static struct api_error read_entity(const struct image *tip, struct ctl_out *o, 
                          "Invalid quota entity combination, IP entity should not be combined with User or "
                          "ClientId");
     if (of[QUOTA_IP].how == QUOTA_NAMED && !ip_parse(of[QUOTA_IP].name, ip))
-        return api_error(o, E_INVALID_REQUEST, "%.*s is not a valid IP address.",
-                         SLICE_ARG(of[QUOTA_IP].name));
+        return api_error(o, E_INVALID_REQUEST, "%.*s is not a valid IP address.", QUOTED(of[QUOTA_IP].name));
     if (of[QUOTA_IP].how == QUOTA_NAMED) {
         char *text = arena_alloc(o->work, IP_TEXT_MAX);
 
@@ -112,7 +111,7 @@ static struct api_error check_entry(const struct image *tip, struct ctl_out *o, 
         int key = key_find(name);
 
         if (key < KEYS && seen & 1 << key)
-            err = api_error(o, E_INVALID_REQUEST, "Duplicate quota key %.*s", SLICE_ARG(name));
+            err = api_error(o, E_INVALID_REQUEST, "Duplicate quota key %.*s", QUOTED(name));
         else if (!e->ops.v[i].remove)
             err = check_value(o, key, name, e->ops.v[i].value, of[QUOTA_IP].how != QUOTA_ANY);
         seen |= key < KEYS ? 1 << key : 0;
@@ -126,27 +125,28 @@ static struct growth entry_growth(const struct image *tip, const entry *e,
     size_t each = sizeof(struct image_quota), bytes = 0;
 
     for (int i = 0; i < QUOTA_ENTITIES; i++)
-        each += of[i].name.len;
-    for (int i = 0; i < e->ops.n; i++)
-        if (!e->ops.v[i].remove && !image_quota(tip, of, e->ops.v[i].key))
-            bytes += each + e->ops.v[i].key.len;
+        each
+            += of[i].name.len;
+    each (op, e->ops)
+        if (!op->remove && !image_quota(tip, of, op->key))
+            bytes += each + op->key.len;
     return (struct growth){.bytes = bytes};
 }
 
 static void emit_quota_changes(const struct image *tip, struct ctl_out *o, const entry *e,
                                const struct quota_part of[QUOTA_ENTITIES])
 {
-    for (int i = 0; i < e->ops.n; i++) {
-        const struct image_quota *now = image_quota(tip, of, e->ops.v[i].key);
+    each (op, e->ops) {
+        const struct image_quota *now = image_quota(tip, of, op->key);
         struct record_quota *r;
 
-        if (e->ops.v[i].remove ? !now : now && now->quota.value == e->ops.v[i].value)
+        if (op->remove ? !now : now && now->quota.value == op->value)
             continue;
         r = &ctl_emit(o, RECORD_QUOTA, false)->quota;
         memcpy(r->of, of, sizeof(r->of));
-        r->name = e->ops.v[i].key;
-        r->value = e->ops.v[i].remove ? 0 : e->ops.v[i].value;
-        r->remove = e->ops.v[i].remove;
+        r->name = op->key;
+        r->value = op->remove ? 0 : op->value;
+        r->remove = op->remove;
     }
 }
 

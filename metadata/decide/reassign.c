@@ -23,7 +23,7 @@ static struct ids sorted_difference(struct ctl_out *o, struct ids from, struct i
 
 static struct ids concat_ids(struct ctl_out *o, struct ids a, struct ids b)
 {
-    int32_t *v = arena_alloc(o->work, (size_t)(a.n + b.n + 1) * sizeof(*v));
+    int32_t *v = arena_array(o->work, int32_t, a.n + b.n + 1);
 
     if (a.n)
         memcpy(v, a.v, (size_t)a.n * sizeof(*v));
@@ -104,14 +104,14 @@ struct api_error reassignment_cancel(struct changer *c, struct change *ch)
         return api_error(c->out, E_INVALID_REPLICA_ASSIGNMENT,
                          "Unable to revert partition assignment for %.*s:%d because it would require an "
                          "unclean leader election.",
-                         SLICE_ARG(name), ch->old.index);
+                         QUOTED(name), ch->old.index);
     if (!may_cancel_uncleanly(c, ch) && !changer_may_remove(c, ch, ch->old.adding))
         return api_error(
             c->out, E_INVALID_REPLICA_ASSIGNMENT,
             "Unable to revert partition assignment for %.*s:%d because fewer than min.insync.replicas "
             "of its original replicas are in sync and whole. "
             "Wait for them, or reassign it to them.",
-            SLICE_ARG(name), ch->old.index);
+            QUOTED(name), ch->old.index);
     if (ch->isr.n == 0 && !witnesses_are_kept(c->tip, ch->replicas))
         ch->isr = (struct ids){ch->replicas.v, 1};
     ch->removing = ch->adding = (struct ids){0};
@@ -126,10 +126,10 @@ static struct api_error reassign_partition(struct changer *c, const struct image
 
     if (!t)
         return api_error(c->out, E_UNKNOWN_TOPIC_OR_PARTITION, "Unable to find a topic named %.*s.",
-                         SLICE_ARG(name));
+                         QUOTED(name));
     if (!changer_begin_change(c, m->partition_index, &ch))
         return api_error(c->out, E_UNKNOWN_TOPIC_OR_PARTITION, "Unable to find partition %.*s:%d.",
-                         SLICE_ARG(name), m->partition_index);
+                         QUOTED(name), m->partition_index);
     const bool cancels = m->replicas.n < 0;
     const struct ids had = ids_without(c->out, ch.old.replicas, ch.old.removing);
     const struct ids target = cancels ? ids_without(c->out, ch.old.replicas, ch.old.adding)
@@ -254,7 +254,7 @@ void decide_list_reassignments(const struct image *tip, const void *in, void *ou
     struct ListPartitionReassignmentsResponse *resp = out;
     struct image_topics w = image_topics_from(tip, SLICE_NULL);
     const struct image_topic *t;
-    int32_t n = req->topics.n < 0 ? 0 : req->topics.n;
+    int32_t n = max(req->topics.n, 0);
 
     resp->error_message = SLICE_NULL;
     if (req->topics.n < 0)
@@ -269,7 +269,7 @@ void decide_list_reassignments(const struct image *tip, const void *in, void *ou
                 list_topic(t, NULL, (int32_t)t->partitions.count, resp, o);
         return;
     }
-    for (int i = 0; i < req->topics.n; i++)
-        list_topic(image_topic_by_name(tip, req->topics.v[i].name), req->topics.v[i].partition_indexes.v,
-                   req->topics.v[i].partition_indexes.n, resp, o);
+    each (topic, req->topics)
+        list_topic(image_topic_by_name(tip, topic->name), topic->partition_indexes.v,
+                   topic->partition_indexes.n, resp, o);
 }

@@ -80,7 +80,7 @@ static struct api_error decode_records(const struct image *tip, const request *i
     struct restoring *s = o->state;
     size_t bytes = 0;
 
-    s->records = arena_alloc(o->arena, ((size_t)in->records.n + 1) * sizeof(*s->records));
+    s->records = arena_array(o->arena, *s->records, in->records.n + 1);
     for (int i = 0; i < in->records.n; i++) {
         const struct slice encoded = in->records.v[i].encoded;
         struct meta_record *r = &s->records[i];
@@ -131,7 +131,7 @@ static struct api_error check_request(const struct image *tip, const request *in
                          "partitions or records.");
     if (in->stage && now->stage && !slice_eq(in->point, now->point))
         return api_error(o, E_INVALID_REQUEST, "Another point is restored into this cluster: %.*s",
-                         SLICE_ARG(now->point));
+                         QUOTED(now->point));
     return decode_records(tip, in, o);
 }
 
@@ -169,9 +169,9 @@ static void continue_creating(const struct image *tip, const request *in, respon
     s->create_state = o->state;
     o->state = s;
     s->is_creating = o->more;
-    for (int i = 0; i < o->records.n; i++)
-        if (o->records.v[i].record.type == RECORD_PARTITION)
-            o->records.v[i].record.partition.leader_epoch = in->leader_epoch;
+    each (record, o->records)
+        if (record->record.type == RECORD_PARTITION)
+            record->record.partition.leader_epoch = in->leader_epoch;
     for (int i = 0; i < s->created.topics.n && !o->more; i++) { /* in the order of the request */
         const struct CreateTopicsResponse_CreatableTopicResult *t = &s->created.topics.v[i];
         const enum err err = err_of_wire(t->error_code);
@@ -247,13 +247,13 @@ static void change_topic(const struct image *tip, const request *in, const struc
 static void begin_changes(const struct image *tip, const request *in, const response *now, struct ctl_out *o)
 {
     if (in->stage > now->stage) {
-        const char *progress = arena_printf(o->work, "%s %.*s", STAGES[in->stage], SLICE_ARG(in->point));
+        const char *progress = arena_printf(o->work, "%s %.*s", STAGES[in->stage], QUOTED(in->point));
 
         emit_setting(o, CONFIG_BROKER, SLICE(""), SETTING_RESTORE_PROGRESS, SLICE(progress));
     }
     add_records(tip, ((struct restoring *)o->state)->records, in->records.n, o);
-    for (int i = 0; i < in->topics.n; i++) {
-        const struct image_topic *t = image_topic_by_id(tip, in->topics.v[i].topic_id);
+    each (topic, in->topics) {
+        const struct image_topic *t = image_topic_by_id(tip, topic->topic_id);
 
         if (t)
             change_topic(tip, in, t, o);
@@ -274,7 +274,7 @@ static void describe_topic(const struct image *tip, const struct image_topic *t,
     out->point = point.len ? arena_copy(o->arena, point) : SLICE("");
     out->leader_epoch = t->partitions.count > 0 ? image_partition(t, 0)->leader_epoch : 0;
     out->is_tiered = topic_is_tiered(tip, t->name);
-    out->leaders.v = arena_alloc(o->arena, (t->partitions.count + 1) * sizeof(int32_t));
+    out->leaders.v = arena_array(o->arena, int32_t, t->partitions.count + 1);
     for (const struct image_partition *p; (p = image_partitions_next(&it));)
         out->leaders.v[out->leaders.n++] = p->leader;
     o->cost += 1 + out->leaders.n / 100;

@@ -148,7 +148,7 @@ void decide_alter_scram(const struct image *tip, const void *in, void *out, stru
     if (!s) {
         s = o->state = arena_alloc(o->arena, sizeof(*s));
         mentions_init(&s->names, o->arena, ctl_random(o), n);
-        s->users = arena_alloc(o->arena, ((size_t)n + 1) * sizeof(*s->users));
+        s->users = arena_array(o->arena, *s->users, n + 1);
         o->together = "AlterUserScramCredentials";
     }
     for (; s->checked < n && !ctl_pause(o); s->checked++, o->cost++)

@@ -73,8 +73,8 @@ static enum err alter_one_tier(const struct image *tip, int32_t broker,
 /* The tip doesn't have the records of this step yet. */
 static bool has_changed_in_step(const struct ctl_out *o, const struct AlterTierRequest_Change *c)
 {
-    for (int i = 0; i < o->records.n; i++) {
-        const struct TierRecord *t = &o->records.v[i].record.tier;
+    each (record, o->records) {
+        const struct TierRecord *t = &record->record.tier;
 
         if (t->partition_id == c->partition_id && uuid_eq(t->topic_id, c->topic_id))
             return true;
@@ -90,8 +90,7 @@ void decide_alter_tier(const struct image *tip, const void *in, void *out, struc
         req->deadline_ms && (req->controller_epoch != o->epoch || o->now_ms > req->deadline_ms);
 
     if (!o->state) {
-        resp->results.v = o->state =
-            arena_alloc(o->arena, ((size_t)req->changes.n + 1) * sizeof(*resp->results.v));
+        resp->results.v = o->state = arena_array(o->arena, *resp->results.v, req->changes.n + 1);
         resp->results.n = 0;
     }
     while (resp->results.n < req->changes.n && !ctl_pause(o)) {
@@ -171,7 +170,7 @@ static struct api_error check_default_policy(const struct image *tip, struct ctl
             return api_error(o, E_INVALID_CONFIG,
                              "Topic %.*s has tiered storage, so it can't be compacted. Give it a "
                              "cleanup.policy of its own first.",
-                             SLICE_ARG(t->name));
+                             QUOTED(t->name));
     return API_OK;
 }
 

@@ -29,18 +29,18 @@ struct api_error check_topic_name(struct ctl_out *o, struct slice name)
     case TOPIC_NAME_EMPTY:
         return api_error(o, bad, "Topic name is invalid: the empty string is not allowed");
     case TOPIC_NAME_DOTS:
-        return api_error(o, bad, "Topic name is invalid: '%.*s' is not allowed", SLICE_ARG(name));
+        return api_error(o, bad, "Topic name is invalid: '%.*s' is not allowed", QUOTED(name));
     case TOPIC_NAME_LONG:
         return api_error(
             o, bad, "Topic name is invalid: the length of '%.*s' is longer than the max allowed length %d",
-            SLICE_ARG(name), TOPIC_NAME_MAX);
+            QUOTED(name), TOPIC_NAME_MAX);
     case TOPIC_NAME_CHARS:
         break;
     }
     return api_error(o, bad,
                      "Topic name is invalid: '%.*s' contains one or more characters other than ASCII "
                      "alphanumerics, '.', '_' and '-'",
-                     SLICE_ARG(name));
+                     QUOTED(name));
 }
 
 /* ---- new partitions ---- */
@@ -73,7 +73,7 @@ static bool write_partitions(const struct image *tip, struct new_partitions *s, 
         if (s->manual) {
             replicas = s->manual[s->next - s->first];
         } else {
-            int32_t *v = arena_alloc(o->work, (size_t)s->factor * sizeof(*v));
+            int32_t *v = arena_array(o->work, int32_t, s->factor);
 
             placer_next(s->placer, v);
             replicas = (struct ids){v, s->factor};
@@ -98,7 +98,7 @@ static void manual_assignment_init(struct manual_assignment *h, struct ctl_out *
                                    int factor)
 {
     *h = (struct manual_assignment){.n = n, .first = first, .factor = factor};
-    h->v = arena_alloc(o->arena, ((size_t)n + 1) * sizeof(*h->v));
+    h->v = arena_array(o->arena, *h->v, n + 1);
 }
 
 static struct api_error check_manual_partition(const struct image *tip, struct ctl_out *o,
@@ -116,8 +116,8 @@ static struct api_error check_manual_partition(const struct image *tip, struct c
     h->factor = replicas.n;
     if (known)
         h->v[index] = replicas;
-    for (int i = 0; i < replicas.n; i++)
-        if (broker_is_active(tip, replicas.v[i]))
+    each_value (replica, replicas)
+        if (broker_is_active(tip, replica))
             return API_OK;
     return api_error(
         o, E_INVALID_REPLICA_ASSIGNMENT,
@@ -161,7 +161,7 @@ static struct api_error check_letter_case(const struct image *tip, struct ctl_ou
     return other ? api_error(o, E_INVALID_TOPIC_EXCEPTION,
                              "Topic '%.*s' collides with existing topic %.*s, because the disk of broker %d "
                              "ignores the case of names.",
-                             SLICE_ARG(name), SLICE_ARG(other->name), b->reg.id)
+                             QUOTED(name), QUOTED(other->name), b->reg.id)
                  : API_OK;
 }
 
@@ -173,11 +173,11 @@ static struct api_error check_new_name(const struct image *tip, struct ctl_out *
     if (e.err)
         return e;
     if (image_topic_by_name(tip, name))
-        return api_error(o, E_TOPIC_ALREADY_EXISTS, "Topic '%.*s' already exists.", SLICE_ARG(name));
+        return api_error(o, E_TOPIC_ALREADY_EXISTS, "Topic '%.*s' already exists.", QUOTED(name));
     other = image_name_collision(tip, name);
     if (other.p)
         return api_error(o, E_INVALID_TOPIC_EXCEPTION, "Topic '%.*s' collides with existing topic: %.*s",
-                         SLICE_ARG(name), SLICE_ARG(other));
+                         QUOTED(name), QUOTED(other));
     return check_letter_case(tip, o, name);
 }
 
@@ -269,7 +269,7 @@ static struct api_error plan_new_partitions(const struct image *tip, const new_t
     e = placer_new(tip, o, s->factor, &s->placer);
     if (e.err)
         return api_error(o, e.err, "Unable to replicate the partition %d time(s): %.*s", s->factor,
-                         SLICE_ARG(e.text));
+                         QUOTED(e.text));
     return API_OK;
 }
 
@@ -281,8 +281,8 @@ static int collect_topic_configs(const new_topic *t, struct ctl_out *o, struct c
     int n = 0;
 
     map_init(&seen, o->work->heap, ctl_random(o));
-    for (int i = 0; i < t->configs.n; i++) {
-        struct config_change c = {t->configs.v[i].name, t->configs.v[i].value};
+    each (config, t->configs) {
+        struct config_change c = {config->name, config->value};
         struct config_change *at = map_get(&seen, c.name);
 
         if (!at)
@@ -296,10 +296,10 @@ static int collect_topic_configs(const new_topic *t, struct ctl_out *o, struct c
 static struct api_error check_new_configs(const struct image *tip, const new_topic *t, struct ctl_out *o,
                                           const struct config_change *v, int n)
 {
-    for (int i = 0; i < t->configs.n; i++)
-        if (!t->configs.v[i].value.p)
+    each (config, t->configs)
+        if (!config->value.p)
             return api_error(o, E_INVALID_CONFIG, "Null value not supported for topic configs: %.*s",
-                             SLICE_ARG(t->configs.v[i].name));
+                             QUOTED(config->name));
     return check_configs(tip, o, CONFIG_TOPIC, t->name, v, n);
 }
 
@@ -335,7 +335,7 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
                                      config_rows *rows, const struct manual_assignment *h,
                                      struct new_partitions *to, new_topic_result *result)
 {
-    struct config_change *configs = arena_alloc(o->work, ((size_t)t->configs.n + 1) * sizeof(*configs));
+    struct config_change *configs = arena_array(o->work, struct config_change, t->configs.n + 1);
     struct api_error e = check_new_name(tip, o, t->name);
     struct new_partitions s;
     int n = collect_topic_configs(t, o, configs);
@@ -371,8 +371,8 @@ static bool too_many_partitions(const struct CreateTopicsRequest *req, const str
 {
     int64_t sum = 0;
 
-    for (int i = 0; i < req->topics.n; i++)
-        sum += requested_partitions(&req->topics.v[i], o);
+    each (topic, req->topics)
+        sum += requested_partitions(topic, o);
     return sum > PARTITIONS_PER_REQUEST_MAX;
 }
 
@@ -384,10 +384,10 @@ static size_t estimate_record_bytes(const new_topic *t, const struct ctl_out *o)
     size_t sum = (size_t)requested_partitions(t, o) * record;
     int factor = t->replication_factor > 0 ? t->replication_factor : o->rules->default_replication_factor;
 
-    for (int i = 0; i < t->configs.n; i++)
-        sum += record + t->name.len + t->configs.v[i].name.len + t->configs.v[i].value.len;
-    for (int i = 0; i < t->assignments.n; i++)
-        sum += (size_t)t->assignments.v[i].broker_ids.n * REPLICA;
+    each (config, t->configs)
+        sum += record + t->name.len + config->name.len + config->value.len;
+    each (assignment, t->assignments)
+        sum += (size_t)assignment->broker_ids.n * REPLICA;
     if (t->assignments.n <= 0)
         sum += (size_t)requested_partitions(t, o) * (size_t)factor * REPLICA;
     return sum;
@@ -397,9 +397,9 @@ static size_t estimate_record_bytes(const new_topic *t, const struct ctl_out *o)
  * nobody sees a part of it. */
 static bool has_large_topic(const struct CreateTopicsRequest *req, const struct ctl_out *o)
 {
-    for (int i = 0; i < req->topics.n; i++)
-        if (requested_partitions(&req->topics.v[i], o) >= CTL_BATCH_MAX - req->topics.v[i].configs.n ||
-            estimate_record_bytes(&req->topics.v[i], o) > CTL_BATCH_BYTES)
+    each (topic, req->topics)
+        if (requested_partitions(topic, o) >= CTL_BATCH_MAX - topic->configs.n ||
+            estimate_record_bytes(topic, o) > CTL_BATCH_BYTES)
             return true;
     return false;
 }
@@ -561,7 +561,7 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
     if (g->count < count)
         return api_error(o, E_INVALID_PARTITIONS,
                          "The topic %.*s currently has %d partition(s); %d would not be an increase.",
-                         SLICE_ARG(g->name), count, g->count);
+                         QUOTED(g->name), count, g->count);
     if (g->count > topic_partitions_max(g->name))
         return api_error(o, E_INVALID_PARTITIONS,
                          "A topic with such a long name can have at most %d partitions.",
@@ -616,8 +616,7 @@ static struct by_topic *begin_create_partitions(const struct CreatePartitionsReq
 /* Does a single topic get more partitions than a batch can hold? */
 static bool has_large_growth(const struct image *tip, const struct CreatePartitionsRequest *req)
 {
-    for (int i = 0; i < req->topics.n; i++) {
-        const grown *g = &req->topics.v[i];
+    each (g, req->topics) {
         const struct image_topic *t = g->count > CTL_BATCH_MAX ? image_topic_by_name(tip, g->name) : NULL;
 
         if (t && g->count - (int64_t)t->partitions.count > CTL_BATCH_MAX)

@@ -9,12 +9,12 @@
 
 static int64_t lower(int64_t a, int64_t b)
 {
-    return a < b ? a : b;
+    return min(a, b);
 }
 
 static int64_t higher(int64_t a, int64_t b)
 {
-    return a > b ? a : b;
+    return max(a, b);
 }
 
 /* ---- two logs ---- */

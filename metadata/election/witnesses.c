@@ -2,7 +2,7 @@
 
 static int32_t *ids_new(struct arena *a, int n)
 {
-    return arena_alloc(a, ((size_t)n + 1) * sizeof(int32_t));
+    return arena_array(a, int32_t, n + 1);
 }
 
 bool broker_reports_logs(const struct image_broker *b)
@@ -17,8 +17,8 @@ bool witnesses_are_kept(const struct image *image, struct ids replicas)
 {
     if (replicas.n < 2 || image_feature(image, FEATURE_ELR) == 0)
         return false;
-    for (int i = 0; i < replicas.n; i++) {
-        const struct image_broker *b = image_broker(image, replicas.v[i]);
+    each_value (replica, replicas) {
+        const struct image_broker *b = image_broker(image, replica);
 
         if (b && !broker_reports_logs(b))
             return false;
@@ -62,11 +62,11 @@ struct ids witnesses_as_last_elr(struct arena *a, struct ids witnesses, const st
 
     if (has_leader)
         v[n++] = leader;
-    for (int i = 0; i < witnesses.n; i++) {
-        if (witnesses.v[i] == leader)
+    each_value (witness, witnesses) {
+        if (witness == leader)
             continue;
-        v[n++] = witnesses.v[i];
-        lists_all |= !ids_has(now->isr, witnesses.v[i]) && !ids_has(now->elr, witnesses.v[i]);
+        v[n++] = witness;
+        lists_all |= !ids_has(now->isr, witness) && !ids_has(now->elr, witness);
     }
     return (struct ids){v, lists_all ? n : has_leader && now->leader == LEADER_NONE};
 }

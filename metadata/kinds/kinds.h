@@ -79,7 +79,7 @@ bool image_collision_prefix(struct slice name, uint8_t to[NAME_KEY_MAX], struct 
 
 /* ---- for messages ---- */
 
-#define TEXT(s) (int)((s).len > 300 ? 300 : (s).len), (const char *)(s).p
+enum { SHOWN_BYTES_MAX = 300 }; /* of a name or value that a message quotes */
 
 static inline const char *id_text(struct uuid id, struct arena *a)
 {

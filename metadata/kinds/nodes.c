@@ -81,7 +81,7 @@ const struct image_broker *image_broker(const struct image *i, int32_t id)
 struct ids image_broker_ids(const struct image *i, struct arena *a)
 {
     struct image_brokers all = image_brokers_all(i);
-    int32_t *v = arena_alloc(a, i->brokers.count * sizeof(*v));
+    int32_t *v = arena_array(a, int32_t, i->brokers.count);
     int32_t n = 0;
 
     for (const struct image_broker *b; (b = image_brokers_next(&all));)

@@ -80,7 +80,7 @@ void owner_subtract(struct image *i, struct free_list *fl, struct slice user, st
 size_t image_memory_for(const struct image *i, struct metadata_amount amount)
 {
     enum { TOPIC_BYTES = 1024, PARTITION_BYTES = 256, REPLICA_BYTES = 2816, REPLICAS = 3 };
-    size_t brokers = i->brokers.count > REPLICAS ? i->brokers.count : REPLICAS;
+    size_t brokers = max(i->brokers.count, REPLICAS);
 
     return amount.topics * TOPIC_BYTES +
            amount.partitions * (PARTITION_BYTES + REPLICA_BYTES * REPLICAS / brokers) + amount.bytes;

@@ -116,7 +116,8 @@ const char *refuse_quota(const struct image *i, const struct meta_record *r, str
                                 r->quota.of[n].name.len);
     }
     return of_any ? NULL
-                  : arena_printf(a, "the quota %.*s is for no user, client or address", TEXT(r->quota.name));
+                  : arena_printf(a, "the quota %.*s is for no user, client or address",
+                                 STR_HEAD(r->quota.name, SHOWN_BYTES_MAX));
 }
 
 void replay_quota(struct image *i, struct free_list *fl, const struct meta_record *r)

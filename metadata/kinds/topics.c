@@ -355,12 +355,12 @@ const char *refuse_topic(const struct image *i, const struct meta_record *r, str
         return arena_printf(a, "a topic's name has %zu bytes", t->name.len);
     /* The name becomes part of a directory's name. */
     if (!topic_name_ok(t->name) || slice_eq(t->name, SLICE(METADATA_TOPIC)))
-        return arena_printf(a, "a topic can't be named %.*s", TEXT(t->name));
+        return arena_printf(a, "a topic can't be named %.*s", STR_HEAD(t->name, SHOWN_BYTES_MAX));
     if (image_topic_by_id(i, t->topic_id))
         return arena_printf(a, "topic id %s is given to %.*s, but it is in use", id_text(t->topic_id, a),
-                            TEXT(t->name));
+                            STR_HEAD(t->name, SHOWN_BYTES_MAX));
     if (image_topic_by_name(i, t->name))
-        return arena_printf(a, "topic %.*s is created, but it exists", TEXT(t->name));
+        return arena_printf(a, "topic %.*s is created, but it exists", STR_HEAD(t->name, SHOWN_BYTES_MAX));
     return NULL;
 }
 
@@ -445,16 +445,17 @@ static const char *partition_state_error(const struct image_topic *t, struct rec
 
     for (size_t n = 0; n < sizeof(lists) / sizeof(lists[0]); n++)
         if (lists[n].n < 0 || lists[n].n > UINT16_MAX)
-            return arena_printf(a, "%.*s-%d names %d brokers in one list", TEXT(t->name), p.index,
-                                lists[n].n);
+            return arena_printf(a, "%.*s-%d names %d brokers in one list", STR_HEAD(t->name, SHOWN_BYTES_MAX),
+                                p.index, lists[n].n);
     if (p.leader_epoch > PARTITION_EPOCH_MAX || p.partition_epoch > PARTITION_EPOCH_MAX)
-        return arena_printf(a, "%.*s-%d has leader epoch %d and partition epoch %d", TEXT(t->name), p.index,
-                            p.leader_epoch, p.partition_epoch);
+        return arena_printf(a, "%.*s-%d has leader epoch %d and partition epoch %d",
+                            STR_HEAD(t->name, SHOWN_BYTES_MAX), p.index, p.leader_epoch, p.partition_epoch);
     if (p.dirs.n != p.replicas.n)
-        return arena_printf(a, "%.*s-%d has %d replicas and %d directories", TEXT(t->name), p.index,
-                            p.replicas.n, p.dirs.n);
+        return arena_printf(a, "%.*s-%d has %d replicas and %d directories",
+                            STR_HEAD(t->name, SHOWN_BYTES_MAX), p.index, p.replicas.n, p.dirs.n);
     rule = partition_basic_fault(&p);
-    return rule ? arena_printf(a, "%.*s-%d breaks rule %s", TEXT(t->name), p.index, rule) : NULL;
+    return rule ? arena_printf(a, "%.*s-%d breaks rule %s", STR_HEAD(t->name, SHOWN_BYTES_MAX), p.index, rule)
+                : NULL;
 }
 
 static void put_partition(struct image *i, struct free_list *fl, const struct record_partition *r)
@@ -489,7 +490,8 @@ const char *refuse_partition(const struct image *i, const struct meta_record *r,
         return arena_printf(a, "partition %d belongs to topic id %s, which doesn't exist", p->index,
                             id_text(p->topic, a));
     if (p->index < 0)
-        return arena_printf(a, "a partition of %.*s has the number %d", TEXT(t->name), p->index);
+        return arena_printf(a, "a partition of %.*s has the number %d", STR_HEAD(t->name, SHOWN_BYTES_MAX),
+                            p->index);
     return partition_state_error(t, *p, a);
 }
 
@@ -524,8 +526,9 @@ const char *image_find_partition_gap(const struct image *i, struct arena *a)
         return NULL;
     memcpy(id.b, early->key, sizeof(id.b));
     t = image_topic_by_id(i, id);
-    return t ? arena_printf(a, "topic %.*s has partition %d, but no partition %u", TEXT(t->name),
-                            partition_index(early->partition), t->partitions.count)
+    return t ? arena_printf(a, "topic %.*s has partition %d, but no partition %u",
+                            STR_HEAD(t->name, SHOWN_BYTES_MAX), partition_index(early->partition),
+                            t->partitions.count)
              : "a topic that lacks a partition is removed";
 }
 
@@ -540,7 +543,8 @@ const char *refuse_partition_change(const struct image *i, const struct meta_rec
         return arena_printf(a, "partition %d of topic id %s changes, but that topic doesn't exist", c->index,
                             id_text(c->topic, a));
     if (!p)
-        return arena_printf(a, "%.*s-%d changes, but it doesn't exist", TEXT(t->name), c->index);
+        return arena_printf(a, "%.*s-%d changes, but it doesn't exist", STR_HEAD(t->name, SHOWN_BYTES_MAX),
+                            c->index);
     partition_record(t, p, &now);
     partition_merge(&now.partition, c);
     return partition_state_error(t, now.partition, a);

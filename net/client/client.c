@@ -85,7 +85,7 @@ static void on_timer(struct timer *timer)
             next = call->deadline;
     }
     list_take(&c->all, &seen);
-    timer_set_no_later(c, next < c->retry_at ? next : c->retry_at);
+    timer_set_no_later(c, min(next, c->retry_at));
 }
 
 /* ---- Metadata ---- */
@@ -186,12 +186,9 @@ void client_disconnect_all(struct client *c)
 
 static void brokers_learn(struct client *c, const struct MetadataResponse *m)
 {
-    for (int i = 0; i < m->brokers.n; i++) {
-        const struct MetadataResponse_MetadataResponseBroker *b = &m->brokers.v[i];
-
+    each (b, m->brokers)
         if (b->port >= 0 && b->port <= UINT16_MAX)
             client_set_address(c, b->node_id, b->host, (uint16_t)b->port);
-    }
 }
 
 static void topic_learn(struct client *c, const struct MetadataResponse_MetadataResponseTopic *t)
@@ -199,8 +196,8 @@ static void topic_learn(struct client *c, const struct MetadataResponse_Metadata
     int32_t n = t->error_code ? 0 : t->partitions.n;
     struct topic_leaders *l;
 
-    for (int i = 0; i < t->partitions.n; i++)
-        if (t->partitions.v[i].partition_index < 0 || t->partitions.v[i].partition_index >= t->partitions.n)
+    each (partition, t->partitions)
+        if (partition->partition_index < 0 || partition->partition_index >= t->partitions.n)
             n = 0; /* partitions must be numbered without gaps: ignore this response */
     l = heap_alloc(c->heap, sizeof(*l) + (size_t)n * sizeof(*l->leader) + t->name.len);
     l->err = t->error_code ? err_of_wire(t->error_code) : E_OK;
@@ -293,9 +290,9 @@ static void metadata_done(struct client_call *metadata_call)
     c->metadata_busy = false;
     if (m) {
         brokers_learn(c, m);
-        for (int i = 0; i < m->topics.n; i++)
-            if (m->topics.v[i].name.p)
-                topic_learn(c, &m->topics.v[i]);
+        each (topic, m->topics)
+            if (topic->name.p)
+                topic_learn(c, topic);
     }
     list_init(&again);
     list_take(&again, &c->unrouted);
@@ -320,8 +317,8 @@ static void metadata_done(struct client_call *metadata_call)
 
 static bool topic_is_requested(const struct MetadataRequest *in, struct slice name)
 {
-    for (int i = 0; i < in->topics.n; i++)
-        if (slice_eq(in->topics.v[i].name, name))
+    each (topic, in->topics)
+        if (slice_eq(topic->name, name))
             return true;
     return false;
 }

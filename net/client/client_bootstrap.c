@@ -25,9 +25,7 @@ static void end_race(struct bootstrap *b)
     timer_stop(&b->timer);
     b->started = 0;
     b->in_grace = false;
-    for (int i = 0; i < b->servers.n; i++) {
-        struct peer *p = b->servers.v[i];
-
+    each_value (p, b->servers) {
         if (p->racing && list_empty(&p->waiting))
             peer_fail(p, E_CANCELED);
         p->racing = false;
@@ -126,8 +124,8 @@ void bootstrap_on_failed(struct peer *p)
 
     p->racing = false;
     start_servers(b, b->servers.n);
-    for (int i = 0; i < b->servers.n; i++)
-        any_racing |= b->servers.v[i]->racing;
+    each_value (server, b->servers)
+        any_racing |= server->racing;
     if (!any_racing) {
         give_up(b);
     } else if (connect_problem_is_lasting(p->error.problem) && !b->in_grace) {

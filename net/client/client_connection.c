@@ -46,12 +46,10 @@ static enum err choose_call_version(const struct peer *p, struct client_call *ca
 {
     if (call->only_to_weir && program_of_peer(p->versions) == PROGRAM_KAFKA)
         return E_UNSUPPORTED_VERSION;
-    for (int i = 0; i < p->versions->api_keys.n; i++) {
-        const struct ApiVersionsResponse_ApiVersion *v = &p->versions->api_keys.v[i];
-
+    each (v, p->versions->api_keys) {
         if (v->api_key != call->api->key)
             continue;
-        call->version = v->max_version < call->version_max ? v->max_version : call->version_max;
+        call->version = min(v->max_version, call->version_max);
         if (call->version >= v->min_version && call->version >= call->version_min)
             return E_OK;
     }
@@ -130,7 +128,7 @@ void peer_record_error(struct peer *p, enum err err, struct slice detail)
     (void)snprintf(e->address, sizeof(e->address), strchr(p->host, ':') ? "[%s]:%u" : "%s:%u", p->host,
                    p->port);
     if (detail.len) {
-        (void)snprintf(e->detail, sizeof(e->detail), "%.*s", (int)detail.len, detail.p);
+        (void)snprintf(e->detail, sizeof(e->detail), "%.*s", STR(detail));
         p->client->why = e->detail;
     }
 }
@@ -315,7 +313,7 @@ static void frame_begin(struct peer *p)
 
 static size_t copy_received_bytes(uint8_t *to, size_t want, struct slice in)
 {
-    size_t n = in.len < want ? in.len : want;
+    size_t n = min(in.len, want);
 
     if (to != in.p)
         memcpy(to, in.p, n);
@@ -362,7 +360,7 @@ static void on_bytes_received(struct sock *s, size_t len)
         size_t n;
 
         if (p->skip) {
-            n = in.len < p->skip ? in.len : p->skip;
+            n = min(in.len, p->skip);
             p->skip -= n;
         } else if (p->frame.p) {
             n = copy_received_bytes(p->frame.p + p->read, p->frame.len - p->read, in);

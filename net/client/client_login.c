@@ -41,7 +41,7 @@ static void authenticate_done(struct client_call *call)
                    call->err ? SLICE_NULL : out->error_message);
         return;
     }
-    ms = out->session_lifetime_ms < SASL_SESSION_MS_MAX ? out->session_lifetime_ms : SASL_SESSION_MS_MAX;
+    ms = min(out->session_lifetime_ms, SASL_SESSION_MS_MAX);
     p->login_again = ms > 0 ? loop_now(p->client->o.net) + ms * (NS_PER_MS * 4 / 5) : 0;
     process_server_token(p, out->auth_bytes);
 }
@@ -125,8 +125,7 @@ static void handshake_done(struct client_call *call)
     bytes_init(&known, p->client->heap);
     bytes_printf(&known, "the server doesn't accept %s", sasl_name(p->login.login->mechanism));
     for (int i = 0; !call->err && i < out->mechanisms.n; i++)
-        bytes_printf(&known, "%s%.*s", i ? ", " : "; it accepts ", (int)out->mechanisms.v[i].len,
-                     out->mechanisms.v[i].p);
+        bytes_printf(&known, "%s%.*s", i ? ", " : "; it accepts ", STR(out->mechanisms.v[i]));
     fail_login(p, call->err ? call->err : err_of_wire(out->error_code),
                call->err ? SLICE_NULL : bytes_slice(&known));
     bytes_drop(&known);

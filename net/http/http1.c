@@ -181,7 +181,7 @@ static void write_head(struct exchange *x, int status, struct slice headers)
     s->has_sent_all = !framing.keep_alive && (x->is_complete || (x->state == ADMITTING && x->body_min == 0));
     s->is_chunked = x->body && framing.is_http_1_1 && (!x->is_live || x->body->marks_end);
     bytes_printf(&c->output, "HTTP/1.1 %d %s\r\n%s%.*s%s\r\n", status, reason_phrase(status),
-                 s->keeps_alive ? "" : "Connection: close\r\n", (int)headers.len, headers.p,
+                 s->keeps_alive ? "" : "Connection: close\r\n", STR(headers),
                  s->is_chunked ? "Transfer-Encoding: chunked\r\n" : "");
     if (x->is_live)
         stream_resume_reading(&c->stream);

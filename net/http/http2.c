@@ -290,7 +290,7 @@ static void add_header(struct session *s, struct slice name, struct slice value)
     else if (slice_is(name, ":path"))
         bytes_add(&s->target, value.p, value.len);
     else if (!slice_starts_with(name, ":"))
-        bytes_printf(&s->headers, "%.*s:%.*s\n", (int)name.len, name.p, (int)value.len, value.p);
+        bytes_printf(&s->headers, "%.*s:%.*s\n", STR(name), STR(value));
 }
 
 /* The library has refused line feeds in names and values. Headers that follow a body are dropped: the request was admitted without them. */

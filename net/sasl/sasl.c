@@ -173,7 +173,7 @@ static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
     enum err err;
 
     if (!sasl_find(name, &m)) {
-        (void)snprintf(why, why_size, "sasl.enabled.mechanisms: %.*s isn't supported", (int)name.len, name.p);
+        (void)snprintf(why, why_size, "sasl.enabled.mechanisms: %.*s isn't supported", STR(name));
         return E_INVALID_CONFIG;
     }
     r->enabled[m] = true;
@@ -462,7 +462,7 @@ static enum err process_kerberos_token(struct sasl_server *s, struct slice token
     if (out->done)
         return E_OK;
     out->detail = arena_printf(s->arena, "no rule of sasl.kerberos.principal.to.local.rules matches %.*s",
-                               (int)result.principal.len, (char *)result.principal.p);
+                               STR(result.principal));
     return E_SASL_AUTHENTICATION_FAILED;
 }
 

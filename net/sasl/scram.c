@@ -98,9 +98,8 @@ struct scram_credential scram_credential_make(enum digest d, struct slice salted
 /* The text that both sides sign. */
 static struct slice signed_text(const struct scram *s, struct slice client_final)
 {
-    return SLICE(arena_printf(s->arena, "%.*s,%.*s,%.*s", (int)s->client_first.len, s->client_first.p,
-                              (int)s->server_first.len, s->server_first.p, (int)client_final.len,
-                              client_final.p));
+    return SLICE(arena_printf(s->arena, "%.*s,%.*s,%.*s", STR(s->client_first), STR(s->server_first),
+                              STR(client_final)));
 }
 
 /* The message without its last attribute, the proof. */
@@ -160,10 +159,9 @@ struct slice scram_challenge(struct scram *s, const struct scram_credential *c, 
                                               .stored_key = arena_copy(s->arena, c->stored_key),
                                               .server_key = arena_copy(s->arena, c->server_key),
                                               .iterations = c->iterations};
-    s->nonce =
-        SLICE(arena_printf(s->arena, "%.*s%.*s", (int)s->nonce.len, s->nonce.p, (int)ours.len, ours.p));
-    s->server_first = SLICE(arena_printf(s->arena, "r=%.*s,s=%.*s,i=%d", (int)s->nonce.len, s->nonce.p,
-                                         (int)salt.len, salt.p, c->iterations));
+    s->nonce = SLICE(arena_printf(s->arena, "%.*s%.*s", STR(s->nonce), STR(ours)));
+    s->server_first =
+        SLICE(arena_printf(s->arena, "r=%.*s,s=%.*s,i=%d", STR(s->nonce), STR(salt), c->iterations));
     return s->server_first;
 }
 
@@ -204,7 +202,7 @@ enum err scram_verify(struct scram *s, struct slice client_final, struct slice *
         return E_SASL_AUTHENTICATION_FAILED;
     hmac_make(s->digest, s->credential.server_key, of, server);
     signature = encode_base64(s->arena, slice_of(server, len));
-    *server_final = SLICE(arena_printf(s->arena, "v=%.*s", (int)signature.len, signature.p));
+    *server_final = SLICE(arena_printf(s->arena, "v=%.*s", STR(signature)));
     return E_OK;
 }
 
@@ -215,10 +213,9 @@ struct slice scram_begin(struct scram *s, struct slice user, const uint8_t *rand
     struct slice name = name_encode(s->arena, user);
 
     s->nonce = nonce_make(s->arena, random);
-    s->client_first =
-        SLICE(arena_printf(s->arena, "n=%.*s,r=%.*s%s", (int)name.len, name.p, (int)s->nonce.len, s->nonce.p,
-                           s->by_token ? ",tokenauth=true" : ""));
-    return SLICE(arena_printf(s->arena, "%s%.*s", no_binding, (int)s->client_first.len, s->client_first.p));
+    s->client_first = SLICE(arena_printf(s->arena, "n=%.*s,r=%.*s%s", STR(name), STR(s->nonce),
+                                         s->by_token ? ",tokenauth=true" : ""));
+    return SLICE(arena_printf(s->arena, "%s%.*s", no_binding, STR(s->client_first)));
 }
 
 enum err scram_prove(struct scram *s, struct slice server_first, struct slice password,
@@ -241,7 +238,7 @@ enum err scram_prove(struct scram *s, struct slice server_first, struct slice pa
     hmac_make(s->digest, slice_of(salted, len), SLICE("Client Key"), key);
     digest_make(s->digest, slice_of(key, len), stored);
     hmac_make(s->digest, slice_of(salted, len), SLICE("Server Key"), server);
-    *client_final = SLICE(arena_printf(s->arena, "c=biws,r=%.*s", (int)nonce.len, nonce.p));
+    *client_final = SLICE(arena_printf(s->arena, "c=biws,r=%.*s", STR(nonce)));
     of = signed_text(s, *client_final);
     hmac_make(s->digest, slice_of(stored, len), of, stored);
     for (size_t i = 0; i < len; i++)
@@ -249,8 +246,7 @@ enum err scram_prove(struct scram *s, struct slice server_first, struct slice pa
     proof = encode_base64(s->arena, slice_of(key, len));
     hmac_make(s->digest, slice_of(server, len), of, server);
     s->signature = arena_copy(s->arena, slice_of(server, len));
-    *client_final = SLICE(arena_printf(s->arena, "%.*s,p=%.*s", (int)client_final->len, client_final->p,
-                                       (int)proof.len, proof.p));
+    *client_final = SLICE(arena_printf(s->arena, "%.*s,p=%.*s", STR(*client_final), STR(proof)));
     return E_OK;
 }
 

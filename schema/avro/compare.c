@@ -39,8 +39,8 @@ static bool can_read_field(struct comparison *c, const struct avro_member *reade
 
     if (!schema_step(c->work, (1 + aliases->n) * AVRO_FIND_STEPS))
         return false;
-    for (int i = 0; i < aliases->n; i++) {
-        const struct avro_member *other = avro_find(&writer->members, SLICE(aliases->v[i].name));
+    each (aliase, *aliases) {
+        const struct avro_member *other = avro_find(&writer->members, SLICE(aliase->name));
 
         if (found && other)
             return FAIL(c, "the reader's aliases make it match both %s and %s of the writer", found->name,

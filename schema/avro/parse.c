@@ -38,7 +38,7 @@ static bool check_identifier(struct parser *p, struct slice s)
 {
     return p->is_stored || is_identifier(s) ||
            FAIL(p, "\"%.*s\" isn't a valid name: use letters, digits and _, and don't begin with a digit",
-                (int)s.len, s.p);
+                STR(s));
 }
 
 static const char *read_name(struct parser *p, const struct doc *d, const char *what)
@@ -98,8 +98,8 @@ static bool begin_list(struct parser *p, const struct doc *d, const char *what, 
 {
     if (!doc_is(d, DOC_ARRAY))
         return FAIL(p, "%s must be an array", what);
-    list->v = arena_alloc(p->arena, (size_t)d->n * sizeof(*list->v));
-    list->by_name = arena_alloc(p->arena, (size_t)d->n * sizeof(*list->by_name));
+    list->v = arena_array(p->arena, *list->v, d->n);
+    list->by_name = arena_array(p->arena, *list->by_name, d->n);
     return true;
 }
 
@@ -401,8 +401,8 @@ static bool is_valid_default(struct parser *p, const struct avro_type *t, const 
     case AVRO_RECORD:
         return are_valid_defaults(p, t, d);
     case AVRO_UNION:
-        for (int i = 0; i < t->members.n; i++)
-            if (is_valid_default(p, t->members.v[i].type, d))
+        each (member, t->members)
+            if (is_valid_default(p, member->type, d))
                 return true;
         return false;
     default:

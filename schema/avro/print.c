@@ -205,9 +205,7 @@ static void print_members(struct printer *p, const struct avro_type *t)
 {
     if (!open_bracket(p, "["))
         return;
-    for (int i = 0; i < t->members.n; i++) {
-        const struct avro_member *m = &t->members.v[i];
-
+    each (m, t->members) {
         if (m->field)
             print_field(p, m, t->space);
         else if (m->type)

@@ -493,7 +493,7 @@ static bool prove_other_items(struct prover *p, const struct facts *known, const
     bool ok = true;
 
     each_rule (r, p, known, KW_PREFIX_ITEMS, KW_PREFIX_ITEMS)
-        last = r->n > last ? r->n : last;
+        last = max(r->n, last);
     for (int i = js_prefix_len(g->node); ok && i <= last; i++)
         ok = prove_part(p, facts_of_item(p, known, i), g->rule->v[0].node,
                         JS_ITEM(g->path, i < last ? i : -1));

@@ -336,8 +336,7 @@ static struct js_rule *compile_rule(struct compiler *c, struct subschema *s, con
     const int n = has_many ? d->n : k->keyword == KW_IF ? 3 : 1;
     struct js_rule *rule = arena_alloc(c->work->arena, sizeof(*rule));
 
-    *rule = (struct js_rule){
-        .types = k->types, .source = d, .v = arena_alloc(c->work->arena, (size_t)n * sizeof(*rule->v))};
+    *rule = (struct js_rule){.types = k->types, .source = d, .v = arena_array(c->work->arena, *rule->v, n)};
     for (; rule->n < n && schema_step(c->work, KEYWORD_STEPS); rule->n++) {
         struct js_entry *e = &rule->v[rule->n];
 

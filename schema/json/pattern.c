@@ -105,5 +105,5 @@ bool js_patterns_are_disjoint(struct js_patterns *p, struct slice a, struct slic
         return false;
     a = literal_prefix(a);
     b = literal_prefix(b);
-    return memcmp(a.p, b.p, a.len < b.len ? a.len : b.len) != 0;
+    return memcmp(a.p, b.p, min(a.len, b.len)) != 0;
 }

@@ -83,7 +83,7 @@ bool js_is_multiple(struct schema_work *w, struct slice number, struct slice div
     const struct decimal x = read_decimal(w, number), y = read_decimal(w, divisor);
     const int64_t zeros = (x.exponent - x.n) - (y.exponent - y.n);
     /* Each zero adds the factors 2 and 5. The divisor has fewer of them than it has bits. */
-    const int64_t len = x.n + (zeros < DIVISOR_BITS ? zeros : DIVISOR_BITS);
+    const int64_t len = x.n + min(zeros, DIVISOR_BITS);
     unsigned __int128 modulus = 0, rest = 0;
 
     if (zeros < 0 || !schema_step(w, len / 2))

@@ -74,8 +74,8 @@ static void check_readers_oneof(struct comparison *c, const struct pb_node *oneo
 {
     const struct pb_node *first = NULL;
 
-    for (int i = 0; i < oneof->members.n; i++) {
-        const struct pb_node *field = pb_member(c->work, writer, oneof->members.v[i]->number);
+    each_value (member, oneof->members) {
+        const struct pb_node *field = pb_member(c->work, writer, member->number);
 
         if (field && first && (!field->oneof || field->oneof != first->oneof)) {
             c->ok =
@@ -93,11 +93,11 @@ static void check_writers_oneof(struct comparison *c, const struct pb_node *oneo
     const struct pb_node *missing = NULL;
     bool is_kept = namesake && namesake->members.n > 0;
 
-    for (int i = 0; i < oneof->members.n; i++) {
-        if (pb_member(c->work, reader, oneof->members.v[i]->number))
+    each_value (member, oneof->members) {
+        if (pb_member(c->work, reader, member->number))
             is_kept = true;
         else
-            missing = oneof->members.v[i];
+            missing = member;
     }
     if (missing && is_kept)
         c->ok =
@@ -121,8 +121,8 @@ static void compare_scopes(struct comparison *c, const struct pb_node *reader, c
     struct schema_work *w = c->work;
 
     schema_step(w, reader->others.n + writer->others.n);
-    for (int i = 0; i < reader->members.n; i++) {
-        const struct pb_node *field = reader->members.v[i], *written = pb_member(w, writer, field->number);
+    each_value (member, reader->members) {
+        const struct pb_node *field = member, *written = pb_member(w, writer, field->number);
 
         if (written)
             compare_fields(c, field, written);
@@ -130,20 +130,16 @@ static void compare_scopes(struct comparison *c, const struct pb_node *reader, c
             c->ok = pb_fail(w, field, "(field %d) is required for the reader, but the writer lacks it",
                             field->number);
     }
-    for (int i = 0; i < writer->members.n; i++) {
-        const struct pb_node *field = writer->members.v[i];
-
+    each_value (field, writer->members)
         if (!pb_member(w, reader, field->number) && field->field->label == PB_REQUIRED)
             c->ok = pb_fail(w, field, "(field %d) is required for the writer, but the reader lacks it",
                             field->number);
-    }
-    for (int i = 0; i < reader->others.n; i++)
-        if (reader->others.v[i]->kind == NODE_ONEOF)
-            check_readers_oneof(c, reader->others.v[i], writer);
-    for (int i = 0; i < writer->others.n; i++)
-        if (writer->others.v[i]->kind == NODE_ONEOF)
-            check_writers_oneof(c, writer->others.v[i], reader,
-                                find_namesake(w, reader, writer->others.v[i]));
+    each_value (other, reader->others)
+        if (other->kind == NODE_ONEOF)
+            check_readers_oneof(c, other, writer);
+    each_value (other, writer->others)
+        if (other->kind == NODE_ONEOF)
+            check_writers_oneof(c, other, reader, find_namesake(w, reader, other));
     for (int i = 0; i < writer->messages.n; i++) {
         const struct pb_node *message = writer->messages.v[i], *read = find_namesake(w, reader, message);
 

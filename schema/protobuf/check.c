@@ -155,12 +155,9 @@ static bool check_reserved(struct schema_work *w, const struct pb_node *type, ch
     for (size_t i = 0; i < n_names; i++)
         if (names[i][0] && pb_index_find(w, &type->index, names[i], BY_NAME))
             return pb_flaw(w, type, "uses the reserved name %s", names[i]);
-    for (int i = 0; i < type->members.n; i++) {
-        const struct pb_node *n = type->members.v[i];
-
+    each_value (n, type->members)
         if (count_claims(w, type, n->number, n->number) > 0)
             return pb_flaw(w, n, "has the number %d, which is reserved", n->number);
-    }
     return check_ranges(w, type, reserved_ranges(type)) && check_ranges(w, type, extension_ranges(type));
 }
 

@@ -184,7 +184,7 @@ static bool put_members(struct encoder *e, const struct pb_node *type, const str
                         const struct doc *except)
 {
     struct schema_work *w = e->work;
-    struct member *members = arena_alloc(w->arena, (size_t)d->n * sizeof(*members));
+    struct member *members = arena_array(w->arena, struct member, d->n);
     uint8_t *oneof_counts = arena_alloc(w->arena, type->message->n_oneofs);
     size_t n = 0;
 

@@ -58,7 +58,7 @@ static void add_files(struct schema_work *w, struct pb_files *to, const struct p
 static bool add_imports(struct schema_work *w, struct pb_file *file, const struct schema_source *source)
 {
     const PbFile *d = file->descriptor;
-    const struct pb_file **imports = arena_alloc(w->arena, d->n_imports * sizeof(*imports));
+    const struct pb_file **imports = arena_array(w->arena, const struct pb_file *, d->n_imports);
 
     *vector_add(w->arena, &file->exported) = file;
     *vector_add(w->arena, &file->visible) = file;

@@ -36,9 +36,9 @@ static void move_entries_behind(struct schema_work *w, struct pb_node *scope)
     struct pb_nodes moved = {0};
 
     for (int wants_entries = 0; wants_entries <= 1; wants_entries++)
-        for (int i = 0; i < scope->messages.n; i++)
-            if (was_spelled_out(scope->messages.v[i]) == wants_entries)
-                *vector_add(w->arena, &moved) = scope->messages.v[i];
+        each_value (message, scope->messages)
+            if (was_spelled_out(message) == wants_entries)
+                *vector_add(w->arena, &moved) = message;
     ASSERT(moved.n == scope->messages.n);
     scope->messages = moved;
     for (int i = 0; i < moved.n; i++) {
@@ -78,9 +78,7 @@ void pb_place_messages(struct schema_work *w, struct pb_file *file, struct schem
 {
     const bool sender_skips_entries = skips_entries(file, sender, is_from_text);
 
-    for (int i = 0; i < file->nodes.n; i++) {
-        struct pb_node *n = file->nodes.v[i];
-
+    each_value (n, file->nodes) {
         if (n->kind == NODE_MESSAGE && sender_skips_entries)
             move_entries_behind(w, n);
         count_in_text(n);
@@ -92,9 +90,7 @@ void pb_place_messages(struct schema_work *w, struct pb_file *file, struct schem
 bool pb_have_same_indexes(struct schema_work *w, const struct pb_file *posted, const struct pb_file *stored,
                           bool normalizes)
 {
-    for (int i = 0; i < posted->nodes.n; i++) {
-        const struct pb_node *m = posted->nodes.v[i];
-
+    each_value (m, posted->nodes) {
         if (m->kind != NODE_MESSAGE || is_entry(m))
             continue;
         const struct pb_node *other = pb_index_find(w, &stored->symbols, m->full_name, BY_NAME);

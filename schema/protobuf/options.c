@@ -124,8 +124,7 @@ static bool encode_line(struct options *o, const struct pb_node *type, struct sl
     o->out.len = len_before;
     *vector_add(w->arena, &o->node->option_texts) = arena_str(w->arena, line);
     return (pb_accept(&start, "(") && !resolve(o, pb_take_name(&start))) ||
-           pb_flaw(w, o->node, "has an option with a wrong name or value: %.*s", (int)line.len,
-                   (const char *)line.p);
+           pb_flaw(w, o->node, "has an option with a wrong name or value: %.*s", STR(line));
 }
 
 bool pb_options_encode(struct schema_work *w, const struct pb_file *standard, struct pb_node *node)

@@ -63,7 +63,7 @@ static int compare_texts(const void *a, const void *b)
 static void *in_order(struct printer *p, void *pointers, size_t n, int (*compare)(const void *, const void *))
 {
     if (p->layout.is_sorted && n > 1) {
-        pointers = memcpy(arena_alloc(p->work->arena, n * sizeof(void *)), pointers, n * sizeof(void *));
+        pointers = memcpy(arena_array(p->work->arena, void *, n), pointers, n * sizeof(void *));
         qsort(pointers, n, sizeof(void *), compare);
     }
     return pointers;
@@ -89,8 +89,8 @@ static struct pb_nodes select_nodes(struct printer *p, const struct pb_nodes *fr
 
 static void print_options(struct printer *p, const struct pb_node *n)
 {
-    for (int i = 0; i < n->option_texts.n; i++)
-        BEGIN_LINE(p, "option %s;\n", n->option_texts.v[i]);
+    each_value (option_text, n->option_texts)
+        BEGIN_LINE(p, "option %s;\n", option_text);
 }
 
 static void print_brackets(struct printer *p, const struct pb_node *n, const PbField *f)
@@ -110,8 +110,8 @@ static void print_brackets(struct printer *p, const struct pb_node *n, const PbF
     }
     if (f && strcmp(f->json_name, pb_camel_case(p->work, f->name)) != 0)
         PUT(p, "%sjson_name = \"%s\"", count++ ? ", " : " [", escape(p, f->json_name));
-    for (int i = 0; i < n->option_texts.n; i++)
-        PUT(p, "%s%s", count++ ? ", " : " [", n->option_texts.v[i]);
+    each_value (option_text, n->option_texts)
+        PUT(p, "%s%s", count++ ? ", " : " [", option_text);
     if (count > 0)
         PUT(p, "]");
 }
@@ -240,8 +240,8 @@ static int count_own_types(const struct pb_node *n)
 {
     int count = n->type && n->type->owner == n && !n->type->is_spelled_out;
 
-    for (int i = 0; i < n->members.n; i++)
-        count += count_own_types(n->members.v[i]);
+    each_value (member, n->members)
+        count += count_own_types(member);
     return count;
 }
 
@@ -276,9 +276,9 @@ static void print_outline(struct printer *p, const struct pb_node *n)
             print_node(p, fields.v[i]);
     }
     print_ready(p, &oneofs);
-    for (int i = 0; i < n->messages.n; i++)
-        if (!n->messages.v[i]->owner)
-            print_node(p, n->messages.v[i]);
+    each_value (message, n->messages)
+        if (!message->owner)
+            print_node(p, message);
     print_all(p, &n->others, NODE_ENUM);
     print_all(p, &n->others, NODE_EXTENSION);
 }
@@ -290,8 +290,8 @@ static void print_in_places(struct printer *p, const struct pb_node *n)
     struct queue extensions = {.nodes = select_nodes(p, &n->others, NODE_EXTENSION)};
 
     print_ready(p, &fields);
-    for (int i = 0; i < n->messages.n; i++) {
-        const struct pb_node *owner = declaring_field(p, n->messages.v[i]);
+    each_value (message, n->messages) {
+        const struct pb_node *owner = declaring_field(p, message);
 
         if (owner) {
             struct queue *q = owner->extendee ? &extensions : &fields;
@@ -299,7 +299,7 @@ static void print_in_places(struct printer *p, const struct pb_node *n)
             q->free_places++;
             print_ready(p, q);
         } else {
-            print_node(p, n->messages.v[i]);
+            print_node(p, message);
         }
     }
     print_all(p, &n->others, NODE_ENUM);
@@ -344,7 +344,7 @@ static void print_block(struct printer *p, const struct pb_node *n)
 
 static void print_imports(struct printer *p, const PbFile *d)
 {
-    const char **lines = arena_alloc(p->work->arena, d->n_imports * sizeof(*lines));
+    const char **lines = arena_array(p->work->arena, const char *, d->n_imports);
 
     for (size_t i = 0; i < d->n_weak_imports; i++)
         lines[d->weak_imports[i]] = "weak ";

@@ -142,9 +142,9 @@ int pb_run_end(const struct pb_values *values, int at)
 
 struct pb_value pb_value_of(const struct pb_values *values, const struct pb_node *field)
 {
-    for (int i = 0; i < values->n; i++)
-        if (values->v[i].field == field)
-            return values->v[i];
+    each (value, *values)
+        if (value->field == field)
+            return *value;
     return (struct pb_value){
         .field = field,
         .number = field->field->type == PB_ENUM ? (uint64_t)field->type->members.v[0]->number : 0};
@@ -198,7 +198,7 @@ static bool keep_entries(struct schema_work *w, const struct pb_file *file, cons
                          struct pb_values *out)
 {
     const struct pb_node *type = run->field->type;
-    struct entry *entries = arena_alloc(w->arena, (size_t)n * sizeof(*entries));
+    struct entry *entries = arena_array(w->arena, struct entry, n);
     int count = 0;
 
     for (int i = 0; i < n; i++) {

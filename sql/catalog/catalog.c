@@ -95,8 +95,8 @@ static struct bytes save_change(const struct sql_catalog *c, const struct sql_ed
     json_int(&j, "id", c->pending_id);
     json_int(&j, "format", FORMAT);
     json_open(&j, "edits", '[');
-    for (int i = 0; i < edits->n; i++)
-        save_edit(&j, &arena, &edits->v[i]);
+    each (edit, *edits)
+        save_edit(&j, &arena, edit);
     json_close(&j, ']');
     json_close(&j, '}');
     arena_drop(&arena);

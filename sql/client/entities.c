@@ -2,7 +2,6 @@
  * shows without a server. A member that the server doesn't send becomes NULL. */
 #include "base/text/text.h"
 #include "sql/client/response.h"
-#include <sys/param.h>
 
 /* ---- cells ---- */
 
@@ -80,7 +79,7 @@ static struct sql_value first_member_name(struct arena *a, const struct doc *mem
 
 static struct sql_value last_error(struct arena *a, const struct doc *member)
 {
-    return text(a, doc_get(doc_at(member, MAX(doc_length(member) - 1, 0)), "errorMessage"));
+    return text(a, doc_get(doc_at(member, max(doc_length(member) - 1, 0)), "errorMessage"));
 }
 
 /* weir's server puts the usage before the description. */
@@ -243,7 +242,7 @@ static void show_items(struct sql_response *r, const struct column *all, bool is
             .name = c->heading ?: first_heading, .type = sql_type_of(is_number ? SQL_BIGINT : SQL_STRING)};
     }
 
-    struct sql_value *values = arena_alloc(r->arena, (size_t)columns.n * sizeof(*values));
+    struct sql_value *values = arena_array(r->arena, struct sql_value, columns.n);
 
     sql_response_begin(r, (struct sql_result){.columns = columns.v, .n_columns = columns.n});
     for (int i = 0; i < n_items; i++) {

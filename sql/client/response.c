@@ -64,6 +64,6 @@ void sql_response_read_error(struct sql_response *r, const struct doc *error)
     const struct slice place = take_place(&message, r->text);
 
     r->has_failed = true;
-    sql_fail_at(r->e, place, "%.*s", (int)message.len, message.p);
+    sql_fail_at(r->e, place, "%.*s", STR(message));
     r->e->retriable = status == 503;
 }

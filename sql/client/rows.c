@@ -52,7 +52,7 @@ static const struct sql_type *take_type(struct arena *a, struct slice *rest, boo
         if (sql_token_is(t, "PRIMARY KEY"))
             *is_key = true;
         else
-            bytes_printf(&text, "%.*s ", (int)word.len, word.p);
+            bytes_printf(&text, "%.*s ", STR(word));
     }
 
     const struct sql_type *type =
@@ -145,7 +145,7 @@ static bool read_struct(struct arena *a, struct slice json, const struct sql_typ
                         struct sql_value *out)
 {
     const int n = type->fields.n;
-    struct sql_value *values = arena_alloc(a, (size_t)n * sizeof(*values));
+    struct sql_value *values = arena_array(a, struct sql_value, n);
     int at = 0; /* fields usually come in their order */
 
     for (struct slice name, item; json_next(a, &json, &name, &item); at = (at + 1) % n) {
@@ -197,7 +197,7 @@ static bool read_value(struct arena *a, struct slice json, const struct sql_type
 
 static bool read_row(struct sql_response *r, struct arena *a, struct slice json)
 {
-    struct sql_value *values = arena_alloc(a, (size_t)r->result.n_columns * sizeof(*values));
+    struct sql_value *values = arena_array(a, struct sql_value, r->result.n_columns);
     bool is_deleted = false;
     int n = 0;
 

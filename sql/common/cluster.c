@@ -97,7 +97,7 @@ bool sql_cluster_list_offsets(struct sql_cluster *c, struct arena *a, const char
     *out = (struct sql_offsets){0};
     if (!sql_cluster_count_needed_partitions(c, topic, &out->n, e))
         return false;
-    out->v = arena_alloc(a, out->n * sizeof(*out->v));
+    out->v = arena_array(a, *out->v, out->n);
     if (out->n > 0 && !sql_cluster_find_offsets(c, topic, out->n, time_ms, out->v, e))
         return false;
     for (int i = 0; i < out->n; i++)

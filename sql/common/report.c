@@ -42,10 +42,10 @@ void sql_report_save(struct bytes *out, const struct sql_report *r)
     json_str(&j, "error", r->error);
     json_int(&j, "errorTime", r->error_ms);
     json_open(&j, "inputs", '[');
-    for (int i = 0; i < r->inputs.n; i++) {
+    each (input, r->inputs) {
         json_open(&j, NULL, '{');
-        json_str(&j, "topic", r->inputs.v[i].topic);
-        json_int(&j, "position", r->inputs.v[i].position);
+        json_str(&j, "topic", input->topic);
+        json_int(&j, "position", input->position);
         json_close(&j, '}');
     }
     json_close(&j, ']');
@@ -150,8 +150,8 @@ const struct sql_report *sql_status_find(const struct sql_reports *reports, cons
     static const struct sql_report none = {
         .state_topic = "", .id = "", .state = SQL_QUERY_WAITING, .lag = -1};
 
-    for (int i = 0; i < reports->n; i++)
-        if (strcmp(reports->v[i].state_topic, state_topic) == 0)
-            return &reports->v[i];
+    each (report, *reports)
+        if (strcmp(report->state_topic, state_topic) == 0)
+            return report;
     return &none;
 }

@@ -3,7 +3,6 @@
 #include "sql/expression/compiled.h"
 #include "sql/types/decimal.h"
 #include <math.h>
-#include <sys/param.h>
 
 enum { QUOTIENT_SCALE_MIN = 6, QUOTIENT_SCALE_MAX = 24 };
 
@@ -124,9 +123,9 @@ static bool evaluate_arithmetic(const struct sql_expression *x, struct sql_evalu
 /* ksqlDB's scale, up to a limit: with a sum as the divisor, that scale alone would take more digits than a value has. */
 static int quotient_scale(const struct sql_context *c, const struct sql_type *x, const struct sql_type *y)
 {
-    const int scale = MAX(QUOTIENT_SCALE_MIN, x->scale + y->precision + 1);
+    const int scale = max(QUOTIENT_SCALE_MIN, x->scale + y->precision + 1);
 
-    return c->has_narrow_types ? scale : MIN(scale, MAX(QUOTIENT_SCALE_MAX, x->scale));
+    return c->has_narrow_types ? scale : min(scale, max(QUOTIENT_SCALE_MAX, x->scale));
 }
 
 static const struct sql_type *decimal_result(const struct sql_context *c, enum sql_node_kind kind,
@@ -137,10 +136,10 @@ static const struct sql_type *decimal_result(const struct sql_context *c, enum s
         int whole, scale; /* the digits before and after the point */
     } digits[] = {
         [SQL_NODE_NEGATE] = {x_whole, x->scale},
-        [SQL_NODE_ADD... SQL_NODE_SUBTRACT] = {MAX(x_whole, y_whole) + 1, MAX(x->scale, y->scale)},
+        [SQL_NODE_ADD... SQL_NODE_SUBTRACT] = {max(x_whole, y_whole) + 1, max(x->scale, y->scale)},
         [SQL_NODE_MULTIPLY] = {x_whole + y_whole + 1, x->scale + y->scale},
         [SQL_NODE_DIVIDE] = {x_whole + y->scale, quotient_scale(c, x, y)},
-        [SQL_NODE_MODULO] = {MIN(x_whole, y_whole), MAX(x->scale, y->scale)},
+        [SQL_NODE_MODULO] = {min(x_whole, y_whole), max(x->scale, y->scale)},
     };
 
     return sql_type_decimal(c->arena, digits[kind].whole + digits[kind].scale, digits[kind].scale);

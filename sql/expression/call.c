@@ -96,7 +96,7 @@ static const struct sql_compiled_call *bind_call(struct sql_compiler *c, const s
                                                  struct sql_expression *x)
 {
     struct sql_compiled_call *compiled = arena_alloc(c->arena, sizeof(*compiled));
-    struct sql_argument *arguments = arena_alloc(c->arena, (size_t)x->n_operands * sizeof(*arguments));
+    struct sql_argument *arguments = arena_array(c->arena, struct sql_argument, x->n_operands);
 
     for (int i = 0; i < x->n_operands; i++)
         arguments[i] = (struct sql_argument){.type = x->operands[i]->type,

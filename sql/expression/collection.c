@@ -18,7 +18,7 @@ bool sql_make_collection(const struct sql_expression *x, struct sql_evaluation *
 static bool evaluate_constructor(const struct sql_expression *x, struct sql_evaluation *run,
                                  struct sql_value *out)
 {
-    struct sql_value *items = arena_alloc(&run->context->scratch, (size_t)x->n_operands * sizeof(*items));
+    struct sql_value *items = arena_array(&run->context->scratch, struct sql_value, x->n_operands);
 
     for (int i = 0; i < x->n_operands; i++)
         if (!sql_compute(x->operands[i], run, &items[i]) && !sql_recover(run, &items[i]))

@@ -3,7 +3,6 @@
 #include "sql/expression/compiled.h"
 #include "sql/types/calendar.h"
 #include "sql/types/decimal.h"
-#include <sys/param.h>
 
 /* Matching the fields of two STRUCTs takes quadratic time, and a list can make its common type grow with each element. */
 enum { TYPING_WORK_MAX = 1 << 27, FIELD_WORK = 128, NAME_WORK = 8 };
@@ -20,7 +19,7 @@ static const struct sql_type *parse_exact_number(struct arena *a, struct slice t
     if (!sql_decimal_parse(text, SQL_SCALE_AS_WRITTEN, SQL_ROUND_EXACT, out) ||
         out->scale == SQL_PRECISION_MAX)
         return NULL;
-    return sql_type_decimal(a, MAX(sql_decimal_digits(out), out->scale + 1), out->scale);
+    return sql_type_decimal(a, max(sql_decimal_digits(out), out->scale + 1), out->scale);
 }
 
 bool sql_rule_literal(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
@@ -79,7 +78,7 @@ static size_t count_item_work(const struct sql_type *from, const struct sql_type
         const int at = sql_fields_match(&from->fields, field, i);
         const size_t work = at < 0 ? 0 : count_item_work(from->fields.v[at].type, field->type);
 
-        inner = work > inner ? work : inner;
+        inner = max(work, inner);
         if (at != i || strcmp(from->fields.v[i].name, field->name) != 0)
             own += NAME_WORK + strlen(field->name) / NAME_WORK;
     }

@@ -66,8 +66,8 @@ struct sql_expression *sql_expression_new(struct sql_context *c, enum sql_node_k
 
     *x = (struct sql_expression){
         .slot = -1, .n_operands = n_operands, .kind = kind, .place = place, .context = c};
-    x->operands = arena_alloc(c->arena, (size_t)n_operands * sizeof(*x->operands));
-    x->values = arena_alloc(c->arena, (size_t)n_operands * sizeof(*x->values));
+    x->operands = arena_array(c->arena, *x->operands, n_operands);
+    x->values = arena_array(c->arena, *x->values, n_operands);
     return x;
 }
 

@@ -61,9 +61,7 @@ static bool expand_columns(struct expansion *x, const struct sql_node *star)
 {
     bool has_source = false;
 
-    for (int i = 0; i < x->scope->columns.n; i++) {
-        const struct sql_scope_column *column = &x->scope->columns.v[i];
-
+    each (column, x->scope->columns) {
         if (!sql_qualifier_fits(star->qualifier, column))
             continue;
         has_source = true;
@@ -95,12 +93,9 @@ static bool expand_fields(struct expansion *x, const struct sql_node *star)
     if (whole->type->fields.n == 0)
         return sql_fail_at(x->e, whole->place, "->* needs a STRUCT with fields, but this is %s",
                            sql_type_text(x->arena, whole->type));
-    for (int i = 0; i < whole->type->fields.n; i++) {
-        const struct sql_field *field = &whole->type->fields.v[i];
-
+    each (field, whole->type->fields)
         if (!add_item(x, replace_star(x, star, SQL_NODE_FIELD, field->name), field->name, field->keeps_case))
             return false;
-    }
     return true;
 }
 
@@ -161,8 +156,8 @@ bool sql_expand_items(const struct sql_scope *scope, const struct sql_items *ite
 
     map_init(&x.taken, scope->context->heap, scope->context->seed);
     map_init(&x.numbers, scope->context->heap, scope->context->seed);
-    for (int i = 0; i < scope->columns.n; i++)
-        map_put(&x.taken, SLICE(scope->columns.v[i].field.name), &x);
+    each (column, scope->columns)
+        map_put(&x.taken, SLICE(column->field.name), &x);
     for (int i = 0; ok && i < items->n; i++)
         ok = expand_item(&x, &items->v[i]);
     map_drop(&x.taken);

@@ -26,7 +26,7 @@ static bool evaluate_transform(const struct sql_expression *x, struct sql_evalua
         return true;
 
     const int n = out->items.n, width = width_of(x);
-    struct sql_value *items = arena_alloc(&run->context->scratch, (size_t)n * sizeof(*items));
+    struct sql_value *items = arena_array(&run->context->scratch, struct sql_value, n);
 
     for (int i = 0; i < n; i++)
         if (!run_body(x, run, 1 + i % width, &out->items.v[i - i % width], &items[i]))
@@ -42,8 +42,7 @@ static bool evaluate_filter(const struct sql_expression *x, struct sql_evaluatio
     if (out->kind == SQL_NULL)
         return true;
 
-    struct sql_value *items = arena_alloc(&run->context->scratch, (size_t)out->items.n * sizeof(*items)),
-                     keeps;
+    struct sql_value *items = arena_array(&run->context->scratch, struct sql_value, out->items.n), keeps;
     int n = 0;
 
     for (int i = 0; i < out->items.n; i += width_of(x)) {
@@ -147,7 +146,7 @@ bool sql_rule_lambda_call(struct sql_compiler *c, const struct sql_node *node, s
     if (x->n_operands != first_body + (reduces || filters ? 1 : width_of(x)))
         return sql_fail_at(c->e, x->place, "wrong number of arguments; write %s",
                            sql_function_find(name)->usage);
-    x->values = arena_alloc(c->arena, PARAMETERS_MAX * sizeof(*x->values));
+    x->values = arena_array(c->arena, *x->values, PARAMETERS_MAX);
     for (int i = first_body; i < x->n_operands; i++)
         if (!compile_body(c, node->operands.v[i], x, i, reduces ? STATE : ENTRY))
             return false;

@@ -39,8 +39,8 @@ static bool fail_unknown(struct arena *a, const char *what, struct sql_name name
 {
     struct sql_suggestion s = {.name = name.text};
 
-    for (int i = 0; i < fields->n; i++)
-        sql_suggest(&s, fields->v[i].name);
+    each (field, *fields)
+        sql_suggest(&s, field->name);
     sql_fail_at(e, name.place, "there is no %s %s", what, as_written(name));
     if (s.best)
         return sql_fail_at(e, name.place, "%s; did you mean %s?", e->message, sql_quote_name(a, s.best));
@@ -79,8 +79,7 @@ static const struct sql_scope_column *look_up(const struct sql_scope *scope, con
 
     *rival = NULL;
     for (int best_rank = 0; scope && !best; scope = scope->outer) {
-        for (int i = 0; i < scope->columns.n; i++) {
-            const struct sql_scope_column *column = &scope->columns.v[i];
+        each (column, scope->columns) {
             const int rank = rank_column(node, column);
 
             if (rank > best_rank) {
@@ -110,10 +109,10 @@ static bool fail_unknown_column(const struct sql_scope *scope, const struct sql_
     struct sql_fields fields = {0};
 
     for (const struct sql_scope *s = scope; s; s = s->outer)
-        for (int i = 0; i < s->columns.n; i++)
-            if (sql_qualifier_fits(node->qualifier, &s->columns.v[i])) {
-                *vector_add(scope->context->heap, &fields) = s->columns.v[i].field;
-                empty_topic = empty_topic ?: s->columns.v[i].empty_topic;
+        each (column, s->columns)
+            if (sql_qualifier_fits(node->qualifier, column)) {
+                *vector_add(scope->context->heap, &fields) = column->field;
+                empty_topic = empty_topic ?: column->empty_topic;
             }
     if (empty_topic)
         sql_fail_at(e, node->name.place,

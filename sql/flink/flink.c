@@ -168,9 +168,9 @@ static const char *spelling(struct printer *p, const struct sql_source *sample, 
     const char *name = NULL;
     int found = 0;
 
-    for (int i = 0; i < sample->columns.n; i++) {
-        if ((field->keeps_case ? strcmp : strcasecmp)(sample->columns.v[i].field.name, field->name) == 0) {
-            name = sample->columns.v[i].field.name;
+    each (column, sample->columns) {
+        if ((field->keeps_case ? strcmp : strcasecmp)(column->field.name, field->name) == 0) {
+            name = column->field.name;
             found++;
         }
     }
@@ -314,9 +314,8 @@ const char *sql_flink_print(struct sql_cluster *cluster, const struct sql_flink_
         refuse(p, SLICE_NULL, "a query with PARTITION BY, LIMIT or several joins");
     if (plan->result.is_table && s->window.kind == SQL_WINDOW_NONE)
         refuse(p, SLICE_NULL, "a result that is a table without windows");
-    p->slots = arena_alloc(
-        p->arena,
-        sizeof(*p->slots) * (size_t)(first_slots + sql_source_slots(plan->inputs.v[s->from.n - 1].source)));
+    p->slots = arena_array(p->arena, *p->slots,
+                           first_slots + sql_source_slots(plan->inputs.v[s->from.n - 1].source));
     for (int i = 0; i < s->from.n && !p->has_failed; i++) {
         const struct sql_source *sample =
             sql_source_infer(cluster, p->arena, plan->inputs.v[i].source->topic, e);

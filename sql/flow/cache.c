@@ -213,9 +213,7 @@ static void forget_fleeting(struct sql_cache *c, struct sql_cached_space *space)
 {
     int n = 0;
 
-    for (int i = 0; i < space->unwritten.n; i++) {
-        struct sql_entry *entry = space->unwritten.v[i];
-
+    each_value (entry, space->unwritten) {
         entry->is_unwritten = entry->len || entry->may_be_in_file;
         if (entry->is_unwritten)
             space->unwritten.v[n++] = entry;
@@ -228,9 +226,7 @@ static void forget_fleeting(struct sql_cache *c, struct sql_cached_space *space)
 static void send_rows(struct sql_cache *c)
 {
     sql_cache_release(c);
-    for (int i = 0; i < c->unsent.n; i++) {
-        struct sql_entry *entry = c->unsent.v[i];
-
+    each_value (entry, c->unsent) {
         c->checksum += hash_row(sql_entry_key(entry), value_of(entry));
         if (c->send && !c->has_failed && (entry->len || entry->needs_tombstone))
             c->has_failed = !c->send(c, sql_entry_key(entry), value_of(entry), &c->error);
@@ -250,9 +246,7 @@ static void write_space(struct sql_cache *c, struct sql_cached_space *space)
     struct sql_entries *rows = &space->unwritten;
 
     sql_entries_sort(rows); /* SQLite then visits each page once */
-    for (int i = 0; i < rows->n; i++) {
-        struct sql_entry *entry = rows->v[i];
-
+    each_value (entry, *rows) {
         if (entry->is_pending)
             sql_cache_release(c);
         sqlite3_stmt *statement = entry->len ? c->replace : c->remove;

@@ -99,7 +99,7 @@ static bool add_if_column(struct description *d, const struct sql_node *node)
 static void add_node(struct description *d, const struct sql_node *node)
 {
     if (!d->scope) {
-        bytes_printf(&d->text, " %.*s", (int)node->place.len, node->place.p);
+        bytes_printf(&d->text, " %.*s", STR(node->place));
         return;
     }
     if (add_if_column(d, node))
@@ -107,14 +107,14 @@ static void add_node(struct description *d, const struct sql_node *node)
     bytes_printf(&d->text, " (%s%s", NODES[node->kind], node->is_distinct ? " distinct" : "");
     if (node->name.text)
         bytes_printf(&d->text, " `%s`", node->name.text);
-    for (int i = 0; i < node->names.n; i++)
-        bytes_printf(&d->text, " `%s`", node->names.v[i].text);
+    each (name, node->names)
+        bytes_printf(&d->text, " `%s`", name->text);
     if (node->literal.len)
-        bytes_printf(&d->text, " %zu:%.*s", node->literal.len, (int)node->literal.len, node->literal.p);
+        bytes_printf(&d->text, " %zu:%.*s", node->literal.len, STR(node->literal));
     if (node->type)
         add_type(d, node->type);
-    for (int i = 0; i < node->operands.n; i++)
-        add_node(d, node->operands.v[i]);
+    each_value (operand, node->operands)
+        add_node(d, operand);
     bytes_printf(&d->text, ")");
 }
 

@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "sql/flow/operators.h"
 #include "sql/types/result_size.h"
-#include <sys/param.h>
 
 /* ---- for all operators ---- */
 
@@ -78,8 +77,8 @@ struct sql_value *sql_flow_new_row(struct sql_flow *f, const struct sql_value *f
 
 void sql_flow_pack_slots(struct bytes *out, const struct sql_slots *slots, const struct sql_value *row)
 {
-    for (int i = 0; i < slots->n; i++)
-        sql_value_pack(out, &row[slots->v[i]]);
+    each_value (slot, *slots)
+        sql_value_pack(out, &row[slot]);
 }
 
 void sql_flow_pack_window(const struct sql_flow *f, struct bytes *out, const struct sql_change *c)
@@ -98,7 +97,7 @@ void sql_timeline_put(struct sql_flow *f, struct sql_timeline *t, int64_t time, 
     bytes_add(&f->key, rest.p, rest.len);
     sql_cache_put(f->state.rows, bytes_slice(&f->key), value);
     if (value.len)
-        t->first_ms = MIN(t->first_ms, time);
+        t->first_ms = min(t->first_ms, time);
 }
 
 void sql_timeline_expire(struct sql_flow *f, const struct sql_timeline *t, int64_t before,
@@ -198,7 +197,7 @@ static void run_table_functions(struct sql_flow *f, const struct sql_change *c)
     for (int i = 0; i < calls->n; i++) {
         lists[i] = run_table_function(f, calls->v[i].compiled, c->values);
         stored_bytes += sql_value_size(&lists[i]);
-        if (MAX(f->context->scratch.used, stored_bytes) > SQL_JOB_BYTES_MAX) {
+        if (max(f->context->scratch.used, stored_bytes) > SQL_JOB_BYTES_MAX) {
             sql_flow_report(f, calls->v[i].node->place,
                             "the row is left out, because the results of its table functions are too large");
             return;

@@ -3,7 +3,6 @@
  * A stored group has a byte that says whether the result has its row, its newest timestamp, and for each aggregate the length of its state
  * and that state. */
 #include "sql/flow/operators.h"
-#include <sys/param.h>
 
 /* A state that is large leaves some room to the others, such as those of MAX and COUNT_DISTINCT. */
 enum { LARGE_STATE_BYTES = 20 * 1000, LARGE_GROUP_BYTES_MAX = SQL_STATE_BYTES_MAX - 5 * LARGE_STATE_BYTES };
@@ -109,7 +108,7 @@ static void limit_pending(struct sql_flow *f)
     const int64_t began_ms = f->output->monotonic_ms(f->output);
 
     sql_cache_release(f->state.rows);
-    f->pending_max = MIN(n * RELEASE_MS / MAX(f->output->monotonic_ms(f->output) - began_ms, 1),
+    f->pending_max = min(n * RELEASE_MS / max(f->output->monotonic_ms(f->output) - began_ms, 1),
                          f->output->is_cautious ? FIRST_PENDING_MAX : n * PENDING_GROWTH_MAX);
 }
 
@@ -128,8 +127,8 @@ static void announce(struct sql_flow *f, struct sql_entry *entry)
  * together, which keeps their topic in the order of time. */
 static void limit_combining(struct sql_flow *f, int64_t timestamp)
 {
-    f->pending_from_ms = MIN(f->pending_from_ms, timestamp);
-    f->pending_to_ms = MAX(f->pending_to_ms, timestamp);
+    f->pending_from_ms = min(f->pending_from_ms, timestamp);
+    f->pending_to_ms = max(f->pending_to_ms, timestamp);
     if (sql_cache_count_pending(f->state.rows) == 0 ||
         (uint64_t)f->pending_to_ms - (uint64_t)f->pending_from_ms >= COMBINED_MS) {
         sql_cache_release(f->state.rows);
@@ -186,7 +185,7 @@ static bool compute(struct sql_flow *f, struct slice stored, struct update *u)
 
     f->value.len = f->refusals.len = 0;
     *bytes_more(&f->value, 1) = g.is_shown;
-    sql_number_add(&f->value, MAX(g.timestamp, u->timestamp));
+    sql_number_add(&f->value, max(g.timestamp, u->timestamp));
     for (int i = 0; i < f->steps->aggregates.n; i++) {
         const struct sql_call *call = &f->steps->aggregates.v[i].compiled->call;
         struct slice state = take_state(f, &g);
@@ -252,9 +251,9 @@ static bool evaluate_row(struct sql_flow *f, const struct sql_value *row)
         if (!sql_flow_check_size(f, f->terms.len))
             return false;
     }
-    for (int i = 0; i < s->aggregates.n; i++)
-        for (int k = 0; k < s->aggregates.v[i].compiled->call.n_arguments; k++)
-            sql_flow_evaluate(f, s->aggregates.v[i].compiled->arguments[k], row, argument++);
+    each (aggregate, s->aggregates)
+        for (int k = 0; k < aggregate->compiled->call.n_arguments; k++)
+            sql_flow_evaluate(f, aggregate->compiled->arguments[k], row, argument++);
     f->sequence++;
     return true;
 }
@@ -270,8 +269,8 @@ static void pack_evaluated_row(const struct sql_flow *f, struct bytes *out, size
 
 static void take_arguments(struct sql_flow *f, struct slice *packed, struct sql_value *arguments)
 {
-    for (int i = 0; i < f->steps->aggregates.n; i++) {
-        const struct sql_call *call = &f->steps->aggregates.v[i].compiled->call;
+    each (aggregate, f->steps->aggregates) {
+        const struct sql_call *call = &aggregate->compiled->call;
         for (int k = 0; k < call->n_arguments; k++)
             *arguments++ = sql_state_take_value(&f->state, packed, call->arguments[k].type);
     }
@@ -348,7 +347,7 @@ static bool fill_windows(struct sql_flow *f, int64_t timestamp, int64_t *start)
         bytes_add(&f->key, f->terms.p, f->terms.len);
         add_row(f, timestamp);
         f->fan_out++;
-        f->windows.first_ms = MIN(f->windows.first_ms, *start);
+        f->windows.first_ms = min(f->windows.first_ms, *start);
         *start += f->steps->window.advance_ms;
     } while (*start <= timestamp && sql_flow_goes_on(f) && !sql_flow_should_pause(f));
     return *start <= timestamp;
@@ -374,7 +373,7 @@ bool sql_grouping_step_hops(struct sql_flow *f, struct sql_job *job)
 static void add_to_windows(struct sql_flow *f, int64_t timestamp, int64_t stream_time)
 {
     const struct sql_window *w = &f->steps->window;
-    int64_t start = MAX(timestamp - w->size_ms + w->advance_ms, 0) / w->advance_ms * w->advance_ms;
+    int64_t start = max(timestamp - w->size_ms + w->advance_ms, 0) / w->advance_ms * w->advance_ms;
     int64_t last_closed = stream_time - w->grace_ms - w->size_ms;
 
     if (start <= last_closed) {
@@ -412,7 +411,7 @@ static int find_sessions(struct sql_flow *f, int64_t timestamp, struct session f
     size_t prefix = f->key.len;
     struct slice stored;
 
-    sql_number_add(&f->key, MAX(timestamp - gap, 0));
+    sql_number_add(&f->key, max(timestamp - gap, 0));
     while (n < NEIGHBOURS_MAX &&
            sql_cache_next(f->state.rows, &f->key, prefix, &f->context->scratch, &stored)) {
         struct slice key = arena_copy(&f->context->scratch, bytes_slice(&f->key));
@@ -428,8 +427,8 @@ static void add_to_session(struct sql_flow *f, int64_t timestamp, int64_t stream
 {
     struct session old[NEIGHBOURS_MAX];
     int n = find_sessions(f, timestamp, old);
-    int64_t start = n ? MIN(old[0].start, timestamp) : timestamp,
-            end = n ? MAX(old[n - 1].end, timestamp) : timestamp;
+    int64_t start = n ? min(old[0].start, timestamp) : timestamp,
+            end = n ? max(old[n - 1].end, timestamp) : timestamp;
     struct slice stored = n ? old[0].stored : SLICE_NULL;
 
     if (end < stream_time - f->steps->window.grace_ms - f->steps->window.size_ms) {

@@ -2,7 +2,6 @@
  *
  * A stored row has its timestamp, the bounds of its window if the inputs have windows, its value of ON, and its side's stored slots. */
 #include "sql/flow/operators.h"
-#include <sys/param.h>
 
 enum { FAN_OUT_MAX = 1000 * 1000 }; /* the matches of several joins multiply */
 
@@ -65,7 +64,7 @@ static struct sql_change combine(struct sql_flow *f, const struct sql_join *j, i
     bool leaves_partner = c->is_tombstone && j->sides[!side].is_outer;
     struct sql_change joined = unpack_row(f, j, !side, partner, leaves_partner ? NULL : c->values);
 
-    joined.timestamp = MAX(joined.timestamp, c->timestamp);
+    joined.timestamp = max(joined.timestamp, c->timestamp);
     joined.is_tombstone = c->is_tombstone && !leaves_partner;
     if (side == SQL_LEFT)
         joined.window_end = c->window_end;
@@ -230,7 +229,7 @@ static int64_t kept_from(const struct sql_flow *f, const struct sql_join *j, int
     const struct sql_clock *clock = &f->joins[j->number].clock;
     int64_t before = j->sides[SQL_RIGHT].reach_ms, after = j->sides[SQL_LEFT].reach_ms;
 
-    return MIN(clock->closed_ms, clock->newest_ms[side]) - before - after - j->grace_ms +
+    return min(clock->closed_ms, clock->newest_ms[side]) - before - after - j->grace_ms +
            (before > 0 && after > 0);
 }
 
@@ -284,7 +283,7 @@ static struct slice make_row_key(struct sql_flow *f, const struct sql_join *j, i
 static int64_t keep_row(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change c)
 {
     const bool is_expired = c.timestamp < kept_from(f, j, side);
-    const bool may_lack_partners = MAX(c.timestamp - j->sides[!side].reach_ms, 0) < kept_from(f, j, !side);
+    const bool may_lack_partners = max(c.timestamp - j->sides[!side].reach_ms, 0) < kept_from(f, j, !side);
 
     if (is_expired || may_lack_partners)
         f->output->late(f->output);
@@ -355,7 +354,7 @@ bool sql_join_step_keep(struct sql_flow *f, struct sql_job *job)
     match->number = keep_row(f, j, job->side, *c);
     match->prefix = begin_key(f, j, ROWS[!job->side], c).len;
     bytes_add(&match->cursor, f->key.p, f->key.len);
-    sql_number_add(&match->cursor, MAX(c->timestamp - j->sides[!job->side].reach_ms, 0));
+    sql_number_add(&match->cursor, max(c->timestamp - j->sides[!job->side].reach_ms, 0));
     return false;
 }
 

@@ -87,7 +87,7 @@ struct sql_entry *sql_key_order_next(const struct sql_key_order *o, struct slice
 
 void sql_key_order_drop(struct sql_key_order *o, struct heap *heap)
 {
-    for (int i = 0; i < o->chunks.n; i++)
-        vector_drop(heap, &o->chunks.v[i]);
+    each (chunk, o->chunks)
+        vector_drop(heap, chunk);
     vector_drop(heap, &o->chunks);
 }

@@ -1,6 +1,5 @@
 /* Plans a query clause by clause, and follows what each does to the key. */
 #include "sql/flow/planner.h"
-#include <sys/param.h>
 
 enum { TERMS_MAX = 100, HOPS_MAX = 20 * 1000, DAY_MS = 24 * 3600 * 1000 };
 
@@ -76,7 +75,7 @@ int sql_plan_input_of(const struct sql_plan *plan, int slot)
 
 int64_t sql_default_grace_ms(int64_t window_ms)
 {
-    return MAX(DAY_MS - window_ms, 0);
+    return max(DAY_MS - window_ms, 0);
 }
 
 /* ---- what only a one-time query can do ---- */
@@ -100,8 +99,8 @@ static bool check_node(const struct sql_node *node, struct sql_error *e)
         return refuse(e, node->place, "DISTINCT", "use COUNT_DISTINCT or COLLECT_SET");
     if (node->over)
         return refuse(e, node->place, "OVER", "use WINDOW and GROUP BY");
-    for (int i = 0; i < node->operands.n; i++)
-        if (!check_node(node->operands.v[i], e))
+    each_value (operand, node->operands)
+        if (!check_node(operand, e))
             return false;
     return true;
 }
@@ -150,8 +149,8 @@ static bool reads_value(const struct sql_planner *p, const struct sql_expression
     const struct sql_columns *columns = &p->plan->inputs.v[0].source->columns;
     struct sql_slots slots = sql_planner_slots_read(p, x);
 
-    for (int i = 0; i < slots.n; i++)
-        if (slots.v[i] >= columns->n || columns->v[slots.v[i]].part != SQL_IN_KEY)
+    each_value (slot, slots)
+        if (slot >= columns->n || columns->v[slot].part != SQL_IN_KEY)
             return true;
     return false;
 }
@@ -203,8 +202,8 @@ static int64_t choose_grace_ms(const struct sql_window *w, const struct sql_sele
         return w->grace_ms;
     if (select->emit == SQL_EMIT_FINAL)
         return 0;
-    return MIN(sql_default_grace_ms(w->size_ms),
-               w->retention_ms == SQL_UNSET ? INT64_MAX : MAX(w->retention_ms - w->size_ms, 0));
+    return min(sql_default_grace_ms(w->size_ms),
+               w->retention_ms == SQL_UNSET ? INT64_MAX : max(w->retention_ms - w->size_ms, 0));
 }
 
 int64_t sql_window_lifetime_ms(const struct sql_source *result, const struct sql_select *select)
@@ -231,7 +230,7 @@ static bool plan_window(struct sql_planner *p)
         return sql_fail_at(p->error, w.place, "each row would be in more than %d windows; raise ADVANCE BY",
                            HOPS_MAX);
     int64_t longest_grace = w.retention_ms == SQL_UNSET ? INT64_MAX : w.retention_ms - w.size_ms;
-    if (longest_grace < MAX(w.grace_ms, 0))
+    if (longest_grace < max(w.grace_ms, 0))
         return sql_fail_at(p->error, w.place,
                            "RETENTION must be at least the window's size plus its grace period");
     w.grace_ms = choose_grace_ms(&w, p->select);
@@ -259,21 +258,21 @@ static bool plan_group_by(struct sql_planner *p)
 
 static void mark_calls(const struct sql_planned_calls *calls, bool *is_used)
 {
-    for (int i = 0; i < calls->n; i++)
-        for (int k = 0; k < calls->v[i].compiled->call.n_arguments; k++)
-            sql_expression_mark_slots(calls->v[i].compiled->arguments[k], is_used);
+    each (call, *calls)
+        for (int k = 0; k < call->compiled->call.n_arguments; k++)
+            sql_expression_mark_slots(call->compiled->arguments[k], is_used);
 }
 
 static void mark_terms(const struct sql_terms *terms, bool *is_used)
 {
-    for (int i = 0; i < terms->n; i++)
-        sql_expression_mark_slots(terms->v[i].value, is_used);
+    each (term, *terms)
+        sql_expression_mark_slots(term->value, is_used);
 }
 
 static void mark_slots(const struct sql_slots *slots, bool *is_used)
 {
-    for (int i = 0; i < slots->n; i++)
-        is_used[slots->v[i]] = true;
+    each_value (slot, *slots)
+        is_used[slot] = true;
 }
 
 /* Goes from the last step to the first, so that a join stores only what comes after it needs. */

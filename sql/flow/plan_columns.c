@@ -141,11 +141,9 @@ static void make_scope(struct sql_planner *p)
 {
     p->results = (struct sql_scope){.context = p->plan->context, .supply = supply};
     for (int rank = 0; p->results.columns.n < p->inputs.columns.n; rank++)
-        for (int i = 0; i < p->inputs.columns.n; i++) {
-            struct sql_scope_column column = p->inputs.columns.v[i];
+        each_value (column, p->inputs.columns)
             if (!p->select->partition_by.n || rank_in_star(p, &column) == rank)
                 *vector_add(p->arena, &p->results.columns) = column;
-        }
     if (p->steps->window.kind != SQL_WINDOW_NONE)
         add_bounds(p);
 }
@@ -210,13 +208,12 @@ static bool add_unselected_key(struct sql_planner *p, const struct sql_key_colum
     if (!first->is_undeclared || s->is_grouped || s->partition_by.n) {
         struct slice name = node->place.p ? node->place : SLICE(node->name.text);
         return sql_fail_at(p->error, node->place.p ? node->place : p->select->place,
-                           "the result's key is missing from its columns; add %.*s to SELECT", (int)name.len,
-                           name.p);
+                           "the result's key is missing from its columns; add %.*s to SELECT", STR(name));
     }
     /* A stream keeps its own key when it only looks rows up. */
     int slot = s->joins.n && s->joins.v[0].left_key.n ? s->joins.v[0].left_key.v[0] : key->slot;
-    for (int i = 0; i < s->joins.n; i++)
-        if (s->joins.v[i].method != SQL_STREAM_TABLE)
+    each (join, s->joins)
+        if (join->method != SQL_STREAM_TABLE)
             slot = key->slot;
     add_rowkey(p, sql_expression_slot(p->plan->context, slot, s->slots.v[slot].type));
     return true;
@@ -294,8 +291,8 @@ bool sql_plan_columns(struct sql_planner *p)
         if (!select_item(p, &items.v[i], keys[i]))
             return false;
     size_t size = 0;
-    for (int i = 0; i < s->columns.n; i++)
-        if (!sql_header_size_add(&size, sql_expression_type(s->columns.v[i].value), p->error))
+    each (column, s->columns)
+        if (!sql_header_size_add(&size, sql_expression_type(column->value), p->error))
             return false;
     if (s->columns.n == n_keys)
         return sql_fail_at(

@@ -9,7 +9,6 @@
  * What a step changes comes last, so most pieces of a large job are sent only once. */
 #include "base/check.h"
 #include "sql/flow/operators.h"
-#include <sys/param.h>
 
 enum { PIECE_BYTES = 256 << 10 };
 
@@ -84,10 +83,10 @@ void sql_work_drop(struct sql_flow *f)
 {
     struct sql_work *w = &f->work;
 
-    for (int i = 0; i < w->jobs.n; i++) {
-        bytes_drop(&w->jobs.v[i]->cursor);
-        arena_drop(&w->jobs.v[i]->scratch);
-        heap_free(f->context->heap, w->jobs.v[i]);
+    each (job, w->jobs) {
+        bytes_drop(&(*job)->cursor);
+        arena_drop(&(*job)->scratch);
+        heap_free(f->context->heap, *job);
     }
     vector_drop(f->context->heap, &w->jobs);
     arena_drop(&w->loaded);
@@ -123,8 +122,8 @@ static void pack_job(const struct sql_flow *f, struct bytes *out, const struct s
         pack_change(f, out, &job->change);
     for (int i = 0; job->kind == SQL_JOB_TABLE_FUNCTIONS && i < f->steps->table_functions.n; i++) {
         sql_number_add(out, job->lists[i].items.n);
-        for (int k = 0; k < job->lists[i].items.n; k++)
-            sql_value_pack(out, &job->lists[i].items.v[k]);
+        each (item, job->lists[i].items)
+            sql_value_pack(out, item);
     }
     sql_number_add(out, job->number);
     sql_number_add(out, job->fan_out);
@@ -154,7 +153,7 @@ void sql_work_save(struct sql_flow *f)
     if (f->work.depth > 0)
         pack_work(f, &packed);
     for (size_t at = 0; at < packed.len; at += PIECE_BYTES) {
-        struct slice piece = slice_of(packed.p + at, MIN(packed.len - at, PIECE_BYTES));
+        struct slice piece = slice_of(packed.p + at, min(packed.len - at, PIECE_BYTES));
         struct sql_entry *entry = get_piece(f, n++);
         if (!slice_eq(piece, slice_of(entry->value, entry->len)))
             sql_cache_set(f->state.rows, entry, piece);
@@ -189,7 +188,7 @@ static const struct sql_value *take_lists(struct sql_flow *f, struct slice *rest
     struct sql_value *lists = arena_alloc(&f->context->scratch, calls->n * sizeof *lists);
 
     for (int i = 0; i < calls->n; i++) {
-        int n = sql_state_take_below(&f->state, rest, MIN(rest->len, INT32_MAX));
+        int n = sql_state_take_below(&f->state, rest, min(rest->len, INT32_MAX));
         struct sql_value *items = arena_alloc(&f->context->scratch, n * sizeof *items);
         for (int k = 0; k < n; k++)
             items[k] = sql_state_take_value(&f->state, rest, f->steps->slots.v[calls->v[i].slot].type);

@@ -121,13 +121,10 @@ static const struct sql_type *convert_type(struct sql_coding *c, const struct av
         return sql_type_map(a, string, convert_type(c, t->items, &here));
     if (t->kind != AVRO_RECORD && t->kind != AVRO_UNION)
         return scalar_type(c, t);
-    for (int i = 0; i < t->members.n; i++) {
-        const struct avro_member *m = &t->members.v[i];
-
+    each (m, t->members)
         if (t->kind == AVRO_RECORD || m->type->kind != AVRO_NULL)
             sql_add_field(c, &fields, t->kind == AVRO_RECORD ? m->name : avro_short_name(m->type->name),
                           convert_type(c, m->type, &here));
-    }
     return sql_type_struct(a, fields);
 }
 
@@ -425,7 +422,7 @@ static bool read_record(struct sql_coding *c, struct slice *rest, struct types t
         return sql_misfit_type(c, shape);
     struct sql_value *fields = shape ? sql_take_struct(c, shape, out) : NULL;
     const struct avro_member **readers =
-        shape && t.reader ? arena_alloc(c->work.arena, (size_t)written->n * sizeof(*readers)) : NULL;
+        shape && t.reader ? arena_array(c->work.arena, *readers, written->n) : NULL;
 
     if (shape && t.reader && !resolve_record(c, t, shape, fields, readers))
         return false;

@@ -69,9 +69,9 @@ static void part_init(struct codec *c, struct side *p, const bool *is_used)
     p->serde = sql_part_serde(c->source, p->which);
     p->format = sql_format_of(p->serde->kind);
     p->opens_envelopes = p->serde->kind == SQL_SERDE_JSON && !p->serde->is_unwrapped;
-    for (int i = 0; i < c->source->columns.n; i++)
-        p->opens_envelopes &= strcasecmp(c->source->columns.v[i].field.name, "payload") != 0 &&
-                              strcasecmp(c->source->columns.v[i].field.name, "schema") != 0;
+    each (column, c->source->columns)
+        p->opens_envelopes &=
+            strcasecmp(column->field.name, "payload") != 0 && strcasecmp(column->field.name, "schema") != 0;
     if (p->serde->kind == SQL_SERDE_DELIMITED) /* its fields have no names */
         is_used = NULL;
     p->shape = sql_shape_new(a, sql_part_type(a, p->serde, sql_part_fields(a, c->source, p->which, is_used)));
@@ -486,7 +486,7 @@ static bool write_part(struct sql_encoder *w, struct side *p, const struct sql_v
                        struct sql_error *e)
 {
     struct sql_coding coding = sql_coding_begin(&w->scratch, p->serde, &p->bytes);
-    struct sql_value *fields = arena_alloc(&w->scratch, (size_t)p->slots.n * sizeof(*fields));
+    struct sql_value *fields = arena_array(&w->scratch, struct sql_value, p->slots.n);
     const struct sql_format *format = p->format;
     const char *envelope = p->serde->envelope;
 

@@ -101,15 +101,14 @@ static bool use_instead(struct declaration *d, int given, int meant)
 
 static bool sort_properties(struct declaration *d)
 {
-    for (int i = 0; i < d->statement->properties.n; i++) {
-        const struct sql_property *p = &d->statement->properties.v[i];
+    each (p, d->statement->properties) {
         int nearest = 0, distance = INT32_MAX;
 
         for (int k = 0; k < N_PROPERTIES; k++) {
             const int own = slice_edit_distance(SLICE(p->name.text), SLICE(property_names[k]));
 
             nearest = own < distance ? k : nearest;
-            distance = own < distance ? own : distance;
+            distance = min(own, distance);
         }
         if (distance > 0)
             return sql_fail_at(d->error, p->name.place, "there is no property %s; the most similar one is %s",
@@ -208,12 +207,12 @@ static void read_timestamp(struct declaration *d)
     for (char *p = text; *p && !has_quotes; p++)
         *p = (char)toupper((uint8_t)*p);
     s->timestamp_column = text;
-    for (int i = 0; i < s->columns.n; i++) {
-        const enum sql_fit fit = sql_name_fit(name, &s->columns.v[i].field);
+    each (column, s->columns) {
+        const enum sql_fit fit = sql_name_fit(name, &column->field);
 
         if (fit > best) {
             best = fit;
-            s->timestamp_column = s->columns.v[i].field.name;
+            s->timestamp_column = column->field.name;
         }
     }
 }
@@ -354,8 +353,7 @@ static struct sql_source *finish(struct declaration *d)
 
 static bool add_declared_columns(struct declaration *d)
 {
-    for (int i = 0; i < d->statement->columns.n; i++) {
-        const struct sql_column_definition *c = &d->statement->columns.v[i];
+    each (c, d->statement->columns) {
         const bool is_key = c->constraint == SQL_KEY || c->constraint == SQL_PRIMARY_KEY;
 
         if (is_key && d->source.is_table != (c->constraint == SQL_PRIMARY_KEY))
@@ -472,8 +470,8 @@ static bool check_given_schema(struct declaration *d, enum sql_column_part part)
 
 static bool has_room_for(enum sql_serde_kind kind, struct sql_fields fields)
 {
-    for (int i = 0; i < fields.n; i++)
-        if (sql_format_of(kind)->refused_kinds >> fields.v[i].type->kind & 1)
+    each (field, fields)
+        if (sql_format_of(kind)->refused_kinds >> field->type->kind & 1)
             return false;
     return kind != SQL_SERDE_KAFKA || fields.n <= 1;
 }

@@ -71,8 +71,8 @@ struct sql_shape *sql_shape_new(struct arena *a, const struct sql_type *type)
     s->element = type->element ? sql_shape_new(a, type->element) : NULL;
     while (s->mask < 4 * (uint32_t)s->n_members)
         s->mask = 2 * s->mask + 1;
-    s->buckets = arena_alloc(a, (s->mask + 1) * sizeof(*s->buckets));
-    s->members = arena_alloc(a, (size_t)s->n_members * sizeof(*s->members));
+    s->buckets = arena_array(a, *s->buckets, s->mask + 1);
+    s->members = arena_array(a, *s->members, s->n_members);
     for (int i = 0; i < s->n_members; i++) {
         const struct sql_field *f = &type->fields.v[i];
         const struct sql_member **bucket = &s->buckets[hash_name(SLICE(f->name)) & s->mask];
@@ -307,7 +307,7 @@ bool sql_take_items(struct sql_coding *c, struct sql_item_list *items, const str
 
 struct sql_value *sql_take_struct(struct sql_coding *c, const struct sql_shape *shape, struct sql_value *out)
 {
-    struct sql_value *fields = arena_alloc(c->work.arena, (size_t)shape->n_members * sizeof(*fields));
+    struct sql_value *fields = arena_array(c->work.arena, struct sql_value, shape->n_members);
 
     *out = SQL_ITEMS_VALUE(SQL_STRUCT, fields, shape->n_members);
     return fields;
@@ -371,8 +371,8 @@ void sql_add_field(struct sql_coding *c, struct sql_fields *fields, const char *
 
     for (char *p = copy; *p && !c->keeps_case; p++)
         *p = (char)toupper((uint8_t)*p);
-    for (int i = 0; i < fields->n; i++)
-        if (strcmp(fields->v[i].name, copy) == 0)
+    each (field, *fields)
+        if (strcmp(field->name, copy) == 0)
             strcpy(copy, name);
     *vector_add(c->work.arena, fields) = (struct sql_field){copy, type, c->serde->is_sampled};
 }

@@ -56,7 +56,7 @@ static const struct sql_type *object_type(struct sql_coding *c, const struct js_
                                           const struct sql_nesting *here)
 {
     const struct doc *properties = js_rule_of(node, KW_PROPERTIES)->source;
-    const struct doc **sorted = arena_alloc(c->work.arena, (size_t)properties->n * sizeof(*sorted));
+    const struct doc **sorted = arena_array(c->work.arena, const struct doc *, properties->n);
     struct sql_fields fields = {0};
 
     for (int i = 0; i < properties->n; i++)
@@ -215,7 +215,7 @@ static bool write_struct(struct sql_coding *c, const struct js_node *node, const
                          const struct sql_shape *shape)
 {
     const struct js_rule *properties = js_rule_of(node, KW_PROPERTIES);
-    struct js_entry *by_member = arena_alloc(c->work.arena, (size_t)shape->n_members * sizeof(*by_member));
+    struct js_entry *by_member = arena_array(c->work.arena, struct js_entry, shape->n_members);
 
     for (int i = 0; properties && i < properties->n && schema_step(&c->work, 1); i++) {
         const struct sql_member *m = sql_shape_find(shape, properties->v[i].name);

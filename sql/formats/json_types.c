@@ -7,7 +7,6 @@
 #include "sql/types/calendar.h"
 #include "sql/types/decimal.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum {
     DEPTH_MAX = 12, /* what lies deeper is a STRING with JSON */
@@ -89,13 +88,13 @@ static enum json_class elect(const struct sql_examples *examples, struct votes v
     static const enum json_class by_first_byte[128] = {
         ['t'] = BOOLEAN, ['f'] = BOOLEAN, ['['] = ARRAY, ['{'] = OBJECT};
 
-    for (int i = 0; i < examples->n; i++) {
-        const uint8_t first = *examples->v[i].text.p;
+    each (example, *examples) {
+        const uint8_t first = *example->text.p;
 
         if (first == '"' || by_first_byte[first])
-            vote(&votes[by_first_byte[first]], examples->v[i].record);
+            vote(&votes[by_first_byte[first]], example->record);
         else if (first != 'n')
-            vote_for_number(votes, examples->v[i]);
+            vote_for_number(votes, *example);
     }
     for (enum json_class k = TEXT; k <= OBJECT; k++) {
         best = votes[k].count > votes[best].count ? k : best;
@@ -109,8 +108,7 @@ static bool are_times(const struct sql_examples *examples)
 {
     struct votes times = {0}, others = {0};
 
-    for (int i = 0; i < examples->n; i++) {
-        const struct sql_example x = examples->v[i];
+    each_value (x, *examples) {
         const struct slice text = *x.text.p == '"' ? slice_of(x.text.p + 1, x.text.len - 2) : SLICE_NULL;
 
         if (text.len >= strlen("2020-05-26") && sql_timestamp_parse(text, &(int64_t){0}))
@@ -219,7 +217,7 @@ static const struct sql_type *infer_object(struct inference *in, struct arena *s
     qsort(names.v, (size_t)names.n, sizeof(*names.v), compare_votes);
     const int votes_min = names.n > MANY_NAMES && names.v[0]->votes.count > 1 ? 2 : 1;
 
-    names.n = MIN(names.n, STRUCT_FIELDS_MAX);
+    names.n = min(names.n, STRUCT_FIELDS_MAX);
     remove_rare_spellings(&names);
     for (; n < names.n && in->fields_left > 0 && names.v[n]->votes.count >= votes_min; n++)
         in->fields_left--;

@@ -120,8 +120,7 @@ static int64_t find_parameter(struct sql_coding *c, const struct pb_node *field,
 {
     const char *key = arena_printf(c->work.arena, "\"%s\"", name);
 
-    for (int i = 0; i < field->option_texts.n; i++) {
-        const char *text = field->option_texts.v[i];
+    each_value (text, field->option_texts) {
         const char *at = schema_step(&c->work, (int64_t)strlen(text)) ? strstr(text, key) : NULL;
 
         while (at && at > text && *at != '{')
@@ -183,15 +182,13 @@ static const struct sql_type *message_type(struct sql_coding *c, const struct pb
 
         if (!first->oneof || first->oneof->members.v[0] != first)
             continue;
-        for (int k = 0; k < first->oneof->members.n; k++)
-            sql_add_field(c, &choices, first->oneof->members.v[k]->name,
-                          field_type(c, first->oneof->members.v[k], &here));
+        each_value (member, first->oneof->members)
+            sql_add_field(c, &choices, member->name, field_type(c, member, &here));
         sql_add_field(c, &fields, name_oneof(c, first), sql_type_struct(c->work.arena, choices));
     }
-    for (int i = 0; i < message->members.n; i++)
-        if (!groups_oneofs || !message->members.v[i]->oneof)
-            sql_add_field(c, &fields, message->members.v[i]->name,
-                          field_type(c, message->members.v[i], &here));
+    each_value (member, message->members)
+        if (!groups_oneofs || !member->oneof)
+            sql_add_field(c, &fields, member->name, field_type(c, member, &here));
     return sql_type_struct(c->work.arena, fields);
 }
 

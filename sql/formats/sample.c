@@ -5,7 +5,6 @@
 #include "sql/formats/format.h"
 #include "sql/formats/json.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum {
     SAMPLE_VALUES = 1000,
@@ -75,15 +74,16 @@ static bool read_ranges(struct sample *s, const struct ranges *ranges, struct sq
 /* Reads both ends of a few partitions, which are spread evenly. */
 static bool read_ends(struct sample *s, const struct ranges *all, struct sql_error *e)
 {
-    const int step = howmany(all->n, SAMPLE_PARTITIONS), share = SAMPLE_VALUES / 2 / howmany(all->n, step);
+    const int step = divide_rounding_up(all->n, SAMPLE_PARTITIONS),
+              share = SAMPLE_VALUES / 2 / divide_rounding_up(all->n, step);
     struct ranges oldest = {0}, newest = {0};
 
     for (int i = 0; i < all->n; i += step) {
         const struct sql_range r = all->v[i];
-        const int64_t middle = MAX(r.start, r.end - share);
+        const int64_t middle = max(r.start, r.end - share);
 
         *vector_add(s->arena, &oldest) =
-            (struct sql_range){r.partition, r.start, MIN(r.start + share, middle)};
+            (struct sql_range){r.partition, r.start, min(r.start + share, middle)};
         *vector_add(s->arena, &newest) = (struct sql_range){r.partition, middle, r.end};
     }
     return read_ranges(s, &oldest, e) && read_ranges(s, &newest, e);
@@ -262,7 +262,7 @@ static bool choose_readers(struct sample *s, struct census *c, int32_t *ids, str
     struct sql_serde serde = {0};
     struct sql_schema common, reader = {0};
     struct seen_schema *seen = c->schemas.v;
-    const int n = MIN(c->schemas.n, SAMPLE_SCHEMAS);
+    const int n = min(c->schemas.n, SAMPLE_SCHEMAS);
 
     if (n < 2 || c->part == SQL_IN_KEY || !sql_registry_by_id(s->cluster, seen[0].id, &common, e) ||
         !common.parsed || common.type != SCHEMA_AVRO)
@@ -311,7 +311,7 @@ static bool type_from_schemas(struct sample *s, struct census *c, struct sql_ser
         *vector_add(s->arena, &c->schemas) = (struct seen_schema){.id = schema.id};
     if (!may_be_longs && !choose_readers(s, c, reader_ids, e))
         return false;
-    for (int i = 0; i < MIN(c->schemas.n, SAMPLE_SCHEMAS) && !(may_be_longs && c->part == SQL_IN_KEY); i++) {
+    for (int i = 0; i < min(c->schemas.n, SAMPLE_SCHEMAS) && !(may_be_longs && c->part == SQL_IN_KEY); i++) {
         if (!sql_registry_by_id(s->cluster, c->schemas.v[i].id, &schema, e)) {
             if (e->is_denied && *type)
                 continue;
@@ -348,7 +348,7 @@ static const struct sql_type *choose_plain(const struct census *c, struct sql_se
     *serde = (struct sql_serde){SQL_SERDE_KAFKA, .is_unwrapped = true, .is_sampled = true};
     if (c->total == 0 || sql_is_great_majority(c->texts, c->total))
         return sql_type_of(SQL_STRING);
-    if (c->part == SQL_IN_KEY && sql_is_great_majority(MAX(c->ints, c->longs), c->total))
+    if (c->part == SQL_IN_KEY && sql_is_great_majority(max(c->ints, c->longs), c->total))
         return sql_type_of(c->ints > c->longs ? SQL_INTEGER : SQL_BIGINT);
     const bool is_binary =
         c->in_utf8 < c->total || c->schemas.n > 0 || (c->part == SQL_IN_KEY && 2 * c->texts < c->total);
@@ -376,7 +376,7 @@ static const struct sql_type *choose_value(struct sample *s, const struct census
     struct sql_serde *serde = &s->source->value;
     const struct sql_type *type = NULL;
     const int structured = c->with_schema + c->objects.n;
-    const bool has_stranger = structured > MANY_RECORDS && MIN(c->with_schema, c->objects.n) == 1;
+    const bool has_stranger = structured > MANY_RECORDS && min(c->with_schema, c->objects.n) == 1;
 
     if (of_schemas && c->with_schema >= c->objects.n && 3 * structured >= c->total) {
         type = merge_types(s->arena, of_schemas, has_stranger ? NULL : infer_json(s, &c->objects));

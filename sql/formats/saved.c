@@ -153,8 +153,8 @@ void sql_source_save(struct json *j, const char *name, const struct sql_source *
     save_serde(j, "key", &source->key);
     save_serde(j, "value", &source->value);
     json_open(j, "columns", '[');
-    for (int i = 0; i < source->columns.n; i++)
-        save_field(j, NULL, source->columns.v[i].field, &source->columns.v[i]);
+    each (column, source->columns)
+        save_field(j, NULL, column->field, column);
     json_close(j, ']');
     json_close(j, '}');
 }

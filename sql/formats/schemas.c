@@ -143,10 +143,10 @@ static bool covers(const struct sql_type *whole, const struct sql_shape *shape)
 
     if (whole->kind != shape->kind)
         return whole->kind == SQL_BIGINT && shape->kind == SQL_INTEGER;
-    for (int i = 0; i < whole->fields.n; i++) {
-        const struct sql_member *m = sql_shape_find(shape, SLICE(whole->fields.v[i].name));
+    each (field, whole->fields) {
+        const struct sql_member *m = sql_shape_find(shape, SLICE(field->name));
 
-        n_found += m && covers(whole->fields.v[i].type, m->shape);
+        n_found += m && covers(field->type, m->shape);
     }
     return n_found == shape->n_members && (!whole->element || covers(whole->element, shape->element));
 }

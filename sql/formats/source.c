@@ -51,7 +51,7 @@ const struct sql_demand *sql_source_add_to_scope(const struct sql_source *source
     const struct sql_column *columns = source->columns.v;
     const int n = source->columns.n;
     const char *empty_topic = source->lacks_sample ? source->topic : NULL;
-    struct sql_demand *demands = arena_alloc(scope->context->arena, (size_t)n * sizeof(*demands));
+    struct sql_demand *demands = arena_array(scope->context->arena, struct sql_demand, n);
 
     for (int i = 0; i < n; i++)
         if (columns[i].part == SQL_IN_KEY)
@@ -175,8 +175,8 @@ static bool check_type(struct type_check *c, const struct sql_type *t, int depth
     if (t->key && t->key->kind != SQL_STRING)
         return sql_fail(e, "in a topic, the keys of the MAP in the column %s must be of the type STRING",
                         name);
-    for (int i = 0; i < t->fields.n; i++)
-        if (!check_type(c, t->fields.v[i].type, depth + 1, e))
+    each (field, t->fields)
+        if (!check_type(c, field->type, depth + 1, e))
             return false;
     return (!t->key || check_type(c, t->key, depth + 1, e)) &&
            (!t->element || check_type(c, t->element, depth + 1, e));
@@ -293,9 +293,7 @@ struct sql_source *sql_source_copy(struct arena *a, const struct sql_source *sou
         *texts[i] = copy_text(a, *texts[i]);
     s->window.place = SLICE_NULL;
     s->columns = (struct sql_columns){0};
-    for (int i = 0; i < source->columns.n; i++) {
-        struct sql_column c = source->columns.v[i];
-
+    each_value (c, source->columns) {
         c.field.name = copy_text(a, c.field.name);
         c.field.type = sql_type_copy(a, c.field.type);
         c.header = copy_text(a, c.header);

@@ -133,7 +133,7 @@ static void merge_entries(struct sql_computation *c, struct bytes *state, struct
 /* Reads the values of the first `n` arguments. Several make a STRUCT. */
 static struct sql_value unpack_entry(struct sql_computation *c, struct entry entry, int n)
 {
-    struct sql_value *values = arena_alloc(c->arena, (size_t)n * sizeof(*values));
+    struct sql_value *values = arena_array(c->arena, struct sql_value, n);
     struct slice rest = arena_copy(c->arena, entry.value);
 
     for (int i = 0; i < n; i++)

@@ -117,8 +117,8 @@ struct sql_value sql_scalar_array_select(struct sql_computation *c)
     struct map other;
 
     map_init(&other, c->arena->heap, c->call->context->seed);
-    for (int i = 0; i < c->v[1].items.n; i++)
-        map_put(&other, key_of(c, &c->v[1].items.v[i]), c);
+    each (item, c->v[1].items)
+        map_put(&other, key_of(c, item), c);
     for (int i = 0; i < c->v[0].items.n; i++) {
         const struct slice key = key_of(c, &c->v[0].items.v[i]);
 
@@ -222,7 +222,7 @@ struct sql_value sql_scalar_cube(struct sql_computation *c)
     const int n = c->v->items.n;
 
     for (unsigned number = 0; !c->failed; number++) {
-        struct sql_value *row = arena_alloc(c->arena, (size_t)n * sizeof(*row));
+        struct sql_value *row = arena_array(c->arena, struct sql_value, n);
         unsigned digits = number;
 
         for (int i = n - 1; i >= 0; i--) {

@@ -9,7 +9,6 @@
 #include "base/libc.h"
 #include "sql/functions/builtin.h"
 #include <math.h>
-#include <sys/param.h>
 
 enum { HASHES = 2, SKETCH = 3 };
 enum { HASH_BYTES = 8, HASHES_MAX = 2000, INDEX_BITS = 14, REGISTERS = 1 << INDEX_BITS };
@@ -38,7 +37,7 @@ static void sketch_put(uint8_t *sketch, uint64_t hash)
 {
     uint8_t *latest = &sketch[1 + (hash >> (64 - INDEX_BITS))];
 
-    *latest = (uint8_t)MAX(*latest, 1 + __builtin_clzll(hash << INDEX_BITS | 1));
+    *latest = (uint8_t)max(*latest, 1 + __builtin_clzll(hash << INDEX_BITS | 1));
 }
 
 static void become_sketch(struct bytes *state)
@@ -120,7 +119,7 @@ static void distinct_merge(struct sql_computation *c, struct bytes *state, struc
     if (is_sketch(later)) {
         become_sketch(state);
         for (int i = 1; i <= REGISTERS; i++)
-            state->p[i] = MAX(state->p[i], later.p[i]);
+            state->p[i] = max(state->p[i], later.p[i]);
     } else {
         for (size_t i = 0; i < later.len / HASH_BYTES; i++)
             put_hash(state, hash_at(later.p, i));

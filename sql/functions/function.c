@@ -57,10 +57,10 @@ void sql_context_drop(struct sql_context *c)
 
     if (!cache)
         return;
-    for (int i = 0; i < cache->calls.n; i++) {
-        regex_drop(cache->calls.v[i]->regex);
-        arena_drop(&cache->calls.v[i]->compiled);
-        heap_free(c->heap, cache->calls.v[i]);
+    each (call, cache->calls) {
+        regex_drop((*call)->regex);
+        arena_drop(&(*call)->compiled);
+        heap_free(c->heap, *call);
     }
     if (cache->matcher)
         regex_matcher_drop(cache->matcher);

@@ -182,7 +182,7 @@ static void apply_form(const struct form *form, struct sql_call *call)
 {
     struct sql_bound *bound = call->bound;
 
-    bound->parameters = arena_alloc(form->arena, (size_t)call->n_arguments * sizeof(*bound->parameters));
+    bound->parameters = arena_array(form->arena, *bound->parameters, call->n_arguments);
     for (int i = 0; i < call->n_arguments; i++) {
         const struct parameter *p = parameter_of(form, i, call->n_arguments);
 
@@ -206,7 +206,7 @@ bool sql_signature_match(const char *signature, struct sql_call *call, struct sq
             apply_form(&form, call);
             return true;
         }
-        best = fitting > best ? fitting : best;
+        best = max(fitting, best);
     }
     if (best < 0)
         return sql_fail_at(e, call->place, "%s doesn't take %d argument%s. Use it as %s", f->name,

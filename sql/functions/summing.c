@@ -146,9 +146,7 @@ static void sum_change(struct sql_computation *c, struct bytes *state, int weigh
 
     load(c, bytes_slice(state), &sum, sizeof(sum));
     sum.count += (uint64_t)weight;
-    for (int i = 0; i < terms.items.n; i++) {
-        const struct sql_value *term = &terms.items.v[i];
-
+    each (term, terms.items) {
         if (term->kind == SQL_DOUBLE)
             real = add_real(c, real, term->real);
         else if (term->kind != SQL_NULL)

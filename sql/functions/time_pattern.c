@@ -292,9 +292,7 @@ bool sql_time_pattern_format(const struct sql_time_pattern *pattern, enum sql_ki
     int64_t values[FIELDS] = {[OFFSET] = offset.seconds};
 
     split_into_fields(sql_timestamp_days(ms) + sql_timestamp_days(time), sql_timestamp_time(time), values);
-    for (int i = 0; i < pattern->n; i++) {
-        const struct item *item = &pattern->v[i];
-
+    each (item, *pattern) {
         if (item->style == OPENING || item->style == CLOSING)
             continue;
         if (item->style == LITERAL)

@@ -37,8 +37,8 @@ static void move_to_table(struct once_aggregate *a)
         a->sorted = once_prepare(d, "SELECT packed FROM t%d ORDER BY packed", t);
     }
     once_fetch(d, a->clear);
-    for (int i = 0; i < a->values.n; i++)
-        insert_value(a, a->values.v[i]);
+    each_value (value, a->values)
+        insert_value(a, value);
     forget_values(a);
     a->is_in_table = true;
 }
@@ -118,7 +118,7 @@ static struct sql_value find_percentile(struct once_aggregate *a)
 void once_aggregate_init(struct once_aggregate *a, struct once_query *q, const struct once_call *call)
 {
     *a = (struct once_aggregate){.query = q, .call = *call};
-    a->arguments = arena_alloc(q->arena, (size_t)call->arguments.n * sizeof(*a->arguments));
+    a->arguments = arena_array(q->arena, *a->arguments, call->arguments.n);
     bytes_init(&a->state, q->o->heap);
     arena_init(&a->arena, q->o->heap, SIZE_MAX);
     q->standard.has_aggregates = true;

@@ -2,7 +2,6 @@
 #include "sql/types/calendar.h"
 #include "sql/types/decimal.h"
 #include <math.h>
-#include <sys/param.h>
 
 #define NO_VALUE ((struct once_bounds){.min = INT64_MAX, .max = INT64_MIN, .has_list = true})
 
@@ -20,8 +19,8 @@ static const struct sql_value *find_constant(const struct sql_scope *scope, cons
 
 static void intersect(struct once_bounds *b, struct once_bounds other)
 {
-    b->min = MAX(b->min, other.min);
-    b->max = MIN(b->max, other.max);
+    b->min = max(b->min, other.min);
+    b->max = min(b->max, other.max);
     if (other.has_list && (!b->has_list || other.list.n < b->list.n))
         b->list = other.list;
     b->has_list |= other.has_list;
@@ -29,8 +28,8 @@ static void intersect(struct once_bounds *b, struct once_bounds other)
 
 static void unite(struct arena *a, struct once_bounds *b, struct once_bounds other)
 {
-    b->min = MIN(b->min, other.min);
-    b->max = MAX(b->max, other.max);
+    b->min = min(b->min, other.min);
+    b->max = max(b->max, other.max);
     b->has_list &= other.has_list;
     for (int i = 0; b->has_list && i < other.list.n; i++)
         *vector_add(a, &b->list) = other.list.v[i];

@@ -303,11 +303,11 @@ static void list_tables(struct sql_table_cache *cache, const struct sql_sources 
     arena_reset(a);
     map_init(&cache->tables_by_name, cache->heap, seed);
     map_init(&cache->tables_by_file, cache->heap, seed);
-    for (int i = 0; i < sources->n; i++) {
-        if (!sources->v[i]->is_table)
+    each_value (source, *sources) {
+        if (!source->is_table)
             continue;
 
-        struct sql_source *table = sql_source_copy(a, sources->v[i]);
+        struct sql_source *table = sql_source_copy(a, source);
 
         saved.len = 0;
         sql_source_save(&(struct json){.out = &saved}, NULL, table);
@@ -322,8 +322,7 @@ static bool end_unneeded_copies(struct sql_table_cache *cache)
 {
     bool is_done = true;
 
-    for (int i = 0; i < cache->copies.n; i++) {
-        struct once_copy *c = cache->copies.v[i];
+    each_value (c, cache->copies) {
         const bool is_declared = map_get(&cache->tables_by_file, c->file_name);
 
         if (c->users == 0 && cache->asked_ms - c->used_ms > (is_declared ? UNUSED_MAX_MS : 0))
@@ -338,8 +337,8 @@ static bool is_file_needed(struct sql_table_cache *cache, const char *file)
     const struct slice name = slice_head(SLICE(file), NAME_LEN);
     struct stat status;
 
-    for (int i = 0; i < cache->copies.n; i++)
-        if (slice_eq(cache->copies.v[i]->file_name, name))
+    each_value (copy, cache->copies)
+        if (slice_eq(copy->file_name, name))
             return true;
     return map_get(&cache->tables_by_file, name) &&
            (fstatat(dirfd(cache->directory), file, &status, 0) != 0 ||
@@ -434,10 +433,10 @@ void sql_table_cache_drop(struct sql_table_cache *cache)
         return;
     for (int i = 0; i < cache->copies.n; i++)
         end_copy(cache->copies.v[i]);
-    for (int i = 0; i < cache->copies.n; i++)
-        pthread_join(cache->copies.v[i]->thread, NULL);
-    for (int i = 0; i < cache->copies.n; i++)
-        free_copy(cache->copies.v[i]);
+    each_value (copy, cache->copies)
+        pthread_join(copy->thread, NULL);
+    each_value (copy, cache->copies)
+        free_copy(copy);
     vector_drop(cache->heap, &cache->copies);
     map_drop(&cache->tables_by_name);
     map_drop(&cache->tables_by_file);

@@ -3,7 +3,6 @@
 #include "sql/once/follower.h"
 #include "base/check.h"
 #include "sql/once/cache.h"
-#include <sys/param.h>
 
 enum {
     CHECK_INTERVAL_MS = 1000,
@@ -90,7 +89,7 @@ static bool adopt_ranges(struct follower *f, const struct once_ranges *now)
 
         if (now->v[i].start > read->start)
             once_latest_trim(&c->file.latest, &now->v[i]);
-        *read = (struct sql_range){i, now->v[i].start, MAX(read->end, now->v[i].start)};
+        *read = (struct sql_range){i, now->v[i].start, max(read->end, now->v[i].start)};
         f->checked.v[i] = now->v[i];
         f->n_behind += read->end < now->v[i].end;
     }
@@ -310,7 +309,7 @@ void *once_follow_topic(void *copy)
     memset(is_used, true, (size_t)c->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS);
     f.decoder = sql_decoder_new(heap, c->cluster, c->source, is_used);
     (void)sql_decoder_watch(f.decoder, NULL);
-    f.row = heap_alloc(heap, n_slots * sizeof(*f.row));
+    f.row = heap_array(heap, *f.row, n_slots);
     arena_init(&f.arena, heap, SIZE_MAX);
     arena_init(&f.scratch, heap, SIZE_MAX);
     open_file(&f);

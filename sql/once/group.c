@@ -45,8 +45,8 @@ static void open_group(struct group *g, struct slice key, int64_t time)
     g->first_time = time;
     g->step.key.len = 0;
     bytes_add(&g->step.key, key.p, key.len);
-    for (int i = 0; i < g->aggregates.n; i++)
-        once_aggregate_clear(&g->aggregates.v[i].own);
+    each (aggregate, g->aggregates)
+        once_aggregate_clear(&aggregate->own);
     if (g->clear_seen)
         once_fetch(&g->step.query->database, g->clear_seen);
 }
@@ -78,8 +78,8 @@ static struct slice close_group(struct group *g)
     struct once_step *s = &g->step;
     struct once_query *q = s->query;
 
-    for (int i = 0; i < g->aggregates.n; i++)
-        q->row[g->aggregates.v[i].slot] = once_aggregate_result(&g->aggregates.v[i].own);
+    each (aggregate, g->aggregates)
+        q->row[aggregate->slot] = once_aggregate_result(&aggregate->own);
     arena_take(&s->values, &q->context.scratch);
     if (g->gap_ms > 0) {
         q->row[s->slots.v[g->keys.n]] = SQL_INTEGER_VALUE(SQL_BIGINT, g->first_time);
@@ -125,8 +125,8 @@ static void stop_group(struct once_step *s)
 {
     struct group *g = (struct group *)s;
 
-    for (int i = 0; i < g->aggregates.n; i++)
-        once_aggregate_drop(&g->aggregates.v[i].own);
+    each (aggregate, g->aggregates)
+        once_aggregate_drop(&aggregate->own);
 }
 
 struct once_step *once_group_new(struct once_step *input, const struct once_terms *keys, int64_t gap_ms,
@@ -172,7 +172,7 @@ int once_group_add(struct once_step *s, const struct once_call *call)
 
     once_aggregate_init(&a->own, q, call);
     a->slot = once_slot_new(q, s, call->bound->type);
-    for (int i = 0; i < call->arguments.n; i++)
-        once_add_term(s, &s->terms, &call->arguments.v[i]);
+    each (argument, call->arguments)
+        once_add_term(s, &s->terms, argument);
     return a->slot;
 }

@@ -1,6 +1,5 @@
 /* A join stores its right input in a table with an index of keys and times, and searches that for each row of its left input. */
 #include "sql/once/scan.h"
-#include <sys/param.h>
 
 struct join {
     struct once_step step;
@@ -26,7 +25,7 @@ static int64_t count_streamed(const struct once_step *s)
     if (s->kind->hides_inputs)
         return s->kind == &once_scan ? once_scan_count_streamed(s) : 0;
     int64_t left = count_streamed(s->left.step), right = count_streamed(s->right.step);
-    return MAX(left, right);
+    return max(left, right);
 }
 
 /* The larger stream becomes the left input, where LIMIT can end it. */
@@ -114,8 +113,8 @@ static void begin_search(struct join *j)
         once_bind(&j->step.query->database, j->search, 1, bytes_slice(&j->step.key));
     else
         sqlite3_bind_null(j->search, 1);
-    sqlite3_bind_int64(j->search, 2, MAX(time, INT64_MIN + within->before_ms) - within->before_ms);
-    sqlite3_bind_int64(j->search, 3, MIN(time, INT64_MAX - within->after_ms) + within->after_ms);
+    sqlite3_bind_int64(j->search, 2, max(time, INT64_MIN + within->before_ms) - within->before_ms);
+    sqlite3_bind_int64(j->search, 3, min(time, INT64_MAX - within->after_ms) + within->after_ms);
     j->state = SEARCHES;
     j->has_partner = false;
 }
@@ -140,8 +139,8 @@ static bool next_partner(struct join *j)
 
 static void set_nulls(struct once_query *q, const struct once_slots *slots)
 {
-    for (int i = 0; i < slots->n; i++)
-        q->row[slots->v[i]] = SQL_NULL_VALUE;
+    each_value (slot, *slots)
+        q->row[slot] = SQL_NULL_VALUE;
 }
 
 static bool next_joined(struct once_step *s)

@@ -256,12 +256,12 @@ static void add_sort_keys(struct over *o, const struct once_terms *terms, struct
     struct once_query *q = o->step.query;
     struct once_step *sort = o->step.left.step, *compute = sort->left.step;
 
-    for (int i = 0; i < terms->n; i++) {
-        struct once_term key = once_slot_term(q, once_slot_new(q, compute, once_term_type(&terms->v[i])));
+    each (term, *terms) {
+        struct once_term key = once_slot_term(q, once_slot_new(q, compute, once_term_type(term)));
 
-        key.is_descending = terms->v[i].is_descending;
-        key.null_is_largest = terms->v[i].null_is_largest;
-        once_add_term(compute, &compute->terms, &terms->v[i]);
+        key.is_descending = term->is_descending;
+        key.null_is_largest = term->null_is_largest;
+        once_add_term(compute, &compute->terms, term);
         once_add_term(sort, &sort->left.keys, &key);
         once_add_term(&o->step, &o->step.left.keys, &key);
         *vector_add(q->arena, out) = key;
@@ -288,8 +288,8 @@ struct once_step *once_over_new(struct once_step *input, const struct sql_node *
         add_sort_keys(o, partition, &o->partition);
         add_sort_keys(o, order, &o->order);
     }
-    for (int i = 0; i < call->arguments.n; i++)
-        once_add_term(&o->step, &o->step.left.keys, &call->arguments.v[i]);
+    each (argument, call->arguments)
+        once_add_term(&o->step, &o->step.left.keys, argument);
     once_slot_new(q, &o->step,
                   call->bound                     ? call->bound->type
                   : o->function->kind == SQL_NULL ? once_term_type(&call->arguments.v[0])

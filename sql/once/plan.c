@@ -142,9 +142,7 @@ static bool plan_items(struct once_block *b, struct once_step *compute, struct o
     struct once_term term;
 
     b->clause = (struct once_clause){.is_grouped = b->group, .has_over = true, .has_table_functions = true};
-    for (int i = 0; i < b->items.n; i++) {
-        const struct sql_item *item = &b->items.v[i];
-
+    each (item, b->items) {
         if (!once_compile(b, item->value, &term))
             return false;
         const struct sql_type *type = once_term_type(&term);
@@ -169,8 +167,7 @@ static void combine_column(struct once_step *s, const struct once_term *term, st
 static bool compile_order(struct once_block *b, const struct once_relation *result, struct once_terms *keys)
 {
     b->clause.has_aliases = true;
-    for (int i = 0; i < b->select->order_by.n; i++) {
-        const struct sql_order_term *order = &b->select->order_by.v[i];
+    each (order, b->select->order_by) {
         struct once_term *key = vector_add(b->at.query->arena, keys);
         int item = -1;
 

@@ -49,8 +49,8 @@ static bool split_conditions(struct once_block *b, const struct sql_node *node, 
     if (!node)
         return true;
     if (node->kind == SQL_NODE_AND) {
-        for (int i = 0; i < node->operands.n; i++)
-            if (!split_conditions(b, node->operands.v[i], out))
+        each_value (operand, node->operands)
+            if (!split_conditions(b, operand, out))
                 return false;
         return true;
     }
@@ -165,8 +165,7 @@ static bool add_query(struct once_block *b, struct once_setting at, const struct
     if (!once_plan(at, select, &result))
         return false;
     m->step = result.step;
-    for (int i = 0; i < result.columns.n; i++) {
-        struct sql_scope_column column = result.columns.v[i];
+    each_value (column, result.columns) {
         enum sql_kind kind = column.field.type->kind;
 
         column.qualifier = m->qualifier;
@@ -218,8 +217,8 @@ static int find_connected(const struct once_step *joined, const struct members *
                           const struct conditions *conditions)
 {
     for (int i = 0; waiting->n > 1 && i < waiting->n; i++)
-        for (int k = 0; k < conditions->n; k++)
-            if (find_stored_side(&conditions->v[k], joined, waiting->v[i].step) >= 0)
+        each (condition, *conditions)
+            if (find_stored_side(condition, joined, waiting->v[i].step) >= 0)
                 return i;
     return 0;
 }

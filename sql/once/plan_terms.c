@@ -16,8 +16,8 @@ static void add_subquery(const struct once_setting *at, struct once_term *term, 
     term->is_correlated |= s->sought.is_correlated;
     for (int i = 0; i < s->sought.reads.n; i++)
         add_read(at, term, s->sought.reads.v[i]);
-    for (int i = 0; i < s->parameters.n; i++)
-        add_read(at, term, s->parameters.v[i]);
+    each_value (parameter, s->parameters)
+        add_read(at, term, parameter);
 }
 
 struct once_term once_make_term(const struct once_setting *at, const struct sql_expression *x)
@@ -145,8 +145,8 @@ static int plan_subquery(struct once_block *b, const struct sql_node *node)
     if (node->kind == SQL_NODE_IN_QUERY && (!once_compile(b, node->operands.v[0], &s->sought) ||
                                             !once_unify(&b->at, &s->sought, &s->column, node->place)))
         return -1;
-    for (int i = 0; i < s->parameters.n; i++)
-        if (!check_grouped(b, s->parameters.v[i], node->place))
+    each_value (parameter, s->parameters)
+        if (!check_grouped(b, parameter, node->place))
             return -1;
     if (!once_is_correlated(s->step))
         s->parameters.n = 0; /* the expressions that read them were left out */
@@ -198,8 +198,8 @@ static int plan_aggregate(struct once_block *b, const struct sql_node *node, str
     b->clause = (struct once_clause){0};
     if (!bind_call(b, node, call))
         return -1;
-    for (int i = 0; i < call->arguments.n; i++)
-        if (!check_argument(b, &call->arguments.v[i], node->place))
+    each (argument, call->arguments)
+        if (!check_argument(b, argument, node->place))
             return -1;
     return once_group_add(b->group, call);
 }

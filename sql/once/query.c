@@ -19,7 +19,7 @@ static bool open_query(struct once_query *q, const struct sql_select *select, st
     if (!once_plan((struct once_setting){.query = q, .error = e}, select, plan))
         return false;
 
-    struct sql_result_column *columns = arena_alloc(q->arena, (size_t)plan->columns.n * sizeof(*columns));
+    struct sql_result_column *columns = arena_array(q->arena, struct sql_result_column, plan->columns.n);
     size_t size = 0;
     for (int i = 0; i < plan->columns.n; i++) {
         const struct sql_scope_column *column = &plan->columns.v[i];
@@ -38,9 +38,7 @@ static bool open_query(struct once_query *q, const struct sql_select *select, st
 
 static void close_query(struct once_query *q)
 {
-    for (int i = 0; i < q->steps.n; i++) {
-        struct once_step *s = q->steps.v[i];
-
+    each_value (s, q->steps) {
         if (s->kind->stop)
             s->kind->stop(s);
         arena_drop(&s->values);
@@ -81,10 +79,10 @@ static bool gather_row(struct once_query *q, const struct once_relation *plan, s
 
 static void send_rows(struct once_query *q, const struct once_relation *plan, const struct sql_result *result)
 {
-    struct sql_value *values = arena_alloc(q->arena, (size_t)plan->columns.n * sizeof(*values));
+    struct sql_value *values = arena_array(q->arena, struct sql_value, plan->columns.n);
     struct sql_output *output = q->o->output;
 
-    q->row = arena_alloc(q->arena, (size_t)q->slots.n * sizeof(*q->row));
+    q->row = arena_array(q->arena, *q->row, q->slots.n);
     output->begin(output, result);
     once_start(plan->step);
     while (once_next(plan->step) && once_goes_on(q) && gather_row(q, plan, values))

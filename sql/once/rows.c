@@ -1,6 +1,5 @@
 /* The steps that need only one row at a time. */
 #include "sql/once/step.h"
-#include <sys/param.h>
 
 /* ---- SELECT without FROM ---- */
 
@@ -73,8 +72,7 @@ struct explode {
 static struct sql_value call_table_function(struct explode *x, const struct once_call *call)
 {
     struct once_query *q = x->step.query;
-    struct sql_value *arguments = arena_alloc(&x->arena, (size_t)call->arguments.n * sizeof(*arguments)),
-                     array;
+    struct sql_value *arguments = arena_array(&x->arena, struct sql_value, call->arguments.n), array;
     struct sql_error e;
 
     for (int i = 0; i < call->arguments.n; i++)
@@ -96,11 +94,11 @@ static bool next_exploded(struct once_step *s)
         if (!once_next(s->left.step))
             return false;
         arena_reset(&x->arena);
-        x->arrays = arena_alloc(&x->arena, (size_t)x->calls.n * sizeof(*x->arrays));
+        x->arrays = arena_array(&x->arena, *x->arrays, x->calls.n);
         x->index = x->length = 0;
         for (int i = 0; i < x->calls.n; i++) {
             x->arrays[i] = call_table_function(x, &x->calls.v[i]);
-            x->length = MAX(x->length, x->arrays[i].items.n);
+            x->length = max(x->length, x->arrays[i].items.n);
         }
     }
     for (int i = 0; i < x->calls.n; i++)
@@ -131,8 +129,8 @@ struct once_step *once_explode_new(struct once_query *q)
 int once_explode_add(struct once_step *s, const struct once_call *call)
 {
     *vector_add(s->query->arena, &((struct explode *)s)->calls) = *call;
-    for (int i = 0; i < call->arguments.n; i++)
-        once_add_term(s, &s->terms, &call->arguments.v[i]);
+    each (argument, call->arguments)
+        once_add_term(s, &s->terms, argument);
     return once_slot_new(s->query, s, call->bound->type->element);
 }
 

@@ -5,7 +5,6 @@
 #include "sql/once/latest.h"
 #include "sql/once/topic.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum {
     WAIT_MS = 50,
@@ -74,7 +73,7 @@ struct once_step *once_scan_new(struct once_query *q, const struct sql_source *s
     int first_slot = q->slots.n, first_column = scope->columns.n;
 
     s->source = source;
-    s->bounds = arena_alloc(q->arena, (size_t)sql_source_slots(source) * sizeof(*s->bounds));
+    s->bounds = arena_array(q->arena, *s->bounds, sql_source_slots(source));
     s->pseudo_bounds = s->bounds + source->columns.n;
     for (int i = 0; i < sql_source_slots(source); i++) {
         int pseudo = i - source->columns.n;
@@ -152,13 +151,13 @@ static void complete_scan(struct once_step *step)
     struct scan *s = (struct scan *)step;
     struct once_query *q = step->query;
 
-    for (int i = 0; i < step->slots.n; i++)
-        if (q->slots.v[step->slots.v[i]].is_needed)
-            *vector_add(q->arena, &s->needed) = step->slots.v[i];
+    each_value (slot, step->slots)
+        if (q->slots.v[slot].is_needed)
+            *vector_add(q->arena, &s->needed) = slot;
     s->has_keys = s->source->is_table && !s->source->is_undeclared && list_keys(s);
-    for (int i = 0; i < q->topics.n; i++)
-        if (strcmp(q->topics.v[i]->name, s->source->topic) == 0)
-            s->topic = q->topics.v[i];
+    each_value (topic, q->topics)
+        if (strcmp(topic->name, s->source->topic) == 0)
+            s->topic = topic;
     if (!s->topic) {
         s->topic = *vector_add(q->arena, &q->topics) = arena_alloc(q->arena, sizeof(*s->topic));
         s->topic->name = s->source->topic;
@@ -196,8 +195,7 @@ static bool narrow_ranges(struct scan *s, struct sql_error *e)
 {
     struct once_query *q = s->step.query;
     const struct once_bounds *offset = &s->pseudo_bounds[SQL_ROWOFFSET];
-    int64_t time = s->pseudo_bounds[SQL_ROWTIME].min,
-            *by_time = arena_alloc(q->arena, (size_t)s->ranges.n * sizeof(*by_time));
+    int64_t time = s->pseudo_bounds[SQL_ROWTIME].min, *by_time = arena_array(q->arena, *by_time, s->ranges.n);
 
     if (time > 0 && !sql_cluster_find_offsets(q->o->cluster, s->topic->name, s->ranges.n, time, by_time, e))
         return false;
@@ -206,9 +204,9 @@ static bool narrow_ranges(struct scan *s, struct sql_error *e)
 
         if (by_time[i] < 0 || !allows(&s->pseudo_bounds[SQL_ROWPARTITION], i))
             r->start = r->end;
-        r->start = MIN(r->end, MAX(r->start, MAX(by_time[i], offset->min)));
+        r->start = min(r->end, max(r->start, max(by_time[i], offset->min)));
         if (offset->max < r->end)
-            r->end = MAX(r->start, offset->max + 1);
+            r->end = max(r->start, offset->max + 1);
     }
     return true;
 }
@@ -240,7 +238,7 @@ static struct once_ranges cover_scans(struct arena *a, const struct once_topic *
             if (r->start == r->end)
                 *r = one;
             else if (one.start < one.end)
-                *r = (struct sql_range){p, MIN(r->start, one.start), MAX(r->end, one.end)};
+                *r = (struct sql_range){p, min(r->start, one.start), max(r->end, one.end)};
         }
     }
     return all;
@@ -252,14 +250,14 @@ static bool begin_topic(struct once_query *q, struct once_topic *t, struct sql_e
 
     if (!once_ranges_find(q->o->cluster, q->arena, t->name, &all, e))
         return false;
-    for (int i = 0; i < t->scans.n; i++) {
-        t->scans.v[i]->ranges = once_ranges_copy(q->arena, &all);
-        if (!narrow_ranges(t->scans.v[i], e))
+    each_value (scan, t->scans) {
+        scan->ranges = once_ranges_copy(q->arena, &all);
+        if (!narrow_ranges(scan, e))
             return false;
-        create_decoder(t->scans.v[i]);
+        create_decoder(scan);
     }
     all = cover_scans(q->arena, t);
-    q->progress.total += MIN(once_ranges_size(&all), INT64_MAX - q->progress.total);
+    q->progress.total += min(once_ranges_size(&all), INT64_MAX - q->progress.total);
     return true;
 }
 
@@ -317,12 +315,10 @@ static void report_losses(struct once_query *q, const struct once_topic *t)
 
 void once_scans_end(struct once_query *q)
 {
-    for (int i = 0; i < q->topics.n; i++) {
-        const struct once_topic *t = q->topics.v[i];
-
-        for (int k = 0; k < t->scans.n; k++) {
-            sql_decoder_drop(t->scans.v[k]->decoder);
-            once_copy_release(t->scans.v[k]->copy);
+    each_value (t, q->topics) {
+        each_value (scan, t->scans) {
+            sql_decoder_drop(scan->decoder);
+            once_copy_release(scan->copy);
         }
         report_losses(q, t);
     }
@@ -415,22 +411,23 @@ static void cut_slice(struct scan *s)
 
     for (struct sql_range *r = s->unread.v; r < s->unread.v + s->unread.n; r++) {
         if (r->start < r->end) {
-            low = MIN(low, r->start);
-            high = MAX(high, r->end);
+            low = min(low, r->start);
+            high = max(high, r->end);
             partitions++;
         }
     }
     ASSERT(partitions > 0); /* once_scan_has_slice() */
     if (s->slice_bytes < GROWING_SLICE_BYTES_MAX && s->slice_width < INT64_MAX / SLICE_GROWTH)
         s->slice_width *= SLICE_GROWTH;
-    s->slice_width = MIN(high - low, MAX(s->slice_width, howmany(FIRST_SLICE_RECORDS, partitions)));
+    s->slice_width =
+        min(high - low, max(s->slice_width, divide_rounding_up(FIRST_SLICE_RECORDS, partitions)));
     s->slice_bytes = 0;
 
     int64_t border = s->is_descending ? high - s->slice_width : low + s->slice_width;
     for (int32_t i = 0; i < s->unread.n; i++) {
         struct sql_range below = s->unread.v[i], above = below;
 
-        below.end = above.start = MAX(below.start, MIN(below.end, border));
+        below.end = above.start = max(below.start, min(below.end, border));
         s->ranges.v[i] = s->is_descending ? above : below;
         s->unread.v[i] = s->is_descending ? below : above;
     }
@@ -501,13 +498,13 @@ static void store_topic(struct scan *s)
     struct sql_record record;
 
     t->is_stored = true;
-    for (int i = 0; i < t->scans.n; i++)
-        create_table(t->scans.v[i]);
+    each_value (scan, t->scans)
+        create_table(scan);
     for (open_reader(s, &all); read_record(s, &record);) {
         bool is_counted = false;
 
-        for (int i = 0; i < t->scans.n; i++)
-            store_record(t->scans.v[i], &record, &is_counted);
+        each_value (scan, t->scans)
+            store_record(scan, &record, &is_counted);
     }
 }
 
@@ -529,7 +526,7 @@ static bool begin_next_search(struct scan *s)
                              *end = &s->pseudo_bounds[SQL_WINDOWEND];
     const struct sql_window *window = &s->source->window;
     int64_t first_start = window->kind != SQL_WINDOW_SESSION && end->min > 0
-                              ? MAX(start->min, end->min - window->size_ms)
+                              ? max(start->min, end->min - window->size_ms)
                               : start->min;
 
     if (s->next_key == s->keys.n)
@@ -537,7 +534,7 @@ static bool begin_next_search(struct scan *s)
     struct slice key = s->keys.v[s->next_key];
     while (s->next_key < s->keys.n && slice_eq(key, s->keys.v[s->next_key]))
         s->next_key++;
-    set_search_key(s, key, MIN(start->max, end->max), INT64_MAX);
+    set_search_key(s, key, min(start->max, end->max), INT64_MAX);
     s->last_key = arena_copy(s->step.query->arena, bytes_slice(&s->step.key));
     set_search_key(s, key, first_start, INT64_MIN);
     return true;

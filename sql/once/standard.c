@@ -53,7 +53,7 @@ unsigned once_rules_of_reads(const struct once_query *q, const struct once_term 
 static struct sql_value evaluate_without(struct once_query *q, enum sql_ksql_rule rule,
                                          const struct once_term *term, struct arena *a)
 {
-    struct sql_value *own = arena_alloc(a, (size_t)term->reads.n * sizeof(*own)), value;
+    struct sql_value *own = arena_array(a, struct sql_value, term->reads.n), value;
     const struct arena scratch = q->context.scratch;
     struct sql_error ignored;
 

@@ -1,6 +1,5 @@
 #include "sql/once/step.h"
 #include "sql/once/standard.h"
-#include <sys/param.h>
 
 enum {
     PROGRESS_INTERVAL_MS = 100,
@@ -41,8 +40,8 @@ bool once_slots_have(const struct once_slots *slots, int slot)
 
 struct once_slots once_need_slots(struct once_query *q, struct once_slots slots)
 {
-    for (int i = 0; i < slots.n; i++)
-        q->slots.v[slots.v[i]].is_needed = true;
+    each (slot, slots)
+        q->slots.v[*slot].is_needed = true;
     return slots;
 }
 
@@ -88,9 +87,7 @@ bool once_provides(const struct once_step *s, const struct once_term *term)
 static void need_term(struct once_query *q, const struct once_term *term)
 {
     once_need_slots(q, term->reads);
-    for (int i = 0; i < term->subqueries.n; i++) {
-        struct once_subquery *subquery = term->subqueries.v[i];
-
+    each_value (subquery, term->subqueries) {
         if (subquery->is_complete)
             continue;
         subquery->is_complete = true;
@@ -104,9 +101,9 @@ static void find_carried(const struct once_step *s, const struct once_step *from
 {
     if (!from)
         return;
-    for (int i = 0; i < from->slots.n; i++)
-        if (s->query->slots.v[from->slots.v[i]].is_needed && !once_slots_have(&s->slots, from->slots.v[i]))
-            *vector_add(s->query->arena, out) = from->slots.v[i];
+    each_value (slot, from->slots)
+        if (s->query->slots.v[slot].is_needed && !once_slots_have(&s->slots, slot))
+            *vector_add(s->query->arena, out) = slot;
     if (!from->kind->hides_inputs) {
         find_carried(s, from->left.step, out);
         find_carried(s, from->right.step, out);
@@ -123,8 +120,8 @@ static void complete_input(struct once_step *s, struct once_input *input)
         input->step->kind != &once_single_row)
         input->step = once_store_new(input->step);
     find_carried(s, input->step, &input->carried);
-    for (int i = 0; i < input->keys.n; i++)
-        need_term(s->query, &input->keys.v[i]);
+    each (key, input->keys)
+        need_term(s->query, key);
     once_complete(input->step);
 }
 
@@ -132,8 +129,8 @@ void once_complete(struct once_step *s)
 {
     if (s->kind->complete)
         s->kind->complete(s);
-    for (int i = 0; i < s->terms.n; i++)
-        need_term(s->query, &s->terms.v[i]);
+    each (term, s->terms)
+        need_term(s->query, term);
     complete_input(s, &s->left);
     complete_input(s, &s->right);
 }
@@ -217,7 +214,7 @@ struct once_database *once_database(struct once_query *q)
 
     if (d->connection || d->has_failed)
         return d;
-    once_database_open(d, SORTS_KIB / MAX(1, q->n_sorts));
+    once_database_open(d, SORTS_KIB / max(1, q->n_sorts));
     if (!d->has_failed && once_database_check(d, once_register_inputs(d->connection)))
         sqlite3_progress_handler(d->connection, INSTRUCTIONS_PER_TICK, on_progress, q);
     return d;
@@ -302,15 +299,14 @@ int64_t once_row_time(const struct once_query *q, const struct once_slots *times
 
     for (int i = 0; i < times->n; i++)
         if (q->row[times->v[i]].kind != SQL_NULL)
-            latest = MAX(latest, q->row[times->v[i]].integer);
+            latest = max(latest, q->row[times->v[i]].integer);
     return latest;
 }
 
 bool once_pack_key(struct once_step *s, const struct once_terms *keys)
 {
     s->key.len = 0;
-    for (int i = 0; i < keys->n; i++) {
-        const struct once_term *term = &keys->v[i];
+    each (term, *keys) {
         size_t start = s->key.len;
         struct sql_value value;
         bool ok = once_evaluate(s->query, term, &s->values, &value);

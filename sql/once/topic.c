@@ -1,5 +1,4 @@
 #include "sql/once/topic.h"
-#include <sys/param.h>
 
 bool once_ranges_find(struct sql_cluster *c, struct arena *a, const char *topic, struct once_ranges *out,
                       struct sql_error *e)
@@ -15,9 +14,9 @@ bool once_ranges_find(struct sql_cluster *c, struct arena *a, const char *topic,
     if (!sql_cluster_find_offsets(c, topic, n, SQL_LAST_STABLE, ends, e) ||
         !sql_cluster_find_offsets(c, topic, n, SQL_LOG_START, starts, e))
         return false;
-    *out = (struct once_ranges){arena_alloc(a, (size_t)n * sizeof(*out->v)), n};
+    *out = (struct once_ranges){arena_array(a, *out->v, n), n};
     for (int32_t i = 0; i < n; i++)
-        out->v[i] = (struct sql_range){i, MAX(0, starts[i]), MAX(0, MAX(starts[i], ends[i]))};
+        out->v[i] = (struct sql_range){i, max(0, starts[i]), max(0, max(starts[i], ends[i]))};
     return true;
 }
 
@@ -32,8 +31,8 @@ int64_t once_ranges_size(const struct once_ranges *ranges)
 {
     int64_t size = 0;
 
-    for (int32_t i = 0; i < ranges->n; i++)
-        size += MIN(ranges->v[i].end - ranges->v[i].start, INT64_MAX - size);
+    each (range, *ranges)
+        size += min(range->end - range->start, INT64_MAX - size);
     return size;
 }
 

@@ -77,8 +77,8 @@ bool sql_is_insert_query(const struct sql_definition *d)
 
 bool sql_definition_feeds(const struct sql_definition *writer, const struct sql_definition *reader)
 {
-    for (int i = 0; i < reader->inputs.n; i++)
-        if (strcmp(reader->inputs.v[i]->topic, writer->sink->topic) == 0)
+    each_value (input, reader->inputs)
+        if (strcmp(input->topic, writer->sink->topic) == 0)
             return true;
     return false;
 }
@@ -206,24 +206,24 @@ void sql_definition_save(struct json *j, const char *name, const struct sql_defi
     json_str(j, "creator", d->creator);
     json_str(j, "creatorHost", d->creator_host);
     json_open(j, "types", '{');
-    for (int i = 0; i < d->types.n; i++)
-        json_str(j, d->types.v[i].name, sql_type_text(&a, d->types.v[i].type));
+    each (type, d->types)
+        json_str(j, type->name, sql_type_text(&a, type->type));
     json_close(j, '}');
     json_open(j, "inputs", '[');
-    for (int i = 0; i < d->inputs.n; i++)
-        sql_source_save(j, NULL, d->inputs.v[i]);
+    each_value (input, d->inputs)
+        sql_source_save(j, NULL, input);
     json_close(j, ']');
     sql_source_save(j, "sink", d->sink);
     json_open(j, "settings", '{');
-    for (int i = 0; i < d->settings.n; i++)
-        json_str(j, d->settings.v[i].name, d->settings.v[i].value);
+    each (setting, d->settings)
+        json_str(j, setting->name, setting->value);
     json_close(j, '}');
     json_open(j, "starts", '[');
-    for (int i = 0; i < d->starts.n; i++) {
+    each (start, d->starts) {
         json_open(j, NULL, '[');
-        json_int(j, NULL, d->starts.v[i].input);
-        json_int(j, NULL, d->starts.v[i].at.partition);
-        json_int(j, NULL, d->starts.v[i].at.offset);
+        json_int(j, NULL, start->input);
+        json_int(j, NULL, start->at.partition);
+        json_int(j, NULL, start->at.offset);
         json_close(j, ']');
     }
     json_close(j, ']');

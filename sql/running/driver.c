@@ -98,7 +98,7 @@ static bool load_cause(struct sql_driver *d, struct sql_cache *rows, struct sql_
     record->has_unreadable_headers = sql_state_take_number(&s, &rest);
     record->n_headers = sql_state_take_below(&s, &rest, rest.len / SQL_NUMBER_BYTES);
 
-    struct sql_header *headers = arena_alloc(s.context->arena, record->n_headers * sizeof(*headers));
+    struct sql_header *headers = arena_array(s.context->arena, struct sql_header, record->n_headers);
 
     for (int i = 0; i < record->n_headers; i++) {
         headers[i].name = sql_state_take_slice(&s, &rest);

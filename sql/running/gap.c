@@ -10,7 +10,6 @@
 #include "base/text/text.h"
 #include "sql/running/sink.h"
 #include <inttypes.h>
-#include <sys/param.h>
 
 #define GAPS_KEY     "#gaps"
 #define RESULTS_KEY  "#results"
@@ -54,8 +53,8 @@ static void add_to_hash(struct gap *g, struct slice bytes)
 /* Sets a flag for each partition that no longer has the last record which the query has read there. */
 static bool compare_last_records(struct gap *g, const struct input *in, bool *differs, struct sql_error *e)
 {
-    const int n = MIN(in->positions->n, in->ends.n);
-    struct sql_range *ranges = arena_alloc(g->arena, n * sizeof(*ranges));
+    const int n = min(in->positions->n, in->ends.n);
+    struct sql_range *ranges = arena_array(g->arena, struct sql_range, n);
     struct sql_record record;
     enum sql_read read = SQL_READ_FAILED;
 
@@ -92,7 +91,7 @@ static struct sql_position pass_partition(struct gap *g, const struct input *in,
 {
     const struct sql_position old =
         i < in->positions->n ? in->positions->v[i] : (struct sql_position){.last_offset = -1};
-    const int64_t next = MAX(in->starts.v[i], MIN(old.next_offset, in->ends.v[i]));
+    const int64_t next = max(in->starts.v[i], min(old.next_offset, in->ends.v[i]));
 
     if (differs || next < old.next_offset)
         add_to_hash(g, SLICE(arena_printf(g->arena, "partition %d has changed", i)));
@@ -120,7 +119,7 @@ static struct sql_position pass_partition(struct gap *g, const struct input *in,
 /* Adds the input's losses to the gap, and fills in the rest of `in`. */
 static bool find_losses(struct gap *g, struct input *in, struct sql_error *e)
 {
-    bool *differs = arena_alloc(g->arena, in->positions->n * sizeof(*differs));
+    bool *differs = arena_array(g->arena, bool, in->positions->n);
 
     if (in->positions->n == 0)
         return true;
@@ -129,8 +128,7 @@ static bool find_losses(struct gap *g, struct input *in, struct sql_error *e)
     if (in->starts.n == 0)
         return sql_fail(e, "the topic %s was deleted. Once it is created again, the query says how to go on",
                         in->topic);
-    in->ends =
-        (struct sql_offsets){.v = arena_alloc(g->arena, in->starts.n * sizeof(int64_t)), .n = in->starts.n};
+    in->ends = (struct sql_offsets){.v = arena_array(g->arena, int64_t, in->starts.n), .n = in->starts.n};
     if (!sql_cluster_find_offsets(g->cluster, in->topic, in->ends.n, SQL_LAST_STABLE, in->ends.v, e) ||
         !compare_last_records(g, in, differs, e))
         return false;
@@ -224,7 +222,7 @@ static bool find_lost_tombstones(struct sql_store *s, struct arena *a, int input
 
         if (!load_number(s, a, arena_printf(a, ACCEPTED_KEY, input, range.partition), &accepted, e))
             return false;
-        range.start = MAX(range.start, accepted);
+        range.start = max(range.start, accepted);
         if (!sql_cluster_has_all_offsets(s->cluster, topic, range, &has_all, e))
             return false;
         if (!has_all)
@@ -266,7 +264,7 @@ static bool accept_tombstones(struct sql_store *s, struct arena *a, int input, c
 {
     if (!in->may_lack_tombstones && !in->is_new)
         return true;
-    for (int i = 0; i < MAX(in->ends.n, in->positions->n); i++)
+    for (int i = 0; i < max(in->ends.n, in->positions->n); i++)
         if (!put_number(s, a, arena_printf(a, ACCEPTED_KEY, input, i),
                         in->is_new || i >= in->ends.n ? 0 : in->ends.v[i], e))
             return false;
@@ -359,10 +357,10 @@ static void add_to_name(struct gap *g, const struct input *in, struct uuid id)
 {
     add_to_hash(g, in->is_new ? slice_of(id.b, sizeof(id.b))
                               : SLICE(arena_printf(g->arena, "%d partitions remain",
-                                                   MIN(in->behind.n, in->positions->n))));
-    for (int i = 0; i < in->positions->n; i++)
-        add_to_hash(g, SLICE(arena_printf(g->arena, "%" PRId64 " %" PRIx64, in->positions->v[i].next_offset,
-                                          in->positions->v[i].last_hash)));
+                                                   min(in->behind.n, in->positions->n))));
+    each (position, *in->positions)
+        add_to_hash(g, SLICE(arena_printf(g->arena, "%" PRId64 " %" PRIx64, position->next_offset,
+                                          position->last_hash)));
 }
 
 /* Invariant 2. */
@@ -381,9 +379,9 @@ static bool accept_gap(struct sql_gap_check *c, const struct gap *g, const struc
             return false;
         c->positions[i] = inputs[i].behind;
     }
-    for (int i = 0; i < g->losses.n; i++)
+    each_value (loss, g->losses)
         sql_processing_log_add(c->log, SQL_PROBLEM_GAP, NULL,
-                               arena_printf(c->arena, "%s: %s", accepted, g->losses.v[i]));
+                               arena_printf(c->arena, "%s: %s", accepted, loss));
     c->accepted =
         c->accepted ? arena_printf(c->arena, "%s. Before that, %.*s", newest, ACCEPTED_BYTES_MAX, c->accepted)
                     : newest;
@@ -397,7 +395,7 @@ static bool accept_gap(struct sql_gap_check *c, const struct gap *g, const struc
 bool sql_gap_settle(struct sql_gap_check *c, struct sql_error *e)
 {
     const struct sql_definition *d = c->log->query;
-    struct input *inputs = arena_alloc(c->arena, d->inputs.n * sizeof(*inputs));
+    struct input *inputs = arena_array(c->arena, struct input, d->inputs.n);
     struct gap g = {.cluster = c->store->cluster, .arena = c->arena};
 
     if (!sql_store_get(c->store, c->arena, GAPS_KEY, &c->accepted, e))

@@ -57,7 +57,7 @@ static struct query *run_queries(const struct file *f, struct sql_error *e)
         for (struct query *q = f->v; q < f->v + f->n; q++) {
             if (sql_cluster_monotonic_ms(c) >= q->step_due_ms && !step_query(f, q, e))
                 return q;
-            due_ms = q->step_due_ms < due_ms ? q->step_due_ms : due_ms;
+            due_ms = min(q->step_due_ms, due_ms);
         }
     } while (sql_cluster_sleep_until(c, due_ms));
     sql_fail_interrupted(e);
@@ -97,7 +97,7 @@ bool sql_tasks_run(const struct sql_runner *r, const struct sql_definition *cons
     if (n < 1)
         return true;
 
-    const struct file f = {r, heap_alloc(r->heap, n * sizeof(*f.v)), n};
+    const struct file f = {r, heap_array(r->heap, *f.v, n), n};
     const struct sql_task_options options = {.owner = sql_owner_new(r->cluster),
                                              .reporter = sql_reporter_new(r->heap, r->cluster, r->service_id),
                                              .needs_empty_sink = true};

@@ -65,7 +65,7 @@ uint64_t sql_record_hash(const struct sql_record *record)
 static void update_partition(struct partition *p)
 {
     struct input *in = p->input;
-    const size_t share = INPUT_BYTES / in->partitions.n, limit = share < QUEUE_BYTES ? share : QUEUE_BYTES;
+    const size_t share = INPUT_BYTES / in->partitions.n, limit = min(share, QUEUE_BYTES);
     const bool is_awaited = !p->first && p->fetched < p->end;
 
     in->n_awaited += is_awaited - p->is_awaited;
@@ -124,7 +124,7 @@ static void add_partition(struct sql_merge *m, struct input *in, struct sql_posi
 
     *p = (struct partition){
         .input = in, .number = in->partitions.n, .position = position, .fetched = position.next_offset};
-    p->row = arena_alloc(&m->arena, sql_source_slots(in->source) * sizeof(*p->row));
+    p->row = arena_array(&m->arena, *p->row, sql_source_slots(in->source));
     p->merged =
         (struct sql_merged){.arrival = {.input = in->index, .row = p->row}, .topic = in->source->topic};
     arena_init(&p->arena, m->heap, SIZE_MAX);
@@ -133,7 +133,7 @@ static void add_partition(struct sql_merge *m, struct input *in, struct sql_posi
 
 static bool replace_reader(struct sql_merge *m, struct input *in, struct sql_error *e)
 {
-    struct sql_range *ranges = arena_alloc(&m->scratch, in->partitions.n * sizeof(*ranges));
+    struct sql_range *ranges = arena_array(&m->scratch, struct sql_range, in->partitions.n);
 
     for (int i = 0; i < in->partitions.n; i++)
         ranges[i] = (struct sql_range){i, in->partitions.v[i]->fetched, SQL_NO_END};
@@ -145,8 +145,8 @@ static bool replace_reader(struct sql_merge *m, struct input *in, struct sql_err
     sql_reader_close(in->reader);
     in->reader = reader;
     in->n_read = in->partitions.n;
-    for (int i = 0; i < in->partitions.n; i++)
-        in->partitions.v[i]->is_paused = false;
+    each_value (partition, in->partitions)
+        partition->is_paused = false;
     return true;
 }
 
@@ -173,8 +173,8 @@ static bool find_partitions(struct sql_merge *m, struct input *in, struct sql_er
 
 static bool has_reached_goal(const struct input *in)
 {
-    for (int i = 0; i < in->partitions.n; i++)
-        if (in->partitions.v[i]->position.next_offset < in->partitions.v[i]->goal)
+    each_value (partition, in->partitions)
+        if (partition->position.next_offset < partition->goal)
             return false;
     return true;
 }
@@ -186,8 +186,8 @@ static void renew_goal(struct input *in, int64_t asked_ms)
         return;
     in->complete_ms = in->goal_ms;
     in->goal_ms = asked_ms;
-    for (int i = 0; i < in->partitions.n; i++)
-        in->partitions.v[i]->goal = in->partitions.v[i]->end;
+    each_value (partition, in->partitions)
+        partition->goal = partition->end;
 }
 
 int64_t sql_merge_complete_ms(const struct sql_merge *m, int input)
@@ -203,13 +203,13 @@ static bool find_ends(struct sql_merge *m, struct sql_error *e)
     arena_reset(&m->scratch);
 
     const int64_t asked_ms = sql_cluster_wall_ms(m->cluster);
-    int64_t **ends = arena_alloc(&m->scratch, m->n_inputs * sizeof(*ends));
+    int64_t **ends = arena_array(&m->scratch, int64_t *, m->n_inputs);
 
     for (int is_table = 0; is_table <= 1; is_table++)
         for (struct input *in = m->inputs; in < m->inputs + m->n_inputs; in++) {
             if (in->source->is_table != is_table)
                 continue;
-            ends[in->index] = arena_alloc(&m->scratch, in->n_read * sizeof(**ends));
+            ends[in->index] = arena_array(&m->scratch, **ends, in->n_read);
             if (!sql_cluster_find_offsets(m->cluster, in->source->topic, in->n_read, SQL_LAST_STABLE,
                                           ends[in->index], e))
                 return false;
@@ -218,7 +218,7 @@ static bool find_ends(struct sql_merge *m, struct sql_error *e)
         for (int k = 0; k < m->inputs[i].n_read; k++) {
             struct partition *p = m->inputs[i].partitions.v[k];
 
-            p->end = ends[i][k] > p->fetched ? ends[i][k] : p->fetched;
+            p->end = max(ends[i][k], p->fetched);
             update_partition(p);
         }
         renew_goal(&m->inputs[i], asked_ms);
@@ -238,8 +238,8 @@ struct sql_positions sql_merge_positions(const struct sql_merge *m, struct arena
 {
     struct sql_positions positions = {0};
 
-    for (int i = 0; i < m->inputs[input].partitions.n; i++)
-        *vector_add(a, &positions) = m->inputs[input].partitions.v[i]->position;
+    each_value (partition, m->inputs[input].partitions)
+        *vector_add(a, &positions) = partition->position;
     return positions;
 }
 
@@ -248,11 +248,8 @@ int64_t sql_merge_lag(const struct sql_merge *m)
     int64_t lag = 0;
 
     for (int i = 0; i < m->n_inputs; i++)
-        for (int k = 0; k < m->inputs[i].partitions.n; k++) {
-            const struct partition *p = m->inputs[i].partitions.v[k];
-
+        each_value (p, m->inputs[i].partitions)
             lag += p->end > p->position.next_offset ? p->end - p->position.next_offset : 0;
-        }
     return lag;
 }
 
@@ -405,7 +402,7 @@ struct sql_merge *sql_merge_open(struct sql_cluster *c, const struct sql_plan *p
     *m = (struct sql_merge){.heap = plan->context->heap, .cluster = c, .n_inputs = plan->inputs.n};
     arena_init(&m->arena, m->heap, SIZE_MAX);
     arena_init(&m->scratch, m->heap, SIZE_MAX);
-    m->inputs = arena_alloc(&m->arena, m->n_inputs * sizeof(*m->inputs));
+    m->inputs = arena_array(&m->arena, *m->inputs, m->n_inputs);
     for (int i = 0; i < m->n_inputs; i++) {
         const struct sql_input *planned = &plan->inputs.v[i];
 
@@ -428,10 +425,10 @@ void sql_merge_close(struct sql_merge *m)
     if (!m)
         return;
     for (struct input *in = m->inputs; in < m->inputs + m->n_inputs; in++) {
-        for (int i = 0; i < in->partitions.n; i++) {
-            while (in->partitions.v[i]->first)
-                dequeue(m, in->partitions.v[i]);
-            arena_drop(&in->partitions.v[i]->arena);
+        each (partition, in->partitions) {
+            while ((*partition)->first)
+                dequeue(m, *partition);
+            arena_drop(&(*partition)->arena);
         }
         sql_reader_close(in->reader);
         sql_decoder_drop(in->decoder);

@@ -50,8 +50,8 @@ void sql_processing_log_add(struct sql_processing_log *log, enum sql_problem pro
 {
     const int64_t now_ms = sql_cluster_monotonic_ms(log->cluster);
 
-    for (int i = 0; i < log->query->inputs.n; i++)
-        if (strcmp(log->query->inputs.v[i]->topic, log->topic) == 0)
+    each_value (input, log->query->inputs)
+        if (strcmp(input->topic, log->topic) == 0)
             return; /* the line could cause the next one, for ever */
     if (now_ms >= log->period_end_ms) {
         log->period_end_ms = now_ms + PERIOD_MS;

@@ -149,7 +149,7 @@ static bool find_starts(struct push *p, const struct properties *settings, struc
     const struct sql_steps *steps = plan->steps;
     const bool hides_old_rows = steps->reads_table && p->driver.runner->hides_old_rows;
     const bool skips_table = hides_old_rows && steps->joins.n == 0 && !steps->is_grouped && !steps->where;
-    struct sql_offsets *ends = arena_alloc(&p->arena, plan->inputs.n * sizeof(*ends));
+    struct sql_offsets *ends = arena_array(&p->arena, struct sql_offsets, plan->inputs.n);
 
     for (int i = 0; i < plan->inputs.n; i++) {
         const struct sql_source *source = plan->inputs.v[i].source;
@@ -169,7 +169,7 @@ static bool find_starts(struct push *p, const struct properties *settings, struc
 
 static bool open_push(struct push *p, const struct properties *settings, struct sql_error *e)
 {
-    struct sql_positions *starts = arena_alloc(&p->arena, p->driver.plan->inputs.n * sizeof(*starts));
+    struct sql_positions *starts = arena_array(&p->arena, struct sql_positions, p->driver.plan->inputs.n);
 
     if (!find_starts(p, settings, starts, e))
         return false;

@@ -1,7 +1,6 @@
 /* Turns changes into records that their topic accepts. */
 #include "sql/running/sink.h"
 #include "base/text/text.h"
-#include <sys/param.h>
 
 enum {
     DEFAULT_BATCH_BYTES = 1048588, /* Kafka's */
@@ -79,7 +78,7 @@ static bool match_columns(struct sql_sink *s, struct sql_error *e)
         is_same &= sql_type_equal(from->v[i].field.type, to->v[i].field.type);
     }
     if (!is_same)
-        s->values = arena_alloc(plan->context->arena, to->n * sizeof(*s->values));
+        s->values = arena_array(plan->context->arena, *s->values, to->n);
     return fits || sql_fail(e, "the query's columns don't fit those of %s", s->source->name);
 }
 
@@ -169,7 +168,7 @@ static const char *find_refusal(const struct sql_sink *s, const struct sql_recor
 static void fit_time(const struct sql_sink *s, struct sql_record *r)
 {
     const int64_t now_ms = s->driver->plan->context->now_ms;
-    const int64_t oldest_ms = MAX(now_ms - s->before_ms_max + MIN(s->before_ms_max / 2, DELIVERY_MS), 0);
+    const int64_t oldest_ms = max(now_ms - s->before_ms_max + min(s->before_ms_max / 2, DELIVERY_MS), 0);
 
     if (r->timestamp < oldest_ms) {
         r->timestamp = oldest_ms;

@@ -372,8 +372,7 @@ static bool apply_record(struct restore *r, const struct sql_record *record, str
         if (!slice_starts_with(record->value, VERSION " "))
             return sql_fail(e, "a newer version of weir has written the topic %s; use that version",
                             r->store->topic);
-        snprintf(r->checkpoint.text, sizeof(r->checkpoint.text), "%.*s", (int)record->value.len,
-                 record->value.p);
+        snprintf(r->checkpoint.text, sizeof(r->checkpoint.text), "%.*s", STR(record->value));
         r->checkpoint_offset = record->offset;
         return true;
     }

@@ -389,10 +389,10 @@ static bool open_inputs(struct sql_task *t, const struct sql_definition *first, 
 {
     struct run *run = t->run;
     const int n = t->definition->inputs.n;
-    struct sql_positions *starts = arena_alloc(&t->scratch, n * sizeof(*starts));
+    struct sql_positions *starts = arena_array(&t->scratch, struct sql_positions, n);
 
-    run->saved = arena_alloc(&run->arena, n * sizeof(*run->saved));
-    run->topic_ids = arena_alloc(&run->arena, n * sizeof(*run->topic_ids));
+    run->saved = arena_array(&run->arena, *run->saved, n);
+    run->topic_ids = arena_array(&run->arena, *run->topic_ids, n);
     for (int i = 0; i < n; i++) {
         if (!sql_positions_load(&t->store, &t->scratch, i, &starts[i], e))
             return false;

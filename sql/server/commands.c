@@ -62,7 +62,7 @@ void sql_commands_add(struct sql_commands *all, const struct sql_command *comman
     pthread_mutex_lock(&all->lock);
     const int earlier = find_entry(all, entry.principal, entry.id);
     if (earlier >= 0 || all->n == COMMANDS_MAX)
-        remove_entry(all, earlier >= 0 ? earlier : 0);
+        remove_entry(all, max(earlier, 0));
     *vector_add(all->heap, all) = entry;
     pthread_mutex_unlock(&all->lock);
 }

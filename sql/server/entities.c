@@ -79,8 +79,8 @@ static void write_fields(struct json *j, const struct sql_columns *columns, enum
 {
     write_window(j, window);
     json_open(j, "fields", '[');
-    for (int i = 0; i < columns->n; i++)
-        write_column(j, &columns->v[i]);
+    each (column, *columns)
+        write_column(j, column);
     json_close(j, ']');
 }
 
@@ -127,14 +127,14 @@ static void write_queries(const struct sql_entity *x, const char *name,
                           const struct sql_stored_queries *queries)
 {
     json_open(x->json, name, '[');
-    for (int i = 0; i < queries->n; i++) {
-        const struct sql_definition *d = queries->v[i].definition;
+    each (query, *queries) {
+        const struct sql_definition *d = query->definition;
 
         json_open(x->json, NULL, '{');
         write_statement(x, "queryString", d->text);
         write_array_of_one(x->json, "sinks", d->sink->name);
         write_array_of_one(x->json, "sinkKafkaTopics", d->sink->topic);
-        write_query_state(x, &queries->v[i]);
+        write_query_state(x, query);
         json_close(x->json, '}');
     }
     json_close(x->json, ']');
@@ -144,15 +144,15 @@ static void write_plan(struct json *j, const struct sql_explanation *plan, const
 {
     write_fields(j, &plan->columns, plan->sink ? plan->sink->window.kind : SQL_WINDOW_NONE);
     json_open(j, "sources", '[');
-    for (int i = 0; i < plan->inputs.n; i++)
-        json_str(j, NULL, plan->inputs.v[i]->name);
+    each_value (input, plan->inputs)
+        json_str(j, NULL, input->name);
     json_close(j, ']');
     write_array_of_one(j, "sinks", plan->sink ? plan->sink->name : NULL);
     json_str(j, "topology", "");
     json_str(j, "executionPlan", plan->steps ?: "");
     json_open(j, "overriddenProperties", '{');
-    for (int i = 0; i < settings->n; i++)
-        json_str(j, settings->v[i].name, settings->v[i].value);
+    each (setting, *settings)
+        json_str(j, setting->name, setting->value);
     json_close(j, '}');
     write_empty_array(j, "tasksMetadata");
 }
@@ -222,8 +222,8 @@ static void write_source_details(const struct sql_entity *x, const struct sql_so
     write_statement(x, "statement", info->stored.text);
     json_str(j, "creator", info->stored.creator);
     json_open(j, "sourceConstraints", '[');
-    for (int i = 0; i < info->readers.n; i++)
-        json_str(j, NULL, info->readers.v[i].definition->sink->name);
+    each (reader, info->readers)
+        json_str(j, NULL, reader->definition->sink->name);
     json_close(j, ']');
     json_str(j, "statistics", "");
     json_str(j, "errorStats", "");
@@ -316,9 +316,7 @@ static void list_topics(const struct sql_entity *x)
 
     json_str(j, "@type", "kafka_topics");
     json_open(j, "topics", '[');
-    for (int i = 0; i < x->outcome->topics.n; i++) {
-        const struct sql_topic *topic = &x->outcome->topics.v[i];
-
+    each (topic, x->outcome->topics) {
         json_open(j, NULL, '{');
         json_str(j, "name", topic->name);
         json_open(j, "replicaInfo", '[');
@@ -334,8 +332,8 @@ static void list_types(const struct sql_entity *x)
 {
     json_str(x->json, "@type", "type_list");
     json_open(x->json, "types", '{');
-    for (int i = 0; i < x->outcome->types.n; i++)
-        write_schema(x->json, x->outcome->types.v[i].name, x->outcome->types.v[i].type);
+    each (type, x->outcome->types)
+        write_schema(x->json, type->name, type->type);
     json_close(x->json, '}');
 }
 
@@ -347,10 +345,10 @@ static void list_names_and_values(const struct sql_entity *x)
 
     json_str(j, "@type", name);
     json_open(j, name, '[');
-    for (int i = 0; i < x->outcome->properties.n; i++) {
+    each (property, x->outcome->properties) {
         json_open(j, NULL, '{');
-        json_str(j, "name", x->outcome->properties.v[i].name);
-        json_str(j, "value", x->outcome->properties.v[i].value);
+        json_str(j, "name", property->name);
+        json_str(j, "value", property->value);
         if (are_settings)
             json_str(j, "scope", "KSQL");
         json_close(j, '}');

@@ -88,9 +88,9 @@ static void write_entity(struct script *s, const struct sql_entity *x)
         write_change(s->job, x);
     json_str(j, "statementText", sql_rest_statement_text(x->arena, x->statement->text));
     json_open(j, "warnings", '[');
-    for (int i = 0; i < s->warnings.n; i++) {
+    each_value (warning, s->warnings) {
         json_open(j, NULL, '{');
-        json_str(j, "message", s->warnings.v[i]);
+        json_str(j, "message", warning);
         json_close(j, '}');
     }
     json_close(j, ']');
@@ -99,8 +99,8 @@ static void write_entity(struct script *s, const struct sql_entity *x)
 
 static bool names_queries(const struct sql_outcome *outcome)
 {
-    for (int i = 0; i < outcome->sources.n; i++)
-        if (outcome->sources.v[i].readers.n + outcome->sources.v[i].writers.n > 0)
+    each (source, outcome->sources)
+        if (source->readers.n + source->writers.n > 0)
             return true;
     return outcome->queries.n > 0;
 }

@@ -43,7 +43,7 @@ static void accept_login(struct login *l)
 {
     struct http_request *r = l->turn.request;
 
-    l->done(r, arena_printf(&r->arena, "User:%.*s", (int)l->given.user.len, l->given.user.p));
+    l->done(r, arena_printf(&r->arena, "User:%.*s", STR(l->given.user)));
 }
 
 static void refuse_login(struct timer *timer)

@@ -90,7 +90,7 @@ static void move_to_job(struct response *r)
         if (r->notices.len > 0)
             json_text(&(struct json){.out = &r->header, .comma = true}, "warning", bytes_slice(&r->notices));
         bytes_printf(out, r->layout->has_envelopes ? "%s{\"header\":{%.*s}}%s" : "%s{%.*s}%s",
-                     r->layout->first, (int)r->header.len, r->header.p, r->layout->after_each);
+                     r->layout->first, STR(r->header), r->layout->after_each);
         r->header.len = r->notices.len = 0;
     }
     bytes_add(out, r->rows.p, r->rows.len);

@@ -9,7 +9,7 @@
 const char *sql_rest_statement_text(struct arena *a, struct slice text)
 {
     text = slice_trim(text);
-    return arena_printf(a, "%.*s;", (int)text.len, text.p);
+    return arena_printf(a, "%.*s;", STR(text));
 }
 
 static const char *message_with_place(struct arena *a, const struct sql_error *e, struct slice text)

@@ -171,13 +171,10 @@ static bool add_acls(struct image *image, struct free_list *fl, struct arena *a,
 {
     uint64_t count = 0;
 
-    for (int i = 0; i < acls->resources.n; i++) {
-        const struct DescribeAclsResponse_DescribeAclsResource *resource = &acls->resources.v[i];
-
+    each (resource, acls->resources) {
         if (resource->resource_type != RES_TOPIC && resource->resource_type != RES_CLUSTER)
             continue;
-        for (int k = 0; k < resource->acls.n; k++) {
-            const struct DescribeAclsResponse_AclDescription *acl = &resource->acls.v[k];
+        each (acl, resource->acls) {
             struct meta_record record = {.type = RECORD_ACL,
                                          .acl = {.resource_type = resource->resource_type,
                                                  .resource_name = resource->resource_name,

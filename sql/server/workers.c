@@ -485,8 +485,8 @@ void sql_job_flush(struct sql_job *job)
         send_output(j);
     if (j->has_lost_client)
         sql_cluster_set_interrupted(job->cluster, true);
-    for (int i = 0; i < j->read_topics.n; i++)
-        if (!sql_job_has_right(job, SQL_RIGHT_READ, j->read_topics.v[i], &j->reason))
+    each_value (read_topic, j->read_topics)
+        if (!sql_job_has_right(job, SQL_RIGHT_READ, read_topic, &j->reason))
             sql_cluster_set_interrupted(job->cluster, true);
 }
 

@@ -79,8 +79,8 @@ static void keep_places(struct plan *p, struct heap *heap, const struct sql_assi
     struct map by_query;
 
     map_init(&by_query, heap, 0);
-    for (int i = 0; i < last->placements.n; i++)
-        map_put(&by_query, SLICE(last->placements.v[i].query), &last->placements.v[i]);
+    each (placement, last->placements)
+        map_put(&by_query, SLICE(placement->query), placement);
     for (int i = 0; i < p->n; i++) {
         const struct sql_placement *old = map_get(&by_query, SLICE(p->placements[i].query));
 
@@ -163,20 +163,19 @@ static void add_seats(struct plan *p, struct arena *a, const struct sql_assignme
                       const struct sql_servers *members)
 {
     for (int is_prompt = 0; is_prompt <= 1 && p->seats.n == 0; is_prompt++)
-        for (int i = 0; i < members->n; i++)
-            if (members->v[i].is_prompt == is_prompt)
-                *vector_add(a, &p->seats) = (struct seat){.server = &members->v[i], .has_joined = true};
+        each (member, *members)
+            if (member->is_prompt == is_prompt)
+                *vector_add(a, &p->seats) = (struct seat){.server = member, .has_joined = true};
     for (struct seat *s = p->seats.v; s < p->seats.v + p->seats.n; s++)
-        for (int i = 0; i < last->members.n; i++)
-            s->has_joined &= strcmp(last->members.v[i], s->server->id) != 0;
+        each_value (member, last->members)
+            s->has_joined &= strcmp(member, s->server->id) != 0;
 }
 
 struct sql_assignment sql_assign_queries(struct arena *a, const struct sql_assignment *last,
                                          const struct sql_servers *members, const char *const *queries, int n)
 {
-    struct plan p = {.placements = arena_alloc(a, n * sizeof(*p.placements)),
-                     .owners = arena_alloc(a, n * sizeof(*p.owners)),
-                     .n = n};
+    struct plan p = {
+        .placements = arena_array(a, *p.placements, n), .owners = arena_array(a, *p.owners, n), .n = n};
     struct sql_assignment next = {0};
     bool is_sticky = true;
 
@@ -184,9 +183,9 @@ struct sql_assignment sql_assign_queries(struct arena *a, const struct sql_assig
         return next;
     add_seats(&p, a, last, members);
     qsort(p.seats.v, p.seats.n, sizeof(*p.seats.v), compare_seats);
-    for (int i = 0; i < p.seats.n; i++) {
-        *vector_add(a, &next.members) = p.seats.v[i].server->id;
-        is_sticky &= sql_member_is_sticky(p.seats.v[i].server->id);
+    each (seat, p.seats) {
+        *vector_add(a, &next.members) = seat->server->id;
+        is_sticky &= sql_member_is_sticky(seat->server->id);
     }
     for (int i = 0; i < n; i++)
         p.placements[i].query = queries[i];
@@ -210,15 +209,15 @@ void sql_assignment_save(struct bytes *out, const struct sql_assignment *assignm
     json_open(&j, NULL, '{');
     json_int(&j, "version", VERSION);
     json_open(&j, "members", '[');
-    for (int i = 0; i < assignment->members.n; i++)
-        json_str(&j, NULL, assignment->members.v[i]);
+    each_value (member, assignment->members)
+        json_str(&j, NULL, member);
     json_close(&j, ']');
     json_open(&j, "queries", '[');
-    for (int i = 0; i < assignment->placements.n; i++) {
+    each (placement, assignment->placements) {
         json_open(&j, NULL, '[');
-        json_str(&j, NULL, assignment->placements.v[i].query);
-        json_str(&j, NULL, assignment->placements.v[i].member);
-        json_str(&j, NULL, assignment->placements.v[i].home);
+        json_str(&j, NULL, placement->query);
+        json_str(&j, NULL, placement->member);
+        json_str(&j, NULL, placement->home);
         json_close(&j, ']');
     }
     json_close(&j, ']');

@@ -104,9 +104,9 @@ bool sql_board_read(struct sql_board *b, struct arena *a, struct sql_assignment 
 
 static bool is_writer(const struct sql_assignment *assignment, const char *member_id)
 {
-    for (int i = 0; i < assignment->members.n; i++)
-        if (sql_member_is_sticky(assignment->members.v[i]))
-            return strcmp(assignment->members.v[i], member_id) == 0;
+    each_value (member, assignment->members)
+        if (sql_member_is_sticky(member))
+            return strcmp(member, member_id) == 0;
     return false;
 }
 

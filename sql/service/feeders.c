@@ -25,7 +25,7 @@ struct sql_feeders sql_feeders_find(struct arena *a, const struct sql_catalog_im
     struct sql_feeders feeders = {0};
 
     if (d->inputs.n > 1)
-        add_feeders(a, image, d, arena_alloc(a, image->queries.n * sizeof(bool)), &feeders);
+        add_feeders(a, image, d, arena_array(a, bool, image->queries.n), &feeders);
     return feeders;
 }
 

@@ -28,8 +28,8 @@ const char *sql_member_name(struct arena *a, const struct sql_server *server)
 
 bool sql_members_have(const struct sql_servers *members, struct slice id)
 {
-    for (int i = 0; i < members->n; i++)
-        if (slice_is(id, members->v[i].id))
+    each (member, *members)
+        if (slice_is(id, member->id))
             return true;
     return false;
 }
@@ -42,8 +42,8 @@ bool sql_members_list(struct sql_cluster *c, struct arena *a, const char *group,
     *out = (struct sql_servers){0};
     if (!sql_group_list_members(c, group, a, &names, e))
         return false;
-    for (int i = 0; i < names.n; i++) {
-        struct slice rest = SLICE(names.v[i]), kind, id;
+    each_value (name, names) {
+        struct slice rest = SLICE(name), kind, id;
 
         if (slice_cut(&rest, '/', &kind) && (slice_is(kind, "server") || slice_is(kind, "prompt")) &&
             slice_cut(&rest, '/', &id) && !sql_members_have(out, id))

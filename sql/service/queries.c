@@ -20,9 +20,9 @@ static bool find_positions(struct sql_cluster *c, struct arena *a, const struct 
 
         if (!sql_cluster_list_offsets(c, a, d->inputs.v[i]->topic, SQL_LOG_START, &starts, e))
             return false;
-        for (int k = 0; k < d->starts.n; k++)
-            if (d->starts.v[k].input == i && d->starts.v[k].at.partition < starts.n)
-                starts.sum += d->starts.v[k].at.offset - starts.v[d->starts.v[k].at.partition];
+        each (start, d->starts)
+            if (start->input == i && start->at.partition < starts.n)
+                starts.sum += start->at.offset - starts.v[start->at.partition];
         *vector_add(a, &report->inputs) = (struct sql_report_input){d->inputs.v[i]->topic, starts.sum};
     }
     return true;

@@ -54,8 +54,8 @@ static bool *find_own_queries(struct sql_service *s, const struct sql_assignment
 {
     const struct sql_catalog_image *image = get_image(s);
     const int n = image->queries.n;
-    const char **names = arena_alloc(&s->scratch, n * sizeof(*names));
-    bool *is_own = arena_alloc(&s->scratch, n * sizeof(*is_own));
+    const char **names = arena_array(&s->scratch, const char *, n);
+    bool *is_own = arena_array(&s->scratch, bool, n);
 
     for (int i = 0; i < n; i++)
         names[i] = image->queries.v[i].definition->state_topic;
@@ -120,8 +120,8 @@ static bool start_workers(struct sql_service *s, const bool *is_wanted, struct s
 
         if (!is_wanted[i])
             continue;
-        for (int k = 0; k < s->workers.n; k++)
-            ASSERT(strcmp(s->workers.v[k]->definition->state_topic, state_topic) != 0);
+        each_value (worker, s->workers)
+            ASSERT(strcmp(worker->definition->state_topic, state_topic) != 0);
 
         const struct sql_feeders feeders =
             sql_feeders_find(&s->scratch, image, image->queries.v[i].definition);
@@ -226,8 +226,8 @@ static void *run_service(void *arg)
     } while (sql_cluster_sleep_until(s->cluster,
                                      sql_cluster_monotonic_ms(s->cluster) + (ok ? ROUND_MS : RETRY_MS)));
 
-    for (int i = 0; i < s->workers.n; i++)
-        sql_cluster_set_interrupted(s->workers.v[i]->cluster, true);
+    each_value (worker, s->workers)
+        sql_cluster_set_interrupted(worker->cluster, true);
     while (s->workers.n > 0)
         remove_worker(s, s->workers.n - 1, SQL_QUERY_STAYS);
     sql_group_leave(s->membership);

@@ -18,8 +18,8 @@ static bool has_server(const struct sql_servers *servers, const char *name)
 
 static bool has_topic(const struct sql_topics *topics, const char *name)
 {
-    for (int i = 0; i < topics->n; i++)
-        if (strcmp(topics->v[i].name, name) == 0)
+    each (topic, *topics)
+        if (strcmp(topic->name, name) == 0)
             return true;
     return false;
 }

@@ -160,8 +160,8 @@ static bool find_slots(struct sql_run *r, const struct sql_source *target, struc
 {
     const struct sql_names *names = &r->statement->names;
 
-    for (int i = 0; i < names->n; i++)
-        if (!add_named_slot(r, target, names->v[i], slots))
+    each_value (name, *names)
+        if (!add_named_slot(r, target, name, slots))
             return false;
     for (int i = 0, keys = 0; names->n == 0 && i < target->columns.n; i++) {
         const struct sql_column *column = &target->columns.v[i];
@@ -192,7 +192,7 @@ static bool encode_row(struct insert *in, const struct sql_source *target, struc
                        const struct slots *slots, const struct sql_nodes *row)
 {
     const int n = target->columns.n;
-    struct sql_value *values = arena_alloc(&in->context.scratch, (n + 1) * sizeof(*values));
+    struct sql_value *values = arena_array(&in->context.scratch, struct sql_value, n + 1);
 
     for (int i = 0; i < row->n; i++) {
         const struct sql_type *type = slots->v[i] < n ? target->columns.v[slots->v[i]].field.type : NULL;
@@ -211,7 +211,7 @@ static bool encode_json_row(struct insert *in, const struct sql_source *target, 
     struct arena *a = &in->context.scratch;
     const int n = target->columns.n;
     const struct doc *row = doc_parse(a, text, &(struct doc_options){.allows_nul = true}, NULL);
-    struct sql_value *values = arena_alloc(a, (n + 1) * sizeof(*values));
+    struct sql_value *values = arena_array(a, struct sql_value, n + 1);
     struct slots slots = {0};
 
     if (!doc_is(row, DOC_OBJECT))
@@ -356,8 +356,8 @@ static bool add_plain_row(struct insert *in, const struct sql_value *values, str
 
 static bool add_field(struct insert *in, const char *name, const struct sql_type *type, struct sql_error *e)
 {
-    for (int i = 0; i < in->fields.n; i++)
-        if (strcasecmp(in->fields.v[i].name, name) == 0)
+    each (field, in->fields)
+        if (strcasecmp(field->name, name) == 0)
             return sql_fail(e, "the column %s is named twice", name);
     *vector_add(in->run->arena, &in->fields) = (struct sql_field){.name = name, .type = type};
     return in->fields.n <= COLUMNS_MAX || sql_fail(e, "an INSERT may have at most %d columns", COLUMNS_MAX);
@@ -374,7 +374,7 @@ static bool encode_plain(struct insert *in)
     for (int i = 0; ok && i < s->names.n; i++)
         ok = add_field(in, s->names.v[i].written ? s->names.v[i].written : s->names.v[i].text, NULL, r->e);
     for (int i = 0; ok && i < s->rows.n; i++) {
-        struct sql_value *values = arena_alloc(&in->context.scratch, s->names.n * sizeof(*values));
+        struct sql_value *values = arena_array(&in->context.scratch, struct sql_value, s->names.n);
 
         ok = check_count(r, &s->rows.v[i], s->names.n);
         for (int k = 0; ok && k < s->names.n; k++) {

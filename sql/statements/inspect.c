@@ -27,8 +27,8 @@ static bool add_query(struct sql_run *r, struct sql_stored_queries *list,
 
 static bool has_creating_query(const struct sql_source_info *info)
 {
-    for (int i = 0; i < info->writers.n; i++)
-        if (!sql_is_insert_query(info->writers.v[i].definition))
+    each (writer, info->writers)
+        if (!sql_is_insert_query(writer->definition))
             return true;
     return false;
 }

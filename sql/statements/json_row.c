@@ -101,7 +101,7 @@ static bool read_number(const struct doc *given, const struct sql_type *type, st
 static bool read_array(struct arena *a, const struct doc *given, const struct sql_type *type,
                        struct sql_value *out)
 {
-    struct sql_value *elements = arena_alloc(a, (size_t)given->n * sizeof(*elements));
+    struct sql_value *elements = arena_array(a, struct sql_value, given->n);
 
     for (int i = 0; i < given->n; i++)
         if (!sql_json_value(a, &given->v[i], type->element, &elements[i]))
@@ -128,7 +128,7 @@ static bool read_map(struct arena *a, const struct doc *given, const struct sql_
 static bool read_struct(struct arena *a, const struct doc *given, const struct sql_type *type,
                         struct sql_value *out)
 {
-    struct sql_value *fields = arena_alloc(a, (size_t)type->fields.n * sizeof(*fields));
+    struct sql_value *fields = arena_array(a, struct sql_value, type->fields.n);
 
     for (int i = 0; i < given->n; i++) {
         const struct sql_name name = sql_json_name(a, given->v[i].name);

@@ -31,9 +31,9 @@ bool sql_describe_topic(struct sql_run *r, const char *name, struct sql_topic *o
     *out = (struct sql_topic){.name = name};
     if (!sql_check_right(r, SQL_RIGHT_DESCRIBE, name) || !sql_list_topics(r))
         return false;
-    for (int i = 0; i < r->topics.n; i++)
-        if (strcmp(r->topics.v[i].name, name) == 0)
-            *out = r->topics.v[i];
+    each (topic, r->topics)
+        if (strcmp(topic->name, name) == 0)
+            *out = *topic;
     return true;
 }
 

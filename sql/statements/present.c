@@ -52,8 +52,8 @@ static struct sql_value list_ids(struct sql_run *r, const struct sql_stored_quer
 {
     const char *list = "";
 
-    for (int i = 0; i < queries->n; i++)
-        list = join(r, list, queries->v[i].definition->id);
+    each (query, *queries)
+        list = join(r, list, query->definition->id);
     return text(list);
 }
 
@@ -64,8 +64,7 @@ static bool present_sources(struct sql_run *r, bool are_tables)
     begin(r,
           arena_printf(r->arena, "%s topic key_format value_format window", are_tables ? "table" : "stream"),
           " #partitions #replicas timestamp read_by written_by creator statement");
-    for (int i = 0; i < r->outcome->sources.n; i++) {
-        const struct sql_source_info *info = &r->outcome->sources.v[i];
+    each (info, r->outcome->sources) {
         const struct sql_source *s = info->stored.source;
 
         ROW(r, text(s->name), text(s->topic), text(sql_serde_name(s->key.kind)),
@@ -88,12 +87,9 @@ static const char *describe_part(struct sql_run *r, const struct sql_column *col
 static bool present_columns(struct sql_run *r, const struct sql_source *source)
 {
     begin(r, "column type part", "");
-    for (int i = 0; i < source->columns.n; i++) {
-        const struct sql_column *column = &source->columns.v[i];
-
+    each (column, source->columns)
         ROW(r, text(column->field.name), text(sql_type_text(r->arena, column->field.type)),
             text(describe_part(r, column, source->is_table)));
-    }
     if (source->window.kind) {
         ROW(r, text("WINDOWSTART"), text("BIGINT"), text("window"));
         ROW(r, text("WINDOWEND"), text("BIGINT"), text("window"));
@@ -116,17 +112,16 @@ static bool present_queries(struct sql_run *r)
         sql_notice(r, "the states of the queries are unknown: %s", r->e->message);
     begin(r, "query state sink server #lag error",
           " sources #read #written #skipped #failed #late #incomplete creator statement gaps");
-    for (int i = 0; i < queries->n; i++) {
-        const struct sql_definition *d = queries->v[i].definition;
+    each (query, *queries) {
+        const struct sql_definition *d = query->definition;
         const struct sql_report *report = sql_status_find(&reports, d->state_topic);
         const struct sql_counts *n = &report->counts;
         const char *inputs = "";
 
-        for (int k = 0; k < d->inputs.n; k++)
-            inputs = join(r, inputs, d->inputs.v[k]->name);
+        each_value (input, d->inputs)
+            inputs = join(r, inputs, input->name);
         ROW(r, text(d->id),
-            text(is_known ? sql_query_state_name(queries->v[i].is_paused ? SQL_QUERY_PAUSED : report->state)
-                          : NULL),
+            text(is_known ? sql_query_state_name(query->is_paused ? SQL_QUERY_PAUSED : report->state) : NULL),
             text(d->sink->name), text(report->server), count(report->lag), text(report->error), text(inputs),
             count(n->read), count(n->written), count(n->skipped), count(n->failed), count(n->late),
             count(n->incomplete), text(d->creator), text(d->text), text(report->accepted_gaps));
@@ -176,20 +171,19 @@ static bool present_list(struct sql_run *r, enum sql_list list)
         return present_functions(r, NULL);
     case SQL_LIST_TYPES:
         begin(r, "name type", "");
-        for (int i = 0; i < o->types.n; i++)
-            ROW(r, text(o->types.v[i].name), text(sql_type_text(r->arena, o->types.v[i].type)));
+        each (type, o->types)
+            ROW(r, text(type->name), text(sql_type_text(r->arena, type->type)));
         return end(r);
     case SQL_LIST_PROPERTIES:
     case SQL_LIST_VARIABLES:
         begin(r, "name value", "");
-        for (int i = 0; i < o->properties.n; i++)
-            ROW(r, text(o->properties.v[i].name), text(o->properties.v[i].value));
+        each (property, o->properties)
+            ROW(r, text(property->name), text(property->value));
         return end(r);
     default:
         begin(r, "topic #partitions #replicas", "");
-        for (int i = 0; i < o->topics.n; i++)
-            ROW(r, text(o->topics.v[i].name), count(o->topics.v[i].partitions),
-                count(o->topics.v[i].replicas));
+        each (topic, o->topics)
+            ROW(r, text(topic->name), count(topic->partitions), count(topic->replicas));
         return end(r);
     }
 }

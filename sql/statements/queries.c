@@ -85,8 +85,8 @@ static bool recall_first_run(struct sql_run *r, struct sql_definition *d, const 
         return sql_fail_at_name(
             r, "the query can't keep its state in a topic named %.300s; choose another KAFKA_TOPIC",
             d->state_topic);
-    for (int i = 0; i < queries->n; i++) {
-        const struct sql_definition *other = queries->v[i].definition;
+    each (query, *queries) {
+        const struct sql_definition *other = query->definition;
 
         if (strcmp(other->state_topic, d->state_topic) == 0 && strcmp(other->id, d->id) != 0)
             return sql_fail_at_name(r,
@@ -169,8 +169,8 @@ static bool fit_sink(struct sql_run *r, const struct sql_source *result, struct 
         (sink->window.kind != SQL_WINDOW_SESSION && sink->window.size_ms != result->window.size_ms))
         return sql_fail_at_name(r, "the keys of %s have other windows than those of the result", sink->name);
     sink->columns = sql_columns_in(r->arena, sink, SQL_IN_KEY);
-    for (int i = 0; i < values.n; i++)
-        *vector_add(r->arena, &sink->columns) = values.v[i];
+    each_value (value, values)
+        *vector_add(r->arena, &sink->columns) = value;
 
     bool fits = sink->columns.n == result->columns.n;
 
@@ -223,9 +223,9 @@ bool sql_explain_persistent(struct sql_run *r)
 
 static const char *find_input_among(const struct sql_definition *d, const struct map *topics)
 {
-    for (int i = 0; i < d->inputs.n; i++)
-        if (map_get(topics, SLICE(d->inputs.v[i]->topic)))
-            return d->inputs.v[i]->topic;
+    each_value (input, d->inputs)
+        if (map_get(topics, SLICE(input->topic)))
+            return input->topic;
     return NULL;
 }
 
@@ -240,8 +240,8 @@ static bool check_no_cycle(struct sql_run *r, const struct sql_definition *d)
     map_put(&reached, SLICE(d->state_topic), r);
     for (uint32_t count = 0; count < reached.count;) {
         count = reached.count;
-        for (int i = 0; i < queries->n; i++) {
-            const struct sql_definition *other = queries->v[i].definition;
+        each (query, *queries) {
+            const struct sql_definition *other = query->definition;
 
             if (find_input_among(other, &reached)) {
                 map_put(&reached, SLICE(other->sink->topic), r);
@@ -484,10 +484,10 @@ bool sql_run_control(struct sql_run *r)
             "the queries of --file run as long as its process; this statement is for those of the catalog");
     if (!sql_refresh(r) || (s->name.text && !(named = sql_find_query(r))))
         return false;
-    for (int i = 0; i < queries->n; i++) {
-        const struct sql_definition *d = queries->v[i].definition;
+    each (query, *queries) {
+        const struct sql_definition *d = query->definition;
 
-        if (named && named != &queries->v[i])
+        if (named && named != query)
             continue;
         if (!sql_check_owner(r, named ? d->id : "each query", d->creator, false))
             return false;

@@ -10,9 +10,9 @@ enum { FRESH_MS = 200, SHARE_MIB = 4, SHARE_INPUTS = 100 };
 
 const struct sql_property *sql_find_property(const struct sql_statement *s, const char *name)
 {
-    for (int i = 0; i < s->properties.n; i++)
-        if (strcmp(s->properties.v[i].name.text, name) == 0)
-            return &s->properties.v[i];
+    each (property, s->properties)
+        if (strcmp(property->name.text, name) == 0)
+            return property;
     return NULL;
 }
 
@@ -197,8 +197,8 @@ bool sql_leave_unchanged(struct sql_run *r, const char *why)
 
 bool sql_query_reads(const struct sql_definition *d, const char *source_name)
 {
-    for (int i = 0; i < d->inputs.n; i++)
-        if (!d->inputs.v[i]->is_undeclared && strcmp(d->inputs.v[i]->name, source_name) == 0)
+    each_value (input, d->inputs)
+        if (!input->is_undeclared && strcmp(input->name, source_name) == 0)
             return true;
     return false;
 }

@@ -147,8 +147,8 @@ bool sql_variables_put(struct heap *heap, struct properties *variables, const ch
 {
     size_t bytes = strlen(value ?: "");
 
-    for (int i = 0; i < variables->n; i++)
-        bytes += strlen(variables->v[i].value);
+    each (variable, *variables)
+        bytes += strlen(variable->value);
     if (value &&
         (variables->n >= VARIABLES_MAX || strlen(name) > NAME_BYTES_MAX || bytes > ALL_VALUES_MIB << 20))
         return sql_fail(e,

@@ -5,7 +5,6 @@
 #include "sql/statements/statements.h"
 #include "sql/syntax/parse.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { DEFAULT_RETENTION_MS = 7 * 24 * 3600 * 1000 }; /* Kafka's */
 
@@ -98,7 +97,7 @@ static bool choose_retention(struct sql_run *r, const struct sql_source *source,
     else if (*out == 0 && lifetime_ms > 0)
         *out = DEFAULT_RETENTION_MS;
     if (*out >= 0 && source->window.kind)
-        *out = MAX(*out, MAX(lifetime_ms, source->window.retention_ms));
+        *out = max(*out, max(lifetime_ms, source->window.retention_ms));
     if (source->retention_ms > 0 && *out > source->retention_ms)
         sql_notice(r, "%s gets a retention of %lld ms, because its windows need that", source->topic,
                    (long long)*out);
@@ -318,9 +317,7 @@ bool sql_run_alter(struct sql_run *r)
     struct sql_source *source = sql_source_copy(r->arena, old->source);
     const char *text = arena_printf(r->arena, "%s;\n%s", old->text, arena_str(r->arena, s->text));
 
-    for (int i = 0; i < s->columns.n; i++) {
-        const struct sql_column_definition *column = &s->columns.v[i];
-
+    each (column, s->columns) {
         if (column->constraint != SQL_PLAIN)
             return sql_fail_at(r->e, column->name.place, "ALTER adds columns only to the value");
         vector_add(r->arena, &source->columns)->field =
@@ -368,14 +365,13 @@ static bool check_deletion(struct sql_run *r, const struct sql_source *source)
         if (image->sources.v[i].source != source &&
             strcmp(image->sources.v[i].source->topic, source->topic) == 0)
             user = image->sources.v[i].source->name;
-    for (int i = 0; i < image->queries.n; i++) {
-        const struct sql_definition *d = image->queries.v[i].definition;
+    each (query, image->queries) {
+        const struct sql_definition *d = query->definition;
 
-        if (image->queries.v[i].is_private != r->session->is_private &&
-            strcmp(d->sink->topic, source->topic) == 0)
+        if (query->is_private != r->session->is_private && strcmp(d->sink->topic, source->topic) == 0)
             user = d->id; /* a private name may hide its sink */
-        for (int k = 0; k < d->inputs.n; k++)
-            if (strcmp(d->inputs.v[k]->topic, source->topic) == 0)
+        each_value (input, d->inputs)
+            if (strcmp(input->topic, source->topic) == 0)
                 user = d->id;
     }
     return sql_check_right(r, SQL_RIGHT_DELETE, source->topic) &&

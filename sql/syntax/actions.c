@@ -113,8 +113,8 @@ struct sql_node *parser_add_query(struct parser *p, struct sql_node *node, const
 static void rise_above_terms(struct parser *p, int *depth, struct sql_nodes terms, struct sql_order order)
 {
     check_length(p, terms.n + order.n, LIST_MAX, "terms");
-    for (int i = 0; i < terms.n; i++)
-        rise_above(p, depth, terms.v[i]->depth);
+    each_value (term, terms)
+        rise_above(p, depth, term->depth);
     for (int i = 0; i < order.n; i++)
         rise_above(p, depth, order.v[i].value->depth);
 }
@@ -168,7 +168,7 @@ struct sql_node *parser_negate(struct parser *p, struct slice minus, struct sql_
     if (operand->kind != SQL_NODE_NUMBER || operand->literal.p[0] == '-')
         return parser_add(p, parser_node(p, SQL_NODE_NEGATE, minus), operand);
 
-    const char *text = arena_printf(p->arena, "-%.*s", (int)operand->literal.len, operand->literal.p);
+    const char *text = arena_printf(p->arena, "-%.*s", STR(operand->literal));
     operand->literal = SLICE(text);
     operand->place = parser_since(p, minus);
     return operand;
@@ -179,10 +179,10 @@ struct sql_node *parser_lambda(struct parser *p, struct slice first, struct sql_
 {
     struct sql_node *lambda = parser_node(p, SQL_NODE_LAMBDA, first);
 
-    for (int i = 0; i < parameters.n; i++) {
-        if (parameters.v[i]->kind != SQL_NODE_COLUMN || parameters.v[i]->qualifier.text)
-            PARSER_FAIL(p, parameters.v[i]->place, "a lambda's parameter must be a name");
-        *vector_add(p->arena, &lambda->names) = parameters.v[i]->name;
+    each_value (parameter, parameters) {
+        if (parameter->kind != SQL_NODE_COLUMN || parameter->qualifier.text)
+            PARSER_FAIL(p, parameter->place, "a lambda's parameter must be a name");
+        *vector_add(p->arena, &lambda->names) = parameter->name;
     }
     return parser_add(p, lambda, body);
 }
@@ -225,8 +225,8 @@ const struct sql_type *parser_decimal_type(struct parser *p, struct sql_name nam
 void parser_add_field(struct parser *p, struct sql_fields *fields, struct sql_name name,
                       const struct sql_type *type)
 {
-    for (int i = 0; i < fields->n; i++)
-        if (strcmp(fields->v[i].name, name.text) == 0)
+    each (field, *fields)
+        if (strcmp(field->name, name.text) == 0)
             PARSER_FAIL(p, name.place, "the STRUCT has two fields named %s", name.text);
     *vector_add(p->arena, fields) = (struct sql_field){.name = name.text, .type = type};
     check_length(p, fields->n, LIST_MAX, "fields");
@@ -283,8 +283,8 @@ struct sql_select *parser_select(struct parser *p, struct slice first, struct sq
     check_length(p, s->from.n + s->with.n, SOURCES_MAX, "sources");
     for (int i = 0; i < s->with.n; i++)
         rise_above(p, &s->depth, s->with.v[i].query->depth);
-    for (int i = 0; i < s->items.n; i++)
-        rise_above(p, &s->depth, s->items.v[i].value->depth);
+    each (item, s->items)
+        rise_above(p, &s->depth, item->value->depth);
     for (int i = 0; i < s->from.n; i++) {
         rise_above(p, &s->depth, DEPTH_OF(s->from.v[i].query));
         rise_above(p, &s->depth, DEPTH_OF(s->from.v[i].on));
@@ -304,8 +304,8 @@ void parser_add_property(struct parser *p, struct sql_name name, struct sql_toke
     char *text = sql_token_value(p->arena, value);
 
     name.text = upper_case(p, name.text);
-    for (int i = 0; i < properties->n; i++)
-        if (strcmp(properties->v[i].name.text, name.text) == 0)
+    each (property, *properties)
+        if (strcmp(property->name.text, name.text) == 0)
             PARSER_FAIL(p, name.place, "the property %s is given twice", name.text);
     for (char *c = text; *c && value.kind == SQL_TOKEN_WORD; c++)
         *c = (char)tolower(*c);

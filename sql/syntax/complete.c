@@ -132,9 +132,7 @@ static void offer_keywords(struct search *s, const char *keywords)
 
 static void offer_names(struct search *s, struct sql_words names, bool in_topic_function)
 {
-    for (int i = 0; i < names.n; i++) {
-        const char *name = names.v[i];
-
+    each_value (name, names) {
         if (!has_prefix(s, name) || utf8_printable_len(SLICE(name)) < strlen(name))
             continue;
         if (in_topic_function)
@@ -154,20 +152,17 @@ static void offer_operands(struct sql_completer *c, struct search *search, struc
     for (struct sql_token t;
          (t = take_token(s, &after_cursor)).kind != SQL_TOKEN_END && !sql_token_is(t, ";");)
         note_token(s, t, after_cursor);
-    for (int i = 0; i < s->tables.n; i++) {
-        const struct named_table *table = &s->tables.v[i];
-
+    each (table, s->tables)
         if (!qualifier || strcasecmp(qualifier, table->alias) == 0 || strcasecmp(qualifier, table->name) == 0)
             offer_names(search, c->list_names(c, table->name), false);
-    }
     if (qualifier || search->prefix.len == 0)
         return;
     const int n_names = search->words.n;
     offer_keywords(search, KEYWORDS);
     if (search->words.n > n_names) /* FROM_DAYS must not be in the way of FROM */
         return;
-    for (int i = 0; i < c->functions.n; i++)
-        offer_keywords(search, arena_printf(c->arena, "%s(", c->functions.v[i]));
+    each_value (function, c->functions)
+        offer_keywords(search, arena_printf(c->arena, "%s(", function));
 }
 
 static const char *required_keywords(const struct scanner *s)

@@ -138,7 +138,7 @@ static bool cast_items(struct arena *a, struct sql_value value, const struct sql
 {
     const size_t used_before = a->used;
     const int n = to->kind == SQL_STRUCT ? to->fields.n : value.items.n;
-    struct sql_value *items = arena_alloc(a, (size_t)n * sizeof(*items));
+    struct sql_value *items = arena_array(a, struct sql_value, n);
 
     for (int i = 0; i < n; i++) {
         const int at = to->kind == SQL_STRUCT ? sql_fields_match(&from->fields, &to->fields.v[i], i) : i;

@@ -375,7 +375,7 @@ bool sql_decimal_from_double(double real, int scale, enum sql_rounding rounding,
     const struct sql_value x = shortest_decimal(real);
 
     if (scale == SQL_SCALE_AS_WRITTEN)
-        scale = x.scale > 0 ? x.scale : 0;
+        scale = max(x.scale, 0);
     return sql_decimal_rescale(&x, scale, rounding, out);
 }
 

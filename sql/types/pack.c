@@ -60,7 +60,7 @@ static int compare_slices(const void *x, const void *y)
 
 static void pack_sorted_entries(struct bytes *out, const struct sql_value *items, size_t n_entries)
 {
-    struct slice *entries = heap_alloc(out->heap, n_entries * sizeof(*entries));
+    struct slice *entries = heap_array(out->heap, struct slice, n_entries);
     struct bytes packed;
 
     bytes_init(&packed, out->heap);
@@ -83,8 +83,8 @@ static void pack_items(struct bytes *out, const struct sql_value *value)
     if (value->kind == SQL_MAP && value->items.n > 2)
         pack_sorted_entries(out, value->items.v, (size_t)value->items.n / 2);
     else
-        for (int i = 0; i < value->items.n; i++)
-            sql_value_pack(out, &value->items.v[i]);
+        each (item, value->items)
+            sql_value_pack(out, item);
     *bytes_more(out, 1) = END;
 }
 

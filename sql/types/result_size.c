@@ -10,9 +10,9 @@ bool sql_header_size_add(size_t *total, const struct sql_type *type, struct sql_
     *total += TYPE_BYTES;
     if (*total > HEADER_BYTES_MAX)
         return sql_fail(e, "the types of the result are too large; select fewer columns or fields");
-    for (int i = 0; i < type->fields.n; i++) {
-        *total += strlen(type->fields.v[i].name);
-        if (!sql_header_size_add(total, type->fields.v[i].type, e))
+    each (field, type->fields) {
+        *total += strlen(field->name);
+        if (!sql_header_size_add(total, field->type, e))
             return false;
     }
     return sql_header_size_add(total, type->key, e) && sql_header_size_add(total, type->element, e);

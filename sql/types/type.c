@@ -1,7 +1,6 @@
 /* Builds, prints and widens types. */
 #include "sql/types/type.h"
 #include <strings.h>
-#include <sys/param.h>
 
 enum { PARTS_MAX = 10 * 1000 };
 
@@ -76,9 +75,7 @@ const struct sql_type *sql_type_copy(struct arena *a, const struct sql_type *typ
     copy.key = sql_type_copy(a, type->key);
     copy.element = sql_type_copy(a, type->element);
     copy.fields = (struct sql_fields){0};
-    for (int i = 0; i < type->fields.n; i++) {
-        struct sql_field field = type->fields.v[i];
-
+    each_value (field, type->fields) {
         field.name = arena_str(a, SLICE(field.name));
         field.type = sql_type_copy(a, field.type);
         *vector_add(a, &copy.fields) = field;
@@ -100,8 +97,8 @@ static bool count_parts(const struct sql_type *type, int depth, int *parts)
         return true;
     if (depth > SQL_DEPTH_MAX || ++*parts > PARTS_MAX || type->precision > SQL_PRECISION_MAX)
         return false;
-    for (int i = 0; i < type->fields.n; i++)
-        if (!count_parts(type->fields.v[i].type, depth + 1, parts))
+    each (field, type->fields)
+        if (!count_parts(field->type, depth + 1, parts))
             return false;
     return count_parts(type->key, depth + 1, parts) && count_parts(type->element, depth + 1, parts);
 }
@@ -181,14 +178,14 @@ int sql_fields_match(const struct sql_fields *fields, const struct sql_field *fi
 static const struct sql_type *common_number(struct arena *a, const struct sql_type *x,
                                             const struct sql_type *y)
 {
-    if (MAX(x->kind, y->kind) != SQL_DECIMAL)
+    if (max(x->kind, y->kind) != SQL_DECIMAL)
         return x->kind > y->kind ? x : y;
     x = sql_type_as_decimal(x);
     y = sql_type_as_decimal(y);
 
-    const int scale = MAX(x->scale, y->scale), whole = MAX(x->precision - x->scale, y->precision - y->scale);
+    const int scale = max(x->scale, y->scale), whole = max(x->precision - x->scale, y->precision - y->scale);
 
-    return sql_type_decimal(a, MIN(whole + scale, SQL_PRECISION_MAX), scale);
+    return sql_type_decimal(a, min(whole + scale, SQL_PRECISION_MAX), scale);
 }
 
 /* It has the fields of x, and then those that only y has. */

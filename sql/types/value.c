@@ -13,7 +13,7 @@ struct sql_value sql_value_copy(struct arena *a, const struct sql_value *value)
     if (value->kind < SQL_ARRAY)
         return *value;
 
-    struct sql_value *items = arena_alloc(a, (size_t)value->items.n * sizeof(*items));
+    struct sql_value *items = arena_array(a, struct sql_value, value->items.n);
 
     for (int i = 0; i < value->items.n; i++)
         items[i] = sql_value_copy(a, &value->items.v[i]);
@@ -69,7 +69,7 @@ int sql_value_compare(const struct sql_value *x, const struct sql_value *y)
 {
     if (x->kind == SQL_NULL || y->kind == SQL_NULL)
         return COMPARE(x->kind, y->kind);
-    switch (x->kind > y->kind ? x->kind : y->kind) {
+    switch (max(x->kind, y->kind)) {
     case SQL_DECIMAL:
         return sql_decimal_compare(x, y);
     case SQL_DOUBLE:
@@ -109,7 +109,7 @@ struct sql_value sql_value_map(struct heap *heap, struct sql_value *items, int n
     if (n_entries < 2)
         return SQL_ITEMS_VALUE(SQL_MAP, items, n);
 
-    struct sql_value **entries = heap_alloc(heap, n_entries * sizeof(*entries));
+    struct sql_value **entries = heap_array(heap, struct sql_value *, n_entries);
 
     for (size_t i = 0; i < n_entries; i++)
         entries[i] = &items[2 * i];

@@ -17,7 +17,7 @@ static const struct schema *parse(struct schema_work *w, enum schema_type type, 
 {
     const struct doc *list = doc_get(d, "imports");
     const int n = list ? list->n : 0;
-    struct schema_import *imports = arena_alloc(w->arena, (size_t)n * sizeof(*imports));
+    struct schema_import *imports = arena_array(w->arena, struct schema_import, n);
 
     for (int i = 0; i < n; i++) {
         imports[i] = (struct schema_import){list->v[i].name, parse(w, type, &list->v[i])};
@@ -102,7 +102,7 @@ int main(void)
 
         arena_init(&arena, heap, SIZE_MAX);
         serve(&arena, SLICE(line), &(struct json){.out = &out});
-        printf("%.*s\n", (int)out.len, (const char *)out.p);
+        printf("%.*s\n", STR(out));
         fflush(stdout);
         arena_drop(&arena);
         bytes_drop(&out);

@@ -138,9 +138,9 @@ int sim_files_open(const struct sim *s, int node);
 enum err sim_file_read(struct sim *s, int node, const char *path, int64_t at, void *to, size_t len,
                        size_t *got);
 int64_t sim_file_size(struct sim *s, int node, const char *path); /* -1: no such file */
-/* Calls each() with the full path of every file and directory below `path`, depth first, in name order. */
+/* Calls visit() with the full path of every file and directory below `path`, depth first, in name order. */
 void sim_files(struct sim *s, int node, const char *path,
-               void (*each)(void *arg, const char *path, bool is_dir, int64_t size), void *arg);
+               void (*visit)(void *arg, const char *path, bool is_dir, int64_t size), void *arg);
 /* Writes a file durably, and creates missing parent directories. */
 enum err sim_file_put(struct sim *s, int node, const char *path, const void *p, size_t len);
 enum err sim_file_flip(struct sim *s, int node, const char *path, int64_t at, uint8_t bits); /* bit rot */

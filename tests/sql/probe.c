@@ -118,7 +118,7 @@ static bool append(struct probe *p)
                                 .key = from_hex(p, text(p, "key")),
                                 .value = from_hex(p, text(p, "value")),
                                 .n_headers = doc_length(given) / 2};
-    struct sql_header *headers = arena_alloc(&p->scratch, sizeof(*headers) * (size_t)record.n_headers);
+    struct sql_header *headers = arena_array(&p->scratch, struct sql_header, record.n_headers);
 
     for (int i = 0; i < record.n_headers; i++) {
         headers[i].name = from_hex(p, doc_str(doc_at(given, 2 * i)));
@@ -292,7 +292,7 @@ int main(int argc, char **argv)
         for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
             if (strcmp(requests[i].name, text(&p, "do")) == 0 && !requests[i].serve(&p))
                 add_text_event(&p, "error", p.error.message);
-        printf("%.*s]\n", (int)out.len, out.p);
+        printf("%.*s]\n", STR(out));
         fflush(stdout);
         arena_reset(&p.scratch);
     }

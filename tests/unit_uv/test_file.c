@@ -188,7 +188,7 @@ static void check_inspected(struct file *f, enum inspect how, struct slice conte
             size_t left = content.len - starts[i];
 
             CHECK_OK(file_inspect(f, how, (int64_t)starts[i], back, len, &got));
-            CHECK(got == (len < left ? len : left) && memcmp(back, content.p + starts[i], got) == 0);
+            CHECK(got == min(len, left) && memcmp(back, content.p + starts[i], got) == 0);
         }
     }
 }

@@ -50,7 +50,7 @@ static struct slice p_get_buffer(struct sock *s)
         return SLICE_NULL;
     }
     p->buffers_left--;
-    return slice_of(p->buf + p->got, left < p->piece ? left : p->piece);
+    return slice_of(p->buf + p->got, min(left, p->piece));
 }
 
 static void p_received(struct sock *s, size_t len)

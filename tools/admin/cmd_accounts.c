@@ -115,15 +115,15 @@ static void list_users(struct tool *t)
     if (rows.n > 0)
         qsort(rows.v, (size_t)rows.n, sizeof(*rows.v), largest_first);
     rows_begin(&t->rows, NULL, &layout);
-    for (int i = 0; i < rows.n; i++) {
+    each_value (row, rows) {
         row_begin(&t->rows, NULL);
-        row_text(&t->rows, "user", rows.v[i]->user);
-        row_bytes(t, "bytes", rows.v[i]->total);
-        row_bytes(t, "groupBytes", rows.v[i]->bytes[ACCOUNT_GROUPS]);
-        row_bytes(t, "transactionBytes", rows.v[i]->bytes[ACCOUNT_TRANSACTIONS]);
-        row_bytes(t, "shareSessionBytes", rows.v[i]->bytes[ACCOUNT_SHARE_FETCHES]);
-        row_bytes(t, "metadataBytes", rows.v[i]->bytes[ACCOUNT_METADATA]);
-        row_bytes(t, "schemaBytes", rows.v[i]->bytes[ACCOUNT_SCHEMAS]);
+        row_text(&t->rows, "user", row->user);
+        row_bytes(t, "bytes", row->total);
+        row_bytes(t, "groupBytes", row->bytes[ACCOUNT_GROUPS]);
+        row_bytes(t, "transactionBytes", row->bytes[ACCOUNT_TRANSACTIONS]);
+        row_bytes(t, "shareSessionBytes", row->bytes[ACCOUNT_SHARE_FETCHES]);
+        row_bytes(t, "metadataBytes", row->bytes[ACCOUNT_METADATA]);
+        row_bytes(t, "schemaBytes", row->bytes[ACCOUNT_SCHEMAS]);
         row_end(&t->rows);
     }
     rows_end(&t->rows);
@@ -213,7 +213,7 @@ static void row_name(struct tool *t, struct slice name)
     (void)slice_cut(&rest, '\n', &shown);
     row_text(&t->rows, "name", name);
     if (shown.len < name.len)
-        row_label(&t->rows, "name", "%.*s... (%zu bytes)", (int)shown.len, shown.p, name.len);
+        row_label(&t->rows, "name", "%.*s... (%zu bytes)", STR(shown), name.len);
 }
 
 static void print_page(struct walk *w, const struct ListOwnedResponse *page)
@@ -222,8 +222,7 @@ static void print_page(struct walk *w, const struct ListOwnedResponse *page)
     const bool may_be_idle = w->kind <= OWNED_TRANSACTIONAL_IDS;
     struct rows *r = &w->t->rows;
 
-    for (int i = 0; i < page->items.n; i++) {
-        const struct ListOwnedResponse_Item *item = &page->items.v[i];
+    each (item, page->items) {
         const int64_t used = item->last_used_ms;
 
         row_begin(r, NULL);
@@ -242,8 +241,8 @@ static void print_page(struct walk *w, const struct ListOwnedResponse *page)
 
 static void count_page(struct walk *w, const struct ListOwnedResponse *page)
 {
-    for (int i = 0; i < page->items.n; i++)
-        w->idle[w->kind] += owned_is_idle(page->items.v[i].last_used_ms, w->idle_since_ms);
+    each (item, page->items)
+        w->idle[w->kind] += owned_is_idle(item->last_used_ms, w->idle_since_ms);
 }
 
 /* Sends the request, and leaves in it the groups that are only partly removed. */

@@ -177,9 +177,7 @@ static bool build_acls_from_flags(struct tool *t, struct acls *s)
     int8_t ops[NUMBERS];
     int n = 0, kept = 0;
 
-    for (int i = 0; i < s->resources.n; i++) {
-        struct resource *r = &s->resources.v[i];
-
+    each (r, s->resources) {
         if (!read_operation_flags(t, r, ops, &n))
             return false;
         r->first = s->entries.n;
@@ -245,9 +243,7 @@ static void acls_add(struct tool *t, const struct acls *s)
     if (t->ended)
         return;
     rows_begin(&t->rows, NULL, &entry_lines);
-    for (int i = 0; i < s->resources.n; i++) {
-        const struct resource *r = &s->resources.v[i];
-
+    each (r, s->resources) {
         for (int k = 0; k < r->n; k++)
             print_acl_row(&t->rows, &s->entries.v[r->first + k], k ? NULL : "Adding " RESOURCE_TEXT " \n ");
         rows_printf(&t->rows, "\n");
@@ -264,8 +260,7 @@ static struct DeleteAclsRequest *build_delete_acls_request(struct tool *t, const
 
     PROTO_ARRAY_NEW(&t->arena, DeleteAclsRequest_DeleteAclsFilter, in->filters,
                     s->entries.n + s->resources.n);
-    for (int i = 0; i < s->resources.n; i++) {
-        const struct resource *r = &s->resources.v[i];
+    each (r, s->resources) {
         struct DeleteAclsRequest_DeleteAclsFilter f = {.resource_type_filter = r->type,
                                                        .resource_name_filter = r->name,
                                                        .pattern_type_filter = s->pattern,
@@ -299,10 +294,9 @@ static void acls_remove(struct tool *t, const struct acls *s)
     if (t->ended)
         return;
     rows_begin(&t->rows, NULL, NULL); /* Kafka's tool prints nothing */
-    for (int i = 0; i < out->filter_results.n; i++)
-        for (int k = 0; k < out->filter_results.v[i].matching_acls.n; k++) {
-            const struct DeleteAclsResponse_DeleteAclsMatchingAcl *a =
-                &out->filter_results.v[i].matching_acls.v[k];
+    each (filter_result, out->filter_results)
+        each (matching_acl, filter_result->matching_acls) {
+            const struct DeleteAclsResponse_DeleteAclsMatchingAcl *a = matching_acl;
             const acl_entry entry = {.resource_type = a->resource_type,
                                      .resource_name = a->resource_name,
                                      .pattern_type = a->pattern_type,
@@ -322,12 +316,10 @@ static void acls_remove(struct tool *t, const struct acls *s)
 static void print_described_acls(struct rows *r, const struct DescribeAclsResponse *out,
                                  const char *principal)
 {
-    for (int i = 0; i < out->resources.n; i++) {
-        const struct DescribeAclsResponse_DescribeAclsResource *resource = &out->resources.v[i];
+    each (resource, out->resources) {
         int printed = 0;
 
-        for (int k = 0; k < resource->acls.n; k++) {
-            const struct DescribeAclsResponse_AclDescription *a = &resource->acls.v[k];
+        each (a, resource->acls) {
             const acl_entry entry = {.resource_type = resource->resource_type,
                                      .resource_name = resource->resource_name,
                                      .pattern_type = resource->pattern_type,
@@ -351,7 +343,7 @@ static void acls_list(struct tool *t, struct acls *s)
     if (s->resources.n == 0)
         resource_add(t, s, RES_ANY, SLICE_NULL);
     const struct client_route route = session_controller_route(t);
-    struct client_call **calls = arena_alloc(&t->arena, (size_t)s->resources.n * sizeof(*calls));
+    struct client_call **calls = arena_array(&t->arena, struct client_call *, s->resources.n);
     for (int i = 0; i < s->resources.n; i++) {
         struct DescribeAclsRequest *in = session_request(t, API_DescribeAcls);
 

@@ -62,8 +62,8 @@ static bool brokers_find(struct tool *t, const int32_t *ids, int n_ids, broker_l
 /* Sends the same request to each broker, and waits for all responses. */
 static void send_to_each_broker(struct tool *t, const broker_list *brokers, int16_t api_key, const void *in)
 {
-    for (int i = 0; i < brokers->n; i++)
-        brokers->v[i].call = session_queue_call(t, client_node(brokers->v[i].node->node_id), api_key, in);
+    each (broker, *brokers)
+        broker->call = session_queue_call(t, client_node(broker->node->node_id), api_key, in);
     session_wait(t);
 }
 
@@ -75,23 +75,18 @@ static int add_replica_rows(struct tool *t, struct rows *r, int32_t broker, cons
 {
     int n = 0;
 
-    for (int i = 0; i < dir->topics.n; i++) {
-        const struct DescribeLogDirsResponse_DescribeLogDirsTopic *topic = &dir->topics.v[i];
-
+    each (topic, dir->topics) {
         for (int k = 0; k < topic->partitions.n && names_select(topics, topic->name); k++, n++) {
             const struct DescribeLogDirsResponse_DescribeLogDirsPartition *p = &topic->partitions.v[k];
 
             row_begin(r, NULL);
             row_label(r, "broker", "%d", broker);
-            row_str(
-                r, "partition",
-                arena_printf(&t->arena, "%.*s-%d", (int)topic->name.len, topic->name.p, p->partition_index));
+            row_str(r, "partition", arena_printf(&t->arena, "%.*s-%d", STR(topic->name), p->partition_index));
             row_int(r, "size", p->partition_size);
             row_label(r, "size", "%s", text_of_bytes(&t->arena, p->partition_size));
             row_int(r, "offsetLag", p->offset_lag);
             row_bool(r, "isFuture", p->is_future_key);
-            row_label(r, "directory", "%.*s%s", (int)dir->log_dir.len, dir->log_dir.p,
-                      p->is_future_key ? " (moving to it)" : "");
+            row_label(r, "directory", "%.*s%s", STR(dir->log_dir), p->is_future_key ? " (moving to it)" : "");
             row_end(r);
         }
     }
@@ -132,8 +127,7 @@ static void print_dirs_table(struct tool *t, const broker_list *brokers, const s
             row_str(r, "partition", NULL);
             row_str(r, "size", NULL);
             row_str(r, "offsetLag", NULL);
-            row_label(r, "directory", "%.*s%s%s", (int)dir->log_dir.len, dir->log_dir.p,
-                      dir->error_code ? ": " : "",
+            row_label(r, "directory", "%.*s%s%s", STR(dir->log_dir), dir->error_code ? ": " : "",
                       dir->error_code ? tool_error_text(t, dir->error_code, SLICE_NULL) : "");
             row_end(r);
         }
@@ -190,7 +184,7 @@ void cmd_log_dirs(struct tool *t)
     if (t->ended || !brokers_find(t, ids, n_ids, &brokers))
         return;
     if (flag_given(&t->flags, "strays")) {
-        ids = arena_alloc(&t->arena, (size_t)brokers.n * sizeof(*ids));
+        ids = arena_array(&t->arena, *ids, brokers.n);
         for (int i = 0; i < brokers.n; i++)
             ids[i] = brokers.v[i].node->node_id;
         stray_dirs_run(t, ids, brokers.n, &topics);
@@ -216,17 +210,17 @@ void cmd_log_dirs(struct tool *t)
 static const struct ApiVersionsResponse_ApiVersion *find_api_versions(const struct ApiVersionsResponse *out,
                                                                       int16_t key)
 {
-    for (int i = 0; i < out->api_keys.n; i++)
-        if (out->api_keys.v[i].api_key == key)
-            return &out->api_keys.v[i];
+    each (api_key, out->api_keys)
+        if (api_key->api_key == key)
+            return api_key;
     return NULL;
 }
 
 /* Returns the highest version that both the broker and this tool support; -1: none. */
 static int16_t usable_version(const struct proto_api *api, const struct ApiVersionsResponse_ApiVersion *v)
 {
-    int16_t max = api->stable_max < v->max_version ? api->stable_max : v->max_version;
-    int16_t min = api->version_min > v->min_version ? api->version_min : v->min_version;
+    int16_t max = min(api->stable_max, v->max_version);
+    int16_t min = max(api->version_min, v->min_version);
 
     return max < min ? -1 : max;
 }
@@ -259,7 +253,7 @@ static void print_broker_api_versions(struct rows *r, const struct broker *b,
     row_text(r, "host", b->node->host);
     row_int(r, "port", b->node->port);
     struct slice rack = b->node->rack.p ? b->node->rack : SLICE("null");
-    row_label(r, "rack", "%.*s", (int)rack.len, rack.p);
+    row_label(r, "rack", "%.*s", STR(rack));
     row_print(r, "{host}:{port} (id: {broker} rack: {rack} isFenced: false) -> (");
     rows_begin(r, "apis", NULL);
     for (int key = 0; key <= INT16_MAX; key++) {
@@ -292,11 +286,11 @@ static void api_versions_print(struct tool *t, const broker_list *brokers)
     in->client_software_version = SLICE(WEIR_VERSION_TEXT);
     send_to_each_broker(t, brokers, API_ApiVersions, in);
     rows_begin(&t->rows, NULL, NULL);
-    for (int i = 0; i < brokers->n; i++) {
-        const struct ApiVersionsResponse *out = tool_response_or_fail(t, brokers->v[i].call);
+    each (broker, *brokers) {
+        const struct ApiVersionsResponse *out = tool_response_or_fail(t, broker->call);
 
         if (out)
-            print_broker_api_versions(&t->rows, &brokers->v[i], out);
+            print_broker_api_versions(&t->rows, broker, out);
     }
     rows_end(&t->rows);
 }

@@ -80,10 +80,10 @@ static void subscription_describe(struct tool *t, struct slice name)
     row_text(r, "name", name);
     row_print(r, "Client metrics configs for {name} are:\n");
     rows_begin(r, "configs", &layout);
-    for (int i = 0; i < result->configs.n; i++) {
+    each (config, result->configs) {
         row_begin(r, NULL);
-        row_text(r, "name", result->configs.v[i].name);
-        row_text(r, "value", result->configs.v[i].value);
+        row_text(r, "name", config->name);
+        row_text(r, "value", config->value);
         row_end(r);
     }
     rows_end(r);

@@ -62,8 +62,8 @@ static void list_endpoints(struct tool *t)
 
     if (!out)
         return;
-    for (int i = 0; i < out->brokers.n; i++)
-        racks = racks || out->brokers.v[i].rack.p;
+    each (broker, out->brokers)
+        racks = racks || broker->rack.p;
     const struct column columns[] = {
         COLUMN("ID", "{id}", 10),
         COLUMN("HOST", "{host}", 1),
@@ -76,9 +76,7 @@ static void list_endpoints(struct tool *t)
     const struct layout layout = {.columns = columns, .padding = PAD_WIDTHS};
 
     rows_begin(r, NULL, &layout);
-    for (int i = 0; i < out->brokers.n; i++) {
-        const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
-
+    each (b, out->brokers) {
         row_begin(r, NULL);
         row_int(r, "id", b->broker_id);
         row_text(r, "host", b->host);
@@ -99,7 +97,7 @@ static void print_api_versions(struct tool *t)
 
     if (!out)
         return;
-    nodes = arena_alloc(&t->arena, (size_t)out->brokers.n * sizeof(*nodes));
+    nodes = arena_array(&t->arena, *nodes, out->brokers.n);
     for (int i = 0; i < out->brokers.n; i++) {
         const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
 

@@ -187,11 +187,8 @@ static bool entities_describe(struct tool *t, struct configs *s)
         add_entities_from_metadata(t, s);
     if (t->ended)
         return false;
-    for (int i = 0; i < s->entities.n; i++) {
-        struct entity *e = &s->entities.v[i];
-
+    each (e, s->entities)
         e->call = configs_queue_describe(t, route_for_entity(s, e->name), s->type->resource, e->name);
-    }
     session_wait(t);
     return true;
 }
@@ -233,7 +230,7 @@ static const entity_configs *described_settings(struct tool *t, const struct con
     if (t->as_script &&
         (code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) || e->call->err == E_BROKER_NOT_AVAILABLE)) {
         rows_printf(&t->rows, "The %s '%.*s' doesn't exist and doesn't have dynamic config.\n",
-                    s->type->singular, (int)e->name.len, e->name.p);
+                    s->type->singular, STR(e->name));
         return NULL;
     }
     return configs_described(t, e->call, e->name);
@@ -275,7 +272,7 @@ static void print_setting_row(struct tool *t, const config_entry *c)
         row_end(r);
         synonyms =
             arena_printf(&t->arena, "%s%s%s:%.*s=%s", synonyms, i ? ", " : "", source_name(synonym->source),
-                         (int)synonym->name.len, synonym->name.p, value_or_null_text(t, synonym->value));
+                         STR(synonym->name), value_or_null_text(t, synonym->value));
     }
     rows_end(r);
     row_label(r, "synonyms", "{%s}", synonyms);
@@ -300,8 +297,7 @@ static void configs_describe(struct tool *t, struct configs *s)
     if (!entities_describe(t, s))
         return;
     rows_begin(r, NULL, NULL);
-    for (int i = 0; i < s->entities.n; i++) {
-        const struct entity *e = &s->entities.v[i];
+    each (e, s->entities) {
         const entity_configs *result = described_settings(t, s, e);
 
         if (!result)
@@ -311,13 +307,13 @@ static void configs_describe(struct tool *t, struct configs *s)
         row_text(r, "entityName", e->name);
         if (e->name.len)
             rows_printf(r, "%s configs for %s %.*s are:\n", all ? "All" : "Dynamic", s->type->singular,
-                        (int)e->name.len, e->name.p);
+                        STR(e->name));
         else
             row_print(r, "Default configs for {entityType} in the cluster are:\n");
         rows_begin(r, "configs", &layout);
-        for (int k = 0; k < result->configs.n; k++)
-            if (all || is_set_on_entity(s, e, result->configs.v[k].config_source))
-                print_setting_row(t, &result->configs.v[k]);
+        each (config, result->configs)
+            if (all || is_set_on_entity(s, e, config->config_source))
+                print_setting_row(t, config);
         rows_end(r);
         row_end(r);
     }
@@ -336,9 +332,9 @@ static bool removals_check(struct tool *t, struct configs *s)
     for (int i = 0; result && i < s->remove.n && !t->ended; i++) {
         bool found = false;
 
-        for (int k = 0; k < result->configs.n; k++)
-            found = found || (slice_eq(result->configs.v[k].name, SLICE(s->remove.v[i].name)) &&
-                              is_set_on_entity(s, e, result->configs.v[k].config_source));
+        each (config, result->configs)
+            found = found || (slice_eq(config->name, SLICE(s->remove.v[i].name)) &&
+                              is_set_on_entity(s, e, config->config_source));
         if (!found)
             tool_fail(t, "%s isn't set here, so it can't be deleted", s->remove.v[i].name);
     }
@@ -479,7 +475,7 @@ void configs_parse_changes(struct tool *t, struct properties *added, struct prop
     if (add && file)
         tool_usage(t, "--add-config can't be combined with --add-config-file");
     else if (add && !properties_parse_inline(&t->arena, add, added, &why))
-        tool_usage(t, "%.*s", (int)why.len, (char *)why.p);
+        tool_usage(t, "%.*s", STR(why));
     else if (file)
         (void)tool_read_properties(t, file, added);
     tool_convert_durations(t, added);

@@ -148,7 +148,7 @@ static const char *entity_text(struct tool *t, const quotas_entry *e)
             if (!slice_eq(e->entity.v[k].entity_type, SLICE(quota_entity_name(types[i].type))))
                 continue;
             text = name.p ? arena_printf(&t->arena, "%s%s%s '%.*s'", text, *text ? ", " : "", types[i].label,
-                                         (int)name.len, name.p)
+                                         STR(name))
                           : arena_printf(&t->arena, "%s%sthe default %s", text, *text ? ", " : "",
                                          types[i].label);
         }
@@ -200,8 +200,8 @@ static void clients_describe(struct tool *t, const struct client_configs *s)
     if (!(out = quotas_read(t, s)))
         return;
     rows_begin(&t->rows, NULL, NULL);
-    for (int i = 0; i < out->entries.n; i++)
-        print_quota_row(t, &out->entries.v[i]);
+    each (entry, out->entries)
+        print_quota_row(t, entry);
     rows_end(&t->rows);
     /* JSON is one list, of quotas or with --scram of credentials. */
     if (rows_are_text(&t->rows) && has_passwords)
@@ -212,9 +212,9 @@ static void clients_describe(struct tool *t, const struct client_configs *s)
 
 static bool is_quota_set(const struct DescribeClientQuotasResponse *now, const char *name)
 {
-    for (int i = 0; i < now->entries.n; i++)
-        for (int k = 0; k < now->entries.v[i].values.n; k++)
-            if (slice_eq(now->entries.v[i].values.v[k].key, SLICE(name)))
+    each (entry, now->entries)
+        each (value, entry->values)
+            if (slice_eq(value->key, SLICE(name)))
                 return true;
     return false;
 }

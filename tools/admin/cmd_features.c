@@ -63,9 +63,9 @@ static int compare_feature_names(const void *a, const void *b)
 
 static int finalized_level(const struct ApiVersionsResponse *out, struct slice name)
 {
-    for (int i = 0; i < out->finalized_features.n; i++)
-        if (slice_eq(out->finalized_features.v[i].name, name))
-            return out->finalized_features.v[i].max_version_level;
+    each (finalized_feature, out->finalized_features)
+        if (slice_eq(finalized_feature->name, name))
+            return finalized_feature->max_version_level;
     return 0;
 }
 
@@ -87,8 +87,7 @@ static void features_print(struct tool *t, const struct ApiVersionsResponse *out
     struct rows *r = &t->rows;
 
     rows_begin(r, NULL, &layout);
-    for (int i = 0; i < out->supported_features.n; i++) {
-        const struct ApiVersionsResponse_SupportedFeatureKey *f = &out->supported_features.v[i];
+    each (f, out->supported_features) {
         int level = finalized_level(out, f->name);
 
         row_begin(r, NULL);
@@ -165,7 +164,7 @@ static bool updates_parse(struct tool *t, struct updates *u)
     const char *release = flag_text(&t->flags, "release-version"),
                *metadata = flag_text(&t->flags, "metadata");
 
-    u->v = arena_alloc(&t->arena, (size_t)(list->n + FEATURE_COUNT + 1) * sizeof(*u->v));
+    u->v = arena_array(&t->arena, *u->v, list->n + FEATURE_COUNT + 1);
     if (release && (metadata || list->n)) {
         tool_usage(
             t, "--release-version sets all features, so it can't be combined with --feature or --metadata");

@@ -46,13 +46,13 @@ static struct ElectLeadersRequest *build_election_request(struct tool *t, const 
     for (int i = 0; i < s->of.n; i++) {
         struct ElectLeadersRequest_TopicPartitions *topic = NULL;
 
-        for (int k = 0; k < in->topic_partitions.n; k++)
-            if (slice_eq(in->topic_partitions.v[k].topic, s->of.v[i].topic))
-                topic = &in->topic_partitions.v[k];
+        each (topic_partition, in->topic_partitions)
+            if (slice_eq(topic_partition->topic, s->of.v[i].topic))
+                topic = topic_partition;
         if (!topic) {
             topic = &in->topic_partitions.v[in->topic_partitions.n++];
             topic->topic = s->of.v[i].topic;
-            topic->partitions.v = arena_alloc(&t->arena, (size_t)s->of.n * sizeof(*topic->partitions.v));
+            topic->partitions.v = arena_array(&t->arena, *topic->partitions.v, s->of.n);
         }
         topic->partitions.v[topic->partitions.n++] = s->of.v[i].partition;
     }
@@ -69,8 +69,7 @@ struct outcomes {
 static void record_election_result(struct tool *t, const struct election *s, struct outcomes *o,
                                    struct slice topic, const struct ElectLeadersResponse_PartitionResult *p)
 {
-    const char *name = arena_printf(&t->arena, "%.*s-%d", (int)topic.len, topic.p, p->partition_id),
-               *why = NULL;
+    const char *name = arena_printf(&t->arena, "%.*s-%d", STR(topic), p->partition_id), *why = NULL;
     struct bytes *list = p->error_code ? &o->not_needed : &o->elected;
     struct rows *r = &t->rows;
 
@@ -117,21 +116,17 @@ static void leaders_elect(struct tool *t, const struct election *s)
     bytes_init(&o.not_needed, t->heap);
     bytes_init(&o.failed, t->heap);
     rows_begin(r, NULL, NULL);
-    for (int i = 0; i < out->replica_election_results.n; i++) {
-        const struct ElectLeadersResponse_ReplicaElectionResult *topic = &out->replica_election_results.v[i];
-
+    each (topic, out->replica_election_results)
         for (int k = 0; k < topic->partition_result.n; k++)
             record_election_result(t, s, &o, topic->topic, &topic->partition_result.v[k]);
-    }
     rows_end(r);
     if (o.elected.len)
         rows_printf(r, "Successfully completed leader election (%s) for partitions %.*s\n", TYPES[s->type],
-                    (int)o.elected.len, o.elected.p);
+                    STR(o.elected));
     if (o.not_needed.len)
-        rows_printf(r, "Valid replica already elected for partitions %.*s\n", (int)o.not_needed.len,
-                    o.not_needed.p);
+        rows_printf(r, "Valid replica already elected for partitions %.*s\n", STR(o.not_needed));
     if (o.failures) {
-        rows_printf(r, "%.*s", (int)o.failed.len, o.failed.p);
+        rows_printf(r, "%.*s", STR(o.failed));
         tool_fail(t, "%d replica(s) could not be elected", o.failures);
     }
     bytes_drop(&o.elected);

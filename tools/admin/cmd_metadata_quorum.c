@@ -38,9 +38,9 @@ typedef struct DescribeQuorumResponse_ReplicaState replica;
 
 static const replica *find_quorum_leader(const quorum *q)
 {
-    for (int i = 0; i < q->current_voters.n; i++)
-        if (q->current_voters.v[i].replica_id == q->leader_id)
-            return &q->current_voters.v[i];
+    each (current_voter, q->current_voters)
+        if (current_voter->replica_id == q->leader_id)
+            return current_voter;
     return NULL;
 }
 
@@ -54,14 +54,13 @@ static void nodes_print(struct rows *r, const struct DescribeQuorumResponse *out
         uuid_text(v[i].replica_directory_id, id);
         rows_printf(r, "%s{\"id\": %d, \"directoryId\": ", i ? ", " : "", v[i].replica_id);
         rows_printf(r, uuid_is_zero(v[i].replica_directory_id) ? "null" : "\"%s\"", id);
-        for (int k = 0; k < out->nodes.n; k++)
-            for (int l = 0; out->nodes.v[k].node_id == v[i].replica_id && l < out->nodes.v[k].listeners.n;
-                 l++) {
-                const struct DescribeQuorumResponse_Listener *e = &out->nodes.v[k].listeners.v[l];
+        each (node, out->nodes)
+            for (int l = 0; node->node_id == v[i].replica_id && l < node->listeners.n; l++) {
+                const struct DescribeQuorumResponse_Listener *e = &node->listeners.v[l];
                 bool v6 = memchr(e->host.p, ':', e->host.len) != NULL;
 
-                rows_printf(r, "%s\"%.*s://%s%.*s%s:%u\"", before, (int)e->name.len, e->name.p, v6 ? "[" : "",
-                            (int)e->host.len, e->host.p, v6 ? "]" : "", e->port);
+                rows_printf(r, "%s\"%.*s://%s%.*s%s:%u\"", before, STR(e->name), v6 ? "[" : "", STR(e->host),
+                            v6 ? "]" : "", e->port);
                 before = ", ";
             }
         rows_printf(r, "%s}", before[2] == '"' ? "" : "]");
@@ -75,14 +74,14 @@ static void status_print(struct rows *r, const struct DescribeQuorumResponse *ou
     const replica *leader = find_quorum_leader(q), *last = leader;
     int64_t lag_ms = 0;
 
-    for (int i = 0; i < q->current_voters.n; i++)
-        if (q->current_voters.v[i].log_end_offset < last->log_end_offset)
-            last = &q->current_voters.v[i];
+    each (current_voter, q->current_voters)
+        if (current_voter->log_end_offset < last->log_end_offset)
+            last = current_voter;
     if (last != leader)
         lag_ms = leader->last_caught_up_timestamp < 0 || last->last_caught_up_timestamp < 0
                      ? -1
                      : leader->last_caught_up_timestamp - last->last_caught_up_timestamp;
-    rows_printf(r, "ClusterId:              %.*s\n", (int)cluster_id.len, cluster_id.p);
+    rows_printf(r, "ClusterId:              %.*s\n", STR(cluster_id));
     rows_printf(r, "LeaderId:               %d\n", q->leader_id);
     rows_printf(r, "LeaderEpoch:            %d\n", q->leader_epoch);
     rows_printf(r, "HighWatermark:          %lld\n", (long long)q->high_watermark);
@@ -144,11 +143,11 @@ static void print_quorum_row(struct tool *t, const quorum *q, bool with_table)
     row_int(r, "highWatermark", q->high_watermark);
     rows_begin(r, "nodes", with_table ? &table : NULL);
     print_replica_row(t, leader, leader, "leader");
-    for (int i = 0; i < q->current_voters.n; i++)
-        if (&q->current_voters.v[i] != leader)
-            print_replica_row(t, leader, &q->current_voters.v[i], "follower");
-    for (int i = 0; i < q->observers.n; i++)
-        print_replica_row(t, leader, &q->observers.v[i], "observer");
+    each (current_voter, q->current_voters)
+        if (current_voter != leader)
+            print_replica_row(t, leader, current_voter, "follower");
+    each (observer, q->observers)
+        print_replica_row(t, leader, observer, "observer");
     rows_end(r);
     row_end(r);
 }
@@ -196,8 +195,8 @@ static const char *endpoints_text(struct tool *t, const struct AddRaftVoterReque
         const struct AddRaftVoterRequest_Listener *l = &in->listeners.v[i];
         bool v6 = memchr(l->host.p, ':', l->host.len) != NULL;
 
-        text = arena_printf(&t->arena, "%s%s%.*s://%s%.*s%s:%u", text, i ? ", " : "", (int)l->name.len,
-                            l->name.p, v6 ? "[" : "", (int)l->host.len, l->host.p, v6 ? "]" : "", l->port);
+        text = arena_printf(&t->arena, "%s%s%.*s://%s%.*s%s:%u", text, i ? ", " : "", STR(l->name),
+                            v6 ? "[" : "", STR(l->host), v6 ? "]" : "", l->port);
     }
     return text;
 }

@@ -42,17 +42,14 @@ static struct positions partitions_choose(struct tool *t, const struct offsets *
 {
     struct positions out = {0};
 
-    for (int i = 0; i < m->topics.n; i++) {
-        const struct MetadataResponse_MetadataResponseTopic *topic = &m->topics.v[i];
-
+    each (topic, m->topics) {
         if (flag_given(&t->flags, "exclude-internal-topics") && topic_is_internal(topic->name))
             continue;
-        for (int k = 0; k < topic->partitions.n; k++)
-            if (is_partition_selected(s, topic->name, topic->partitions.v[k].partition_index))
-                *vector_add(&t->arena, &out) =
-                    (struct position){.topic = topic->name,
-                                      .partition = topic->partitions.v[k].partition_index,
-                                      .leader = topic->partitions.v[k].leader_id};
+        each (partition, topic->partitions)
+            if (is_partition_selected(s, topic->name, partition->partition_index))
+                *vector_add(&t->arena, &out) = (struct position){.topic = topic->name,
+                                                                 .partition = partition->partition_index,
+                                                                 .leader = partition->leader_id};
     }
     positions_sort(&out);
     return out;
@@ -143,7 +140,7 @@ static void ranges_parse(struct tool *t, struct offsets *s, const char *text)
 {
     char *rest = arena_str(&t->arena, SLICE(text)), *one;
 
-    s->ranges = arena_alloc(&t->arena, (strlen(text) + 1) * sizeof(*s->ranges));
+    s->ranges = arena_array(&t->arena, *s->ranges, strlen(text) + 1);
     while ((one = strsep(&rest, ",")) && !t->ended) {
         struct range *r = &s->ranges[s->n_ranges++];
         char *colon = strrchr(one, ':');
@@ -168,7 +165,7 @@ static void partitions_parse(struct tool *t, struct offsets *s)
         tool_usage(t, "--partitions takes numbers separated by commas, not \"%s\"", partitions);
     if (t->ended || (!topic && !partitions))
         return;
-    s->ranges = arena_alloc(&t->arena, ((size_t)n + 1) * sizeof(*s->ranges));
+    s->ranges = arena_array(&t->arena, *s->ranges, n + 1);
     for (int i = 0; i < n; i++)
         s->ranges[s->n_ranges++] = (struct range){.topic = p, .from = ids[i], .to = ids[i] + 1};
     if (n == 0)

@@ -100,7 +100,7 @@ static void print_results(struct tool *t, const struct deletion *v, int n)
 
 static void delete_records(struct tool *t, const struct named_partitions *partitions)
 {
-    struct deletion *v = arena_alloc(&t->arena, ((size_t)partitions->n + 1) * sizeof(*v));
+    struct deletion *v = arena_array(&t->arena, struct deletion, partitions->n + 1);
 
     for (int i = 0; i < partitions->n; i++)
         v[i] = (struct deletion){.of = &partitions->v[i], .low = -1};

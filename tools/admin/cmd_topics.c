@@ -90,7 +90,7 @@ bool topics_find(struct tool *t, struct topics *out)
     if (t->ended || !session_begin(t) || !(m = fetch_topic_metadata(t, pattern ? NULL : name, id)))
         return false;
     *out = (struct topics){.metadata = m};
-    out->names = arena_alloc(&t->arena, ((size_t)m->topics.n + 1) * sizeof(*out->names));
+    out->names = arena_array(&t->arena, *out->names, m->topics.n + 1);
     for (int i = 0; i < m->topics.n; i++) {
         struct slice topic = m->topics.v[i].name;
         enum err err = m->topics.v[i].error_code ? err_of_wire(m->topics.v[i].error_code) : E_OK;
@@ -101,7 +101,7 @@ bool topics_find(struct tool *t, struct topics *out)
         if (err == E_TOPIC_AUTHORIZATION_FAILED && topic.len > 0 && flag_given(&t->flags, "delete"))
             err = E_OK;
         if (err && err != E_LEADER_NOT_AVAILABLE) {
-            tool_fail(t, "topic \"%.*s\": %s%s", (int)topic.len, topic.p, err_text(err),
+            tool_fail(t, "topic \"%.*s\": %s%s", STR(topic), err_text(err),
                       err == E_TOPIC_AUTHORIZATION_FAILED ? ": this user lacks the right DESCRIBE on it"
                                                           : "");
             return false;
@@ -232,7 +232,7 @@ static void topics_create(struct tool *t)
         char id[UUID_TEXT_LEN + 1];
 
         if (result->error_code && !existed) {
-            tool_fail(t, "topic \"%.*s\" was not created: %s", (int)result->name.len, result->name.p,
+            tool_fail(t, "topic \"%.*s\" was not created: %s", STR(result->name),
                       tool_error_text(t, result->error_code, result->error_message));
             return;
         }
@@ -251,9 +251,9 @@ static void topics_create(struct tool *t)
 
 static int32_t partition_count(const struct MetadataResponse *m, struct slice name)
 {
-    for (int i = 0; i < m->topics.n; i++)
-        if (slice_eq(m->topics.v[i].name, name))
-            return m->topics.v[i].partitions.n;
+    each (topic, m->topics)
+        if (slice_eq(topic->name, name))
+            return topic->partitions.n;
     return 0;
 }
 
@@ -287,8 +287,7 @@ static bool partitions_add(struct tool *t, const struct topics *topics)
     const struct CreatePartitionsResponse *out = session_send(t, client_any(), API_CreatePartitions, in);
     for (int i = 0; out && i < out->results.n; i++)
         if (out->results.v[i].error_code)
-            tool_fail(t, "topic \"%.*s\" didn't get more partitions: %s", (int)out->results.v[i].name.len,
-                      out->results.v[i].name.p,
+            tool_fail(t, "topic \"%.*s\" didn't get more partitions: %s", STR(out->results.v[i].name),
                       tool_error_text(t, out->results.v[i].error_code, out->results.v[i].error_message));
     return !t->ended;
 }
@@ -299,9 +298,9 @@ static bool settings_set(struct tool *t, const struct topics *topics, const stru
     VECTOR(struct setting_change) changes = {0};
 
     for (int i = 0; i < topics->n; i++)
-        for (int k = 0; k < settings->n; k++)
+        each (setting, *settings)
             *vector_add(&t->arena, &changes) = (struct setting_change){
-                SETTING_TOPIC, topics->names[i], SLICE(settings->v[k].name), SLICE(settings->v[k].value)};
+                SETTING_TOPIC, topics->names[i], SLICE(setting->name), SLICE(setting->value)};
     return changes.n == 0 || settings_change(t, changes.v, changes.n, validate_only);
 }
 
@@ -332,7 +331,7 @@ static bool confirm_and_delete(struct tool *t, const struct topics *topics)
     struct DeleteTopicsRequest *in = session_request(t, API_DeleteTopics);
 
     if (!screen_confirm(t, CONFIRM_AT_TERMINAL, "%d topic%s will be deleted with all records: %.*s%s",
-                        topics->n, topics->n == 1 ? "" : "s", (int)topics->names[0].len, topics->names[0].p,
+                        topics->n, topics->n == 1 ? "" : "s", STR(topics->names[0]),
                         topics->n > 1 ? " …" : ""))
         return false;
     in->timeout_ms = TIMEOUT_MS;
@@ -342,8 +341,7 @@ static bool confirm_and_delete(struct tool *t, const struct topics *topics)
     const struct DeleteTopicsResponse *out = session_send(t, client_any(), API_DeleteTopics, in);
     for (int i = 0; out && i < out->responses.n; i++)
         if (out->responses.v[i].error_code)
-            tool_fail(t, "topic \"%.*s\" was not deleted: %s", (int)out->responses.v[i].name.len,
-                      out->responses.v[i].name.p,
+            tool_fail(t, "topic \"%.*s\" was not deleted: %s", STR(out->responses.v[i].name),
                       tool_error_text(t, out->responses.v[i].error_code, out->responses.v[i].error_message));
     return !t->ended;
 }

@@ -57,7 +57,7 @@ static void topic_append(struct tool *t, struct describe *d, const described_top
         *vector_add(&t->arena, &d->described) = *topic;
     } else if (topic->partitions.n > 0) {
         described_partition *all =
-            arena_alloc(&t->arena, (size_t)(last->partitions.n + topic->partitions.n) * sizeof(*all));
+            arena_array(&t->arena, described_partition, last->partitions.n + topic->partitions.n);
 
         if (last->partitions.n > 0)
             memcpy(all, last->partitions.v, (size_t)last->partitions.n * sizeof(*all));
@@ -83,7 +83,7 @@ static bool partitions_read(struct tool *t, struct describe *d)
 
     for (int first = 0; first < topics->n;) {
         struct DescribeTopicPartitionsRequest *in = session_request(t, API_DescribeTopicPartitions);
-        int n = topics->n - first > PAGE_TOPICS ? PAGE_TOPICS : topics->n - first;
+        int n = min(topics->n - first, PAGE_TOPICS);
 
         PROTO_ARRAY_NEW(&t->arena, DescribeTopicPartitionsRequest_TopicRequest, in->topics, n);
         for (int i = 0; i < n; i++)
@@ -95,8 +95,8 @@ static bool partitions_read(struct tool *t, struct describe *d)
         if (!out ||
             !tool_response_check(t, call, !out->next_cursor || cursor_advances(cursor, out->next_cursor)))
             return false;
-        for (int i = 0; i < out->topics.n; i++)
-            topic_append(t, d, &out->topics.v[i]);
+        each (topic, out->topics)
+            topic_append(t, d, topic);
         if (!out->next_cursor) {
             cursor = NULL;
             first += n;
@@ -126,8 +126,8 @@ static const described_configs *find_topic_configs(const struct describe *d, str
 
 static bool has_override(const described_configs *c)
 {
-    for (int i = 0; i < c->configs.n; i++)
-        if (c->configs.v[i].config_source != FROM_DEFAULT)
+    each (config, c->configs)
+        if (config->config_source != FROM_DEFAULT)
             return true;
     return false;
 }
@@ -136,9 +136,9 @@ static int64_t min_isr(const described_configs *c)
 {
     int64_t n;
 
-    for (int i = 0; i < c->configs.n; i++)
-        if (slice_eq(c->configs.v[i].name, SLICE("min.insync.replicas")) &&
-            slice_int(c->configs.v[i].value, 0, INT32_MAX, &n))
+    each (config, c->configs)
+        if (slice_eq(config->name, SLICE("min.insync.replicas")) &&
+            slice_int(config->value, 0, INT32_MAX, &n))
             return n;
     return 1;
 }
@@ -180,15 +180,14 @@ static const char *add_config_overrides(struct tool *t, const described_configs 
     const char *text = "";
 
     row_begin(&t->rows, "configs");
-    for (int i = 0; i < c->configs.n; i++) {
-        if (c->configs.v[i].config_source == FROM_DEFAULT)
+    each (config, c->configs) {
+        if (config->config_source == FROM_DEFAULT)
             continue;
-        const char *name = arena_str(&t->arena, c->configs.v[i].name);
-        struct slice value = c->configs.v[i].value;
+        const char *name = arena_str(&t->arena, config->name);
+        struct slice value = config->value;
 
         row_text(&t->rows, name, value);
-        text = arena_printf(&t->arena, "%s%s%s=%.*s", text, *text ? separator : "", name, (int)value.len,
-                            value.p);
+        text = arena_printf(&t->arena, "%s%s%s=%.*s", text, *text ? separator : "", name, STR(value));
     }
     row_end(&t->rows);
     return text;
@@ -220,16 +219,16 @@ static void print_topic_row(struct tool *t, const struct describe *d, const desc
     row_str(r, "topicId", id);
     const char *overrides = add_config_overrides(t, c, terminal ? "  " : ",");
     if (terminal)
-        screen_print_wrapped(t, arena_printf(&t->arena, "%.*s%s%s", (int)topic->name.len, topic->name.p,
-                                             *overrides ? "  " : "", overrides));
+        screen_print_wrapped(
+            t, arena_printf(&t->arena, "%.*s%s%s", STR(topic->name), *overrides ? "  " : "", overrides));
     else if (!d->filtered)
         rows_printf(r, "Topic: %.*s\tTopicId: %s\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n",
-                    (int)topic->name.len, topic->name.p, id, topic->partitions.n,
+                    STR(topic->name), id, topic->partitions.n,
                     topic->partitions.n ? topic->partitions.v[0].replica_nodes.n : 0, overrides);
     rows_begin(r, "partitions", d->overrides ? NULL : &partitions);
-    for (int i = 0; i < topic->partitions.n; i++)
-        if (matches_partition_filters(d, &topic->partitions.v[i], c))
-            print_partition_row(r, &topic->partitions.v[i]);
+    each (partition, topic->partitions)
+        if (matches_partition_filters(d, partition, c))
+            print_partition_row(r, partition);
     rows_end(r);
     if (terminal)
         row_print(r, "\n");
@@ -253,8 +252,7 @@ void topics_describe(struct tool *t)
     if (!topics_find(t, &d.topics) || (d.topics.n && !configs_read(t, &d)) || !partitions_read(t, &d))
         return;
     rows_begin(&t->rows, NULL, NULL);
-    for (int i = 0; i < d.described.n; i++) {
-        const described_topic *topic = &d.described.v[i];
+    each (topic, d.described) {
         const described_configs *c = find_topic_configs(&d, topic->name);
 
         if (!topic->error_code && (!d.overrides || has_override(c)))

@@ -84,7 +84,7 @@ static void print_strays(struct run *run)
             row_label(r, "size", "%s", text_of_bytes(&run->t->arena, s->size));
         row_bool(r, "waiting", s->is_waiting);
         row_text(r, "reason", s->reason);
-        row_label(r, "reason", "%s: %.*s", s->is_waiting ? "waits" : "kept", (int)s->reason.len, s->reason.p);
+        row_label(r, "reason", "%s: %.*s", s->is_waiting ? "waits" : "kept", STR(s->reason));
         row_end(r);
     }
     rows_end(r);
@@ -108,11 +108,9 @@ static void remove_strays(struct run *run)
         const char *failure = failure_text(t, call);
 
         if (code == err_wire(E_LOG_DIR_NOT_FOUND))
-            tool_warn(t, "broker %d has removed or renamed %.*s meanwhile", f->broker, (int)in.remove.len,
-                      in.remove.p);
+            tool_warn(t, "broker %d has removed or renamed %.*s meanwhile", f->broker, STR(in.remove));
         else if (failure)
-            tool_fail(t, "broker %d can't remove %.*s: %s", f->broker, (int)in.remove.len, in.remove.p,
-                      failure);
+            tool_fail(t, "broker %d can't remove %.*s: %s", f->broker, STR(in.remove), failure);
         n_removed += !failure;
     }
     rows_printf(&t->rows, "Removed %d of %d.\n", n_removed, run->strays.n);

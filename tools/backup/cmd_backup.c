@@ -83,7 +83,7 @@ static void list_points(struct backup_source *s, const struct folder_points *poi
                                      {0}};
     const struct layout layout = {.columns = columns, .empty = "There is no restore point.\n"};
     struct tool *t = s->t;
-    struct summaries all = {points->all.v, arena_alloc(&t->arena, (size_t)points->all.n * sizeof(*all.v))};
+    struct summaries all = {points->all.v, arena_array(&t->arena, *all.v, points->all.n)};
     const struct bucket_jobs jobs = {
         .n = points->all.n, .at_once = BUCKET_JOBS_AT_ONCE_MAX, .job = read_summary, .state = &all};
     const struct point_summary *summary = all.v;
@@ -94,8 +94,8 @@ static void list_points(struct backup_source *s, const struct folder_points *poi
     for (int i = points->lineages.n - 1; i >= 0; i--) {
         const struct lineage *l = &points->lineages.v[i];
 
-        for (int k = 0; k < l->points.n; k++)
-            add_point_row(t, &l->points.v[k], l->number, summary++);
+        each (point, l->points)
+            add_point_row(t, point, l->number, summary++);
     }
     rows_end(&t->rows);
 }

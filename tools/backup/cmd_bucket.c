@@ -254,7 +254,7 @@ static const char *install_catalog(struct comparison *x, const struct forgotten_
 static const char **find_refusals(struct comparison *x)
 {
     struct tool *t = x->t;
-    const char **refusals = arena_alloc(&t->arena, (size_t)x->forgotten.n * sizeof(*refusals));
+    const char **refusals = arena_array(&t->arena, const char *, x->forgotten.n);
     const char *controllers = t->options.bootstrap, *why;
 
     if (!session_move(t, flag_text(&t->flags, "bootstrap-server"), false))

@@ -105,10 +105,10 @@ static void show_opened(void *arg, struct slice topic)
 
     if (flag_given(&t->flags, "topic") || !(screen_is_redirected(t) || screen_is_terminal(t)))
         return;
-    screen_progress(t, "%.*s is open.", (int)topic.len, topic.p);
+    screen_progress(t, "%.*s is open.", STR(topic));
     screen_progress_end(t);
     if (screen_is_redirected(t))
-        rows_printf(&t->rows, "%.*s is open.\n", (int)topic.len, topic.p);
+        rows_printf(&t->rows, "%.*s is open.\n", STR(topic));
     tool_flush(t);
 }
 
@@ -231,8 +231,8 @@ static const char *mention_partial_points(struct restore_command *c)
         return NULL;
     return arena_printf(a,
                         "The points after %u are partial: %.*s. `--point %u` restores the newest, from %s.",
-                        point_number(&c->point), (int)newest.partial_why.len, newest.partial_why.p,
-                        point_number(last), backup_time_text(a, last->stamp.ms));
+                        point_number(&c->point), STR(newest.partial_why), point_number(last),
+                        backup_time_text(a, last->stamp.ms));
 }
 
 static void add_note(struct tool *t, const char *note)

@@ -5,7 +5,6 @@
 #include "proto/schema/Fetch.h"
 #include "proto/schema/ListOffsets.h"
 #include "tools/client/session.h"
-#include <sys/param.h>
 
 enum { LATEST = -1, EARLIEST_LOCAL = -4 }; /* for ListOffsets */
 
@@ -46,7 +45,7 @@ static int64_t list_offset(struct overlap *x, int64_t which)
     const bool has_one = out && out->topics.n == 1 && out->topics.v->partitions.n == 1;
 
     note_code(x, has_one ? out->topics.v->partitions.v->error_code : err_wire(E_CORRUPT_MESSAGE));
-    return has_one ? MAX(out->topics.v->partitions.v->offset, 0) : 0;
+    return has_one ? max(out->topics.v->partitions.v->offset, 0) : 0;
 }
 
 static struct slice find_batch(struct slice batches, int64_t offset)
@@ -113,7 +112,7 @@ const char *overlap_find(struct backup_source *s, const struct image *image, con
         return USED_AGAIN;
     session_reset_arena(s->t);
     const int64_t start = list_offset(&x, EARLIEST_LOCAL), end = list_offset(&x, LATEST),
-                  last = MIN(end, f->end) - 1;
+                  last = min(end, f->end) - 1;
 
     if (last >= start && last < f->start && !x.failure)
         return "the log ends before them, and all its records would be deleted";

@@ -39,9 +39,9 @@ static const char *broker_setting(struct tool *t,
                                   const struct DescribeConfigsResponse_DescribeConfigsResult *broker,
                                   enum config_id id)
 {
-    for (int i = 0; i < broker->configs.n; i++)
-        if (slice_is(broker->configs.v[i].name, config_row(id)->name) && broker->configs.v[i].value.p)
-            return arena_str(&t->arena, broker->configs.v[i].value);
+    each (config, broker->configs)
+        if (slice_is(config->name, config_row(id)->name) && config->value.p)
+            return arena_str(&t->arena, config->value);
     return config_row(id)->preset ?: "";
 }
 
@@ -81,8 +81,8 @@ static void add_broker_settings(const struct backup_source *source,
 /* A file without a key chooses that of the environment or the instance, as for a node. So does an empty key. */
 static bool is_key_chosen(struct tool *t, const struct backup_settings *of_flags)
 {
-    for (int i = 0; i < of_flags->n; i++)
-        if (slice_starts_with(SLICE(of_flags->v[i]), "bucket.access.key="))
+    each_value (of_flag, *of_flags)
+        if (slice_starts_with(SLICE(of_flag), "bucket.access.key="))
             return true;
     return flag_given(&t->flags, "target-config");
 }
@@ -103,8 +103,8 @@ static bool load_settings(const struct backup_source *source, struct backup_targ
         set(t, &all, C_bucket_access_key, "");
         set(t, &all, C_bucket_secret_key, "");
     }
-    for (int i = 0; i < of_flags.n; i++)
-        *vector_add(&t->arena, &all) = of_flags.v[i];
+    each_value (of_flag, of_flags)
+        *vector_add(&t->arena, &all) = of_flag;
     if (!(target->settings = backup_load_settings(t, &all)))
         return false;
     const char *key = config_str(target->settings, C_bucket_access_key) ?: "";

@@ -20,7 +20,7 @@ static void *run_job(void *arg)
 
 void threads_run_at_once(struct heap *heap, void (*work)(void *state, int i), void *state, int n)
 {
-    struct job *jobs = heap_alloc(heap, (size_t)n * sizeof(*jobs));
+    struct job *jobs = heap_array(heap, struct job, n);
 
     for (int i = 0; i < n; i++) {
         jobs[i] = (struct job){.work = work, .state = state, .i = i};

@@ -3,7 +3,6 @@
 #include "bucket/audit/audit.h"
 #include "bucket/restore/run_reader.h"
 #include "bucket/store/jobs.h"
-#include <sys/param.h>
 
 enum {
     GROUP_RUNS =
@@ -29,7 +28,7 @@ struct verifier {
 static void report_loss(struct verification *v, const struct need *need, int64_t first, int64_t end,
                         enum loss_kind kind, const char *why)
 {
-    const struct loss loss = {need->partition, MAX(first, need->first), MIN(end, need->end), kind, why};
+    const struct loss loss = {need->partition, max(first, need->first), min(end, need->end), kind, why};
 
     if (loss.first < loss.end)
         v->on_loss(v, loss);
@@ -41,7 +40,7 @@ static void report_loss(struct verification *v, const struct need *need, int64_t
 static void report_tiered_damage(struct verification *v, const struct need *need, const struct run *run,
                                  const struct run_result *result)
 {
-    const struct offset_range all = {MAX(run->first, need->first), MIN(run->end, need->end)};
+    const struct offset_range all = {max(run->first, need->first), min(run->end, need->end)};
     struct offset_range lost = result->lost.v[0];
     struct bytes why = {.heap = v->call->heap};
 
@@ -145,9 +144,9 @@ static enum err note_if_lost(struct bucket_call *c, struct tiered_runs *tier, en
 static void keep_needed_runs(struct heap *heap, const struct point_partition *p, const struct runs *runs,
                              struct runs *to)
 {
-    for (int i = 0; i < runs->n; i++)
-        if (runs->v[i].end > p->start && runs->v[i].first < p->runs_from)
-            *vector_add(heap, to) = runs->v[i];
+    each (run, *runs)
+        if (run->end > p->start && run->first < p->runs_from)
+            *vector_add(heap, to) = *run;
 }
 
 static enum err list_tiered_runs(struct bucket_call *c, void *verifier, int i)
@@ -209,7 +208,7 @@ static enum err verify_tiers(struct verifier *x)
                                      .take = take_tiered_runs,
                                      .bytes_of = bytes_of_catalog};
 
-    x->tiers = heap_alloc(c->heap, (size_t)jobs.n * sizeof(*x->tiers));
+    x->tiers = heap_array(c->heap, *x->tiers, jobs.n);
     const enum err err = bucket_run_jobs(c, &jobs) ?: read_group(x);
     for (int i = 0; i < jobs.n; i++)
         drop_tiered_runs(c->heap, &x->tiers[i]);

@@ -43,7 +43,7 @@ static const struct flag *find_flag_by_name(const struct flag *rows, const char 
 /* Writes the reason to `why`, with the most similar flag if there is one, and returns false. */
 static bool reject_unknown_flag(const struct flag *rows, const char *word, struct arena *a, struct bytes *why)
 {
-    const char **names = arena_alloc(a, (size_t)(count_flags(rows) + 1) * sizeof(*names));
+    const char **names = arena_array(a, const char *, count_flags(rows) + 1);
     char *name = arena_str(a, slice_of(word + 2, strcspn(word + 2, "=")));
     int n = 0;
 
@@ -157,10 +157,10 @@ bool flags_parse(struct flags *f, const struct flag *rows, int argc, char **argv
 {
     int n = count_flags(rows);
 
-    *f = (struct flags){.rows = rows, .values = arena_alloc(a, (size_t)(n + 1) * sizeof(*f->values))};
-    f->rest = arena_alloc(a, (size_t)(rest_max + 1) * sizeof(*f->rest));
+    *f = (struct flags){.rows = rows, .values = arena_array(a, *f->values, n + 1)};
+    f->rest = arena_array(a, *f->rest, rest_max + 1);
     for (int i = 0; i < n; i++) {
-        f->values[i].list = arena_alloc(a, (size_t)(argc + 1) * sizeof(char *));
+        f->values[i].list = arena_array(a, const char *, argc + 1);
         if (rows[i].preset && rows[i].kind != FLAG_MAYBE)
             ASSERT(value_set(&rows[i], &f->values[i], rows[i].preset, why));
     }

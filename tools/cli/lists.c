@@ -74,7 +74,7 @@ bool names_select(const struct properties *names, struct slice name)
 
 bool ids_parse(struct arena *a, const char *text, char separator, int32_t **out, int32_t *n)
 {
-    *out = arena_alloc(a, (strlen(text) + 1) * sizeof(**out));
+    *out = arena_array(a, **out, strlen(text) + 1);
     *n = 0;
     for (;;) {
         char *end;

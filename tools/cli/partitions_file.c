@@ -37,7 +37,7 @@ static void parse_partitions_json(struct tool *t, const char *path, struct slice
         tool_fail(t, "%s: \"version\" must be 1", path);
     else if (!doc_is(list, DOC_ARRAY))
         tool_fail(t, "%s: there is no list \"partitions\"", path);
-    out->v = arena_alloc(&t->arena, (size_t)doc_length(list) * sizeof(*out->v));
+    out->v = arena_array(&t->arena, *out->v, doc_length(list));
     for (int i = 0; !t->ended && i < doc_length(list); i++)
         parse_partition_entry(t, path, doc_at(list, i), with_offset, out);
 }

@@ -28,9 +28,9 @@ void rows_init(struct rows *r, struct bytes *out, enum rows_format format, int w
 
 void rows_drop(struct rows *r)
 {
-    for (int i = 0; i < r->levels.n; i++)
-        if (r->levels.v[i].table.n_columns)
-            table_drop(&r->levels.v[i].table);
+    each (level, r->levels)
+        if (level->table.n_columns)
+            table_drop(&level->table);
     vector_drop(r->out->heap, &r->levels);
     vector_drop(r->out->heap, &r->fields);
     bytes_drop(&r->values);

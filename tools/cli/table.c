@@ -3,7 +3,6 @@
 #include "base/crypto/crypto.h"
 #include "base/text/utf8.h"
 #include <limits.h>
-#include <sys/param.h>
 #include <wchar.h>
 
 enum {
@@ -57,7 +56,7 @@ static size_t line_length(struct slice text, int columns)
 static void print_wrapped(struct slice text, int indent, int columns, struct bytes *out)
 {
     for (;;) {
-        size_t len = line_length(text, MAX(columns - indent, 8));
+        size_t len = line_length(text, max(columns - indent, 8));
 
         bytes_add(out, text.p, len);
         len += len < text.len && text.p[len] == ' ';
@@ -87,7 +86,7 @@ void table_init(struct table *t, struct heap *h, int n_columns, enum padding pad
 {
     ASSERT(n_columns > 0);
     *t = (struct table){.heap = h, .n_columns = n_columns, .padding = padding};
-    t->columns = heap_alloc(h, (size_t)n_columns * sizeof(*t->columns));
+    t->columns = heap_array(h, *t->columns, n_columns);
     bytes_init(&t->text, h);
 }
 
@@ -113,8 +112,8 @@ void table_add(struct table *t, struct slice text, enum cell_kind kind)
     cell.len = t->text.len - cell.start;
     cell.width = text_screen_width(cell_text(t, &cell));
     *vector_add(t->heap, &t->cells) = cell;
-    column->narrowest = MAX(column->narrowest, cell.is_text ? MIN(cell.width, SHORTENED_MIN) : cell.width);
-    column->widest = MAX(column->widest, cell.width);
+    column->narrowest = max(column->narrowest, cell.is_text ? min(cell.width, SHORTENED_MIN) : cell.width);
+    column->widest = max(column->widest, cell.width);
     column->has_numbers |= kind == CELL_NUMBER;
 }
 
@@ -178,7 +177,7 @@ static int print_shortened(struct printer *p, struct slice text, int width)
     bytes_add(p->out, text.p, len);
     bytes_printf(p->out, "…");
     p->table->has_shortened = true;
-    return MAX(width - 1, 0);
+    return max(width - 1, 0);
 }
 
 /* Prints the cell after that many blanks, and returns how many blanks are due to fill `width`. So no line ends with blanks. A cell that is
@@ -197,7 +196,7 @@ static int print_cell(struct printer *p, int blanks, const struct table_cell *ce
         print_wrapped(text, p->screen_width - width, p->screen_width, p->out);
     else
         bytes_add(p->out, text.p, text.len);
-    return MAX(width - cell->width, 0);
+    return max(width - cell->width, 0);
 }
 
 static void print_side_by_side(struct printer *p, const struct table_cell *cells)
@@ -207,7 +206,7 @@ static void print_side_by_side(struct printer *p, const struct table_cell *cells
 
     for (int c = 0; c < t->n_columns; c++) {
         const struct table_column *column = &t->columns[c];
-        const int indent = column->has_numbers ? MAX(column->width - cells[c].width, 0) : 0;
+        const int indent = column->has_numbers ? max(column->width - cells[c].width, 0) : 0;
 
         blanks = print_cell(p, blanks + indent, &cells[c], column->width - indent) + GAP;
     }
@@ -245,7 +244,7 @@ static void print_blocks(struct printer *p, int heading_width_max)
     int heading_width = 0;
 
     for (int c = 0; c < t->n_columns; c++)
-        heading_width = MAX(heading_width, MIN(t->cells.v[c].width, heading_width_max));
+        heading_width = max(heading_width, min(t->cells.v[c].width, heading_width_max));
     for (int row = 1; row <= table_rows(t); row++) {
         bytes_printf(p->out, "%s", row > 1 || t->has_printed ? "\n" : "");
         print_as_block(p, row_cells(t, row), heading_width);
@@ -275,23 +274,23 @@ static void print_as_kafka(const struct table *t, struct bytes *out)
     int even = t->columns[0].least;
 
     for (int c = 0; c < t->n_columns; c++)
-        even = MAX(even, t->columns[c].widest);
+        even = max(even, t->columns[c].widest);
     for (int i = 0; i < t->cells.n; i++) {
         const struct table_column *column = &t->columns[i % t->n_columns];
         const struct slice text = cell_text(t, &t->cells.v[i]);
         const bool is_last = (i + 1) % t->n_columns == 0, is_heading = i < t->n_columns;
-        int width = MAX(column->widest, 1);
+        int width = max(column->widest, 1);
         const char *after = "\t";
 
         if (t->padding == PAD_WIDTHS) {
-            width = column->least ? MAX(width, column->least) : 0;
+            width = column->least ? max(width, column->least) : 0;
             after = is_last ? "" : " ";
         } else if (t->padding == PAD_EVEN) {
             width = even;
             after = is_last && is_heading ? "" : " ";
         }
         bytes_add(out, text.p, text.len);
-        bytes_printf(out, "%*s%s%s", MAX(width - t->cells.v[i].width, 0), "", after, is_last ? "\n" : "");
+        bytes_printf(out, "%*s%s%s", max(width - t->cells.v[i].width, 0), "", after, is_last ? "\n" : "");
     }
 }
 
@@ -306,7 +305,7 @@ static void print_wrapping(struct printer *p)
         last->width -= column->width + GAP;
     }
     p->overflow = OVERFLOW_WRAPS;
-    if (last->width >= MIN(last->widest, WRAPPED_MIN))
+    if (last->width >= min(last->widest, WRAPPED_MIN))
         print_lines(p, 0);
     else if (t->padding == PAD_LIST)
         print_last_column_below(p);
@@ -316,7 +315,7 @@ static void print_wrapping(struct printer *p)
 
 static int limited_width(const struct table_column *column, int limit)
 {
-    return MAX(column->narrowest, MIN(column->widest, limit));
+    return max(column->narrowest, min(column->widest, limit));
 }
 
 static bool fits_screen(const struct printer *p, int limit)
@@ -400,6 +399,6 @@ void json_bytes(struct json *j, const char *name, struct slice bytes)
     text.len = 0;
     bytes_printf(&text, "\"%sBase64\":\"", name);
     base64_add(&text, bytes);
-    bytes_printf(j->out, ",%.*s\"", (int)text.len, (const char *)text.p);
+    bytes_printf(j->out, ",%.*s\"", STR(text));
     bytes_drop(&text);
 }

@@ -207,8 +207,7 @@ static bool properties_apply(struct tool *t, const char *servers, const char *pa
 {
     const struct properties p = t->client_settings;
 
-    for (int i = 0; i < p.n; i++) {
-        struct property *one = &p.v[i];
+    each (one, p) {
         char why[256];
 
         one->value = config_client_value(one->name, one->value, &t->arena, why, sizeof(why));
@@ -308,7 +307,7 @@ const char *tool_first_argument(const struct tool *t)
 const char *tool_error_text(struct tool *t, int16_t code, struct slice message)
 {
     if (message.len)
-        return arena_printf(&t->arena, "%.*s (%s)", (int)message.len, message.p, err_wire_name(code));
+        return arena_printf(&t->arena, "%.*s (%s)", STR(message), err_wire_name(code));
     return arena_printf(&t->arena, "%s (%s)", err_text(err_of_wire(code)), err_wire_name(code));
 }
 
@@ -349,7 +348,7 @@ const char *tool_connection_flags(struct tool *t, struct arena *a)
 
 void tool_exec(struct tool *t, const char *program, const char *command)
 {
-    char **argv = arena_alloc(&t->arena, (size_t)(t->argc + 5) * sizeof(*argv));
+    char **argv = arena_array(&t->arena, char *, t->argc + 5);
     int n = 0;
 
     argv[n++] = arena_str(&t->arena, SLICE(program));

@@ -32,7 +32,7 @@ bool load_read(struct tool *t, enum load_order order, int limit, bool is_optiona
     *out = (struct cluster_load){0};
     if (!m)
         return false;
-    struct client_call **calls = arena_alloc(session_arena(t), (size_t)m->brokers.n * sizeof(*calls));
+    struct client_call **calls = arena_array(session_arena(t), struct client_call *, m->brokers.n);
     for (int i = 0; i < m->brokers.n; i++) {
         calls[i] = session_queue_call(t, client_node(m->brokers.v[i].node_id), API_NodeLoad, &in);
         calls[i]->only_to_weir = true;
@@ -40,7 +40,7 @@ bool load_read(struct tool *t, enum load_order order, int limit, bool is_optiona
         calls[i]->response_more = RESPONSE_BYTES;
     }
     session_wait(t);
-    out->brokers = arena_alloc(session_arena(t), (size_t)m->brokers.n * sizeof(*out->brokers));
+    out->brokers = arena_array(session_arena(t), *out->brokers, m->brokers.n);
     load_sum_init(&sum, session_arena(t), (uint64_t)session_now(t));
     for (int i = 0; i < m->brokers.n; i++) {
         const struct NodeLoadResponse *load = calls[i]->err ? &(struct NodeLoadResponse){0} : calls[i]->out;

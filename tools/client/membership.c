@@ -6,7 +6,7 @@
 
 bool membership_read(struct tool *t, struct membership *out)
 {
-    int32_t *ids = arena_alloc(session_arena(t), LEAVING_BROKERS_MAX * sizeof(*ids));
+    int32_t *ids = arena_array(session_arena(t), int32_t, LEAVING_BROKERS_MAX);
     struct slice leaving, growing;
 
     if (!setting_read(t, SETTING_BROKER, SLICE(""), SETTING_BALANCER_LEAVING, &leaving) ||

@@ -28,8 +28,8 @@ void missing_nodes_add_stopped(struct tool *t, struct missing_nodes *m,
     for (int i = 0; i < n; i++) {
         bool runs = false;
 
-        for (int k = 0; k < running->brokers.n; k++)
-            runs |= running->brokers.v[k].node_id == registered[i];
+        each (broker, running->brokers)
+            runs |= broker->node_id == registered[i];
         if (!runs)
             add(t, m, registered[i], "it is down");
     }

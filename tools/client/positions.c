@@ -31,10 +31,9 @@ struct position *positions_find(const struct positions *s, struct slice topic, i
 
 void positions_set_leaders(const struct positions *s, const struct MetadataResponse *m)
 {
-    for (int i = 0; i < m->topics.n; i++)
-        for (int k = 0; k < m->topics.v[i].partitions.n; k++) {
-            const struct MetadataResponse_MetadataResponsePartition *from = &m->topics.v[i].partitions.v[k];
-            struct position *p = positions_find(s, m->topics.v[i].name, from->partition_index);
+    each (topic, m->topics)
+        each (from, topic->partitions) {
+            struct position *p = positions_find(s, topic->name, from->partition_index);
 
             if (p)
                 p->leader = from->leader_id;
@@ -83,14 +82,14 @@ struct positions positions_expand_topics(struct tool *t, const struct positions 
     for (int i = 0; i < s->n; i++)
         if (s->v[i].partition >= 0)
             *vector_add(session_arena(t), &out) = s->v[i];
-    for (int i = 0; i < m->topics.n; i++) {
-        struct position *whole = positions_find(s, m->topics.v[i].name, -1);
+    each (topic, m->topics) {
+        struct position *whole = positions_find(s, topic->name, -1);
 
-        if (whole && m->topics.v[i].partitions.n == 0)
+        if (whole && topic->partitions.n == 0)
             *vector_add(session_arena(t), &out) = *whole;
-        for (int k = 0; whole && k < m->topics.v[i].partitions.n; k++)
-            *vector_add(session_arena(t), &out) = (struct position){
-                .topic = whole->topic, .partition = m->topics.v[i].partitions.v[k].partition_index};
+        for (int k = 0; whole && k < topic->partitions.n; k++)
+            *vector_add(session_arena(t), &out) =
+                (struct position){.topic = whole->topic, .partition = topic->partitions.v[k].partition_index};
     }
     positions_sort(&out);
     positions_set_leaders(&out, m);
@@ -136,7 +135,7 @@ static void store_listed_offset(struct tool *t, const struct positions *s, struc
     struct position *p = positions_find(s, topic, from->partition_index);
 
     if (from->error_code && !is_quiet)
-        tool_warn(t, "the offset of %.*s-%d is unknown: %s", (int)topic.len, topic.p, from->partition_index,
+        tool_warn(t, "the offset of %.*s-%d is unknown: %s", STR(topic), from->partition_index,
                   tool_error_text(t, from->error_code, SLICE_NULL));
     else if (!from->error_code && p)
         p->offset = from->offset;
@@ -154,22 +153,20 @@ static struct positions list_offsets(struct tool *t, const struct positions *s, 
         *vector_add(a, &at) = *p;
         at.v[at.n - 1].offset = -1;
         if (p->leader == NO_LEADER && !is_quiet)
-            tool_warn(t, "%.*s-%d has no leader at the moment: its offset is unknown", (int)p->topic.len,
-                      p->topic.p, p->partition);
+            tool_warn(t, "%.*s-%d has no leader at the moment: its offset is unknown", STR(p->topic),
+                      p->partition);
         while (c < calls.n && calls.v[c]->route.node != p->leader)
             c++;
         if (p->leader >= 0 && c == calls.n)
             *vector_add(a, &calls) = queue_list_offsets(t, s, p->leader, time);
     }
     session_wait(t);
-    for (int c = 0; c < calls.n; c++) {
-        const struct ListOffsetsResponse *out =
-            is_quiet && calls.v[c]->err ? NULL : tool_response_or_fail(t, calls.v[c]);
+    each_value (call, calls) {
+        const struct ListOffsetsResponse *out = is_quiet && call->err ? NULL : tool_response_or_fail(t, call);
 
         for (int i = 0; out && i < out->topics.n; i++)
-            for (int k = 0; k < out->topics.v[i].partitions.n; k++)
-                store_listed_offset(t, &at, out->topics.v[i].name, &out->topics.v[i].partitions.v[k],
-                                    is_quiet);
+            each (partition, out->topics.v[i].partitions)
+                store_listed_offset(t, &at, out->topics.v[i].name, partition, is_quiet);
     }
     return at;
 }

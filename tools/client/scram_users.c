@@ -126,7 +126,7 @@ static bool user_parse(struct tool *t, const char *text, struct UserScramCredent
 
 bool scram_users_parse(struct tool *t, const struct flag_value *list, struct initial_users *out)
 {
-    struct UserScramCredentialRecord *v = arena_alloc(&t->arena, (size_t)list->n * sizeof(*v));
+    struct UserScramCredentialRecord *v = arena_array(&t->arena, struct UserScramCredentialRecord, list->n);
 
     *out = (struct initial_users){.v = v};
     while (out->n < list->n && user_parse(t, list->list[out->n], &v[out->n]))
@@ -209,8 +209,8 @@ void scram_users_describe(struct tool *t, const char *user)
     if (!out || t->ended)
         return;
     rows_begin(&t->rows, NULL, NULL);
-    for (int i = 0; i < out->results.n; i++)
-        if (out->results.v[i].credential_infos.n > 0)
-            print_credentials(&t->rows, &out->results.v[i]);
+    each (result, out->results)
+        if (result->credential_infos.n > 0)
+            print_credentials(&t->rows, result);
     rows_end(&t->rows);
 }

@@ -9,7 +9,7 @@ static const char *owner_text(struct tool *t, int type, struct slice of)
 {
     if (of.len == 0)
         return "the cluster";
-    return arena_printf(&t->arena, "%s %.*s", type == SETTING_TOPIC ? "topic" : "broker", (int)of.len, of.p);
+    return arena_printf(&t->arena, "%s %.*s", type == SETTING_TOPIC ? "topic" : "broker", STR(of));
 }
 
 static struct client_call *queue_setting_changes(struct tool *t, const struct setting_change *v, int n,
@@ -38,8 +38,7 @@ static struct client_call *queue_setting_changes(struct tool *t, const struct se
 static const char *send_changes(struct tool *t, const struct setting_change *v, int n, enum operation op,
                                 bool validate_only)
 {
-    struct client_call **calls =
-        arena_alloc(session_arena(t), ((size_t)n + 1) * sizeof(struct client_call *));
+    struct client_call **calls = arena_array(session_arena(t), struct client_call *, n + 1);
     const char *why = NULL;
     int n_calls = 0;
 

@@ -10,9 +10,9 @@ void topic_report_missing(struct tool *t, const char *name)
 
     if (!m)
         return;
-    for (int i = 0; i < m->topics.n; i++)
-        if (m->topics.v[i].name.len)
-            *vector_add(&t->arena, &names) = arena_str(&t->arena, m->topics.v[i].name);
+    each (topic, m->topics)
+        if (topic->name.len)
+            *vector_add(&t->arena, &names) = arena_str(&t->arena, topic->name);
     tool_fail(t, "%s", missing_topic_text(&t->arena, name, names.v, names.n));
 }
 

@@ -18,10 +18,8 @@
 static void brokers_fill(struct tool *t, struct view *v, const struct DescribeClusterResponse *out)
 {
     v->cluster_id = out->cluster_id;
-    v->brokers = arena_alloc(session_arena(t), ((size_t)out->brokers.n + 1) * sizeof(*v->brokers));
-    for (int i = 0; i < out->brokers.n; i++) {
-        const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
-
+    v->brokers = arena_array(session_arena(t), *v->brokers, out->brokers.n + 1);
+    each (b, out->brokers) {
         v->brokers[v->n_brokers++] = (struct view_broker){.id = b->broker_id,
                                                           .host = b->host,
                                                           .port = b->port,
@@ -36,19 +34,18 @@ static void partitions_fill(struct tool *t, struct view *v, const struct Metadat
 {
     size_t n = 0;
 
-    for (int i = 0; i < m->topics.n; i++)
-        n += (size_t)m->topics.v[i].partitions.n;
-    v->partitions = arena_alloc(session_arena(t), (n + 1) * sizeof(*v->partitions));
-    for (int i = 0; i < m->topics.n; i++)
-        for (int k = 0; k < m->topics.v[i].partitions.n; k++) {
-            const struct MetadataResponse_MetadataResponsePartition *from = &m->topics.v[i].partitions.v[k];
+    each (topic, m->topics)
+        n += (size_t)topic->partitions.n;
+    v->partitions = arena_array(session_arena(t), *v->partitions, n + 1);
+    each (topic, m->topics)
+        each (from, topic->partitions) {
             struct view_partition *p = &v->partitions[v->n_partitions++];
 
-            *p = (struct view_partition){.topic = m->topics.v[i].name,
+            *p = (struct view_partition){.topic = topic->name,
                                          .id = from->partition_index,
                                          .leader = from->leader_id,
                                          .n = from->replica_nodes.n};
-            p->v = arena_alloc(session_arena(t), ((size_t)p->n + 1) * sizeof(*p->v));
+            p->v = arena_array(session_arena(t), *p->v, p->n + 1);
             for (int r = 0; r < p->n; r++)
                 p->v[r] = (struct view_replica){
                     .broker = from->replica_nodes.v[r],
@@ -78,7 +75,7 @@ static void add_unlisted_brokers(struct tool *t, struct view *v)
     enum { UNLISTED_MAX = 256 };
     const int max = v->n_brokers + UNLISTED_MAX;
 
-    v->brokers = memcpy(arena_alloc(session_arena(t), (size_t)max * sizeof(*v->brokers)), v->brokers,
+    v->brokers = memcpy(arena_array(session_arena(t), *v->brokers, max), v->brokers,
                         (size_t)v->n_brokers * sizeof(*v->brokers));
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
         for (int r = 0; r < p->n && v->n_brokers < max; r++)
@@ -145,14 +142,13 @@ static const char *min_isr_read(struct tool *t, struct client_route from, struct
     if (call->err)
         return tool_call_error_text(t, call);
     const struct DescribeConfigsResponse *out = call->out;
-    for (int i = 0; i < out->results.n; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
+    each (r, out->results) {
         struct view_partition *p = view_partition(v, r->resource_name, 0);
         int64_t min_isr;
 
         if (r->error_code && r->error_code != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) && !why)
-            why = arena_printf(session_arena(t), "the settings of topic %.*s: %s", (int)r->resource_name.len,
-                               r->resource_name.p, tool_error_text(t, r->error_code, r->error_message));
+            why = arena_printf(session_arena(t), "the settings of topic %.*s: %s", STR(r->resource_name),
+                               tool_error_text(t, r->error_code, r->error_message));
         if (r->configs.n != 1 || !slice_int(r->configs.v[0].value, 0, INT32_MAX, &min_isr))
             continue;
         for (; p && p < v->partitions + v->n_partitions && slice_eq(p->topic, r->resource_name); p++)
@@ -168,9 +164,9 @@ enum { ELIGIBLE_PAGES_MAX = 100 }; /* of 2,000 partitions each */
 static void eligible_fill(
     struct view *v, const struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponseTopic *topic)
 {
-    for (int i = 0; i < topic->partitions.n; i++) {
+    each (partition, topic->partitions) {
         const struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponsePartition *from =
-            &topic->partitions.v[i];
+            partition;
         const struct ids elr = {from->eligible_leader_replicas.v, from->eligible_leader_replicas.n};
         const struct ids last_elr = {from->last_known_elr.v, from->last_known_elr.n};
         struct view_partition *p = view_partition(v, topic->name, from->partition_index);
@@ -218,7 +214,7 @@ static struct client_call *list_reassignments(struct tool *t, struct client_rout
 /* Gives a partition other replicas. What is known of those that it has already is kept. */
 static void set_replicas(struct tool *t, struct view_partition *p, struct ids brokers)
 {
-    struct view_replica *v = arena_alloc(session_arena(t), ((size_t)brokers.n + 1) * sizeof(*v));
+    struct view_replica *v = arena_array(session_arena(t), struct view_replica, brokers.n + 1);
 
     for (int i = 0; i < brokers.n; i++) {
         const struct view_replica *known = view_replica(p, brokers.v[i]);
@@ -232,11 +228,10 @@ static void set_replicas(struct tool *t, struct view_partition *p, struct ids br
 static void moves_fill(struct tool *t, struct view *v, const struct ListPartitionReassignmentsResponse *out)
 {
     v->balancer = balancer_status_decode(session_arena(t), out->balancer);
-    for (int i = 0; i < out->topics.n; i++)
-        for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
-            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *m =
-                &out->topics.v[i].partitions.v[k];
-            struct view_partition *p = view_partition(v, out->topics.v[i].name, m->partition_index);
+    each (topic, out->topics)
+        each (partition, topic->partitions) {
+            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *m = partition;
+            struct view_partition *p = view_partition(v, topic->name, m->partition_index);
 
             v->moving++;
             if (p)
@@ -252,7 +247,7 @@ static void moves_fill(struct tool *t, struct view *v, const struct ListPartitio
 
 static struct ids brokers_of(struct tool *t, const struct view_partition *p)
 {
-    int32_t *v = arena_alloc(session_arena(t), ((size_t)p->n + 1) * sizeof(*v));
+    int32_t *v = arena_array(session_arena(t), int32_t, p->n + 1);
 
     for (int i = 0; i < p->n; i++)
         v[i] = p->v[i].broker;
@@ -323,10 +318,10 @@ static bool is_a_topic_hidden(struct tool *t, const struct view *v,
     in->allow_auto_topic_creation = false;
     PROTO_ARRAY_NEW(session_arena(t), MetadataRequest_MetadataRequestTopic, in->topics, ASKED_MAX);
     in->topics.n = 0;
-    for (int i = 0; i < dirs->results.n; i++)
-        for (int k = 0; k < dirs->results.v[i].topics.n && in->topics.n < ASKED_MAX; k++)
-            if (!view_partition(v, dirs->results.v[i].topics.v[k].name, 0))
-                in->topics.v[in->topics.n++].name = dirs->results.v[i].topics.v[k].name;
+    each (result, dirs->results)
+        for (int k = 0; k < result->topics.n && in->topics.n < ASKED_MAX; k++)
+            if (!view_partition(v, result->topics.v[k].name, 0))
+                in->topics.v[in->topics.n++].name = result->topics.v[k].name;
     if (in->topics.n == 0)
         return false;
     const struct client_call *call = session_try(t, client_any(), API_Metadata, in);
@@ -340,8 +335,7 @@ static bool is_a_topic_hidden(struct tool *t, const struct view *v,
 
 static void dirs_read(struct tool *t, struct view *v)
 {
-    struct client_call **calls =
-        arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(struct client_call *));
+    struct client_call **calls = arena_array(session_arena(t), struct client_call *, v->n_brokers + 1);
 
     for (int i = 0; i < v->n_brokers; i++) {
         struct DescribeLogDirsRequest *in = session_request(t, API_DescribeLogDirs);
@@ -379,20 +373,19 @@ static bool read_view_from_controllers(struct tool *t, struct view *v)
 
     if (!check_reassignments_response(t, out))
         return false;
-    for (int i = 0; i < out->topics.n; i++)
-        for (int k = 0; k < out->topics.v[i].partitions.n; k++, partitions++)
-            replicas += (size_t)out->topics.v[i].partitions.v[k].replicas.n;
-    v->partitions = arena_alloc(session_arena(t), partitions * sizeof(*v->partitions));
-    v->brokers = arena_alloc(session_arena(t), replicas * sizeof(*v->brokers));
-    for (int i = 0; i < out->topics.n; i++)
-        for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
-            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *m =
-                &out->topics.v[i].partitions.v[k];
+    each (topic, out->topics)
+        for (int k = 0; k < topic->partitions.n; k++, partitions++)
+            replicas += (size_t)topic->partitions.v[k].replicas.n;
+    v->partitions = arena_array(session_arena(t), *v->partitions, partitions);
+    v->brokers = arena_array(session_arena(t), *v->brokers, replicas);
+    each (topic, out->topics)
+        each (partition, topic->partitions) {
+            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *m = partition;
             struct view_partition *p = &v->partitions[v->n_partitions++];
 
             *p = (struct view_partition){
-                .topic = out->topics.v[i].name, .id = m->partition_index, .leader = -1, .n = m->replicas.n};
-            p->v = arena_alloc(session_arena(t), ((size_t)p->n + 1) * sizeof(*p->v));
+                .topic = topic->name, .id = m->partition_index, .leader = -1, .n = m->replicas.n};
+            p->v = arena_array(session_arena(t), *p->v, p->n + 1);
             for (int r = 0; r < p->n; r++) {
                 p->v[r] = (struct view_replica){.broker = m->replicas.v[r], .size = -1};
                 broker_add(v, m->replicas.v[r], false);
@@ -443,19 +436,18 @@ static const char *voters_read(struct tool *t, struct client_route from, struct 
         return arena_printf(session_arena(t), "the quorum can't be described: %s", why);
     const struct DescribeQuorumResponse_PartitionData *q = &out->topics.v[0].partitions.v[0];
     v->controller = q->leader_id;
-    v->voters = arena_alloc(session_arena(t), ((size_t)q->current_voters.n + 1) * sizeof(*v->voters));
-    for (int i = 0; i < q->current_voters.n; i++) {
-        const struct DescribeQuorumResponse_ReplicaState *state = &q->current_voters.v[i];
+    v->voters = arena_array(session_arena(t), *v->voters, q->current_voters.n + 1);
+    each (state, q->current_voters) {
         struct view_voter *voter = &v->voters[v->n_voters++];
 
         *voter =
             (struct view_voter){.id = state->replica_id, .caught_up_ms = state->last_caught_up_timestamp};
         if (voter->id == q->leader_id)
             v->now_ms = state->last_fetch_timestamp;
-        for (int k = 0; k < out->nodes.n; k++)
-            if (out->nodes.v[k].node_id == voter->id && out->nodes.v[k].listeners.n > 0) {
-                voter->host = out->nodes.v[k].listeners.v[0].host;
-                voter->port = out->nodes.v[k].listeners.v[0].port;
+        each (node, out->nodes)
+            if (node->node_id == voter->id && node->listeners.n > 0) {
+                voter->host = node->listeners.v[0].host;
+                voter->port = node->listeners.v[0].port;
             }
     }
     return v->now_ms > 0 ? NULL : "the quorum has no leader";
@@ -499,7 +491,7 @@ static void controller_read(struct tool *t, struct view *v)
             status = status_read(t, v);
     } else if (status && status->voters.n > 0) {
         v->n_voters = status->voters.n;
-        v->voters = arena_alloc(session_arena(t), (size_t)v->n_voters * sizeof(*v->voters));
+        v->voters = arena_array(session_arena(t), *v->voters, v->n_voters);
         for (int i = 0; i < v->n_voters; i++)
             v->voters[i] = (struct view_voter){.id = status->voters.v[i], .caught_up_ms = -1};
     }
@@ -531,8 +523,7 @@ enum node_program view_program_of(const struct client_call *versions)
 /* with_dirs: reads the directories at the same time, so that a broker that hangs costs only one timeout. */
 static void programs_read(struct tool *t, struct view *v, bool with_dirs)
 {
-    struct client_call **calls =
-        arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(struct client_call *));
+    struct client_call **calls = arena_array(session_arena(t), struct client_call *, v->n_brokers + 1);
 
     for (int i = 0; i < v->n_brokers; i++)
         if (!v->brokers[i].fenced)

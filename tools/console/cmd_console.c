@@ -5,7 +5,7 @@
 /* Kafka's scripts know no schemas, and weir-console doesn't know by which name it was called. */
 static void add_raw_flag_for_script(struct tool *t)
 {
-    char **argv = arena_alloc(&t->arena, (size_t)(t->argc + 1) * sizeof(*argv));
+    char **argv = arena_array(&t->arena, char *, t->argc + 1);
 
     if (!t->as_script)
         return;

@@ -3,10 +3,10 @@
 
 void latency_init(struct latency *l, struct heap *h, int64_t expected, int64_t now_us)
 {
-    int64_t capacity = expected < LATENCY_SAMPLES ? expected : LATENCY_SAMPLES;
+    int64_t capacity = min(expected, LATENCY_SAMPLES);
 
     *l = (struct latency){.heap = h, .every = capacity > 0 ? (expected + capacity - 1) / capacity : 1};
-    l->samples_us = heap_alloc(h, ((size_t)(capacity > 0 ? capacity : 0) + 1) * sizeof(*l->samples_us));
+    l->samples_us = heap_array(h, *l->samples_us, (size_t)max(capacity, 0) + 1);
     l->all.start_us = l->window.start_us = now_us;
 }
 

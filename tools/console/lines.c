@@ -77,7 +77,7 @@ static struct slice null_if_marker(const struct line_rules *r, struct slice s)
 static const char *headers_split(const struct line_rules *r, struct slice text, struct arena *a,
                                  struct line_parts *out)
 {
-    out->headers = arena_alloc(a, (text.len + 1) * sizeof(*out->headers));
+    out->headers = arena_array(a, *out->headers, text.len + 1);
     while (text.len) {
         struct slice one, key;
 

@@ -1,6 +1,5 @@
 #include "tools/console/newest.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { WIDENING = 4 };
 
@@ -17,10 +16,10 @@ static void free_texts(struct newest *n, const struct newest_record *v, int coun
 
 void newest_drop(struct newest *n)
 {
-    for (int i = 0; i < n->parts.n; i++) {
-        free_texts(n, n->parts.v[i].window.v, n->parts.v[i].window.n);
-        vector_drop(n->heap, &n->parts.v[i].window);
-        vector_drop(n->heap, &n->parts.v[i].recent);
+    each (part, n->parts) {
+        free_texts(n, part->window.v, part->window.n);
+        vector_drop(n->heap, &part->window);
+        vector_drop(n->heap, &part->recent);
     }
     free_texts(n, n->records.v, n->records.n);
     vector_drop(n->heap, &n->records);
@@ -30,7 +29,7 @@ void newest_drop(struct newest *n)
 void newest_add_partition(struct newest *n, int64_t begin, int64_t end)
 {
     *vector_add(n->heap, &n->parts) = (struct newest_part){
-        .from = end, .to = end, .first = end, .begin = begin < end ? begin : end, .oldest_ms = INT64_MAX};
+        .from = end, .to = end, .first = end, .begin = min(begin, end), .oldest_ms = INT64_MAX};
 }
 
 /* Remembers the record, and returns the greatest timestamp of it and those shortly before it. */
@@ -40,7 +39,7 @@ static int64_t look_back(struct newest *n, struct newest_part *p, int64_t offset
     while (p->recent.v[0].offset < offset - NEWEST_LOOK_BACK)
         vector_remove(&p->recent, 0, 1);
     for (int i = 0; i < p->recent.n; i++)
-        time_ms = MAX(time_ms, p->recent.v[i].time_ms);
+        time_ms = max(time_ms, p->recent.v[i].time_ms);
     return time_ms;
 }
 
@@ -105,19 +104,17 @@ bool newest_next_round(struct newest *n)
 {
     bool more = false;
 
-    for (int i = 0; i < n->parts.n; i++)
-        merge_window(n, &n->parts.v[i]);
+    each (part, n->parts)
+        merge_window(n, part);
     keep_newest(n);
     if (n->width == 0 && n->parts.n > 0)
         n->width = n->wanted / n->parts.n + 2; /* an equal share, rounded up, and a transaction marker */
     else if (n->width < INT64_MAX / WIDENING)
         n->width *= WIDENING;
-    for (int i = 0; i < n->parts.n; i++) {
-        struct newest_part *p = &n->parts.v[i];
-
+    each (p, n->parts) {
         p->to = p->first;
-        p->first = MAX(p->begin, p->to - n->width);
-        p->from = MAX(p->begin, p->first - NEWEST_LOOK_BACK);
+        p->first = max(p->begin, p->to - n->width);
+        p->from = max(p->begin, p->first - NEWEST_LOOK_BACK);
         p->recent.n = 0;
         more |= p->from < p->to;
     }

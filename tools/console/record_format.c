@@ -94,7 +94,7 @@ static void headers_print(struct bytes *out, const struct record_format *f,
     int n = 0;
 
     for (; record->next_header(record->headers, &key, &value); n++) {
-        bytes_printf(out, "%s%.*s:", n ? f->headers_separator : "", (int)key.len, key.p);
+        bytes_printf(out, "%s%.*s:", n ? f->headers_separator : "", STR(key));
         print_bytes_or_null(out, f, value);
     }
     if (n == 0)

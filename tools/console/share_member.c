@@ -209,9 +209,7 @@ static void apply_metadata(struct share_member *m, const struct MetadataResponse
     memset(&m->brokers, 0, sizeof(m->brokers));
     memset(&m->leaders, 0, sizeof(m->leaders));
     m->stale = false;
-    for (int i = 0; i < out->brokers.n; i++) {
-        const struct MetadataResponse_MetadataResponseBroker *b = &out->brokers.v[i];
-
+    each (b, out->brokers) {
         session_set_node_address(m->t, b->node_id, b->host, (uint16_t)b->port);
         *vector_add(&m->arena, &m->brokers) = b->node_id;
     }
@@ -266,10 +264,10 @@ static const struct client_call *call_heartbeat(struct share_member *m)
 static void apply_assignment(struct share_member *m, const struct ShareGroupHeartbeatResponse_Assignment *a)
 {
     m->assigned.n = 0;
-    for (int i = 0; i < a->topic_partitions.n; i++)
-        for (int k = 0; k < a->topic_partitions.v[i].partitions.n; k++)
-            *vector_add(m->t->heap, &m->assigned) = (struct assigned_partition){
-                a->topic_partitions.v[i].topic_id, a->topic_partitions.v[i].partitions.v[k]};
+    each (topic_partition, a->topic_partitions)
+        each_value (partition, topic_partition->partitions)
+            *vector_add(m->t->heap, &m->assigned) =
+                (struct assigned_partition){topic_partition->topic_id, partition};
     if (m->assigned.n > 0)
         qsort(m->assigned.v, (size_t)m->assigned.n, sizeof(*m->assigned.v), assigned_order);
     m->stale = true;
@@ -376,10 +374,9 @@ static struct client_call *deliver_response(struct share_member *m, struct leade
         l->epoch = EPOCH_OPEN;
         return NULL;
     }
-    for (int i = 0; i < out->responses.n; i++)
-        for (int k = 0;
-             uuid_eq(out->responses.v[i].topic_id, m->topic_id) && k < out->responses.v[i].partitions.n; k++)
-            deliver_partition(m, l->call, &out->responses.v[i].partitions.v[k], &done);
+    each (response, out->responses)
+        for (int k = 0; uuid_eq(response->topic_id, m->topic_id) && k < response->partitions.n; k++)
+            deliver_partition(m, l->call, &response->partitions.v[k], &done);
     return done.n > 0 ? queue_acknowledge(m, l->node, take_session_epoch(l), done) : NULL;
 }
 
@@ -468,9 +465,9 @@ void share_member_poll(struct share_member *m, int64_t wanted)
 void share_member_close(struct share_member *m)
 {
     m->epoch = EPOCH_CLOSE;
-    for (int i = 0; i < m->leaders.n; i++)
-        if (m->leaders.v[i].epoch != EPOCH_OPEN)
-            (void)queue_acknowledge(m, m->leaders.v[i].node, EPOCH_CLOSE, (acknowledged_partitions){0});
+    each (leader, m->leaders)
+        if (leader->epoch != EPOCH_OPEN)
+            (void)queue_acknowledge(m, leader->node, EPOCH_CLOSE, (acknowledged_partitions){0});
     session_wait(m->t);
     /* The coordinator may have moved since the last heartbeat. */
     if (m->t->ended ? m->coordinator >= 0 : find_coordinator(m) || m->coordinator >= 0)

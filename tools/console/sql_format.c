@@ -3,7 +3,6 @@
 #include "tools/cli/moment.h"
 #include "tools/cli/table.h"
 #include <limits.h>
-#include <sys/param.h>
 
 #define DELETED_COLUMN "_deleted"
 
@@ -93,7 +92,7 @@ static bool is_name_taken(const struct sql_formatter *f, int column)
 /* Most readers of JSON would silently drop one of two fields with the same name. */
 static void choose_json_names(struct sql_formatter *f)
 {
-    f->json_names = arena_alloc(&f->arena, (size_t)f->result.n_columns * sizeof(*f->json_names));
+    f->json_names = arena_array(&f->arena, *f->json_names, f->result.n_columns);
     for (int i = 0; i < f->result.n_columns; i++) {
         f->json_names[i] = f->result.columns[i].name;
         while (is_name_taken(f, i))
@@ -227,7 +226,7 @@ static size_t character_start(struct slice text, size_t at)
 {
     while (at < text.len && (text.p[at] & 0xc0) == 0x80)
         at++;
-    return MIN(at, text.len);
+    return min(at, text.len);
 }
 
 /* Returns the width of what it has printed. */
@@ -247,7 +246,7 @@ static void print_excerpt(struct bytes *out, struct slice line, size_t at, size_
 {
     size_t first =
         line.len > EXCERPT_MAX && at > EXCERPT_BEFORE ? character_start(line, at - EXCERPT_BEFORE) : 0;
-    size_t last = character_start(line, first + EXCERPT_MAX), end = MIN(at + len, last);
+    size_t last = character_start(line, first + EXCERPT_MAX), end = min(at + len, last);
 
     bytes_printf(out, " %s", first > 0 ? "…" : " ");
     int indent = print_part(out, line, first, at);

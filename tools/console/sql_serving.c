@@ -17,7 +17,6 @@
 #include "tools/cli/connect_advice.h"
 #include "tools/cli/settings.h"
 #include "tools/client/session.h"
-#include <sys/param.h>
 #include <unistd.h>
 
 enum { TICK_MS = 100, RULES_MS = 1000, RETURN_MEMORY_MS = 10000 };
@@ -91,8 +90,8 @@ static bool read_settings(struct tool *t, int32_t broker, struct sql_access_rule
         return false;
     if (out->results.n != 1 || out->results.v[0].error_code)
         return fail_to_read_rules(e, out->results.n == 1 ? out->results.v[0].error_code : -1);
-    for (int i = 0; i < out->results.v[0].configs.n; i++)
-        apply_setting(a, &out->results.v[0].configs.v[i], rules);
+    each (config, out->results.v[0].configs)
+        apply_setting(a, config, rules);
     return true;
 }
 
@@ -170,7 +169,7 @@ static void watch_cluster(struct server *s, const struct sql_service *service)
         if (strcmp(e.message, logged.message) != 0)
             s->options->log(NULL, ok ? "the cluster and its ACLs are in order again" : e.message);
         logged = e;
-        due_ms = began_ms + RULES_MS + (ok ? MIN(10 * (now_ms(s) - began_ms), SQL_RIGHTS_MAX_AGE_MS / 3) : 0);
+        due_ms = began_ms + RULES_MS + (ok ? min(10 * (now_ms(s) - began_ms), SQL_RIGHTS_MAX_AGE_MS / 3) : 0);
     }
 }
 

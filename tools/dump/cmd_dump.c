@@ -71,7 +71,7 @@ void dump_close(struct dump_reader *r)
 /* Returns at least `len` bytes from position `at`, or the rest of the file if it is shorter. */
 static enum err window_read(struct dump_reader *r, int64_t at, size_t len, struct slice *out)
 {
-    size_t want = len > READ_AHEAD ? len : READ_AHEAD, got = 0;
+    size_t want = max(len, READ_AHEAD), got = 0;
     enum err err = E_OK;
 
     if (at < r->buf_at || at + (int64_t)len > r->buf_at + (int64_t)r->buf.len) {

@@ -152,7 +152,7 @@ static int64_t batch_max_timestamp(struct dump *d, const struct batch_view *v)
         return v->max_timestamp;
     record_iter_open(&it, d->t->heap, d->codecs, v, d->max_record);
     while (!record_next(&it, &r))
-        max = r.timestamp > max ? r.timestamp : max;
+        max = max(r.timestamp, max);
     record_iter_close(&it);
     return max;
 }

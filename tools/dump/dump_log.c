@@ -68,7 +68,7 @@ static void print_header_keys(const struct record *r, struct bytes *out)
     bool bad;
 
     while (record_header_next(&rest, &key, &value, &bad)) {
-        bytes_printf(out, "%s%.*s", comma, (int)key.len, (char *)key.p);
+        bytes_printf(out, "%s%.*s", comma, STR(key));
         comma = ",";
     }
 }

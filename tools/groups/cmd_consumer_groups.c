@@ -61,8 +61,7 @@ static void keep_groups_of_command(struct tool *t, struct groups *g, const liste
         if (group)
             group->exists = is_group_of_command(t, &listed->v[i]);
     }
-    for (int i = 0; i < g->coordinators.n; i++) {
-        struct coordinator *c = &g->coordinators.v[i];
+    each (c, g->coordinators) {
         int kept = 0;
 
         for (const struct slice *id = c->ids.v; id < c->ids.v + c->ids.n; id++)
@@ -70,14 +69,14 @@ static void keep_groups_of_command(struct tool *t, struct groups *g, const liste
                 c->ids.v[kept++] = *id;
             else
                 tool_fail(t, "there is no %s group %.*s; `weir groups --list` shows groups of all types",
-                          group_kind(t)->name, (int)id->len, id->p);
+                          group_kind(t)->name, STR(*id));
         c->ids.n = kept;
     }
 }
 
 static void add_group_name(const struct tool *t, struct bytes *list, struct slice id)
 {
-    bytes_printf(list, "%s%.*s", list->len ? group_kind(t)->separator : "", (int)id.len, id.p);
+    bytes_printf(list, "%s%.*s", list->len ? group_kind(t)->separator : "", STR(id));
 }
 
 static void delete_groups(struct tool *t)
@@ -97,8 +96,7 @@ static void delete_groups(struct tool *t)
         return;
     if (!is_consumer_command(t))
         keep_groups_of_command(t, &g, &listed);
-    for (int i = 0; i < g.coordinators.n; i++) {
-        const struct coordinator *c = &g.coordinators.v[i];
+    each (c, g.coordinators) {
         struct DeleteGroupsRequest *in = session_request(t, API_DeleteGroups);
 
         in->groups_names.v = c->ids.v;
@@ -110,15 +108,15 @@ static void delete_groups(struct tool *t)
     bytes_init(&done, t->arena.heap);
     bytes_init(&done_with_topics, t->arena.heap);
     rows_begin(&t->rows, NULL, NULL);
-    for (int i = 0; i < calls.n; i++) {
-        const struct DeleteGroupsResponse *out = tool_response_or_fail(t, calls.v[i]);
+    each_value (call, calls) {
+        const struct DeleteGroupsResponse *out = tool_response_or_fail(t, call);
 
         for (int k = 0; out && k < out->results.n; k++) {
             const struct DeleteGroupsResponse_DeletableGroupResult *r = &out->results.v[k];
             const struct group *group = group_named(&g, r->group_id);
 
             if (r->error_code) {
-                tool_fail(t, "group %.*s wasn't deleted: %s", (int)r->group_id.len, r->group_id.p,
+                tool_fail(t, "group %.*s wasn't deleted: %s", STR(r->group_id),
                           delete_error_text(t, r->error_code, r->error_message));
                 continue;
             }
@@ -131,11 +129,11 @@ static void delete_groups(struct tool *t)
     rows_end(&t->rows);
     if (done.len)
         rows_printf(&t->rows, "Deletion of requested %s groups ('%.*s') was successful.\n",
-                    group_kind(t)->name, (int)done.len, done.p);
+                    group_kind(t)->name, STR(done));
     if (done_with_topics.len)
         rows_printf(&t->rows,
                     "Deletion of associated internal topics of the streams groups ('%.*s') was successful.\n",
-                    (int)done_with_topics.len, done_with_topics.p);
+                    STR(done_with_topics));
     bytes_drop(&done);
     bytes_drop(&done_with_topics);
 }
@@ -179,11 +177,11 @@ static struct OffsetDeleteRequest *build_offset_delete_request(struct tool *t, s
 static const char *offset_delete_error(struct tool *t, const struct OffsetDeleteResponse *out,
                                        const struct position *p)
 {
-    for (int i = 0; i < out->topics.n; i++)
-        for (int k = 0; slice_eq(out->topics.v[i].name, p->topic) && k < out->topics.v[i].partitions.n; k++) {
-            int16_t code = out->topics.v[i].partitions.v[k].error_code;
+    each (topic, out->topics)
+        for (int k = 0; slice_eq(topic->name, p->topic) && k < topic->partitions.n; k++) {
+            int16_t code = topic->partitions.v[k].error_code;
 
-            if (out->topics.v[i].partitions.v[k].partition_index != p->partition)
+            if (topic->partitions.v[k].partition_index != p->partition)
                 continue;
             if (err_of_wire(code) == E_GROUP_SUBSCRIBED_TO_TOPIC)
                 return "the group consumes this topic; stop its consumers first";

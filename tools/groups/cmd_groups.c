@@ -106,7 +106,7 @@ static bool filter_parse(struct tool *t, const char *flag, const char *const *wo
              arena_str(&t->arena, SLICE(flag_is_present(&t->flags, flag) ? flag_text(&t->flags, flag) : "")),
          *one;
 
-    *out = arena_alloc(&t->arena, (strlen(rest) + 1) * sizeof(**out));
+    *out = arena_array(&t->arena, **out, strlen(rest) + 1);
     while ((one = strsep(&rest, ", ")) && !t->ended) {
         const char *word = find_word_caseless(words, SLICE(one)), *all = "";
 

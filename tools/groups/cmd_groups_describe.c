@@ -70,16 +70,16 @@ static bool lags_read(struct tool *t, const struct groups *g, struct lags *lags)
             if (!is_assigned(group, &group->committed.v[i]))
                 lag_add(t, lags, group, NULL, &group->committed.v[i]);
     }
-    for (int i = 0; i < lags->n; i++)
-        *vector_add(session_arena(t), &ends) = (struct position){
-            .topic = lags->v[i].topic, .partition = lags->v[i].partition, .leader = NO_PARTITION};
+    each (lag, *lags)
+        *vector_add(session_arena(t), &ends) =
+            (struct position){.topic = lag->topic, .partition = lag->partition, .leader = NO_PARTITION};
     positions_sort(&ends);
     if (!(m = positions_fetch_metadata(t, &ends)))
         return false;
     positions_set_leaders(&ends, m);
     ends = positions_list_offsets(t, &ends, POSITION_LATEST);
-    for (int i = 0; i < lags->n; i++)
-        lags->v[i].end = positions_find(&ends, lags->v[i].topic, lags->v[i].partition)->offset;
+    each (lag, *lags)
+        lag->end = positions_find(&ends, lag->topic, lag->partition)->offset;
     return true;
 }
 
@@ -171,9 +171,9 @@ static void offsets_print(struct tool *t, struct lags lags)
     if (lags.n)
         rows_printf(r, "\n");
     rows_begin(r, "partitions", &layout);
-    for (int i = 0; i < lags.n; i++) {
+    each (lag, lags) {
         row_begin(r, NULL);
-        add_lag_fields(r, &lags.v[i]);
+        add_lag_fields(r, lag);
         row_end(r);
     }
     rows_end(r);
@@ -191,8 +191,7 @@ static const char *assignment_text(struct tool *t, const struct positions *p)
         if (i > 0 && slice_eq(p->v[i - 1].topic, p->v[i].topic))
             bytes_printf(&out, ",%d", p->v[i].partition);
         else
-            bytes_printf(&out, "%s%.*s:%d", i ? ";" : "", (int)p->v[i].topic.len, p->v[i].topic.p,
-                         p->v[i].partition);
+            bytes_printf(&out, "%s%.*s:%d", i ? ";" : "", STR(p->v[i].topic), p->v[i].partition);
     const char *text = arena_str(session_arena(t), bytes_slice(&out));
     bytes_drop(&out);
     return text;
@@ -298,7 +297,7 @@ void group_print_state_table(struct tool *t, const struct group *group, const st
     const struct FindCoordinatorResponse_Coordinator *c = group->coordinator;
     struct rows *r = &t->rows;
 
-    row_label(r, "address", "%.*s:%d", (int)c->host.len, c->host.p, c->port);
+    row_label(r, "address", "%.*s:%d", STR(c->host), c->port);
     row_label(r, "count", "%d", group->n_members);
     rows_printf(r, "\n");
     row_print_table(r, &(struct layout){.columns = columns, .padding = PAD_WIDTHS});
@@ -309,10 +308,9 @@ void group_print_state_table(struct tool *t, const struct group *group, const st
 static void warn_unless_stable(struct tool *t, const struct group *group)
 {
     if (slice_eq(group->state, SLICE("Empty")))
-        tool_warn(t, "\n%s group '%.*s' has no active members.", group_kind(t)->title, (int)group->id.len,
-                  group->id.p);
+        tool_warn(t, "\n%s group '%.*s' has no active members.", group_kind(t)->title, STR(group->id));
     else if (is_consumer_command(t) && !slice_eq(group->state, SLICE("Stable")))
-        tool_warn(t, "\nWarning: Consumer group '%.*s' is rebalancing.", (int)group->id.len, group->id.p);
+        tool_warn(t, "\nWarning: Consumer group '%.*s' is rebalancing.", STR(group->id));
 }
 
 static void group_print(struct tool *t, const struct group *group, struct lags lags)
@@ -346,7 +344,7 @@ static void print_described_groups(struct tool *t, struct groups *g, struct lags
         group->hot = find_hot_partition(own);
         if (!group->exists) {
             tool_fail(t, "there is no %s group %.*s; `weir groups --list` shows groups of all types",
-                      group_kind(t)->name, (int)group->id.len, group->id.p);
+                      group_kind(t)->name, STR(group->id));
             continue;
         }
         if (rows_are_text(&t->rows))
@@ -398,7 +396,7 @@ static void samples_take(struct tool *t, struct watch *w, struct lags lags)
     struct arena *a = &w->arenas[w->turn ^= 1];
 
     arena_reset(a);
-    w->v = arena_alloc(a, ((size_t)lags.n + 1) * sizeof(*w->v));
+    w->v = arena_array(a, *w->v, lags.n + 1);
     w->n = lags.n;
     for (int i = 0; i < lags.n; i++)
         w->v[i] = (struct sample){.group = arena_copy(a, lags.v[i].group->id),

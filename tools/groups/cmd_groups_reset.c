@@ -101,7 +101,7 @@ static int active_groups_warn(struct tool *t, const struct groups *g)
             tool_warn(t,
                       "weir: the offsets of group %.*s were not changed, because it has members (%.*s); stop "
                       "its consumers first",
-                      (int)g->v[i].id.len, g->v[i].id.p, (int)g->v[i].state.len, g->v[i].state.p);
+                      STR(g->v[i].id), STR(g->v[i].state));
             n++;
         }
     return n;
@@ -115,11 +115,9 @@ static bool log_offsets_read(struct tool *t, const struct reset *r, const struct
     positions_set_leaders(&at, m);
     for (int i = 0; i < at.n && !t->ended; i++)
         if (at.v[i].partition < 0)
-            tool_fail(t, "there is no topic %.*s; `weir topics --list` shows all topics",
-                      (int)at.v[i].topic.len, at.v[i].topic.p);
+            tool_fail(t, "there is no topic %.*s; `weir topics --list` shows all topics", STR(at.v[i].topic));
         else if (at.v[i].leader == NO_PARTITION)
-            tool_fail(t, "there is no partition %.*s-%d", (int)at.v[i].topic.len, at.v[i].topic.p,
-                      at.v[i].partition);
+            tool_fail(t, "there is no partition %.*s-%d", STR(at.v[i].topic), at.v[i].partition);
     if (!t->ended)
         out->first = positions_list_offsets(t, &at, POSITION_EARLIEST);
     if (!t->ended)
@@ -138,8 +136,8 @@ static int64_t offset_clamp(struct tool *t, const struct position *p, int64_t of
     int64_t out = offset < first ? first : offset > last ? last : offset;
 
     if (out != offset)
-        tool_warn(t, "%.*s-%d has no offset %" PRId64 "; using the nearest one, %" PRId64, (int)p->topic.len,
-                  p->topic.p, p->partition, offset, out);
+        tool_warn(t, "%.*s-%d has no offset %" PRId64 "; using the nearest one, %" PRId64, STR(p->topic),
+                  p->partition, offset, out);
     return out;
 }
 
@@ -151,13 +149,13 @@ static int64_t choose_new_offset(struct tool *t, const struct reset *r, const st
             last = positions_find(&log->last, p->topic, p->partition)->offset, timed;
 
     if (first < 0 || last < 0) {
-        tool_fail(t, "nothing was changed, because the offsets of %.*s-%d can't be read", (int)p->topic.len,
-                  p->topic.p, p->partition);
+        tool_fail(t, "nothing was changed, because the offsets of %.*s-%d can't be read", STR(p->topic),
+                  p->partition);
         return -1;
     }
     if (is_streams_command(t) && r->named.n > 0 && !committed) {
         tool_fail(t, "nothing was changed, because group %.*s has no committed offset of %.*s-%d",
-                  (int)group->id.len, group->id.p, (int)p->topic.len, p->topic.p, p->partition);
+                  STR(group->id), STR(p->topic), p->partition);
         return -1;
     }
     switch (r->target) {
@@ -173,7 +171,7 @@ static int64_t choose_new_offset(struct tool *t, const struct reset *r, const st
         if (committed)
             return offset_clamp(t, p, committed->offset + flag_number(&t->flags, "shift-by"), first, last);
         tool_fail(t, "nothing was changed, because group %.*s has no committed offset of %.*s-%d to shift",
-                  (int)group->id.len, group->id.p, (int)p->topic.len, p->topic.p, p->partition);
+                  STR(group->id), STR(p->topic), p->partition);
         return -1;
     case TO_DATETIME:
     case BY_DURATION:
@@ -182,10 +180,10 @@ static int64_t choose_new_offset(struct tool *t, const struct reset *r, const st
             bytes_printf(
                 &t->out,
                 "\nWarn: Partition %d from topic %.*s is empty. Falling back to latest known offset.\n",
-                p->partition, (int)p->topic.len, p->topic.p);
+                p->partition, STR(p->topic));
         else if (timed < 0)
-            tool_warn(t, "%.*s-%d has no record from that time on; using its end", (int)p->topic.len,
-                      p->topic.p, p->partition);
+            tool_warn(t, "%.*s-%d has no record from that time on; using its end", STR(p->topic),
+                      p->partition);
         return timed < 0 ? last : timed;
     default:
         return last;
@@ -205,7 +203,7 @@ static bool plan_new_offsets(struct tool *t, const struct reset *r, const struct
 
         if (r->target == FROM_FILE && is_inactive(group) && scope.n == 0)
             tool_fail(t, "nothing was changed, because %s doesn't mention group %.*s",
-                      flag_text(&t->flags, "from-file"), (int)group->id.len, group->id.p);
+                      flag_text(&t->flags, "from-file"), STR(group->id));
         for (int k = 0; k < scope.n && !t->ended; k++) {
             struct move *move = vector_add(session_arena(t), out);
 
@@ -259,19 +257,17 @@ static bool commit_new_offsets(struct tool *t, const struct groups *g, const mov
             queue_offset_commit(t, group_named(g, m->v[i].group), &m->v[i], n);
     }
     session_wait(t);
-    for (int c = 0; c < calls.n; c++) {
-        const struct OffsetCommitRequest *in = calls.v[c]->in;
-        const struct OffsetCommitResponse *out = tool_response_or_fail(t, calls.v[c]);
+    each_value (call, calls) {
+        const struct OffsetCommitRequest *in = call->in;
+        const struct OffsetCommitResponse *out = tool_response_or_fail(t, call);
 
         for (int i = 0; out && i < out->topics.n; i++)
-            for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
-                const struct OffsetCommitResponse_OffsetCommitResponsePartition *p =
-                    &out->topics.v[i].partitions.v[k];
+            each (partition, out->topics.v[i].partitions) {
+                const struct OffsetCommitResponse_OffsetCommitResponsePartition *p = partition;
 
                 if (p->error_code)
                     tool_fail(t, "the offset of %.*s-%d in group %.*s wasn't changed: %s",
-                              (int)out->topics.v[i].name.len, out->topics.v[i].name.p, p->partition_index,
-                              (int)in->group_id.len, in->group_id.p,
+                              STR(out->topics.v[i].name), p->partition_index, STR(in->group_id),
                               tool_error_text(t, p->error_code, SLICE_NULL));
             }
     }
@@ -325,7 +321,7 @@ static void write_csv_field(struct bytes *out, struct slice text)
     if (quoted)
         bytes_printf(out, "\",");
     else
-        bytes_printf(out, "%.*s,", (int)text.len, text.p);
+        bytes_printf(out, "%.*s,", STR(text));
 }
 
 /* With --export the text is CSV, which has a column for the group only if there are several. */

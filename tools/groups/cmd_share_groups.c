@@ -52,9 +52,7 @@ static void offsets_print(struct tool *t, const struct group *group)
 
     row_print(r, group->committed.n ? "\n" : "\nShare group '{group}' has no offset information.\n");
     rows_begin(r, "partitions", &layout);
-    for (int i = 0; i < group->committed.n; i++) {
-        const struct position *p = &group->committed.v[i];
-
+    each (p, group->committed) {
         row_begin(r, NULL);
         row_text(r, "topic", p->topic);
         row_int(r, "partition", p->partition);

@@ -47,8 +47,7 @@ static void offsets_print(struct rows *r, const struct group *group, bool verbos
     const struct layout layout = {.columns = columns, .padding = PAD_WIDTHS};
 
     rows_begin(r, "partitions", group->streams->members.n > 0 ? &layout : NULL);
-    for (int i = 0; i < group->active.n; i++) {
-        const struct position *p = &group->active.v[i];
+    each (p, group->active) {
         const struct position *committed = positions_find(&group->committed, p->topic, p->partition);
 
         row_begin(r, NULL);
@@ -82,15 +81,13 @@ static void add_tasks_field(struct tool *t, const char *key, const char *prefix,
     for (size_t role = 0; role < sizeof(roles) / sizeof(roles[0]); role++) {
         if (roles[role].n > 0)
             bytes_printf(&text, "%s%s: ", prefix, roles[role].name);
-        for (int i = 0; i < roles[role].n; i++) {
-            const struct StreamsGroupDescribeResponse_TaskIds *tasks = &roles[role].v[i];
-
+        each (tasks, roles[role]) {
             row_begin(r, NULL);
             row_str(r, "role", roles[role].name);
             row_text(r, "subtopology", tasks->subtopology_id);
             row_ids(r, "partitions", tasks->partitions.v, tasks->partitions.n);
             row_end(r);
-            bytes_printf(&text, "%.*s:[", (int)tasks->subtopology_id.len, tasks->subtopology_id.p);
+            bytes_printf(&text, "%.*s:[", STR(tasks->subtopology_id));
             for (int k = 0; k < tasks->partitions.n; k++)
                 bytes_printf(&text, "%s%d", k ? "," : "", tasks->partitions.v[k]);
             bytes_printf(&text, "]; ");
@@ -119,9 +116,7 @@ static void members_print(struct tool *t, const struct StreamsGroupDescribeRespo
     struct rows *r = &t->rows;
 
     rows_begin(r, "members", &layout);
-    for (int i = 0; i < group->members.n; i++) {
-        const struct StreamsGroupDescribeResponse_Member *m = &group->members.v[i];
-
+    each (m, group->members) {
         row_begin(r, NULL);
         row_text(r, "memberId", m->member_id);
         row_str(r, "protocol", m->is_classic ? "classic" : "streams");
@@ -148,7 +143,7 @@ static void state_print(struct rows *r, const struct group *group, bool verbose)
         COLUMN("#MEMBERS", "{memberCount}"),
         {0}};
 
-    row_label(r, "address", "%.*s:%d", (int)c->host.len, c->host.p, c->port);
+    row_label(r, "address", "%.*s:%d", STR(c->host), c->port);
     row_print_table(r, &(struct layout){.columns = columns, .padding = PAD_WIDTHS});
 }
 

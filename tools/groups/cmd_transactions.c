@@ -70,9 +70,9 @@ static bool transactions_list(struct tool *t, int64_t *producer_ids, int n, call
     in->producer_id_filters.n = n;
     in->duration_filter = flag_number(&t->flags, "duration-filter");
     in->transactional_id_pattern = pattern ? SLICE(pattern) : SLICE_NULL;
-    for (int i = 0; i < m->brokers.n; i++)
+    each (broker, m->brokers)
         *vector_add(session_arena(t), out) =
-            session_queue_call(t, client_node(m->brokers.v[i].node_id), API_ListTransactions, in);
+            session_queue_call(t, client_node(broker->node_id), API_ListTransactions, in);
     session_wait(t);
     for (int i = 0; i < out->n && !t->ended; i++) {
         const struct ListTransactionsResponse *list = tool_response_or_fail(t, out->v[i]);
@@ -98,15 +98,15 @@ static void print_transaction_list(struct tool *t)
     if (!transactions_list(t, NULL, 0, &lists))
         return;
     rows_begin(r, NULL, &layout);
-    for (int i = 0; i < lists.n; i++) {
-        const struct ListTransactionsResponse *out = lists.v[i]->out;
+    each_value (list, lists) {
+        const struct ListTransactionsResponse *out = list->out;
 
-        for (int k = 0; k < out->transaction_states.n; k++) {
+        each (transaction_state, out->transaction_states) {
             row_begin(r, NULL);
-            row_text(r, "transactionalId", out->transaction_states.v[k].transactional_id);
-            row_int(r, "coordinator", lists.v[i]->route.node);
-            row_int(r, "producerId", out->transaction_states.v[k].producer_id);
-            row_text(r, "transactionState", out->transaction_states.v[k].transaction_state);
+            row_text(r, "transactionalId", transaction_state->transactional_id);
+            row_int(r, "coordinator", list->route.node);
+            row_int(r, "producerId", transaction_state->producer_id);
+            row_text(r, "transactionState", transaction_state->transaction_state);
             row_end(r);
         }
     }
@@ -129,7 +129,7 @@ static bool coordinator_find(struct tool *t, struct slice id, struct client_rout
         return false;
     if (out->coordinators.v[0].error_code)
         tool_fail(
-            t, "%.*s has no coordinator: %s", (int)id.len, id.p,
+            t, "%.*s has no coordinator: %s", STR(id),
             tool_error_text(t, out->coordinators.v[0].error_code, out->coordinators.v[0].error_message));
     *to = client_node(out->coordinators.v[0].node_id);
     return !t->ended;
@@ -149,11 +149,10 @@ static struct slice partitions_text(struct tool *t, const description *d)
 {
     const char *text = "";
 
-    for (int i = 0; i < d->topics.n; i++)
-        for (int k = 0; k < d->topics.v[i].partitions.n; k++)
+    each (topic, d->topics)
+        each_value (partition, topic->partitions)
             text =
-                arena_printf(&t->arena, "%s%s%.*s-%d", text, *text ? "," : "", (int)d->topics.v[i].topic.len,
-                             d->topics.v[i].topic.p, d->topics.v[i].partitions.v[k]);
+                arena_printf(&t->arena, "%s%s%.*s-%d", text, *text ? "," : "", STR(topic->topic), partition);
     return SLICE(text);
 }
 
@@ -185,8 +184,7 @@ static void describe_transaction(struct tool *t)
         coordinator_retry_if_unavailable(t, d->error_code))
         return;
     if (d->error_code) {
-        tool_fail(t, "%.*s can't be described: %s", (int)id.len, id.p,
-                  tool_error_text(t, d->error_code, SLICE_NULL));
+        tool_fail(t, "%.*s can't be described: %s", STR(id), tool_error_text(t, d->error_code, SLICE_NULL));
         return;
     }
     bool begun = d->transaction_start_time_ms >= 0;
@@ -222,7 +220,7 @@ static void force_terminate(struct tool *t)
         (err_of_wire(out->error_code) == E_CONCURRENT_TRANSACTIONS && session_schedule_retry(t)))
         return;
     if (out->error_code)
-        tool_fail(t, "the transaction of %.*s can't be ended: %s", (int)id.len, id.p,
+        tool_fail(t, "the transaction of %.*s can't be ended: %s", STR(id),
                   tool_error_text(t, out->error_code, SLICE_NULL));
 }
 
@@ -266,8 +264,8 @@ static const producers *producers_response(struct tool *t, const struct client_c
     if (!flag_given(&t->flags, "broker-id") && session_retry_if_leader_moved(t, p->error_code))
         return NULL;
     if (p->error_code) {
-        tool_fail(t, "the producers of %.*s-%d can't be described: %s", (int)of.topic.len, of.topic.p,
-                  of.partition, tool_error_text(t, p->error_code, p->error_message));
+        tool_fail(t, "the producers of %.*s-%d can't be described: %s", STR(of.topic), of.partition,
+                  tool_error_text(t, p->error_code, p->error_message));
         return NULL;
     }
     return p;
@@ -300,9 +298,7 @@ static void describe_producers(struct tool *t)
     if (!out)
         return;
     rows_begin(r, NULL, &layout);
-    for (int i = 0; i < out->active_producers.n; i++) {
-        const producer *p = &out->active_producers.v[i];
-
+    each (p, out->active_producers) {
         row_begin(r, NULL);
         row_int(r, "producerId", p->producer_id);
         row_int(r, "producerEpoch", p->producer_epoch);
@@ -355,7 +351,7 @@ static void abort_transaction(struct tool *t)
     marker->producer_id = p.producer_id;
     marker->producer_epoch = (int16_t)p.producer_epoch;
     /* The epoch is -1 if the partition has no marker of this producer. Use 0 then, which is too low to fence any later marker. */
-    marker->coordinator_epoch = p.coordinator_epoch < 0 ? 0 : p.coordinator_epoch;
+    marker->coordinator_epoch = max(p.coordinator_epoch, 0);
     PROTO_ARRAY_NEW(session_arena(t), WriteTxnMarkersRequest_WritableTxnMarkerTopic, marker->topics, 1);
     marker->topics.v[0].name = topic;
     marker->topics.v[0].partition_indexes.v = &partition;
@@ -382,7 +378,7 @@ static const struct MetadataResponse *topics_read(struct tool *t)
 
     for (int i = 0; m && i < m->topics.n; i++)
         if (m->topics.v[i].error_code)
-            tool_fail(t, "topic %.*s: %s", (int)m->topics.v[i].name.len, m->topics.v[i].name.p,
+            tool_fail(t, "topic %.*s: %s", STR(m->topics.v[i].name),
                       tool_error_text(t, m->topics.v[i].error_code, SLICE_NULL));
     return t->ended ? NULL : m;
 }
@@ -392,8 +388,8 @@ static bool matches_partition_flags(struct tool *t,
 {
     if (flag_given(&t->flags, "partition") && p->partition_index != flag_number(&t->flags, "partition"))
         return false;
-    for (int i = 0; i < p->replica_nodes.n; i++)
-        if (p->replica_nodes.v[i] == flag_number(&t->flags, "broker-id"))
+    each_value (replica_node, p->replica_nodes)
+        if (replica_node == flag_number(&t->flags, "broker-id"))
             return true;
     return !flag_given(&t->flags, "broker-id");
 }
@@ -404,14 +400,11 @@ static bool find_old_transactions(struct tool *t, const struct MetadataResponse 
     int64_t before = io_wall_ms(t->io) - flag_number(&t->flags, "max-transaction-timeout") * MINUTE_MS;
     calls partitions = {0};
 
-    for (int i = 0; i < m->topics.n; i++)
-        for (int k = 0; k < m->topics.v[i].partitions.n; k++) {
-            const struct MetadataResponse_MetadataResponsePartition *p = &m->topics.v[i].partitions.v[k];
-
+    each (topic, m->topics)
+        each (p, topic->partitions)
             if (matches_partition_flags(t, p))
                 *vector_add(session_arena(t), &partitions) =
-                    queue_describe_producers(t, m->topics.v[i].name, p->partition_index, p->leader_id);
-        }
+                    queue_describe_producers(t, topic->name, p->partition_index, p->leader_id);
     session_wait(t);
     for (int i = 0; i < partitions.n && !t->ended; i++) {
         const producers *in = producers_response(t, partitions.v[i]);
@@ -429,19 +422,19 @@ static bool find_old_transactions(struct tool *t, const struct MetadataResponse 
 /* Asks the coordinators to describe the transactions of these producers. true: all calls in `out` have a response. */
 static bool describe_old_transactions(struct tool *t, const open_transactions *suspects, calls *out)
 {
-    int64_t *ids = arena_alloc(session_arena(t), (size_t)suspects->n * sizeof(*ids));
+    int64_t *ids = arena_array(session_arena(t), int64_t, suspects->n);
     calls lists = {0};
 
     for (int i = 0; i < suspects->n; i++)
         ids[i] = suspects->v[i].producer->producer_id;
     if (!transactions_list(t, ids, suspects->n, &lists))
         return false;
-    for (int i = 0; i < lists.n; i++) {
-        const struct ListTransactionsResponse *listed = lists.v[i]->out;
+    each_value (list, lists) {
+        const struct ListTransactionsResponse *listed = list->out;
 
-        for (int k = 0; k < listed->transaction_states.n; k++)
-            *vector_add(session_arena(t), out) = queue_describe_transaction(
-                t, lists.v[i]->route, &listed->transaction_states.v[k].transactional_id);
+        each (transaction_state, listed->transaction_states)
+            *vector_add(session_arena(t), out) =
+                queue_describe_transaction(t, list->route, &transaction_state->transactional_id);
     }
     session_wait(t);
     for (int i = 0; i < out->n; i++)
@@ -456,15 +449,11 @@ static bool is_known_to_coordinator(const calls *described, const struct open_tr
     for (int i = 0; i < described->n; i++) {
         const struct DescribeTransactionsResponse *out = described->v[i]->out;
 
-        for (int d = 0; d < out->transaction_states.n; d++) {
-            const description *of = &out->transaction_states.v[d];
-
+        each (of, out->transaction_states)
             for (int k = 0; of->producer_id == open->producer->producer_id && k < of->topics.n; k++)
-                for (int j = 0; j < of->topics.v[k].partitions.n; j++)
-                    if (slice_eq(of->topics.v[k].topic, open->topic) &&
-                        of->topics.v[k].partitions.v[j] == open->partition)
+                each_value (partition, of->topics.v[k].partitions)
+                    if (slice_eq(of->topics.v[k].topic, open->topic) && partition == open->partition)
                         return true;
-        }
     }
     return false;
 }
@@ -490,14 +479,14 @@ static void find_hanging(struct tool *t)
         (suspects.n && !describe_old_transactions(t, &suspects, &described)))
         return;
     rows_begin(r, NULL, &layout);
-    for (int i = 0; i < suspects.n; i++) {
-        const producer *p = suspects.v[i].producer;
+    each (suspect, suspects) {
+        const producer *p = suspect->producer;
 
-        if (is_known_to_coordinator(&described, &suspects.v[i]))
+        if (is_known_to_coordinator(&described, suspect))
             continue;
         row_begin(r, NULL);
-        row_text(r, "topic", suspects.v[i].topic);
-        row_int(r, "partition", suspects.v[i].partition);
+        row_text(r, "topic", suspect->topic);
+        row_int(r, "partition", suspect->partition);
         row_int(r, "producerId", p->producer_id);
         row_int(r, "producerEpoch", p->producer_epoch);
         row_int(r, "coordinatorEpoch", p->coordinator_epoch);

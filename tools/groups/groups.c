@@ -54,12 +54,12 @@ bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_
     in->states_filter.n = filter->n_states;
     in->types_filter.v = filter->types;
     in->types_filter.n = filter->n_types;
-    for (int i = 0; i < m->brokers.n; i++)
+    each (broker, m->brokers)
         *vector_add(session_arena(t), &calls) =
-            session_queue_call(t, client_node(m->brokers.v[i].node_id), API_ListGroups, in);
+            session_queue_call(t, client_node(broker->node_id), API_ListGroups, in);
     session_wait(t);
-    for (int i = 0; i < calls.n; i++) {
-        const struct ListGroupsResponse *list = coordinator_response(t, calls.v[i]);
+    each_value (call, calls) {
+        const struct ListGroupsResponse *list = coordinator_response(t, call);
 
         if (!list || coordinator_retry_if_unavailable(t, list->error_code))
             return false;
@@ -67,8 +67,8 @@ bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_
             tool_fail(t, "the groups can't be listed: %s", tool_error_text(t, list->error_code, SLICE_NULL));
             return false;
         }
-        for (int k = 0; k < list->groups.n; k++)
-            *vector_add(session_arena(t), out) = list->groups.v[k];
+        each_value (group, list->groups)
+            *vector_add(session_arena(t), out) = group;
     }
     if (out->n)
         qsort(out->v, (size_t)out->n, sizeof(*out->v), listed_order);
@@ -154,9 +154,9 @@ static bool groups_choose(struct tool *t, struct groups *g)
 
 static struct coordinator *find_or_add_coordinator(struct tool *t, struct groups *g, int32_t node)
 {
-    for (int i = 0; i < g->coordinators.n; i++)
-        if (g->coordinators.v[i].node == node)
-            return &g->coordinators.v[i];
+    each (coordinator, g->coordinators)
+        if (coordinator->node == node)
+            return coordinator;
     struct coordinator *c = vector_add(session_arena(t), &g->coordinators);
     c->node = node;
     return c;
@@ -169,7 +169,7 @@ bool groups_find_coordinators(struct tool *t, struct groups *g)
     *g = (struct groups){0};
     if (!groups_choose(t, g) || g->n == 0)
         return !t->ended;
-    in->coordinator_keys.v = arena_alloc(session_arena(t), (size_t)g->n * sizeof(struct slice));
+    in->coordinator_keys.v = arena_array(session_arena(t), struct slice, g->n);
     for (int i = 0; i < g->n; i++)
         in->coordinator_keys.v[in->coordinator_keys.n++] = g->v[i].id;
     struct client_call *call = session_try(t, client_any(), API_FindCoordinator, in);
@@ -181,7 +181,7 @@ bool groups_find_coordinators(struct tool *t, struct groups *g)
         if (coordinator_retry_if_unavailable(t, from->error_code))
             return false;
         if (from->error_code)
-            tool_fail(t, "group %.*s: %s", (int)from->key.len, from->key.p,
+            tool_fail(t, "group %.*s: %s", STR(from->key),
                       group_error_text(t, from->error_code, from->error_message));
         if (from->error_code || !group || group->coordinator)
             continue;
@@ -232,11 +232,10 @@ static struct positions assignment_read(struct tool *t,
 {
     struct positions out = {0};
 
-    for (int i = 0; i < a->topic_partitions.n; i++)
-        for (int k = 0; k < a->topic_partitions.v[i].partitions.n; k++)
+    each (topic_partition, a->topic_partitions)
+        each_value (partition, topic_partition->partitions)
             *vector_add(session_arena(t), &out) =
-                (struct position){.topic = a->topic_partitions.v[i].topic_name,
-                                  .partition = a->topic_partitions.v[i].partitions.v[k]};
+                (struct position){.topic = topic_partition->topic_name, .partition = partition};
     positions_sort(&out);
     return out;
 }
@@ -250,10 +249,8 @@ static void read_consumer_group(struct tool *t, struct group *group,
     group->epoch = from->group_epoch;
     group->target_epoch = from->assignment_epoch;
     group->n_members = 0;
-    group->members = arena_alloc(session_arena(t), ((size_t)from->members.n + 1) * sizeof(*group->members));
-    for (int i = 0; i < from->members.n; i++) {
-        const struct ConsumerGroupDescribeResponse_Member *m = &from->members.v[i];
-
+    group->members = arena_array(session_arena(t), *group->members, from->members.n + 1);
+    each (m, from->members) {
         group->members[group->n_members++] =
             (struct group_member){.id = m->member_id,
                                   .instance = m->instance_id,
@@ -277,11 +274,10 @@ static struct positions decode_classic_assignment(struct tool *t, struct slice b
         proto_decode_prefix(&ConsumerProtocolAssignment_type, 0, slice_of(bytes.p + 2, bytes.len - 2),
                             session_arena(t), &in, &used))
         return out;
-    for (int i = 0; i < in.assigned_partitions.n; i++)
-        for (int k = 0; k < in.assigned_partitions.v[i].partitions.n; k++)
+    each (assigned_partition, in.assigned_partitions)
+        each_value (partition, assigned_partition->partitions)
             *vector_add(session_arena(t), &out) =
-                (struct position){.topic = in.assigned_partitions.v[i].topic,
-                                  .partition = in.assigned_partitions.v[i].partitions.v[k]};
+                (struct position){.topic = assigned_partition->topic, .partition = partition};
     positions_sort(&out);
     return out;
 }
@@ -290,8 +286,8 @@ static void read_classic_group(struct tool *t, struct group *group,
                                const struct DescribeGroupsResponse_DescribedGroup *from)
 {
     if (from->protocol_type.len && !slice_eq(from->protocol_type, SLICE("consumer"))) {
-        tool_fail(t, "%.*s isn't a consumer group: its protocol is %.*s", (int)group->id.len, group->id.p,
-                  (int)from->protocol_type.len, from->protocol_type.p);
+        tool_fail(t, "%.*s isn't a consumer group: its protocol is %.*s", STR(group->id),
+                  STR(from->protocol_type));
         return;
     }
     group->exists = !slice_eq(from->group_state, SLICE("Dead"));
@@ -299,10 +295,8 @@ static void read_classic_group(struct tool *t, struct group *group,
     group->assignor = from->protocol_data;
     group->epoch = group->target_epoch = -1;
     group->n_members = 0;
-    group->members = arena_alloc(session_arena(t), ((size_t)from->members.n + 1) * sizeof(*group->members));
-    for (int i = 0; i < from->members.n; i++) {
-        const struct DescribeGroupsResponse_DescribedGroupMember *m = &from->members.v[i];
-
+    group->members = arena_array(session_arena(t), *group->members, from->members.n + 1);
+    each (m, from->members) {
         group->members[group->n_members++] =
             (struct group_member){.id = m->member_id,
                                   .instance = m->group_instance_id,
@@ -319,13 +313,12 @@ static void read_committed_offsets(struct tool *t, struct group *group,
 {
     struct positions *out = &group->committed;
 
-    for (int i = 0; i < from->topics.n; i++)
-        for (int k = 0; k < from->topics.v[i].partitions.n; k++) {
-            const struct OffsetFetchResponse_OffsetFetchResponsePartitions *p =
-                &from->topics.v[i].partitions.v[k];
+    each (topic, from->topics)
+        each (partition, topic->partitions) {
+            const struct OffsetFetchResponse_OffsetFetchResponsePartitions *p = partition;
 
             if (!p->error_code && p->committed_offset >= 0)
-                *vector_add(session_arena(t), out) = (struct position){.topic = from->topics.v[i].name,
+                *vector_add(session_arena(t), out) = (struct position){.topic = topic->name,
                                                                        .partition = p->partition_index,
                                                                        .offset = p->committed_offset,
                                                                        .epoch = p->committed_leader_epoch};
@@ -364,7 +357,7 @@ static void read_describe_responses(struct tool *t, const struct groups *g, cons
         if (!from->error_code)
             read_classic_group(t, group, from);
         else if (err_of_wire(from->error_code) != E_GROUP_ID_NOT_FOUND)
-            tool_fail(t, "group %.*s: %s", (int)group->id.len, group->id.p,
+            tool_fail(t, "group %.*s: %s", STR(group->id),
                       tool_error_text(t, from->error_code, from->error_message));
     }
 }
@@ -382,7 +375,7 @@ static void read_offsets_response(struct tool *t, const struct groups *g, const 
         if (!from->error_code)
             read_committed_offsets(t, group, from);
         else if (err_of_wire(from->error_code) != E_GROUP_ID_NOT_FOUND)
-            tool_fail(t, "the offsets of group %.*s: %s", (int)from->group_id.len, from->group_id.p,
+            tool_fail(t, "the offsets of group %.*s: %s", STR(from->group_id),
                       tool_error_text(t, from->error_code, SLICE_NULL));
     }
 }
@@ -395,8 +388,8 @@ bool groups_read_details(struct tool *t, struct groups *g)
         return false;
     if (is_share_command(t))
         return share_groups_read_details(t, g);
-    for (int i = 0; i < g->coordinators.n; i++)
-        *vector_add(session_arena(t), &calls) = queue_describe_calls(t, &g->coordinators.v[i]);
+    each (coordinator, g->coordinators)
+        *vector_add(session_arena(t), &calls) = queue_describe_calls(t, coordinator);
     session_wait(t);
     for (int i = 0; i < calls.n && !t->ended; i++) {
         if (is_streams_command(t))

@@ -53,9 +53,9 @@ static struct load_rows read_clients(struct tool *t, enum load_order order)
 static const load_row *find_member(const struct group *g, struct load_rows clients,
                                    bool (*matches)(const load_row *))
 {
-    for (int i = 0; i < clients.n; i++)
-        if (matches(&clients.v[i]) && is_member(g, &clients.v[i]))
-            return &clients.v[i];
+    each (client, clients)
+        if (matches(client) && is_member(g, client))
+            return client;
     return NULL;
 }
 
@@ -73,7 +73,7 @@ static void find_hindered_members(struct tool *t, struct groups *all)
 
 void lag_causes_read(struct tool *t, struct groups *g)
 {
-    struct client_call **calls = arena_alloc(session_arena(t), (size_t)g->coordinators.n * sizeof(*calls));
+    struct client_call **calls = arena_array(session_arena(t), struct client_call *, g->coordinators.n);
     bool wants_load = false;
 
     for (int i = 0; i < g->coordinators.n; i++) {

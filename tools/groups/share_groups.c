@@ -35,7 +35,7 @@ const void *share_response(struct tool *t, const struct client_call *call)
 static bool group_error_check(struct tool *t, struct slice id, int16_t code, struct slice message)
 {
     if (code && !coordinator_retry_if_unavailable(t, code))
-        tool_fail(t, "group %.*s: %s", (int)id.len, id.p, share_error_text(t, code, message));
+        tool_fail(t, "group %.*s: %s", STR(id), share_error_text(t, code, message));
     return !code;
 }
 
@@ -48,13 +48,12 @@ static struct group_member read_member(struct tool *t, const struct ShareGroupDe
                              .host = from->client_host,
                              .epoch = from->member_epoch};
 
-    for (int i = 0; i < from->assignment.topic_partitions.n; i++) {
-        const struct ShareGroupDescribeResponse_TopicPartitions *topic =
-            &from->assignment.topic_partitions.v[i];
+    each (topic_partition, from->assignment.topic_partitions) {
+        const struct ShareGroupDescribeResponse_TopicPartitions *topic = topic_partition;
 
-        for (int k = 0; k < topic->partitions.n; k++)
+        each_value (partition, topic->partitions)
             *vector_add(session_arena(t), &m.assigned) =
-                (struct position){.topic = topic->topic_name, .partition = topic->partitions.v[k]};
+                (struct position){.topic = topic->topic_name, .partition = partition};
     }
     positions_sort(&m.assigned);
     return m;
@@ -75,8 +74,7 @@ static void read_descriptions(struct tool *t, const struct groups *g, const stru
         group->state = from->group_state;
         group->epoch = from->group_epoch;
         group->target_epoch = from->assignment_epoch;
-        group->members =
-            arena_alloc(session_arena(t), ((size_t)from->members.n + 1) * sizeof(*group->members));
+        group->members = arena_array(session_arena(t), *group->members, from->members.n + 1);
         for (group->n_members = 0; group->n_members < from->members.n; group->n_members++)
             group->members[group->n_members] = read_member(t, &from->members.v[group->n_members]);
     }
@@ -100,8 +98,8 @@ static void read_topic_offsets(
         else if (!coordinator_retry_if_unavailable(t, p->error_code))
             /* A reset must not take an offset that it couldn't read for one that doesn't exist. */
             (flag_given(&t->flags, "reset-offsets") ? tool_fail : tool_warn)(
-                t, "the offset of %.*s-%d can't be read: %s", (int)from->topic_name.len, from->topic_name.p,
-                p->partition_index, share_error_text(t, p->error_code, p->error_message));
+                t, "the offset of %.*s-%d can't be read: %s", STR(from->topic_name), p->partition_index,
+                share_error_text(t, p->error_code, p->error_message));
     }
 }
 
@@ -117,8 +115,8 @@ static void read_start_offsets(struct tool *t, const struct groups *g, const str
         if (!group || !group->exists ||
             !group_error_check(t, group->id, from->error_code, from->error_message))
             continue;
-        for (int k = 0; k < from->topics.n; k++)
-            read_topic_offsets(t, group, &from->topics.v[k]);
+        each (topic, from->topics)
+            read_topic_offsets(t, group, topic);
         positions_sort(&group->committed);
     }
 }
@@ -128,8 +126,7 @@ bool share_groups_read_details(struct tool *t, struct groups *g)
     const bool wants_offsets = !flag_given(&t->flags, "members") && !flag_given(&t->flags, "state");
     VECTOR(struct client_call *) described = {0}, listed = {0};
 
-    for (int i = 0; i < g->coordinators.n; i++) {
-        const struct coordinator *c = &g->coordinators.v[i];
+    each (c, g->coordinators) {
         struct ShareGroupDescribeRequest *members = session_request(t, API_ShareGroupDescribe);
         struct DescribeShareGroupOffsetsRequest *offsets = session_request(t, API_DescribeShareGroupOffsets);
 
@@ -185,17 +182,17 @@ bool share_group_alter_offsets(struct tool *t, const struct group *group, const 
     const struct AlterShareGroupOffsetsResponse *out = share_response(t, call);
     if (!out || !group_error_check(t, group->id, out->error_code, out->error_message))
         return false;
-    for (int i = 0; i < out->responses.n; i++)
-        for (int k = 0; k < out->responses.v[i].partitions.n; k++) {
+    each (response, out->responses)
+        each (partition, response->partitions) {
             const struct AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponsePartition *p =
-                &out->responses.v[i].partitions.v[k];
-            const struct slice name = out->responses.v[i].topic_name;
+                partition;
+            const struct slice name = response->topic_name;
 
             if (coordinator_retry_if_unavailable(t, p->error_code))
                 return false;
             if (p->error_code)
-                tool_fail(t, "the offset of %.*s-%d wasn't changed: %s", (int)name.len, name.p,
-                          p->partition_index, share_error_text(t, p->error_code, p->error_message));
+                tool_fail(t, "the offset of %.*s-%d wasn't changed: %s", STR(name), p->partition_index,
+                          share_error_text(t, p->error_code, p->error_message));
         }
     return !t->ended;
 }

@@ -18,7 +18,7 @@ void streams_groups_read_response(struct tool *t, const struct groups *g, const 
             coordinator_retry_if_unavailable(t, from->error_code))
             continue;
         if (from->error_code)
-            tool_fail(t, "group %.*s: %s", (int)group->id.len, group->id.p,
+            tool_fail(t, "group %.*s: %s", STR(group->id),
                       tool_error_text(t, from->error_code, from->error_message));
         group->exists = true;
         group->state = from->group_state;
@@ -52,10 +52,10 @@ static void add_active_partitions(struct tool *t, struct group *group,
     for (int i = 0; (s = subtopology_at(group, i)) && !slice_eq(s->subtopology_id, tasks->subtopology_id);)
         i++;
     for (int i = 0; s && i < tasks->partitions.n; i++) {
-        for (int k = 0; k < s->source_topics.n; k++)
-            position_add(t, &group->active, s->source_topics.v[k], tasks->partitions.v[i]);
-        for (int k = 0; k < s->repartition_source_topics.n; k++)
-            position_add(t, &group->active, s->repartition_source_topics.v[k].name, tasks->partitions.v[i]);
+        each_value (source_topic, s->source_topics)
+            position_add(t, &group->active, source_topic, tasks->partitions.v[i]);
+        each (repartition_source_topic, s->repartition_source_topics)
+            position_add(t, &group->active, repartition_source_topic->name, tasks->partitions.v[i]);
     }
 }
 
@@ -66,9 +66,9 @@ static void read_lags(struct tool *t, struct group *group)
     const struct MetadataResponse *m;
     int n = 0;
 
-    for (int i = 0; i < group->streams->members.n; i++)
-        for (int k = 0; k < group->streams->members.v[i].assignment.active_tasks.n; k++)
-            add_active_partitions(t, group, &group->streams->members.v[i].assignment.active_tasks.v[k]);
+    each (member, group->streams->members)
+        each (active_task, member->assignment.active_tasks)
+            add_active_partitions(t, group, active_task);
     positions_sort(active);
     if (active->n == 0 || !(m = positions_fetch_metadata(t, active)))
         return;
@@ -103,8 +103,8 @@ static bool is_input_topic(const struct group *group, struct slice topic)
     const subtopology *s;
 
     for (int i = 0; (s = subtopology_at(group, i)); i++)
-        for (int k = 0; k < s->source_topics.n; k++)
-            if (slice_eq(s->source_topics.v[k], topic))
+        each_value (source_topic, s->source_topics)
+            if (slice_eq(source_topic, topic))
                 return true;
     return false;
 }
@@ -115,7 +115,7 @@ struct positions streams_group_input_offsets(struct tool *t, const struct group 
 
     if (!subtopology_at(group, 0) && !t->ended)
         tool_fail(t, "%.*s isn't a streams group with a known topology; name its topics with --input-topic",
-                  (int)group->id.len, group->id.p);
+                  STR(group->id));
     for (int i = 0; i < group->committed.n; i++)
         if (is_input_topic(group, group->committed.v[i].topic))
             *vector_add(session_arena(t), &out) = group->committed.v[i];
@@ -146,7 +146,7 @@ static void choose_topic(struct tool *t, struct group *group, const struct patte
         position_add(t, &group->topics_to_delete, topic, -1);
     else
         tool_warn(t, "weir: topic %.*s is kept, because it isn't named like an internal topic of %.*s",
-                  (int)topic.len, topic.p, (int)len, group->id.p);
+                  STR(topic), (int)len, group->id.p);
 }
 
 bool streams_groups_choose_internal_topics(struct tool *t, const struct groups *g)
@@ -162,12 +162,12 @@ bool streams_groups_choose_internal_topics(struct tool *t, const struct groups *
             tool_fail(t,
                       "nothing was changed, because the internal topics of %.*s aren't known; use `weir "
                       "topics --delete`",
-                      (int)group->id.len, group->id.p);
+                      STR(group->id));
         for (int i = 0; (s = subtopology_at(group, i)); i++) {
-            for (int k = 0; k < s->repartition_source_topics.n; k++)
-                choose_topic(t, group, internal, s->repartition_source_topics.v[k].name);
-            for (int k = 0; k < s->state_changelog_topics.n; k++)
-                choose_topic(t, group, internal, s->state_changelog_topics.v[k].name);
+            each (repartition_source_topic, s->repartition_source_topics)
+                choose_topic(t, group, internal, repartition_source_topic->name);
+            each (state_changelog_topic, s->state_changelog_topics)
+                choose_topic(t, group, internal, state_changelog_topic->name);
         }
         positions_sort(&group->topics_to_delete);
     }
@@ -202,7 +202,7 @@ bool streams_group_delete_internal_topics(struct tool *t, const struct group *gr
 
         if (!r->error_code || err_of_wire(r->error_code) == E_UNKNOWN_TOPIC_OR_PARTITION)
             continue;
-        tool_fail(t, "the internal topic %.*s wasn't deleted: %s", (int)r->name.len, r->name.p,
+        tool_fail(t, "the internal topic %.*s wasn't deleted: %s", STR(r->name),
                   tool_error_text(t, r->error_code, r->error_message));
         failed = true;
     }

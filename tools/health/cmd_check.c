@@ -94,7 +94,7 @@ static void topic_delete(struct check *k)
     const struct DeleteTopicsResponse *out = call->err ? NULL : call->out;
     if (!out || out->responses.n != 1 || out->responses.v[0].error_code)
         tool_warn(t, "weir: the test topic %.*s couldn't be deleted; `weir topics --delete` deletes it",
-                  (int)k->topic.len, k->topic.p);
+                  STR(k->topic));
 }
 
 /* Tries again, because a cluster that has just started needs a moment before it gives out producer ids. */
@@ -128,7 +128,7 @@ static bool obtain_producer_id(struct check *k)
 
 static void build_test_batch(struct check *k, int partition, int64_t first, int n)
 {
-    struct batch_record *v = arena_alloc(session_arena(k->t), (size_t)n * sizeof(*v));
+    struct batch_record *v = arena_array(session_arena(k->t), struct batch_record, n);
     size_t size = (size_t)flag_number(&k->t->flags, "record-size");
     struct batch_spec spec;
 
@@ -158,7 +158,7 @@ static int64_t record_number(const struct check *k, int partition, struct slice 
     int64_t number;
 
     if (value.p)
-        memcpy(text, value.p, value.len < sizeof(text) - 1 ? value.len : sizeof(text) - 1);
+        memcpy(text, value.p, min(value.len, sizeof(text) - 1));
     if (sscanf(text, "%31s %d %" SCNd64, run, &of, &number) != 3 || strcmp(run, k->run) != 0 ||
         of != partition)
         return -1;
@@ -397,7 +397,7 @@ void cmd_check(struct tool *t)
     k.run = arena_printf(&t->arena, "%08x", seed);
     k.topic = SLICE(arena_printf(&t->arena, "weir-check-%s", k.run));
     k.each = (flag_number(&t->flags, "num-records") + k.n - 1) / k.n;
-    k.partitions = arena_alloc(&t->arena, (size_t)k.n * sizeof(*k.partitions));
+    k.partitions = arena_array(&t->arena, *k.partitions, k.n);
     if (!session_begin(t))
         return;
     ASSERT(pthread_sigmask(SIG_BLOCK, &stop, NULL) == 0);

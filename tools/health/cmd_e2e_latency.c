@@ -44,7 +44,7 @@ static bool positional_parse(struct tool *t)
     bytes_init(&why, t->heap);
     for (int i = 0; i < t->flags.n_rest && !t->ended; i++)
         if (!flag_set(&t->flags, names[i], t->flags.rest[i], &why))
-            tool_usage(t, "%.*s", (int)why.len, (char *)why.p);
+            tool_usage(t, "%.*s", STR(why));
     bytes_drop(&why);
     return !t->ended;
 }
@@ -84,7 +84,7 @@ static bool topic_create(struct tool *t, const struct latency_test *s)
     rows_printf(
         &t->rows,
         "Topic \"%.*s\" does not exist. Will create topic with 1 partition(s) and replication factor = 1\n",
-        (int)s->topic.len, s->topic.p);
+        STR(s->topic));
     PROTO_ARRAY_NEW(session_arena(t), CreateTopicsRequest_CreatableTopic, in->topics, 1);
     in->timeout_ms = TIMEOUT_MS;
     in->topics.v[0].name = s->topic;
@@ -92,7 +92,7 @@ static bool topic_create(struct tool *t, const struct latency_test *s)
     in->topics.v[0].replication_factor = 1;
     const struct CreateTopicsResponse *out = session_send(t, client_any(), API_CreateTopics, in);
     if (out && out->topics.n == 1 && out->topics.v[0].error_code)
-        tool_fail(t, "topic %.*s can't be created: %s", (int)s->topic.len, s->topic.p,
+        tool_fail(t, "topic %.*s can't be created: %s", STR(s->topic),
                   tool_error_text(t, out->topics.v[0].error_code, out->topics.v[0].error_message));
     return !t->ended;
 }
@@ -108,8 +108,7 @@ static bool find_or_create_topic(struct tool *t, struct latency_test *s)
     if (code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION))
         return topic_create(t, s);
     if (code && code != err_wire(E_LEADER_NOT_AVAILABLE))
-        tool_fail(t, "topic %.*s can't be used: %s", (int)s->topic.len, s->topic.p,
-                  tool_error_text(t, code, SLICE_NULL));
+        tool_fail(t, "topic %.*s can't be used: %s", STR(s->topic), tool_error_text(t, code, SLICE_NULL));
     return !t->ended;
 }
 
@@ -126,7 +125,7 @@ static struct slice repeated_letter(struct arena *a, int64_t size, uint32_t seed
 static void record_build(struct tool *t, const struct latency_test *s, struct bytes *out)
 {
     struct arena *a = session_arena(t);
-    struct batch_header *headers = arena_alloc(a, ((size_t)s->headers + 1) * sizeof(*headers));
+    struct batch_header *headers = arena_array(a, struct batch_header, s->headers + 1);
     struct batch_spec spec;
     uint32_t seed;
 
@@ -234,7 +233,7 @@ void cmd_e2e_latency(struct tool *t)
 
     if (!parse_arguments(t, &s) || !session_begin(t) || !find_or_create_topic(t, &s))
         return;
-    int64_t *ns = arena_alloc(&t->arena, (size_t)s.records * sizeof(*ns));
+    int64_t *ns = arena_array(&t->arena, int64_t, s.records);
     bytes_init(&batch, t->heap);
     for (int64_t i = 0; i < s.records && !t->ended; i++) {
         int partition = (int)(i % s.partitions);

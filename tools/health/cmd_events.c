@@ -103,9 +103,9 @@ static bool is_node_wanted(const struct story *s, int32_t node)
 /* NULL: there are too many nodes. */
 static struct place *find_place(struct story *s, int32_t node)
 {
-    for (int i = 0; i < s->places.n; i++)
-        if (s->places.v[i].node == node)
-            return &s->places.v[i];
+    each (place, s->places)
+        if (place->node == node)
+            return place;
     if (s->places.n == NODES_MAX)
         return NULL;
     *vector_add(&s->t->arena, &s->places) = (struct place){.node = node};
@@ -141,9 +141,9 @@ static void learn_nodes(struct story *s, const struct MetadataResponse *running,
                         const struct NodeEventsResponse *page)
 {
     missing_nodes_add_stopped(s->t, &s->missing, running, page->brokers.v, page->brokers.n);
-    for (int i = 0; i < page->controllers.n; i++)
-        if (is_node_wanted(s, page->controllers.v[i]))
-            want_node(s, page->controllers.v[i], broker);
+    each_value (controller, page->controllers)
+        if (is_node_wanted(s, controller))
+            want_node(s, controller, broker);
 }
 
 static void add_page(struct story *s, struct place *p, const struct NodeEventsResponse *page)
@@ -153,7 +153,7 @@ static void add_page(struct story *s, struct place *p, const struct NodeEventsRe
     for (node_event *e = page->events.v; e < page->events.v + page->events.n; e++) {
         const struct found f = {p->node, s->found.n, e};
 
-        p->after_id = e->id > p->after_id ? e->id : p->after_id;
+        p->after_id = max(e->id, p->after_id);
         if (is_wanted(s, e))
             *vector_add(session_arena(s->t), &s->found) = f;
     }
@@ -164,7 +164,7 @@ static void add_page(struct story *s, struct place *p, const struct NodeEventsRe
 static bool read_pages(struct story *s, const struct MetadataResponse *running)
 {
     const int n = s->places.n;
-    struct client_call **calls = arena_alloc(session_arena(s->t), (size_t)n * sizeof(*calls));
+    struct client_call **calls = arena_array(session_arena(s->t), struct client_call *, n);
     bool has_asked = false;
 
     for (int i = 0; i < n; i++)
@@ -199,7 +199,7 @@ static bool may_repeat(const node_event *e)
 
 static void add_repetition(struct arena *a, node_event *sum, const node_event *e)
 {
-    struct slice *names = arena_alloc(a, EVENT_NAMES_MAX * sizeof(*names));
+    struct slice *names = arena_array(a, struct slice, EVENT_NAMES_MAX);
     int n = 0;
 
     for (int i = 0; i < sum->names.n + e->names.n && n < EVENT_NAMES_MAX; i++) {
@@ -213,7 +213,7 @@ static void add_repetition(struct arena *a, node_event *sum, const node_event *e
     }
     sum->names.v = names;
     sum->names.n = n;
-    sum->last_ms = e->last_ms > sum->last_ms ? e->last_ms : sum->last_ms;
+    sum->last_ms = max(e->last_ms, sum->last_ms);
     if (__builtin_add_overflow(sum->count, e->count, &sum->count))
         sum->count = INT64_MAX;
 }
@@ -292,8 +292,8 @@ static void print_event(struct tool *t, const struct found *f)
     row_text(r, "group", e->group.len > 0 ? e->group : SLICE_NULL);
     row_int(r, "count", e->count);
     rows_begin(r, "names", NULL);
-    for (int i = 0; i < e->names.n; i++)
-        row_text(r, NULL, e->names.v[i]);
+    each_value (name, e->names)
+        row_text(r, NULL, name);
     rows_end(r);
     row_end(r);
 
@@ -335,8 +335,8 @@ static void run_round(struct story *s, int64_t limit)
     *s = (struct story){t, s->since_ms, s->until_ms, s->follows, s->kinds, .places = s->places};
     for (struct place *p = s->places.v; p < s->places.v + s->places.n; p++)
         *p = (struct place){.node = p->node, .after_id = p->after_id, .was_missing = p->is_missing};
-    for (int i = 0; i < running->brokers.n; i++)
-        want_node(s, running->brokers.v[i].node_id, running->brokers.v[i].node_id);
+    each (broker, running->brokers)
+        want_node(s, broker->node_id, broker->node_id);
     for (int pages = 0; pages < PAGES_MAX && !t->ended && read_pages(s, running); pages++)
         ;
     if (t->ended)
@@ -369,8 +369,7 @@ static unsigned read_kinds(struct tool *t)
             kind = slice_trim(kind);
             kinds |= bit_of_kind(kind);
             if (kind.len > 0 && !bit_of_kind(kind))
-                tool_usage(t, "there is no kind %.*s; `weir events --help` lists the kinds", (int)kind.len,
-                           kind.p);
+                tool_usage(t, "there is no kind %.*s; `weir events --help` lists the kinds", STR(kind));
         }
     return kinds;
 }

@@ -83,7 +83,7 @@ static void settings_add(struct report *r, const struct client_call *call, const
         struct slice value =
             c->is_sensitive ? SLICE("(hidden)") : config_value_for_log(CONFIG_BROKER, c->name, c->value);
 
-        bytes_printf(&r->text, "%.*s=%.*s\n", (int)c->name.len, c->name.p, (int)value.len, value.p);
+        bytes_printf(&r->text, "%.*s=%.*s\n", STR(c->name), STR(value));
     }
     archive_text_as_file(r, name);
 }
@@ -131,8 +131,7 @@ static void metrics_add(struct report *r, const struct view_broker *b, const str
         return;
     *colon = 0;
     if (!*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "[::]") == 0)
-        host = arena_printf(a, memchr(b->host.p, ':', b->host.len) ? "[%.*s]" : "%.*s", (int)b->host.len,
-                            b->host.p);
+        host = arena_printf(a, memchr(b->host.p, ':', b->host.len) ? "[%.*s]" : "%.*s", STR(b->host));
     call.url =
         arena_printf(a, "%s://%s:%s/metrics", strstr(protocol, "SSL") ? "https" : "http", host, colon + 1);
     use_own_credentials(r->t, protocol, &call);
@@ -210,7 +209,7 @@ static void add_controller_logs(struct report *r, const struct view *v,
 {
     struct tool *t = r->t;
     struct arena *a = session_arena(t);
-    struct client_call **calls = arena_alloc(a, ((size_t)q->nodes.n + 1) * sizeof(struct client_call *));
+    struct client_call **calls = arena_array(a, struct client_call *, q->nodes.n + 1);
 
     for (int i = 0; i < q->nodes.n; i++) {
         const struct DescribeQuorumResponse_Node *node = &q->nodes.v[i];
@@ -267,8 +266,8 @@ static void add_cluster_files(struct report *r)
     const struct diagnosis d = diagnose(session_arena(t), &v, "");
     for (const struct finding *f = d.v; f < d.v + d.n; f++) {
         bytes_printf(&r->text, "%s: %s\n", verdict_name(f->level), f->what);
-        for (int i = 0; i < f->effects.n; i++)
-            bytes_printf(&r->text, "  - %s\n", f->effects.v[i].what);
+        each (effect, f->effects)
+            bytes_printf(&r->text, "  - %s\n", effect->what);
     }
     archive_text_as_file(r, "report/status.txt");
     if (q)

@@ -169,19 +169,19 @@ static struct totals add_up(const struct run *run)
         if (!b->out)
             continue;
         sum.partitions += b->partitions;
-        sum.partitions_left += b->out->partitions_left > 0 ? b->out->partitions_left : 0;
-        sum.unverified += b->out->unverified_replicas > 0 ? b->out->unverified_replicas : 0;
+        sum.partitions_left += max(b->out->partitions_left, 0);
+        sum.unverified += max(b->out->unverified_replicas, 0);
         sum.bytes_left += b->out->bytes_left > 0 ? (double)b->out->bytes_left : 0;
-        for (int i = 0; i < b->out->findings.n; i++)
-            sum.outcomes[b->out->findings.v[i].outcome]++;
+        each (finding, b->out->findings)
+            sum.outcomes[finding->outcome]++;
     }
     return sum;
 }
 
 static bool are_outcomes_known(const struct ScrubResponse *out)
 {
-    for (int i = 0; i < out->findings.n; i++)
-        if (out->findings.v[i].outcome < 0 || out->findings.v[i].outcome >= SCRUB_OUTCOMES)
+    each (finding, out->findings)
+        if (finding->outcome < 0 || finding->outcome >= SCRUB_OUTCOMES)
             return false;
     return true;
 }
@@ -194,7 +194,7 @@ static struct totals poll_brokers(struct run *run, enum scrub_action action)
     int64_t now;
 
     session_reset_arena(t);
-    calls = arena_alloc(session_arena(t), (size_t)run->brokers.n * sizeof(*calls));
+    calls = arena_array(session_arena(t), *calls, run->brokers.n);
     run->selection.action = (int8_t)action;
     for (int i = 0; i < run->brokers.n; i++)
         if (!run->brokers.v[i].failure)
@@ -239,8 +239,8 @@ static int64_t deadline_ns(struct tool *t)
 /* Returns false, and reports the first failure, if no broker has responded to the last poll. */
 static bool check_any_responded(struct run *run)
 {
-    for (int i = 0; i < run->brokers.n; i++)
-        if (run->brokers.v[i].out)
+    each (broker, run->brokers)
+        if (broker->out)
             return true;
     tool_fail(run->t, "no broker can scrub; broker %d: %s", run->brokers.v[0].id, run->brokers.v[0].failure);
     return false;
@@ -320,8 +320,8 @@ static void print_findings(struct run *run)
         rows_printf(
             r, "%s    weir scrub --topic %.*s --partition %d --skip %lld-%lld%s\n",
             lost ? "" : "To give up the lost records, so that consumers and new replicas pass over them:\n",
-            (int)f->topic.len, f->topic.p, f->partition, (long long)f->first_offset,
-            (long long)f->last_offset, tool_connection_flags(run->t, &run->t->arena));
+            STR(f->topic), f->partition, (long long)f->first_offset, (long long)f->last_offset,
+            tool_connection_flags(run->t, &run->t->arena));
         lost = f;
     }
 }
@@ -353,14 +353,14 @@ static void print_results(struct run *run, const struct totals *sum)
     print_findings(run);
     rows_begin(r, "incomplete",
                &(const struct layout){.line = "The scrub of broker {broker} is incomplete: {reason}.\n"});
-    for (int i = 0; i < run->brokers.n; i++) {
-        const char *reason = shortfall_text(t, &run->brokers.v[i]);
+    each (broker, run->brokers) {
+        const char *reason = shortfall_text(t, broker);
 
         if (!reason)
             continue;
         complete = false;
         row_begin(r, NULL);
-        row_int(r, "broker", run->brokers.v[i].id);
+        row_int(r, "broker", broker->id);
         row_str(r, "reason", reason);
         row_end(r);
     }
@@ -434,9 +434,8 @@ static void skip_and_wait(struct run *run)
 {
     const struct ScrubRequest *in = &run->selection;
     struct tool *t = run->t;
-    const char *what =
-        arena_printf(&t->arena, "offsets %lld-%lld of %.*s-%d", (long long)in->first_offset,
-                     (long long)in->last_offset, (int)in->topic.len, in->topic.p, in->partition);
+    const char *what = arena_printf(&t->arena, "offsets %lld-%lld of %.*s-%d", (long long)in->first_offset,
+                                    (long long)in->last_offset, STR(in->topic), in->partition);
     struct totals sum = poll_brokers(run, SCRUB_STATUS);
     bool leader_is_damaged = true;
 

@@ -33,8 +33,8 @@ static const char *cluster_summary_text(struct tool *t, const struct view *v)
     for (int i = 0; i < v->n_brokers; i++)
         up += !is_broker_down(v, &v->brokers[i]);
     for (int i = 0; i < v->n_partitions; i++)
-        for (int k = 0; k < v->partitions[i].n; k++)
-            bytes += v->partitions[i].v[k].size > 0 ? v->partitions[i].v[k].size : 0;
+        each (partition, v->partitions[i])
+            bytes += max(partition->size, 0);
     return arena_printf(session_arena(t), "%d of %d brokers run; %d topic%s, %d partition%s, %s on disk", up,
                         v->n_brokers, topics, topics == 1 ? "" : "s", v->n_partitions,
                         v->n_partitions == 1 ? "" : "s", text_of_bytes(session_arena(t), bytes));
@@ -50,9 +50,9 @@ static void finding_print(struct tool *t, const struct finding *f)
     row_str(r, "what", f->what);
     screen_print_labeled(t, arena_printf(session_arena(t), "%s:", level), LABEL_WIDTH, f->what);
     rows_begin(r, "effects", NULL);
-    for (int i = 0; i < f->effects.n; i++) {
-        row_str(r, NULL, f->effects.v[i].what);
-        screen_print_item(t, LABEL_WIDTH, "-", f->effects.v[i].what);
+    each (effect, f->effects) {
+        row_str(r, NULL, effect->what);
+        screen_print_item(t, LABEL_WIDTH, "-", effect->what);
     }
     rows_end(r);
     row_str(r, "next", f->next);
@@ -94,8 +94,7 @@ static void share_groups_print(struct tool *t, struct view *v)
                 arena_printf(
                     a,
                     "share group %.*s: lag %s; %lld redelivered, %lld rejected, %lld at the delivery limit",
-                    (int)g->id.len, g->id.p,
-                    g->lag < 0 ? "unknown" : arena_printf(a, "%lld", (long long)g->lag),
+                    STR(g->id), g->lag < 0 ? "unknown" : arena_printf(a, "%lld", (long long)g->lag),
                     (long long)g->redelivered, (long long)g->rejected, (long long)g->exhausted));
     }
     rows_end(r);

@@ -102,8 +102,8 @@ static void print_view(struct tool *t, struct rows *r, enum load_view view, stru
 
     rows_printf(r, "\n");
     rows_begin(r, VIEWS[view], &(struct layout){.columns = columns});
-    for (int i = 0; i < rows.n; i++)
-        print_row(t, r, &rows.v[i]);
+    each (row, rows)
+        print_row(t, r, row);
     rows_end(r);
 }
 
@@ -137,8 +137,8 @@ static void explain_anonymous(struct rows *r, const struct top *top, struct load
 {
     if (users.n < 2 || top->view == LOAD_TOPICS || top->view == LOAD_PARTITIONS)
         return;
-    for (int i = 0; i < users.n; i++)
-        if (slice_is(users.v[i].user, ANONYMOUS_USER))
+    each (user, users)
+        if (slice_is(user->user, ANONYMOUS_USER))
             rows_printf(r, ANONYMOUS_USER " includes the requests with which clients and nodes log in.\n");
 }
 

@@ -5,7 +5,6 @@
 #include "proto/scrub_codes.h"
 #include "tools/cli/screen.h"
 #include "tools/client/view_reader.h"
-#include <sys/param.h>
 
 enum { PARTITIONS_AT_ONCE = 200, POLL_MS = 200 };
 
@@ -143,9 +142,9 @@ static void begin_checks(struct run *run, struct slice topic, int32_t partition)
     for (int i = 0; i < asked.n; i++) {
         const enum err err = read_scrub_error(run, asked.v[i].broker, asked.v[i].damage);
 
-        for (int k = 0; k < run->targets.n; k++)
-            if (run->targets.v[k].leader == asked.v[i].broker)
-                run->targets.v[k].check_err = err;
+        each (target, run->targets)
+            if (target->leader == asked.v[i].broker)
+                target->check_err = err;
     }
 }
 
@@ -210,7 +209,7 @@ static bool read_answer(struct run *run, const struct replica *r, int64_t from, 
         !read_offset(r->end, &a->end) || !read_offset(r->tiered, &last_tiered))
         return false;
     out = r->damage->out;
-    a->readable = MAX(from, a->start);
+    a->readable = max(from, a->start);
     for (int i = 0; i < out->findings.n && last_tiered < 0; i++) {
         const struct ScrubResponse_Finding *f = &out->findings.v[i];
 
@@ -229,20 +228,20 @@ static void judge_answers(struct run *run, struct target *p)
     int32_t silent = -1;
     struct answer leader, other;
 
-    for (int i = 0; i < p->replicas.n; i++)
-        if (is_checking(p->replicas.v[i].damage))
+    each (replica, p->replicas)
+        if (is_checking(replica->damage))
             return;
     if (!read_answer(run, &p->replicas.v[0], 0, &leader)) {
         leave(p, "its leader doesn't say where the log starts");
         return;
     }
     p->first = leader.start;
-    p->end = p->stage == CONFIRMED ? MIN(p->end, leader.readable) : leader.readable;
+    p->end = p->stage == CONFIRMED ? min(p->end, leader.readable) : leader.readable;
     for (const struct replica *r = p->replicas.v + 1; r < p->replicas.v + p->replicas.n; r++) {
         if (!read_answer(run, r, p->first, &other))
             silent = r->broker;
         else if (other.readable < other.end)
-            p->end = MIN(p->end, other.readable);
+            p->end = min(p->end, other.readable);
     }
     if (p->end <= p->first)
         p->stage = NOT_MISSING;
@@ -304,15 +303,15 @@ static int count_in_stage(const struct run *run, enum stage stage)
 {
     int n = 0;
 
-    for (int i = 0; i < run->targets.n; i++)
-        n += run->targets.v[i].stage == stage;
+    each (target, run->targets)
+        n += target->stage == stage;
     return n;
 }
 
 static void run_round(struct run *run, enum stage stage, step_fn send, step_fn read)
 {
     for (int first = 0; first < run->targets.n; first += PARTITIONS_AT_ONCE) {
-        struct target *end = run->targets.v + MIN(first + PARTITIONS_AT_ONCE, run->targets.n);
+        struct target *end = run->targets.v + min(first + PARTITIONS_AT_ONCE, run->targets.n);
 
         session_reset_arena(run->t);
         for (struct target *p = run->targets.v + first; p < end; p++)
@@ -336,9 +335,7 @@ static void run_stage(struct run *run, enum stage stage, step_fn send, step_fn r
         session_pause(t, POLL_MS);
         run_round(run, stage, send, read);
     }
-    for (int i = 0; i < run->targets.n; i++) {
-        struct target *p = &run->targets.v[i];
-
+    each (p, run->targets) {
         if (p->stage == stage && stage < DELETING)
             leave(p, "the brokers still check it, or try to repair it");
         else if (p->stage == stage)
@@ -366,9 +363,7 @@ static void print_stage(struct run *run, enum stage stage, const char *key, cons
     struct rows *r = &run->t->rows;
 
     rows_begin(r, key, &layout);
-    for (int i = 0; i < run->targets.n; i++) {
-        const struct target *p = &run->targets.v[i];
-
+    each (p, run->targets) {
         if (p->stage != stage)
             continue;
         row_begin(r, NULL);
@@ -395,16 +390,16 @@ static bool confirm(struct run *run)
         const struct target *p = &run->targets.v[i];
 
         if (p->stage == MISSING)
-            rows_printf(&t->rows, "%.*s-%d: no replica has offsets %lld-%lld\n", (int)p->topic.len,
-                        p->topic.p, p->partition, (long long)p->first, (long long)p->end - 1);
+            rows_printf(&t->rows, "%.*s-%d: no replica has offsets %lld-%lld\n", STR(p->topic), p->partition,
+                        (long long)p->first, (long long)p->end - 1);
     }
     if (n > 0 &&
         !screen_confirm(t, CONFIRM_REQUIRED, "The missing start of %d partition%s will be given up for good.",
                         n, n == 1 ? "" : "s"))
         return false;
-    for (int i = 0; i < run->targets.n; i++)
-        if (run->targets.v[i].stage == MISSING)
-            run->targets.v[i].stage = CONFIRMED;
+    each (target, run->targets)
+        if (target->stage == MISSING)
+            target->stage = CONFIRMED;
     return true;
 }
 

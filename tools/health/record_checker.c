@@ -51,7 +51,7 @@ void checker_note_read(struct record_checker *j, int64_t record, int64_t offset)
     j->seen[record] = offset;
     if (record < j->last)
         fault_add(j, RECORD_REORDERED, record, offset, j->last);
-    j->last = record > j->last ? record : j->last;
+    j->last = max(record, j->last);
 }
 
 void checker_end_pass(struct record_checker *j, int64_t log_end)

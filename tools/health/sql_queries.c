@@ -81,16 +81,16 @@ static int64_t find_lag(const struct sql_report *r, const struct positions *ends
 {
     int64_t lag = r->inputs.n > 0 ? 0 : -1;
 
-    for (int i = 0; i < r->inputs.n; i++) {
+    each (input, r->inputs) {
         const struct position *p;
         int64_t end = 0;
 
-        for (int32_t k = 0; (p = positions_find(ends, SLICE(r->inputs.v[i].topic), k)) || k == 0; k++) {
+        for (int32_t k = 0; (p = positions_find(ends, SLICE(input->topic), k)) || k == 0; k++) {
             if (!p || p->offset < 0)
                 return -1;
             end += p->offset;
         }
-        lag += sql_report_input_lag(&r->inputs.v[i], end);
+        lag += sql_report_input_lag(input, end);
     }
     return lag;
 }
@@ -112,9 +112,9 @@ static void measure_lags(struct tool *t, const struct view *v, struct sql_report
 
     const struct positions ends = positions_try_offsets(t, &inputs, POSITION_LAST_STABLE);
 
-    for (int i = 0; i < reports->n; i++)
-        if (reports->v[i].state != SQL_QUERY_RUNNING)
-            reports->v[i].lag = find_lag(&reports->v[i], &ends);
+    each (report, *reports)
+        if (report->state != SQL_QUERY_RUNNING)
+            report->lag = find_lag(report, &ends);
 }
 
 static int largest_lag_first(const void *a, const void *b)
@@ -140,10 +140,10 @@ struct sql_reports sql_queries_survey(struct tool *t, struct view *v)
         const struct sql_reports reports = read_reports(t, &topics.v[i], v->now_ms);
 
         /* A query is gone with its state, unless a server still tries to run it. */
-        for (int k = 0; k < reports.n; k++)
-            if (view_partition(v, SLICE(reports.v[k].state_topic), 0) ||
-                (reports.v[k].state == SQL_QUERY_ERROR && !reports.v[k].is_headless))
-                *vector_add(a, &all) = reports.v[k];
+        each (report, reports)
+            if (view_partition(v, SLICE(report->state_topic), 0) ||
+                (report->state == SQL_QUERY_ERROR && !report->is_headless))
+                *vector_add(a, &all) = *report;
     }
     if (all.n == 0)
         return all;

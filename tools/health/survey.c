@@ -20,7 +20,7 @@ struct broker_calls {
 static struct client_call *request_throttles(struct tool *t, int32_t broker)
 {
     struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
-    struct slice *keys = arena_alloc(session_arena(t), THROTTLE_RATES * sizeof(*keys));
+    struct slice *keys = arena_array(session_arena(t), struct slice, THROTTLE_RATES);
 
     for (int i = 0; i < THROTTLE_RATES; i++)
         keys[i] = SLICE(throttle_rates[i]);
@@ -65,8 +65,8 @@ static const char *throttles_text(struct tool *t, const struct DescribeConfigsRe
             &out->results.v[0].configs.v[i];
 
         if (c->config_source == OF_BROKER)
-            text = arena_printf(session_arena(t), "%s%s%.*s", text ? text : "", text ? "," : "",
-                                (int)c->name.len, c->name.p);
+            text =
+                arena_printf(session_arena(t), "%s%s%.*s", text ? text : "", text ? "," : "", STR(c->name));
     }
     return text;
 }
@@ -77,8 +77,7 @@ static void damage_fill(struct tool *t, struct view *v, struct view_broker *b,
     const int32_t broker = b->id;
 
     b->unverified_replicas = out->unverified_replicas;
-    for (int i = 0; i < out->findings.n; i++) {
-        const struct ScrubResponse_Finding *f = &out->findings.v[i];
+    each (f, out->findings) {
         const struct view_partition *p = view_partition(v, f->topic, f->partition);
         struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
 
@@ -97,7 +96,7 @@ bool survey_cluster(struct tool *t, struct view *v)
 
     if (!view_read_all(t, v))
         return false;
-    calls = arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(*calls));
+    calls = arena_array(session_arena(t), *calls, v->n_brokers + 1);
     for (int i = 0; i < v->n_brokers; i++) {
         const struct view_broker *b = &v->brokers[i];
 

@@ -344,12 +344,12 @@ void cmd_lab_log(struct tool *t)
     if (!lab_open(&lab, t) || !select_nodes(&lab, &nodes))
         return;
     rows_begin(&t->rows, NULL, NULL);
-    for (int i = 0; i < nodes.n; i++) {
-        const char *log = lab_log_tail(&lab, nodes.v[i], flag_number(&t->flags, "lines"));
+    each_value (node, nodes) {
+        const char *log = lab_log_tail(&lab, node, flag_number(&t->flags, "lines"));
 
         row_begin(&t->rows, NULL);
-        row_int(&t->rows, "node", nodes.v[i]->id);
-        row_str(&t->rows, "state", states[nodes.v[i]->state]);
+        row_int(&t->rows, "node", node->id);
+        row_str(&t->rows, "state", states[node->state]);
         row_str(&t->rows, "log", log);
         row_print(&t->rows, "The log of node {node} ({state}):\n");
         rows_printf(&t->rows, "%s", log);
@@ -369,9 +369,7 @@ static const char *restart_lab_node(void *arg, int32_t id)
 {
     struct lab_roll *r = arg;
 
-    for (int i = 0; i < r->lab.n; i++) {
-        struct lab_node *n = &r->lab.v[i];
-
+    each (n, r->lab) {
         if (n->id != id)
             continue;
         if (r->program)

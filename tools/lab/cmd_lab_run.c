@@ -82,7 +82,7 @@ static int cleaner_start(struct tool *t, const char *dir, struct cleaner *out)
 static struct flag_value test_settings(struct tool *t)
 {
     const struct flag_value *given = flag_list(&t->flags, "set");
-    const char **all = arena_alloc(&t->arena, ((size_t)given->n + 1) * sizeof(*all));
+    const char **all = arena_array(&t->arena, const char *, given->n + 1);
 
     all[0] =
         "telemetry.max.bytes=0"; /* or else each client of librdkafka prints a line about its instance id */

@@ -267,7 +267,7 @@ bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan 
     struct config *c;
 
     properties_parse(&t->arena, SLICE(plan->settings), &p);
-    sets = arena_alloc(&t->arena, (size_t)p.n * sizeof(*sets));
+    sets = arena_array(&t->arena, *sets, p.n);
     for (int i = 0; i < p.n; i++)
         sets[i] = arena_printf(&t->arena, "%s=%s", p.v[i].name, p.v[i].value);
     const struct node_source from = {
@@ -294,7 +294,7 @@ const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nod
                               const struct flag_value *sets)
 {
     struct arena *a = &lab->t->arena;
-    int copies = nodes < 3 ? nodes : 3;
+    int copies = min(nodes, 3);
     int min_isr = copies > 2 ? 2 : 1;
     const char *broker = n->controller_only ? ""
                                             : arena_printf(a, "%s://127.0.0.1:%u",
@@ -582,9 +582,9 @@ static int serving_count(const struct lab *lab, const struct DescribeClusterResp
 {
     int serve = 0;
 
-    for (int i = 0; i < c->brokers.n; i++)
+    each (broker, c->brokers)
         for (int k = 0; k < lab->n; k++)
-            serve += lab->v[k].id == c->brokers.v[i].broker_id && lab->v[k].state == PROCESS_RUNS;
+            serve += lab->v[k].id == broker->broker_id && lab->v[k].state == PROCESS_RUNS;
     return serve;
 }
 

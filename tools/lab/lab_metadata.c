@@ -45,7 +45,7 @@ static bool nodes_find(struct lab *lab, const struct image *image, uint16_t port
     if (f)
         tool_fail(lab->t,
                   "the copy is from Apache Kafka and has the feature %.*s, which weir doesn't support",
-                  (int)f->name.len, (const char *)f->name.p);
+                  STR(f->name));
     else if (lab->n == 0 || lab->n > LAB_NODES_MAX)
         tool_fail(lab->t, "the copy has %d nodes, and `weir lab` can run 1 to %d", lab->n, LAB_NODES_MAX);
     return !lab->t->ended;
@@ -67,8 +67,7 @@ static struct image *image_with_local_endpoints(struct lab *lab, const struct im
     struct image *draft = image_draft(copy, g);
     struct meta_record r;
 
-    for (int i = 0; i < lab->n; i++) {
-        const struct lab_node *n = &lab->v[i];
+    each (n, *lab) {
         const struct image_broker *b = image_broker(copy, n->id);
         const struct image_controller *c = image_controller(copy, n->id);
 

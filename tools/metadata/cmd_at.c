@@ -12,8 +12,6 @@ const struct flag flags_metadata_at[] = {
 };
 /* clang-format on */
 
-#define TEXT(s) (int)(s).len, (const char *)(s).p
-
 static void print_topic_json(struct tool *t, struct json *j, const struct image *i,
                              const struct image_topic *topic)
 {
@@ -89,7 +87,7 @@ static void print_features_and_nodes(struct tool *t, const struct image *i)
 
     bytes_printf(&t->out, "%s\n", meta_image_position(i, &t->arena));
     while ((f = image_features_next(&features)))
-        bytes_printf(&t->out, "feature %.*s: %d\n", TEXT(f->name), f->level);
+        bytes_printf(&t->out, "feature %.*s: %d\n", STR(f->name), f->level);
     if (i->next_producer_id)
         bytes_printf(&t->out, "next producer id: %" PRId64 "\n", i->next_producer_id);
     while ((b = image_brokers_next(&brokers))) {
@@ -108,7 +106,7 @@ static void print_owner(struct tool *t, struct slice owner, struct slice implied
     struct slice name = owner.len ? owner : SLICE("unknown");
 
     if (!slice_eq(owner, implied))
-        bytes_printf(&t->out, "  owner %.*s", TEXT(name));
+        bytes_printf(&t->out, "  owner %.*s", STR(name));
     bytes_printf(&t->out, "\n");
 }
 
@@ -121,10 +119,10 @@ static void print_topic_text(struct tool *t, const struct image *i, const struct
     char id[UUID_TEXT_LEN + 1];
 
     uuid_text(topic->id, id);
-    bytes_printf(&t->out, "topic %.*s: id %s, %u partitions", TEXT(topic->name), id, topic->partitions.count);
+    bytes_printf(&t->out, "topic %.*s: id %s, %u partitions", STR(topic->name), id, topic->partitions.count);
     print_owner(t, topic->owner, SLICE_NULL);
     while ((c = image_configs_next(&configs))) {
-        bytes_printf(&t->out, "  %.*s=%.*s", TEXT(c->name), TEXT(meta_config_value(c)));
+        bytes_printf(&t->out, "  %.*s=%.*s", STR(c->name), STR(meta_config_value(c)));
         print_owner(t, c->owner, topic->owner);
     }
     for (; (p = image_partitions_next(&w)); tool_flush_if_full(t)) {
@@ -145,7 +143,7 @@ static void print_acls_and_quotas(struct tool *t, const struct image *i)
         bytes_printf(&t->out, "acl: %s\n", meta_acl_text(&a->acl, &t->arena));
     for (; (q = image_quotas_next(&quotas)); tool_flush_if_full(t))
         bytes_printf(&t->out, "quota of %s: %.*s=%g\n", meta_quota_entity_text(&q->quota, &t->arena),
-                     TEXT(q->quota.name), q->quota.value);
+                     STR(q->quota.name), q->quota.value);
 }
 
 static void print_image_text(struct tool *t, const struct image *i, const char *topic)
@@ -163,8 +161,8 @@ static void print_image_text(struct tool *t, const struct image *i, const char *
     for (; !topic && (c = image_configs_next(&configs)); tool_flush_if_full(t))
         if (c->type != CONFIG_TOPIC) {
             bytes_printf(&t->out, "config of %s: %.*s=%.*s",
-                         meta_resource_text(c->type, c->resource, &t->arena), TEXT(c->name),
-                         TEXT(meta_config_value(c)));
+                         meta_resource_text(c->type, c->resource, &t->arena), STR(c->name),
+                         STR(meta_config_value(c)));
             print_owner(t, c->owner, SLICE_NULL);
         }
     if (!topic)

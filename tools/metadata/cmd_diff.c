@@ -93,7 +93,7 @@ static int list_positional_arguments(const struct tool *t, const char **out)
 /* Parses one of these forms, where A and B are offsets or times: PATH A B; PATH A (B is the end); PATH PATH; PATH A PATH B. */
 static bool parse_sides(struct tool *t, struct side side[2])
 {
-    const char **word = arena_alloc(&t->arena, (size_t)(t->argc + 2) * sizeof(*word));
+    const char **word = arena_array(&t->arena, const char *, t->argc + 2);
     int n = list_positional_arguments(t, word), paths = 0, points = 0;
 
     side[0].point = side[1].point = META_END;

@@ -53,8 +53,8 @@ static void print_result(struct tool *t, const struct recovery *r, bool done)
     row_bool(&t->rows, "votes", r->votes);
     row_bool(&t->rows, "intact", !r->has_wrong_stamps);
     rows_begin(&t->rows, "votersBefore", NULL);
-    for (int i = 0; i < r->voters.n; i++)
-        row_int(&t->rows, NULL, r->voters.v[i].node);
+    each (voter, r->voters)
+        row_int(&t->rows, NULL, voter->node);
     rows_end(&t->rows);
     row_bool(&t->rows, "recovered", done);
     row_end(&t->rows);
@@ -161,7 +161,7 @@ static void print_lost_end(struct tool *t, const struct config *c, const struct 
     if (u->n > 0)
         rows_printf(&t->rows,
                     "%d partitions on this node would not be served any more; their files stay: %.*s\n", u->n,
-                    (int)u->names.len, (char *)u->names.p);
+                    STR(u->names));
     rows_printf(
         &t->rows,
         "Nothing was written. If another voter works, set metadata.log.dir to a new directory (with\n"

@@ -72,7 +72,7 @@ static const char *join_arguments(struct tool *t, int from)
 /* weir-console doesn't read WEIR_BOOTSTRAP_SERVERS for this command. */
 static void pass_on_default_broker(struct tool *t)
 {
-    char **argv = arena_alloc(&t->arena, (size_t)(t->argc + 1) * sizeof(*argv));
+    char **argv = arena_array(&t->arena, char *, t->argc + 1);
 
     if (path_from_flags(t) || t->flags.n_rest > 0 || flag_given(&t->flags, "bootstrap-controller") ||
         flag_given(&t->flags, "bootstrap-server") || !flag_text(&t->flags, "bootstrap-server"))

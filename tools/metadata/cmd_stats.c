@@ -89,8 +89,8 @@ static void count_image(struct stats *s, const struct image *i)
             struct ids replicas = partition_replicas(p);
 
             s->partitions[partition_state(i, p)]++;
-            for (int n = 0; n < replicas.n; n++)
-                s->replicas[replica_state(i, p, replicas.v[n])]++;
+            each_value (replica, replicas)
+                s->replicas[replica_state(i, p, replica)]++;
         }
     }
     for (; (b = image_brokers_next(&brokers)); s->brokers++)

@@ -65,9 +65,7 @@ static bool update_leader(struct meta_live *l, int32_t leader, int32_t epoch, co
 
     if (epoch >= 0)
         l->leader_epoch = epoch;
-    for (int i = 0; i < out->node_endpoints.n; i++) {
-        const struct FetchResponse_NodeEndpoint *e = &out->node_endpoints.v[i];
-
+    each (e, out->node_endpoints) {
         if (e->node_id != leader || leader < 0 || leader == l->node || e->port <= 0 || e->port > UINT16_MAX)
             continue;
         session_set_node_address(l->t, leader, e->host, (uint16_t)e->port);
@@ -160,7 +158,7 @@ static bool find_start_offset(struct meta_live *l, int64_t log_start, struct are
 bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct meta_location *out)
 {
     const struct FetchResponse_PartitionData *p;
-    struct meta_file *f = arena_alloc(&t->arena, 2 * sizeof(*f));
+    struct meta_file *f = arena_array(&t->arena, struct meta_file, 2);
     struct arena a;
 
     *l = (struct meta_live){.t = t, .at = at, .node = -1, .end = -1};
@@ -210,7 +208,7 @@ static bool move_to_controllers(struct tool *t)
             continue;
         const bool is_ipv6 = l->host.len > 0 && memchr(l->host.p, ':', l->host.len);
         list = arena_printf(&t->arena, "%s%s%s%.*s%s:%d", list ?: "", list ? "," : "", is_ipv6 ? "[" : "",
-                            (int)l->host.len, l->host.p, is_ipv6 ? "]" : "", l->port);
+                            STR(l->host), is_ipv6 ? "]" : "", l->port);
     }
     if (!list)
         tool_fail(t,

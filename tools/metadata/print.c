@@ -4,8 +4,6 @@
 #include "tools/metadata/words.h"
 #include <inttypes.h>
 
-#define TEXT(s) (int)(s).len, (const char *)(s).p
-
 /* ---- JSON ---- */
 
 static void json_uuid(struct json *j, const char *name, struct uuid id)
@@ -19,8 +17,8 @@ static void json_uuid(struct json *j, const char *name, struct uuid id)
 static void json_ids(struct json *j, const char *name, struct ids ids)
 {
     json_open(j, name, '[');
-    for (int i = 0; i < ids.n; i++)
-        json_int(j, NULL, ids.v[i]);
+    each_value (id, ids)
+        json_int(j, NULL, id);
     json_close(j, ']');
 }
 
@@ -169,12 +167,12 @@ static void print_replica_states(const struct image *i, const struct image_parti
 {
     const char *before = " (";
 
-    for (int n = 0; n < replicas.n; n++) {
-        enum replica_state s = replica_state(i, p, replicas.v[n]);
+    each_value (replica, replicas) {
+        enum replica_state s = replica_state(i, p, replica);
 
         if (s == REPLICA_ONLINE)
             continue;
-        bytes_printf(out, "%s%d %s", before, replicas.v[n], replica_state_name(s));
+        bytes_printf(out, "%s%d %s", before, replica, replica_state_name(s));
         before = ", ";
     }
     if (before[0] == ',')
@@ -218,7 +216,7 @@ void meta_text_broker(const struct image_broker *b, struct bytes *out)
     bytes_printf(out, "%s%s", r->fenced ? "fenced" : "unfenced",
                  r->in_controlled_shutdown ? ", about to shut down" : "");
     if (r->rack.p)
-        bytes_printf(out, "  rack %.*s", TEXT(r->rack));
+        bytes_printf(out, "  rack %.*s", STR(r->rack));
     bytes_printf(out, "  epoch %" PRId64 "  %s", r->epoch,
                  meta_endpoints_text(r->endpoints, r->n_endpoints, &a));
     arena_drop(&a);

@@ -32,13 +32,13 @@ struct match {
     const char *pattern; /* the path component being matched */
     const char *rest;    /* the remaining components: "" or "/…" */
     const char *base;    /* the directory's path, "" for the root */
-    path_fn each;
+    path_fn visit;
     void *arg;
     int found;
 };
 
 static int visit_matches_below(struct meta_shell *s, const char *base, const struct tree_node *dir,
-                               const char *rest, path_fn each, void *arg);
+                               const char *rest, path_fn visit, void *arg);
 
 /* Follows the rest of the pattern below a child whose name matches. Returns true, so that the listing continues. */
 static bool match_child(void *arg, const char *name, const struct tree_node *n)
@@ -51,23 +51,23 @@ static bool match_child(void *arg, const char *name, const struct tree_node *n)
     bytes_init(&path, m->s->tree.heap);
     bytes_printf(&path, "%s/%s", m->base, name);
     bytes_add(&path, "", 1);
-    m->found += visit_matches_below(m->s, (char *)path.p, n, m->rest, m->each, m->arg);
+    m->found += visit_matches_below(m->s, (char *)path.p, n, m->rest, m->visit, m->arg);
     bytes_drop(&path);
     m->s->written(m->s->arg);
     return true;
 }
 
-/* Calls `each` for all matching paths, and returns their number. rest: "" or "/part/part…". */
+/* Calls `visit` for all matching paths, and returns their number. rest: "" or "/part/part…". */
 static int visit_matches_below(struct meta_shell *s, const char *base, const struct tree_node *dir,
-                               const char *rest, path_fn each, void *arg)
+                               const char *rest, path_fn visit, void *arg)
 {
     size_t len = *rest ? strcspn(rest + 1, "/") : 0;
-    struct match m = {.s = s, .base = base, .rest = rest + 1 + len, .each = each, .arg = arg};
+    struct match m = {.s = s, .base = base, .rest = rest + 1 + len, .visit = visit, .arg = arg};
     struct bytes part;
     struct tree_node n;
 
     if (len == 0) {
-        each(s, *base ? base : "/", dir, arg);
+        visit(s, *base ? base : "/", dir, arg);
         return 1;
     }
     bytes_init(&part, s->tree.heap);
@@ -84,7 +84,7 @@ static int visit_matches_below(struct meta_shell *s, const char *base, const str
     return m.found;
 }
 
-static void visit_matching_paths(struct meta_shell *s, const char *command, const char *path, path_fn each,
+static void visit_matching_paths(struct meta_shell *s, const char *command, const char *path, path_fn visit,
                                  void *arg)
 {
     struct tree_node root = tree_root();
@@ -92,7 +92,7 @@ static void visit_matching_paths(struct meta_shell *s, const char *command, cons
 
     bytes_init(&full, s->tree.heap);
     tree_resolve_path((char *)s->cwd.p, path, &full);
-    if (visit_matches_below(s, "", &root, full.len > 1 ? (char *)full.p : "", each, arg) == 0)
+    if (visit_matches_below(s, "", &root, full.len > 1 ? (char *)full.p : "", visit, arg) == 0)
         error_print(s, command, path, "no such file or directory");
     bytes_drop(&full);
 }
@@ -198,8 +198,8 @@ static void find_below_path(struct meta_shell *s, const char *path, const struct
 
 static const struct {
     const char *name, *help;
-    path_fn each; /* called for each path; NULL: the command takes none */
-    bool needs;   /* it needs at least one path */
+    path_fn visit; /* called for each path; NULL: the command takes none */
+    bool needs;    /* it needs at least one path */
 } commands[] = {{"cat", "cat PATH…   print files", cat_path, true},
                 {"cd", "cd [PATH]   change the directory", cd_to_path, false},
                 {"exit", "exit        leave the shell", NULL, false},
@@ -230,14 +230,14 @@ static void run_command(struct meta_shell *s, char **words, int n)
 
         if (strcmp(commands[i].name, words[0]) != 0)
             continue;
-        if (!commands[i].each)
+        if (!commands[i].visit)
             run_without_paths(s, words[0]);
         else if (n == 1 && commands[i].needs)
             error_print(s, words[0], "a path is missing", "help shows the usage");
         else if (n == 1)
-            visit_matching_paths(s, words[0], home, commands[i].each, &(int){1});
-        for (int k = 1; k < n && commands[i].each; k++)
-            visit_matching_paths(s, words[0], words[k], commands[i].each, &(int){n - 1});
+            visit_matching_paths(s, words[0], home, commands[i].visit, &(int){1});
+        for (int k = 1; k < n && commands[i].visit; k++)
+            visit_matching_paths(s, words[0], words[k], commands[i].visit, &(int){n - 1});
         return;
     }
     error_print(s, words[0], "no such command", "help lists them");
@@ -263,7 +263,7 @@ struct completion {
     struct bytes word; /* the input up to the last '/', followed by the current candidate */
     size_t head;
     const char *begin; /* the input after the last '/' */
-    void (*each)(void *arg, const char *word);
+    void (*visit)(void *arg, const char *word);
     void *arg;
 };
 
@@ -276,14 +276,14 @@ static bool offer_completion(void *arg, const char *name, const struct tree_node
     c->word.len = c->head;
     bytes_printf(&c->word, "%s%s", name, n->directory ? "/" : "");
     bytes_add(&c->word, "", 1);
-    c->each(c->arg, (char *)c->word.p);
+    c->visit(c->arg, (char *)c->word.p);
     return true;
 }
 
 void meta_shell_complete(struct meta_shell *s, const char *line, size_t *from,
-                         void (*each)(void *arg, const char *word), void *arg)
+                         void (*visit)(void *arg, const char *word), void *arg)
 {
-    struct completion c = {.each = each, .arg = arg};
+    struct completion c = {.visit = visit, .arg = arg};
     struct bytes path, full;
     struct tree_node dir;
     const char *slash;
@@ -293,7 +293,7 @@ void meta_shell_complete(struct meta_shell *s, const char *line, size_t *from,
     if (strspn(line, " \t") == *from) {
         for (int i = 0; i < COMMANDS_N; i++)
             if (strncmp(commands[i].name, line + *from, strlen(line + *from)) == 0)
-                each(arg, commands[i].name);
+                visit(arg, commands[i].name);
         return;
     }
     bytes_init(&c.word, s->tree.heap);

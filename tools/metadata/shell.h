@@ -18,7 +18,7 @@ void meta_shell_init(struct meta_shell *s, struct heap *h, const struct image *i
                      void (*written)(void *arg), void *arg);
 void meta_shell_drop(struct meta_shell *s);
 void meta_shell_run(struct meta_shell *s, const char *line);
-/* Calls `each` for the possible completions of the line's last word, in sorted order. Directories end with
+/* Calls `visit` for the possible completions of the line's last word, in sorted order. Directories end with
  * '/'. Sets *from to where that word begins in the line. */
 void meta_shell_complete(struct meta_shell *s, const char *line, size_t *from,
-                         void (*each)(void *arg, const char *word), void *arg);
+                         void (*visit)(void *arg, const char *word), void *arg);

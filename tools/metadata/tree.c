@@ -118,14 +118,14 @@ static const char *resource_name(const struct image_config *c, struct bytes *to)
 struct listing {
     const struct image *image;
     struct bytes name; /* of the current child */
-    tree_fn each;
+    tree_fn visit;
     void *arg;
 };
 
 /* Passes a child to the listing's callback. False: the callback wants no more. */
 static bool emit_child(struct listing *l, struct slice name, struct tree_node n)
 {
-    return l->each(l->arg, percent_encode(name, &l->name), &n);
+    return l->visit(l->arg, percent_encode(name, &l->name), &n);
 }
 
 static bool emit_numbered_child(struct listing *l, int32_t number, struct tree_node n)
@@ -133,7 +133,7 @@ static bool emit_numbered_child(struct listing *l, int32_t number, struct tree_n
     char text[16];
 
     (void)snprintf(text, sizeof(text), "%d", number);
-    return l->each(l->arg, text, &n);
+    return l->visit(l->arg, text, &n);
 }
 
 static void list_topics(struct listing *l, enum kind kind)
@@ -205,7 +205,7 @@ static void list_resources(struct listing *l)
         if (last && same_resource(last, n.config))
             continue;
         last = n.config;
-        if (!l->each(l->arg, resource_name(n.config, &l->name), &n))
+        if (!l->visit(l->arg, resource_name(n.config, &l->name), &n))
             return;
     }
 }
@@ -295,9 +295,9 @@ static void list_children_from_image(struct listing *l, const struct tree_node *
     }
 }
 
-void tree_visit_children(const struct tree *t, const struct tree_node *dir, tree_fn each, void *arg)
+void tree_visit_children(const struct tree *t, const struct tree_node *dir, tree_fn visit, void *arg)
 {
-    struct listing l = {.image = t->image, .each = each, .arg = arg};
+    struct listing l = {.image = t->image, .visit = visit, .arg = arg};
     bool go = true;
 
     for (int k = 0; k < FIXED_N && go; k++) {
@@ -305,7 +305,7 @@ void tree_visit_children(const struct tree *t, const struct tree_node *dir, tree
 
         n.topic = dir->topic;
         if ((int)fixed[k].parent == dir->kind)
-            go = each(arg, fixed[k].name, &n);
+            go = visit(arg, fixed[k].name, &n);
     }
     bytes_init(&l.name, t->heap);
     if (go)

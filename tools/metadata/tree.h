@@ -36,7 +36,7 @@ bool tree_find_child(const struct tree *t, const struct tree_node *dir, const ch
                      struct tree_node *out);
 /* The callback of tree_visit_children(). Returning false ends the visit. */
 typedef bool (*tree_fn)(void *arg, const char *name, const struct tree_node *node);
-void tree_visit_children(const struct tree *t, const struct tree_node *dir, tree_fn each, void *arg);
+void tree_visit_children(const struct tree *t, const struct tree_node *dir, tree_fn visit, void *arg);
 /* Appends the content of a file, and a newline. */
 void tree_cat(const struct tree *t, const struct tree_node *file, struct bytes *out);
 

@@ -11,12 +11,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define TEXT(s) (int)(s).len, (const char *)(s).p
-
 struct words {
     const struct image *before, *after;
     struct arena arena;
-    meta_change_fn each;
+    meta_change_fn visit;
     void *arg;
 };
 
@@ -32,8 +30,8 @@ const char *meta_endpoints_text(const struct endpoint *v, int32_t n, struct aren
     const char *text = "no endpoint";
 
     for (int i = 0; i < n; i++)
-        text = arena_printf(a, "%s%s%.*s://%.*s:%u", i ? text : "", i ? "," : "", TEXT(v[i].name),
-                            TEXT(v[i].host), v[i].port);
+        text = arena_printf(a, "%s%s%.*s://%.*s:%u", i ? text : "", i ? "," : "", STR(v[i].name),
+                            STR(v[i].host), v[i].port);
     return text;
 }
 
@@ -62,7 +60,7 @@ static void report_change(struct words *w, const char *kind, const char *subject
     struct meta_change c = {.kind = kind, .subject = subject, .what = what, .before = before, .after = after};
 
     c.words = arena_printf(&w->arena, "%s%s%s: %s", head, *subject ? " " : "", subject, words);
-    w->each(w->arg, &c);
+    w->visit(w->arg, &c);
 }
 
 /* Reports a change in the form "leader 1 -> 2". */
@@ -287,7 +285,7 @@ static void report_tier_change(void *arg, const struct image_tier *before, const
     const char *was = tier_text(before, a), *is = tier_text(after, a);
 
     if (topic && strcmp(was, is) != 0)
-        report_old_and_new(w, "partition", arena_printf(a, "%.*s-%d", TEXT(topic->name), t->index),
+        report_old_and_new(w, "partition", arena_printf(a, "%.*s-%d", STR(topic->name), t->index),
                            "tiered offsets", was, is);
     arena_reset(a);
 }
@@ -358,7 +356,7 @@ static void report_partition_change(void *arg, const struct image_topic *t,
 {
     struct words *w = arg;
     struct arena *a = &w->arena;
-    const char *name = arena_printf(a, "%.*s-%d", TEXT(t->name), partition_index(before ? before : after));
+    const char *name = arena_printf(a, "%.*s-%d", STR(t->name), partition_index(before ? before : after));
     struct meta_record is;
 
     if (before && after) {
@@ -441,9 +439,9 @@ static void report_producer_id_change(struct words *w)
 }
 
 void meta_report_changes(const struct image *before, const struct image *after, struct heap *h,
-                         meta_change_fn each, void *arg)
+                         meta_change_fn visit, void *arg)
 {
-    struct words w = {.before = before, .after = after, .each = each, .arg = arg};
+    struct words w = {.before = before, .after = after, .visit = visit, .arg = arg};
     const struct image_diff ops = {.feature = report_feature_change,
                                    .broker = report_broker_change,
                                    .controller = report_controller_change,

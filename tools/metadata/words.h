@@ -19,9 +19,9 @@ struct meta_change {
     const char *words;          /* the complete description, as one line */
 };
 typedef void (*meta_change_fn)(void *arg, const struct meta_change *c);
-/* Calls `each` for every difference between the images. If `before` is NULL, it counts as empty. */
+/* Calls `visit` for every difference between the images. If `before` is NULL, it counts as empty. */
 void meta_report_changes(const struct image *before, const struct image *after, struct heap *h,
-                         meta_change_fn each, void *arg);
+                         meta_change_fn visit, void *arg);
 
 /* Returns a list such as 1,2,3, or "none" for an empty list. */
 const char *meta_ids_text(struct ids ids, struct arena *a);

@@ -121,14 +121,10 @@ static void nodes_print(struct tool *t, const struct migration *m)
     struct rows *r = &t->rows;
 
     rows_begin(r, "nodes", &layout);
-    for (int i = 0; i < m->nodes.n; i++) {
-        const struct migration_node *n = &m->nodes.v[i];
-
+    each (n, m->nodes) {
         row_begin(r, NULL);
         row_optional(r, "node", n->id >= 0, n->id);
-        row_str(r, "address",
-                n->host.len ? arena_printf(&t->arena, "%.*s:%d", (int)n->host.len, n->host.p, n->port)
-                            : NULL);
+        row_str(r, "address", n->host.len ? arena_printf(&t->arena, "%.*s:%d", STR(n->host), n->port) : NULL);
         row_str(r, "roles", !n->is_broker ? "controller" : n->is_controller ? "broker,controller" : "broker");
         row_str(r, "program", node_program_name(n->program));
         row_int(r, "replicas", n->replicas);
@@ -203,7 +199,7 @@ void cmd_migrate_status(struct tool *t)
 static bool brokers_choose(struct tool *t, struct roll_options *o, struct migration *m)
 {
     const bool all = o->program == PROGRAM_KAFKA || flag_given(&t->flags, "all");
-    const int64_t end = session_now(t) + (o->timeout_ms < SETTLE_MS ? o->timeout_ms : SETTLE_MS) * NS_PER_MS;
+    const int64_t end = session_now(t) + min(o->timeout_ms, SETTLE_MS) * NS_PER_MS;
 
     for (bool first = true; inspect_all_nodes(t, m); first = false) {
         const struct migration_choice choice = migration_choose(&t->arena, m, o, all);

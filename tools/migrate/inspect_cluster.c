@@ -36,7 +36,7 @@ static struct client_call *queue_settings(struct tool *t, struct client_route to
 static int nodes_ask(struct tool *t, struct migration *m, int first)
 {
     struct arena *a = session_arena(t);
-    struct client_call **calls = arena_alloc(a, ((size_t)m->nodes.n + 1) * sizeof(struct client_call *));
+    struct client_call **calls = arena_array(a, struct client_call *, m->nodes.n + 1);
     int responses = 0;
 
     for (int i = first; i < m->nodes.n; i++) {
@@ -289,7 +289,7 @@ void inspect_cluster(struct tool *t, const struct migration *m, struct obstacles
 {
     obstacles_of_cluster(o, m);
     inspect_topics(t, &m->view, o);
-    for (int i = 0; i < m->nodes.n; i++)
-        if (m->nodes.v[i].is_broker && m->nodes.v[i].program == PROGRAM_KAFKA)
-            inspect_coordinators(t, &m->nodes.v[i], o);
+    each (node, m->nodes)
+        if (node->is_broker && node->program == PROGRAM_KAFKA)
+            inspect_coordinators(t, node, o);
 }

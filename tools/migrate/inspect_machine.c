@@ -33,7 +33,7 @@ static struct config *inspect_settings(struct tool *t, const char *path, struct 
             obstacle_add(
                 o, OBSTACLE_BLOCKER, NO_SUBJECT,
                 "weir doesn't start with that. Change the file, and try the change with Kafka first.", "%.*s",
-                (int)line.len, line.p);
+                STR(line));
     bytes_drop(&why);
     return c;
 }
@@ -78,8 +78,8 @@ static void inspect_written_paths(const struct config *c, struct obstacles *o)
 {
     const struct config_list dirs = config_list(c, config_is_null(c, C_log_dirs) ? C_log_dir : C_log_dirs);
 
-    for (int i = 0; i < dirs.n; i++)
-        warn_if_relative(dirs.v[i], o);
+    each_value (dir, dirs)
+        warn_if_relative(dir, o);
     warn_if_relative(config_str(c, C_metadata_log_dir), o);
 }
 

@@ -9,9 +9,9 @@
 
 struct ApiVersionsResponse_ApiVersion versions_of_api(const struct ApiVersionsResponse *has, int16_t key)
 {
-    for (int i = 0; i < has->api_keys.n; i++)
-        if (has->api_keys.v[i].api_key == key)
-            return has->api_keys.v[i];
+    each (api_key, has->api_keys)
+        if (api_key->api_key == key)
+            return *api_key;
     return (struct ApiVersionsResponse_ApiVersion){.max_version = -1};
 }
 
@@ -40,8 +40,8 @@ int migration_feature_level(const struct migration *m, const char *feature)
 {
     int level = 0;
 
-    for (int i = 0; i < m->nodes.n; i++) {
-        const struct ApiVersionsResponse *has = m->nodes.v[i].versions;
+    each (node, m->nodes) {
+        const struct ApiVersionsResponse *has = node->versions;
 
         for (int k = 0; has && k < has->finalized_features.n; k++)
             if (slice_is(has->finalized_features.v[k].name, feature) &&
@@ -86,9 +86,7 @@ static struct census census_take(struct arena *a, const struct migration *m)
     struct census c = {
         .a = a, .m = m, .has_quorum = m->view.controller >= 0, .all_controllers.text = "all controllers"};
 
-    for (int i = 0; i < m->nodes.n; i++) {
-        const struct migration_node *n = &m->nodes.v[i];
-
+    each (n, m->nodes) {
         set_add(a, n->is_controller ? &c.controllers[n->program] : &c.brokers[n->program], n);
         if (n->is_controller)
             set_add(a, &c.all_controllers, n);
@@ -344,20 +342,18 @@ static const char *find_lasting_refusal(const struct census *c, const struct rol
     if (o->program == PROGRAM_KAFKA && c->controllers[PROGRAM_WEIR].n)
         return arena_printf(c->a, "the controllers run weir, and they go back first. %s %s",
                             controllers_back_text(c), outage_text(c));
-    for (int i = 0; i < o->nodes.n; i++) {
-        const struct migration_node *n = migration_node(c->m, o->nodes.v[i]);
+    each_value (node, o->nodes) {
+        const struct migration_node *n = migration_node(c->m, node);
 
         if (!n)
-            return arena_printf(c->a, "the cluster has no node %d", o->nodes.v[i]);
+            return arena_printf(c->a, "the cluster has no node %d", node);
         if (n->is_controller)
             return arena_printf(c->a,
                                 "node %d is a controller, and all controllers are replaced together; "
                                 "`weir migrate status` says how",
                                 n->id);
     }
-    for (int i = 0; i < c->m->nodes.n; i++) {
-        const struct migration_node *n = &c->m->nodes.v[i];
-
+    each (n, c->m->nodes) {
         if (n->program == o->program || (o->nodes.n && !ids_has(o->nodes, n->id)))
             continue;
         if (n->has_damage)
@@ -375,9 +371,7 @@ static const char *find_temporary_refusal(const struct census *c, const struct r
 {
     if (!c->has_quorum)
         return "no controller leads; `weir migrate status` says what to do";
-    for (int i = 0; i < c->m->nodes.n; i++) {
-        const struct migration_node *n = &c->m->nodes.v[i];
-
+    each (n, c->m->nodes) {
         if (n->is_broker && n->state == MIGRATION_NODE_UNREACHABLE && o->nodes.n == 0)
             return arena_printf(c->a,
                                 "node %d doesn't respond at %s:%d, although it isn't fenced; this "
@@ -406,12 +400,9 @@ struct migration_choice migration_choose(struct arena *a, const struct migration
     if (!out.refusal)
         out = (struct migration_choice){.refusal = find_temporary_refusal(&c, o), .is_temporary = true};
     for (int k = 0; k < 2 && !out.refusal; k++)
-        for (int i = 0; i < m->nodes.n; i++) {
-            const struct migration_node *n = &m->nodes.v[i];
-
+        each (n, m->nodes)
             if (!n->is_controller && n->program == order[k] &&
                 (o->nodes.n ? ids_has(o->nodes, n->id) : all || out.brokers.n == 0))
                 *vector_add(a, &out.brokers) = n->id;
-        }
     return out;
 }

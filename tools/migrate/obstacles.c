@@ -288,8 +288,7 @@ static void check_node_settings(struct obstacles *o, const struct migration_node
     const struct subject node = of_node(o, n);
     bool has_providers = false, has_hidden = false;
 
-    for (int i = 0; i < n->settings->configs.n; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c = &n->settings->configs.v[i];
+    each (c, n->settings->configs) {
         /* Kafka has replaced each ${...} in the value, but not in its synonym. */
         const bool refers = c->config_source != CONFIG_FROM_FILE && c->synonyms.n > 0 &&
                             c->synonyms.v[0].value.len && config_has_reference(c->synonyms.v[0].value);
@@ -390,18 +389,18 @@ static void check_versions(struct obstacles *o, const struct migration_node *n)
             o, OBSTACLE_WARNING, NO_SUBJECT,
             "Upgrade them first. Kafka's metric DeprecatedRequestsPerSec shows whether you have any.",
             "Kafka 3 serves clients older than 2.1, which weir refuses as Kafka 4 does");
-    for (int i = 0; i < has->supported_features.n; i++)
-        if (slice_is(has->supported_features.v[i].name, FEATURE_METADATA) &&
-            has->supported_features.v[i].max_version > METADATA_VERSION)
+    each (supported_feature, has->supported_features)
+        if (slice_is(supported_feature->name, FEATURE_METADATA) &&
+            supported_feature->max_version > METADATA_VERSION)
             obstacle_add(o, OBSTACLE_WARNING, of_node(o, n),
                          "Use a newer weir if there is one. Else rehearse with `weir lab`, and raise no "
                          "feature level.",
                          "Kafka is newer than %s, the last version that this weir was tested with",
                          metadata_version_name(METADATA_VERSION));
-    for (int i = 0; i < has->finalized_features.n; i++) {
-        const struct feature_row *f = feature_find(has->finalized_features.v[i].name);
-        const char *name = arena_str(o->arena, has->finalized_features.v[i].name);
-        const int level = has->finalized_features.v[i].max_version_level, max = f ? f->max : 0;
+    each (finalized_feature, has->finalized_features) {
+        const struct feature_row *f = feature_find(finalized_feature->name);
+        const char *name = arena_str(o->arena, finalized_feature->name);
+        const int level = finalized_feature->max_version_level, max = f ? f->max : 0;
 
         if (level > max)
             obstacle_add(o, OBSTACLE_BLOCKER, NO_SUBJECT,
@@ -587,9 +586,7 @@ void obstacles_of_topic(struct obstacles *o,
         obstacle_add(o, OBSTACLE_UNCHECKED, owner, TOPIC_SETTINGS_ADVICE,
                      "The settings of a topic can't be read (%s)%s%s", err_wire_name(topic->error_code),
                      topic->error_message.len ? ": " : "", arena_str(o->arena, topic->error_message));
-    for (int i = 0; i < topic->configs.n; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c = &topic->configs.v[i];
-
+    each (c, topic->configs) {
         if (c->config_source == CONFIG_FROM_TOPIC) {
             const struct setting s = {owner, CONFIG_FROM_TOPIC, arena_str(o->arena, c->name), c->value};
 

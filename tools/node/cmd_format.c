@@ -111,7 +111,7 @@ bool storage_format(struct tool *t, const struct config *c, const struct storage
     const char **dirs;
     int n = storage_dirs(t, c, &dirs), fresh = 0;
     struct log_meta like = {.node_id = (int32_t)config_int(c, C_node_id)}, found;
-    bool *is_fresh = arena_alloc(&t->arena, (size_t)n * sizeof(*is_fresh));
+    bool *is_fresh = arena_array(&t->arena, bool, n);
 
     for (int i = 0; i < n; i++) {
         enum err err = log_meta_read(t->io, dirs[i], &found);

@@ -283,7 +283,7 @@ static void issue_credentials(struct tool *t, const struct node_source *from)
 static const char **settings_from_flags(struct tool *t, int *n)
 {
     const struct flag_value *a = flag_list(&t->flags, "set"), *b = flag_list(&t->flags, "override");
-    const char **all = arena_alloc(&t->arena, ((size_t)a->n + (size_t)b->n + 5) * sizeof(*all));
+    const char **all = arena_array(&t->arena, const char *, (size_t)a->n + (size_t)b->n + 5);
 
     *n = 0;
     if (flag_given(&t->flags, "cluster"))

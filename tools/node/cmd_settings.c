@@ -93,7 +93,7 @@ static void print_value_in_file(struct tool *t, const char *name, const char *pa
         return;
     const char *text = properties_get(&file, name);
     const struct slice value = slice_trim(SLICE(text ? text : ""));
-    bytes_printf(rows_text_buffer(&t->rows), "%.*s\n", (int)value.len, (const char *)value.p);
+    bytes_printf(rows_text_buffer(&t->rows), "%.*s\n", STR(value));
 }
 
 void cmd_settings(struct tool *t)

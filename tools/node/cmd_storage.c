@@ -27,8 +27,8 @@ struct config *storage_load_node_config(struct tool *t, const struct node_source
     }
     for (int i = 0; i < node->n_sets; i++)
         *vector_add(&t->arena, &sets) = node->sets[i];
-    for (int i = 0; i < presets->overrides.n; i++)
-        *vector_add(&t->arena, &sets) = presets->overrides.v[i];
+    each_value (override, presets->overrides)
+        *vector_add(&t->arena, &sets) = override;
     from.sets = sets.v;
     from.n_sets = sets.n;
     from.presets = presets->v;
@@ -38,7 +38,7 @@ struct config *storage_load_node_config(struct tool *t, const struct node_source
     while (why.len && why.p[why.len - 1] == '\n')
         why.len--;
     if (err && why.len)
-        tool_fail(t, "%.*s", (int)why.len, (char *)why.p);
+        tool_fail(t, "%.*s", STR(why));
     else if (err)
         tool_fail(t, "%s can't be read: %s", node->path, err_text(err));
     bytes_drop(&why);
@@ -70,13 +70,13 @@ struct config *storage_load_config_from_flags(struct tool *t)
 int storage_dirs(struct tool *t, const struct config *c, const char ***out)
 {
     struct config_list dirs = config_log_dirs(c);
-    const char **v = arena_alloc(&t->arena, ((size_t)dirs.n + 1) * sizeof(*v));
+    const char **v = arena_array(&t->arena, const char *, dirs.n + 1);
     int n = 0;
 
     v[n++] = config_metadata_dir(c);
-    for (int i = 0; i < dirs.n; i++)
-        if (strcmp(dirs.v[i], v[0]) != 0)
-            v[n++] = dirs.v[i];
+    each_value (dir, dirs)
+        if (strcmp(dir, v[0]) != 0)
+            v[n++] = dir;
     *out = v;
     return n;
 }
@@ -165,7 +165,7 @@ static void show_storage_info(struct tool *t)
     if (!c)
         return;
     int n = storage_dirs(t, c, &dirs), faults = 0;
-    const char **problems = arena_alloc(&t->arena, (size_t)n * sizeof(*problems));
+    const char **problems = arena_array(&t->arena, const char *, n);
     for (int i = 0; i < n; i++) {
         problems[i] = dir_problem_text(t, dirs[i], &first, &meta);
         faults += problems[i] != NULL;

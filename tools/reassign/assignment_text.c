@@ -8,15 +8,15 @@
 static const char *replicas_parse(struct arena *a, struct assignment *p, const struct doc *replicas,
                                   const struct doc *dirs)
 {
-    const char *name = arena_printf(a, "%.*s-%d", (int)p->topic.len, p->topic.p, p->partition);
+    const char *name = arena_printf(a, "%.*s-%d", STR(p->topic), p->partition);
 
     p->n = doc_length(replicas);
     if (p->n == 0)
         return arena_printf(a, "%s has no \"replicas\"", name);
     if (dirs && doc_length(dirs) != p->n)
         return arena_printf(a, "%s has %d replicas and %d log_dirs", name, p->n, doc_length(dirs));
-    p->replicas = arena_alloc(a, (size_t)p->n * sizeof(*p->replicas));
-    p->dirs = arena_alloc(a, (size_t)p->n * sizeof(*p->dirs));
+    p->replicas = arena_array(a, *p->replicas, p->n);
+    p->dirs = arena_array(a, *p->dirs, p->n);
     for (int i = 0; i < p->n; i++) {
         const char *dir = dirs ? doc_str(doc_at(dirs, i)) : "any";
         int64_t id;
@@ -43,7 +43,7 @@ static const char *parse_partition_list(struct arena *a, const struct doc *root,
         return "\"version\" must be 1";
     if (doc_length(list) == 0)
         return "the list \"partitions\" is missing or empty";
-    out->v = arena_alloc(a, (size_t)list->n * sizeof(*out->v));
+    out->v = arena_array(a, *out->v, list->n);
     for (int i = 0; !why && i < doc_length(list); i++) {
         struct assignment *p = &out->v[out->n++];
         const struct doc *row = doc_at(list, i);
@@ -59,8 +59,7 @@ static const char *parse_partition_list(struct arena *a, const struct doc *root,
     assignments_sort(out);
     for (int i = 1; !why && i < out->n; i++)
         if (assignment_order(&out->v[i - 1], &out->v[i]) == 0)
-            why = arena_printf(a, "%.*s-%d is listed twice", (int)out->v[i].topic.len, out->v[i].topic.p,
-                               out->v[i].partition);
+            why = arena_printf(a, "%.*s-%d is listed twice", STR(out->v[i].topic), out->v[i].partition);
     return why;
 }
 
@@ -93,7 +92,7 @@ bool topics_parse(struct arena *a, struct slice json, struct slice **topics, int
     if (!root)
         return false;
     *why = doc_length(list) ? NULL : "the list \"topics\" is missing or empty";
-    *topics = arena_alloc(a, (size_t)doc_length(list) * sizeof(**topics));
+    *topics = arena_array(a, **topics, doc_length(list));
     for (int i = 0; !*why && i < doc_length(list); i++) {
         const char *name = doc_str(doc_get(doc_at(list, i), "topic"));
 
@@ -150,7 +149,7 @@ const char *throttled_replicas_text(struct arena *a, const struct copy *v, int n
 
     for (int i = 0; i < n; i++)
         capacity += (size_t)(followers ? v[i].n_targets : v[i].n_sources);
-    const char **words = arena_alloc(a, capacity * sizeof(*words));
+    const char **words = arena_array(a, const char *, capacity);
     for (int i = 0; i < n; i++) {
         const int32_t *brokers = followers ? v[i].targets : v[i].sources;
 

@@ -50,9 +50,9 @@ static struct present_topic *find_topic(struct tool *t, struct apply *s, struct 
 /* As for `weir topics --describe`, the replication factor of a topic is that of its partition 0. */
 static int replication_factor(const struct MetadataResponse_MetadataResponseTopic *topic)
 {
-    for (int i = 0; i < topic->partitions.n; i++)
-        if (topic->partitions.v[i].partition_index == 0)
-            return topic->partitions.v[i].replica_nodes.n;
+    each (partition, topic->partitions)
+        if (partition->partition_index == 0)
+            return partition->replica_nodes.n;
     return 0;
 }
 
@@ -141,8 +141,7 @@ static bool settings_read(struct tool *t, struct apply *s)
         const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
 
         if (r->error_code) {
-            tool_fail(t, "the settings of %.*s can't be read: %s; nothing was changed",
-                      (int)r->resource_name.len, r->resource_name.p,
+            tool_fail(t, "the settings of %.*s can't be read: %s; nothing was changed", STR(r->resource_name),
                       tool_error_text(t, r->error_code, r->error_message));
             return false;
         }
@@ -150,12 +149,12 @@ static bool settings_read(struct tool *t, struct apply *s)
         if (!topic)
             continue;
         topic->n_settings = 0; /* the response may name the topic twice */
-        topic->settings = arena_alloc(&t->arena, ((size_t)r->configs.n + 1) * sizeof(*topic->settings));
-        for (int c = 0; c < r->configs.n; c++)
+        topic->settings = arena_array(&t->arena, *topic->settings, r->configs.n + 1);
+        each (config, r->configs)
             topic->settings[topic->n_settings++] = (struct present_setting){
-                .name = arena_str(&t->arena, r->configs.v[c].name),
-                .value = r->configs.v[c].value.p ? arena_str(&t->arena, r->configs.v[c].value) : NULL,
-                .own = r->configs.v[c].config_source == SET_FOR_TOPIC};
+                .name = arena_str(&t->arena, config->name),
+                .value = config->value.p ? arena_str(&t->arena, config->value) : NULL,
+                .own = config->config_source == SET_FOR_TOPIC};
         qsort(topic->settings, (size_t)topic->n_settings, sizeof(*topic->settings), setting_order);
     }
     return out != NULL;
@@ -203,8 +202,8 @@ static void difference_print(struct rows *r, const struct difference *d)
             rows_printf(r, "  %d partitions", d->declared->partitions);
         if (d->declared->replicas)
             rows_printf(r, "  %d replicas", d->declared->replicas);
-        for (int i = 0; i < d->declared->settings.n; i++)
-            rows_printf(r, "  %s=%s", d->declared->settings.v[i].name, d->declared->settings.v[i].value);
+        each (setting, d->declared->settings)
+            rows_printf(r, "  %s=%s", setting->name, setting->value);
     }
     row_end(r);
 }
@@ -234,7 +233,7 @@ static void fail_if_topic_error(struct tool *t, struct slice topic, const char *
                                 struct slice message)
 {
     if (code)
-        tool_fail(t, "topic %.*s %s: %s", (int)topic.len, topic.p, what, tool_error_text(t, code, message));
+        tool_fail(t, "topic %.*s %s: %s", STR(topic), what, tool_error_text(t, code, message));
 }
 
 static void create_topics(struct tool *t, const struct differences *d, bool check)
@@ -293,7 +292,7 @@ static void add_partitions(struct tool *t, const struct differences *d, bool che
 
 static void alter_topic_settings(struct tool *t, const struct differences *d, bool check)
 {
-    struct setting_change *c = arena_alloc(&t->arena, ((size_t)d->n + 1) * sizeof(*c));
+    struct setting_change *c = arena_array(&t->arena, struct setting_change, d->n + 1);
     int n = 0;
 
     for (int i = 0; i < d->n; i++)

@@ -42,7 +42,7 @@ static const char *set_cordoned(struct tool *t, int32_t id, bool on)
 /* The moves in progress that remove a replica from the broker. */
 static struct assignments moves_off_broker(struct tool *t, const struct view *v, int32_t id)
 {
-    struct assignments out = {.v = arena_alloc(&t->arena, ((size_t)v->n_partitions + 1) * sizeof(*out.v))};
+    struct assignments out = {.v = arena_array(&t->arena, *out.v, v->n_partitions + 1)};
 
     for (int i = 0; i < v->n_partitions; i++) {
         const struct view_replica *r = view_replica(&v->partitions[i], id);
@@ -96,7 +96,7 @@ static bool elect_preferred_leaders(struct tool *t, const struct view *v, int32_
 {
     struct ElectLeadersRequest *in = session_request(t, API_ElectLeaders);
     struct ElectLeadersRequest_TopicPartitions *topic = NULL;
-    int32_t *next = arena_alloc(&t->arena, (size_t)n_led * sizeof(*next));
+    int32_t *next = arena_array(&t->arena, int32_t, n_led);
 
     in->timeout_ms = ELECTION_TIMEOUT_MS;
     PROTO_ARRAY_NEW(&t->arena, ElectLeadersRequest_TopicPartitions, in->topic_partitions, n_led);
@@ -201,8 +201,7 @@ static void next_steps_print(struct tool *t, const struct view_broker *b,
     }
     rows_printf(&t->rows, "To remove the broker from the cluster:\n");
     if (!b->fenced)
-        rows_printf(&t->rows, "  weir server-stop --node-id %d      on %.*s\n", b->id, (int)b->host.len,
-                    b->host.p);
+        rows_printf(&t->rows, "  weir server-stop --node-id %d      on %.*s\n", b->id, STR(b->host));
     rows_printf(&t->rows, "  weir cluster unregister --id %d\n", b->id);
 }
 

@@ -52,7 +52,7 @@ static int64_t max_bytes_per_broker(struct tool *t, const struct view *v, const 
         for (int i = 0; i < n; i++)
             if (replicas_contain(copies[i].targets, copies[i].n_targets, v->brokers[b].id))
                 bytes += view_partition_size(view_partition(v, copies[i].topic, copies[i].partition));
-        most = bytes > most ? bytes : most;
+        most = max(bytes, most);
     }
     return most;
 }

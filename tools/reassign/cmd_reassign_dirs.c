@@ -31,7 +31,7 @@ static struct dir_move *list_dir_moves(struct tool *t, const struct assignments 
 
     for (int i = 0; i < target->n; i++)
         capacity += (size_t)target->v[i].n;
-    struct dir_move *v = arena_alloc(&t->arena, capacity * sizeof(*v));
+    struct dir_move *v = arena_array(&t->arena, struct dir_move, capacity);
     *n = 0;
     for (int i = 0; i < target->n; i++)
         for (int k = 0; k < target->v[i].n; k++)
@@ -48,7 +48,7 @@ bool dirs_throttle_moves(struct tool *t, const struct assignments *target, int64
 {
     int n, n_changes = 0;
     const struct dir_move *v = list_dir_moves(t, target, &n);
-    struct setting_change *c = arena_alloc(&t->arena, ((size_t)n + 1) * sizeof(*c));
+    struct setting_change *c = arena_array(&t->arena, struct setting_change, n + 1);
 
     for (int i = 0; i < n; i++)
         if (i == 0 || v[i].broker != v[i - 1].broker)
@@ -77,7 +77,7 @@ static struct client_call *queue_dir_move(struct tool *t, const struct dir_move 
 /* Tries to start all moves. Returns the number of those that have to wait because the broker doesn't have the replica yet. */
 static int try_start_moves(struct tool *t, struct dir_move *v, int n)
 {
-    struct client_call **calls = arena_alloc(&t->arena, ((size_t)n + 1) * sizeof(struct client_call *));
+    struct client_call **calls = arena_array(&t->arena, struct client_call *, n + 1);
     int left = 0;
 
     for (int i = 0; i < n; i++)
@@ -92,15 +92,13 @@ static int try_start_moves(struct tool *t, struct dir_move *v, int n)
         v[i].started = code == 0;
         left += code == err_wire(E_REPLICA_NOT_AVAILABLE);
         if (code && code != err_wire(E_REPLICA_NOT_AVAILABLE))
-            tool_fail(t, "%.*s-%d on broker %d can't be moved to %.*s: %s", (int)v[i].topic.len, v[i].topic.p,
-                      v[i].partition, v[i].broker, (int)v[i].dir.len, v[i].dir.p,
-                      tool_error_text(t, code, SLICE_NULL));
+            tool_fail(t, "%.*s-%d on broker %d can't be moved to %.*s: %s", STR(v[i].topic), v[i].partition,
+                      v[i].broker, STR(v[i].dir), tool_error_text(t, code, SLICE_NULL));
         if (v[i].started)
             rows_printf(
                 &t->rows,
                 "Successfully started moving log directory to %.*s for replica %.*s-%d with broker %d \n",
-                (int)v[i].dir.len, v[i].dir.p, (int)v[i].topic.len, v[i].topic.p, v[i].partition,
-                v[i].broker);
+                STR(v[i].dir), STR(v[i].topic), v[i].partition, v[i].broker);
     }
     return left;
 }
@@ -168,8 +166,7 @@ bool dirs_report_moves(struct tool *t, const struct view *view, const struct ass
 
     for (int i = 0; i < n; i++) {
         const struct view_replica *r = find_moved_replica(view, &v[i]);
-        const char *name =
-            arena_printf(&t->arena, "%.*s-%d", (int)v[i].topic.len, v[i].topic.p, v[i].partition);
+        const char *name = arena_printf(&t->arena, "%.*s-%d", STR(v[i].topic), v[i].partition);
         const char *to = arena_str(&t->arena, v[i].dir);
 
         moving = moving || (r && r->next.p);
@@ -186,13 +183,13 @@ bool dirs_report_moves(struct tool *t, const struct view *view, const struct ass
             rows_printf(&t->rows, "Reassignment of replica %s-%d is still in progress.\n", name, v[i].broker);
         else if (r->next.p)
             rows_printf(&t->rows, "Partition %s on broker %d is being moved to log dir %.*s instead of %s.\n",
-                        name, v[i].broker, (int)r->next.len, r->next.p, to);
+                        name, v[i].broker, STR(r->next), to);
         else if (slice_eq(r->dir, v[i].dir))
             rows_printf(&t->rows, "Reassignment of replica %s-%d completed successfully.\n", name,
                         v[i].broker);
         else
             rows_printf(&t->rows, "Partition %s on broker %d is not being moved from log dir %.*s to %s.\n",
-                        name, v[i].broker, (int)r->dir.len, r->dir.p, to);
+                        name, v[i].broker, STR(r->dir), to);
     }
     if (n == 0 && !screen_is_terminal(t))
         rows_printf(&t->rows, "\n");

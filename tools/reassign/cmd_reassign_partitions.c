@@ -59,8 +59,7 @@ const char *partitions_text(struct tool *t, const struct assignments *s)
 
     bytes_init(&text, t->heap);
     for (int i = 0; i < s->n; i++)
-        bytes_printf(&text, "%s%.*s-%d", i ? "," : "", (int)s->v[i].topic.len, s->v[i].topic.p,
-                     s->v[i].partition);
+        bytes_printf(&text, "%s%.*s-%d", i ? "," : "", STR(s->v[i].topic), s->v[i].partition);
     char *out = arena_str(&t->arena, bytes_slice(&text));
     bytes_drop(&text);
     return out;
@@ -72,19 +71,18 @@ static struct assignments *current_assignments(struct tool *t, const struct view
 {
     struct assignments *now = arena_alloc(&t->arena, sizeof(*now));
 
-    now->v = arena_alloc(&t->arena, ((size_t)of->n + 1) * sizeof(*now->v));
+    now->v = arena_array(&t->arena, *now->v, of->n + 1);
     for (int i = 0; i < of->n; i++) {
         const struct view_partition *p = view_partition(v, of->v[i].topic, of->v[i].partition);
         struct assignment *a = &now->v[now->n++];
 
         if (!p) {
-            tool_fail(t, "there is no partition %.*s-%d", (int)of->v[i].topic.len, of->v[i].topic.p,
-                      of->v[i].partition);
+            tool_fail(t, "there is no partition %.*s-%d", STR(of->v[i].topic), of->v[i].partition);
             return NULL;
         }
         *a = (struct assignment){.topic = of->v[i].topic, .partition = p->id, .n = p->n};
-        a->replicas = arena_alloc(&t->arena, ((size_t)p->n + 1) * sizeof(*a->replicas));
-        a->dirs = arena_alloc(&t->arena, ((size_t)p->n + 1) * sizeof(*a->dirs));
+        a->replicas = arena_array(&t->arena, *a->replicas, p->n + 1);
+        a->dirs = arena_array(&t->arena, *a->dirs, p->n + 1);
         for (int k = 0; k < p->n; k++) {
             a->replicas[k] = p->v[k].broker;
             a->dirs[k] = arena_copy(&t->arena, p->v[k].dir);
@@ -134,10 +132,9 @@ static void list_reassignments(struct tool *t)
     }
     int n = 0;
     rows_begin(r, NULL, &layout);
-    for (int i = 0; i < out->topics.n; i++)
-        for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
-            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *p =
-                &out->topics.v[i].partitions.v[k];
+    each (topic, out->topics)
+        each (partition, topic->partitions) {
+            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *p = partition;
             const char *replicas = ids_text(a, p->replicas.v, p->replicas.n),
                        *adding = ids_text(a, p->adding_replicas.v, p->adding_replicas.n),
                        *removing = ids_text(a, p->removing_replicas.v, p->removing_replicas.n);
@@ -145,7 +142,7 @@ static void list_reassignments(struct tool *t)
             if (n++ == 0)
                 rows_printf(r, "Current partition reassignments:\n");
             row_begin(r, NULL);
-            row_text(r, "topic", out->topics.v[i].name);
+            row_text(r, "topic", topic->name);
             row_int(r, "partition", p->partition_index);
             row_str(r, "replicas", replicas);
             row_str(r, "adding", adding);
@@ -203,11 +200,11 @@ static void generate_reassignment(struct tool *t)
     }
     if (!view_read(t, &v) || (racks && !check_racks_all_or_none(t, &v, ids, n_ids)))
         return;
-    struct assignments of = {.v = arena_alloc(&t->arena, ((size_t)v.n_partitions + 1) * sizeof(*of.v))};
+    struct assignments of = {.v = arena_array(&t->arena, *of.v, v.n_partitions + 1)};
     int replicas = 0;
     for (int i = 0; i < n; i++)
         if (!view_partition(&v, topics[i], 0)) {
-            tool_fail(t, "there is no topic %.*s", (int)topics[i].len, topics[i].p);
+            tool_fail(t, "there is no topic %.*s", STR(topics[i]));
             return;
         }
     for (int i = 0; i < v.n_partitions; i++)
@@ -215,7 +212,7 @@ static void generate_reassignment(struct tool *t)
             if (slice_eq(v.partitions[i].topic, topics[k])) {
                 of.v[of.n++] =
                     (struct assignment){.topic = v.partitions[i].topic, .partition = v.partitions[i].id};
-                replicas = v.partitions[i].n > replicas ? v.partitions[i].n : replicas;
+                replicas = max(v.partitions[i].n, replicas);
             }
     if (replicas > n_ids) {
         tool_fail(t, "%d replicas need %d brokers, and --broker-list names %d", replicas, replicas, n_ids);
@@ -335,13 +332,11 @@ static bool throttles_clear(struct tool *t, const struct view *v, const struct a
             bytes_printf(&brokers, "%s%d", n_brokers++ ? "," : "", v->brokers[i].id);
     for (int i = 0; i < target->n; i++)
         if (i == 0 || !slice_eq(target->v[i].topic, target->v[i - 1].topic))
-            bytes_printf(&topics, "%s%.*s", n_topics++ ? "," : "", (int)target->v[i].topic.len,
-                         target->v[i].topic.p);
+            bytes_printf(&topics, "%s%.*s", n_topics++ ? "," : "", STR(target->v[i].topic));
     rows_printf(&t->rows,
                 "Clearing broker-level throttles on broker%s %.*s\nClearing topic-level throttles on "
                 "topic%s %.*s\n",
-                n_brokers == 1 ? "" : "s", (int)brokers.len, (char *)brokers.p, n_topics == 1 ? "" : "s",
-                (int)topics.len, (char *)topics.p);
+                n_brokers == 1 ? "" : "s", STR(brokers), n_topics == 1 ? "" : "s", STR(topics));
     bytes_drop(&brokers);
     bytes_drop(&topics);
     return moves_unthrottle(t, v, target);
@@ -351,7 +346,7 @@ static bool throttles_clear(struct tool *t, const struct view *v, const struct a
 static void print_reassignment_state(struct tool *t, const struct view_partition *p,
                                      const struct assignment *to)
 {
-    int32_t *now = arena_alloc(&t->arena, ((size_t)(p ? p->n : 0) + 1) * sizeof(*now));
+    int32_t *now = arena_array(&t->arena, int32_t, (size_t)(p ? p->n : 0) + 1);
     bool completed = p && moves_are_done(p, to);
     struct rows *r = &t->rows;
 
@@ -400,7 +395,7 @@ static void cancel_reassignment(struct tool *t)
 
     if (!read_target_assignment(t, &target) || !view_read(t, &v))
         return;
-    active.v = arena_alloc(&t->arena, ((size_t)target.n + 1) * sizeof(*active.v));
+    active.v = arena_array(&t->arena, *active.v, target.n + 1);
     for (int i = 0; i < target.n; i++)
         if (view_is_moving(view_partition(&v, target.v[i].topic, target.v[i].partition)))
             active.v[active.n++] = target.v[i];

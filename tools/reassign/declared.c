@@ -26,8 +26,8 @@ static const char *settings_parse(struct arena *a, struct declared_topic *topic,
         return NULL;
     if (configs->kind != DOC_OBJECT)
         return arena_printf(a, "%s: \"configs\" must look like {\"retention.ms\": \"1000\"}", topic->name);
-    for (int i = 0; i < configs->n; i++) {
-        const char *name = (const char *)configs->v[i].name.p, *value = setting_text(a, &configs->v[i]);
+    each (config, *configs) {
+        const char *name = (const char *)config->name.p, *value = setting_text(a, config);
 
         if (!value)
             return arena_printf(a, "%s: the value of %s is neither text nor a number", topic->name, name);
@@ -85,7 +85,7 @@ static const char *list_parse(struct arena *a, const struct doc *list, struct de
 
     if (!doc_is(list, DOC_ARRAY))
         return "a list of topics is expected, as `weir apply --export` prints it";
-    out->v = arena_alloc(a, (size_t)list->n * sizeof(*out->v));
+    out->v = arena_array(a, *out->v, list->n);
     for (int i = 0; !why && i < doc_length(list); i++)
         why = topic_parse(a, &out->v[out->n++], doc_at(list, i));
     if (why)
@@ -195,8 +195,7 @@ static const struct present_setting *find_present_setting(const struct present_t
 static void settings_compare(const struct declared_topic *want, const struct present_topic *have,
                              struct differences *d)
 {
-    for (int i = 0; i < want->settings.n; i++) {
-        const struct property *p = &want->settings.v[i];
+    each (p, want->settings) {
         const struct present_setting *now = find_present_setting(have, p->name);
 
         /* An inherited value is set even if it is equal: else it would follow the broker's default. */
@@ -210,8 +209,8 @@ static void settings_compare(const struct declared_topic *want, const struct pre
     for (int i = 0; i < have->n_settings; i++) {
         bool wanted = false;
 
-        for (int k = 0; k < want->settings.n; k++)
-            wanted = wanted || strcmp(want->settings.v[k].name, have->settings[i].name) == 0;
+        each (setting, want->settings)
+            wanted = wanted || strcmp(setting->name, have->settings[i].name) == 0;
         if (is_declarable(&have->settings[i]) && !wanted)
             add_difference(d, (struct difference){.kind = SETTING_UNSET,
                                                   .topic = want->name,
@@ -261,7 +260,7 @@ struct differences differences_find(struct arena *a, const struct declared *want
         capacity += (size_t)want->v[i].settings.n + 1;
     for (int i = 0; i < n; i++)
         capacity += (size_t)have[i].n_settings + 1;
-    d.v = arena_alloc(a, capacity * sizeof(*d.v));
+    d.v = arena_array(a, *d.v, capacity);
     for (int i = 0; i < want->n; i++)
         if (!present_topic_find(have, n, want->v[i].name))
             add_difference(&d, (struct difference){

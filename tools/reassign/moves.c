@@ -42,17 +42,16 @@ void waiting_end(struct tool *t, struct waiting *w)
 
 struct copy *moves_list_copies(struct tool *t, const struct view *v, const struct assignments *target, int *n)
 {
-    struct copy *copies = arena_alloc(&t->arena, ((size_t)target->n + 1) * sizeof(*copies));
+    struct copy *copies = arena_array(&t->arena, struct copy, target->n + 1);
 
     *n = 0;
-    for (int i = 0; i < target->n; i++) {
-        const struct assignment *to = &target->v[i];
+    each (to, *target) {
         const struct view_partition *p = view_partition(v, to->topic, to->partition);
         struct copy *c = &copies[(*n)++];
 
         *c = (struct copy){.topic = to->topic, .partition = to->partition};
-        c->sources = arena_alloc(&t->arena, ((size_t)(p ? p->n : 0) + 1) * sizeof(*c->sources));
-        c->targets = arena_alloc(&t->arena, ((size_t)to->n + 1) * sizeof(*c->targets));
+        c->sources = arena_array(&t->arena, *c->sources, (size_t)(p ? p->n : 0) + 1);
+        c->targets = arena_array(&t->arena, *c->targets, to->n + 1);
         for (int k = 0; p && k < p->n; k++)
             if (!p->v[k].adding)
                 c->sources[c->n_sources++] = p->v[k].broker;
@@ -171,19 +170,17 @@ static bool alter_reassignments(struct tool *t, const struct assignments *target
         return false;
     }
     bytes_init(&failed, t->heap);
-    for (int i = 0; i < out->responses.n; i++)
-        for (int k = 0; k < out->responses.v[i].partitions.n; k++) {
-            const struct AlterPartitionReassignmentsResponse_ReassignablePartitionResponse *p =
-                &out->responses.v[i].partitions.v[k];
+    each (response, out->responses)
+        each (partition, response->partitions) {
+            const struct AlterPartitionReassignmentsResponse_ReassignablePartitionResponse *p = partition;
 
             if (p->error_code && failures++ < 20)
-                bytes_printf(&failed, "\n%.*s-%d: %s", (int)out->responses.v[i].name.len,
-                             out->responses.v[i].name.p, p->partition_index,
+                bytes_printf(&failed, "\n%.*s-%d: %s", STR(response->name), p->partition_index,
                              tool_error_text(t, p->error_code, p->error_message));
         }
     if (failures)
         tool_fail(t, "%d of %d partitions %s:%.*s", failures, target->n,
-                  cancel ? "can't be cancelled" : "can't be moved", (int)failed.len, (char *)failed.p);
+                  cancel ? "can't be cancelled" : "can't be moved", STR(failed));
     bytes_drop(&failed);
     return failures == 0;
 }
@@ -284,7 +281,7 @@ bool moves_wait_until_done(struct tool *t, const struct assignments *target, str
         if (stalled && was_stalled) {
             waiting_end(t, w);
             tool_fail(t, "%.*s-%d didn't reach its new brokers, because its move was cancelled",
-                      (int)stalled->topic.len, stalled->topic.p, stalled->id);
+                      STR(stalled->topic), stalled->id);
             (void)moves_unthrottle(t, &v, target);
             return false;
         }

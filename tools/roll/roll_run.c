@@ -188,7 +188,7 @@ static bool check_commands_differ(struct run *r)
                     r->t,
                     "nothing was restarted, because --exec would be the same for nodes %d and %d, which both "
                     "have the host %.*s. Use {id} in it, or choose nodes on different hosts with --nodes",
-                    ids[k], ids[i], (int)host.len, host.p);
+                    ids[k], ids[i], STR(host));
                 return false;
             }
     }
@@ -278,8 +278,7 @@ static void plan_print(struct run *r)
     for (int i = 0; i < n; i++) {
         struct slice host = node_host(&r->view, order[i]);
 
-        rows_printf(rows, "%d. node %d%s%.*s%s\n", i + 1, order[i], host.len ? ", " : "", (int)host.len,
-                    host.p,
+        rows_printf(rows, "%d. node %d%s%.*s%s\n", i + 1, order[i], host.len ? ", " : "", STR(host),
                     order[i] == r->view.controller          ? ", the active controller"
                     : roll_is_node_down(&r->view, order[i]) ? ", which is down"
                                                             : "");
@@ -354,8 +353,8 @@ static bool restart_node(struct run *r, int32_t id)
         return false;
     }
     struct slice host = node_host(&r->view, id);
-    rows_printf(&r->t->rows, "Restarting node %d%s%.*s%s%s.\n", id, host.len ? ", " : "", (int)host.len,
-                host.p, r->o->program ? ", as " : "", r->o->program ? node_program_name(r->o->program) : "");
+    rows_printf(&r->t->rows, "Restarting node %d%s%.*s%s%s.\n", id, host.len ? ", " : "", STR(host),
+                r->o->program ? ", as " : "", r->o->program ? node_program_name(r->o->program) : "");
     session_watch_node(r->t, id);
     tool_flush(r->t);
     why = r->o->exec ? run_restart_command(r, id, host) : r->o->restart(r->o->arg, id);

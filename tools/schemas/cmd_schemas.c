@@ -131,8 +131,8 @@ static bool list_subjects(struct registry_client *r)
     if (!subjects)
         return false;
     rows_begin(&t->rows, NULL, &layout);
-    for (int i = 0; i < subjects->n; i++)
-        row_text(&t->rows, NULL, subjects->v[i].text);
+    each (subject, *subjects)
+        row_text(&t->rows, NULL, subject->text);
     rows_end(&t->rows);
     return true;
 }
@@ -182,7 +182,7 @@ static void show_contract_part(struct tool *t, const char *name, const struct do
     doc_write(&(struct json){.out = &text}, NULL, d, DOC_AS_GIVEN);
     row_json(&t->rows, name, arena_copy(&t->arena, bytes_slice(&text)));
     if (screen_is_terminal(t))
-        rows_printf(&t->rows, "%s %.*s\n", name, (int)text.len, text.p);
+        rows_printf(&t->rows, "%s %.*s\n", name, STR(text));
     bytes_drop(&text);
 }
 
@@ -202,11 +202,11 @@ static bool show_schema(struct registry_client *r)
         row_print(&t->rows,
                   v.name.subject ? "{subject}, version {version}: id {id}, {type}\n" : "id {id}, {type}\n");
     rows_begin(&t->rows, "references", screen_is_terminal(t) ? &reference_layout : NULL);
-    for (int i = 0; i < v.references.n; i++) {
+    each (reference, v.references) {
         row_begin(&t->rows, NULL);
-        row_str(&t->rows, "name", v.references.v[i].name);
-        row_str(&t->rows, "subject", v.references.v[i].target.subject);
-        row_int(&t->rows, "version", v.references.v[i].target.number);
+        row_str(&t->rows, "name", reference->name);
+        row_str(&t->rows, "subject", reference->target.subject);
+        row_int(&t->rows, "version", reference->target.number);
         row_end(&t->rows);
     }
     rows_end(&t->rows);
@@ -214,7 +214,7 @@ static bool show_schema(struct registry_client *r)
     show_contract_part(t, "ruleSet", v.rules);
     const struct slice text = schema_text_indent(&t->arena, v.text);
     row_text(&t->rows, "schema", text);
-    rows_printf(&t->rows, "%.*s\n", (int)text.len, text.p);
+    rows_printf(&t->rows, "%.*s\n", STR(text));
     row_end(&t->rows);
     return true;
 }
@@ -236,16 +236,13 @@ static struct slice text_with_references(struct arena *a, const struct schema_ve
     struct slice text = schema_text_indent(a, v->text);
     struct bytes all = {.heap = a->heap};
 
-    for (int i = 0; i < v->references.n; i++) {
-        const struct schema_reference *r = &v->references.v[i];
-
+    each (r, v->references)
         bytes_printf(&all, "reference %s=%s:%" PRId64 "\n", r->name, r->target.subject, r->target.number);
-    }
     if (contract.len > 0) {
-        const char *object = arena_printf(a, "{%.*s}", (int)contract.len, contract.p);
+        const char *object = arena_printf(a, "{%.*s}", STR(contract));
         const struct slice lines = schema_text_indent(a, SLICE(object));
 
-        bytes_printf(&all, "%.*s\n", (int)lines.len, lines.p);
+        bytes_printf(&all, "%.*s\n", STR(lines));
     }
     bytes_add(&all, text.p, text.len);
     text = arena_copy(a, bytes_slice(&all));
@@ -288,10 +285,10 @@ static bool show_differences(struct registry_client *r)
     row_int(&t->rows, "to", to.name.number);
     row_print(&t->rows, "--- {subject}, version {from}\n+++ {subject}, version {to}\n");
     rows_begin(&t->rows, "lines", &layout);
-    for (int i = 0; i < lines.n; i++) {
+    each (line, lines) {
         row_begin(&t->rows, NULL);
-        row_text(&t->rows, "change", slice_of(&lines.v[i].change, 1));
-        row_text(&t->rows, "text", lines.v[i].text);
+        row_text(&t->rows, "change", slice_of(&line->change, 1));
+        row_text(&t->rows, "text", line->text);
         row_end(&t->rows);
     }
     rows_end(&t->rows);

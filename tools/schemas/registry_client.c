@@ -54,8 +54,8 @@ static char *get_login_setting(struct registry_client *r, const char *name)
 
 static bool has_tls_settings(const struct registry_client *r)
 {
-    for (int i = 0; i < r->settings->n; i++)
-        if (slice_starts_with(SLICE(r->settings->v[i].name), PREFIX "ssl."))
+    each (setting, *r->settings)
+        if (slice_starts_with(SLICE(setting->name), PREFIX "ssl."))
             return true;
     return false;
 }
@@ -274,7 +274,7 @@ bool registry_put(struct registry_client *r, struct arena *a, const char *path, 
     struct bytes quoted = {.heap = a->heap};
 
     json_quote(&quoted, SLICE(value));
-    const char *body = arena_printf(a, "{\"%s\":%.*s}", name, (int)quoted.len, quoted.p);
+    const char *body = arena_printf(a, "{\"%s\":%.*s}", name, STR(quoted));
     bytes_drop(&quoted);
     return registry_send(r, a, "PUT", path, body, DOC_OBJECT);
 }

@@ -1,7 +1,6 @@
 #include "tools/schemas/schema_text.h"
 #include "base/text/text.h"
 #include "schema/work.h"
-#include <sys/param.h>
 
 enum { INDENT = 2, ONE_LINE_VALUES = 8, CELLS_MAX = 25000000 };
 
@@ -83,13 +82,13 @@ static void add_lines(struct arena *a, struct diff_lines *out, const struct diff
                       const struct diff_line *to, int n_to)
 {
     const int64_t width = n_to + 1, cells = (n_from + 1) * width;
-    uint16_t *common = cells <= CELLS_MAX ? heap_alloc(a->heap, (size_t)cells * sizeof(*common)) : NULL;
+    uint16_t *common = cells <= CELLS_MAX ? heap_array(a->heap, *common, cells) : NULL;
 
     for (int i = n_from - 1; common && i >= 0; i--)
         for (int k = n_to - 1; k >= 0; k--) {
             uint16_t *cell = &common[i * width + k];
 
-            *cell = is_same(from[i], to[k]) ? cell[width + 1] + 1 : MAX(cell[width], cell[1]);
+            *cell = is_same(from[i], to[k]) ? cell[width + 1] + 1 : max(cell[width], cell[1]);
         }
     for (int i = 0, k = 0; i < n_from || k < n_to;) {
         struct diff_line *line = vector_add(a, out);
@@ -113,9 +112,9 @@ struct diff_lines schema_text_diff(struct arena *a, struct slice from, struct sl
     struct diff_lines out = {0};
     int head = 0, tail = 0;
 
-    for (; head < MIN(x.n, y.n) && is_same(x.v[head], y.v[head]); head++)
+    for (; head < min(x.n, y.n) && is_same(x.v[head], y.v[head]); head++)
         *vector_add(a, &out) = (struct diff_line){' ', y.v[head].text};
-    while (head + tail < MIN(x.n, y.n) && is_same(x.v[x.n - 1 - tail], y.v[y.n - 1 - tail]))
+    while (head + tail < min(x.n, y.n) && is_same(x.v[x.n - 1 - tail], y.v[y.n - 1 - tail]))
         tail++;
     add_lines(a, &out, x.v + head, x.n - head - tail, y.v + head, y.n - head - tail);
     for (; tail > 0; tail--)

@@ -161,11 +161,11 @@ const struct doc *version_post(struct registry_client *r, struct arena *a, const
     json_str(&j, "schemaType", schema_type_name(v->type));
     json_text(&j, "schema", v->text);
     json_open(&j, "references", '[');
-    for (int i = 0; i < v->references.n; i++) {
+    each (reference, v->references) {
         json_open(&j, NULL, '{');
-        json_str(&j, "name", v->references.v[i].name);
-        json_str(&j, "subject", v->references.v[i].target.subject);
-        json_int(&j, "version", v->references.v[i].target.number);
+        json_str(&j, "name", reference->name);
+        json_str(&j, "subject", reference->target.subject);
+        json_int(&j, "version", reference->target.number);
         json_close(&j, '}');
     }
     json_close(&j, ']');
@@ -211,7 +211,7 @@ static const struct schema *parse_reference(struct parser *p, const struct schem
 
 static const struct schema *parse_with_references(struct parser *p, const struct schema_version *v)
 {
-    struct schema_import *imports = arena_alloc(p->work.arena, (size_t)v->references.n * sizeof(*imports));
+    struct schema_import *imports = arena_array(p->work.arena, struct schema_import, v->references.n);
 
     for (int i = 0; i < v->references.n; i++) {
         imports[i] =

@@ -49,8 +49,8 @@ static bool is_same_origin(const struct http_request *r, struct arena *a)
 {
     const struct slice origin = http_header(r, "Origin"), host = http_header(r, "Host");
 
-    return !origin.p || slice_is(origin, arena_printf(a, "http://%.*s", (int)host.len, host.p)) ||
-           slice_is(origin, arena_printf(a, "https://%.*s", (int)host.len, host.p));
+    return !origin.p || slice_is(origin, arena_printf(a, "http://%.*s", STR(host))) ||
+           slice_is(origin, arena_printf(a, "https://%.*s", STR(host)));
 }
 
 /* The secret is no cookie, because browsers send a cookie to every port of a host, and so to the servers of other users. */
@@ -95,8 +95,8 @@ static char *parameter_to_flag(const struct parameter *p, struct slice value, st
         return arena_printf(a, "--%s", p->name);
     if (p->kind == TOPIC_PATTERN &&
         memchr(value.p, '.', value.len)) /* a name has no other special character */
-        return arena_printf(a, "--%s=\\Q%.*s\\E", p->name, (int)value.len, value.p);
-    return arena_printf(a, "--%s=%.*s", p->name, (int)value.len, value.p);
+        return arena_printf(a, "--%s=\\Q%.*s\\E", p->name, STR(value));
+    return arena_printf(a, "--%s=%.*s", p->name, STR(value));
 }
 
 static void serve_command(struct http_request *r)

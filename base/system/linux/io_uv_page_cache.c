@@ -58,7 +58,7 @@ static bool is_in_page_cache(struct file *f, int64_t at, size_t len)
     bool warm = true;
 
     for (int64_t from = at & ~(page - 1); warm && from < end; from += PAGES_AT_ONCE * page) {
-        size_t bytes = (size_t)(end - from < PAGES_AT_ONCE * page ? end - from : PAGES_AT_ONCE * page);
+        size_t bytes = (size_t)min(end - from, PAGES_AT_ONCE * page);
 
         warm = find_cached_pages(f, from, bytes, in);
         for (size_t i = 0; warm && i < (bytes + (size_t)page - 1) / (size_t)page; i++)
@@ -114,7 +114,7 @@ static int read_directly(struct file *f, struct pages *p)
 static void compare_with_cache(struct file *f, const struct pages *p, uint8_t *scratch)
 {
     for (size_t i = 0, done = 0; done < p->got; i++, done += p->page) {
-        size_t len = p->got - done < p->page ? p->got - done : p->page, got, same = 0;
+        size_t len = min(p->got - done, p->page), got, same = 0;
         int64_t at = p->at + (int64_t)done;
 
         if (!(p->cached[i] & 1) || file_read(f, at, scratch, len, &got) ||
@@ -156,7 +156,7 @@ static enum err inspect_pages(struct file *f, enum inspect how, struct pages *p)
 enum err file_inspect(struct file *f, enum inspect how, int64_t at, void *to, size_t len, size_t *got)
 {
     const size_t page = (size_t)sysconf(_SC_PAGESIZE);
-    const size_t most = len / page + 2 < INSPECT_PAGES ? len / page + 2 : INSPECT_PAGES;
+    const size_t most = min(len / page + 2, INSPECT_PAGES);
     uint8_t *memory =
         heap_alloc(f->io->heap, (most + 2) * page); /* a page to align it, and one for comparisons */
     struct pages p = {.page = page, .buf = memory + -(uintptr_t)memory % page};
@@ -171,7 +171,7 @@ enum err file_inspect(struct file *f, enum inspect how, int64_t at, void *to, si
         p.at = at + (int64_t)*got - (int64_t)skip;
         p.n = wanted < most * page ? (wanted + page - 1) / page : most;
         err = inspect_pages(f, how, &p);
-        end = p.got < wanted ? p.got : wanted;
+        end = min(p.got, wanted);
         if (!err && end > skip) {
             memcpy((uint8_t *)to + *got, p.buf + skip, end - skip);
             *got += end - skip;
@@ -209,7 +209,7 @@ static enum err dirty_cached_pages(struct file *f, size_t size)
     if (p == MAP_FAILED)
         return err_of_errno(errno);
     for (size_t at = 0; at < size && !err; at += page) {
-        const struct slice bytes = slice_of(p + at, size - at < page ? size - at : page);
+        const struct slice bytes = slice_of(p + at, min(size - at, page));
 
         if (mincore(bytes.p, bytes.len, &cached) != 0 || cached & 1)
             err = file_write(f, (int64_t)at, &bytes, 1);

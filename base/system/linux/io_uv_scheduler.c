@@ -72,9 +72,9 @@ static void resume_alarm(struct scheduler *s)
 {
     const int64_t now = clock_ns();
     const int64_t left =
-        MAX(s->alarm_due - s->alarm_stopped_at, 0) + WINDING_FACTOR * (now - s->alarm_stopped_at);
+        max(s->alarm_due - s->alarm_stopped_at, 0) + WINDING_FACTOR * (now - s->alarm_stopped_at);
 
-    set_alarm(s, now + MIN(left, ALARM_MAX_NS));
+    set_alarm(s, now + min(left, ALARM_MAX_NS));
 }
 
 static void stop_alarm(struct scheduler *s)
@@ -138,7 +138,7 @@ static void on_timer(struct scheduler *s, int64_t now)
         if (l->state == SLEEPING && l->due <= now)
             make_ready(s, l);
         else if (l->state == SLEEPING)
-            earliest = MIN(earliest, l->due);
+            earliest = min(earliest, l->due);
     }
     s->timer_due = INT64_MAX;
     wake_no_later_than(s, earliest);

@@ -182,7 +182,7 @@ static struct system_process *read_command_line(struct arena *a, int pid)
     }
     fclose(f);
     p->pid = pid;
-    p->words = arena_alloc(a, (size_t)(p->n_words + 1) * sizeof(*p->words));
+    p->words = arena_array(a, *p->words, p->n_words + 1);
     char *word = arena_str(a, bytes_slice(&text));
     for (int i = 0; i < p->n_words; i++, word += strlen(word) + 1)
         p->words[i] = word;

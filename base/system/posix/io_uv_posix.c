@@ -35,7 +35,7 @@ int cores_read(void)
 ssize_t random_read(void *to, size_t len)
 {
     enum { ENTROPY_MAX = 256 };
-    const size_t n = MIN(len, ENTROPY_MAX);
+    const size_t n = min(len, ENTROPY_MAX);
 
     return getentropy(to, n) == 0 ? (ssize_t)n : -1;
 }
@@ -150,7 +150,7 @@ void word_wait(_Atomic uint32_t *word, int64_t until)
     struct bed *bed = lock_bed(word);
 
     if (atomic_load(word) == 0 && left > 0)
-        (void)uv_cond_timedwait(&bed->woken, &bed->lock, (uint64_t)MIN(left, hour_ns));
+        (void)uv_cond_timedwait(&bed->woken, &bed->lock, (uint64_t)min(left, hour_ns));
     uv_mutex_unlock(&bed->lock);
 }
 
@@ -289,7 +289,7 @@ ssize_t socket_send(int fd, const struct msghdr *m, bool more_follows)
 ssize_t socket_send_file(int fd, int file, off_t at, size_t len)
 {
     uint8_t copy[32 << 10];
-    const ssize_t n = pread(file, copy, MIN(len, sizeof(copy)), at);
+    const ssize_t n = pread(file, copy, min(len, sizeof(copy)), at);
 
     return n <= 0 ? n : send(fd, copy, (size_t)n, MSG_NOSIGNAL);
 }

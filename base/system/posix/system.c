@@ -256,7 +256,7 @@ static struct system_process *parse_process(struct arena *a, const char *line)
     char *rest;
 
     p->pid = (int)strtol(arena_str(a, SLICE(line)), &rest, 10);
-    p->words = arena_alloc(a, (strlen(rest) / 2 + 2) * sizeof(*p->words));
+    p->words = arena_array(a, *p->words, strlen(rest) / 2 + 2);
     for (char *word; (word = strsep(&rest, " \n"));)
         if (*word)
             p->words[p->n_words++] = word;

@@ -105,8 +105,7 @@ static void list_settings(struct request *r, struct slice cursor, struct owned_p
             out->hidden++;
             continue;
         }
-        const char *detail =
-            arena_printf(&r->arena, "%s %.*s", acl_resource_name((int)of), (int)name.len, name.p);
+        const char *detail = arena_printf(&r->arena, "%s %.*s", acl_resource_name((int)of), STR(name));
         owned_page_add(page, &r->arena,
                        (struct ListOwnedResponse_Item){.name = c->resource,
                                                        .detail = SLICE(detail),
@@ -136,9 +135,9 @@ static void respond_with_page(struct request *r)
 
     out->error_code = l->page.error_code;
     out->items.v = l->page.items.v;
-    for (int i = 0; i < l->page.items.n; i++)
-        if (may(r, OP_DESCRIBE, l->kind->resource, l->page.items.v[i].name))
-            out->items.v[out->items.n++] = l->page.items.v[i];
+    each (item, l->page.items)
+        if (may(r, OP_DESCRIBE, l->kind->resource, item->name))
+            out->items.v[out->items.n++] = *item;
     out->hidden = l->page.items.n - out->items.n;
     put_be32(l->next_cursor + CURSOR_PARTITION, continues ? l->partition : l->partition + 1);
     put_be32(l->next_cursor + CURSOR_EPOCH, continues ? l->leader_epoch : 0);
@@ -221,7 +220,7 @@ void remove_owned(struct request *r)
     }
     calls = coordinator_calls_new(r, kind->coordinator, request_respond);
     out->results.n = in->names.n;
-    out->results.v = arena_alloc(&r->arena, (size_t)in->names.n * sizeof(*out->results.v));
+    out->results.v = arena_array(&r->arena, *out->results.v, in->names.n);
     for (int i = 0; i < in->names.n; i++) {
         struct owned_removal *one = arena_alloc(&r->arena, sizeof(*one));
 

@@ -114,9 +114,9 @@ static void set_create_error(struct request *r, enum err err)
     struct CreateAclsResponse *out = r->out;
 
     PROTO_ARRAY_NEW(&r->arena, CreateAclsResponse_AclCreationResult, out->results, in->creations.n);
-    for (int i = 0; i < out->results.n; i++) {
-        out->results.v[i].error_code = err_wire(err);
-        out->results.v[i].error_message = acl_error_text(err);
+    each (result, out->results) {
+        result->error_code = err_wire(err);
+        result->error_message = acl_error_text(err);
     }
 }
 
@@ -152,9 +152,9 @@ static void set_delete_error(struct request *r, enum err err)
     struct DeleteAclsResponse *out = r->out;
 
     PROTO_ARRAY_NEW(&r->arena, DeleteAclsResponse_DeleteAclsFilterResult, out->filter_results, in->filters.n);
-    for (int i = 0; i < out->filter_results.n; i++) {
-        out->filter_results.v[i].error_code = err_wire(err);
-        out->filter_results.v[i].error_message = acl_error_text(err);
+    each (filter_result, out->filter_results) {
+        filter_result->error_code = err_wire(err);
+        filter_result->error_message = acl_error_text(err);
     }
 }
 

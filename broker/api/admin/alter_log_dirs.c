@@ -76,7 +76,7 @@ static enum err part_check(const struct request *r, struct slice name, bool allo
 static void collect_partitions(struct request *r, struct map *topics,
                                const struct AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic *in, int dir)
 {
-    struct moved_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
+    struct moved_part *parts = arena_array(&r->arena, struct moved_part, in->partitions.n);
     struct moved_topic *topic = map_get(topics, in->name);
 
     if (!topic && in->partitions.n > 0) {
@@ -127,8 +127,8 @@ void alter_replica_log_dirs(struct request *r)
     for (int32_t i = 0; i < in->dirs.n; i++) {
         int dir = find_log_dir_index(r, in->dirs.v[i].path);
 
-        for (int32_t j = 0; j < in->dirs.v[i].topics.n; j++)
-            collect_partitions(r, &topics, &in->dirs.v[i].topics.v[j], dir);
+        each (topic, in->dirs.v[i].topics)
+            collect_partitions(r, &topics, topic, dir);
     }
     PROTO_ARRAY_NEW(&r->arena, AlterReplicaLogDirsResponse_AlterReplicaLogDirTopicResult, out->results,
                     (int32_t)topics.count);

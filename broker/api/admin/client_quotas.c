@@ -38,9 +38,9 @@ static enum err read_component(struct request *r, const struct DescribeClientQuo
     if (c->entity_type.len == 0)
         return set_describe_error(r, E_INVALID_REQUEST, "Invalid empty entity type.");
     if (!quota_entity_find(c->entity_type, &type))
-        return set_describe_error(r, E_UNSUPPORTED_VERSION,
-                                  arena_printf(&r->arena, "Unsupported entity type %.*s",
-                                               (int)c->entity_type.len, c->entity_type.p));
+        return set_describe_error(
+            r, E_UNSUPPORTED_VERSION,
+            arena_printf(&r->arena, "Unsupported entity type %.*s", STR(c->entity_type)));
     if (f->how[type] >= 0)
         return set_describe_error(r, E_INVALID_REQUEST,
                                   arena_printf(&r->arena,

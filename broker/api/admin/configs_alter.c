@@ -144,7 +144,7 @@ static int compare_resources(const void *a, const void *b)
 /* Rejects resources that are named twice. */
 static void refuse_duplicates(struct altering *x)
 {
-    struct alter **v = arena_alloc(&x->r->arena, (size_t)(x->n + 1) * sizeof(*v));
+    struct alter **v = arena_array(&x->r->arena, struct alter *, x->n + 1);
 
     for (int i = 0; i < x->n; i++)
         v[i] = &x->v[i];
@@ -160,7 +160,7 @@ static void refuse_duplicates(struct altering *x)
 /* Checks that don't depend on the type of the resource. */
 static bool check_well_formed(struct altering *x, struct alter *a)
 {
-    struct slice *names = arena_alloc(&x->r->arena, (size_t)(a->n + 1) * sizeof(*names));
+    struct slice *names = arena_array(&x->r->arena, struct slice, a->n + 1);
 
     for (int i = 0; i < a->n; i++) {
         const struct change *c = &a->changes[i];
@@ -168,11 +168,10 @@ static bool check_well_formed(struct altering *x, struct alter *a)
         if (c->op < SET_ || c->op > SUBTRACT_)
             refuse(a, E_INVALID_REQUEST,
                    arena_printf(&x->r->arena, "%.*s: the operation must be SET, DELETE, APPEND or SUBTRACT",
-                                SLICE_ARG(c->name)));
+                                QUOTED(c->name)));
         else if (!c->value.p && c->op != DELETE_)
-            refuse(
-                a, E_INVALID_REQUEST,
-                arena_printf(&x->r->arena, "%.*s: the value must not be null", (int)c->name.len, c->name.p));
+            refuse(a, E_INVALID_REQUEST,
+                   arena_printf(&x->r->arena, "%.*s: the value must not be null", STR(c->name)));
     }
     if (!a->err && has_duplicates(names, a->n))
         refuse(a, E_INVALID_REQUEST, "Each setting must appear once");
@@ -217,13 +216,12 @@ static bool check_logger_change(struct altering *x, struct alter *a, const struc
     if (c->op == APPEND_ || c->op == SUBTRACT_)
         refuse(a, E_INVALID_REQUEST, "A logger's level can only be set or deleted");
     else if (logger_find(c->name) < 0)
-        refuse(a, E_INVALID_CONFIG,
-               arena_printf(&x->r->arena, "There is no logger %.*s", (int)c->name.len, c->name.p));
+        refuse(a, E_INVALID_CONFIG, arena_printf(&x->r->arena, "There is no logger %.*s", STR(c->name)));
     else if (c->op == SET_ && !trace_level_find(c->value, &level))
         refuse(a, E_INVALID_CONFIG,
                arena_printf(&x->r->arena,
                             "%.*s is no log level; use FATAL, ERROR, WARN, INFO, DEBUG or TRACE",
-                            (int)c->value.len, c->value.p));
+                            STR(c->value)));
     else if (c->op == DELETE_ && logger_find(c->name) == TRACE_ROOT)
         refuse(a, E_INVALID_REQUEST, "The level of the root logger can't be deleted");
     return !a->err;
@@ -288,9 +286,8 @@ static void settings_init(struct altering *x, const struct alter *a, struct dyna
     for (struct image_configs it = image_configs_of(x->r->net->image, CONFIG_BROKER, a->name);
          image_configs_next(&it);)
         n++;
-    *o = (struct dynamic_settings){
-        .names = arena_alloc(&x->r->arena, (size_t)(n + a->n + 1) * sizeof(*o->names)),
-        .values = arena_alloc(&x->r->arena, (size_t)(n + a->n + 1) * sizeof(*o->values))};
+    *o = (struct dynamic_settings){.names = arena_array(&x->r->arena, *o->names, n + a->n + 1),
+                                   .values = arena_array(&x->r->arena, *o->values, n + a->n + 1)};
     map_init(&o->at, x->r->net->node->heap, random_hash_seed(x));
     if (!x->incremental)
         return;
@@ -311,8 +308,7 @@ static void apply_setting_change(struct altering *x, struct alter *a, const stru
     if (c->op >= APPEND_) {
         if (!config_is_list(CONFIG_BROKER, c->name)) {
             refuse(a, E_INVALID_CONFIG,
-                   arena_printf(mem, "%.*s is no list: APPEND and SUBTRACT don't apply", (int)c->name.len,
-                                c->name.p));
+                   arena_printf(mem, "%.*s is no list: APPEND and SUBTRACT don't apply", STR(c->name)));
             return;
         }
         value = list_value_change(mem, random_hash_seed(x), at ? *at : SLICE(preset ? preset : ""), value,
@@ -427,8 +423,7 @@ static void respond_with_results(struct altering *x)
                                                                      .resource_type = (int8_t)x->v[i].type,  \
                                                                      .resource_name = x->v[i].name};         \
     } while (0)
-    for (int i = 0; i < x->n; i++) {
-        struct alter *a = &x->v[i];
+    each (a, *x) {
         if (a->forwarded >= 0 && !a->err)
             continue;
         a->code = err_wire(a->err);
@@ -456,7 +451,7 @@ static void warn_of_ignored_change(const struct altering *x)
                     : config_why_ignored((enum config_resource)a->type, c->name, c->value, &x->r->arena);
 
             if (why) {
-                TRACE(x->r->net->node->io, setting_ignored, (int)c->name.len, (const char *)c->name.p, why);
+                TRACE(x->r->net->node->io, setting_ignored, STR(c->name), why);
                 return;
             }
         }
@@ -578,7 +573,7 @@ static struct altering *altering_new(struct request *r, int n, bool validate_onl
     struct altering *x = arena_alloc(&r->arena, sizeof(*x));
 
     *x = (struct altering){.r = r, .n = n, .validate_only = validate_only, .incremental = incremental};
-    x->v = arena_alloc(&r->arena, (size_t)(n + 1) * sizeof(*x->v));
+    x->v = arena_array(&r->arena, *x->v, n + 1);
     return x;
 }
 
@@ -589,7 +584,7 @@ void alter_configs(struct request *r)
 
     for (int i = 0; i < x->n; i++) {
         const struct AlterConfigsRequest_AlterConfigsResource *from = &in->resources.v[i];
-        struct change *v = arena_alloc(&r->arena, (size_t)(from->configs.n + 1) * sizeof(*v));
+        struct change *v = arena_array(&r->arena, struct change, from->configs.n + 1);
         for (int j = 0; j < from->configs.n; j++)
             v[j] = (struct change){
                 .name = from->configs.v[j].name, .value = from->configs.v[j].value, .op = SET_};
@@ -606,7 +601,7 @@ void incremental_alter_configs(struct request *r)
 
     for (int i = 0; i < x->n; i++) {
         const struct IncrementalAlterConfigsRequest_AlterConfigsResource *from = &in->resources.v[i];
-        struct change *v = arena_alloc(&r->arena, (size_t)(from->configs.n + 1) * sizeof(*v));
+        struct change *v = arena_array(&r->arena, struct change, from->configs.n + 1);
         for (int j = 0; j < from->configs.n; j++)
             v[j] = (struct change){.name = from->configs.v[j].name,
                                    .value = from->configs.v[j].value,

@@ -26,9 +26,8 @@ static void refuse(result_t *to, enum err err, const char *why)
 
 static bool is_setting_requested(const wanted_t *w, const char *name)
 {
-    for (int i = 0; i < w->configuration_keys.n; i++)
-        if (w->configuration_keys.v[i].len == strlen(name) &&
-            memcmp(w->configuration_keys.v[i].p, name, strlen(name)) == 0)
+    each_value (configuration_key, w->configuration_keys)
+        if (configuration_key.len == strlen(name) && memcmp(configuration_key.p, name, strlen(name)) == 0)
             return true;
     return w->configuration_keys.n <= 0; /* null or empty: all */
 }
@@ -85,7 +84,7 @@ static struct config_entry *dynamic_entries(const struct request *r, struct aren
     for (struct image_configs it = image_configs_of(r->net->image, type, w->resource_name);
          image_configs_next(&it);)
         ++*n;
-    own = arena_alloc(a, (size_t)(*n + 1) * sizeof(*own));
+    own = arena_array(a, *own, *n + 1);
     *n = 0;
     for (struct image_configs it = image_configs_of(r->net->image, type, w->resource_name);
          (c = image_configs_next(&it));)
@@ -113,16 +112,15 @@ static bool require_this_broker(const struct request *r, struct arena *a, struct
 
     if (slice_eq(name, slice_of(mine, (size_t)len)))
         return true;
-    refuse(
-        to, E_INVALID_REQUEST,
-        arena_printf(a, "This is broker %s; send the request to broker %.*s", mine, (int)name.len, name.p));
+    refuse(to, E_INVALID_REQUEST,
+           arena_printf(a, "This is broker %s; send the request to broker %.*s", mine, STR(name)));
     return false;
 }
 
 static void describe_loggers(const struct request *r, struct arena *a, const wanted_t *w, result_t *to)
 {
     const struct trace *t = io_trace(r->net->node->io);
-    struct config_described *v = arena_alloc(a, (size_t)trace_logger_count() * sizeof(*v));
+    struct config_described *v = arena_array(a, struct config_described, trace_logger_count());
 
     if (!require_this_broker(r, a, w->resource_name, to))
         return;
@@ -299,8 +297,8 @@ static bool is_type_requested(const struct request *r, enum config_resource type
 
     if (r->version == 0) /* version 0 lists only client metrics, and doesn't name the type */
         return type == CONFIG_CLIENT_METRICS;
-    for (int i = 0; i < in->resource_types.n; i++)
-        if (in->resource_types.v[i] == (int8_t)type)
+    each_value (resource_type, in->resource_types)
+        if (resource_type == (int8_t)type)
             return true;
     return in->resource_types.n == 0;
 }
@@ -334,8 +332,8 @@ static void begin_list_response(struct request *r, struct long_plan *plan)
 
 static bool are_types_known(const struct ListConfigResourcesRequest *in)
 {
-    for (int i = 0; i < in->resource_types.n; i++)
-        switch (in->resource_types.v[i]) {
+    each_value (resource_type, in->resource_types)
+        switch (resource_type) {
         case CONFIG_TOPIC:
         case CONFIG_BROKER:
         case CONFIG_BROKER_LOGGER:

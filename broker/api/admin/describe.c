@@ -59,8 +59,7 @@ void describe_producers(struct request *r)
     PROTO_ARRAY_NEW(&r->arena, DescribeProducersResponse_TopicResponse, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++) {
         const struct DescribeProducersRequest_TopicRequest *t = &in->topics.v[i];
-        struct producers_part *parts =
-            arena_alloc(&r->arena, (size_t)t->partition_indexes.n * sizeof(*parts));
+        struct producers_part *parts = arena_array(&r->arena, struct producers_part, t->partition_indexes.n);
         bool valid = topic_name_ok(t->name);
         struct named_topic topic = valid ? topic_resolve(r, t->name, OP_READ) : (struct named_topic){0};
 
@@ -130,12 +129,11 @@ static const struct DescribeLogDirsRequest *sorted_request_copy(struct request *
 
     if (in->topics.n <= 0)
         return in;
-    for (int32_t i = 0; i < in->topics.n; i++)
-        n += (size_t)in->topics.v[i].partitions.n;
+    each (topic, in->topics)
+        n += (size_t)topic->partitions.n;
     sorted = arena_alloc(&r->arena, sizeof(*sorted));
-    sorted->topics.v = arena_alloc(&r->arena, (n + 1) * sizeof(requested_topic));
-    for (int32_t i = 0; i < in->topics.n; i++) {
-        const requested_topic *t = &in->topics.v[i];
+    sorted->topics.v = arena_array(&r->arena, requested_topic, n + 1);
+    each (t, in->topics) {
         const struct image_topic *topic = image_topic_by_name(r->net->image, t->topic);
 
         for (int32_t j = 0; topic && j < t->partitions.n; j++)
@@ -308,7 +306,7 @@ static void fill_dir_result(struct request *r, const struct replica_info *all, i
         topic->partitions.n++;
         p->partition_index = all[i].index;
         p->partition_size = all[i].size;
-        p->offset_lag = all[i].lag > 0 ? all[i].lag : 0;
+        p->offset_lag = max(all[i].lag, 0);
         p->is_future_key = all[i].future;
         p->bytes_per_second = all[i].traffic.bytes_per_s;
         p->growth = all[i].traffic.growth;
@@ -325,7 +323,7 @@ static void respond_log_dirs(struct scatter *s)
 
     scatter_each_shard (shard, s)
         n += ((const struct found_list *)shard->state)->replica_info.n;
-    all = arena_alloc(&r->arena, (size_t)n * sizeof(*all));
+    all = arena_array(&r->arena, *all, n);
     scatter_each_shard (shard, s) {
         const struct found_list *list = shard->state;
 

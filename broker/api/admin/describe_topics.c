@@ -37,10 +37,10 @@ static void collect_requested_names(struct request *r, struct page *p)
     const struct DescribeTopicPartitionsRequest *in = r->in;
     int32_t n = 0;
 
-    p->names = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*p->names));
-    for (int32_t i = 0; i < in->topics.n; i++)
-        if (!p->cursor || slice_cmp(in->topics.v[i].name, p->cursor->topic_name) >= 0)
-            p->names[n++] = in->topics.v[i].name;
+    p->names = arena_array(&r->arena, *p->names, in->topics.n);
+    each (topic, in->topics)
+        if (!p->cursor || slice_cmp(topic->name, p->cursor->topic_name) >= 0)
+            p->names[n++] = topic->name;
     qsort(p->names, (size_t)n, sizeof(*p->names), compare_slices);
     for (int32_t i = 0; i < n; i++)
         if (i == 0 || !slice_eq(p->names[i], p->names[p->n_names - 1]))

@@ -40,7 +40,7 @@ static void list_nodes(struct request *r, struct NodeEventsResponse *out)
 
     out->brokers.v = (int32_t *)brokers.v;
     out->brokers.n = brokers.n;
-    out->controllers.v = arena_alloc(&r->arena, image->controllers.count * sizeof(int32_t));
+    out->controllers.v = arena_array(&r->arena, int32_t, image->controllers.count);
     out->controllers.n = 0;
     for (const struct image_controller *c; (c = image_controllers_next(&all));)
         if (!image_broker(image, c->reg.id))
@@ -55,9 +55,9 @@ static void respond_with_page(struct msg *call)
 
     *out = c->page;
     arena_take(&r->arena, &c->arena);
-    for (int i = 0; i < out->events.n; i++)
-        if (out->events.v[i].values.len > 0 && !is_from_broker(r) && !may_see_values(r, &out->events.v[i]))
-            out->events.v[i].values = SLICE("");
+    each (event, out->events)
+        if (event->values.len > 0 && !is_from_broker(r) && !may_see_values(r, event))
+            event->values = SLICE("");
     list_nodes(r, out);
     request_respond(r);
 }

@@ -17,19 +17,19 @@ static void hide_forbidden_groups(const struct request *r, struct NodeStatusResp
 {
     int n = 0;
 
-    for (int i = 0; i < out->lagging_groups.n; i++)
-        if (may(r, OP_DESCRIBE, RES_GROUP, out->lagging_groups.v[i].group))
-            out->lagging_groups.v[n++] = out->lagging_groups.v[i];
+    each (lagging_group, out->lagging_groups)
+        if (may(r, OP_DESCRIBE, RES_GROUP, lagging_group->group))
+            out->lagging_groups.v[n++] = *lagging_group;
     out->lagging_groups.n = n;
     n = 0;
-    for (int i = 0; i < out->troubled_groups.n; i++)
-        if (may(r, OP_DESCRIBE, RES_GROUP, out->troubled_groups.v[i].group))
-            out->troubled_groups.v[n++] = out->troubled_groups.v[i];
+    each (troubled_group, out->troubled_groups)
+        if (may(r, OP_DESCRIBE, RES_GROUP, troubled_group->group))
+            out->troubled_groups.v[n++] = *troubled_group;
     out->troubled_groups.n = n;
     n = 0;
-    for (int i = 0; i < out->share_groups.n; i++)
-        if (may(r, OP_DESCRIBE, RES_GROUP, out->share_groups.v[i].group))
-            out->share_groups.v[n++] = out->share_groups.v[i];
+    each (share_group, out->share_groups)
+        if (may(r, OP_DESCRIBE, RES_GROUP, share_group->group))
+            out->share_groups.v[n++] = *share_group;
     out->share_groups.n = n;
 }
 
@@ -37,9 +37,9 @@ static void hide_forbidden_logs(const struct request *r, struct NodeStatusRespon
 {
     int n = 0;
 
-    for (int i = 0; i < out->leaderless_logs.n; i++)
-        if (may(r, OP_DESCRIBE, RES_TOPIC, out->leaderless_logs.v[i].topic))
-            out->leaderless_logs.v[n++] = out->leaderless_logs.v[i];
+    each (leaderless_log, out->leaderless_logs)
+        if (may(r, OP_DESCRIBE, RES_TOPIC, leaderless_log->topic))
+            out->leaderless_logs.v[n++] = *leaderless_log;
     out->leaderless_logs.n = n;
 }
 

@@ -14,7 +14,7 @@ static void set_elect_error(struct request *r, enum err err)
 {
     const struct ElectLeadersRequest *in = r->in;
     struct ElectLeadersResponse *out = r->out;
-    int32_t n = in->topic_partitions.n > 0 ? in->topic_partitions.n : 0;
+    int32_t n = max(in->topic_partitions.n, 0);
 
     if (r->version >= 1)
         out->error_code = err_wire(err);

@@ -32,7 +32,7 @@ static void describe_user(struct request *r, struct slice user, user_result *out
         return;
     out->error_code = err_wire(E_RESOURCE_NOT_FOUND);
     out->error_message = SLICE(arena_printf(
-        &r->arena, "Attempt to describe a user credential that does not exist: %.*s", SLICE_ARG(user)));
+        &r->arena, "Attempt to describe a user credential that does not exist: %.*s", QUOTED(user)));
 }
 
 static void describe_all_users(struct request *r, struct DescribeUserScramCredentialsResponse *out)
@@ -69,12 +69,12 @@ void describe_user_scram_credentials(struct request *r)
     PROTO_ARRAY_NEW(&r->arena, DescribeUserScramCredentialsResponse_DescribeUserScramCredentialsResult,
                     out->results, in->users.n);
     out->results.n = 0;
-    for (int i = 0; i < in->users.n; i++) {
-        user_result *u = map_get(&seen, in->users.v[i].name);
+    each (user, in->users) {
+        user_result *u = map_get(&seen, user->name);
 
         if (!u) {
             u = &out->results.v[out->results.n++];
-            describe_user(r, in->users.v[i].name, u);
+            describe_user(r, user->name, u);
             (void)map_put(&seen, u->user, u);
             continue;
         }
@@ -95,10 +95,10 @@ static void set_alter_error(struct request *r, enum err err)
 
     PROTO_ARRAY_NEW(&r->arena, AlterUserScramCredentialsResponse_AlterUserScramCredentialsResult,
                     out->results, in->deletions.n + in->upsertions.n);
-    for (int i = 0; i < in->deletions.n; i++)
-        out->results.v[n++].user = in->deletions.v[i].name;
-    for (int i = 0; i < in->upsertions.n; i++)
-        out->results.v[n++].user = in->upsertions.v[i].name;
+    each (deletion, in->deletions)
+        out->results.v[n++].user = deletion->name;
+    each (upsertion, in->upsertions)
+        out->results.v[n++].user = upsertion->name;
     for (int i = 0; i < n; i++)
         out->results.v[i].error_code = err_wire(err);
 }

@@ -178,8 +178,8 @@ static void respond_with_status(struct scatter *s)
         out->bytes_left += status->bytes_left;
         out->bytes_scrubbed += status->bytes_scrubbed;
         out->findings_left_out += status->findings_left_out;
-        for (int i = 0; i < status->findings.n; i++)
-            out->findings.v[--n] = status->findings.v[i];
+        each_value (finding, status->findings)
+            out->findings.v[--n] = finding;
     }
     request_respond(r);
 }

@@ -96,8 +96,8 @@ static enum err check_creation(struct request *r, struct slice owner)
     /* A token logs in as a user. So a token for Group:admin would be one for User:admin. */
     if (!slice_eq(principal_split(owner).type, SLICE("User")))
         return E_INVALID_PRINCIPAL_TYPE;
-    for (int i = 0; i < in->renewers.n; i++)
-        if (!slice_eq(in->renewers.v[i].principal_type, SLICE("User")))
+    each (renewer, in->renewers)
+        if (!slice_eq(renewer->principal_type, SLICE("User")))
             return E_INVALID_PRINCIPAL_TYPE;
     return E_OK;
 }
@@ -166,8 +166,8 @@ struct listing {
 
 static bool is_wanted(const struct listing *l, const struct DelegationTokenRecord *t)
 {
-    for (int i = 0; i < t->renewers.n; i++)
-        if (mentions_find_count(&l->wanted, t->renewers.v[i]))
+    each_value (renewer, t->renewers)
+        if (mentions_find_count(&l->wanted, renewer))
             return true;
     return mentions_find_count(&l->wanted, t->owner) || mentions_find_count(&l->wanted, t->requester);
 }
@@ -238,7 +238,7 @@ static void begin_listing(struct request *r, struct long_plan *plan)
     io_random(r->net->node->io, &seed, sizeof(seed));
     l->walk = image_tokens_all(r->net->image);
     l->requester = requester_of(r);
-    mentions_init(&l->wanted, &r->arena, seed, in->owners.n > 0 ? in->owners.n : 0);
+    mentions_init(&l->wanted, &r->arena, seed, max(in->owners.n, 0));
     *plan = (struct long_plan){.array = &out->tokens, .step = add_next_token, .state = l};
 }
 

@@ -34,7 +34,7 @@ struct change {
 
 static void *alloc_array(struct request *r, int32_t n, size_t size)
 {
-    return arena_alloc(&r->arena, (size_t)(n > 0 ? n : 0) * size);
+    return arena_alloc(&r->arena, (size_t)max(n, 0) * size);
 }
 
 static struct change *change_new(struct request *r, ctl_decide_fn decide,
@@ -245,12 +245,12 @@ void delete_topics(struct request *r)
         else
             allowed->topics.v[allowed->topics.n++] = in->topics.v[i];
     }
-    for (int32_t i = 0; i < in->topic_names.n; i++) {
-        const struct DeleteTopicsRequest_DeleteTopicState by_name = {.name = in->topic_names.v[i]};
+    each_value (topic_name, in->topic_names) {
+        const struct DeleteTopicsRequest_DeleteTopicState by_name = {.name = topic_name};
         if (refuse_unauthorized_delete(r, &by_name, &c->remove.refused[c->n_refused]))
             c->n_refused++;
         else
-            allowed->topic_names.v[allowed->topic_names.n++] = in->topic_names.v[i];
+            allowed->topic_names.v[allowed->topic_names.n++] = topic_name;
     }
     send_change(c, allowed, in->timeout_ms);
 }

@@ -55,7 +55,7 @@ void describe_groups(struct request *r)
     const struct DescribeGroupsRequest *in = r->in;
     struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_describe_groups);
 
-    r->state = arena_alloc(&r->arena, (size_t)in->groups.n * sizeof(struct described));
+    r->state = arena_array(&r->arena, struct described, in->groups.n);
     coordinator_calls_send_each(calls, in->groups.n, add_describe_call);
 }
 
@@ -70,13 +70,12 @@ struct consumers_described {
 static bool may_describe_topics(const struct request *r,
                                 const struct ConsumerGroupDescribeResponse_DescribedGroup *g)
 {
-    for (int32_t i = 0; i < g->members.n; i++) {
-        const struct ConsumerGroupDescribeResponse_Member *m = &g->members.v[i];
-        for (int32_t j = 0; j < m->assignment.topic_partitions.n; j++)
-            if (!authorize(r, OP_DESCRIBE, RES_TOPIC, m->assignment.topic_partitions.v[j].topic_name))
+    each (m, g->members) {
+        each (topic_partition, m->assignment.topic_partitions)
+            if (!authorize(r, OP_DESCRIBE, RES_TOPIC, topic_partition->topic_name))
                 return false;
-        for (int32_t j = 0; j < m->target_assignment.topic_partitions.n; j++)
-            if (!authorize(r, OP_DESCRIBE, RES_TOPIC, m->target_assignment.topic_partitions.v[j].topic_name))
+        each (topic_partition, m->target_assignment.topic_partitions)
+            if (!authorize(r, OP_DESCRIBE, RES_TOPIC, topic_partition->topic_name))
                 return false;
     }
     return true;
@@ -129,7 +128,7 @@ void consumer_group_describe(struct request *r)
     struct coordinator_calls *calls =
         coordinator_calls_new(r, &group_coordinator, respond_consumer_group_describe);
 
-    r->state = arena_alloc(&r->arena, (size_t)in->group_ids.n * sizeof(struct consumers_described));
+    r->state = arena_array(&r->arena, struct consumers_described, in->group_ids.n);
     coordinator_calls_send_each(calls, in->group_ids.n, add_consumer_describe_call);
 }
 
@@ -155,7 +154,7 @@ void delete_groups(struct request *r)
 {
     const struct DeleteGroupsRequest *in = r->in;
     struct DeleteGroupsResponse *out = r->out;
-    struct deleted *d = arena_alloc(&r->arena, (size_t)in->groups_names.n * sizeof(*d));
+    struct deleted *d = arena_array(&r->arena, struct deleted, in->groups_names.n);
     struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_delete_groups);
     struct map seen;
 
@@ -163,8 +162,7 @@ void delete_groups(struct request *r)
     request_map_init(r, &seen);
     PROTO_ARRAY_NEW(&r->arena, DeleteGroupsResponse_DeletableGroupResult, out->results, in->groups_names.n);
     out->results.n = 0;
-    for (int32_t i = 0; i < in->groups_names.n; i++) {
-        struct slice *group = &in->groups_names.v[i];
+    each (group, in->groups_names) {
         struct deleted *one = &d[out->results.n];
         if (map_put(&seen, *group, group))
             continue;

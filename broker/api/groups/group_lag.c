@@ -17,9 +17,9 @@ static void respond_with_lags(struct msg *call)
     struct request *r = container_of(call, struct lag_call, call)->request;
     struct GroupLagResponse *out = r->out;
 
-    for (int i = 0; i < out->groups.n; i++)
-        if (out->groups.v[i].topic.len > 0 && !may(r, OP_DESCRIBE, RES_TOPIC, out->groups.v[i].topic))
-            out->groups.v[i].topic = SLICE("");
+    each (group, out->groups)
+        if (group->topic.len > 0 && !may(r, OP_DESCRIBE, RES_TOPIC, group->topic))
+            group->topic = SLICE("");
     request_respond(r);
 }
 

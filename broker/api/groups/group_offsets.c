@@ -64,9 +64,9 @@ static void on_commit_returned(struct request *r)
         request_abort(r);
         return;
     }
-    for (int32_t i = 0; i < c->response.topics.n; i++)
-        for (int32_t j = 0; j < c->response.topics.v[i].partitions.n; j++)
-            store_next_result(&c->accepted, c->response.topics.v[i].partitions.v[j].error_code);
+    each (topic, c->response.topics)
+        each (partition, topic->partitions)
+            store_next_result(&c->accepted, partition->error_code);
     ASSERT(c->accepted.results == c->accepted.n);
     c->done(r);
 }
@@ -132,9 +132,9 @@ static void commit_send(struct coordinator_calls *calls, const struct OffsetComm
         c->done(r);
         return;
     }
-    for (int32_t i = 0; i < in->topics.n; i++)
-        n += (size_t)in->topics.v[i].partitions.n;
-    c->accepted.errors = arena_alloc(&r->arena, n * sizeof(*c->accepted.errors));
+    each (topic, in->topics)
+        n += (size_t)topic->partitions.n;
+    c->accepted.errors = arena_array(&r->arena, *c->accepted.errors, n);
     proto_defaults(&OffsetCommitResponse_type, &c->response);
     PROTO_ARRAY_NEW(&r->arena, OffsetCommitRequest_OffsetCommitRequestTopic, c->known.topics, in->topics.n);
     c->known.topics.n = 0;
@@ -352,9 +352,9 @@ static void respond_offset_delete(struct request *r)
         request_respond(r);
         return;
     }
-    for (int32_t i = 0; i < d->out.topics.n; i++)
-        for (int32_t j = 0; j < d->out.topics.v[i].partitions.n; j++)
-            store_next_result(&d->accepted, d->out.topics.v[i].partitions.v[j].error_code);
+    each (topic, d->out.topics)
+        each (partition, topic->partitions)
+            store_next_result(&d->accepted, partition->error_code);
     ASSERT(d->accepted.results == d->accepted.n);
     request_respond(r);
 }
@@ -398,10 +398,10 @@ void offset_delete(struct request *r)
         request_respond(r);
         return;
     }
-    for (int32_t i = 0; i < in->topics.n; i++)
-        n += (size_t)in->topics.v[i].partitions.n;
+    each (topic, in->topics)
+        n += (size_t)topic->partitions.n;
     r->state = d = arena_alloc(&r->arena, sizeof(*d));
-    d->accepted.errors = arena_alloc(&r->arena, n * sizeof(*d->accepted.errors));
+    d->accepted.errors = arena_array(&r->arena, *d->accepted.errors, n);
     d->in = *in;
     proto_defaults(&OffsetDeleteResponse_type, &d->out);
     PROTO_ARRAY_NEW(&r->arena, OffsetDeleteRequest_OffsetDeleteRequestTopic, d->in.topics, in->topics.n);
@@ -588,7 +588,7 @@ void offset_fetch(struct request *r)
 
     r->state = o;
     get_requested_groups(r, &groups, &o->n);
-    o->groups = arena_alloc(&r->arena, (size_t)o->n * sizeof(*o->groups));
+    o->groups = arena_array(&r->arena, *o->groups, o->n);
     for (int32_t i = 0; i < o->n; i++) {
         struct group_fetch *f = &o->groups[i];
         split_off_refused_topics(r, f, &groups[i]);

@@ -59,8 +59,8 @@ struct heartbeat_state {
 static void explain_missing_topic(struct request *r, struct slice topic, const char *why)
 {
     struct slice *detail = ((struct heartbeat_state *)r->state)->result.missing_detail;
-    const char *text = arena_printf(&r->arena, "%.*s; %.*s can't be created: %.500s", (int)detail->len,
-                                    (const char *)detail->p, (int)topic.len, (const char *)topic.p, why);
+    const char *text =
+        arena_printf(&r->arena, "%.*s; %.*s can't be created: %.500s", STR(*detail), STR(topic), why);
 
     *detail = SLICE(text);
 }

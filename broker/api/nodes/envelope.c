@@ -66,7 +66,7 @@ void envelope(struct request *r)
     const struct EnvelopeRequest *in = r->in;
     struct principal *principal = arena_alloc(&r->arena, sizeof(*principal));
     struct addr *peer = arena_alloc(&r->arena, sizeof(*peer));
-    const struct request_origin origin = {.time_left_ms = in->time_left_ms > 0 ? in->time_left_ms : 0,
+    const struct request_origin origin = {.time_left_ms = max(in->time_left_ms, 0),
                                           .principal = principal,
                                           .peer = peer,
                                           .serves = find_forwardable_handler};

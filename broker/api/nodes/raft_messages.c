@@ -71,7 +71,7 @@ static enum err identity_check(struct request *r, const char **why)
 
     if (!slice_eq(in->cluster_id, SLICE(node->cluster_id))) {
         *why = arena_printf(&r->arena, "it belongs to cluster %.*s, this node to cluster %s",
-                            (int)in->cluster_id.len, (const char *)in->cluster_id.p, node->cluster_id);
+                            STR(in->cluster_id), node->cluster_id);
         return E_INCONSISTENT_CLUSTER_ID;
     }
     if (in->voter_id != node->id && !is_identity_query(r)) {

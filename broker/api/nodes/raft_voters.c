@@ -216,9 +216,9 @@ static void add_voter_on_leader(struct control_call *call)
     const struct AddRaftVoterRequest *in = call->in;
     const struct AddRaftVoterRequest_Listener *at = NULL;
 
-    for (int i = 0; i < in->listeners.n; i++)
-        if (is_controller_listener(call->node, in->listeners.v[i].name))
-            at = &in->listeners.v[i];
+    each (listener, in->listeners)
+        if (is_controller_listener(call->node, listener->name))
+            at = listener;
     if (!is_valid_voter_key(in->voter_id, &in->voter_directory_id)) {
         end_voter_call(v, invalid_request_error(v, "a voter needs a node id and a directory id"));
         return;
@@ -313,9 +313,9 @@ static const struct UpdateRaftVoterRequest_Listener *controller_endpoint(const s
 {
     const struct UpdateRaftVoterRequest *in = r->in;
 
-    for (int i = 0; i < in->listeners.n; i++)
-        if (is_controller_listener(r->net->node, in->listeners.v[i].name))
-            return &in->listeners.v[i];
+    each (listener, in->listeners)
+        if (is_controller_listener(r->net->node, listener->name))
+            return listener;
     return NULL;
 }
 

@@ -244,7 +244,7 @@ static void reader_init(struct fetch_reader *reader, struct request *r)
     r->fetch_origin = reader->replica < 0 ? FETCH_OF_CONSUMER : FETCH_OF_FOLLOWER;
     reader->is_malformed = in->max_bytes < 0 || !is_isolation_level_valid(in);
     reader->min_bytes = in->max_wait_ms > 0 ? in->min_bytes : 0;
-    reader->max_bytes = in->max_bytes < limit ? in->max_bytes : limit;
+    reader->max_bytes = min(in->max_bytes, limit);
     reader->deadline = loop_now(r->net->loop) + (int64_t)in->max_wait_ms * NS_PER_MS;
     reader->kind->begin(r, reader);
 }

@@ -27,7 +27,7 @@ int64_t fetch_consumer_max_bytes(const struct request *r, int64_t asked)
 
     if (limit > at_once)
         limit = at_once;
-    return asked < limit ? asked : limit;
+    return min(asked, limit);
 }
 
 static void consumer_begin(struct request *r, struct fetch_reader *reader)
@@ -79,7 +79,7 @@ static enum err find_committed_records(const struct fetch_read *read)
     const struct fetch_part *part = read->part;
     int64_t sent_max = config_int(read->owner->config, C_fetch_max_bytes);
     /* Aborted transactions are listed for the whole range, so it is no longer than what can be sent. */
-    int64_t max_bytes = part->max_bytes < sent_max ? part->max_bytes : sent_max;
+    int64_t max_bytes = min(part->max_bytes, sent_max);
     enum err err = fetch_part_find_records(read, part->last_stable, max_bytes);
 
     if (part->records && part->records->aborted.n > WAITING_ABORTED_MAX)

@@ -25,7 +25,7 @@ static size_t take_space(struct space *space, const struct fetch_part *part, siz
     if (space->is_used && (space->left < whole || part->max_bytes < whole))
         return 0;
     if ((int64_t)len > space->left)
-        len = (size_t)(space->left > whole ? space->left : whole);
+        len = (size_t)max(space->left, whole);
     space->left -= (int64_t)len;
     space->is_used = true;
     return len;
@@ -126,8 +126,7 @@ static void tell_of_deleted_records(const struct request *r, const struct fetch_
         text, sizeof(text),
         "%s (%s, client %s) asked for offset %lld of %.*s-%d, but the records before offset %lld are deleted",
         client_name_text(user_text, user), ip, client_name_text(client, r->client_id),
-        (long long)part->offset, (int)topic->name.len, topic->name.p, part->id.index,
-        (long long)part->log_start);
+        (long long)part->offset, STR(topic->name), part->id.index, (long long)part->log_start);
     events_add(r->net->node->events,
                &(struct event){.kind = EVENT_CLIENT,
                                .is_warning = true,

@@ -200,21 +200,20 @@ static void put_partition(struct fetch_sessions *s, struct fetch_session *sessio
 static void put_request_partitions(struct fetch_sessions *s, struct fetch_session *session,
                                    const struct FetchRequest *in)
 {
-    for (int32_t i = 0; i < in->topics.n; i++)
-        for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
-            put_partition(s, session, &in->topics.v[i], &in->topics.v[i].partitions.v[j]);
+    each (topic, in->topics)
+        each (partition, topic->partitions)
+            put_partition(s, session, topic, partition);
 }
 
 static void remove_forgotten_partitions(struct fetch_session *session, const struct FetchRequest *in)
 {
     uint8_t buf[TOPIC_NAME_MAX + sizeof(int32_t)];
 
-    for (int32_t i = 0; i < in->forgotten_topics_data.n; i++) {
-        const struct FetchRequest_ForgottenTopic *t = &in->forgotten_topics_data.v[i];
+    each (t, in->forgotten_topics_data) {
         if (t->topic.len > TOPIC_NAME_MAX)
             continue;
-        for (int32_t j = 0; j < t->partitions.n; j++) {
-            struct slice key = partition_key(buf, session->by_id, t->topic_id, t->topic, t->partitions.v[j]);
+        each_value (partition, t->partitions) {
+            struct slice key = partition_key(buf, session->by_id, t->topic_id, t->topic, partition);
             struct session_part *p = map_remove(&session->partitions, key);
 
             if (!p)
@@ -251,7 +250,7 @@ void fetch_session_sort(struct fetch_session *session)
 
     if (!session->id || set->n_active < 2)
         return;
-    v = heap_alloc(set->heap, (size_t)set->n_active * sizeof(*v));
+    v = heap_array(set->heap, *v, set->n_active);
     list_each (it, &set->active)
         v[n++] = container_of(it, struct session_part, part.active);
     qsort(v, n, sizeof(*v), compare_ranks);
@@ -291,8 +290,8 @@ static size_t session_bytes_needed(const struct FetchRequest *in)
                         2 * (sizeof(struct map_row) + 2 * sizeof(uint32_t));
     size_t bytes = 0;
 
-    for (int32_t i = 0; i < in->topics.n; i++)
-        bytes += (size_t)in->topics.v[i].partitions.n * (each + in->topics.v[i].topic.len);
+    each (topic, in->topics)
+        bytes += (size_t)topic->partitions.n * (each + topic->topic.len);
     return bytes;
 }
 
@@ -434,17 +433,15 @@ struct fetch_session *fetch_session_for_request(struct fetch_sessions *s, const 
     struct fetch_part *part;
     size_t bytes = sizeof(*session);
 
-    for (int32_t i = 0; i < in->topics.n; i++)
-        bytes += (size_t)in->topics.v[i].partitions.n * sizeof(*part);
+    each (topic, in->topics)
+        bytes += (size_t)topic->partitions.n * sizeof(*part);
     allowance_count(allowance, bytes);
     session = heap_alloc(s->heap, bytes);
     session->sessions = s;
     fetch_set_init(&session->set, s->heap, false);
     map_init(&session->partitions, s->heap, s->seed);
     part = (struct fetch_part *)(session + 1);
-    for (int32_t i = 0; i < in->topics.n; i++) {
-        const struct FetchRequest_FetchTopic *t = &in->topics.v[i];
-
+    each (t, in->topics) {
         for (int32_t j = 0; j < t->partitions.n; j++, part++) {
             fetch_part_init(part, t->topic, t->topic_id, t->partitions.v[j].partition);
             fetch_part_ask(part, &t->partitions.v[j]);

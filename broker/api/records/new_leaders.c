@@ -18,7 +18,7 @@ struct new_leader new_leaders_look_up(struct new_leaders *l, const struct uuid *
 
     if (!l->v) {
         cluster_view_init(&l->cluster, l->request);
-        l->v = arena_alloc(&l->request->arena, (size_t)(l->cluster.n + 1) * sizeof(*l->v));
+        l->v = arena_array(&l->request->arena, *l->v, l->cluster.n + 1);
     }
     node = ip ? cluster_node(&l->cluster, ip->leader) : NULL;
     if (!node_alive(node) || ip->leader == l->request->net->node->id)

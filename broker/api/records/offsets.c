@@ -186,7 +186,7 @@ static void queue_tiered_search(struct shard *shard, struct list_part *part)
         return;
     l->n_tiered_workers++;
     w = arena_alloc(&shard->arena, sizeof(*w));
-    list_worker_init(w, shard, &l->tiered, l->worker.search.user, ms < INT32_MAX ? ms : INT32_MAX);
+    list_worker_init(w, shard, &l->tiered, l->worker.search.user, min(ms, INT32_MAX));
     shard_hold(shard);
     loop_post(shard->owner->loop, &w->step, find_offsets);
 }
@@ -267,8 +267,7 @@ static int32_t list_parts_fill(struct map *seen, const struct ListOffsetsRequest
 {
     int32_t n = 0;
 
-    for (int32_t i = 0; i < in->partitions.n; i++) {
-        const struct ListOffsetsRequest_ListOffsetsPartition *requested = &in->partitions.v[i];
+    each (requested, in->partitions) {
         struct slice key = slice_of(&requested->partition_index, sizeof(requested->partition_index));
         struct list_part *duplicate = map_get(seen, key);
 
@@ -290,7 +289,7 @@ static void add_list_offsets_topic(struct request *r, struct scatter *s, struct 
                                    struct ListOffsetsResponse_ListOffsetsTopicResponse *out)
 {
     int8_t isolation = ((const struct ListOffsetsRequest *)r->in)->isolation_level;
-    struct list_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
+    struct list_part *parts = arena_array(&r->arena, struct list_part, in->partitions.n);
     struct named_topic topic = topic_resolve(r, in->name, OP_DESCRIBE);
     int32_t n = list_parts_fill(seen, in, parts);
 
@@ -375,7 +374,7 @@ static void add_epoch_topic(struct request *r, struct scatter *s,
                             const struct OffsetForLeaderEpochRequest_OffsetForLeaderTopic *in,
                             struct OffsetForLeaderEpochResponse_OffsetForLeaderTopicResult *out)
 {
-    struct epoch_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
+    struct epoch_part *parts = arena_array(&r->arena, struct epoch_part, in->partitions.n);
     struct named_topic topic = topic_resolve(r, in->topic, OP_CLUSTER_ACTION);
 
     out->topic = in->topic;
@@ -481,7 +480,7 @@ static void add_delete_records_topic(struct request *r, int32_t index, void *sca
     struct DeleteRecordsResponse *response = r->out;
     const struct DeleteRecordsRequest_DeleteRecordsTopic *in = &request->topics.v[index];
     struct DeleteRecordsResponse_DeleteRecordsTopicResult *out = &response->topics.v[index];
-    struct delete_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
+    struct delete_part *parts = arena_array(&r->arena, struct delete_part, in->partitions.n);
     struct named_topic topic = topic_resolve(r, in->name, OP_DELETE);
 
     out->name = in->name;

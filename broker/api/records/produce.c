@@ -127,10 +127,9 @@ static enum err transactions_check(const struct request *r, const struct Produce
     struct batch_view first, v;
     bool any = false;
 
-    for (int32_t i = 0; i < in->topic_data.n; i++)
-        for (int32_t j = 0; j < in->topic_data.v[i].partition_data.n; j++) {
-            if (batch_head(in->topic_data.v[i].partition_data.v[j].records, &v) != E_OK ||
-                !(v.attributes & BATCH_TRANSACTIONAL))
+    each (topic, in->topic_data)
+        each (partition, topic->partition_data) {
+            if (batch_head(partition->records, &v) != E_OK || !(v.attributes & BATCH_TRANSACTIONAL))
                 continue;
             if (!any)
                 first = v;
@@ -227,7 +226,7 @@ static void topic_prepare(struct request *r, struct scatter *sc,
     struct produce *s = sc->state;
     const struct image_topic *topic = r->version >= 13 ? image_topic_by_id(r->net->image, in->topic_id)
                                                        : image_topic_by_name(r->net->image, in->name);
-    struct produce_part *parts = arena_alloc(&r->arena, (size_t)in->partition_data.n * sizeof(*parts));
+    struct produce_part *parts = arena_array(&r->arena, struct produce_part, in->partition_data.n);
     struct named_topic named = {.topic = topic};
 
     if (!s->refused && (topic || r->version < 13))
@@ -270,9 +269,9 @@ void produce(struct request *r)
     s->refused = transactions_check(r, in);
     PROTO_ARRAY_NEW(&r->arena, ProduceResponse_TopicProduceResponse, out->responses, in->topic_data.n);
     out->responses.n = 0;
-    for (int32_t i = 0; i < in->topic_data.n; i++)
-        if (in->topic_data.v[i].partition_data.n > 0) /* Kafka leaves out the others */
-            topic_prepare(r, sc, &in->topic_data.v[i], &out->responses.v[out->responses.n++]);
+    each (topic, in->topic_data)
+        if (topic->partition_data.n > 0) /* Kafka leaves out the others */
+            topic_prepare(r, sc, topic, &out->responses.v[out->responses.n++]);
     produce_batches_check(&s->batches);
 }
 
@@ -595,7 +594,7 @@ static void verifications_prepare(struct request *r, struct scatter *sc)
             .producer_epoch = t->verify.producer_epoch,
             .add = broker_adds_partitions(r),
             .old_client = r->version < 11,
-            .partitions = arena_alloc(&r->arena, (size_t)n * sizeof(*state->verification->check.partitions)),
+            .partitions = arena_array(&r->arena, *state->verification->check.partitions, n),
             .owner = shard->owner,
             .done = on_verification_returned};
     }

@@ -30,14 +30,14 @@ static bool is_schema_fault(const struct batch_fault *f)
 
 static size_t at_most(size_t n, size_t max)
 {
-    return n < max ? n : max;
+    return min(n, max);
 }
 
 static void add_record_errors(struct request *r, const struct batch_rules *rules,
                               const struct batch_checked *checked,
                               struct ProduceResponse_PartitionProduceResponse *out)
 {
-    int n = checked->faults_n < BATCH_FAULTS_MAX ? checked->faults_n : BATCH_FAULTS_MAX;
+    int n = min(checked->faults_n, BATCH_FAULTS_MAX);
 
     PROTO_ARRAY_NEW(&r->arena, ProduceResponse_BatchIndexAndErrorMessage, out->record_errors, n);
     for (int i = 0; i < n; i++) {

@@ -53,8 +53,7 @@ static enum err find_age(struct age_shard *s, struct age_query *q)
         const int64_t local_start = partition_local_start(p);
 
         head = (struct batch_view){0};
-        if ((err = read_header(s, p, q->offset > local_start ? q->offset : local_start, &head)) ||
-            head.len == 0)
+        if ((err = read_header(s, p, max(q->offset, local_start), &head)) || head.len == 0)
             return err;
         if (!(head.attributes & BATCH_CONTROL)) {
             q->out->age_ms =
@@ -125,7 +124,7 @@ void record_ages(struct request *r)
         return;
     }
     struct scatter *s = scatter_new(r, NULL, begin_shard, respond_with_ages);
-    struct age_query *queries = arena_alloc(&r->arena, (size_t)in->queries.n * sizeof(*queries));
+    struct age_query *queries = arena_array(&r->arena, struct age_query, in->queries.n);
 
     request_exempt_from_quota(r);
     s->shard_state_bytes = sizeof(struct age_shard);

@@ -30,8 +30,8 @@ static bool may_describe_topics(struct long_response *to, const struct request *
         const struct ShareGroupDescribeResponse_Assignment *has = &g->members.v[i].assignment;
 
         long_count_work(to, 1 + has->topic_partitions.n);
-        for (int32_t j = 0; j < has->topic_partitions.n; j++)
-            if (!authorize(r, OP_DESCRIBE, RES_TOPIC, has->topic_partitions.v[j].topic_name))
+        each (topic_partition, has->topic_partitions)
+            if (!authorize(r, OP_DESCRIBE, RES_TOPIC, topic_partition->topic_name))
                 return false;
     }
     return true;

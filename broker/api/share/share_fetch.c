@@ -64,9 +64,7 @@ static void fill_records(struct request *r, const struct share_part *part,
     const struct share_records *records = &part->ticket.records;
     size_t len = 0;
 
-    for (int i = 0; i < records->pieces.n; i++) {
-        const struct log_range *piece = &records->pieces.v[i];
-
+    each (piece, records->pieces) {
         out->records = request_attach_range(
             r, &(struct part){.file = file_ref(piece->file), .at = piece->at, .len = piece->len});
         len += piece->len;
@@ -100,8 +98,7 @@ static void fill_fetch_response(struct share_request *q)
     out->acquisition_lock_timeout_ms = share_lock_duration_ms(r->net->serving, q->session.group_id);
     out->responses.v = proto_new(&ShareFetchResponse_ShareFetchableTopicResponse_type, &r->arena, q->parts.n);
     next = proto_new(&ShareFetchResponse_PartitionData_type, &r->arena, q->parts.n);
-    for (int i = 0; i < q->parts.n; i++) {
-        const struct share_part *part = q->parts.v[i];
+    each_value (part, q->parts) {
         const struct share_ticket *t = &part->ticket;
         struct new_leader leader = leader_hint(&leaders, part);
         /* A blocked loop may have delayed the response until the records were given to another member. */
@@ -130,8 +127,8 @@ static enum err check_fetch(const struct request *r, const struct ShareFetchRequ
         return request_explain(r, E_INVALID_REQUEST,
                                "a ShareFetch that renews locks must not ask for records or wait");
     for (int t = 0; in->share_session_epoch == SHARE_SESSION_OPEN && t < in->topics.n; t++)
-        for (int i = 0; i < in->topics.v[t].partitions.n; i++)
-            if (in->topics.v[t].partitions.v[i].acknowledgement_batches.n > 0)
+        each (partition, in->topics.v[t].partitions)
+            if (partition->acknowledgement_batches.n > 0)
                 return request_explain(r, E_INVALID_REQUEST,
                                        "a ShareFetch that opens a session must not acknowledge records");
     if (in->share_acquire_mode != ACQUIRE_WHOLE_BATCHES && in->share_acquire_mode != ACQUIRE_RECORD_LIMIT)
@@ -167,8 +164,8 @@ void share_fetch(struct request *r)
     /* A member that is over its quota gets nothing, even on a new connection. */
     request_use_quota(r, QUOTA_FETCH, 0);
     if (r->throttle_ms == 0)
-        q->budget.records = in->max_records < FETCH_RECORDS_MAX ? in->max_records : FETCH_RECORDS_MAX;
-    q->budget.min_bytes = in->min_bytes < q->budget.bytes ? in->min_bytes : q->budget.bytes;
+        q->budget.records = min(in->max_records, FETCH_RECORDS_MAX);
+    q->budget.min_bytes = min(in->min_bytes, q->budget.bytes);
     ADD_NAMED_PARTITIONS(q, in);
     for (int t = 0; in->share_session_epoch != SHARE_SESSION_OPEN && t < in->forgotten_topics_data.n; t++) {
         const struct ShareFetchRequest_ForgottenTopic *topic = &in->forgotten_topics_data.v[t];
@@ -196,8 +193,7 @@ static void fill_acknowledge_response(struct share_request *q)
     out->responses.v =
         proto_new(&ShareAcknowledgeResponse_ShareAcknowledgeTopicResponse_type, &r->arena, q->parts.n);
     next = proto_new(&ShareAcknowledgeResponse_PartitionData_type, &r->arena, q->parts.n);
-    for (int i = 0; i < q->parts.n; i++) {
-        const struct share_part *part = q->parts.v[i];
+    each_value (part, q->parts) {
         struct new_leader leader = leader_hint(&leaders, part);
 
         if (!part->has_acks && !part->item.err)

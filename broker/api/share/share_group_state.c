@@ -57,6 +57,6 @@ void share_group_state(struct request *r)
         s->err = request_explain(r, E_INVALID_REQUEST,
                                  "the request has too many partitions for so long a group id");
     s->entries = entries;
-    s->results.v = arena_alloc(&r->arena, (size_t)entries.n * sizeof(*s->results.v));
+    s->results.v = arena_array(&r->arena, *s->results.v, entries.n);
     coordinator_calls_send_each(calls, entries.n, add_entry_call);
 }

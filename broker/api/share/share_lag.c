@@ -43,8 +43,7 @@ static void respond_with_lags(struct end_offsets *ends)
 {
     struct share_lag *l = container_of(ends, struct share_lag, ends);
 
-    for (int32_t i = 0; i < l->partitions.n; i++) {
-        const struct lagging_partition *p = &l->partitions.v[i];
+    each (p, l->partitions) {
         int64_t end = end_offset(p->ends, p->out->partition_index);
 
         if (end >= 0)
@@ -107,9 +106,7 @@ static void add_topic(struct share_lag *l, struct slice group, described_topic *
 
     if (t.allowed && t.topic)
         to->topic_id = t.topic->id;
-    for (int32_t i = 0; i < to->partitions.n; i++) {
-        described_partition *p = &to->partitions.v[i];
-
+    each (p, to->partitions) {
         p->start_offset = -1;
         if (!t.allowed)
             p->error_code = err_wire(E_TOPIC_AUTHORIZATION_FAILED);
@@ -123,9 +120,9 @@ static void drop_hidden_topics(const struct request *r, described_group *g)
 {
     int32_t n = 0;
 
-    for (int32_t i = 0; i < g->topics.n; i++)
-        if (may(r, OP_DESCRIBE, RES_TOPIC, g->topics.v[i].topic_name))
-            g->topics.v[n++] = g->topics.v[i];
+    each (topic, g->topics)
+        if (may(r, OP_DESCRIBE, RES_TOPIC, topic->topic_name))
+            g->topics.v[n++] = *topic;
     g->topics.n = n;
 }
 

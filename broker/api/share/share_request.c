@@ -86,8 +86,8 @@ static void respond(struct share_request *q)
 {
     timer_stop(&q->timer);
     q->fill_response(q);
-    for (int i = 0; i < q->parts.n; i++)
-        share_records_drop(&q->parts.v[i]->ticket.records);
+    each (part, q->parts)
+        share_records_drop(&(*part)->ticket.records);
     request_respond(q->r);
 }
 
@@ -165,7 +165,7 @@ static void advance(struct share_request *q)
         }
     }
     q->is_away = true;
-    q->scatter->each = NULL;
+    q->scatter->visit = NULL;
     q->scatter->pass = settle_operation;
     q->scatter->done = q->loops.n > 1 ? on_operations_settled : on_operations_ended;
     scatter_send(q->scatter);
@@ -218,7 +218,7 @@ struct ack_batch *share_request_add(struct share_request *q, struct uuid topic_i
 
     part->has_acks = n_acks > 0;
     part->ticket.acks.n = n_acks;
-    return part->ticket.acks.v = arena_alloc(&q->r->arena, (size_t)n_acks * sizeof(struct ack_batch));
+    return part->ticket.acks.v = arena_array(&q->r->arena, struct ack_batch, n_acks);
 }
 
 static void refuse_acks(struct share_part *part, enum err err, const char *why)
@@ -243,12 +243,12 @@ static void sort_parts(struct share_request *q)
 
     if (q->parts.n > 1)
         qsort(q->parts.v, (size_t)q->parts.n, sizeof(*q->parts.v), compare_parts);
-    for (int i = 0; i < q->parts.n; i++) {
-        if (n == 0 || compare_parts(&q->parts.v[n - 1], &q->parts.v[i]) != 0)
-            q->parts.v[n++] = q->parts.v[i];
+    each (part, q->parts) {
+        if (n == 0 || compare_parts(&q->parts.v[n - 1], part) != 0)
+            q->parts.v[n++] = *part;
         else if (!q->parts.v[n - 1]->has_acks)
-            q->parts.v[n - 1] = q->parts.v[i];
-        else if (q->parts.v[i]->has_acks)
+            q->parts.v[n - 1] = *part;
+        else if ((*part)->has_acks)
             refuse_acks(q->parts.v[n - 1], E_INVALID_REQUEST,
                         "the request has two lists of acknowledgements for this partition");
     }

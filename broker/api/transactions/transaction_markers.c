@@ -184,8 +184,8 @@ static marker_out **add_results(struct request *r)
 {
     const struct WriteTxnMarkersRequest *in = r->in;
     struct WriteTxnMarkersResponse *out = r->out;
-    marker_out **results = arena_alloc(&r->arena, (size_t)in->markers.n * sizeof(results[0]));
-    const marker_in **sorted = arena_alloc(&r->arena, (size_t)in->markers.n * sizeof(sorted[0]));
+    marker_out **results = arena_array(&r->arena, results[0], in->markers.n);
+    const marker_in **sorted = arena_array(&r->arena, sorted[0], in->markers.n);
 
     for (int32_t i = 0; i < in->markers.n; i++)
         sorted[i] = &in->markers.v[i];
@@ -222,8 +222,8 @@ void write_txn_markers(struct request *r)
     for (int32_t i = 0; i < in->markers.n; i++) {
         const marker_in *m = &in->markers.v[i];
 
-        for (int32_t j = 0; j < m->topics.n; j++)
-            add_topic_partitions(s, allowed ? E_OK : E_CLUSTER_AUTHORIZATION_FAILED, m, &m->topics.v[j],
+        each (topic, m->topics)
+            add_topic_partitions(s, allowed ? E_OK : E_CLUSTER_AUTHORIZATION_FAILED, m, topic,
                                  &results[i]->topics.v[results[i]->topics.n++]);
     }
     scatter_send(s);

@@ -94,13 +94,13 @@ static bool check_all_partitions(struct request *r,
                                  const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in,
                                  struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out)
 {
-    struct named_topic *topics = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*topics));
+    struct named_topic *topics = arena_array(&r->arena, struct named_topic, in->topics.n);
     bool ok = true;
 
     for (int32_t i = 0; i < in->topics.n; i++) {
         topics[i] = find_and_authorize_topic(r, in->topics.v[i].name);
-        for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
-            ok = ok && !partition_check(topics[i], in->topics.v[i].partitions.v[j]);
+        each_value (partition, in->topics.v[i].partitions)
+            ok = ok && !partition_check(topics[i], partition);
     }
     if (ok)
         return true;
@@ -141,8 +141,8 @@ static void pay_for_markers(struct request *r,
 {
     int64_t n = 0;
 
-    for (int32_t i = 0; i < in->topics.n; i++)
-        n += in->topics.v[i].partitions.n;
+    each (topic, in->topics)
+        n += topic->partitions.n;
     request_use_quota(r, QUOTA_REQUESTS, n * QUOTA_CALL_NS);
 }
 
@@ -183,8 +183,8 @@ static bool should_wait_for_metadata(struct client_add *a)
     if (!find_unknown_partition(a) ||
         !may(a->request, OP_WRITE, RES_TRANSACTIONAL_ID, a->one->transactional_id))
         return false;
-    for (int32_t i = 0; i < a->one->topics.n; i++) {
-        const struct slice name = a->one->topics.v[i].name;
+    each (topic, a->one->topics) {
+        const struct slice name = topic->name;
 
         if (!may(a->request, OP_WRITE, RES_TOPIC, name))
             return false;
@@ -322,7 +322,7 @@ void add_offsets_to_txn(struct request *r)
     r->state = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
     calls = coordinator_calls_new(r, &transaction_coordinator, respond_add_offsets);
     calls->common.api = API_AddPartitionsToTxn;
-    calls->common.version = r->version < 3 ? r->version : 3; /* later ones stand for transaction.version 2 */
+    calls->common.version = min(r->version, 3); /* later ones stand for transaction.version 2 */
     coordinator_calls_add(calls, in->transactional_id, one, r->state);
     coordinator_calls_send(calls);
 }
@@ -391,7 +391,7 @@ void describe_transactions(struct request *r)
     struct coordinator_calls *calls =
         coordinator_calls_new(r, &transaction_coordinator, respond_describe_transactions);
 
-    r->state = arena_alloc(&r->arena, (size_t)in->transactional_ids.n * sizeof(struct described));
+    r->state = arena_array(&r->arena, struct described, in->transactional_ids.n);
     coordinator_calls_send_each(calls, in->transactional_ids.n, add_describe_call);
 }
 
@@ -464,8 +464,8 @@ static void merge_listed_transactions(struct request *r)
 
         if (part->error_code && part->error_code != err_wire(E_NOT_COORDINATOR))
             out->error_code = part->error_code;
-        for (int32_t i = 0; i < part->transaction_states.n; i++)
-            out->transaction_states.v[n++] = part->transaction_states.v[i];
+        each_value (transaction_state, part->transaction_states)
+            out->transaction_states.v[n++] = transaction_state;
     }
     list_filter_start(r);
 }

@@ -96,7 +96,7 @@ static void drop_round(struct round **r)
 
 static void schedule_round(struct balancer *b, enum round_urgency urgency)
 {
-    b->urgency = urgency > b->urgency ? urgency : b->urgency;
+    b->urgency = max(urgency, b->urgency);
     if (!has_work(b)) {
         timer_stop(&b->next);
         drop_round(&b->last);
@@ -121,8 +121,7 @@ static const char *partition_name(struct round *r, const struct own_move *m)
 {
     const struct image_topic *t = image_topic_by_id(r->balancer->image, m->topic);
 
-    return t ? arena_printf(&r->arena, "%.*s-%d", (int)t->name.len, t->name.p, m->index)
-             : "a deleted partition";
+    return t ? arena_printf(&r->arena, "%.*s-%d", STR(t->name), m->index) : "a deleted partition";
 }
 
 /* Moves between the same brokers for the same reason are one series, so that thousands take a few lines. */
@@ -255,8 +254,8 @@ static void on_planned(struct msg *call)
 /* A controller that is no broker needs no login at the brokers for anything else, so it may lack one. */
 static bool is_locked_out(const struct round *r)
 {
-    for (int i = 0; i < r->input.brokers.n; i++)
-        if (r->input.brokers.v[i].dirs && !r->input.brokers.v[i].dirs->error_code)
+    each (broker, r->input.brokers)
+        if (broker->dirs && !broker->dirs->error_code)
             return false;
     return r->n_calls > 0 && !r->balancer->o.node->serving;
 }
@@ -287,7 +286,7 @@ static int64_t settle_ms(const struct config *c)
 {
     const int64_t interval_ms = config_int(c, C_balancer_interval_ms);
 
-    return config_int(c, C_dns_cache_ms) + (interval_ms < SETTLE_MAX_MS ? interval_ms : SETTLE_MAX_MS);
+    return config_int(c, C_dns_cache_ms) + min(interval_ms, SETTLE_MAX_MS);
 }
 
 static void begin_planning(struct round *r)
@@ -449,10 +448,10 @@ void balancer_set_active(struct balancer *b, bool leads)
 
 static void add_sizes(struct balancer_move *m, const struct balancer_state *planned)
 {
-    for (int i = 0; i < planned->moves.n; i++)
-        if (planned->moves.v[i].partition == m->partition && slice_eq(planned->moves.v[i].topic, m->topic)) {
-            m->bytes = planned->moves.v[i].bytes;
-            m->copied = planned->moves.v[i].copied;
+    each (move, planned->moves)
+        if (move->partition == m->partition && slice_eq(move->topic, m->topic)) {
+            m->bytes = move->bytes;
+            m->copied = move->copied;
         }
 }
 
@@ -471,8 +470,8 @@ struct balancer_state balancer_state(const struct balancer *b, struct arena *a)
     if (!b->last || b->last->plan.state.mode != s.mode)
         return s;
     const struct balancer_state *planned = &b->last->plan.state;
-    for (int i = 0; i < s.moves.n; i++)
-        add_sizes(&s.moves.v[i], planned);
+    each (move, s.moves)
+        add_sizes(move, planned);
     for (int i = 0; i < planned->proposals.n; i++) {
         *vector_add(a, &s.proposals) = planned->proposals.v[i];
         s.proposals.v[i].topic = arena_copy(a, planned->proposals.v[i].topic);

@@ -27,8 +27,8 @@ struct planning {
 
 static bool is_topic_held(const struct holds *holds, struct uuid id)
 {
-    for (int i = 0; i < holds->n; i++)
-        if (holds->v[i].kind == HOLD_ALL_TOPICS || uuid_eq(holds->v[i].topic, id))
+    each (hold, *holds)
+        if (hold->kind == HOLD_ALL_TOPICS || uuid_eq(hold->topic, id))
             return true;
     return false;
 }
@@ -41,7 +41,7 @@ static const char *name_hold(struct arena *a, const struct image *image, const s
     if (h->kind == HOLD_BROKER)
         return arena_printf(a, "broker %d", h->broker);
     return h->kind == HOLD_ALL_TOPICS ? "all topics"
-           : t                        ? arena_printf(a, "topic %.*s", SLICE_ARG(t->name))
+           : t                        ? arena_printf(a, "topic %.*s", QUOTED(t->name))
                                       : NULL;
 }
 
@@ -118,8 +118,7 @@ static void add_broker(struct planning *x, const struct round_broker *from)
         view_add_status(x->work, &x->view, b, from->status);
     else
         b->silent = true;
-    for (int i = 0; i < from->damaged.n; i++) {
-        const struct listed_replica *d = &from->damaged.v[i];
+    each (d, from->damaged) {
         const struct view_partition *p = find_partition(x, d->topic, d->index);
         struct view_replica *r = p ? (struct view_replica *)view_replica(p, b->id) : NULL;
 
@@ -134,11 +133,11 @@ static void build_view(struct planning *x)
     struct view *v = &x->view;
 
     v->controllers_program = PROGRAM_WEIR;
-    v->partitions = arena_alloc(x->work, (x->in->image->n_partitions + 1) * sizeof(*v->partitions));
+    v->partitions = arena_array(x->work, *v->partitions, x->in->image->n_partitions + 1);
     for (const struct image_topic *t; (t = image_topics_next(&topics));)
         add_topic(x, t);
     view_sort(v);
-    v->brokers = arena_alloc(x->work, (size_t)x->in->brokers.n * sizeof(*v->brokers));
+    v->brokers = arena_array(x->work, *v->brokers, x->in->brokers.n);
     for (int i = 0; i < x->in->brokers.n; i++)
         add_broker(x, &x->in->brokers.v[i]);
 }
@@ -222,8 +221,8 @@ static bool is_target_unwritable(const struct planning *x, const struct own_move
 
     if (!b || !r || b->fenced)
         return false;
-    for (int i = 0; i < b->full_dirs.n; i++)
-        if (slice_eq(b->full_dirs.v[i], r->dir) || b->full_dirs.n == b->n_dirs)
+    each_value (full_dir, b->full_dirs)
+        if (slice_eq(full_dir, r->dir) || b->full_dirs.n == b->n_dirs)
             return true;
     return view_replica_is_offline(&x->view, p, m->to) ||
            !directory_is_online(image_broker(x->in->image, m->to),
@@ -272,7 +271,7 @@ static void review_move(struct planning *x, const struct own_move *m)
     s->bytes_left = count_add(s->bytes_left, shown->bytes - shown->copied);
     if (missed != NOBODY && !s->obstacle)
         s->obstacle = arena_printf(x->result, "the move of %.*s-%d can't end without broker %d: start it%s",
-                                   SLICE_ARG(p->topic), p->id, missed,
+                                   QUOTED(p->topic), p->id, missed,
                                    p->leader == NOBODY ? "" : ", or reassign the partition");
     x->n_copies += is_copying;
     if (p->leader != NOBODY && must_cancel(x, m, p))
@@ -360,8 +359,8 @@ struct round_plan round_plan(struct arena *a, const struct round_input *in)
     arena_init(&work, a->heap, SIZE_MAX);
     x.holds = holds_decode(&work, holds_text(in->image));
     build_view(&x);
-    for (int i = 0; i < in->brokers.n; i++)
-        classify_broker(&x, &in->brokers.v[i]);
+    each (broker, in->brokers)
+        classify_broker(&x, broker);
     const struct own_moves listed = own_moves_decode(&work, own_moves_text(in->image));
     for (int i = 0; i < listed.n; i++)
         if (own_move_is_running(in->image, &listed.v[i]))

@@ -1,5 +1,4 @@
 #include "broker/control/balancer/watch.h"
-#include <sys/param.h>
 
 enum { POLL_SHARE = 20 }; /* polling takes at most 1/20 of a core */
 
@@ -13,7 +12,7 @@ static void forget_shared_outage(struct broker_watch *w, int64_t began_ms, int64
 {
     for (int i = 0; i < w->n; i++)
         if (w->v[i].fenced)
-            w->v[i].fenced_ms += now_ms - MAX(w->v[i].fenced_ms, began_ms);
+            w->v[i].fenced_ms += now_ms - max(w->v[i].fenced_ms, began_ms);
 }
 
 bool watch_set_image(struct broker_watch *w, struct heap *heap, const struct image *image, int64_t now_ms)
@@ -66,5 +65,5 @@ int64_t watch_rest_ms(enum round_urgency urgency, int64_t interval_ms, int64_t p
                        : urgency == ROUND_POLL ? ROUND_POLL_MS + POLL_SHARE * planning_ms
                                                : INT32_MAX; /* a deadline must fit into nanoseconds */
 
-    return ms < interval_ms ? ms : interval_ms;
+    return min(ms, interval_ms);
 }

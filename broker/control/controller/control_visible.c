@@ -53,7 +53,7 @@ bool wait_for_image(struct control_call *call)
     list_add(&c->waiting_for_image, &call->ctl.link);
     publisher_wake_now(c->publisher);
     call->timer = (struct timer){.fire = on_image_timeout};
-    timer_set(c->loop, &call->timer, until < call->deadline ? until : call->deadline);
+    timer_set(c->loop, &call->timer, min(until, call->deadline));
     return true;
 }
 

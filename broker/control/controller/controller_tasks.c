@@ -430,8 +430,8 @@ static void periodic_init(struct controller_tasks *t, struct periodic_task *r, c
     r->tasks = t;
     r->decide = decide;
     r->description = description;
-    r->every_ms = every_ms < INT32_MAX ? every_ms : INT32_MAX; /* its deadline must fit into nanoseconds */
-    r->in = (struct balance){.max = ELECTIONS_MAX};            /* partitions in one election, as in Kafka */
+    r->every_ms = min(every_ms, INT32_MAX);         /* its deadline must fit into nanoseconds */
+    r->in = (struct balance){.max = ELECTIONS_MAX}; /* partitions in one election, as in Kafka */
     r->timer.fire = on_periodic_timer;
     arena_init(&r->arena, t->node->heap, SIZE_MAX);
 }

@@ -6,8 +6,6 @@
 #include "metadata/record_text.h"
 #include <stdio.h>
 
-#define TEXT(s) (int)(s).len, (const char *)(s).p
-
 enum { KEY_MAX = EVENT_TEXT_BYTES };
 enum {
     LINES_SEARCHED = 64
@@ -145,7 +143,7 @@ static void add_partition(const struct telling *t, struct line *l, const struct 
     if (!l)
         return;
     event_add_name(&l->event, event_wants_name(&l->event)
-                                  ? SLICE(arena_printf(a, "%.*s-%d", TEXT(topic->name), index))
+                                  ? SLICE(arena_printf(a, "%.*s-%d", STR(topic->name), index))
                                   : SLICE_NULL);
     event_topics_add(&l->topics, a, event_topic_hash(topic->name));
 }
@@ -225,7 +223,7 @@ static struct line *about_resource(const struct telling *t, struct line *l, bool
 
 static struct line *topic_line(const struct telling *t, const char *verb, struct slice topic)
 {
-    return about_resource(t, find_line(t, EVENT_CHANGE, "%s topic %.*s", verb, TEXT(topic)), true, false,
+    return about_resource(t, find_line(t, EVENT_CHANGE, "%s topic %.*s", verb, STR(topic)), true, false,
                           topic);
 }
 
@@ -278,7 +276,7 @@ static void tell_quota(const struct telling *t, const struct record_quota *q, st
 
     if (l)
         add_value(t, l, q->name,
-                  arena_printf(scratch, "%.*s%s%s", TEXT(q->name),
+                  arena_printf(scratch, "%.*s%s%s", STR(q->name),
                                q->remove ? " is removed" : arena_printf(scratch, "=%.15g", q->value),
                                old ? arena_printf(scratch, " (was %.15g)", old->quota.value) : ""));
 }
@@ -333,17 +331,17 @@ static void tell_change_of_user(const struct telling *t, const struct meta_recor
             tell_acl(t, "removed", &acl->acl, scratch);
         break;
     case RECORD_SCRAM:
-        (void)find_line(t, EVENT_CHANGE, "set the password of user %.*s", TEXT(r->scram.name));
+        (void)find_line(t, EVENT_CHANGE, "set the password of user %.*s", STR(r->scram.name));
         break;
     case RECORD_REMOVE_SCRAM:
-        (void)find_line(t, EVENT_CHANGE, "removed a password of user %.*s", TEXT(r->remove_scram.name));
+        (void)find_line(t, EVENT_CHANGE, "removed a password of user %.*s", STR(r->remove_scram.name));
         break;
     case RECORD_TOKEN:
         if (!image_token(t->before, r->token.token_id))
-            (void)find_line(t, EVENT_CHANGE, "created a delegation token for %.*s", TEXT(r->token.owner));
+            (void)find_line(t, EVENT_CHANGE, "created a delegation token for %.*s", STR(r->token.owner));
         break;
     case RECORD_FEATURE:
-        (void)find_line(t, EVENT_CHANGE, "set the feature %.*s to level %d", TEXT(r->feature.name),
+        (void)find_line(t, EVENT_CHANGE, "set the feature %.*s to level %d", STR(r->feature.name),
                         r->feature.feature_level);
         break;
     case RECORD_UNREGISTER_CONTROLLER:
@@ -424,8 +422,8 @@ void decision_events_on_decided(struct decision_events *all, const struct ctl_re
         *vector_add(&d->arena, &d->lines) = (struct line){
             .event = {.kind = EVENT_CHANGE,
                       .text = "made further changes with the same request; `weir metadata dump` has all"}};
-    for (int i = 0; i < d->lines.n; i++)
-        finish_line(d, &d->lines.v[i], r);
+    each (line, d->lines)
+        finish_line(d, line, r);
     if (d->broker_news && (!d->is_news_minor || d->new_leaders + d->leaderless > 0))
         *vector_insert(&d->arena, &d->lines, 0) =
             (struct line){.event = {.kind = EVENT_NODE,
@@ -441,12 +439,12 @@ void decision_events_on_decided(struct decision_events *all, const struct ctl_re
 
 static void publish(struct decision_events *all, struct told_decision *d, const char *remark)
 {
-    for (int i = 0; i < d->lines.n; i++) {
-        struct event *e = &d->lines.v[i].event;
+    each (line, d->lines) {
+        struct event *e = &line->event;
 
         if (remark)
             e->text = arena_printf(&d->arena, "%s (%s)", e->text, remark);
-        events_add_about(all->node->events, e, &d->lines.v[i].topics);
+        events_add_about(all->node->events, e, &line->topics);
     }
     list_remove(&d->link);
     free_decision(all, d);

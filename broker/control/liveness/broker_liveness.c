@@ -93,9 +93,7 @@ static int early_connections_take(struct broker_liveness *w, int32_t id, int64_t
 {
     int n_open = 0, kept = 0;
 
-    for (int i = 0; i < w->early.n; i++) {
-        const struct early_connections *e = &w->early.v[i];
-
+    each (e, w->early) {
         if (e->id == id && e->epoch == epoch)
             n_open = e->n_open;
         if (e->id != id || e->epoch > epoch)
@@ -108,9 +106,7 @@ static int early_connections_take(struct broker_liveness *w, int32_t id, int64_t
 /* Adds `by`, which is 1 or -1, to the early connections of that broker epoch. */
 static void early_connections_adjust(struct broker_liveness *w, int32_t id, int64_t epoch, int by)
 {
-    for (int i = 0; i < w->early.n; i++) {
-        struct early_connections *e = &w->early.v[i];
-
+    each (e, w->early) {
         if (e->id != id || e->epoch != epoch)
             continue;
         e->n_open += by;
@@ -155,8 +151,8 @@ void broker_liveness_set_image(struct broker_liveness *w, const struct image *im
     int n = 0;
 
     w->image = image;
-    for (int i = 0; i < w->brokers.n; i++)
-        w->brokers.v[i].in_image = false;
+    each (broker, w->brokers)
+        broker->in_image = false;
     while ((b = image_brokers_next(&walk))) {
         struct known_broker *k = broker_find_or_add(w, b->reg.id, b->reg.epoch);
 
@@ -164,9 +160,9 @@ void broker_liveness_set_image(struct broker_liveness *w, const struct image *im
         k->program = program_of_features(b->reg.features, b->reg.n_features);
         k->leaving &= !b->reg.fenced;
     }
-    for (int i = 0; i < w->brokers.n; i++)
-        if (w->brokers.v[i].in_image)
-            w->brokers.v[n++] = w->brokers.v[i];
+    each (broker, w->brokers)
+        if (broker->in_image)
+            w->brokers.v[n++] = *broker;
     w->brokers.n = n;
 }
 
@@ -309,8 +305,8 @@ static int64_t check_broker(struct broker_liveness *w, struct known_broker *b, c
         b->probed_ms = now_ms;
         w->ops.probe(w->ops.arg, in);
     }
-    due = due < j.check_at_ms ? due : j.check_at_ms;
-    return due < regular ? due : regular;
+    due = min(due, j.check_at_ms);
+    return min(due, regular);
 }
 
 int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
@@ -328,7 +324,7 @@ int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
         if (in->reg.fenced || is_self(w, &w->brokers.v[i]))
             continue;
         again = check_broker(w, &w->brokers.v[i], in, now_ms);
-        next = again < next ? again : next;
+        next = min(again, next);
     }
     w->due_ms = next == INT64_MAX ? next : next + w->stalled_ms;
     return w->due_ms;
@@ -341,7 +337,7 @@ int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
 static bool blocks_registration(struct broker_liveness *w, struct known_broker *b, bool connected,
                                 int64_t now_ms)
 {
-    int64_t silent_ms = now_ms - (b->evidence.heard_ms > w->leads_ms ? b->evidence.heard_ms : w->leads_ms);
+    int64_t silent_ms = now_ms - max(b->evidence.heard_ms, w->leads_ms);
 
     if (b->evidence.interval_ms > 0)
         return connected && silent_ms < 2 * (int64_t)b->evidence.interval_ms + LIVENESS_RECONNECT_MS;
@@ -379,8 +375,7 @@ static int64_t lowest_offset(const struct broker_liveness *w)
 {
     int64_t lowest = INT64_MAX;
 
-    for (int i = 0; i < w->brokers.n; i++) {
-        const struct known_broker *b = &w->brokers.v[i];
+    each (b, w->brokers) {
         const struct image_broker *in = image_broker(w->image, b->id);
         int64_t offset = is_self(w, b) ? w->image->offset : b->offset;
 

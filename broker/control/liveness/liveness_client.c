@@ -57,7 +57,7 @@ int64_t full_heartbeat_interval_ms(const struct config *c)
 {
     int64_t ms = config_int(c, C_broker_heartbeat_interval_ms);
 
-    return ms > FULL_HEARTBEAT_MS ? ms : FULL_HEARTBEAT_MS;
+    return max(ms, FULL_HEARTBEAT_MS);
 }
 
 static int32_t fast_heartbeat_interval_ms(const struct config *c)

@@ -1,4 +1,5 @@
 #include "broker/control/liveness/liveness_verdict.h"
+#include "base/words.h"
 
 int64_t liveness_session_ms(const struct liveness_evidence *l, const struct liveness_rules *rules)
 {
@@ -6,7 +7,7 @@ int64_t liveness_session_ms(const struct liveness_evidence *l, const struct live
 
     if (l->interval_ms <= 0 || missed_ms > rules->session_ms)
         return rules->session_ms;
-    return missed_ms > rules->session_min_ms ? missed_ms : rules->session_min_ms;
+    return max(missed_ms, rules->session_min_ms);
 }
 
 struct liveness_result liveness_evaluate(const struct liveness_evidence *l,

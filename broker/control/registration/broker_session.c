@@ -67,7 +67,7 @@ static void on_registered(struct broker_session *s, const struct broker_session_
 
 static bool leave_timed_out(const struct broker_session *s, int64_t now)
 {
-    int64_t heard = s->last_response_ms > s->since_ms ? s->last_response_ms : s->since_ms;
+    int64_t heard = max(s->last_response_ms, s->since_ms);
 
     return now - heard >= SESSION_LEAVE_SILENCE_MS || now - s->since_ms >= SESSION_LEAVE_MAX_MS;
 }

@@ -165,7 +165,7 @@ static void send_failures(struct directory_reports *d)
     struct BrokerHeartbeatRequest *in = proto_new(&BrokerHeartbeatRequest_type, &d->arena, 1);
     int n = list_length_up_to(&d->failures, DIRECTORY_REPORTS_MAX);
 
-    in->offline_log_dirs.v = arena_alloc(&d->arena, (size_t)n * sizeof(struct uuid));
+    in->offline_log_dirs.v = arena_array(&d->arena, struct uuid, n);
     list_each (it, &d->failures)
         if (in->offline_log_dirs.n < n)
             in->offline_log_dirs.v[in->offline_log_dirs.n++] =
@@ -228,7 +228,7 @@ static void send_cordoned(struct directory_reports *d)
     struct BrokerHeartbeatRequest *in = proto_new(&BrokerHeartbeatRequest_type, &d->arena, 1);
 
     in->cordoned_log_dirs.n = d->cordoned.n;
-    in->cordoned_log_dirs.v = arena_alloc(&d->arena, (size_t)(d->cordoned.n + 1) * sizeof(struct uuid));
+    in->cordoned_log_dirs.v = arena_array(&d->arena, struct uuid, d->cordoned.n + 1);
     if (d->cordoned.n > 0)
         memcpy(in->cordoned_log_dirs.v, d->cordoned.v, (size_t)d->cordoned.n * sizeof(struct uuid));
     d->cordoned.n = -1; /* after a lost request, server_report_cordoned() asks for another one */

@@ -196,11 +196,9 @@ bool health_reports_any(const struct health_reports *a)
 static void fill_directories(const struct health_reports *a, struct arena *arena,
                              struct BrokerHeartbeatRequest *out)
 {
-    out->full_log_dirs.v = arena_alloc(arena, (size_t)a->directories.n * sizeof(struct uuid));
-    out->hanging_log_dirs.v = arena_alloc(arena, (size_t)a->directories.n * sizeof(struct uuid));
-    for (int i = 0; i < a->directories.n; i++) {
-        const struct directory_health *d = &a->directories.v[i];
-
+    out->full_log_dirs.v = arena_array(arena, struct uuid, a->directories.n);
+    out->hanging_log_dirs.v = arena_array(arena, struct uuid, a->directories.n);
+    each (d, a->directories) {
         if (d->full)
             out->full_log_dirs.v[out->full_log_dirs.n++] = d->dir;
         if (d->hanging || d->blocked)
@@ -210,7 +208,7 @@ static void fill_directories(const struct health_reports *a, struct arena *arena
 
 static int32_t *copy_leader_ids(const struct health_reports *a, struct arena *arena)
 {
-    int32_t *ids = arena_alloc(arena, (size_t)a->leaders.n * sizeof(*ids));
+    int32_t *ids = arena_array(arena, int32_t, a->leaders.n);
 
     for (int i = 0; i < a->leaders.n; i++)
         ids[i] = a->leaders.v[i].id;
@@ -268,7 +266,7 @@ void health_reports_fill(const struct health_reports *a, struct arena *arena,
 
 struct health_summary health_reports_summary(const struct health_reports *a, struct arena *arena)
 {
-    struct directory_health *dirs = arena_alloc(arena, (size_t)a->directories.n * sizeof(*dirs));
+    struct directory_health *dirs = arena_array(arena, struct directory_health, a->directories.n);
     const char *set_aside = "";
     VECTOR(struct slice) offline = {0};
 

@@ -241,7 +241,7 @@ static void check_controller_features(struct registration *r, const struct image
     if (!f || r->stopped || !r->controller_registration.request || !is_controller_registered(r, image))
         return;
     (void)snprintf(what, sizeof(what), "this controller is too old for the cluster's level %d of %.*s",
-                   f->level, (int)f->name.len, f->name.p);
+                   f->level, STR(f->name));
     r->ops.failed(r->ops.arg, E_UNSUPPORTED_VERSION, what);
 }
 
@@ -276,7 +276,7 @@ static void check_kafka_tiering(struct registration *r, const struct image *imag
     (void)snprintf(what, sizeof(what),
                    "topic %.*s uses Kafka's tiered storage, which weir can't read. Start Kafka here again, "
                    "and run `weir migrate check`",
-                   (int)t->name.len, t->name.p);
+                   STR(t->name));
     r->ops.failed(r->ops.arg, E_INVALID_CONFIG, what);
 }
 

@@ -367,12 +367,9 @@ static void leader_learn(struct metadata_fetch_client *f, int32_t leader, const 
     const int known = source_index(f, leader);
 
     f->leader = leader;
-    for (int i = 0; i < out->node_endpoints.n; i++) {
-        const struct FetchResponse_NodeEndpoint *e = &out->node_endpoints.v[i];
-
+    each (e, out->node_endpoints)
         if (e->node_id == leader && (known < 0 || f->sources[known].has_failed))
             source_set_address(f, leader, e->host, e->port);
-    }
 }
 
 /* Reads the response for the metadata partition. After an error another voter is asked. */

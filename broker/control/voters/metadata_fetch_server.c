@@ -186,7 +186,7 @@ static void start_observer_fetch(struct msg *msg)
     struct observer_fetch *x = container_of(msg, struct observer_fetch, msg);
     struct observers *f = x->observers;
     struct quorum_view v = {.leader = -1, .epoch = -1};
-    int64_t ms = x->wait_ms < OBSERVER_WAIT_MAX_MS ? x->wait_ms : OBSERVER_WAIT_MAX_MS;
+    int64_t ms = min(x->wait_ms, OBSERVER_WAIT_MAX_MS);
     bool changed;
 
     list_init(&x->link);

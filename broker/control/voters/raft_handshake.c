@@ -13,12 +13,9 @@
 
 static bool supports_kraft_version(const struct ApiVersionsResponse *has, int version)
 {
-    for (int i = 0; i < has->supported_features.n; i++) {
-        const struct ApiVersionsResponse_SupportedFeatureKey *f = &has->supported_features.v[i];
-
+    each (f, has->supported_features)
         if (slice_eq(f->name, SLICE(FEATURE_KRAFT)))
             return f->min_version <= version && version <= f->max_version;
-    }
     return false;
 }
 

@@ -202,8 +202,7 @@ void known_controllers_learn(struct raft_transport *l, const struct RaftHelloRes
 {
     bool changed = false;
 
-    for (int i = 0; i < out->controllers.n; i++) {
-        const struct RaftHelloResponse_Controller *c = &out->controllers.v[i];
+    each (c, out->controllers) {
         struct transport_peer *p = transport_peer_find(l, c->node_id);
         bool itself = c->node_id == out->node_id;
 

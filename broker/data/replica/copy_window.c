@@ -48,9 +48,9 @@ static int64_t window_bytes(const struct serving_loop *keeper)
 static int64_t turn_bytes(const struct copy_ticket *t, int64_t share)
 {
     const int64_t most = t->keeper->node->serving->n > 1 ? share / TURNS_PER_SHARE : share;
-    const int64_t bytes = t->wanted < most ? t->wanted : most;
+    const int64_t bytes = min(t->wanted, most);
 
-    return bytes > TURN_BYTES_MIN ? bytes : TURN_BYTES_MIN;
+    return max(bytes, TURN_BYTES_MIN);
 }
 
 static void grant_turns_of(struct copy_window *w, struct source_turns *s, int64_t window)

@@ -1,7 +1,6 @@
 #include "broker/data/replica/export.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "bucket/format/pack.h"
-#include <sys/param.h>
 
 static void take_step(struct record_reader *reader);
 
@@ -51,8 +50,8 @@ static void take_batches(struct batch_export *e, struct slice rest)
     }
     if (e->pack && taken.len > 0)
         pack_add_batches(e->pack, taken);
-    if (e->each && taken.len > 0)
-        e->each(e, taken);
+    if (e->visit && taken.len > 0)
+        e->visit(e, taken);
 }
 
 static enum err read_stretch(struct read_job *job)
@@ -93,7 +92,7 @@ static enum err limit_to_trusted(struct batch_export *e, const struct partition 
         return refuse(e, E_OFFSET_OUT_OF_RANGE, "its leader no longer has the records");
     if (!e->has_own_checksum && (!log_is_verified(p->log) || records_may_be_lost(p, e->offset, true)))
         return refuse(e, E_OFFSET_NOT_AVAILABLE, "its log isn't verified yet");
-    *end = MIN(*end, e->has_own_checksum ? log_end(p->log) : p->rep.hw);
+    *end = min(*end, e->has_own_checksum ? log_end(p->log) : p->rep.hw);
     return *end > e->offset ? E_OK : refuse(e, E_OFFSET_NOT_AVAILABLE, "its records aren't committed yet");
 }
 
@@ -128,7 +127,7 @@ static enum err locate_damage(struct batch_export *e, const struct partition *p)
                                       .checks_header = true,
                                       .needs_whole_segment = p->rep.n > 0};
     const enum err err =
-        records_find(&e->reader, p, MAX(e->survey.of.before.end, log_start(p->log)), &limits);
+        records_find(&e->reader, p, max(e->survey.of.before.end, log_start(p->log)), &limits);
 
     if (!err && log_damage(p->log)->n == 0 && e->survey.of.before.end < log_start(p->log))
         e->why = "its first segment is damaged among deleted records, so the rest can't be checked; delete "
@@ -146,7 +145,7 @@ static enum err start_read(struct batch_export *e, const struct partition *p)
                                       .max_bytes = e->aborted ? INT32_MAX : 0,
                                       .min_one = true,
                                       .aborted = e->aborted};
-    const enum err err = records_find(&e->reader, p, MAX(s->before.end, e->offset), &limits);
+    const enum err err = records_find(&e->reader, p, max(s->before.end, e->offset), &limits);
 
     if (err)
         return err;
@@ -154,7 +153,7 @@ static enum err start_read(struct batch_export *e, const struct partition *p)
     if (e->has_differed)
         return E_OK;
     range->at = e->survey.seen.size;
-    range->len = (size_t)(stretch_is_short(s) ? left : MIN(left, STRETCH_BYTES));
+    range->len = (size_t)(stretch_is_short(s) ? left : min(left, STRETCH_BYTES));
     e->job = (struct read_job){.canceled = &e->reader.is_canceled, .read = read_stretch};
     read_job_start(&e->job, e->owner->loop, range, on_stretch_read);
     log_range_drop(range);
@@ -184,7 +183,7 @@ static enum err read_next(struct batch_export *e)
     damaged = ranges_next(log_damage(p->log), e->offset).first;
     if (damaged <= e->offset)
         return E_CORRUPT_MESSAGE;
-    e->step_end = MIN(e->step_end, damaged);
+    e->step_end = min(e->step_end, damaged);
     if ((err = choose_stretch(e, p->log)) != E_EOF)
         return err ? err : e->has_differed ? locate_damage(e, p) : start_read(e, p);
     e->offset = e->step_end;

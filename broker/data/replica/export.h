@@ -45,7 +45,7 @@ struct batch_export {
      * only checked. */
     struct pack_writer *pack;
     /* Called in the thread pool with the batches that each read of the log has exported. May be NULL. */
-    void (*each)(struct batch_export *e, struct slice batches);
+    void (*visit)(struct batch_export *e, struct slice batches);
     /* Called when the export has ended, and never inside export_start(). */
     void (*done)(struct batch_export *e);
 

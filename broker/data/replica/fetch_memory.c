@@ -25,7 +25,7 @@ int32_t fetch_pool_limit(const struct fetch_pool *pool, int64_t bytes)
 {
     const int64_t portion = (int64_t)pool->max / (PORTIONS + pool->n_waiting);
 
-    return (int32_t)(bytes < portion ? bytes : portion);
+    return (int32_t)min(bytes, portion);
 }
 
 static bool is_oversized(const struct fetch_buffer *b)

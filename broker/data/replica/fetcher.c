@@ -509,13 +509,11 @@ static void add_changed_partitions(struct fetch_stream *s, struct FetchRequest *
 
 static void add_forgotten_partitions(struct fetch_stream *s, struct FetchRequest *in)
 {
-    int32_t *slot = arena_alloc(&s->arena, (size_t)s->forgotten.n * sizeof(*slot));
+    int32_t *slot = arena_array(&s->arena, int32_t, s->forgotten.n);
     struct FetchRequest_ForgottenTopic *t = NULL;
 
     in->forgotten_topics_data.v = proto_new(&FetchRequest_ForgottenTopic_type, &s->arena, s->forgotten.n);
-    for (int i = 0; i < s->forgotten.n; i++) {
-        const struct partition_id *id = &s->forgotten.v[i];
-
+    each (id, s->forgotten) {
         if (!t || !uuid_eq(t->topic_id, id->topic_id)) {
             t = &in->forgotten_topics_data.v[in->forgotten_topics_data.n++];
             t->topic_id = id->topic_id;
@@ -532,7 +530,7 @@ static int32_t response_bytes_max(const struct fetch_stream *s)
     int64_t max = config_int(s->ps->owner->config, C_replica_fetch_response_max_bytes);
     int64_t part = is_throttled(s) ? follower_rate(s).bytes / THROTTLE_PARTS : max;
 
-    return fetch_pool_limit(s->buffer.pool, part < max ? part : max);
+    return fetch_pool_limit(s->buffer.pool, min(part, max));
 }
 
 /* A request that has a turn doesn't wait for records at the leader, because other streams wait for that turn. */
@@ -649,7 +647,7 @@ static bool wait_if_throttled(struct fetch_stream *s)
         ns = THROTTLE_POLL_MS * NS_PER_MS;
     s->was_withheld = false;
     if (ns > 0)
-        stream_wait(s, ns < THROTTLE_POLL_MS * NS_PER_MS ? ns : THROTTLE_POLL_MS * NS_PER_MS);
+        stream_wait(s, min(ns, THROTTLE_POLL_MS * NS_PER_MS));
     return ns > 0;
 }
 
@@ -725,7 +723,7 @@ static bool check_leader(struct fetchers *f, struct leader *l, int64_t late_ms)
         of_stream[kind] = take_progress(&l->streams[kind]);
         if (fetch_buffer_must_give_way(&l->streams[kind].buffer, of_stream[kind] == FETCH_WAITING))
             channel_cancel(f->channels[kind], l->id);
-        progress = of_stream[kind] > progress ? of_stream[kind] : progress;
+        progress = max(of_stream[kind], progress);
     }
     if (leader_watch_check(&l->watch, progress, late_ms, f->probes))
         for (int kind = 0; kind < STREAM_KINDS; kind++)

@@ -44,7 +44,7 @@ void followed_epoch_load(struct partitions *ps, struct partition *p)
     if (proven > epochs_latest(entry)) {
         COVER(manifest_proves_a_later_epoch);
         (void)epochs_truncate_end(entry, 0);
-        follow_make_entry(log_claim(p->log), proven, end < p->rep.hw ? end : p->rep.hw, entry);
+        follow_make_entry(log_claim(p->log), proven, min(end, p->rep.hw), entry);
     }
 }
 
@@ -118,8 +118,7 @@ void followed_epoch_store(struct partitions *ps, struct partition *p, struct msg
 
     ASSERT(partition_agrees_with_leader(p));
     *e = (struct entry_write){.write = {.id = p->id, .epochs.heap = ps->heap}, .ps = ps, .call = call};
-    follow_make_entry(log_claim(p->log), p->rep.leader_epoch, synced < p->rep.hw ? synced : p->rep.hw,
-                      &e->write.epochs);
+    follow_make_entry(log_claim(p->log), p->rep.leader_epoch, min(synced, p->rep.hw), &e->write.epochs);
     p->followed.is_storing = true;
     store_write_epochs(ps->store, &e->write, on_entry_written);
 }

@@ -27,7 +27,7 @@ static int64_t probe_offset(const struct partition *p)
 
     if (first < 0 || p->follower.probed_below >= log_recovered_tail(p->log).end)
         return -1;
-    return first > p->follower.probed_below ? first : p->follower.probed_below;
+    return max(first, p->follower.probed_below);
 }
 
 /* After the probe, that is the log's end, unless an empty log was restarted at a batch that begins before the leader's start. */
@@ -171,7 +171,7 @@ static int64_t find_gaps_end(const struct log *log, struct slice batches, int64_
     for (int64_t end = log_end(log); end < limit && !batch_next(&batches, &v); end = v.last_offset + 1)
         if (batch_shows_gap(&v, end))
             gaps_end = v.last_offset + 1;
-    return gaps_end < limit ? gaps_end : limit;
+    return min(gaps_end, limit);
 }
 
 /* Rules 2 and 3 of log/clean/purges.h, before the append of `batches`. Without the leader's purge offset, any gap may be a purge.
@@ -255,7 +255,7 @@ static enum err follow_leader_offsets(struct partitions *ps, struct partition *p
 static void free_space_for_truncation(struct partitions *ps, struct partition *p,
                                       const struct follower_work *work)
 {
-    const int64_t start = work->start < work->step.offset ? work->start : work->step.offset;
+    const int64_t start = min(work->start, work->step.offset);
 
     if (work->err == E_FULL && work->step.action == FOLLOW_TRUNCATE)
         (void)!follow_offsets(ps, p, start, start);
@@ -346,7 +346,7 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     if (answer.verdict == FOLLOW_MATCHES) {
         p->follower.leader_hw = in->high_watermark;
         p->follower.copied_below = in->copied_below >= 0 ? in->copied_below : INT64_MAX;
-        p->follower.leader_start = answer.start < offset ? answer.start : offset;
+        p->follower.leader_start = min(answer.start, offset);
     }
     if (step.action == FOLLOW_TRUNCATE || step.action == FOLLOW_RESTART) {
         *work = plan_truncation(ps, p, &answer, step);

@@ -43,7 +43,7 @@ int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_p
     partition_record(topic, ip, &record);
     for (const int32_t *id = r->replicas.v; id < r->replicas.v + r->replicas.n; id++)
         counted += !ids_has(r->adding, *id) || *id == r->leader || is_witness_of(r, *id);
-    return setting < counted ? setting : counted;
+    return min(setting, counted);
 }
 
 void move_note_leader_end(struct partition *p, int64_t end)

@@ -269,7 +269,7 @@ static enum err truncate_log(struct exclusive_job *job, struct log *log)
     const bool restarts = t->step.action == FOLLOW_RESTART;
     /* Retention may have moved the start meanwhile. */
     const int64_t from = restarts || t->step.offset < log_start(log) ? log_start(log) : t->step.offset;
-    const int64_t unsaved = from > t->step.saved_end ? from : t->step.saved_end;
+    const int64_t unsaved = max(from, t->step.saved_end);
     enum err err = E_OK;
 
     if (t->step.sets_aside)
@@ -442,7 +442,7 @@ static int64_t explained_start(const struct partition *p)
         return start;
     if (partition_tier(p) && start <= partition_tier(p)->end)
         return start;
-    return p->deleted_below < start ? p->deleted_below : start;
+    return min(p->deleted_below, start);
 }
 
 int64_t partition_confirmed_start(const struct partition *p)

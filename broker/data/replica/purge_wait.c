@@ -8,7 +8,6 @@
 #include "broker/data/replica/log_mark.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "config/settings.h"
-#include <sys/param.h>
 
 /* A restore point has no records of __transaction_state. */
 static bool is_backed_up(const struct partition *p)
@@ -25,7 +24,7 @@ static bool is_backed_up(const struct partition *p)
 
 void partition_note_backup(struct partition *p, int64_t end)
 {
-    p->purge_wait.backup_end = MAX(end, 0);
+    p->purge_wait.backup_end = max(end, 0);
 }
 
 struct slowest_copy partition_slowest_copy(const struct partition *p)
@@ -51,5 +50,5 @@ int64_t partition_copied_below(const struct partition *p)
         return 0;
 
     const int64_t own = log_synced(p->log), others = partition_slowest_copy(p).end;
-    return MIN(own, others);
+    return min(own, others);
 }

@@ -48,7 +48,7 @@ enum err partition_delete_records(struct partition *p, int64_t offset)
 int partition_retention_used(const struct partition *p, int64_t offset, int64_t age_ms, int64_t now_ms)
 {
     const struct log_config *c = log_settings(p->log);
-    const int64_t start = partition_start(p), end = partition_end(p), from = offset > start ? offset : start;
+    const int64_t start = partition_start(p), end = partition_end(p), from = max(offset, start);
 
     if (!c->tiered)
         return log_retention_used(p->log, offset, now_ms);
@@ -210,13 +210,13 @@ enum err records_copy(struct record_reader *r, const struct partition *p, struct
     return err;
 }
 
-enum err records_walk(struct record_reader *r, const struct partition *p, log_header_fn each, void *arg)
+enum err records_walk(struct record_reader *r, const struct partition *p, log_header_fn visit, void *arg)
 {
     struct log_range cold = {0};
     enum err err;
 
     ASSERT(r->range.file);
-    err = r->source->walk(p, &r->range, each, arg, &cold);
+    err = r->source->walk(p, &r->range, visit, arg, &cold);
     log_range_drop(&r->range);
     return await_if_needed(r, p, err, &cold);
 }

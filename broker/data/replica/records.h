@@ -81,7 +81,7 @@ enum err records_find(struct record_reader *r, const struct partition *p, int64_
 /* Replaces the content of `to` by the whole batches in r->range. Checks only the CRC of the first batch, so
  * that the call is short. */
 enum err records_copy(struct record_reader *r, const struct partition *p, struct bytes *to);
-enum err records_walk(struct record_reader *r, const struct partition *p, log_header_fn each, void *arg);
+enum err records_walk(struct record_reader *r, const struct partition *p, log_header_fn visit, void *arg);
 
 /* Processes the batches of r->range in the thread pool. The pool shortens the range to the intact batches at
  * its beginning, and passes these to `process`. Then `done` runs, and r->range is still set. After a failure

@@ -14,7 +14,7 @@ void replication_init(struct replication *r, int32_t self, int64_t end, int64_t 
                               .partition_epoch = -1,
                               .led_epoch = -1,
                               .end = end,
-                              .hw = hw < end ? hw : end,
+                              .hw = min(hw, end),
                               .min_isr = 1,
                               .lag_max_ms = lag_max_ms};
 }
@@ -59,7 +59,7 @@ int64_t replication_unacknowledged_offset(const struct replication *r, int64_t o
 {
     const int64_t harmless = r->hw < r->epoch_start ? r->hw : r->epoch_start - 1;
 
-    return offset < harmless ? offset : harmless;
+    return min(offset, harmless);
 }
 
 /* The follower must not have restarted since it fetched: it may have lost records. */
@@ -132,7 +132,7 @@ bool replication_is_drained(const struct replication *r, int64_t log_end)
 /* Returns true if the high watermark rose. */
 static bool hw_advance(struct replication *r, int64_t now_ms)
 {
-    const int64_t tiered = r->tiered_end < r->end ? r->tiered_end : r->end;
+    const int64_t tiered = min(r->tiered_end, r->end);
     int64_t to = replication_enough(r) && !r->owes_epoch ? r->end : r->hw;
 
     if (r->role != ROLE_LEADER)
@@ -140,7 +140,7 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
     for (int i = 0; i < r->n; i++)
         if (r->followers[i].end < to && hw_waits_for(r, &r->followers[i], now_ms))
             to = r->followers[i].end;
-    to = to > tiered ? to : tiered;
+    to = max(to, tiered);
     if (to <= r->hw)
         return false;
     r->hw = to;
@@ -192,7 +192,7 @@ static void update_follower(const struct replication *r, struct replica *f, cons
 static void update_followers(struct replication *r, struct heap *h, const struct replication_state *s,
                              bool new_epoch, int64_t now_ms)
 {
-    struct replica *v = heap_alloc(h, (size_t)(s->n + 1) * sizeof(*v));
+    struct replica *v = heap_array(h, struct replica, s->n + 1);
 
     for (int i = 0; i < s->n; i++) {
         const struct replica *now = &s->replicas[i];
@@ -250,7 +250,7 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     r->leader = s->leader;
     r->leader_epoch = s->leader_epoch;
     r->partition_epoch = s->partition_epoch;
-    r->min_isr = s->min_isr < s->n + 1 ? s->min_isr : s->n + 1;
+    r->min_isr = min(s->min_isr, s->n + 1);
     (void)hw_advance(r, now_ms);
     return changed;
 }
@@ -293,7 +293,7 @@ bool replication_on_follower_fetch(struct replication *r, struct replica *f, int
 /* Returns true if the high watermark rose. */
 bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw)
 {
-    int64_t to = leader_hw < r->end ? leader_hw : r->end;
+    int64_t to = min(leader_hw, r->end);
 
     ASSERT(r->role != ROLE_LEADER);
     if (to <= r->hw)

@@ -11,7 +11,7 @@ enum {
     WAITS_MAX = 64        /* partitions that the pool prepares for one shard at a time */
 };
 
-struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, struct scatter_item *),
+struct scatter *scatter_new(struct request *r, void (*visit)(struct shard *, struct scatter_item *),
                             void (*pass)(struct shard *), void (*done)(struct scatter *))
 {
     struct scatter *s = arena_alloc(&r->arena, sizeof(*s));
@@ -19,7 +19,7 @@ struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, stru
     s->request = r;
     s->sender =
         r->conn ? (const void *)r->conn : r; /* a request without a connection isn't ordered with others */
-    s->each = each;
+    s->visit = visit;
     s->pass = pass;
     s->done = done;
     return s;
@@ -49,8 +49,7 @@ struct shard *scatter_shard(struct scatter *s, struct serving_loop *owner)
     if (s->shards->owner == owner)
         return s->shards;
     if (!s->by_loop) {
-        s->by_loop =
-            arena_alloc(&s->request->arena, (size_t)owner->node->serving->n * sizeof(struct shard *));
+        s->by_loop = arena_array(&s->request->arena, struct shard *, owner->node->serving->n);
         s->by_loop[s->shards->owner->index] = s->shards;
     }
     if (!s->by_loop[owner->index])
@@ -284,10 +283,10 @@ static void process_shard_items(struct msg *call)
     struct shard *shard = container_of(call, struct shard, call), *behind;
     const struct scatter *s = shard->scatter;
     int64_t until =
-        s->each && shard->current && shard->current->next ? loop_spent(shard->owner->loop) + STEP_NS : 0;
+        s->visit && shard->current && shard->current->next ? loop_spent(shard->owner->loop) + STEP_NS : 0;
     struct scatter_item *item;
 
-    while (s->each && (item = shard->current)) {
+    while (s->visit && (item = shard->current)) {
         if (!list_empty(&shard->link) && await_again(shard, item))
             return;
         if (s->may_hold_appends && must_hold_append(shard)) {
@@ -302,7 +301,7 @@ static void process_shard_items(struct msg *call)
         if (allowance_exceeded(shard->arena.allowance))
             item->err = E_NOMEM;
         else
-            s->each(shard, item);
+            s->visit(shard, item);
         if (shard->current && loop_spent(shard->owner->loop) > until) {
             await_next_step(shard);
             return;

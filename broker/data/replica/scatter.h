@@ -9,15 +9,15 @@
  *     the request's loop:  scatter_add() for each partition ─► scatter_send()                   done()
  *                                                                 │                               ▲
  *     each owner:          load the partitions ◄──────────────────┘                               │
- *                            └─► each(item) for all items ─► pass(shard) ─► shard_return() ───────┘
+ *                            └─► visit(item) for all items ─► pass(shard) ─► shard_return() ───────┘
  *
- * Loop:   call scatter_*() on the request's loop. each(), pass() and shard_return() run on the shard's owner.
+ * Loop:   call scatter_*() on the request's loop. visit(), pass() and shard_return() run on the shard's owner.
  * Steps:  a shard first waits until the thread pool has prepared all its partitions (partition_prepare()). A
  *         shard with many items is processed in several callbacks, so that its loop serves other work in
  *         between.
  * Memory: from the request's arena, or on an owner from the shard's arena. Only the loops that take part have
  *         a shard. Items are embedded in the handler's own structs, and must stay valid until done().
- * Limit:  once the request has exceeded its memory limit, the remaining items get E_NOMEM instead of each().
+ * Limit:  once the request has exceeded its memory limit, the remaining items get E_NOMEM instead of visit().
  *         The request then fails without done(), unless `must_finish` is set.
  * Order:  two scatters of one connection reach a partition in the order of their scatter_send(). The items of
  *         a shard keep the order in which they were added. done() runs once for each scatter_send(), and
@@ -52,10 +52,10 @@ struct shard {
     /* Memory for use on the shard's loop, which lasts as long as the request. */
     struct arena arena;
     int holds;                       /* shard_hold() calls that shard_release() hasn't matched yet */
-    struct scatter_item *current;    /* the next partition for which the callback each() will run */
+    struct scatter_item *current;    /* the next partition for which the callback visit() will run */
     struct scatter_item *unprepared; /* the next item whose partition must be prepared */
     const struct scatter_item *awaited_again;
-    int n_waits;      /* how many waits, such as loads of logs, must end before each() may run */
+    int n_waits;      /* how many waits, such as loads of logs, must end before visit() may run */
     struct list link; /* in serving_loop.long_shards */
     int n_items;
     int n_appended;             /* partitions appended to since this shard last waited for file descriptors */
@@ -67,8 +67,8 @@ struct scatter {
     struct request *request;
     const void *sender; /* the request's connection; only compared, never used */
     /* Called for each partition, on the loop that owns the partition. May be NULL. */
-    void (*each)(struct shard *shard, struct scatter_item *item);
-    /* Called once on each event loop that takes part, after each() has run for all the request's partitions
+    void (*visit)(struct shard *shard, struct scatter_item *item);
+    /* Called once on each event loop that takes part, after visit() has run for all the request's partitions
      * on that loop. The callback must lead to exactly one shard_return(), at once or later. */
     void (*pass)(struct shard *shard);
     void (*done)(struct scatter *s);
@@ -96,7 +96,7 @@ struct scatter {
     void *state;      /* for the handler's own use */
 };
 
-struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, struct scatter_item *),
+struct scatter *scatter_new(struct request *r, void (*visit)(struct shard *, struct scatter_item *),
                             void (*pass)(struct shard *), void (*done)(struct scatter *));
 /* Sets the item's topic id, and the serving loop that owns the item's partition. item->id.index must be set
  * already. */

@@ -1,6 +1,6 @@
 #include "broker/data/replica/traffic_meter.h"
+#include "base/words.h"
 #include <string.h>
-#include <sys/param.h>
 
 /* A burst just after the start is spread over at least this part of the window: ten minutes of a day. */
 enum { SHORTEST_FRACTION = 144 };
@@ -37,10 +37,10 @@ struct traffic traffic_meter_read(const struct traffic_meter *m, int64_t now_ms)
     const bool is_full = m->n > TRAFFIC_STEPS;
     const int64_t bytes = (is_full ? newest->received : m->received) - oldest->received;
     const int64_t ms = is_full ? m->window_ms : now_ms - m->began_ms;
-    const double seconds = (double)MAX(ms, m->window_ms / SHORTEST_FRACTION) / 1000;
+    const double seconds = (double)max(ms, m->window_ms / SHORTEST_FRACTION) / 1000;
 
     return (struct traffic){
         .bytes_per_s = (int64_t)((double)bytes / seconds),
         .growth = m->n > 1 ? (newest->size - oldest->size) * TRAFFIC_STEPS / (m->n - 1) : 0,
-        .measured = (int32_t)(1000 * MIN(now_ms - m->began_ms, 2 * m->window_ms) / m->window_ms)};
+        .measured = (int32_t)(1000 * min(now_ms - m->began_ms, 2 * m->window_ms) / m->window_ms)};
 }

@@ -32,7 +32,7 @@ static void waits_expire(struct timer *t)
         if (w->lease_for && !partition_may_acknowledge_alone(w->lease_for))
             w->deadline = now + LEASE_CHECK_MS * NS_PER_MS;
         if (w->deadline > now) {
-            next = w->deadline < next ? w->deadline : next;
+            next = min(w->deadline, next);
             continue;
         }
         list_remove(it);

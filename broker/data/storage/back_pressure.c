@@ -1,5 +1,6 @@
 #include "broker/data/storage/back_pressure.h"
 #include "base/time.h"
+#include "base/words.h"
 
 enum {
     SPEED_WINDOW_MS = 3000,
@@ -14,12 +15,12 @@ enum {
 
 static int64_t larger(int64_t a, int64_t b)
 {
-    return a > b ? a : b;
+    return max(a, b);
 }
 
 static int64_t smaller(int64_t a, int64_t b)
 {
-    return a < b ? a : b;
+    return min(a, b);
 }
 
 /* A disk counts as fast at first, but earns a large backlog only by what it writes. */

@@ -106,7 +106,7 @@ static void schedule_next(struct dir_checkpoint *d)
     timer_stop(&d->timer);
     d->running = d->started != NULL;
     if (d->is_started && !d->due)
-        d->due = loop_now(first->loop) + (starts_ms < ms ? starts_ms : ms) * NS_PER_MS;
+        d->due = loop_now(first->loop) + min(starts_ms, ms) * NS_PER_MS;
     if (d->started)
         pool_call(first->loop, d->queue, &d->sync.pool, mark_recovered, on_marked_recovered);
     else if (d->stopped)
@@ -350,7 +350,7 @@ struct checkpointer *checkpointer_new(struct node *node, struct log_dirs *dirs)
     c->node = node;
     c->first = node->serving->v[0];
     c->dirs = dirs;
-    c->v = heap_alloc(node->heap, (size_t)(dirs->n + 1) * sizeof(*c->v));
+    c->v = heap_array(node->heap, *c->v, dirs->n + 1);
     for (int i = 0; i < dirs->n; i++)
         add_directory(c, i, dirs->dirs[i].path, &c->first->store->dirs[i].queues[DIR_BACKGROUND]);
     pool_queue_init(&c->metadata_queue, node->pool, 1);

@@ -144,8 +144,8 @@ static int turns_max(const struct serving_loop *first)
     int64_t n = config_int(first->config, C_log_cleaner_threads);
     int64_t affordable = io_memory_max(first->node->io) / MEMORY_PER_TURN;
 
-    n = n < affordable ? n : affordable;
-    n = n < first->node->serving->n ? n : first->node->serving->n;
+    n = min(n, affordable);
+    n = min(n, first->node->serving->n);
     return n > 1 ? (int)n : 1;
 }
 
@@ -243,7 +243,7 @@ static int64_t step_bytes(const struct cleaner *c)
 {
     int64_t bytes = config_int(c->store->owner->config, C_log_cleaner_io_buffer_size) / c->turns_max / 2;
 
-    return bytes < CLEAN_STEP_BYTES ? bytes : CLEAN_STEP_BYTES;
+    return min(bytes, CLEAN_STEP_BYTES);
 }
 
 /* As in Kafka, a map has at most 2 GB. A smaller one only needs more passes. */
@@ -251,7 +251,7 @@ static uint64_t offset_map_bytes(const struct cleaner *c)
 {
     int64_t all = config_int(c->store->owner->config, C_log_cleaner_dedupe_buffer_size);
     int64_t most = io_memory_max(c->store->io) / MAPS_SHARE;
-    int64_t bytes = (all < most ? all : most) / c->turns_max;
+    int64_t bytes = min(all, most) / c->turns_max;
 
     return bytes < 0 ? 0 : bytes < INT32_MAX ? (uint64_t)bytes : INT32_MAX;
 }

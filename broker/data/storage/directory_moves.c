@@ -416,7 +416,7 @@ static void copy_next_piece(struct directory_move *m)
     struct store *st = m->store;
     /* A throttled move copies small pieces, so that the load on the disks is even. */
     int64_t bytes = m->reserved ? MOVE_BYTES : move_rate(st).bytes / 4;
-    const enum err err = find_piece(m, bytes < MOVE_BYTES ? bytes : MOVE_BYTES);
+    const enum err err = find_piece(m, min(bytes, MOVE_BYTES));
 
     m->reserved_pieces++;
     if (err && err != E_COLD) {
@@ -524,7 +524,7 @@ static bool start_realigning(struct directory_move *m)
     m->caught_up = false;
     m->offset = m->starts_over ? log_start(log) : step.offset;
     m->past = m->starts_over ? past_transfer_new(log) : NULL;
-    m->checked = m->checked < m->offset ? m->checked : m->offset;
+    m->checked = min(m->checked, m->offset);
     release_source(m);
     run_job(m, realign_copy, end_step);
     return true;
@@ -602,7 +602,7 @@ static void pause_target(struct target *t, int64_t ns)
     struct loop *loop = t->all->store->owner->loop;
 
     t->pausing = true;
-    timer_set(loop, &t->timer, loop_now(loop) + (ns < RETRY_NS ? ns : RETRY_NS));
+    timer_set(loop, &t->timer, loop_now(loop) + min(ns, RETRY_NS));
 }
 
 /* A move that has reserved its replica keeps the turn, and isn't throttled. */

@@ -119,8 +119,8 @@ static void continue_or_rest(struct dir_flush *d)
 {
     struct flusher *f = d->flusher;
 
-    for (int i = 0; i < d->file_waits.n; i++)
-        loop_return(d->file_waits.v[i]);
+    each_value (file_wait, d->file_waits)
+        loop_return(file_wait);
     vector_drop(f->store->heap, &d->file_waits);
     if (!list_empty(&d->due)) {
         loop_post(f->loop, &d->sync.pool.call, begin_sync);
@@ -199,8 +199,7 @@ void flush_schedule(struct open_log *o)
         list_add(&f->timed, &o->flush.timed);
     if (due_ms < f->timer_due_ms) {
         f->timer_due_ms = due_ms;
-        timer_set(f->loop, &f->timer,
-                  loop_now(f->loop) + (in_ms < WAIT_MAX_MS ? in_ms : WAIT_MAX_MS) * NS_PER_MS);
+        timer_set(f->loop, &f->timer, loop_now(f->loop) + min(in_ms, WAIT_MAX_MS) * NS_PER_MS);
     }
 }
 
@@ -243,7 +242,7 @@ struct flusher *flusher_new(struct store *st)
 
     f->store = st;
     f->loop = st->owner->loop;
-    f->dirs = heap_alloc(st->heap, (size_t)st->n_dirs * sizeof(*f->dirs));
+    f->dirs = heap_array(st->heap, *f->dirs, st->n_dirs);
     for (int i = 0; i < st->n_dirs; i++) {
         f->dirs[i].flusher = f;
         f->dirs[i].sync.log_synced = on_log_synced;

@@ -82,9 +82,7 @@ static void end_sync(struct write_job *job)
     histogram_add(job->how == LOG_SYNC_DATA ? &dir->syncs.flushes : &dir->syncs.checkpoints, job->sync_ns);
     if (err)
         TRACE(dir->store->io, sync_failed, job->to_sync.n);
-    for (int i = 0; i < job->to_sync.n; i++) {
-        struct open_log *o = job->to_sync.v[i];
-
+    each_value (o, job->to_sync) {
         ASSERT(open_log_dir(o) == dir); /* a move would have needed a reservation */
         if (job->log_synced)
             job->log_synced(o, open_log_own_error(o, err));

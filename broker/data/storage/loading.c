@@ -194,8 +194,8 @@ static void count_loads(struct store *st, int more)
     ASSERT(st->n_loading + more >= 0);
     if (atomic_fetch_add(&st->n_loading, more) + more > 0)
         return;
-    for (int i = 0; i < st->await_loads.n; i++)
-        loop_return(st->await_loads.v[i]);
+    each_value (await_load, st->await_loads)
+        loop_return(await_load);
     vector_drop(st->heap, &st->await_loads);
 }
 
@@ -221,8 +221,7 @@ static bool end_opening(struct store *st, struct open_log *o, enum err err)
         err = E_KAFKA_STORAGE_ERROR;
     o->load_failed = err != E_OK;
     if (err) {
-        TRACE(st->io, partition_not_loaded, (int)s->topic.len, (const char *)s->topic.p, s->index,
-              err_text(err));
+        TRACE(st->io, partition_not_loaded, STR(s->topic), s->index, err_text(err));
         return true;
     }
     log_configure(o->log, settings_read(st, o));

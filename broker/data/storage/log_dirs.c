@@ -162,7 +162,7 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
     enum err err = E_OK;
 
     *all = (struct log_dirs){.io = io, .heap = io_heap(io), .n = dirs.n};
-    all->dirs = heap_alloc(all->heap, (size_t)dirs.n * sizeof(*all->dirs));
+    all->dirs = heap_array(all->heap, *all->dirs, dirs.n);
     for (int i = 0; i < all->n && !err; i++) {
         all->dirs[i].path = dirs.v[i];
         err = dir_open(all, &all->dirs[i]);
@@ -224,7 +224,7 @@ enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config
 
     *all = (struct log_dirs){.io = io, .heap = io_heap(io)};
     arena_init(&a, all->heap, SIZE_MAX);
-    all->dirs = arena_alloc(&a, (size_t)(dirs.n + 1) * sizeof(*all->dirs));
+    all->dirs = arena_array(&a, *all->dirs, dirs.n + 1);
     err = check_dir(all, metadata, node_id, formats, &a);
     for (int i = 0; i < dirs.n && !err; i++)
         if (strcmp(dirs.v[i], metadata) != 0)

@@ -1,5 +1,4 @@
 #include "broker/data/storage/store_internal.h"
-#include <sys/param.h>
 
 enum {
     STEP_NS = 5 * NS_PER_MS,
@@ -22,7 +21,7 @@ static void set_timer_in(const struct maintenance *m, struct timer *t, int64_t m
 {
     const int64_t most = INT64_MAX / NS_PER_MS / 2;
 
-    timer_set(m->loop, t, loop_now(m->loop) + (ms < most ? ms : most) * NS_PER_MS);
+    timer_set(m->loop, t, loop_now(m->loop) + min(ms, most) * NS_PER_MS);
 }
 
 static void close_idle_files(struct timer *t)
@@ -97,7 +96,7 @@ struct maintenance *maintenance_new(struct store *st)
 void maintenance_start(struct maintenance *m)
 {
     set_timer_in(m, &m->next_check,
-                 MIN(FIRST_CHECK_MS, config_int(m->store->owner->config, C_log_retention_check_interval_ms)));
+                 min(FIRST_CHECK_MS, config_int(m->store->owner->config, C_log_retention_check_interval_ms)));
 }
 
 void maintenance_stop(struct maintenance *m, struct msg *call)

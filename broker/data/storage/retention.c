@@ -49,7 +49,7 @@ static void on_segments_deleted(struct store_task *t, enum err err)
     /* ops.retention_end may allow only some segments at a time. */
     d->retaining->retention_postponed = err == E_CANCELED || (!err && d->segments.removed > 0);
     if (err && err != E_CANCELED)
-        TRACE(d->all->store->io, retention_failed, (int)name.len, (const char *)name.p, err_text(err));
+        TRACE(d->all->store->io, retention_failed, STR(name), err_text(err));
     d->retaining = NULL;
     end_job(d->all);
 }
@@ -139,7 +139,7 @@ static void remove_due_files(struct dir_retention *d)
         d->all->n_jobs++;
         pool_call(loop, &dir->queues[DIR_BACKGROUND], &d->removal, remove_files, on_files_removed);
     } else if (next_ms != INT64_MAX) {
-        int64_t wait_ms = next_ms - now_ms < WAIT_MAX_MS ? next_ms - now_ms : WAIT_MAX_MS;
+        int64_t wait_ms = min(next_ms - now_ms, WAIT_MAX_MS);
 
         timer_set(loop, &d->timer, loop_now(loop) + wait_ms * NS_PER_MS);
     }

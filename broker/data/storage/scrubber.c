@@ -213,7 +213,7 @@ int64_t scrub_pause_ns(const struct scrub_pace *pace, int64_t bytes)
     double in_time = (double)pace->time_left_ms * (double)bytes / (double)(bytes + pace->bytes_left + 1);
     double at_least = (double)pace->interval_ms * (double)bytes / (double)(bytes + 2 * pace->bytes + 1);
 
-    return (int64_t)((in_time > at_least ? in_time : at_least) * NS_PER_MS);
+    return (int64_t)(max(in_time, at_least) * NS_PER_MS);
 }
 
 /* The time between two reviews, which is the most work that a restart loses. It is also the rest after a start. */
@@ -423,7 +423,7 @@ static void start_stretch(struct scrubber *sc, enum scrub_queue kind, struct ope
     q->end = q->end < log_end(o->log) ? q->end : log_end(o->log);
     sc->serving = kind;
     sc->began_ns = loop_now(sc->loop);
-    log_scrub_init(&sc->stretch, o->log, q->offset, bytes < STRETCH_BYTES ? bytes : STRETCH_BYTES);
+    log_scrub_init(&sc->stretch, o->log, q->offset, min(bytes, STRETCH_BYTES));
     sc->task = (struct store_task){.task = &sc->stretch.task, .done = on_stretch_ended};
     store_task_start(sc->store, o, &sc->task);
 }
@@ -571,7 +571,7 @@ void scrubber_configure(struct scrubber *sc)
 {
     int64_t ms = config_int(sc->store->owner->config, C_log_scrub_interval_ms);
 
-    ms = ms < INTERVAL_MAX_MS ? ms : INTERVAL_MAX_MS;
+    ms = min(ms, INTERVAL_MAX_MS);
     if (sc->state == NEW || ms == sc->pass.pace.interval_ms)
         return;
     sc->pass.pace.interval_ms = ms;

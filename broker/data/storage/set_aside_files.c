@@ -113,9 +113,9 @@ static void list_files(struct pool_job *job)
     struct io *io = d->all->node->io;
 
     d->err = dir_list(io, d->dir->path, on_entry, d);
-    for (int i = 0; i < d->strays.n; i++)
-        if (log_dir_topic_id(io, d->dir->path, d->strays.v[i].name, &d->strays.v[i].topic_id))
-            d->strays.v[i].topic_id = (struct uuid){0};
+    each (stray, d->strays)
+        if (log_dir_topic_id(io, d->dir->path, stray->name, &stray->topic_id))
+            stray->topic_id = (struct uuid){0};
     for (int i = 0; i < d->files.n && !d->err; i++) {
         struct file *file;
 
@@ -193,7 +193,7 @@ static void report_partitions(struct checked_dir *d)
 
         if (!d->files.v[i].is_due && f->state == SET_ASIDE_COMMITTED && !map_get(&seen, f->partition)) {
             map_put(&seen, f->partition, f);
-            bytes_printf(&names, "%.*s/", (int)f->partition.len, f->partition.p);
+            bytes_printf(&names, "%.*s/", STR(f->partition));
         }
     }
     report_set_aside(d->all->node, d->dir->path, names.len > 0 ? bytes_slice(&names) : SLICE(""));
@@ -207,9 +207,7 @@ static void choose_files(struct checked_dir *d)
     const struct serving_loop *owner = owner_of(d);
     int64_t bytes = 0, committed = 0;
 
-    for (int i = 0; i < d->files.n; i++) {
-        struct found_file *f = &d->files.v[i];
-
+    each (f, d->files) {
         f->is_due = has_expired(owner, &f->name);
         bytes += f->is_due || f->name.state == SET_ASIDE_PARTIAL ? 0 : f->bytes;
         committed += f->is_due || f->name.state != SET_ASIDE_COMMITTED ? 0 : f->bytes;
@@ -264,7 +262,7 @@ static void count_orphans(struct checked_dir *d)
 
 static void hand_over_strays(struct checked_dir *d)
 {
-    const char **names = arena_alloc(&d->arena, (size_t)d->strays.n * sizeof(*names));
+    const char **names = arena_array(&d->arena, const char *, d->strays.n);
 
     for (int i = 0; i < d->strays.n; i++)
         names[i] = d->strays.v[i].name;

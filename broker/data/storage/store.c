@@ -97,7 +97,7 @@ int64_t store_set_aside_room(const struct store *st, const struct open_log *o)
 
     if (config_int(st->owner->config, C_log_set_aside_retention_ms) == 0)
         return SET_ASIDE_NOTHING;
-    return room > 0 ? room : 0;
+    return max(room, 0);
 }
 
 const char *store_dir_path(const struct store *st, int dir)
@@ -242,9 +242,9 @@ bool store_add_found(struct store *st, int dir, const char *name, const int64_t 
     if (map_get(&st->partitions, SLICE(name)) || !log_dir_parse(name, &kind, &topic, &index))
         return false;
     s = stored_add(st, dir, SLICE(name), topic.len, index);
-    s->recovery_point = rows[ROWS_RECOVERY] < 0 ? 0 : rows[ROWS_RECOVERY];
+    s->recovery_point = max(rows[ROWS_RECOVERY], 0);
     s->start = rows[ROWS_START];
-    s->hw = rows[ROWS_HW] < 0 ? 0 : rows[ROWS_HW];
+    s->hw = max(rows[ROWS_HW], 0);
     if (rows[ROWS_CLEANED] >= 0)
         cleaner_set_cleaned(st->cleaner, s->name, rows[ROWS_CLEANED]);
     return true;
@@ -319,8 +319,7 @@ static bool would_share_directory(struct store *st, const struct image_topic *to
                          : NULL;
 
     if (other && !st->has_logged_case)
-        TRACE(st->io, topics_differ_in_case, (int)topic->name.len, topic->name.p, (int)other->name.len,
-              other->name.p);
+        TRACE(st->io, topics_differ_in_case, STR(topic->name), STR(other->name));
     st->has_logged_case |= other != NULL;
     return other != NULL;
 }
@@ -442,8 +441,8 @@ void store_hold_removals(struct store *st, bool is_on)
     st->holds_removals = is_on;
     if (is_on)
         return;
-    for (int i = 0; i < st->await_removals.n; i++)
-        loop_return(st->await_removals.v[i]);
+    each_value (await_removal, st->await_removals)
+        loop_return(await_removal);
     vector_drop(st->heap, &st->await_removals);
     for (int i = 0; i < st->n_dirs; i++)
         retention_continue(st->retention, i);
@@ -498,7 +497,7 @@ static int64_t recovery_point_to_save(const struct store *st, const struct open_
 
     if (o->truncates_to && *o->truncates_to < recovered)
         recovered = *o->truncates_to;
-    return recovered < hw ? recovered : hw;
+    return min(recovered, hw);
 }
 
 /* ---- the rows of the checkpoint files ---- */
@@ -632,7 +631,7 @@ int store_files_max(const struct store *st)
 {
     const int files = io_files_max(st->io) / FILES_SHARE / st->owner->node->serving->n;
 
-    return files > FILES_PER_LOOP_MIN ? files : FILES_PER_LOOP_MIN;
+    return max(files, FILES_PER_LOOP_MIN);
 }
 
 static struct log_env *env_new(struct store *st)
@@ -640,7 +639,7 @@ static struct log_env *env_new(struct store *st)
     int64_t loops = st->owner->node->serving->n;
     int64_t pages = io_memory_max(st->io) / MEMORY_PER_INDEX_PAGE / loops;
 
-    pages = pages > INDEX_PAGES_PER_LOOP_MIN ? pages : INDEX_PAGES_PER_LOOP_MIN;
+    pages = max(pages, INDEX_PAGES_PER_LOOP_MIN);
     return log_env_new(
         &(struct log_env_config){.io = st->io,
                                  .codecs = st->codecs,
@@ -685,7 +684,7 @@ struct store *store_new(struct log_storage *storage, struct serving_loop *owner,
     st->moves = directory_moves_new(st);
     st->found_copies = found_copies_new(st);
     st->flusher = flusher_new(st);
-    st->dirs = heap_alloc(st->heap, (size_t)dirs->n * sizeof(*st->dirs));
+    st->dirs = heap_array(st->heap, *st->dirs, dirs->n);
     for (int i = 0; i < dirs->n; i++) {
         const struct locked_dir *dir = &dirs->dirs[i];
 

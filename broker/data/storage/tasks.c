@@ -26,7 +26,7 @@ static void start_work(struct timer *pause)
 
     t->pausing = ns >= PAUSE_MIN_NS;
     if (t->pausing)
-        timer_set(loop, pause, loop_now(loop) + (ns < PAUSE_MAX_NS ? ns : PAUSE_MAX_NS));
+        timer_set(loop, pause, loop_now(loop) + min(ns, PAUSE_MAX_NS));
     else
         write_job_start(&t->job, open_log_dir(t->open), DIR_BACKGROUND, work_on_task, on_work_done);
 }

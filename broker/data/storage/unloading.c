@@ -122,7 +122,7 @@ static void record_closed(struct store *st, const struct unload *u)
 
     if (u->was_open) {
         s->start = log_start(u->open->log);
-        s->recovery_point = recovered < s->hw ? recovered : s->hw;
+        s->recovery_point = min(recovered, s->hw);
         s->tip = *log_manifest_tip(u->open->log);
         s->closed = true;
     }

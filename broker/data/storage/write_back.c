@@ -128,7 +128,7 @@ static int64_t warnings_due(int64_t back_pressure_ns)
 static void measure_step(struct dir_writer *d)
 {
     const int64_t now = loop_now(d->all->loop), previous = atomic_exchange(&d->backlog->step_ended_at, now);
-    const int64_t from = previous > d->began_at ? previous : d->began_at, ns = now > from ? now - from : 0;
+    const int64_t from = max(previous, d->began_at), ns = now > from ? now - from : 0;
     const struct backlog b = read_backlog(d);
     const struct disk_speed speed = disk_speed_after(b.speed, d->written, ns);
 
@@ -307,7 +307,7 @@ struct write_back_numbers write_back_numbers(const struct store *st, int dir)
 
 struct shared_backlog *shared_backlogs_new(struct heap *heap, int n_dirs)
 {
-    struct shared_backlog *v = heap_alloc(heap, (size_t)n_dirs * sizeof(*v));
+    struct shared_backlog *v = heap_array(heap, struct shared_backlog, n_dirs);
 
     for (int i = 0; i < n_dirs; i++)
         set_speed(&v[i], disk_speed_initial());

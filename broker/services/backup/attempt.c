@@ -8,7 +8,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum {
     SMALL_BACKLOG_BYTES = PACK_BYTES,
@@ -45,7 +44,7 @@ static int64_t ms_since(const struct attempt *a, int64_t ns)
 /* Capped, so that it can be counted in nanoseconds. */
 static int64_t grace_ms(const struct attempt *a)
 {
-    return MIN(config_int(a->node->config, C_bucket_grace_ms), INT32_MAX);
+    return min(config_int(a->node->config, C_bucket_grace_ms), INT32_MAX);
 }
 
 /* ---- problems; the first one is shown ---- */
@@ -86,10 +85,9 @@ static void blame_partition(struct attempt *a, const struct draft_entry *e, stru
     const struct slice topic = topic_name(a, e->series.saved.topic);
 
     if (e->leader < 0)
-        fail(a, "%.*s-%d has no leader", (int)topic.len, (const char *)topic.p, e->series.saved.index);
+        fail(a, "%.*s-%d has no leader", STR(topic), e->series.saved.index);
     else
-        fail(a, "%.*s-%d on broker %d: %.*s", (int)topic.len, (const char *)topic.p, e->series.saved.index,
-             e->leader, (int)why.len, (const char *)why.p);
+        fail(a, "%.*s-%d on broker %d: %.*s", STR(topic), e->series.saved.index, e->leader, STR(why));
 }
 
 static void blame_lost_tier(struct attempt *a, const struct draft_entry *e)
@@ -115,7 +113,7 @@ static void fail_partition(struct attempt *a, struct draft_entry *e, struct slic
 
 static void blame_broker(struct attempt *a, const struct attempt_leader *l, struct slice why)
 {
-    fail(a, "broker %d: %.*s", l->call.to.node, (int)why.len, (const char *)why.p);
+    fail(a, "broker %d: %.*s", l->call.to.node, STR(why));
 }
 
 /* It gets no further request, except those that end the attempt. */
@@ -210,7 +208,7 @@ static void fill_survey(const struct attempt *a, struct attempt_leader *l, struc
             *vector_add(&l->arena, &copies) = (struct BackupCutRequest_Copy){
                 .topic_id = p->topic,
                 .index = p->index,
-                .end_offset = e->renewal ? MIN(p->end, e->renewal->saved.end) : p->end};
+                .end_offset = e->renewal ? min(p->end, e->renewal->saved.end) : p->end};
     }
     in->copies.v = copies.v;
     in->copies.n = copies.n;
@@ -229,7 +227,7 @@ static enum attempt_need send_step(struct attempt *a, enum cut_step step,
         in->attempt = a->id;
         in->step = step;
         in->point_state = (int8_t)a->complete.state;
-        in->point_age_ms = MAX(io_wall_ms(a->node->io) - a->complete.ms, 0);
+        in->point_age_ms = max(io_wall_ms(a->node->io) - a->complete.ms, 0);
         if (step == CUT_SURVEY)
             fill_survey(a, l, in);
         l->call.in = in;
@@ -330,8 +328,7 @@ static void take_marks(struct attempt *a)
             blame_broker(a, l, error_text(out->error_code, out->error_message));
         else if (out->error_code)
             fail_broker(a, l, error_text(out->error_code, out->error_message));
-        for (int32_t i = 0; i < out->partitions.n; i++) {
-            const struct BackupCutResponse_Partition *m = &out->partitions.v[i];
+        each (m, out->partitions) {
             struct draft_entry *e = draft_find(a->draft, m->topic_id, m->index);
 
             if (err_of_wire(m->error_code) == E_UNKNOWN_TOPIC_OR_PARTITION)
@@ -351,8 +348,7 @@ static void take_marks(struct attempt *a)
 
 static void take_early_marks(struct attempt *a)
 {
-    for (int i = 0; i < a->early_marks.n; i++) {
-        const struct early_mark *m = &a->early_marks.v[i];
+    each (m, a->early_marks) {
         struct draft_entry *e = draft_find(a->draft, m->mark.topic_id, m->mark.index);
 
         if (e && e->leader == m->leader && !find_tier(a, e)) /* a tier would be newer than the mark */
@@ -367,7 +363,7 @@ static void confirm_entry(struct attempt *a, struct draft_entry *e)
 {
     const struct series *s = &e->series;
     const struct image_tier *tier = find_tier(a, e);
-    const int64_t end = MAX(s->saved.end, s->goal.log.end);
+    const int64_t end = max(s->saved.end, s->goal.log.end);
     const struct attempt_leader *leader = e->is_cut ? NULL : find_leader(a, e->leader);
     /* Its first leader took part, and didn't know it yet. */
     const bool is_new =
@@ -438,7 +434,7 @@ static void choose_topics_with_own_packs(struct wanted_copies *copies, int64_t b
         for (; to < copies->n && uuid_eq(copies->v[to].series->saved.topic, topic); to++)
             bytes += copies->v[to].bytes;
         for (int i = from; i < to; i++)
-            copies->v[i].has_own_packs = bytes >= MAX(backlog_bytes / TOPICS_WITH_OWN_PACKS_MAX, BLOCK_BYTES);
+            copies->v[i].has_own_packs = bytes >= max(backlog_bytes / TOPICS_WITH_OWN_PACKS_MAX, BLOCK_BYTES);
     }
 }
 
@@ -451,7 +447,7 @@ static bool begins_pack(const struct wanted_copy *before, const struct wanted_co
 static void list_wanted_copies(struct attempt *a, struct attempt_leader *l, struct wanted_copies *out)
 {
     each_entry (e, a) {
-        const int64_t bytes = MIN(series_backlog_bytes(&e->series), INT64_MAX - l->backlog_bytes);
+        const int64_t bytes = min(series_backlog_bytes(&e->series), INT64_MAX - l->backlog_bytes);
         struct wanted_copy copy = {&e->series, COPY_USUAL, e->lifetime, (int)(e - a->draft->entries.v),
                                    .bytes = bytes};
 
@@ -477,15 +473,15 @@ static void prepare_copy(struct attempt *a, struct attempt_leader *l)
 {
     struct wanted_copies wanted = {0};
 
-    reset_call(l, API_BackupCopy, MIN(grace_ms(a) / 2, COPY_TIMEOUT_MS));
+    reset_call(l, API_BackupCopy, min(grace_ms(a) / 2, COPY_TIMEOUT_MS));
     l->backlog_bytes = l->throttled_bytes = 0;
     if (!l->has_failed)
         list_wanted_copies(a, l, &wanted);
     if (wanted.n == 0)
         return;
     struct BackupCopyRequest *in = proto_new(&BackupCopyRequest_type, &l->arena, 1);
-    in->max_ms = (int32_t)MIN(grace_ms(a) / 16, COPY_READ_MS);
-    PROTO_ARRAY_NEW(&l->arena, BackupCopyRequest_Range, in->ranges, MIN(wanted.n, COPY_RANGES_MAX));
+    in->max_ms = (int32_t)min(grace_ms(a) / 16, COPY_READ_MS);
+    PROTO_ARRAY_NEW(&l->arena, BackupCopyRequest_Range, in->ranges, min(wanted.n, COPY_RANGES_MAX));
     for (int i = 0; i < in->ranges.n; i++) {
         const struct wanted_copy *x = &wanted.v[i];
 
@@ -647,8 +643,7 @@ static enum attempt_need publish(struct attempt *a)
     struct draft *d = a->draft;
 
     if (a->n_new_bases > 0)
-        TRACE(a->node->io, backup_new_base, a->n_new_bases, (int)topic.len, (const char *)topic.p,
-              a->new_base.index);
+        TRACE(a->node->io, backup_new_base, a->n_new_bases, STR(topic), a->new_base.index);
     each_entry (e, a)
         if (a->is_cut_confirmed && draft_entry_is_stale(e, a->metadata->image))
             blame_partition(a, e, SLICE("the bucket lacks some of its records"));
@@ -688,7 +683,7 @@ static enum attempt_need on_rest_copied(struct attempt *a)
         take_copy(a, l);
 
     struct attempt_leader *busiest = prepare_copies(a);
-    if (busiest && ms_since(a, a->phase_began_ns) > MIN(grace_ms(a) / 4, COPY_TIMEOUT_MS)) {
+    if (busiest && ms_since(a, a->phase_began_ns) > min(grace_ms(a) / 4, COPY_TIMEOUT_MS)) {
         fail_broker(a, busiest, SLICE("its upload takes too long"));
         busiest = NULL;
     }
@@ -780,7 +775,7 @@ static enum attempt_need on_backlog_copied(struct attempt *a)
     const bool is_behind = busiest && busiest->backlog_bytes > SMALL_BACKLOG_BYTES;
     const bool may_be_behind = ms > SHORT_CATCH_UP_MS || a->has_skipped_backlog;
 
-    if (busiest && ms < MIN(config_int(a->metadata->config, C_backup_interval_ms) / 2, grace_ms(a) / 8))
+    if (busiest && ms < min(config_int(a->metadata->config, C_backup_interval_ms) / 2, grace_ms(a) / 8))
         return NEED_RESPONSES;
     a->hurries = is_behind || (may_be_behind && !a->problem[0] && a->n_catching_up < CATCH_UPS_MAX);
     if (is_behind && (a->n_catching_up >= CATCH_UPS_MAX || a->problem[0]))
@@ -841,9 +836,9 @@ static enum attempt_need begin(struct attempt *a)
 int64_t attempt_next_rest_bytes_max(const struct attempt *a)
 {
     if (a->outcome == ATTEMPT_GIVEN_UP || a->held_ns > REMOVAL_HOLD_MS / 2 * NS_PER_MS)
-        return MAX(a->rest_bytes_max / 2, REST_BYTES_MIN);
+        return max(a->rest_bytes_max / 2, REST_BYTES_MIN);
     if (a->held_ns > 0 && a->held_ns < REMOVAL_HOLD_MS / 4 * NS_PER_MS)
-        return MIN(a->rest_bytes_max * 2, REST_BYTES_MAX);
+        return min(a->rest_bytes_max * 2, REST_BYTES_MAX);
     return a->rest_bytes_max;
 }
 

@@ -10,7 +10,6 @@
 #include "bucket/format/pack.h"
 #include "log/manifest.h"
 #include "proto/schema/BackupCopy.h"
-#include <sys/param.h>
 
 enum {
     UPLOADS_AT_ONCE = 2,
@@ -100,7 +99,7 @@ static void protect_base(const struct piece *x, struct partition *p)
     const int64_t ms = config_int(x->export.owner->config, C_backup_interval_ms) / 2;
 
     if (x->rest.start_offset < partition_purged_below(p))
-        partition_delay_compaction(p, ms < COMPACTION_DELAY_MAX_MS ? ms : COMPACTION_DELAY_MAX_MS);
+        partition_delay_compaction(p, min(ms, COMPACTION_DELAY_MAX_MS));
 }
 
 static void on_exported(struct batch_export *e)
@@ -199,7 +198,7 @@ static int64_t throttled_rate(const struct copy *c)
 static size_t throttled_piece_bytes(const struct copy *c)
 {
     const struct BackupCopyRequest *in = c->request->in;
-    const double bytes = (double)throttled_rate(c) * MAX(in->max_ms, 1) / 4000;
+    const double bytes = (double)throttled_rate(c) * max(in->max_ms, 1) / 4000;
 
     return bytes < PACK_BYTES ? (size_t)bytes + 1 : PACK_BYTES;
 }
@@ -213,7 +212,7 @@ static void on_piece_read(struct msg *call)
     const int64_t ns = (int64_t)c->piece.export.bytes * NS_PER_S / throttled_rate(c);
 
     c->has_rest = !c->piece.result->error_code && c->piece.rest.start_offset < c->piece.rest.end_offset;
-    c->throttled_until += MIN(ns, (int64_t)in->max_ms * NS_PER_MS);
+    c->throttled_until += min(ns, (int64_t)in->max_ms * NS_PER_MS);
     c->is_throttled = c->throttled_until > loop_now(loop) && !atomic_load(&c->is_canceled);
     if (c->is_throttled)
         timer_set(loop, &c->throttle, c->throttled_until);
@@ -249,7 +248,7 @@ static void read_piece(struct copy *c)
                                       .offset = x->rest.start_offset,
                                       .end = x->rest.end_offset,
                                       .max_bytes =
-                                          MIN(PACK_FULL_BYTES - pack_size(c->pack), throttled_piece_bytes(c)),
+                                          min(PACK_FULL_BYTES - pack_size(c->pack), throttled_piece_bytes(c)),
                                       .pack = c->pack,
                                       .done = on_exported};
     x->reader = (struct record_reader){.owner = x->export.owner, .resume = continue_piece};
@@ -358,12 +357,9 @@ static void cancel(struct request *r)
 
 static bool is_valid(const struct BackupCopyRequest *in)
 {
-    for (int32_t i = 0; i < in->ranges.n; i++) {
-        const struct BackupCopyRequest_Range *x = &in->ranges.v[i];
-
+    each (x, in->ranges)
         if (x->index < 0 || x->leader_epoch < 0 || x->start_offset < 0 || x->start_offset > x->end_offset)
             return false;
-    }
     return in->ranges.n <= COPY_RANGES_MAX && in->max_ms >= 0;
 }
 

@@ -8,7 +8,6 @@
 #include "config/topic_config.h"
 #include "proto/restore_codes.h"
 #include "proto/schema/BackupCut.h"
-#include <sys/param.h>
 
 enum { PARTITIONS_PER_STEP = 1024, COMMITS_POLL_NS = NS_PER_MS, ID_SHOWN_MAX = 100 };
 
@@ -205,16 +204,14 @@ static void await_commits(struct timer *poll)
 
 static void note_survey(struct serving_loop *owner, const struct BackupCutRequest *in)
 {
-    for (int32_t i = 0; i < in->copies.n; i++) {
-        const struct BackupCutRequest_Copy *copy = &in->copies.v[i];
+    each (copy, in->copies) {
         struct partition *p =
             partition_find_loaded(owner->partitions, &(struct partition_id){copy->topic_id, copy->index});
 
         if (p)
             partition_note_backup(p, copy->end_offset);
     }
-    for (int32_t i = 0; i < in->lost_tiers.n; i++) {
-        const struct BackupCutRequest_LostTier *lost = &in->lost_tiers.v[i];
+    each (lost, in->lost_tiers) {
         struct partition *p =
             partition_find_loaded(owner->partitions, &(struct partition_id){lost->topic_id, lost->index});
 
@@ -242,7 +239,7 @@ static void take_step(struct shard *shard)
         break;
     case CUT_KEEP:
         hold_begin(&holds->removals, in->attempt,
-                   MIN(MAX(2 * holds->upload_ms, REMOVAL_HOLD_MS), REMOVAL_HOLD_MAX_MS));
+                   min(max(2 * holds->upload_ms, REMOVAL_HOLD_MS), REMOVAL_HOLD_MAX_MS));
         mark_partitions(s);
         break;
     case CUT_HOLD:
@@ -257,7 +254,7 @@ static void take_step(struct shard *shard)
         break;
     case CUT_END:
         if (in->attempt == holds->removals.attempt)
-            holds->upload_ms = MAX(holds->upload_ms / 2,
+            holds->upload_ms = max(holds->upload_ms / 2,
                                    (loop_now(shard->owner->loop) - holds->removals.began_ns) / NS_PER_MS);
         hold_end(&holds->commits, in->attempt);
         hold_end(&holds->removals, in->attempt);
@@ -276,12 +273,12 @@ static void respond(struct scatter *scatter)
 
     scatter_each_shard (shard, scatter)
         n += (size_t)((const struct cut_shard *)shard->state)->marks.n;
-    out->partitions.v = arena_alloc(&r->arena, n * sizeof(*out->partitions.v));
+    out->partitions.v = arena_array(&r->arena, *out->partitions.v, n);
     scatter_each_shard (shard, scatter) {
         const struct cut_shard *s = shard->state;
 
-        for (int i = 0; i < s->marks.n; i++)
-            out->partitions.v[out->partitions.n++] = s->marks.v[i];
+        each_value (mark, s->marks)
+            out->partitions.v[out->partitions.n++] = mark;
         if (s->problem) {
             out->error_code = err_wire(E_CONCURRENT_TRANSACTIONS);
             out->error_message = SLICE(s->problem);
@@ -297,7 +294,7 @@ static void note_complete_point(struct node *node, const struct BackupCutRequest
     struct complete_point point = {POINT_UNKNOWN, .ms = now_ms};
 
     if (in->point_state >= POINT_UNKNOWN && in->point_state <= POINT_BROKEN && in->point_age_ms >= 0)
-        point = (struct complete_point){in->point_state, .ms = now_ms - MIN(in->point_age_ms, now_ms)};
+        point = (struct complete_point){in->point_state, .ms = now_ms - min(in->point_age_ms, now_ms)};
     if (!node->bucket_health->writes_points)
         complete_point_set(node, point);
 }

@@ -9,7 +9,6 @@
 #include "metadata/topic_name.h"
 #include "proto/order.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { BASES_TRIED_MAX = 4, PAGE_FAILURES_MAX = 3, WRITES_TRIED_MAX = 3 };
 
@@ -42,8 +41,7 @@ static void drop_deleted_entries(struct draft *d, const struct published *p)
 {
     int n = 0;
 
-    for (int i = 0; i < d->entries.n; i++) {
-        struct draft_entry *e = &d->entries.v[i];
+    each (e, d->entries) {
         const struct image_topic *t = image_topic_by_id(p->image, e->series.saved.topic);
 
         if (t && image_partition(t, e->series.saved.index) &&
@@ -94,11 +92,11 @@ void draft_follow_image(struct draft *d, const struct published *p)
             follow_topic(d, n_sorted, p, t);
     if (d->entries.n > n_sorted)
         qsort(d->entries.v, (size_t)d->entries.n, sizeof(*d->entries.v), compare_entries);
-    for (int i = 0; i < d->lost_tiers.n; i++) {
-        struct draft_entry *e = draft_find(d, d->lost_tiers.v[i].topic, d->lost_tiers.v[i].index);
+    each (lost_tier, d->lost_tiers) {
+        struct draft_entry *e = draft_find(d, lost_tier->topic, lost_tier->index);
 
         if (e)
-            e->lost_tier_end = d->lost_tiers.v[i].end;
+            e->lost_tier_end = lost_tier->end;
     }
 }
 
@@ -107,7 +105,7 @@ bool draft_entry_lacks_tiered_records(const struct draft_entry *e, const struct 
     const struct image_tier *tier =
         e->lost_tier_end ? image_tier(image, e->series.saved.topic, e->series.saved.index) : NULL;
 
-    return tier && tier->start < MIN(e->lost_tier_end, tier->end);
+    return tier && tier->start < min(e->lost_tier_end, tier->end);
 }
 
 static bool has_records_of_cut(const struct draft_entry *e)
@@ -128,9 +126,9 @@ static int give_up_damaged(struct draft *d, const struct backup_damage *damage)
 {
     int n_pages = 0, n_series = 0;
 
-    for (int i = 0; i < d->pages.n; i++)
-        if (!damage_has_object(damage, &d->pages.v[i].ref.id))
-            d->pages.v[n_pages++] = d->pages.v[i];
+    each (page, d->pages)
+        if (!damage_has_object(damage, &page->ref.id))
+            d->pages.v[n_pages++] = *page;
     for (struct draft_entry *e = d->entries.v; e && e < d->entries.v + d->entries.n; e++) {
         if (n_pages < d->pages.n) /* no audit knows the renewals */
             draft_drop_renewal(d, e);
@@ -152,11 +150,10 @@ static void heed_damage(struct draft *d, struct bucket_call *c, const struct bac
     const int n = damage->why.len > 0 ? give_up_damaged(d, damage) : 0;
 
     if (n > 0)
-        TRACE(bucket_io(c->bucket), backup_lost_objects, n, (int)damage->why.len,
-              (const char *)damage->why.p);
+        TRACE(bucket_io(c->bucket), backup_lost_objects, n, STR(damage->why));
     d->lost_tiers.n = 0;
-    for (int i = 0; i < damage->tiers.n; i++)
-        *vector_add(d->heap, &d->lost_tiers) = damage->tiers.v[i];
+    each_value (tier, damage->tiers)
+        *vector_add(d->heap, &d->lost_tiers) = tier;
 }
 
 /* No point can be published over a lost page, so the draft doesn't wait for the next sweep to say which series had runs there. */
@@ -178,8 +175,8 @@ static enum err give_up_lost_pages(struct draft *d, struct bucket_call *c, const
 
 void draft_close(struct draft *d)
 {
-    for (int i = 0; i < d->entries.n; i++)
-        draft_drop_renewal(d, &d->entries.v[i]);
+    each (entry, d->entries)
+        draft_drop_renewal(d, entry);
     vector_drop(d->heap, &d->entries);
     vector_drop(d->heap, &d->pages);
     vector_drop(d->heap, &d->snapshot);
@@ -214,9 +211,8 @@ static void continue_base(struct draft *d, const struct restore_point *base)
     if (base->generation != d->generation)
         return;
     d->base = base->id;
-    for (int i = 0; i < base->partitions.n; i++)
-        vector_add(d->heap, &d->entries)->series =
-            series_from_point(&base->partitions.v[i], d->last_complete.stamp.ms);
+    each (partition, base->partitions)
+        vector_add(d->heap, &d->entries)->series = series_from_point(partition, d->last_complete.stamp.ms);
     for (int i = 0; i < base->pages.n; i++)
         *vector_add(d->heap, &d->pages) = base->pages.v[i];
 }
@@ -233,7 +229,7 @@ static enum err heed_unreadable_points(struct draft *d, struct bucket_call *c, c
 
         if (err)
             return err;
-        d->lineage = MIN(MAX(d->lineage, summary.lineage), point_number(&points->v[i]));
+        d->lineage = min(max(d->lineage, summary.lineage), point_number(&points->v[i]));
         if (summary.is_known ? !summary.is_partial : !d->last_complete.kind) { /* in doubt, keep one */
             d->last_complete = points->v[i];
             d->is_broken = true;
@@ -337,8 +333,8 @@ static enum err write_snapshot(struct draft *d, struct bucket_call *c, const str
     const enum err err = bucket_snapshot_write(c, p->stamp, p->metadata->image, a, &parts);
     d->snapshot_hash = hash;
     d->snapshot.n = 0;
-    for (int i = 0; i < parts.n; i++)
-        *vector_add(d->heap, &d->snapshot) = parts.v[i];
+    each_value (part, parts)
+        *vector_add(d->heap, &d->snapshot) = part;
     return err;
 }
 
@@ -373,10 +369,10 @@ static struct restore_point make_point(const struct draft *d, const struct publi
                                               .renewal_credit = d->renewal_credit,
                                               .disks = disk_hashes_of(p->metadata->image, a)}};
 
-    point.partitions.v = arena_alloc(a, (size_t)d->entries.n * sizeof(*point.partitions.v));
-    for (int i = 0; i < d->entries.n; i++)
-        if (d->entries.v[i].step != CUT_HOLD)
-            point.partitions.v[point.partitions.n++] = save_entry(&d->entries.v[i], p);
+    point.partitions.v = arena_array(a, *point.partitions.v, d->entries.n);
+    each (entry, d->entries)
+        if (entry->step != CUT_HOLD)
+            point.partitions.v[point.partitions.n++] = save_entry(entry, p);
     return point;
 }
 
@@ -386,12 +382,11 @@ static void describe_point(struct draft *d, const struct image *image, struct re
     struct point_summary *summary = &point->receipt.summary;
 
     *summary = (struct point_summary){0};
-    for (int i = 0; i < point->partitions.n; i++) {
-        const struct point_partition *p = &point->partitions.v[i];
+    each (p, point->partitions) {
         const struct image_tier *tier = p->catalog.id.kind ? image_tier(image, p->topic, p->index) : NULL;
 
         if (tier && tier->bytes > 0)
-            summary->tiered_bytes += MIN(tier->bytes, INT64_MAX - summary->tiered_bytes);
+            summary->tiered_bytes += min(tier->bytes, INT64_MAX - summary->tiered_bytes);
         if (p->index > 0)
             continue;
         const struct slice name = image_topic_by_id(image, p->topic)->name;

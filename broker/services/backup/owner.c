@@ -2,7 +2,6 @@
 #include "broker/services/backup/attempt.h"
 #include "broker/services/backup/fresh_image.h"
 #include <stdio.h>
-#include <sys/param.h>
 
 enum {
     FIRST_ATTEMPT_MS = 3000, /* a new owner lets the leaders settle */
@@ -51,7 +50,7 @@ bool backup_is_owner(const struct serving_loop *serving)
 
 static int64_t interval_ns(const struct backup_owner *o)
 {
-    return MIN(config_int(o->serving->config, C_backup_interval_ms), INT32_MAX) * NS_PER_MS;
+    return min(config_int(o->serving->config, C_backup_interval_ms), INT32_MAX) * NS_PER_MS;
 }
 
 static int64_t next_attempt_ns(const struct backup_owner *o)
@@ -59,15 +58,15 @@ static int64_t next_attempt_ns(const struct backup_owner *o)
     const struct attempt *last = &o->attempt;
 
     if (!o->has_ended_attempt)
-        return o->owns_since_ns + MIN(interval_ns(o), FIRST_ATTEMPT_MS * NS_PER_MS);
+        return o->owns_since_ns + min(interval_ns(o), FIRST_ATTEMPT_MS * NS_PER_MS);
     if (last->hurries)
         return o->ended_ns + last->held_ns;
     if (last->outcome == ATTEMPT_WRITTEN)
-        return MAX(last->began_ns + interval_ns(o), o->ended_ns + last->held_ns);
+        return max(last->began_ns + interval_ns(o), o->ended_ns + last->held_ns);
 
-    const int64_t backoff = interval_ns(o) >> MAX(RETRY_DOUBLINGS + 1 - o->n_given_up, 0);
-    const int64_t for_commits = PAUSE_PER_FAILED_HOLD * MIN(last->held_ns, COMMIT_HOLD_MS * NS_PER_MS);
-    return o->ended_ns + MAX(backoff, MAX(for_commits, last->held_ns));
+    const int64_t backoff = interval_ns(o) >> max(RETRY_DOUBLINGS + 1 - o->n_given_up, 0);
+    const int64_t for_commits = PAUSE_PER_FAILED_HOLD * min(last->held_ns, COMMIT_HOLD_MS * NS_PER_MS);
+    return o->ended_ns + max(backoff, max(for_commits, last->held_ns));
 }
 
 static void resign(struct backup_owner *o)
@@ -192,8 +191,8 @@ static void on_response(struct node_call *call)
 
 static void send_requests(struct backup_owner *o)
 {
-    for (int i = 0; i < o->attempt.leaders.n; i++) {
-        struct node_call *call = &o->attempt.leaders.v[i].call;
+    each (leader, o->attempt.leaders) {
+        struct node_call *call = &leader->call;
 
         if (call->in) {
             call->done = on_response;

@@ -75,8 +75,7 @@ static enum err write_runs(struct page_writer *w, struct page_scope scope, struc
     for (int from = 0; !err && from < runs->n; from += PAGE_RUNS_MAX) {
         struct run_page *page = vector_add(d->heap, &d->pages);
 
-        err = page_write(w->call, w->stamp, runs->v + from,
-                         runs->n - from < PAGE_RUNS_MAX ? runs->n - from : PAGE_RUNS_MAX, page);
+        err = page_write(w->call, w->stamp, runs->v + from, min(runs->n - from, PAGE_RUNS_MAX), page);
         page->scope = scope;
     }
     vector_drop(d->heap, runs);
@@ -88,10 +87,10 @@ static bool is_worth_cleaning(const struct page_writer *w, const struct run_page
 {
     int n_dead = 0;
 
-    for (int i = 0; i < runs->n; i++) {
-        const struct series *s = find_series(w, &runs->v[i]);
+    each (run, *runs) {
+        const struct series *s = find_series(w, run);
 
-        n_dead += !s || !series_needs_run(s, &runs->v[i]);
+        n_dead += !s || !series_needs_run(s, run);
     }
     return n_dead > runs->n / 4 || (n_dead > 0 && llabs(w->stamp.ms - page->ref.id.stamp.ms) > DEAD_RUN_MS);
 }
@@ -122,9 +121,7 @@ static bool find_full_scope(const struct draft *d, struct page_scope *out)
     /* The scope with 0 bits, and then the 16 with 4 bits. */
     int64_t n_runs[1 + (1 << SCOPE_STEP_BITS)] = {0};
 
-    for (int i = 0; i < d->pages.n; i++) {
-        const struct run_page *page = &d->pages.v[i];
-
+    each (page, d->pages) {
         *out = page->scope;
         if (out->bits <= SCOPE_STEP_BITS &&
             (n_runs[out->bits ? 1 + out->prefix : 0] += page->n_runs) > SCOPE_RUNS_MAX)
@@ -147,11 +144,11 @@ static enum err split_scope(struct page_writer *w, struct page_scope scope)
         }
         n += d->pages.v[at].n_runs;
         err = take_page(w, at, &runs);
-        for (int i = 0; i < runs.n; i++) {
-            const uint8_t first_byte = find_series(w, &runs.v[i])->saved.topic.b[0];
+        each (run, runs) {
+            const uint8_t first_byte = find_series(w, run)->saved.topic.b[0];
             struct runs *part = &parts[page_scope_of(first_byte, bits).prefix % (1 << SCOPE_STEP_BITS)];
 
-            *vector_add(d->heap, part) = runs.v[i];
+            *vector_add(d->heap, part) = *run;
         }
     }
     vector_drop(d->heap, &runs);
@@ -174,9 +171,9 @@ enum err draft_write_pages(struct draft *d, struct bucket_call *c, struct object
     struct runs live = {0};
 
     map_init(&w.series, d->heap, d->source.last_id);
-    for (int i = 0; i < d->entries.n; i++) {
-        add_series(&w, &d->entries.v[i].series);
-        add_series(&w, d->entries.v[i].renewal);
+    each (entry, d->entries) {
+        add_series(&w, &entry->series);
+        add_series(&w, entry->renewal);
     }
     add_live_runs(&w, &d->new_runs, &live);
     vector_drop(d->heap, &d->new_runs);

@@ -1,5 +1,4 @@
 #include "broker/services/backup/series.h"
-#include <sys/param.h>
 
 enum {
     SCATTERED_RUNS = 256,
@@ -130,7 +129,7 @@ struct point_partition series_join_tier(const struct series *s, const struct ima
     }
     p.start = tier->start;
     p.runs_from = tier->end;
-    p.end = series_has_runs(s) ? MAX(p.end, tier->end) : tier->end;
+    p.end = series_has_runs(s) ? max(p.end, tier->end) : tier->end;
     return p;
 }
 
@@ -142,7 +141,7 @@ enum lifetime lifetime_of(const struct log_config *settings, bool is_tiered)
     if (settings->cleanup_compact)
         return LIFETIME_COMPACTED;
     if (is_tiered) /* a run is needed until its segment is closed */
-        ms = MIN(ms, settings->segment_ms);
+        ms = min(ms, settings->segment_ms);
     for (int64_t limit = SHORTEST_LIFETIME_MS; ms > limit; limit *= 4)
         if (++lifetime == LIFETIME_COMPACTED)
             return LIFETIME_UNLIMITED;
@@ -174,6 +173,6 @@ enum renewal series_renewal(const struct series *s, enum lifetime lifetime, int6
 
 int64_t renewal_credit_after(int64_t credit, int64_t new_bytes, int64_t renewed_bytes, bool is_point)
 {
-    return MIN(credit + new_bytes / NEW_BYTES_PER_CREDIT + is_point * CREDIT_PER_POINT - renewed_bytes,
+    return min(credit + new_bytes / NEW_BYTES_PER_CREDIT + is_point * CREDIT_PER_POINT - renewed_bytes,
                CREDIT_MAX);
 }

@@ -8,7 +8,6 @@
 #include "broker/services/backup/owner.h"
 #include "bucket/sweep/sweep.h"
 #include "proto/schema/BackupCut.h"
-#include <sys/param.h>
 
 enum {
     PAUSE_MAX_MS = 600000,  /* between rounds; a restart loses this much of the time waited */
@@ -70,7 +69,7 @@ static void end_round(struct sweeper *s)
     if (s->stop)
         loop_return(s->stop);
     else if (s->is_owner)
-        wake_after(s, MIN(s->sweep.settings.grace_ms / SWEEPS_PER_GRACE + 1,
+        wake_after(s, min(s->sweep.settings.grace_ms / SWEEPS_PER_GRACE + 1,
                           hurries ? SHORT_PAUSE_MS : PAUSE_MAX_MS));
 }
 

@@ -179,8 +179,8 @@ static bool has_oversized_record(const struct partition *p, const struct step_ef
 {
     size_t most = (size_t)partition_settings(p)->max_message_bytes;
 
-    for (int i = 0; i < fx->records.n; i++)
-        if (fx->records.v[i].key.len + fx->records.v[i].value.len > most)
+    each (record, fx->records)
+        if (record->key.len + record->value.len > most)
             return true;
     return false;
 }
@@ -322,8 +322,8 @@ static void apply_effects(struct coordinator *c, struct step_time now, struct li
     send_responses(c);
     for (int i = 0; i < fx->tasks.n; i++)
         c->kind->start_task(c, fx->tasks.v[i]);
-    for (int i = 0; i < fx->events.n; i++)
-        events_add(node->events, &fx->events.v[i]);
+    each (event, fx->events)
+        events_add(node->events, event);
     list_take(again, &fx->again);
     step_effects_reset(fx);
 }
@@ -336,7 +336,7 @@ static void set_timer(struct coordinator *c)
     if (due == INT64_MAX)
         timer_stop(&c->timer);
     else
-        timer_set(c->owner->loop, &c->timer, (due > now_ms ? due : now_ms) * NS_PER_MS);
+        timer_set(c->owner->loop, &c->timer, max(due, now_ms) * NS_PER_MS);
 }
 
 void coordinator_finish_step(struct coordinator *c, struct step_time now)

@@ -235,7 +235,7 @@ static void complete_join(struct step *s, struct group *g)
         }
     if (!elect_leader(g) && g->classic.members.count > 0) {
         int32_t ms = group_rebalance_timeout(g);
-        set_join_deadline(s, g, ms > JOIN_RETRY_MS ? ms : JOIN_RETRY_MS); /* ms may be 0 */
+        set_join_deadline(s, g, max(ms, JOIN_RETRY_MS)); /* ms may be 0 */
         return;
     }
     g->classic.generation = group_next_epoch(g->classic.generation);
@@ -553,19 +553,19 @@ static void store_leader_assignments(struct step *s, struct group *g, const stru
 {
     size_t bytes = 0;
 
-    for (int32_t i = 0; i < in->assignments.n; i++)
-        if (map_get(&g->classic.members, in->assignments.v[i].member_id))
-            bytes += in->assignments.v[i].assignment.len;
+    each (assignment, in->assignments)
+        if (map_get(&g->classic.members, assignment->member_id))
+            bytes += assignment->assignment.len;
     if (bytes > classic_record_limit(s->gs)) { /* too large to be stored, so they aren't copied */
         classic_on_assignments_appended(s, g, E_UNKNOWN_SERVER_ERROR);
         return;
     }
     map_each (struct member, m, &g->classic.members)
         group_member_assign(g, m, SLICE(""));
-    for (int32_t i = 0; i < in->assignments.n; i++) {
-        struct member *m = map_get(&g->classic.members, in->assignments.v[i].member_id);
+    each (assignment, in->assignments) {
+        struct member *m = map_get(&g->classic.members, assignment->member_id);
         if (m)
-            group_member_assign(g, m, in->assignments.v[i].assignment);
+            group_member_assign(g, m, assignment->assignment);
     }
     classic_record_group(s, g, true);
     s->gs->unfinished.assigned = g;

@@ -83,8 +83,7 @@ static enum err replay_group(struct groups *gs, struct slice id, const struct Gr
     if (v->protocol_type.len > 0)
         g->classic.protocol_type = heap_copy(g->heap, v->protocol_type);
     g->classic.protocol = heap_copy(g->heap, v->protocol);
-    for (int32_t i = 0; i < v->members.n; i++) {
-        const struct GroupMetadataValue_MemberMetadata *from = &v->members.v[i];
+    each (from, v->members) {
         member_protocol protocol = {.name = v->protocol, .metadata = from->subscription};
         struct member *m;
         if (map_get(&g->classic.members, from->member_id) ||

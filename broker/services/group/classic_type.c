@@ -59,9 +59,8 @@ static void describe_group(struct step_request *r, const struct group *g, descri
         to->group_state = SLICE("Dead");
         if (r->version >= 6) {
             to->error_code = err_wire(E_GROUP_ID_NOT_FOUND);
-            to->error_message =
-                SLICE(arena_printf(r->arena, "Group %.*s %s.", (int)to->group_id.len,
-                                   (const char *)to->group_id.p, g ? "is not a classic group" : "not found"));
+            to->error_message = SLICE(arena_printf(r->arena, "Group %.*s %s.", STR(to->group_id),
+                                                   g ? "is not a classic group" : "not found"));
         }
         return;
     }
@@ -154,8 +153,8 @@ static size_t sync_growth(const struct group *g, const struct SyncGroupRequest *
 {
     size_t before = 0, after = 0;
 
-    for (int32_t i = 0; i < in->assignments.n; i++)
-        after += in->assignments.v[i].assignment.len;
+    each (assignment, in->assignments)
+        after += assignment->assignment.len;
     if (after > 0)
         map_each (struct member, m, &g->classic.members)
             before += m->assignment.len;

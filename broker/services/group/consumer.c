@@ -64,7 +64,7 @@ static struct assignment compute_target_assignment(struct step *s, struct slice 
 {
     struct arena *a = &s->fx->arena;
     int32_t most = mg ? (int32_t)mg->members.count + 1 : 1;
-    struct modern_member **members = arena_alloc(a, (size_t)most * sizeof(members[0]));
+    struct modern_member **members = arena_array(a, members[0], most);
     struct assignor_task task;
     int32_t n = 0;
     struct modern_member *last = NULL;
@@ -359,7 +359,7 @@ static void describe_member(const struct step *s, struct arena *a, const struct 
     to->client_host = arena_copy(a, m->client_host);
     to->member_type = !m->classic;
     to->subscribed_topic_regex = arena_copy(a, m->regex);
-    to->subscribed_topic_names.v = arena_alloc(a, (size_t)m->own.n * sizeof(struct slice));
+    to->subscribed_topic_names.v = arena_array(a, struct slice, m->own.n);
     to->subscribed_topic_names.n = m->own.n;
     for (int32_t i = 0; i < m->own.n; i++)
         to->subscribed_topic_names.v[i] = arena_copy(a, m->own.v[i]);

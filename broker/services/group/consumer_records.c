@@ -105,7 +105,7 @@ static void replay_classic_metadata(struct groups *gs, struct modern_group *mg, 
                                     const struct ConsumerGroupMemberMetadataValue_ClassicMemberMetadata *v)
 {
     int32_t n = v->supported_protocols.n;
-    member_protocol *protocols = arena_alloc(&gs->scratch, (size_t)n * sizeof(protocols[0]));
+    member_protocol *protocols = arena_array(&gs->scratch, protocols[0], n);
 
     for (int32_t i = 0; i < n; i++)
         protocols[i] = (member_protocol){.name = v->supported_protocols.v[i].name,
@@ -148,7 +148,7 @@ static struct assignment decode_current_assignment(struct arena *a, const curren
 
     for (int32_t i = 0; i < n; i++)
         sum += v[i].partitions.n;
-    to.v = arena_alloc(a, (size_t)sum * sizeof(to.v[0]));
+    to.v = arena_array(a, to.v[0], sum);
     for (int32_t i = 0; i < n; i++)
         for (int32_t j = 0; j < v[i].partitions.n; j++)
             to.v[to.n++] = (struct assigned){

@@ -130,8 +130,7 @@ static void refuse_fetch_partitions(struct arena *a,
                                     const struct OffsetFetchRequest_OffsetFetchRequestGroup *in,
                                     struct OffsetFetchResponse_OffsetFetchResponseGroup *out, int16_t code)
 {
-    PROTO_ARRAY_NEW(a, OffsetFetchResponse_OffsetFetchResponseTopics, out->topics,
-                    in->topics.n > 0 ? in->topics.n : 0);
+    PROTO_ARRAY_NEW(a, OffsetFetchResponse_OffsetFetchResponseTopics, out->topics, max(in->topics.n, 0));
     for (int32_t i = 0; i < out->topics.n; i++) {
         struct OffsetFetchResponse_OffsetFetchResponseTopics *to = &out->topics.v[i];
         to->name = in->topics.v[i].name;

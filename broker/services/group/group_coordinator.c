@@ -189,7 +189,7 @@ static struct streams_settings read_streams_settings(void *arg, struct slice gro
     int64_t standbys = setting_int(settings, G_streams_num_standby_replicas);
     int64_t most = config_int(c, C_group_streams_max_standby_replicas);
 
-    return (struct streams_settings){.standbys = (int32_t)(standbys < most ? standbys : most),
+    return (struct streams_settings){.standbys = (int32_t)min(standbys, most),
                                      .initial_delay_ms =
                                          (int32_t)setting_int(settings, G_streams_initial_rebalance_delay_ms),
                                      .tags = tags.v,

@@ -121,7 +121,7 @@ int64_t groups_due(const void *core)
 
     if (deletion_due(gs) < first)
         first = deletion_due(gs);
-    return first < gs->check_due ? first : gs->check_due;
+    return min(first, gs->check_due);
 }
 
 void groups_tick(void *core, struct step_time now, struct step_effects *fx)
@@ -398,9 +398,7 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
         if (gs->check_due <= now.ms)
             gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
     }
-    for (int32_t i = 0; i < fx->records.n; i++) {
-        const struct batch_record *r = &fx->records.v[i];
-
+    each (r, fx->records) {
         ASSERT(!apply_record(gs, fx->producer.id, r->key, r->value, owner_of_step_record(r), true));
         if (get_be16(r->key.p) == OFFSET_COMMIT_RECORD)
             continue;

@@ -75,14 +75,12 @@ static size_t commit_growth(const struct group *g, const struct step_request *r,
     const struct OffsetCommitRequest *in = r->in;
     size_t bytes = 0;
 
-    for (int32_t i = 0; i < in->topics.n; i++) {
-        const struct OffsetCommitRequest_OffsetCommitRequestTopic *t = &in->topics.v[i];
-
+    each (t, in->topics) {
         if (!g || !map_get(&g->topics, t->name))
             bytes += sizeof(struct topic_offsets) + t->name.len + MAP_BYTES;
-        for (int32_t j = 0; j < t->partitions.n; j++) {
-            const struct committed *c = committed_find(g, t->name, t->partitions.v[j].partition_index);
-            size_t metadata = t->partitions.v[j].committed_metadata.len;
+        each (partition, t->partitions) {
+            const struct committed *c = committed_find(g, t->name, partition->partition_index);
+            size_t metadata = partition->committed_metadata.len;
 
             if (c && r->producer && !c->pending)
                 *overdraft += sizeof(*c) + ENTRY_BYTES + metadata;
@@ -175,8 +173,8 @@ size_t topic_names_weight(const struct names *names)
 {
     size_t bytes = 0;
 
-    for (int32_t i = 0; i < names->n; i++)
-        bytes += names->v[i].len;
+    each_value (name, *names)
+        bytes += name.len;
     return (size_t)names->n + bytes / NAME_BYTES_PER_WEIGHT;
 }
 

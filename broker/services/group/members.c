@@ -95,8 +95,8 @@ struct slice group_choose_protocol(struct group *g)
     map_each (struct protocol_votes, pv, &g->classic.votes.protocols)
         pv->votes = 0;
     map_each (struct member, m, &g->classic.members) {
-        for (int32_t i = 0; i < m->protocols->n; i++) {
-            struct protocol_votes *pv = map_get(&g->classic.votes.protocols, m->protocols->v[i].name);
+        each (protocol, *m->protocols) {
+            struct protocol_votes *pv = map_get(&g->classic.votes.protocols, protocol->name);
             if (pv->members == g->classic.members.count) {
                 pv->votes++;
                 break;
@@ -225,8 +225,8 @@ static bool add_subscribed_topics(struct arena *arena, struct slice metadata, st
                                                      slice_of(metadata.p + 2, metadata.len - 2), arena,
                                                      NESTED_ELEMENTS_MAX, &in, &used))
         return false;
-    for (int32_t i = 0; i < in.topics.n; i++)
-        (void)map_put(topics, in.topics.v[i], topics);
+    each_value (topic, in.topics)
+        (void)map_put(topics, topic, topics);
     return true;
 }
 

@@ -44,9 +44,8 @@ struct slice membership_not_found(const struct step *s, struct arena *a, const s
                                   struct slice group)
 {
     if (group_find(s->gs, group))
-        return SLICE(arena_printf(a, "Group %.*s is not a %s group.", (int)group.len, (const char *)group.p,
-                                  type->name));
-    return SLICE(arena_printf(a, "Group %.*s not found.", (int)group.len, (const char *)group.p));
+        return SLICE(arena_printf(a, "Group %.*s is not a %s group.", STR(group), type->name));
+    return SLICE(arena_printf(a, "Group %.*s not found.", STR(group)));
 }
 
 /* ---- Joining and leaving ---- */
@@ -104,7 +103,7 @@ void membership_leave(struct step *s, struct group *g, struct modern_member *m, 
         struct modern_member away = *m;
         away.epoch = CONSUMER_LEFT_TEMPORARILY;
         away.revoking = (struct assignment){0};
-        away.assigned.v = arena_alloc(&s->fx->arena, (size_t)m->assigned.n * sizeof(away.assigned.v[0]));
+        away.assigned.v = arena_array(&s->fx->arena, away.assigned.v[0], m->assigned.n);
         for (int32_t i = 0; i < m->assigned.n; i++)
             away.assigned.v[i] = (struct assigned){.topic_id = m->assigned.v[i].topic_id,
                                                    .partition = m->assigned.v[i].partition};
@@ -152,7 +151,7 @@ static void note_timeout(struct step *s, const struct group *g, const struct mod
 void membership_tick(struct step *s, struct group *g)
 {
     struct modern_group *mg = g->modern;
-    struct modern_member **gone = arena_alloc(&s->fx->arena, mg->members.count * sizeof(gone[0]));
+    struct modern_member **gone = arena_array(&s->fx->arena, gone[0], mg->members.count);
     int32_t n = 0;
 
     map_each (struct modern_member, m, &mg->members) {

@@ -44,11 +44,11 @@ void membership_record_end(struct step *s, const struct group *g)
 
 static void adjust_topic_counts(struct modern_group *mg, const struct names *names, int by)
 {
-    for (int32_t i = 0; i < names->n; i++) {
-        struct subscribed_topic *t = map_get(&mg->topics, names->v[i]);
+    each_value (name, *names) {
+        struct subscribed_topic *t = map_get(&mg->topics, name);
         if (!t) {
-            t = heap_alloc(mg->heap, sizeof(*t) + names->v[i].len);
-            t->name = slice_of(memcpy(t->text, names->v[i].p, names->v[i].len), names->v[i].len);
+            t = heap_alloc(mg->heap, sizeof(*t) + name.len);
+            t->name = slice_of(memcpy(t->text, name.p, name.len), name.len);
             (void)map_put(&mg->topics, t->name, t);
         }
         t->lists += by;
@@ -155,7 +155,7 @@ void membership_set_assignment(struct modern_group *mg, struct assignment *to, s
     *to = (struct assignment){0};
     if (from.n == 0)
         return;
-    to->v = heap_alloc(mg->heap, (size_t)from.n * sizeof(from.v[0]));
+    to->v = heap_array(mg->heap, from.v[0], from.n);
     to->n = from.n;
     memcpy(to->v, from.v, (size_t)from.n * sizeof(from.v[0]));
 }

@@ -21,8 +21,8 @@ int64_t topics_hash(const struct step *s, struct modern_group *mg, struct modern
         struct topic_list *l = gone[i]->list;
 
         if (l && ++l->leaving == l->members)
-            for (int32_t j = 0; j < l->topics.n; j++)
-                ((struct subscribed_topic *)map_get(&mg->topics, l->topics.v[j]))->leaving++;
+            each_value (topic, l->topics)
+                ((struct subscribed_topic *)map_get(&mg->topics, topic))->leaving++;
     }
     for (int32_t i = 0; i < gone_n; i++)
         if (gone[i]->list)
@@ -74,11 +74,11 @@ struct assignment assignment_existing(const struct step *s, struct assignment al
 
 struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, int32_t *n)
 {
-    struct uuid *ids = arena_alloc(&s->fx->arena, (size_t)names->n * sizeof(ids[0]));
+    struct uuid *ids = arena_array(&s->fx->arena, ids[0], names->n);
 
     *n = 0;
-    for (int32_t i = 0; i < names->n; i++) {
-        const struct image_topic *t = find_topic(s, names->v[i]);
+    each_value (name, *names) {
+        const struct image_topic *t = find_topic(s, name);
         if (t)
             ids[(*n)++] = t->id;
     }
@@ -96,7 +96,7 @@ static int topic_order(const void *a, const void *b)
 /* For each member, finds the index of the first member with the same list of topics, which may be the member itself. */
 static int32_t *first_with_list(const struct step *s, struct modern_member *const *members, int32_t n)
 {
-    int32_t *first = arena_alloc(&s->fx->arena, (size_t)n * sizeof(first[0]));
+    int32_t *first = arena_array(&s->fx->arena, first[0], n);
     struct map seen; /* address of a list's names → its first member's entry in `first` */
 
     map_init(&seen, s->gs->heap, s->gs->seed);
@@ -126,7 +126,7 @@ static void fill_task_topics(const struct step *s, struct modern_member *const *
         for (int32_t j = 0; first[i] == i && j < members[i]->topics.n; j++)
             if (!map_get(&index, members[i]->topics.v[j]) && (it = find_topic(s, members[i]->topics.v[j])))
                 (void)map_put(&index, it->name, (void *)it);
-    t->topics = arena_alloc(a, index.count * sizeof(t->topics[0]));
+    t->topics = arena_array(a, t->topics[0], index.count);
     map_each (const struct image_topic, topic, &index)
         t->topics[t->topics_n++] =
             (struct assignor_topic){.id = topic->id, .partitions = (int32_t)topic->partitions.count};
@@ -137,7 +137,7 @@ static void fill_task_topics(const struct step *s, struct modern_member *const *
         struct assignor_member *to = &t->members[i];
 
         if (first[i] == i) {
-            int32_t *mine = arena_alloc(a, (size_t)members[i]->topics.n * sizeof(mine[0]));
+            int32_t *mine = arena_array(a, mine[0], members[i]->topics.n);
             for (int32_t j = 0; j < members[i]->topics.n; j++) {
                 const struct assignor_topic *topic = map_get(&index, members[i]->topics.v[j]);
                 if (topic)
@@ -159,7 +159,7 @@ struct assignor_task membership_assignor_task(const struct step *s, struct moder
 {
     struct assignor_task task = {.arena = &s->fx->arena, .members_n = n};
 
-    task.members = arena_alloc(task.arena, (size_t)n * sizeof(task.members[0]));
+    task.members = arena_array(task.arena, task.members[0], n);
     for (int32_t i = 0; i < n; i++)
         task.members[i] = (struct assignor_member){
             .id = members[i]->id, .instance_id = members[i]->instance_id, .before = members[i]->target};

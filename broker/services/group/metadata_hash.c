@@ -52,9 +52,9 @@ static uint64_t hash_topic(const struct groups *gs, const struct image_topic *t)
         if (racks.n > 1)
             qsort(racks.v, (size_t)racks.n, sizeof(racks.v[0]), compare_slices);
         add_number(&b, (uint64_t)partition_index(p), 4);
-        for (int i = 0; i < racks.n; i++) {
-            add_number(&b, java_length(racks.v[i]), 4);
-            add_string(&b, racks.v[i]);
+        each_value (rack, racks) {
+            add_number(&b, java_length(rack), 4);
+            add_string(&b, rack);
         }
     }
     hash = xxh3_64(bytes_slice(&b));

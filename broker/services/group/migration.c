@@ -33,8 +33,7 @@ static bool read_subscription(struct arena *a, struct slice metadata,
     size_t used;
 
     return version >= 0 &&
-           !proto_decode_from_client(&ConsumerProtocolSubscription_type,
-                                     version < PROTOCOL_VERSION_MAX ? version : PROTOCOL_VERSION_MAX,
+           !proto_decode_from_client(&ConsumerProtocolSubscription_type, min(version, PROTOCOL_VERSION_MAX),
                                      slice_of(metadata.p + 2, metadata.len - 2), a, NESTED_ELEMENTS_MAX, out,
                                      &used);
 }
@@ -55,14 +54,14 @@ static bool read_assignment(const struct step *s, struct slice bytes, int32_t ep
                                  NESTED_ELEMENTS_MAX, &in, &used) ||
         in.user_data.len > 0)
         return false;
-    for (int32_t i = 0; i < in.assigned_partitions.n; i++)
-        n += in.assigned_partitions.v[i].partitions.n;
-    out->v = arena_alloc(a, (size_t)n * sizeof(out->v[0]));
-    for (int32_t i = 0; i < in.assigned_partitions.n; i++) {
-        const struct image_topic *t = group_topic_by_name(s->gs, in.assigned_partitions.v[i].topic);
-        for (int32_t j = 0; t && j < in.assigned_partitions.v[i].partitions.n; j++)
+    each (assigned_partition, in.assigned_partitions)
+        n += assigned_partition->partitions.n;
+    out->v = arena_array(a, out->v[0], n);
+    each (assigned_partition, in.assigned_partitions) {
+        const struct image_topic *t = group_topic_by_name(s->gs, assigned_partition->topic);
+        for (int32_t j = 0; t && j < assigned_partition->partitions.n; j++)
             out->v[out->n++] = (struct assigned){
-                .topic_id = t->id, .partition = in.assigned_partitions.v[i].partitions.v[j], .epoch = epoch};
+                .topic_id = t->id, .partition = assigned_partition->partitions.v[j], .epoch = epoch};
     }
     *out = assignment_normalize(*out);
     return true;
@@ -556,7 +555,7 @@ void mixed_leave(struct step *s, struct group *g, struct step_request *r)
                 g->modern, in->members.v[i].member_id, in->members.v[i].group_instance_id, &gone));
         }
     }
-    list = arena_alloc(&s->fx->arena, gone.count * sizeof(list[0]));
+    list = arena_array(&s->fx->arena, list[0], gone.count);
     map_each (struct modern_member, m, &gone)
         list[n++] = m;
     map_drop(&gone);

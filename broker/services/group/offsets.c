@@ -25,13 +25,11 @@ static void record_deletion(struct step *s, const struct group *g, struct slice 
 
 static bool lowers_an_offset(const struct group *g, const struct OffsetCommitRequest *in)
 {
-    for (int32_t i = 0; i < in->topics.n; i++) {
-        const struct OffsetCommitRequest_OffsetCommitRequestTopic *t = &in->topics.v[i];
+    each (t, in->topics) {
+        each (partition, t->partitions) {
+            const struct committed *c = committed_find(g, t->name, partition->partition_index);
 
-        for (int32_t j = 0; j < t->partitions.n; j++) {
-            const struct committed *c = committed_find(g, t->name, t->partitions.v[j].partition_index);
-
-            if (c && c->count > 0 && t->partitions.v[j].committed_offset < c->offset)
+            if (c && c->count > 0 && partition->committed_offset < c->offset)
                 return true;
         }
     }

@@ -23,8 +23,8 @@ static size_t topic_names_size(const struct names *names)
 {
     size_t size = (size_t)names->n * sizeof(names->v[0]);
 
-    for (int32_t i = 0; i < names->n; i++)
-        size += names->v[i].len;
+    each_value (name, *names)
+        size += name.len;
     return size;
 }
 
@@ -61,7 +61,7 @@ struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t 
 
 struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n)
 {
-    struct names to = {.v = arena_alloc(a, (size_t)n * sizeof(v[0])), .n = n};
+    struct names to = {.v = arena_array(a, v[0], n), .n = n};
 
     for (int32_t i = 0; i < n; i++) /* v may be NULL if n is 0 */
         to.v[i] = v[i];
@@ -83,7 +83,7 @@ struct names topic_names_union(struct arena *a, const struct names *x, const str
 
     if (x->n == 0 || y->n == 0)
         return x->n > 0 ? *x : *y;
-    all.v = arena_alloc(a, (size_t)(x->n + y->n) * sizeof(all.v[0]));
+    all.v = arena_array(a, all.v[0], x->n + y->n);
     for (int32_t i = 0, j = 0; i < x->n || j < y->n;) {
         int c = i == x->n ? 1 : j == y->n ? -1 : slice_cmp(x->v[i], y->v[j]);
 
@@ -99,13 +99,13 @@ struct slice topic_names_key(struct arena *a, const struct names *names)
     size_t len = 0;
     uint8_t *key, *at;
 
-    for (int32_t i = 0; i < names->n; i++)
-        len += sizeof(uint32_t) + names->v[i].len;
+    each_value (name, *names)
+        len += sizeof(uint32_t) + name.len;
     at = key = arena_alloc(a, len + 1); /* not NULL, even without names */
-    for (int32_t i = 0; i < names->n; i++) {
-        put_be32(at, (uint32_t)names->v[i].len);
-        memcpy(at + sizeof(uint32_t), names->v[i].p, names->v[i].len);
-        at += sizeof(uint32_t) + names->v[i].len;
+    each_value (name, *names) {
+        put_be32(at, (uint32_t)name.len);
+        memcpy(at + sizeof(uint32_t), name.p, name.len);
+        at += sizeof(uint32_t) + name.len;
     }
     return slice_of(key, len);
 }

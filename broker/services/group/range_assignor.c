@@ -17,9 +17,8 @@ static int member_order(const void *x, const void *y)
 
 void assign_range(struct assignor_task *t)
 {
-    struct assignor_member **order = arena_alloc(t->arena, (size_t)t->members_n * sizeof(order[0]));
-    int32_t *served =
-        arena_alloc(t->arena, (size_t)t->topics_n * sizeof(served[0])); /* per topic: members so far */
+    struct assignor_member **order = arena_array(t->arena, order[0], t->members_n);
+    int32_t *served = arena_array(t->arena, served[0], t->topics_n); /* per topic: members so far */
 
     for (int32_t i = 0; i < t->members_n; i++)
         order[i] = &t->members[i];
@@ -29,13 +28,13 @@ void assign_range(struct assignor_task *t)
         size_t n = 0;
         for (int32_t j = 0; j < m->topics_n; j++)
             n += (size_t)(t->topics[m->topics[j]].partitions / t->topics[m->topics[j]].subscribers + 1);
-        m->after = (struct assignment){.v = arena_alloc(t->arena, n * sizeof(m->after.v[0]))};
+        m->after = (struct assignment){.v = arena_array(t->arena, m->after.v[0], n)};
         for (int32_t j = 0; j < m->topics_n; j++) {
             const struct assignor_topic *topic = &t->topics[m->topics[j]];
             int32_t nth = served[m->topics[j]]++;
             int32_t each = topic->partitions / topic->subscribers,
                     longer = topic->partitions % topic->subscribers;
-            int32_t from = nth * each + (nth < longer ? nth : longer), len = each + (nth < longer);
+            int32_t from = nth * each + min(nth, longer), len = each + (nth < longer);
             for (int32_t p = from; p < from + len; p++)
                 m->after.v[m->after.n++] = (struct assigned){.topic_id = topic->id, .partition = p};
         }

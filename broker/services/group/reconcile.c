@@ -66,7 +66,7 @@ const struct assigned *assignment_find(struct assignment a, struct uuid topic_id
 
 int32_t *partition_numbers(struct arena *a, struct assignment topic)
 {
-    int32_t *v = arena_alloc(a, (size_t)topic.n * sizeof(v[0]));
+    int32_t *v = arena_array(a, v[0], topic.n);
 
     for (int32_t i = 0; i < topic.n; i++)
         v[i] = topic.v[i].partition;
@@ -75,7 +75,7 @@ int32_t *partition_numbers(struct arena *a, struct assignment topic)
 
 int32_t *partition_epochs(struct arena *a, struct assignment topic)
 {
-    int32_t *v = arena_alloc(a, (size_t)topic.n * sizeof(v[0]));
+    int32_t *v = arena_array(a, v[0], topic.n);
 
     for (int32_t i = 0; i < topic.n; i++)
         v[i] = topic.v[i].epoch;
@@ -126,7 +126,7 @@ static void append_partition(struct assignment *to, const struct assigned *p, in
 
 struct assignment assignment_alloc(struct arena *a, int32_t capacity)
 {
-    return (struct assignment){.v = arena_alloc(a, (size_t)capacity * sizeof(struct assigned))};
+    return (struct assignment){.v = arena_array(a, struct assigned, capacity)};
 }
 
 /* ---- Reconciliation ---- */
@@ -227,8 +227,7 @@ static void drop_unsubscribed(const struct reconcile *r, struct modern_member *m
                       revoke = assignment_alloc(r->arena, m->revoking.n + m->assigned.n);
     int32_t i = 0;
 
-    for (int32_t j = 0; j < m->assigned.n; j++) {
-        const struct assigned *have = &m->assigned.v[j];
+    each (have, m->assigned) {
         if (is_subscribed(r, have->topic_id)) {
             append_partition(&keep, have, have->epoch);
             continue;

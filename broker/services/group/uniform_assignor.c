@@ -44,20 +44,20 @@ struct work {
 
 static void work_init(struct work *w, struct assignor_task *t)
 {
-    *w = (struct work){.t = t, .topics = arena_alloc(t->arena, (size_t)t->topics_n * sizeof(w->topics[0]))};
+    *w = (struct work){.t = t, .topics = arena_array(t->arena, w->topics[0], t->topics_n)};
     for (int32_t i = 0; i < t->topics_n; i++) {
         w->topics[i].first = w->shares_n;
-        w->topics[i].subscribers = arena_alloc(t->arena, (size_t)t->topics[i].subscribers * sizeof(int32_t));
+        w->topics[i].subscribers = arena_array(t->arena, int32_t, t->topics[i].subscribers);
         w->shares_n += t->topics[i].partitions;
     }
-    w->shares = arena_alloc(t->arena, (size_t)w->shares_n * sizeof(w->shares[0]));
+    w->shares = arena_array(t->arena, w->shares[0], w->shares_n);
     for (int32_t i = 0; i < t->topics_n; i++)
         for (int32_t p = 0; p < t->topics[i].partitions; p++)
             w->shares[w->topics[i].first + p] = (struct share){.topic = i, .owner = NOBODY};
-    w->load = arena_alloc(t->arena, (size_t)t->members_n * sizeof(int32_t));
-    w->head = arena_alloc(t->arena, (size_t)t->members_n * sizeof(int32_t));
+    w->load = arena_array(t->arena, int32_t, t->members_n);
+    w->head = arena_array(t->arena, int32_t, t->members_n);
     w->by = arena_alloc(t->arena, 2 * (size_t)t->members_n * sizeof(int32_t));
-    w->giver_entries = arena_alloc(t->arena, (size_t)t->members_n * sizeof(w->giver_entries[0]));
+    w->giver_entries = arena_array(t->arena, w->giver_entries[0], t->members_n);
     for (int32_t m = 0; m < t->members_n; m++) {
         for (int32_t i = 0; i < t->members[m].topics_n; i++) {
             struct topic *topic = &w->topics[t->members[m].topics[i]];
@@ -84,8 +84,7 @@ static void keep_previous_partitions(struct work *w, int32_t m)
     const struct assignor_member *member = &w->t->members[m];
     int32_t i = 0;
 
-    for (int32_t j = 0; j < member->before.n; j++) {
-        const struct assigned *had = &member->before.v[j];
+    each (had, member->before) {
         int c = 1;
         while (i < member->topics_n && (c = memcmp(w->t->topics[member->topics[i]].id.b, had->topic_id.b,
                                                    sizeof(had->topic_id.b))) < 0)
@@ -221,7 +220,7 @@ static void balance_members(struct work *w)
         moved = false;
         for (int32_t i = 0; i < w->t->members_n; i++) {
             giver_add(w, i);
-            least = w->load[i] < least ? w->load[i] : least;
+            least = min(w->load[i], least);
         }
         while ((first = deadlines_first(&w->givers)) &&
                w->load[m = (int32_t)(first - w->giver_entries)] >= least + 2) {
@@ -248,8 +247,7 @@ void assign_uniform(struct assignor_task *t)
     }
     balance_members(&w);
     for (int32_t m = 0; m < t->members_n; m++)
-        t->members[m].after =
-            (struct assignment){.v = arena_alloc(t->arena, (size_t)w.load[m] * sizeof(struct assigned))};
+        t->members[m].after = (struct assignment){.v = arena_array(t->arena, struct assigned, w.load[m])};
     for (int32_t i = 0; i < w.shares_n; i++) {
         const struct share *s = &w.shares[i];
         struct assignment *to = s->owner == NOBODY ? NULL : &t->members[s->owner].after;

@@ -70,7 +70,7 @@ void *step_list_next(struct step_request *r, const struct map *items)
 /* An arena keeps what an array outgrows. So the array grows in few steps, and not far beyond the number of items. */
 void *step_list_reserve(struct step_request *r, const struct map *items, void *v, int32_t n, size_t size)
 {
-    size_t had = (size_t)n, most = items->count > had ? items->count : had;
+    size_t had = (size_t)n, most = max(items->count, had);
 
     if (had < r->listing.capacity)
         return v;

@@ -118,8 +118,8 @@ int series_replace(struct series_table *t, struct series_set *set, const struct 
 
     /* The series that have ended go first, so that their memory is free for new ones. */
     list_init(&kept);
-    for (int i = 0; i < samples->n; i++) {
-        struct series *s = series_find(t, set, &samples->v[i]);
+    each (sample, *samples) {
+        struct series *s = series_find(t, set, sample);
 
         if (s) {
             list_remove(&s->in_set);
@@ -129,8 +129,7 @@ int series_replace(struct series_table *t, struct series_set *set, const struct 
     series_clear(t, set);
     list_take(&set->series, &kept);
 
-    for (int i = 0; i < samples->n; i++) {
-        const struct sample *sample = &samples->v[i];
+    each (sample, *samples) {
         struct series *s = series_find(t, set, sample);
 
         if (!s && set->bytes + series_cost(set, sample) <= bytes_max)

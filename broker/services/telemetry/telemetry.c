@@ -186,7 +186,7 @@ static struct client_instance *begin_request(struct telemetry *t, const struct c
     c->seen_at = now;
     list_remove(&c->link);
     list_add(&c->user->clients, &c->link);
-    deadline_set(&t->expiries, &c->expiry, now + (lifetime > LIFETIME_MS_MIN ? lifetime : LIFETIME_MS_MIN));
+    deadline_set(&t->expiries, &c->expiry, now + max(lifetime, LIFETIME_MS_MIN));
     return c;
 }
 
@@ -221,8 +221,8 @@ static void store_samples(struct telemetry *t, struct client_instance *c, const 
     const struct limit *limit = &t->limits[BYTES];
     size_t wanted = 0;
 
-    for (int i = 0; i < samples->n; i++)
-        wanted += series_cost(&c->series, &samples->v[i]);
+    each (sample, *samples)
+        wanted += series_cost(&c->series, sample);
     count_use(t, c->user, BYTES, -(int64_t)c->series.bytes);
     while (limit->used > 0 && limit->used + wanted > limit->max &&
            largest_share(t, BYTES)->used > c->user->shares[BYTES].used + wanted)
@@ -303,7 +303,7 @@ struct client_summaries telemetry_summarize(const struct telemetry *t, struct ar
         }
         sum->instances++;
         sum->pushing += all.v[i].pushing;
-        sum->seen_at = all.v[i].seen_at > sum->seen_at ? all.v[i].seen_at : sum->seen_at;
+        sum->seen_at = max(all.v[i].seen_at, sum->seen_at);
     }
     all.n = last + 1;
     return all;

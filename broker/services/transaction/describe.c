@@ -38,23 +38,23 @@ const struct ListTransactionsRequest *transactions_list_prepare(const struct Lis
     uint32_t seen = 0;
 
     *to = *in;
-    to->state_filters.v = arena_alloc(a, (TRANSACTION_STATE_NAMES + 1) * sizeof(struct slice));
+    to->state_filters.v = arena_array(a, struct slice, TRANSACTION_STATE_NAMES + 1);
     to->state_filters.n = 0;
-    out->unknown_state_filters.v = arena_alloc(a, (size_t)in->state_filters.n * sizeof(struct slice));
-    for (int32_t i = 0; i < in->state_filters.n; i++) {
-        uint32_t state = state_by_name(in->state_filters.v[i]);
+    out->unknown_state_filters.v = arena_array(a, struct slice, in->state_filters.n);
+    each_value (state_filter, in->state_filters) {
+        uint32_t state = state_by_name(state_filter);
 
         if (state == TRANSACTION_STATE_NAMES)
-            out->unknown_state_filters.v[out->unknown_state_filters.n++] = in->state_filters.v[i];
+            out->unknown_state_filters.v[out->unknown_state_filters.n++] = state_filter;
         if (!(seen >> state & 1))
-            to->state_filters.v[to->state_filters.n++] = in->state_filters.v[i];
+            to->state_filters.v[to->state_filters.n++] = state_filter;
         seen |= 1u << state;
     }
     if (in->producer_id_filters.n > 1) {
         size_t n = (size_t)in->producer_id_filters.n;
 
         to->producer_id_filters.v =
-            memcpy(arena_alloc(a, n * sizeof(int64_t)), in->producer_id_filters.v, n * sizeof(int64_t));
+            memcpy(arena_array(a, int64_t, n), in->producer_id_filters.v, n * sizeof(int64_t));
         qsort(to->producer_id_filters.v, n, sizeof(int64_t), id_compare);
     }
     return to;
@@ -65,8 +65,8 @@ static uint32_t requested_states(const struct ListTransactionsRequest *in)
 {
     uint32_t wanted = in->state_filters.n > 0 ? 0 : UINT32_MAX;
 
-    for (int32_t i = 0; i < in->state_filters.n; i++)
-        wanted |= 1u << state_by_name(in->state_filters.v[i]);
+    each_value (state_filter, in->state_filters)
+        wanted |= 1u << state_by_name(state_filter);
     return wanted;
 }
 
@@ -115,7 +115,7 @@ static void describe_transaction(struct arena *a, const struct TransactionLogVal
     to->transaction_start_time_ms = state->transaction_start_timestamp_ms;
     to->producer_id = state->producer_id;
     to->producer_epoch = state->producer_epoch;
-    PROTO_ARRAY_NEW(a, DescribeTransactionsResponse_TopicData, to->topics, n > 0 ? n : 0);
+    PROTO_ARRAY_NEW(a, DescribeTransactionsResponse_TopicData, to->topics, max(n, 0));
     for (int32_t i = 0; i < n; i++) {
         const struct TransactionLogValue_PartitionsSchema *from = &state->transaction_partitions.v[i];
         struct slice ids = slice_of(from->partition_ids.v, (size_t)from->partition_ids.n * sizeof(int32_t));

@@ -168,7 +168,7 @@ static void retry_marker_later(struct ending_partition *m, enum err err)
 static struct WriteTxnMarkersRequest *build_request(struct arena *a, const struct marker_request *r)
 {
     struct WriteTxnMarkersRequest *in = proto_new(&WriteTxnMarkersRequest_type, a, 1);
-    int32_t *indexes = arena_alloc(a, (size_t)r->n * sizeof(*indexes));
+    int32_t *indexes = arena_array(a, int32_t, r->n);
 
     PROTO_ARRAY_NEW(a, WriteTxnMarkersRequest_WritableTxnMarker, in->markers, r->n);
     in->markers.n = 0;
@@ -263,10 +263,10 @@ static enum err marker_error(const struct WriteTxnMarkersResponse *out, const st
         for (int32_t j = 0; r->producer_id == m->ending->producer_id && j < r->topics.n; j++) {
             if (!slice_eq(r->topics.v[j].name, m->topic))
                 continue;
-            for (int32_t k = 0; k < r->topics.v[j].partitions.n; k++)
-                if (r->topics.v[j].partitions.v[k].partition_index == m->partition) {
+            each (partition, r->topics.v[j].partitions)
+                if (partition->partition_index == m->partition) {
                     *at = place;
-                    return err_of_wire(r->topics.v[j].partitions.v[k].error_code);
+                    return err_of_wire(partition->error_code);
                 }
         }
     }
@@ -326,7 +326,7 @@ void ending_init(struct ending *e, struct heap *heap, const struct transaction_e
     for (int32_t i = 0; i < end->topics_n; i++)
         e->n += end->topics[i].n;
     e->left = e->n = e->n > 0 ? e->n : 1; /* without partitions: a dummy, which counts as written */
-    e->partitions = m = arena_alloc(&e->arena, (size_t)e->n * sizeof(*e->partitions));
+    e->partitions = m = arena_array(&e->arena, *e->partitions, e->n);
     m->ending = e;
     m->topic = SLICE("");
     for (int32_t i = 0; i < end->topics_n; i++) {

@@ -37,8 +37,8 @@ static bool has_all_partitions(const struct TransactionLogValue *v, const added_
     for (int32_t i = 0; i < n; i++) {
         const topic_partitions *t = find_topic(v, topics[i].name);
 
-        for (int32_t j = 0; j < topics[i].partitions.n; j++)
-            if (!topic_has_partition(t, topics[i].partitions.v[j]))
+        each_value (partition, topics[i].partitions)
+            if (!topic_has_partition(t, partition))
                 return false;
     }
     return true;
@@ -53,11 +53,11 @@ static topic_partitions merge_topic_entries(struct arena *a, const topic_partiti
 
     for (int32_t i = 0; i < n; i++)
         count += (size_t)same[i].partition_ids.n;
-    to.partition_ids.v = ids = arena_alloc(a, count * sizeof(ids[0]));
+    to.partition_ids.v = ids = arena_array(a, ids[0], count);
     count = 0;
     for (int32_t i = 0; i < n; i++)
-        for (int32_t j = 0; j < same[i].partition_ids.n; j++)
-            ids[count++] = same[i].partition_ids.v[j];
+        each_value (partition_id, same[i].partition_ids)
+            ids[count++] = partition_id;
     qsort(ids, count, sizeof(ids[0]), compare_int32s);
     for (size_t i = 0; i < count; i++)
         if (to.partition_ids.n == 0 || ids[i] != ids[to.partition_ids.n - 1])
@@ -68,13 +68,13 @@ static topic_partitions merge_topic_entries(struct arena *a, const topic_partiti
 /* Adds partitions to the transaction. Returns false if it had all of them already. */
 bool transaction_add(struct arena *a, struct TransactionLogValue *v, const added_topic *topics, int32_t n)
 {
-    int32_t count = v->transaction_partitions.n > 0 ? v->transaction_partitions.n : 0;
+    int32_t count = max(v->transaction_partitions.n, 0);
     topic_partitions *all;
 
     v->transaction_partitions.n = count;
     if (has_all_partitions(v, topics, n))
         return false;
-    all = arena_alloc(a, (size_t)(count + n) * sizeof(all[0]));
+    all = arena_array(a, all[0], count + n);
     if (count > 0)
         memcpy(all, v->transaction_partitions.v, (size_t)count * sizeof(all[0]));
     for (int32_t i = 0; i < n; i++)
@@ -96,11 +96,9 @@ size_t transaction_partitions_size(const struct TransactionLogValue *v)
 {
     size_t size = 0;
 
-    for (int32_t i = 0; i < v->transaction_partitions.n; i++) {
-        const topic_partitions *t = &v->transaction_partitions.v[i];
+    each (t, v->transaction_partitions)
         size += sizeof(*t) + (size_t)t->partition_ids.n * (sizeof(int32_t) + TRANSACTION_MARKER_BYTES) +
                 t->topic.len;
-    }
     return size;
 }
 

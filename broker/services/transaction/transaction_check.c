@@ -96,9 +96,8 @@ static void read_partition_results(struct transaction_check *first,
 {
     VECTOR(struct partition_result) all = {0};
 
-    for (int32_t i = 0; i < result->topic_results.n; i++) {
-        const struct AddPartitionsToTxnResponse_AddPartitionsToTxnTopicResult *t =
-            &result->topic_results.v[i];
+    each (topic_result, result->topic_results) {
+        const struct AddPartitionsToTxnResponse_AddPartitionsToTxnTopicResult *t = topic_result;
 
         for (int32_t j = 0; j < t->results_by_partition.n; j++)
             *vector_add(a, &all) =
@@ -177,7 +176,7 @@ static int32_t topics_add(struct arena *a, struct AddPartitionsToTxnRequest_AddP
             to++;
         topic->name = c->partitions[from].topic;
         topic->partitions.n = to - from;
-        topic->partitions.v = arena_alloc(a, (size_t)(to - from) * sizeof(*topic->partitions.v));
+        topic->partitions.v = arena_array(a, *topic->partitions.v, to - from);
         for (int32_t i = from; i < to; i++)
             topic->partitions.v[i - from] = c->partitions[i].id.index;
     }

@@ -62,7 +62,7 @@ static void add_marker_task(struct step_effects *fx, const struct transaction *t
 {
     struct TransactionLogValue state = t->state;
     int32_t n = state.transaction_partitions.n;
-    struct transaction_topic *topics = arena_alloc(&fx->arena, (size_t)n * sizeof(topics[0]));
+    struct transaction_topic *topics = arena_array(&fx->arena, topics[0], n);
     struct transaction_end *end = arena_alloc(&fx->arena, sizeof(*end));
 
     for (int32_t i = 0; i < n; i++) {

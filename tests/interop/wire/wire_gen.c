@@ -150,7 +150,7 @@ static void make_line(struct tool *w, const struct proto_type *t, int version, s
     printf("%s\t%d\t", t->name, version);
     for (size_t i = 0; i < w->out.len; i++)
         printf("%02x", w->out.p[i]);
-    printf("\t%.*s\n", (int)w->json.len, w->json.p);
+    printf("\t%.*s\n", STR(w->json));
     arena_reset(&w->arena);
 }
 

@@ -107,7 +107,7 @@ const char *find_imbalance(const struct world *w, struct arena *a)
 
     for (const struct placed *p = c.all.v; p < c.all.v + c.all.n; p++)
         if ((flaw = find_flaw(&c, p, a)))
-            return arena_printf(a, "%.*s-%d %s", SLICE_ARG(p->topic->name), p->state.index, flaw);
+            return arena_printf(a, "%.*s-%d %s", QUOTED(p->topic->name), p->state.index, flaw);
     for (int i = 1; i <= w->n; i++) {
         if (w->leaving & w->view->absent & NODE_BIT(i) && image_broker(w->image, i))
             return arena_printf(a, "broker %d has left, and is still registered", i);
@@ -122,7 +122,7 @@ void print_placement(const struct world *w, struct arena *a)
     const struct census c = take_census(w, a);
 
     for (const struct placed *p = c.all.v; p < c.all.v + c.all.n; p++)
-        fprintf(stderr, "  %.*s-%d: replicas %s, ISR %s, leader %d, %lld bytes\n", SLICE_ARG(p->topic->name),
+        fprintf(stderr, "  %.*s-%d: replicas %s, ISR %s, leader %d, %lld bytes\n", QUOTED(p->topic->name),
                 p->state.index, ids_as_digits(a, p->state.replicas), ids_as_digits(a, p->state.isr),
                 p->state.leader, (long long)size_of(w, p));
     for (int i = 1; i <= w->joined; i++)

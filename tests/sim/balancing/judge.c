@@ -73,7 +73,7 @@ const char *ids_as_digits(struct arena *a, struct ids ids)
 
 static const char *name_of(struct arena *a, const struct placed *p)
 {
-    return arena_printf(a, "%.*s-%d", SLICE_ARG(p->topic->name), p->state.index);
+    return arena_printf(a, "%.*s-%d", QUOTED(p->topic->name), p->state.index);
 }
 
 /* ---- brokers ---- */
@@ -437,7 +437,7 @@ static void check_throttle(const struct judge *j, const struct ConfigRecord *c)
     SIM_CHECK(c->value.p ? slice_eq(c->value, SLICE(OPERATOR_THROTTLE)) ||
                                slice_eq(c->value, SLICE(OPERATOR_THROTTLED))
                          : has_operator_moved(j, image_topic_by_name(j->w->image, c->resource_name)),
-              "the balancer has changed %.*s of '%.*s'", SLICE_ARG(c->name), SLICE_ARG(c->resource_name));
+              "the balancer has changed %.*s of '%.*s'", QUOTED(c->name), QUOTED(c->resource_name));
     tally_add(TALLY_balancing_throttles_of_the_operator, 1);
 }
 

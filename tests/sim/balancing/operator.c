@@ -113,7 +113,7 @@ static void set(struct world *w, struct caller *c, struct slice topic, const cha
     struct IncrementalAlterConfigsRequest *in = caller_in(c, API_IncrementalAlterConfigs);
     struct arena *a = &c->ask.arena;
 
-    sim_note(w->s, "OPERATOR sets %s=%s %.*s", name, value, SLICE_ARG(topic));
+    sim_note(w->s, "OPERATOR sets %s=%s %.*s", name, value, QUOTED(topic));
     PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
     in->resources.v[0].resource_type = topic.len ? CONFIG_TOPIC : CONFIG_BROKER;
     in->resources.v[0].resource_name = arena_copy(a, topic);

@@ -163,7 +163,7 @@ int64_t balancing_replica_bytes(const struct world *w, const struct placed *p, i
     char folder[64];
 
     for (int dir = 0; dir < w->nodes[node]->n_dirs && sum == 0; dir++) {
-        snprintf(folder, sizeof(folder), DISKS_ROOT "/%d/%.*s-%d", dir, SLICE_ARG(p->topic->name),
+        snprintf(folder, sizeof(folder), DISKS_ROOT "/%d/%.*s-%d", dir, QUOTED(p->topic->name),
                  p->state.index);
         sim_files(w->s, node, folder, add_segment_size, &sum);
     }

@@ -77,7 +77,7 @@ static void delete_records(struct bucket_client *c, struct known_log *log)
     in->topics.v = &(struct DeleteRecordsRequest_DeleteRecordsTopic){SLICE(history_topic_name(log->topic)),
                                                                      {&partition, 1}};
     in->topics.n = 1;
-    log->deletable_below = MAX(log->deletable_below, offset);
+    log->deletable_below = max(log->deletable_below, offset);
     history_tell(c->history, log->name, "DeleteRecords below %" PRId64, offset);
     const struct DeleteRecordsResponse *out = client_request(c, client_target(log).node, 2, in);
 
@@ -86,7 +86,7 @@ static void delete_records(struct bucket_client *c, struct known_log *log)
     history_tell(c->history, log->name, "DeleteRecords is acknowledged");
     /* Otherwise only checkpoints have the start, as in Kafka, and a crash of all replicas may undo it. */
     if (log->tier_end > 0)
-        log->deleted_below = MAX(log->deleted_below, offset);
+        log->deleted_below = max(log->deleted_below, offset);
     tally_add(TALLY_bucket_deletions_of_tiered_records, offset < log->tier_end);
 }
 
@@ -106,7 +106,7 @@ bool client_alter_topic(struct bucket_client *c, int topic, const struct config_
         in->resources.v[0].configs.v[i].name = e.name;
         in->resources.v[0].configs.v[i].config_operation = e.value.p ? OPERATION_SET : OPERATION_DELETE;
         in->resources.v[0].configs.v[i].value = e.value;
-        text = arena_printf(a, "%s %.*s=%.*s", text, (int)e.name.len, e.name.p, (int)e.value.len,
+        text = arena_printf(a, "%s %.*s=%.*s", text, STR(e.name), (int)e.value.len,
                             e.value.p ?: (const uint8_t *)"");
     }
     history_tell(c->history, "", "SETTING of %s:%s", history_topic_name(topic), text);

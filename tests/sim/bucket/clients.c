@@ -55,7 +55,7 @@ void client_sleep(struct bucket_client *c, int up_to_ms)
 
 struct target client_target(const struct known_log *log)
 {
-    return (struct target){log->id, MAX(log->leader, 0), log->epoch};
+    return (struct target){log->id, max(log->leader, 0), log->epoch};
 }
 
 const void *client_request(struct bucket_client *c, int node, int version, const void *in)

@@ -258,7 +258,7 @@ static void harm_one_object(struct bucket_world *w)
         s3_server_archive(w->server, key, true);
     else
         s3_server_remove(w->server, key);
-    w->hidden_until_ns = MAX(w->hidden_until_ns, until_ns);
+    w->hidden_until_ns = max(w->hidden_until_ns, until_ns);
     bucket_judge_note_harm(&w->judge, until_ns);
 }
 
@@ -317,10 +317,10 @@ void bucket_faults_take_machine_away(struct bucket_world *w)
 
 void bucket_faults_end(struct bucket_world *w)
 {
-    const int64_t late_ns = MAX(s3_server_calm(w->server), w->hidden_until_ns);
+    const int64_t late_ns = max(s3_server_calm(w->server), w->hidden_until_ns);
 
     sim_calm(w->s);
     heal(w);
     history_tell(w->history, "", "FAULTS of the bucket end");
-    bucket_world_run(w, (int)(MAX(late_ns - sim_now(w->s), 0) / NS_PER_MS) + 1);
+    bucket_world_run(w, (int)(max(late_ns - sim_now(w->s), 0) / NS_PER_MS) + 1);
 }

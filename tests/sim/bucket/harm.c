@@ -14,7 +14,7 @@ bool bucket_judge_can_read(const struct bucket_judge *j, const struct stored_obj
 
 int64_t bucket_judge_last_fault(const struct bucket_judge *j)
 {
-    return j->harmed_ns ? MAX(j->harmed_ns, s3_server_last_deceit(j->server)) : 0;
+    return j->harmed_ns ? max(j->harmed_ns, s3_server_last_deceit(j->server)) : 0;
 }
 
 struct folder_copy bucket_judge_copy_folder(const struct bucket_judge *j)
@@ -49,7 +49,7 @@ static struct stored_object *find_lost_run(const struct bucket_judge *j, const s
     struct stored_object *lost = NULL;
 
     for (const struct stored_run *run = runs->v; run < runs->v + runs->n && !lost; run++)
-        if (run->series == series && MAX(first, run->first) < MIN(end, run->end))
+        if (run->series == series && max(first, run->first) < min(end, run->end))
             lost = find_loss_of_run(j, run);
     return lost;
 }
@@ -110,7 +110,7 @@ static bool do_disks_have(const struct bucket_judge *j, const struct viewed_part
             const struct replica_files r = replica_files_read(j->history->s, &a, node, &p->name);
 
             for (const struct stored_batch *b = r.batches.v; b < r.batches.v + r.batches.n; b++)
-                first = MAX(b->view.base_offset, r.log_start) <= first && first <= b->view.last_offset
+                first = max(b->view.base_offset, r.log_start) <= first && first <= b->view.last_offset
                             ? b->view.last_offset + 1
                             : first;
         }
@@ -144,7 +144,7 @@ const struct stored_object *bucket_judge_find_gone_records(const struct bucket_j
 
             if (lost && lost == run->catalog && is_leader_behind_tier(j, p, t))
                 return lost;
-            if (lost && !do_disks_have(j, p, p->state.replicas & ~j->view->absent, MAX(run->first, t->start),
+            if (lost && !do_disks_have(j, p, p->state.replicas & ~j->view->absent, max(run->first, t->start),
                                        run->end))
                 return lost;
         }
@@ -176,8 +176,8 @@ static void check_offload(const struct bucket_judge *j, const struct judged_tier
     const struct known_log *log = history_find_log(j->history, t->topic, t->index);
 
     for (const struct stored_run *run = t->root.runs.v; run < t->root.runs.v + t->root.runs.n; run++) {
-        const int64_t first = MAX(MAX(run->first, s->base), MAX(t->start, log->deletable_below)),
-                      end = MIN(run->end, s->end);
+        const int64_t first = max(max(run->first, s->base), max(t->start, log->deletable_below)),
+                      end = min(run->end, s->end);
         const struct stored_object *lost = first < end ? find_loss_of_run(j, run) : NULL;
 
         tally_add(TALLY_bucket_offloads_after_harm, first < end);

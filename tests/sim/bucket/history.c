@@ -141,7 +141,7 @@ static void place_record(struct bucket_history *h, struct sent_record *r, int64_
            "%s has record %d at %" PRId64 ", where record %d was", source, r->number, offset,
            at->record->number);
     DEMAND(h, r->log->name,
-           r->offset < 0 || r->offset == offset || may_start_at(h, r->log, MIN(offset, r->offset) + 1),
+           r->offset < 0 || r->offset == offset || may_start_at(h, r->log, min(offset, r->offset) + 1),
            "%s has record %d at %" PRId64 ", but it is at %" PRId64, source, r->number, offset, r->offset);
     at->record = r;
     if (offset > r->offset) {
@@ -156,7 +156,7 @@ void history_note_ack(struct bucket_history *h, struct sent_record *r, int64_t o
         return;
     place_record(h, r, offset, "an acknowledgement");
     if (offset == r->offset)
-        r->acked_ns = MIN(r->acked_ns, sim_now(h->s));
+        r->acked_ns = min(r->acked_ns, sim_now(h->s));
 }
 
 void history_note_outcome(struct bucket_history *h, struct transaction *t, bool is_committed,
@@ -179,7 +179,7 @@ static struct sent_record *identify(struct bucket_history *h, const struct readi
 
     if (!value.p)
         (void)record_header_next(&record.headers, &name, &value, &is_bad);
-    uint32_t number = item_read(slice_of(value.p, MIN(value.len, ITEM_BYTES))).txn;
+    uint32_t number = item_read(slice_of(value.p, min(value.len, ITEM_BYTES))).txn;
 
     DEMAND(h, r->log->name, number < (uint32_t)h->records.n && h->records.v[number]->log == r->log,
            "%s has a record of another partition at %" PRId64, r->source, record.offset);
@@ -258,7 +258,7 @@ static void check_keys(struct bucket_history *h, const struct cut *cut, const st
 {
     const struct sent_record *written[KEYS] = {0}, *seen[KEYS] = {0};
 
-    for (int i = 0; i < MIN(log->offsets.n, cut->logs[log->number].end); i++) {
+    for (int i = 0; i < min(log->offsets.n, cut->logs[log->number].end); i++) {
         const struct sent_record *r = log->offsets.v[i].record;
 
         if (r)
@@ -295,7 +295,7 @@ static void check_copier(struct bucket_history *h, const struct cut *cut, const 
            cut->group_offsets[input->index] == copied && copied <= cut->logs[input->number].end,
            "%s has records up to %" PRId64 ", copies up to %" PRId64 ", and the copier's offset %" PRId64,
            cut->name, cut->logs[input->number].end, copied, cut->group_offsets[input->index]);
-    for (int i = 0; i < MIN(copied, input->offsets.n); i++) {
+    for (int i = 0; i < min(copied, input->offsets.n); i++) {
         const struct sent_record *r = input->offsets.v[i].record;
 
         DEMAND(h, input->name, !r || r->transaction->outcome != OUTCOME_COMMITTED || is_visible(cut, r),

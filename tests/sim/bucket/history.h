@@ -17,7 +17,6 @@
 #include "tests/sim/scenario.h"
 #include "tests/sim/transactions/producer.h"
 #include <inttypes.h>
-#include <sys/param.h>
 
 /* These follow MADE and COPIED, which have the transactions. They have one partition. */
 enum {

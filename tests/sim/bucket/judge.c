@@ -39,7 +39,7 @@ static void count_needs(struct bucket_judge *j, const struct stored_root *root, 
 
 static void check_tiered_records(struct bucket_history *h, struct known_log *log, const struct judged_tier *t)
 {
-    struct reading r = {.log = log, .source = t->root.name, .next = MAX(t->start, log->tier_end)};
+    struct reading r = {.log = log, .source = t->root.name, .next = max(t->start, log->tier_end)};
     struct stored_batches batches = {0};
     struct arena a;
 
@@ -55,7 +55,7 @@ static void check_tiered_records(struct bucket_history *h, struct known_log *log
            "%s has runs up to %" PRId64 " and batches up to %" PRId64, r.source, end, r.next);
     arena_drop(&a);
     tally_add(TALLY_bucket_uploads, t->end > log->tier_end);
-    tally_add(TALLY_bucket_tiers_cut_by_retention, t->start > MAX(log->tier_start, log->deletable_below));
+    tally_add(TALLY_bucket_tiers_cut_by_retention, t->start > max(log->tier_start, log->deletable_below));
     log->tier_start = t->start;
     log->tier_end = t->end;
 }
@@ -65,7 +65,7 @@ static void inherit_readers(const struct stored_runs *runs, const struct stored_
 {
     for (const struct stored_run *run = runs->v; run < runs->v + runs->n; run++)
         for (const struct stored_run *old = old_runs->v; old < old_runs->v + old_runs->n; old++)
-            if (MAX(run->first, old->first) < MIN(run->end, old->end))
+            if (max(run->first, old->first) < min(run->end, old->end))
                 run->pack->readers |= old->pack->readers;
 }
 
@@ -121,7 +121,7 @@ static void forget_tier(struct bucket_judge *j, int i)
     history_tell(j->history, log->name, "its tier is removed");
     DEMAND(j->history, log->name, log->topic == SWITCHED, "nobody has turned tiering off");
     tally_add(TALLY_bucket_tiers_turned_off, 1);
-    log->deletable_below = MAX(log->deletable_below, log->tier_end);
+    log->deletable_below = max(log->deletable_below, log->tier_end);
     log->tier_start = log->tier_end = 0;
     log->tier_removed_ns = now_ns(j);
 }
@@ -161,7 +161,7 @@ static void read_settings(struct bucket_judge *j, const struct image *image)
             slice_is(image_config(image, CONFIG_TOPIC, topic, "backup.enable"), "false"))
             log->left_out_until_ns = NEVER;
         else if (log->deleted_ns == NEVER)
-            log->left_out_until_ns = MIN(log->left_out_until_ns, now_ns(j));
+            log->left_out_until_ns = min(log->left_out_until_ns, now_ns(j));
     }
 }
 
@@ -187,7 +187,7 @@ static void read_image(struct bucket_judge *j, const struct image *image)
         struct viewed_partition *p = &j->view->partitions[i];
         const struct known_log *log = history_find_log(j->history, p->topic_id, p->name.index);
 
-        p->name.deleted_below = log ? MAX(log->tier_end, log->deletable_below) : 0;
+        p->name.deleted_below = log ? max(log->tier_end, log->deletable_below) : 0;
     }
 }
 
@@ -195,7 +195,7 @@ const struct image *bucket_judge_find_image(const struct bucket_judge *j)
 {
     const struct image *newest = NULL;
 
-    for (int node = 1; node <= MIN(j->n, VIEW_VOTERS); node++) {
+    for (int node = 1; node <= min(j->n, VIEW_VOTERS); node++) {
         const struct control *c = sim_up(j->history->s, node) ? weir_node_control(j->nodes[node]) : NULL;
 
         if (c && c->leads && ctl_image(c->ctl)->offset >= (newest ? newest->offset : j->offset))
@@ -270,12 +270,12 @@ static void spare_if_harmed(struct bucket_judge *j, struct judged_point *p)
 static void note_objects_of_point(struct bucket_judge *j, const struct judged_point *p)
 {
     if (p->object->harmed_ns) /* before its receipt came */
-        j->harmed_ns = MAX(j->harmed_ns, now_ns(j));
+        j->harmed_ns = max(j->harmed_ns, now_ns(j));
     for (int i = 0; i < p->root.objects.n; i++) {
         struct stored_object *o = p->root.objects.v[i];
 
         if (o->harmed_ns && !o->is_in_a_point)
-            j->harmed_ns = MAX(j->harmed_ns, now_ns(j));
+            j->harmed_ns = max(j->harmed_ns, now_ns(j));
         o->is_in_a_point = true;
     }
 }
@@ -405,7 +405,7 @@ static void on_removal(struct bucket_judge *j, int node, struct stored_object *o
     }
     o->removed_ns = now_ns(j);
     if (o->is_cut_off && o->unconfirmed_needs > 0) /* a late effect of that harm */
-        j->harmed_ns = MAX(j->harmed_ns, o->harmed_ns = now_ns(j));
+        j->harmed_ns = max(j->harmed_ns, o->harmed_ns = now_ns(j));
 }
 
 /* A round of the sweeper reads the state. A sweep then lists the drafts and the whole folder, and writes that it has waited for 0 ms. */
@@ -423,7 +423,7 @@ static void follow_sweeper(struct bucket_judge *j, int node, enum s3_action acti
     round->has_listed_drafts |= action == S3_LIST && strcmp(name, "/drafts/") == 0;
     round->has_listed_all |= action == S3_LIST && strcmp(name, "/") == 0 && round->has_listed_drafts;
     if (action == S3_PUT && is_state && round->has_listed_all && get_be64(content.p + WAITED_AT) == 0) {
-        j->swept_ns = MAX(j->swept_ns, round->began_ns);
+        j->swept_ns = max(j->swept_ns, round->began_ns);
         if (j->harmed_ns)
             history_tell(j->history, "points", "node %d ends the sweep of %.3f", node,
                          SECONDS(round->began_ns));
@@ -461,7 +461,7 @@ static bool is_garbage(const struct bucket_judge *j, const struct stored_object 
     if (o->is_inherited || (o->harmed_ns && !is_stored(j, o)))
         return false;
     if (o->kind != STORED_POINT)
-        return o->needs + o->unconfirmed_needs == 0 && MAX(o->needed_ns, o->spared_ns) <= since_ns;
+        return o->needs + o->unconfirmed_needs == 0 && max(o->needed_ns, o->spared_ns) <= since_ns;
     if (o->receipt && !o->receipt->harmed_ns)
         return has_newer_point(j, find_point(j, o), j->retention_ms, since_ns) &&
                !is_last_complete(j, find_point(j, o), since_ns);
@@ -481,7 +481,7 @@ const char *bucket_judge_find_garbage(const struct bucket_judge *j, int64_t sinc
 
 void bucket_judge_note_harm(struct bucket_judge *j, int64_t until_ns)
 {
-    j->harmed_ns = MAX(j->harmed_ns, until_ns);
+    j->harmed_ns = max(j->harmed_ns, until_ns);
     for (int i = 0; i < j->objects.n; i++) {
         struct stored_object *o = j->objects.v[i];
 

@@ -229,5 +229,5 @@ int64_t stored_runs_read(const struct stored_runs *runs, uint64_t series, int64_
         for (struct slice rest = run->batches; batch_next(&rest, &v) == E_OK;)
             if (v.last_offset >= first && v.base_offset < end)
                 *vector_add(a, out) = v;
-    return MIN(first, end);
+    return min(first, end);
 }

@@ -86,7 +86,7 @@ static void check_tier_is_named(struct bucket_history *h, const struct judged_po
         return;
     DEMAND(h, log->name, in->end >= tier_end, "%s ends at %" PRId64 ", before what was tiered", p->root.name,
            in->end);
-    history_check_start(h, log, MIN(in->start, tier_end), p->root.name);
+    history_check_start(h, log, min(in->start, tier_end), p->root.name);
     tally_add(TALLY_bucket_tiers_in_points_without_backup, p->left_out >> log->number & 1);
 }
 

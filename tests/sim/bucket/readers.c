@@ -131,7 +131,7 @@ static void validate_position(struct bucket_client *c, const struct known_log *l
     const int64_t end = out->topics.v[0].partitions.v[0].end_offset;
     bool is_right = end > offset;
 
-    for (int i = offset; i < MIN(end, log->offsets.n); i++)
+    for (int i = offset; i < min(end, log->offsets.n); i++)
         is_right &= log->offsets.v[i].epoch <= epoch || log->offsets.v[i].epoch > to.epoch;
     if (!is_right)
         history_check_start(c->history, log, offset + 1,

@@ -47,7 +47,7 @@ static void deliver_calls(struct caller *c)
                 call->route.target == CLIENT_NODE ? call->route.node : 1 + bucket_world_below(r->world, c->n);
 
             (void)caller_in(c, call->api->key);
-            call->version = MIN(call->version_max, call->api->stable_max);
+            call->version = min(call->version_max, call->api->stable_max);
             call->out = node > 0 ? caller_request(c, node, call->version, call->in) : NULL;
             call->err = call->out ? E_OK : E_RESET;
             arena_take(call->arena, &c->ask.arena);
@@ -123,7 +123,7 @@ static void start_tool(struct rehearsal *r)
 static void end_tool_within(struct rehearsal *r, int ms)
 {
     for (; ms > 0 && !r->has_ended; ms -= 50)
-        bucket_world_run(r->world, MIN(ms, 50));
+        bucket_world_run(r->world, min(ms, 50));
     tally_add(TALLY_bucket_restores_interrupted, !r->has_ended);
     sim_crash(r->world->s, TOOL_NODE, SIM_PROCESS);
     caller_drop(&r->courier);
@@ -141,7 +141,7 @@ static int64_t find_end_on_disks(const struct bucket_world *w, const struct know
     for (int node = 1; node <= w->n; node++) {
         const struct replica_files files = replica_files_read(w->s, &a, node, &name);
 
-        end = MAX(end, files.end);
+        end = max(end, files.end);
     }
     arena_drop(&a);
     return end;
@@ -175,7 +175,7 @@ static bool peek(struct bucket_client *c, const struct rehearsal *r, struct know
     if (!p)
         return false;
     struct reading reading = {log, "a fetch during the restore", in->start, .is_restored = true};
-    const bool is_open = client_fetch(c, (struct target){t->id, MAX(p->leader, 0), -1}, &reading, false) >= 0;
+    const bool is_open = client_fetch(c, (struct target){t->id, max(p->leader, 0), -1}, &reading, false) >= 0;
 
     tally_add(TALLY_bucket_fetches_refused_during_a_restore, !is_open && c->last_error > 0);
     if (is_open)

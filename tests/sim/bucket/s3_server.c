@@ -403,8 +403,8 @@ static bool travel(struct s3_server *server, struct io *io, struct http_call *ca
 
     ns += world_draw(server->sim, server->sim->opt.net);
     ns += world_draw(server->sim, server->faults.latency);
-    for (int64_t left = ns < timeout ? ns : timeout; left > 0 && !http_is_canceled(call); left -= step)
-        io_sleep(io, left < step ? left : step);
+    for (int64_t left = min(ns, timeout); left > 0 && !http_is_canceled(call); left -= step)
+        io_sleep(io, min(left, step));
     return (ns < timeout && !http_is_canceled(call)) || fail(call, "the server doesn't respond");
 }
 
@@ -482,7 +482,7 @@ int64_t s3_server_calm(struct s3_server *server)
 
 int64_t s3_server_last_deceit(const struct s3_server *server)
 {
-    return server->late_until > server->list_flipped_at ? server->late_until : server->list_flipped_at;
+    return max(server->late_until, server->list_flipped_at);
 }
 
 void s3_server_watch(struct s3_server *server, s3_hook hook, void *arg)

@@ -97,7 +97,7 @@ static void read_everything(struct bucket_client *c)
         client_read_whole(c, log, &cut, false);
         DEMAND(h, log->name, cut.logs[i].start >= log->deleted_below,
                "deleted records are back, from %" PRId64 " on", cut.logs[i].start);
-        DEMAND(h, log->name, cut.logs[i].end >= MAX(log->tier_end, log->offsets.n),
+        DEMAND(h, log->name, cut.logs[i].end >= max(log->tier_end, log->offsets.n),
                "the log ends at %" PRId64 ", before what was tiered or read", cut.logs[i].end);
     }
     cut.has_group = c->all->topics & TOPIC_BIT(COPIED);
@@ -188,7 +188,7 @@ static void draw_hardships(struct bucket_world *w)
     /* A machine that is gone counts as the one with bad disks. */
     w->damages = false;
     c->topics = (c->topics & ~TOPIC_BIT(RISKY)) | (one_in(w, 4) ? 0 : TOPIC_BIT(LONE));
-    w->retention_ms = MIN(w->retention_ms, 6000);
+    w->retention_ms = min(w->retention_ms, 6000);
 }
 
 static void run_faults(struct bucket_world *w)

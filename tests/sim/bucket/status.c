@@ -46,7 +46,7 @@ static void add_partitions(struct arena *a, struct view *v, const struct config 
         struct image_partitions partitions = image_partitions_from(t, 0);
 
         for (const struct image_partition *p; (p = image_partitions_next(&partitions));)
-            *vector_add(a, &all) = image_view_partition(a, t, p, MIN(min_isr, p->n_replicas));
+            *vector_add(a, &all) = image_view_partition(a, t, p, min(min_isr, p->n_replicas));
     }
     v->partitions = all.v;
     v->n_partitions = all.n;
@@ -58,7 +58,7 @@ static struct view build_view(struct bucket_world *w, struct arena *a,
                               const struct NodeStatusResponse *const *reports)
 {
     const struct image *image = bucket_judge_find_image(&w->judge);
-    struct view v = {.controller = image ? 1 : -1, .brokers = arena_alloc(a, w->n * sizeof(*v.brokers))};
+    struct view v = {.controller = image ? 1 : -1, .brokers = arena_array(a, *v.brokers, w->n)};
 
     if (!image)
         return v;
@@ -144,7 +144,7 @@ static void force_election(struct bucket_client *c, struct slice topic, int32_t 
     struct ElectLeadersRequest *in = caller_in(&c->caller, API_ElectLeaders);
     struct ElectLeadersRequest_TopicPartitions one = {arena_copy(&c->caller.ask.arena, topic), {&index, 1}};
 
-    history_tell(c->history, "", "OPERATOR forces an election for %.*s-%d", (int)topic.len, topic.p, index);
+    history_tell(c->history, "", "OPERATOR forces an election for %.*s-%d", STR(topic), index);
     in->election_type = UNCLEAN;
     in->timeout_ms = CLIENT_TIMEOUT_MS;
     in->topic_partitions.v = &one;
@@ -212,7 +212,7 @@ static void check_ages(struct bucket_world *w, const struct view *v, int64_t ask
         tally_add(TALLY_bucket_ages_checked_after_a_partial_point,
                   w->judge.points.v[w->judge.points.n - 1].root.is_partial);
     }
-    const int64_t since_ns = MAX(w->status.doubted_ns, newest ? newest->confirmed_ns : 0);
+    const int64_t since_ns = max(w->status.doubted_ns, newest ? newest->confirmed_ns : 0);
 
     DEMAND(w->history, "points",
            w->judge.has_wrong_clocks ||

@@ -26,7 +26,7 @@ static void set_clock(void *arg, int node)
 
 static int draw_numbers(struct bucket_world *w, const char **sets)
 {
-    const int replicas = MIN(w->n, 3), min_isr = MIN(w->n, 2);
+    const int replicas = min(w->n, 3), min_isr = min(w->n, 2);
     const struct {
         const char *name;
         int64_t min, max;
@@ -171,7 +171,7 @@ void bucket_world_run(struct bucket_world *w, int ms)
                 weir_node_start(node);
             }
         }
-        (void)sim_run(w->s, NULL, NULL, MIN(ms, STEP_MS) * NS_PER_MS);
+        (void)sim_run(w->s, NULL, NULL, min(ms, STEP_MS) * NS_PER_MS);
         ms -= STEP_MS;
     } while (ms > 0);
 }

@@ -260,8 +260,7 @@ static void fixed_created(struct admin *a, const struct CreateTopicsResponse_Cre
     SIM_CHECK(t->error_code == 0 || t->error_code == err_wire(E_TOPIC_ALREADY_EXISTS) ||
                   t->error_code == err_wire(E_NOT_CONTROLLER) || a->link.c->one_of_several ||
                   t->error_code == err_wire(E_REQUEST_TIMED_OUT),
-              "%s can't be created: %d %.*s", f->name, t->error_code, (int)t->error_message.len,
-              (const char *)t->error_message.p);
+              "%s can't be created: %d %.*s", f->name, t->error_code, STR(t->error_message));
     f->made = t->error_code == 0 || t->error_code == err_wire(E_TOPIC_ALREADY_EXISTS);
     f->id = t->error_code ? f->id : t->topic_id;
 }
@@ -329,8 +328,8 @@ static void check_isr(const struct MetadataResponse *out,
 
         for (int32_t j = 0; j < out->brokers.n; j++)
             is_alive |= out->brokers.v[j].node_id == p->isr_nodes.v[i];
-        SIM_CHECK(is_alive, "%.*s-%d: broker %d is dead but in the ISR", (int)t->name.len,
-                  (const char *)t->name.p, p->partition_index, p->isr_nodes.v[i]);
+        SIM_CHECK(is_alive, "%.*s-%d: broker %d is dead but in the ISR", STR(t->name), p->partition_index,
+                  p->isr_nodes.v[i]);
     }
 }
 
@@ -347,9 +346,8 @@ static void check_leaders(struct admin *a, const struct MetadataResponse *out)
             if (p->leader_id > 0 && p->isr_nodes.n >= c->replicas)
                 continue;
             if (all && c->to_goal)
-                sim_note(c->s, "%.*s-%d has the leader %d and an ISR of %d", (int)out->topics.v[i].name.len,
-                         (const char *)out->topics.v[i].name.p, p->partition_index, p->leader_id,
-                         p->isr_nodes.n);
+                sim_note(c->s, "%.*s-%d has the leader %d and an ISR of %d", STR(out->topics.v[i].name),
+                         p->partition_index, p->leader_id, p->isr_nodes.n);
             all = false;
         }
     a->all_led = all && c->to_goal;

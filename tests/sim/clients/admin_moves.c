@@ -32,7 +32,7 @@ static void reassign(struct admin *a)
     p = &in->topics.v[0].partitions.v[0];
     p->partition_index = partition;
     p->replicas.n = sim_below(c->s, 4) ? c->replicas : -1;
-    p->replicas.v = arena_alloc(m, (size_t)c->replicas * sizeof(int32_t));
+    p->replicas.v = arena_array(m, int32_t, c->replicas);
     for (int i = 0; i < c->replicas; i++)
         p->replicas.v[i] = 1 + (from + i) % c->brokers;
     (void)wire_send(&a->link.wire, &a->ask, -1, in);

@@ -72,7 +72,7 @@ uint32_t history_number_of(const struct history *b, const struct record *r)
     SIM_CHECK(number >= 1 && number <= b->numbers &&
                   slice_eq(value, slice_of(want, history_value(b, number, want, sizeof(want)))),
               "%s-%d holds a value that is damaged, or wasn't sent there: %.*s", b->topic, b->partition,
-              (int)(at < value.len ? at : value.len), (const char *)value.p);
+              (int)min(at, value.len), (const char *)value.p);
     return number;
 }
 
@@ -139,7 +139,7 @@ int64_t history_timestamp(const struct history *b, int64_t offset)
 
 void history_timestamp_seen(struct history *b, int64_t offset, int64_t timestamp)
 {
-    int n = b->n_claims < CLAIMS_MAX ? b->n_claims : CLAIMS_MAX;
+    int n = min(b->n_claims, CLAIMS_MAX);
 
     SIM_CHECK(b->when[offset] == 0 || b->when[offset] == timestamp + 1,
               "%s-%d: offset %lld had timestamp %lld, now %lld", b->topic, b->partition, (long long)offset,
@@ -301,5 +301,5 @@ int64_t history_check_disk(struct history *b, struct sim *s, int node, int n_dir
         b->power_losses++;
     free(r.on_disk);
     heap_drop(r.heap);
-    return r.end < 0 ? 0 : r.end;
+    return max(r.end, 0);
 }

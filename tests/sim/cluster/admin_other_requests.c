@@ -102,8 +102,7 @@ static void move(struct admin_client *a)
     struct AlterPartitionReassignmentsRequest_ReassignablePartition *p;
     struct arena *m = &a->ask.arena;
     const struct model_topic *t = pick_part(a);
-    int most = a->c->n_brokers < MOVE_MAX ? a->c->n_brokers : MOVE_MAX,
-        n = (int)sim_below(a->c->s, (uint64_t)most + 1);
+    int most = min(a->c->n_brokers, MOVE_MAX), n = (int)sim_below(a->c->s, (uint64_t)most + 1);
 
     if (!t)
         return;
@@ -115,7 +114,7 @@ static void move(struct admin_client *a)
     p = &in->topics.v[0].partitions.v[0];
     p->partition_index = a->part;
     p->replicas.n = n ? n : -1; /* a null list cancels the reassignment */
-    p->replicas.v = arena_alloc(m, MOVE_MAX * sizeof(int32_t));
+    p->replicas.v = arena_array(m, int32_t, MOVE_MAX);
     a->targets = 0;
     for (int i = 0; i < n; i++) {
         do
@@ -227,7 +226,7 @@ static void in_sync(struct admin_client *a)
     d->partition_index = a->part;
     d->leader_epoch = p->leader_epoch;
     d->partition_epoch = p->partition_epoch;
-    d->new_isr.v = arena_alloc(m, MODEL_NODES * sizeof(int32_t));
+    d->new_isr.v = arena_array(m, int32_t, MODEL_NODES);
     d->new_isr.n = 0;
     for (int i = 1; i < MODEL_NODES; i++)
         if (p->replicas >> i & 1 && (i == p->leader || all || sim_below(a->c->s, 2)))

@@ -262,7 +262,7 @@ static void on_self_leader_line(struct metadata_check *b, int node, int32_t epoc
               "node %d leads epoch %d from %lld, and %lld has committed in epoch %d", node, epoch,
               (long long)next, (long long)last->last, last->epoch);
     b->seen.elections += epoch > b->led;
-    b->led = epoch > b->led ? epoch : b->led;
+    b->led = max(epoch, b->led);
 }
 
 void metadata_check_line(void *history, int node, struct slice line)
@@ -276,7 +276,7 @@ void metadata_check_line(void *history, int node, struct slice line)
 
     if (node > b->n)
         return;
-    snprintf(text, sizeof(text), "%.*s", (int)line.len, (const char *)line.p);
+    snprintf(text, sizeof(text), "%.*s", STR(line));
     at = strstr(text, "] ");
     if (!at)
         return;
@@ -342,7 +342,7 @@ bool metadata_check_disk(struct metadata_check *b, int node)
 
 void metadata_check_majority(struct metadata_check *b)
 {
-    uint32_t *held = heap_alloc(b->heap, (b->n_rows + 1) * sizeof(*held));
+    uint32_t *held = heap_array(b->heap, uint32_t, b->n_rows + 1);
 
     for (int i = 1; i <= b->voters; i++) {
         struct disk_walk w = {.b = b, .node = i, .up_to = b->nodes[i].image_ever, .held = held};

@@ -108,8 +108,7 @@ static void forwards(struct traffic_check *w, int from, const struct EnvelopeReq
                                             slice_of(bytes.p + 2, bytes.len - 2), a, &who) == E_OK,
               "node %d forwards a request without a principal", from);
     SIM_CHECK(slice_eq(who.type, SLICE("User")) && slice_eq(who.name, SLICE("ANONYMOUS")),
-              "node %d forwards a request of %.*s:%.*s", from, (int)who.type.len, (const char *)who.type.p,
-              (int)who.name.len, (const char *)who.name.p);
+              "node %d forwards a request of %.*s:%.*s", from, STR(who.type), STR(who.name));
     SIM_CHECK(
         e->client_host_address.len == 4 &&
             memcmp(e->client_host_address.p, client.ip + sizeof(client.ip) - 4, 3) == 0 &&
@@ -216,7 +215,7 @@ static struct slice take(struct conn_state *l, struct partial_frame *h, bool req
     }
     if (h->n_length < 4)
         return bytes;
-    n = bytes.len < (size_t)h->left ? bytes.len : (size_t)h->left;
+    n = min(bytes.len, (size_t)h->left);
     if (h->kept && h->frame.len < HEAD && n > HEAD - h->frame.len)
         n = HEAD - h->frame.len; /* read only the header first */
     if (h->kept)
@@ -303,7 +302,7 @@ void traffic_check_line(struct traffic_check *w, int node, struct slice line)
 
     if (node >= MODEL_NODES)
         return;
-    snprintf(text, sizeof(text), "%.*s", (int)line.len, (const char *)line.p);
+    snprintf(text, sizeof(text), "%.*s", STR(line));
     at = strstr(text, "] ");
     if (!at)
         return;

@@ -223,7 +223,7 @@ static void described(struct admin_client *a)
     }
     SIM_CHECK(out->results.v[0].configs.n == 1, "the response has the wrong number of entries");
     v = &out->results.v[0].configs.v[0];
-    snprintf(value, sizeof(value), "%.*s", (int)v->value.len, (const char *)v->value.p);
+    snprintf(value, sizeof(value), "%.*s", STR(v->value));
     owned_name(a, a->at, name);
     SIM_CHECK(strcmp(value, "604800000") == 0 ||
                   model_had(metadata_check_model(a->c->history), SETTING_TOPIC, name, "retention.ms", value),
@@ -243,8 +243,8 @@ struct span {
 
 static void narrow(struct span *x, int64_t lo, int64_t hi)
 {
-    x->lo = lo > x->lo ? lo : x->lo;
-    x->hi = hi < x->hi ? hi : x->hi;
+    x->lo = max(lo, x->lo);
+    x->hi = min(hi, x->hi);
 }
 
 static uint32_t bits_of(const int32_t *v, int32_t n)
@@ -288,8 +288,7 @@ static void check_topic(const struct admin_client *a, const struct model_topic *
     int32_t n = shown->partitions.n;
 
     SIM_CHECK(shown->error_code == 0 && slice_eq(shown->name, SLICE(t->name)),
-              "node %d shows %s as %.*s, error %d", a->broker, t->name, (int)shown->name.len,
-              (const char *)shown->name.p, shown->error_code);
+              "node %d shows %s as %.*s, error %d", a->broker, t->name, STR(shown->name), shown->error_code);
     SIM_CHECK(n > 0 && n <= t->n_parts, "node %d shows %s with %d partitions of %d", a->broker, t->name, n,
               t->n_parts);
     narrow(x, t->made, t->gone);
@@ -332,8 +331,7 @@ static void check_brokers(const struct admin_client *a, const struct MetadataRes
         snprintf(host, sizeof(host), "10.0.0.%d", b->node_id);
         SIM_CHECK(b->node_id >= 1 && b->node_id < MODEL_NODES && a->c->brokers >> b->node_id & 1 &&
                       b->port == WEIR_NODE_PORT && slice_eq(b->host, SLICE(host)),
-                  "node %d shows broker %d at %.*s:%d", a->broker, b->node_id, (int)b->host.len,
-                  (const char *)b->host.p, b->port);
+                  "node %d shows broker %d at %.*s:%d", a->broker, b->node_id, STR(b->host), b->port);
         controller |= b->node_id == out->controller_id;
     }
     SIM_CHECK(controller, "node %d shows controller %d, which is none of its brokers", a->broker,
@@ -349,8 +347,7 @@ static void metadata_shown(struct admin_client *a)
     check_brokers(a, out);
     for (int32_t i = 0; i < out->topics.n; i++) {
         const struct model_topic *t = model_topic_id(model, &out->topics.v[i].topic_id);
-        SIM_CHECK(t, "node %d shows %.*s, which isn't in the log", a->broker, (int)out->topics.v[i].name.len,
-                  (const char *)out->topics.v[i].name.p);
+        SIM_CHECK(t, "node %d shows %.*s, which isn't in the log", a->broker, STR(out->topics.v[i].name));
         check_topic(a, t, &out->topics.v[i], &x);
     }
     check_absent(model, out, &x);
@@ -370,8 +367,7 @@ static void cluster_shown(struct admin_client *a)
     bool controller = out->controller_id == -1;
 
     SIM_CHECK(out->error_code == 0 && slice_eq(out->cluster_id, SLICE("sim-cluster")),
-              "node %d shows cluster %.*s", a->broker, (int)out->cluster_id.len,
-              (const char *)out->cluster_id.p);
+              "node %d shows cluster %.*s", a->broker, STR(out->cluster_id));
     for (int32_t i = 0; i < out->brokers.n; i++)
         controller |= out->brokers.v[i].broker_id == out->controller_id;
     SIM_CHECK(controller, "node %d describes controller %d, which is none of its brokers", a->broker,

@@ -16,7 +16,7 @@ void model_init(struct model *t, struct heap *h)
 
 static void text(char to[MODEL_NAME], struct slice s)
 {
-    snprintf(to, MODEL_NAME, "%.*s", (int)s.len, (const char *)s.p);
+    snprintf(to, MODEL_NAME, "%.*s", STR(s));
 }
 
 /* Grows an array of n elements of `size` bytes, if necessary, so that one more fits. */
@@ -463,7 +463,7 @@ static void check_leaders(const struct model *t)
         for (int p = 0; p < topic->n_parts && topic->gone == MODEL_NEVER; p++) {
             const struct model_part *part = part_now(topic, p);
             const struct model_broker *b = &t->brokers[part->leader > 0 ? part->leader : 0];
-            bool alone = part->replicas == 1u << (part->leader > 0 ? part->leader : 0);
+            bool alone = part->replicas == 1u << max(part->leader, 0);
             SIM_CHECK(part->leader == LEADER_NONE || (b->registered && (!b->fenced || alone)),
                       "%s-%d: at %lld %d leads and is fenced", topic->name, p, (long long)t->offset,
                       part->leader);

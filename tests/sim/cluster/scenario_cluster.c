@@ -20,7 +20,7 @@ static void run_faults(struct world *w, int64_t least)
 {
     int64_t end = sim_now(w->s) + ACT_NS;
 
-    end = end > least ? end : least;
+    end = max(end, least);
     while (sim_now(w->s) < end) {
         cworld_calm_some(w);
         (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)ROUND_NS));

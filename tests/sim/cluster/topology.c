@@ -58,7 +58,7 @@ static int settings(struct world *w, char text[SETS][WORDS])
     n++;
     snprintf(text[n++], WORDS, "quorum.election.ms=%lld", (long long)election_ms);
     if (sim_below(s, 2)) { /* the default session */
-        w->session_ms = 3 * election_ms > 1000 ? 3 * election_ms : 1000;
+        w->session_ms = max(3 * election_ms, 1000);
     } else { /* from 8 s on, without fast heartbeats */
         w->session_ms = 3000 + (int64_t)sim_below(s, 7000);
         snprintf(text[n++], WORDS, "broker.session.timeout.ms=%lld", (long long)w->session_ms);

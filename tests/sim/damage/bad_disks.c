@@ -7,7 +7,6 @@
 #include "tests/sim/tally.h"
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { TRIES = 20, FAULTS_MAX = 3, REPAIR_S = 90, SCRUB_S = 25 };
 enum { MISDIRECTED_KINDS = 1 << FILE_FAULT_misdirected_batches | 1 << FILE_FAULT_misdirected_tail };
@@ -161,7 +160,7 @@ static struct hole predict_hole(const struct file_fault *f, const struct replica
         if (batch->segment == segment && batch->at + (int64_t)batch->view.len <= f->from)
             h.first = batch->view.last_offset + 1;
         if (batch->segment == segment && batch->at >= f->to)
-            h.end = MIN(h.end, batch->view.base_offset);
+            h.end = min(h.end, batch->view.base_offset);
     }
     return h;
 }
@@ -183,7 +182,7 @@ static bool is_hole_allowed(struct bad_disks *b, struct hole h)
     for (int node = 1; node <= b->view.n; node++) {
         struct replica_files r = replica_files_read(b->s, &b->scratch, node, &p->name);
 
-        if (p->state.replicas & NODE_BIT(node) && h.end > MIN(r.recovery_point, r.high_watermark))
+        if (p->state.replicas & NODE_BIT(node) && h.end > min(r.recovery_point, r.high_watermark))
             return false;
     }
     return whole || !p->name.compacted;
@@ -218,7 +217,7 @@ static bool add_hole(struct bad_disks *b, const struct file_fault *f)
 /* True if the fault may take whole batches from the segment, and leave valid ones or nothing in their place. */
 static bool may_pass_for_compaction(const struct file_fault *f, const struct stored_segment *segment)
 {
-    struct slice rest = slice_of(segment->bytes.p, MIN((size_t)f->from, segment->bytes.len));
+    struct slice rest = slice_of(segment->bytes.p, min((size_t)f->from, segment->bytes.len));
     struct batch_view v;
 
     while (rest.len > 0 && batch_next(&rest, &v) == E_OK)
@@ -533,7 +532,7 @@ static void end_turn_if_whole(struct bad_disks *b)
         bad_disks_find_flaw(b))
         return;
     for (int node = 1; node <= b->view.n; node++)
-        b->machines[node].damaged_until = MIN(b->machines[node].damaged_until, sim_now(b->s));
+        b->machines[node].damaged_until = min(b->machines[node].damaged_until, sim_now(b->s));
     if (must_restart || b->view.has_exposed_partition)
         return;
     sim_note(b->s, "FAULTS are repaired: all replicas are whole");
@@ -541,7 +540,7 @@ static void end_turn_if_whole(struct bad_disks *b)
     remap_bad_sectors(b, __builtin_ctz(bad_disks_nodes(b)));
     b->holes.n = 0;
     for (int node = 1; node <= b->view.n; node++)
-        b->machines[node].bad_until = MIN(b->machines[node].bad_until, sim_now(b->s));
+        b->machines[node].bad_until = min(b->machines[node].bad_until, sim_now(b->s));
 }
 
 static void copy_disks(struct bad_disks *b, int node)

@@ -3,7 +3,6 @@
 #include "tests/sim/io/disk.h"
 #include "tests/sim/tally.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { MISDIRECTED_MARK = '!' }; /* the first byte of the keys and values in misdirected batches */
 
@@ -125,9 +124,9 @@ static bool aim_at_bytes(struct file_fault *f)
         f->to = f->from + 1;
     if (f->kind == FILE_FAULT_bad_sectors) {
         f->from -= f->from % DISK_PAGE;
-        f->to = roundup(f->to, DISK_PAGE);
+        f->to = divide_rounding_up(f->to, DISK_PAGE) * DISK_PAGE;
     }
-    f->to = f->kind == FILE_FAULT_cut ? (int64_t)bytes.len : MIN(f->to, (int64_t)bytes.len);
+    f->to = f->kind == FILE_FAULT_cut ? (int64_t)bytes.len : min(f->to, (int64_t)bytes.len);
     return true;
 }
 
@@ -238,7 +237,7 @@ static uint8_t *draw_bytes(struct file_fault *f, enum file_fault_kind kind, size
     if (other.len > 0) {
         size_t at = (size_t)draw_position(f, other);
 
-        memcpy(bytes, other.p + at, MIN(len, other.len - at));
+        memcpy(bytes, other.p + at, min(len, other.len - at));
     }
     for (size_t i = 0; kind == FILE_FAULT_garbage && i < len; i++)
         bytes[i] = (uint8_t)sim_random(f->s);
@@ -294,7 +293,7 @@ static struct slice add_misdirected_tail(const struct file_fault *f)
     spec.n = 1;
     for (struct slice rest = old; batch_next(&rest, &v) == E_OK;) {
         spec.base_offset = v.last_offset + 1;
-        spec.leader_epoch = MIN(v.leader_epoch, INT32_MAX - 2);
+        spec.leader_epoch = min(v.leader_epoch, INT32_MAX - 2);
         record.timestamp = v.max_timestamp;
     }
     spec.leader_epoch += below(f, 3) ? 0 : 1 + (int32_t)below(f, 2);

@@ -34,7 +34,7 @@ int64_t replica_segment_end(const struct replica_files *r, int segment)
 {
     if (segment + 1 < r->segments.n)
         return r->segments.v[segment + 1].base;
-    return r->end > r->recovery_point ? r->end : r->recovery_point;
+    return max(r->end, r->recovery_point);
 }
 
 /* ---- batches ---- */

@@ -2,7 +2,6 @@
 #include "log/dir/reserve.h"
 #include "tests/sim/io/disk.h"
 #include <stdio.h>
-#include <sys/param.h>
 
 struct listing {
     struct arena *arena;
@@ -64,7 +63,7 @@ struct slice stored_file_read(struct sim *s, struct arena *a, int node, const ch
     if (sim_file_is_spoiled(s, node, path, 0, bytes.len))
         for (int64_t at = 0; at < size; at += DISK_PAGE)
             if (sim_file_is_spoiled(s, node, path, at, 1))
-                memset(bytes.p + at, 0, (size_t)MIN(size - at, DISK_PAGE));
+                memset(bytes.p + at, 0, (size_t)min(size - at, DISK_PAGE));
     return bytes;
 }
 

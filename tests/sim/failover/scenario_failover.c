@@ -319,8 +319,8 @@ static void measure_idle(struct world *w, struct figures *f)
         int connections = sim_connections(w->s, i);
         size_t heap_bytes = heap_used(io_heap(w->nodes[i]->io));
 
-        f->connections = connections > f->connections ? connections : f->connections;
-        f->heap_bytes = heap_bytes > f->heap_bytes ? heap_bytes : f->heap_bytes;
+        f->connections = max(connections, f->connections);
+        f->heap_bytes = max(heap_bytes, f->heap_bytes);
     }
 }
 

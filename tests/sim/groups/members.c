@@ -70,7 +70,7 @@ struct members {
 
 static void id_copy(char to[ID_MAX], struct slice id)
 {
-    snprintf(to, ID_MAX, "%.*s", (int)id.len, (const char *)id.p);
+    snprintf(to, ID_MAX, "%.*s", STR(id));
 }
 
 static void changed(struct member *m)
@@ -296,7 +296,7 @@ static void send_consumer_request(struct member *m)
     in->subscribed_topic_names.v[0] = SLICE(m->all->topic);
     PROTO_ARRAY_NEW(a, ConsumerGroupHeartbeatRequest_TopicPartitions, in->topic_partitions, 1);
     in->topic_partitions.v[0].topic_id = m->all->topic_id;
-    in->topic_partitions.v[0].partitions.v = arena_alloc(a, PARTS_MAX * sizeof(int32_t));
+    in->topic_partitions.v[0].partitions.v = arena_array(a, int32_t, PARTS_MAX);
     for (int p = 0; p < m->all->partitions; p++)
         if (m->has[p])
             in->topic_partitions.v[0].partitions.v[n++] = p;
@@ -324,7 +324,7 @@ static void send_commit_request(struct member *m)
             continue;
         to->partition_index = p;
         to->committed_offset = m->at[p] + 1;
-        b->tried = m->at[p] + 1 > b->tried ? m->at[p] + 1 : b->tried;
+        b->tried = max(m->at[p] + 1, b->tried);
         n++;
     }
     in->topics.v[0].partitions.n = n;

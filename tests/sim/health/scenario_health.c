@@ -48,8 +48,7 @@ struct world {
 
 static void note_gap(struct world *w, int partition)
 {
-    int64_t since =
-        w->acknowledged_ns[partition] > w->marked_ns ? w->acknowledged_ns[partition] : w->marked_ns;
+    int64_t since = max(w->acknowledged_ns[partition], w->marked_ns);
 
     if (sim_now(w->s) - since <= w->longest_gap_ns)
         return;

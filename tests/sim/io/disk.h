@@ -30,9 +30,9 @@ enum err disk_remove(struct disk *d, const char *path, int64_t names);
 int64_t disk_names(struct disk *d,
                    const char *path); /* entries in the tree, including path; 0: no such file */
 void disk_sync_dir(struct disk *d, struct inode *dir);
-/* Calls each() for all live entries below path, depth first, in name order. */
-void disk_walk(struct disk *d, const char *path, void (*each)(void *arg, const char *path, struct inode *ino),
-               void *arg);
+/* Calls visit() for all live entries below path, depth first, in name order. */
+void disk_walk(struct disk *d, const char *path,
+               void (*visit)(void *arg, const char *path, struct inode *ino), void *arg);
 
 bool inode_is_dir(const struct inode *ino);
 int inode_names(const struct inode *dir);

@@ -49,7 +49,7 @@ size_t pages_write(struct pages *p, int64_t at, const uint8_t *from, size_t len,
         pages_resize(p, at + (int64_t)len);
     while (done < len) {
         size_t i = (size_t)(at / DISK_PAGE), off = (size_t)(at % DISK_PAGE);
-        size_t n = DISK_PAGE - off < len - done ? DISK_PAGE - off : len - done;
+        size_t n = min(DISK_PAGE - off, len - done);
         if (!p->v[i]) {
             if (used && limit >= 0 && *used + DISK_PAGE > limit)
                 break;
@@ -114,7 +114,7 @@ size_t inode_read(const struct inode *ino, int64_t at, void *to, size_t len)
     ASSERT(at >= 0);
     while (done < len && at < p->size) {
         size_t i = (size_t)(at / DISK_PAGE), off = (size_t)(at % DISK_PAGE);
-        size_t n = DISK_PAGE - off < len - done ? DISK_PAGE - off : len - done;
+        size_t n = min(DISK_PAGE - off, len - done);
         if ((int64_t)n > p->size - at)
             n = (size_t)(p->size - at);
         if (p->v[i])

@@ -280,7 +280,7 @@ void disk_sync_dir(struct disk *d, struct inode *dir)
     d->n_names = kept;
 }
 
-static void walk(struct inode *dir, struct bytes *path, void (*each)(void *, const char *, struct inode *),
+static void walk(struct inode *dir, struct bytes *path, void (*visit)(void *, const char *, struct inode *),
                  void *arg)
 {
     size_t len = path->len;
@@ -291,15 +291,15 @@ static void walk(struct inode *dir, struct bytes *path, void (*each)(void *, con
         bytes_add(path, dir->live_names.v[i].name, strlen(dir->live_names.v[i].name));
         *bytes_more(path, 1) = 0;
         path->len--;
-        each(arg, (const char *)path->p, ino);
+        visit(arg, (const char *)path->p, ino);
         if (ino->is_dir)
-            walk(ino, path, each, arg);
+            walk(ino, path, visit, arg);
         path->len = len;
     }
 }
 
-void disk_walk(struct disk *d, const char *path, void (*each)(void *arg, const char *path, struct inode *ino),
-               void *arg)
+void disk_walk(struct disk *d, const char *path,
+               void (*visit)(void *arg, const char *path, struct inode *ino), void *arg)
 {
     struct inode *dir = disk_find(d, path);
     struct heap *h;
@@ -311,7 +311,7 @@ void disk_walk(struct disk *d, const char *path, void (*each)(void *arg, const c
     bytes_init(&b, h);
     if (dir != d->root)
         bytes_add(&b, path, strlen(path));
-    walk(dir, &b, each, arg);
+    walk(dir, &b, visit, arg);
     bytes_drop(&b);
     heap_drop(h);
 }

@@ -66,8 +66,8 @@ static int64_t call_delayed_until(const struct sim *s, const struct host *h, con
     int64_t at = s->now;
 
     if (cost != COST_FILE && is_below(path, h->slow.below) && at < h->slow.until_ns)
-        at = at + h->slow.takes_ns < h->slow.until_ns ? at + h->slow.takes_ns : h->slow.until_ns;
-    return at > h->stall_until ? at : h->stall_until;
+        at = min(at + h->slow.takes_ns, h->slow.until_ns);
+    return max(at, h->stall_until);
 }
 
 static struct outcome call_on(struct io *io, const char *path, const char *what, enum cost cost)
@@ -365,7 +365,7 @@ static void await_transfer(const struct file *f, int64_t end)
     struct transfer *t = inode_transfer(f->ino);
 
     while (t->begin < end && is_below(f->path, h->rate.below) && !is_below(f->path, h->broken)) {
-        const int64_t now = f->io->s->now, len = end - t->end < WRITE_MAX ? end - t->end : WRITE_MAX;
+        const int64_t now = f->io->s->now, len = min(end - t->end, WRITE_MAX);
 
         if (t->done_at > now) {
             loop_wait(disk_loop(f->io), t->done_at);
@@ -405,7 +405,7 @@ enum err file_sync(struct file *const *v, int n)
     struct io *io = v[0]->io;
     struct rng *rng = &host_of(io)->rng;
     const struct file *slowest = v[0];
-    uint64_t *marks = heap_alloc(io->heap, (size_t)n * sizeof(*marks));
+    uint64_t *marks = heap_array(io->heap, uint64_t, n);
     enum err err = E_OK;
 
     for (int i = 0; i < n; i++) {
@@ -469,7 +469,7 @@ struct name {
     bool is_dir;
 };
 
-enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
+enum err dir_list(struct io *io, const char *path, dir_cb visit, void *arg)
 {
     struct outcome outcome = blocking_call_on(io, path, "list", COST_NAMES);
     struct inode *dir = disk_find(disk_of(io), path), *ino;
@@ -482,14 +482,14 @@ enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
     err = call_end(io, outcome, err);
     if (err)
         return err;
-    n = inode_names(dir); /* take a copy, because each() may change the directory */
-    v = heap_alloc(io->heap, ((size_t)n + 1) * sizeof(*v));
+    n = inode_names(dir); /* take a copy, because visit() may change the directory */
+    v = heap_array(io->heap, *v, n + 1);
     for (int i = 0; i < n; i++) {
         v[i].name = heap_str(io->heap, SLICE(inode_name(dir, i, &ino)));
         v[i].is_dir = inode_is_dir(ino);
     }
     for (int i = 0; i < n; i++) {
-        each(arg, v[i].name, v[i].is_dir);
+        visit(arg, v[i].name, v[i].is_dir);
         heap_free(io->heap, v[i].name);
     }
     heap_free(io->heap, v);
@@ -594,7 +594,7 @@ int64_t sim_file_size(struct sim *s, int node, const char *path)
 }
 
 struct look {
-    void (*each)(void *arg, const char *path, bool is_dir, int64_t size);
+    void (*visit)(void *arg, const char *path, bool is_dir, int64_t size);
     void *arg;
 };
 
@@ -602,13 +602,13 @@ static void look_each(void *arg, const char *path, struct inode *ino)
 {
     struct look *look = arg;
 
-    look->each(look->arg, path, inode_is_dir(ino), inode_size(ino));
+    look->visit(look->arg, path, inode_is_dir(ino), inode_size(ino));
 }
 
 void sim_files(struct sim *s, int node, const char *path,
-               void (*each)(void *arg, const char *path, bool is_dir, int64_t size), void *arg)
+               void (*visit)(void *arg, const char *path, bool is_dir, int64_t size), void *arg)
 {
-    struct look look = {.each = each, .arg = arg};
+    struct look look = {.visit = visit, .arg = arg};
 
     disk_walk(disk_at(s, node), path, look_each, &look);
 }

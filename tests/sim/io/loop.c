@@ -39,7 +39,7 @@ static void wake(struct loop *l, int64_t after)
     if (l->first || !list_empty(&l->tasks) || timer_due(l) || l->owed_ns > 0) {
         int64_t at = s->now + after;
         l->turn_due = true;
-        world_at(s, at > l->free_at ? at : l->free_at, turn, l, 0);
+        world_at(s, max(at, l->free_at), turn, l, 0);
     } else if (t && (l->n_alarms == 0 || t->due < l->alarms[l->n_alarms - 1])) {
         alarm_set(l, t->due);
     }

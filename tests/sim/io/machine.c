@@ -39,9 +39,9 @@ int64_t sim_delayed_until(const struct sim *s)
 {
     int64_t last = net_delayed_until(s);
 
-    last = last > s->now ? last : s->now;
+    last = max(last, s->now);
     for (int i = 0; i < SIM_NODES_MAX; i++)
-        last = s->hosts[i].calls_until > last ? s->hosts[i].calls_until : last;
+        last = max(s->hosts[i].calls_until, last);
     return last;
 }
 
@@ -459,7 +459,7 @@ void io_log(struct io *io, int priority, struct slice line)
     if (io->s->log_hook)
         io->s->log_hook(io->s->log_hook_arg, io->node, line);
     if (io->s->opt.print)
-        printf("%12lld n%-3d | %.*s\n", (long long)io->s->now, io->node, (int)line.len, (const char *)line.p);
+        printf("%12lld n%-3d | %.*s\n", (long long)io->s->now, io->node, STR(line));
 }
 
 void io_log_always(struct io *io, int priority, struct slice line)

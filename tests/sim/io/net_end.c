@@ -184,7 +184,7 @@ static void call_received(struct end *e)
 {
     struct pipe *q = &e->conn->pipe[!e->side];
     struct slice capacity = e->sock->ops->get_buffer(e->sock);
-    size_t n = capacity.len < q->here ? capacity.len : q->here;
+    size_t n = min(capacity.len, q->here);
 
     if (e->state != END_OPEN) /* it closed the socket in get_buffer() */
         return;

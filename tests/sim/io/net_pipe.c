@@ -276,7 +276,7 @@ int64_t net_delayed_until(const struct sim *s)
         const struct conn *c = container_of(it, struct conn, link);
 
         for (int side = 0; side < 2; side++)
-            last = c->pipe[side].last_arrival > last ? c->pipe[side].last_arrival : last;
+            last = max(c->pipe[side].last_arrival, last);
     }
     return last;
 }

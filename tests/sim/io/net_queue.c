@@ -46,8 +46,7 @@ static bool is_full(const struct link_queue *q, int64_t now)
 static void enqueue(struct link_queue *q, size_t bytes, int64_t now)
 {
     if (q->link.bytes_per_s > 0)
-        q->empty_at =
-            (q->empty_at > now ? q->empty_at : now) + (int64_t)bytes * NS_PER_S / q->link.bytes_per_s;
+        q->empty_at = max(q->empty_at, now) + (int64_t)bytes * NS_PER_S / q->link.bytes_per_s;
 }
 
 bool has_queues(const struct conn *c)
@@ -66,7 +65,7 @@ int64_t queue_delay(const struct conn *c, int side)
     const int64_t outgoing_ns = wait_ns(outgoing_queue(c, side), c->s->now);
     const int64_t incoming_ns = wait_ns(incoming_queue(c, side), c->s->now);
 
-    return outgoing_ns > incoming_ns ? outgoing_ns : incoming_ns;
+    return max(outgoing_ns, incoming_ns);
 }
 
 /* ---- the sender ---- */
@@ -82,7 +81,7 @@ static void retransmit(struct sim *s, void *arg, int64_t side)
     struct congestion *g = &c->pipe[side].congestion;
     const size_t kept = g->window * WINDOW_KEPT_PERCENT / 100;
 
-    g->threshold = kept > WINDOW_MIN ? kept : WINDOW_MIN;
+    g->threshold = max(kept, WINDOW_MIN);
     g->window = g->awaits_timeout ? WINDOW_MIN : g->threshold;
     g->awaits_timeout = false;
     g->dropped = 0;
@@ -118,7 +117,7 @@ size_t queue_offer(struct conn *c, int side, size_t bytes)
     struct congestion *g = &q->congestion;
     const int64_t now = c->s->now;
     const bool was_idle = now > q->last_arrival + TIMEOUT_MIN_NS;
-    const size_t n = bytes < SEGMENT_BYTES ? bytes : SEGMENT_BYTES;
+    const size_t n = min(bytes, SEGMENT_BYTES);
 
     if (g->window == 0 || (was_idle && g->window > WINDOW_FIRST))
         g->window = WINDOW_FIRST;

@@ -20,7 +20,7 @@ void processor_charge(struct loop *l, int64_t ns)
 int64_t processor_pay(struct loop *l)
 {
     const struct sim *s = l->io->s;
-    const int64_t paid_ns = l->owed_ns < SLICE_NS ? l->owed_ns : SLICE_NS;
+    const int64_t paid_ns = min(l->owed_ns, SLICE_NS);
     int busy_loops = 1;
 
     if (paid_ns == 0)

@@ -373,7 +373,7 @@ void scenario_io(struct sim *s)
     sim_calm(s);
     sim_heal(s);
     for (int node = 1; node <= SERVERS; node++)
-        w.goal = w.goal > w.acked[node] + 5 ? w.goal : w.acked[node] + 5;
+        w.goal = max(w.goal, w.acked[node] + 5);
     SIM_CHECK(sim_run(s, reached, &w, INT64_C(600000000000)), "no progress: %llu %llu %llu of %llu",
               (unsigned long long)w.acked[1], (unsigned long long)w.acked[2], (unsigned long long)w.acked[3],
               (unsigned long long)w.goal);

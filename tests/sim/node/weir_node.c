@@ -67,7 +67,7 @@ static void settings_load(struct weir_node *w)
     from.n_sets = n;
     bytes_init(&why, w->heap);
     if (config_load(w->heap, &from, &why, &w->config) != E_OK) {
-        fprintf(stderr, "%.*s\n", (int)why.len, (const char *)why.p);
+        fprintf(stderr, "%.*s\n", STR(why));
         ASSERT(false);
     }
     bytes_drop(&why);

@@ -4,7 +4,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 static const int64_t LOOK_NS = 20000000;
 
@@ -163,7 +162,7 @@ static void check_set_aside(struct ledger *l, struct account *a, const struct en
         convict(l, describe(l, a, e, node,
                             is_intact(l, node) ? "is intact, and hasn't set aside" : "hasn't set aside"));
     tally_add(TALLY_outages_records_set_aside, 1);
-    r->alarm = MAX(r->alarm, e->exception == BEYOND_PROOF || (e->exception == UNCLEAN_ELECTION && !e->was_hit)
+    r->alarm = max(r->alarm, e->exception == BEYOND_PROOF || (e->exception == UNCLEAN_ELECTION && !e->was_hit)
                                  ? ALARM_CRITICAL
                                  : ALARM_NOTE);
     r->set_aside_ns = r->set_aside_ns ?: sim_now(l->s);
@@ -246,7 +245,7 @@ static void on_log_line(struct sim_watcher *w, int node, struct slice line)
 
     if (mentions(line, ".log is damaged from position") && !bad_disks_was_bad(l->disks, node, 0))
         convict(l, arena_printf(&l->scratch, "node %d has never had a bad disk, and says: %.*s", node,
-                                (int)line.len, line.p));
+                                STR(line)));
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
         if (!mentions(line, name_of(a)))
             continue;
@@ -532,7 +531,7 @@ void ledger_note_deletion(struct ledger *l, int partition, int64_t below)
     struct account *a = &l->accounts[partition];
 
     tell(l, a, "a user deletes the records below %lld", (long long)below);
-    a->partition->name.deleted_below = MAX(a->partition->name.deleted_below, below);
+    a->partition->name.deleted_below = max(a->partition->name.deleted_below, below);
 }
 
 void ledger_note_forced_election(struct ledger *l, int partition, int change)
@@ -639,7 +638,7 @@ int64_t ledger_check_fetched(struct ledger *l, int partition, const struct fetch
     while (batch_next(&rest, &v) == E_OK && (is_trusted || batch_crc_ok(&v))) {
         if (is_trusted)
             check_batch(l, &l->accounts[partition], f, &v, next);
-        next = MAX(next, v.last_offset + 1);
+        next = max(next, v.last_offset + 1);
     }
     return next;
 }

@@ -3,7 +3,6 @@
 #include "log/manifest_file.h"
 #include "proto/schema/Fetch.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 static uint64_t hash_of(struct slice bytes)
 {
@@ -119,8 +118,8 @@ static void see_file(struct ledger *l, struct account *a, int node, const char *
     while (find_next_batch(&rest, &v))
         if (v.base_offset < end && !ledger_is_smuggled(&v)) {
             ledger_see_batch(l, a, &v, forged_on);
-            first = MIN(first, v.base_offset);
-            last = MAX(last, v.last_offset);
+            first = min(first, v.base_offset);
+            last = max(last, v.last_offset);
         }
     if (forged_on)
         note_misdirected_neighbours(l, a, forged_on, first, last);
@@ -285,7 +284,7 @@ static int64_t find_deleted_end(struct ledger *l, const struct account *a, int n
 {
     const struct replica_files r = replica_files_read(l->s, &l->scratch, node, &a->partition->name);
 
-    return r.segments.n > 0 ? MIN(r.segments.v[0].base, r.log_start) : 0;
+    return r.segments.n > 0 ? min(r.segments.v[0].base, r.log_start) : 0;
 }
 
 /* Returns the offset at which the replica's unbroken run of batches ends, after ledger_see_replica(). */
@@ -305,7 +304,7 @@ static int64_t find_tear(struct ledger *l, struct account *a, int node)
         if (e->offset < deleted_end)
             e->torn &= ~NODE_BIT(node);
         if (e->torn & NODE_BIT(node))
-            tear = MIN(tear, e->offset);
+            tear = min(tear, e->offset);
     }
     return tear;
 }
@@ -324,8 +323,8 @@ struct losses ledger_update_holders(struct ledger *l, struct account *a, int nod
         }
         if (e->keepers & NODE_BIT(node)) {
             *vector_add(&l->scratch, &lost) = e;
-            lost.first = MIN(lost.first, e->offset);
-            lost.last = MAX(lost.last, e->offset);
+            lost.first = min(lost.first, e->offset);
+            lost.last = max(lost.last, e->offset);
         }
         if (after_fault)
             e->destroyed_on |= e->holders & NODE_BIT(node);
@@ -352,11 +351,11 @@ bool ledger_has_unseen_offset(const struct ledger *l, struct account *a, int64_t
         const struct entry *e = a->entries.v[i];
 
         if (e->holders & ~bad_disks_nodes(l->disks))
-            first = MAX(first, e->offset + 1);
+            first = max(first, e->offset + 1);
         else if (!e->forged_on)
-            last_seen = MAX(last_seen, e->offset);
+            last_seen = max(last_seen, e->offset);
     }
-    for (int64_t offset = first; offset <= MIN(last, last_seen); offset++) {
+    for (int64_t offset = first; offset <= min(last, last_seen); offset++) {
         const struct entry *e = *bucket_of(a, offset);
 
         while (e && e->offset != offset)

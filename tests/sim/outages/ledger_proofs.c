@@ -3,7 +3,6 @@
 #include "log/manifest_file.h"
 #include "proto/bigend.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 struct evidence {
     struct ledger *ledger;
@@ -114,7 +113,7 @@ void ledger_see_evidence(struct ledger *l, struct account *a, int node, const ch
             continue;
         if (do_lengths_lead(ev.file, reached, at) || is_pointed_to(&ev, &v))
             reached = at;
-        for (int64_t offset = MAX(v.base_offset, ev.base); offset <= MIN(v.last_offset, end - 1); offset++)
+        for (int64_t offset = max(v.base_offset, ev.base); offset <= min(v.last_offset, end - 1); offset++)
             for (struct entry *e = a->buckets[offset % BUCKETS]; e; e = e->next)
                 if (e->offset == offset) {
                     e->hidden_on |= reached == at ? 0 : NODE_BIT(node);

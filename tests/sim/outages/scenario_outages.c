@@ -59,7 +59,7 @@ static void run_for(struct world *w, int ms)
                 sim_note(w->s, "OPERATOR on node %d: starts it", node);
                 weir_node_start(w->nodes[node]);
             }
-        (void)sim_run(w->s, NULL, NULL, (ms < STEP_MS ? ms : STEP_MS) * NS_PER_MS);
+        (void)sim_run(w->s, NULL, NULL, min(ms, STEP_MS) * NS_PER_MS);
         ms -= STEP_MS;
     } while (ms > 0);
 }

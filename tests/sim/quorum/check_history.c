@@ -293,7 +293,7 @@ void quorum_history_leader(struct quorum_history *b, int node, int leader, int32
     SIM_CHECK(next_offset >= v->known, "node %d leads from %lld, behind %lld that had committed", node,
               (long long)next_offset, (long long)v->known);
     b->elections += epoch > b->led;
-    b->led = epoch > b->led ? epoch : b->led;
+    b->led = max(epoch, b->led);
 }
 
 struct raft_check *quorum_history_wire(struct quorum_history *b)

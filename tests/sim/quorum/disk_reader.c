@@ -8,7 +8,7 @@
 struct walk {
     struct sim *s;
     int node;
-    qdisk_each each;
+    qdisk_each visit;
     void *arg;
     int64_t from;
     int64_t end; /* -1: nothing yet */
@@ -42,22 +42,22 @@ static void segment(void *arg, const char *path, bool is_dir, int64_t size)
             break;
         w->end = v.last_offset + 1;
         if (v.base_offset >= w->from)
-            w->each(w->arg, &v);
+            w->visit(w->arg, &v);
     }
     free(bytes);
 }
 
-bool qdisk_batches(struct sim *s, int node, qdisk_each each, void *arg)
+bool qdisk_batches(struct sim *s, int node, qdisk_each visit, void *arg)
 {
-    struct walk w = {.s = s, .node = node, .each = each, .arg = arg, .from = INT64_MIN, .end = -1};
+    struct walk w = {.s = s, .node = node, .visit = visit, .arg = arg, .from = INT64_MIN, .end = -1};
 
     sim_files(s, node, QUORUM_LOG, segment, &w);
     return w.over;
 }
 
-void qdisk_batches_from(struct sim *s, int node, int64_t from, qdisk_each each, void *arg)
+void qdisk_batches_from(struct sim *s, int node, int64_t from, qdisk_each visit, void *arg)
 {
-    struct walk w = {.s = s, .node = node, .each = each, .arg = arg, .from = from, .end = -1};
+    struct walk w = {.s = s, .node = node, .visit = visit, .arg = arg, .from = from, .end = -1};
 
     sim_files(s, node, QUORUM_LOG, segment, &w);
 }

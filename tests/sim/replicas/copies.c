@@ -104,7 +104,7 @@ struct key_state {
 
 static struct key_state *read_keys(struct copies *c, const struct replica_files *r, const struct history *b)
 {
-    struct key_state *keys = arena_alloc(&c->arena, KEYS_MAX * sizeof(*keys));
+    struct key_state *keys = arena_array(&c->arena, struct key_state, KEYS_MAX);
 
     for (int i = 0; i < r->batches.n; i++) {
         struct record_iter it;

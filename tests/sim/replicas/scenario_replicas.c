@@ -480,7 +480,7 @@ static void on_log_line(void *arg, int node, struct slice line)
     struct world *w = arg;
     char text[256];
 
-    snprintf(text, sizeof(text), "%.*s", (int)(line.len < 250 ? line.len : 250), (const char *)line.p);
+    snprintf(text, sizeof(text), "%.*s", (int)min(line.len, 250), (const char *)line.p);
     tally_add(TALLY_replicas_truncations, strstr(text, "truncating to offset") != NULL);
     tally_add(TALLY_replicas_directory_moves, strstr(text, "moved to the log directory") != NULL);
     tally_add(TALLY_replicas_deletions, strstr(text, "is deleted") != NULL);

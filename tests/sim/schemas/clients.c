@@ -83,7 +83,7 @@ static const char *schema_body(struct schema_client *c, int schema)
     if (to.version)
         bytes_printf(&text, ",\"references\":[{\"name\":\"Library\",\"subject\":\"s%d\",\"version\":%d}]",
                      to.subject, to.version);
-    const char *body = TEXT("{%.*s}", (int)text.len, (const char *)text.p);
+    const char *body = TEXT("{%.*s}", STR(text));
     bytes_drop(&text);
     return body;
 }
@@ -192,7 +192,7 @@ static bool audit(struct schema_client *c, bool with_deleted)
         OK)
         return false;
 
-    struct listed *all = arena_alloc(&c->arena, (size_t)c->response->n * sizeof(*all));
+    struct listed *all = arena_array(&c->arena, struct listed, c->response->n);
     const bool is_fresh = c->last_write.connection == c->http.connections;
 
     for (int i = 0; i < c->response->n; i++)

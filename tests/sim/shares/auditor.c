@@ -45,7 +45,7 @@ static int64_t first_retained_offset(struct audit *a, int node)
 
     if (end < 0)
         return -1;
-    return end - RETAINED_RECORDS > a->all->deleted_before ? end - RETAINED_RECORDS : a->all->deleted_before;
+    return max(end - RETAINED_RECORDS, a->all->deleted_before);
 }
 
 /* -1: unknown. */

@@ -74,7 +74,7 @@ static long long ms(int64_t ns)
 
 static int64_t later(int64_t a, int64_t b)
 {
-    return a > b ? a : b;
+    return max(a, b);
 }
 
 /* ---- the bounds ---- */

@@ -103,7 +103,7 @@ void judge_on_line(void *judge, int node, struct slice line)
     long long offset;
     unsigned long long hash;
 
-    snprintf(text, sizeof(text), "%.*s", (int)line.len, (const char *)line.p);
+    snprintf(text, sizeof(text), "%.*s", STR(line));
     at = strstr(text, "] image of offset");
     if (at && sscanf(at, "] image of offset %lld, hash %llx", &offset, &hash) == 2)
         on_image(judge, node, offset + 1, hash);

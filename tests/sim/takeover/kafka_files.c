@@ -117,7 +117,7 @@ void kafka_append_voters(struct kafka_controller *c, uint32_t voters)
 static void write_records(const struct kafka_controller *c, const struct batch_place *at,
                           const struct meta_record *v, int n, struct bytes *out)
 {
-    size_t *ends = arena_alloc(arena_of(c), (size_t)n * sizeof(*ends));
+    size_t *ends = arena_array(arena_of(c), size_t, n);
     struct bytes values = new_bytes(c);
 
     for (int i = 0; i < n; i++) {
@@ -249,7 +249,7 @@ static void write_segments(const struct kafka_controller *c)
 
     do {
         int64_t from = last->end - 1 - (int64_t)sim_below(s, 200);
-        struct tree_batch *before = log_tree_prefix(last, from > c->log.start ? from : c->log.start);
+        struct tree_batch *before = log_tree_prefix(last, max(from, c->log.start));
         const char *stem = arena_printf(arena_of(c), METADATA_LOG "/%020lld", (long long)before->end);
 
         kafka_copy_batches(last, before->end, &out);

@@ -117,8 +117,7 @@ static void *handle_fetch_snapshot(const struct kafka_controller *c,
     out->snapshot_id.epoch = in->snapshot_id.epoch;
     out->size = (int64_t)file.len;
     out->position = in->position;
-    out->unaligned_records =
-        slice_of(file.p + in->position, (size_t)(left < SNAPSHOT_PIECE_BYTES ? left : SNAPSHOT_PIECE_BYTES));
+    out->unaligned_records = slice_of(file.p + in->position, (size_t)min(left, SNAPSHOT_PIECE_BYTES));
     return response;
 }
 

@@ -137,7 +137,7 @@ static bool copy_some(struct copier *x, struct txn_producer *p, int part, int64_
     if (next == *position)
         return true;
     for (int at = 0; at < x->got.n && how == STEP_OK;) {
-        int n = x->got.n - at < READ_MAX ? x->got.n - at : READ_MAX;
+        int n = min(x->got.n - at, READ_MAX);
         how = txn_producer_send(p, COPIED, part, x->got.v + at, n);
         at += n;
     }
@@ -347,7 +347,7 @@ bool txn_clients_settled(void *txn_clients)
     for (int i = 0; i < WRITERS; i++) {
         if (!t->writers[i].idle)
             return false;
-        since = t->writers[i].since > since ? t->writers[i].since : since;
+        since = max(t->writers[i].since, since);
     }
     return is_later(t->at_end, since) &&
            (is_later(t->copiers[0].at_end, since) || is_later(t->copiers[1].at_end, since));

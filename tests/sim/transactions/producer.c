@@ -38,7 +38,7 @@ struct item item_read(struct slice value)
 static int64_t records_read(const struct FetchResponse_PartitionData *p, struct slice rest, int64_t from,
                             struct items *to)
 {
-    int32_t n = p->aborted_transactions.n > 0 ? p->aborted_transactions.n : 0;
+    int32_t n = max(p->aborted_transactions.n, 0);
     bool *over = calloc((size_t)n + 1, sizeof(*over));
     struct batch_view v;
 
@@ -342,7 +342,7 @@ void offsets_read(struct caller *c, const char *group, int64_t position[PARTS])
         PROTO_ARRAY_NEW(&c->ask.arena, OffsetFetchRequest_OffsetFetchRequestTopics, in->groups.v[0].topics,
                         1);
         in->groups.v[0].topics.v[0].name = SLICE(topic_names[MADE]);
-        in->groups.v[0].topics.v[0].partition_indexes.v = arena_alloc(&c->ask.arena, PARTS * sizeof(int32_t));
+        in->groups.v[0].topics.v[0].partition_indexes.v = arena_array(&c->ask.arena, int32_t, PARTS);
         in->groups.v[0].topics.v[0].partition_indexes.n = PARTS;
         for (int i = 0; i < PARTS; i++)
             in->groups.v[0].topics.v[0].partition_indexes.v[i] = i;
@@ -357,7 +357,7 @@ void offsets_read(struct caller *c, const char *group, int64_t position[PARTS])
             SIM_CHECK(!p->error_code || p->error_code == err_wire(E_UNSTABLE_OFFSET_COMMIT),
                       "OffsetFetch: partition %d has error %d", i, p->error_code);
             all &= !p->error_code;
-            position[p->partition_index] = p->committed_offset < 0 ? 0 : p->committed_offset;
+            position[p->partition_index] = max(p->committed_offset, 0);
         }
         if (has_offsets && all) {
             sim_note(c->s, "%s goes on at %lld and %lld", group, (long long)position[0],

@@ -113,7 +113,7 @@ TEST_EACH(codec, round_trip, all)
             uint8_t piece[777];
             for (size_t at = 0, got; at < in.len; at += got) {
                 CHECK_OK(codec_read(s, piece, sizeof(piece), &got));
-                CHECK(got == (in.len - at < sizeof(piece) ? in.len - at : sizeof(piece)));
+                CHECK(got == min(in.len - at, sizeof(piece)));
                 CHECK(memcmp(piece, in.p + at, got) == 0);
             }
             codec_close(s);

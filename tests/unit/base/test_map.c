@@ -17,7 +17,7 @@ static struct slice key_of(const struct entry *e)
 TEST(map, random_operations_leave_the_expected_keys)
 {
     struct heap *h = heap_new(false);
-    struct entry *v = heap_alloc(h, 2000 * sizeof(*v));
+    struct entry *v = heap_array(h, struct entry, 2000);
     struct test_random r;
     struct map m;
     uint32_t count = 0;

@@ -2,7 +2,6 @@
 #include "cluster/balance.h"
 #include "tests/check.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 enum { BROKERS_MAX = 50, REPLICAS = 3, TOPIC_PARTITIONS = 100 };
 static const int64_t DISK_BYTES = INT64_C(1) << 46;
@@ -52,7 +51,7 @@ static int draw_broker(struct cluster *c)
     const int n = c->view.n_brokers, one = below(c, c->trial.start == GROWTH ? n * 4 / 5 : n),
               other = below(c, n);
 
-    return c->trial.start == LOPSIDED ? MIN(one, other) : one;
+    return c->trial.start == LOPSIDED ? min(one, other) : one;
 }
 
 /* The topics' sizes differ by a factor of 4,000, and those of a topic's partitions by 4. */
@@ -66,7 +65,7 @@ static void add_topic(struct cluster *c)
         const int64_t size = unit * (100 + below(c, 300));
 
         *p = (struct view_partition){.topic = SLICE(name), .id = id, .n = REPLICAS, .min_isr = 2};
-        p->v = arena_alloc(&c->arena, REPLICAS * sizeof(*p->v));
+        p->v = arena_array(&c->arena, *p->v, REPLICAS);
         for (int i = 0; i < REPLICAS; i++) {
             do
                 p->v[i] = (struct view_replica){
@@ -80,8 +79,8 @@ static void add_topic(struct cluster *c)
 
 static void fill_view(struct cluster *c, int brokers, int partitions)
 {
-    c->view.brokers = arena_alloc(&c->arena, (size_t)brokers * sizeof(*c->view.brokers));
-    c->view.partitions = arena_alloc(&c->arena, (size_t)partitions * sizeof(*c->view.partitions));
+    c->view.brokers = arena_array(&c->arena, *c->view.brokers, brokers);
+    c->view.partitions = arena_array(&c->arena, *c->view.partitions, partitions);
     for (int id = 0; id < brokers; id++) {
         struct view_broker *b = &c->view.brokers[c->view.n_brokers++];
 
@@ -136,7 +135,7 @@ static struct effort run_to_rest(struct cluster *c, int copies_max)
         const clock_t took = clock() - began;
 
         CHECK(!round.pause && !round.obstacle && ++e.rounds < c->view.n_partitions);
-        e.longest_round = MAX(e.longest_round, took);
+        e.longest_round = max(e.longest_round, took);
         e.steps += round.steps.n;
         for (int i = 0; i < round.steps.n; i++)
             e.bytes += take_step(c, &round.steps.v[i]);
@@ -153,10 +152,10 @@ static int64_t find_lower_bound(const struct cluster *start, int64_t mean, int64
     int64_t surplus = 0, lack = 0;
 
     for (int id = 0; id < start->view.n_brokers; id++) {
-        surplus += id < start->staying ? MAX(start->bytes[id] - mean - slack, 0) : start->bytes[id];
-        lack += id < start->staying ? MAX(mean - slack - start->bytes[id], 0) : 0;
+        surplus += id < start->staying ? max(start->bytes[id] - mean - slack, 0) : start->bytes[id];
+        lack += id < start->staying ? max(mean - slack - start->bytes[id], 0) : 0;
     }
-    return MAX(surplus, lack);
+    return max(surplus, lack);
 }
 
 static void measure(const struct trial *trial, int brokers, int partitions, int copies_max)
@@ -172,7 +171,7 @@ static void measure(const struct trial *trial, int brokers, int partitions, int 
     const struct effort e = run_to_rest(&c, copies_max);
 
     for (int id = 0; id < c.staying; id++)
-        furthest = MAX(furthest, llabs(c.bytes[id] - mean));
+        furthest = max(furthest, llabs(c.bytes[id] - mean));
     printf("%s, %d brokers, %d racks, %d partitions: within %.1f %% of the mean, %.2f times the necessary "
            "bytes, "
            "%d steps in %d rounds of at most %.0f ms\n",

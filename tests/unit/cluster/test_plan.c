@@ -16,8 +16,8 @@ static struct world *world_new(int brokers, const char *racks)
 
     w->heap = heap;
     arena_init(&w->arena, heap, SIZE_MAX);
-    w->view.brokers = arena_alloc(&w->arena, (size_t)brokers * sizeof(*w->view.brokers));
-    w->view.partitions = arena_alloc(&w->arena, 1000 * sizeof(*w->view.partitions));
+    w->view.brokers = arena_array(&w->arena, *w->view.brokers, brokers);
+    w->view.partitions = arena_array(&w->arena, *w->view.partitions, 1000);
     for (int i = 0; i < brokers; i++) {
         struct view_broker *b = &w->view.brokers[w->view.n_brokers++];
 
@@ -42,7 +42,7 @@ static struct view_partition *world_add(struct world *w, int64_t size, int n, co
 
     *p = (struct view_partition){
         .topic = SLICE("t"), .id = w->view.n_partitions++, .leader = brokers[0], .n = n};
-    p->v = arena_alloc(&w->arena, (size_t)n * sizeof(*p->v));
+    p->v = arena_array(&w->arena, *p->v, n);
     for (int i = 0; i < n; i++)
         p->v[i] = (struct view_replica){.broker = brokers[i], .in_sync = true, .size = size};
     return p;

@@ -82,7 +82,7 @@ struct config *small_config(struct small_world *w, const char *text)
     small_world_init(w);
     c = small_load(w, text);
     if (!c)
-        test_fail(__FILE__, __LINE__, "%.*s", (int)w->why.len, (char *)w->why.p);
+        test_fail(__FILE__, __LINE__, "%.*s", STR(w->why));
     return c;
 }
 

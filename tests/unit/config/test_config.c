@@ -97,7 +97,7 @@ static clock_t load_unknown_settings(int n)
 {
     struct small_world w;
     const struct config *c = small_config(&w, "");
-    struct config_entry *v = heap_alloc(c->heap, (size_t)n * sizeof(*v));
+    struct config_entry *v = heap_array(c->heap, struct config_entry, n);
     struct config_described *d;
     struct config *with;
     struct arena a;

@@ -66,7 +66,7 @@ TEST(config, listeners_and_voters_must_match_roles)
         small_world_init(&w);
         if (!small_load_bare(&w, NULL, sets, 5) != (rows[i].error != NULL) ||
             (rows[i].error && !text_contains(&w.why, rows[i].error)))
-            test_fail(__FILE__, __LINE__, "row %zu: %.*s", i, (int)w.why.len, (char *)w.why.p);
+            test_fail(__FILE__, __LINE__, "row %zu: %.*s", i, STR(w.why));
         heap_drop(w.heap);
     }
 }
@@ -98,7 +98,7 @@ TEST(config, the_stock_file_loads)
         "log.segment.bytes=1073741824\nlog.retention.check.interval.ms=300000\n",
         NULL, 0);
     if (!c)
-        test_fail(__FILE__, __LINE__, "%.*s", (int)w.why.len, (char *)w.why.p);
+        test_fail(__FILE__, __LINE__, "%.*s", STR(w.why));
     CHECK_EQ(w.warned.len, 0);
     CHECK_EQ(config_int(c, C_num_io_threads), 8);
     CHECK_STR(config_log_dirs(c).v[0], "/tmp/kraft-combined-logs");
@@ -467,7 +467,7 @@ TEST(config, conflicting_settings_are_refused)
         if (small_load(&w, bad[i].text))
             test_fail(__FILE__, __LINE__, "loaded: %s", bad[i].text);
         if (!text_contains(&w.why, bad[i].error))
-            test_fail(__FILE__, __LINE__, "%s: %.*s", bad[i].text, (int)w.why.len, (char *)w.why.p);
+            test_fail(__FILE__, __LINE__, "%s: %.*s", bad[i].text, STR(w.why));
     }
     CHECK(small_load(&w, "listeners=plaintext://[::1]:9092,CONTROLLER://:9093"));
     CHECK(small_load(&w, "max.connections.per.ip=0\nmax.connections.per.ip.overrides=127.0.0.1:5,::1:6"));

@@ -389,7 +389,7 @@ static void verify_range(struct log_world *w, const struct log_range *r, int i)
     for (size_t at = 0; at < n; i++) {
         CHECK(i < w->n);
         batch_of(w, h, i, w->base[i], &want);
-        size_t len = want.len < n - at ? want.len : n - at;
+        size_t len = min(want.len, n - at);
 
         CHECK(memcmp(got + at, want.p, len) == 0);
         at += len;

@@ -121,8 +121,8 @@ static void check_records(struct fixture *b, const struct batch_view *v, const c
     record_iter_open(&it, b->heap, b->codecs, v, 1 << 20);
     while (!(err = record_next(&it, &r)))
         at += (size_t)snprintf(text + at, sizeof(text) - at, "%s%lld:%.*s%s%.*s@%lld+%d", at ? " " : "",
-                               (long long)r.offset, (int)r.key.len, (char *)r.key.p, r.value.p ? "=" : "",
-                               (int)r.value.len, (char *)r.value.p, (long long)r.timestamp, r.headers_n);
+                               (long long)r.offset, STR(r.key), r.value.p ? "=" : "", STR(r.value),
+                               (long long)r.timestamp, r.headers_n);
     record_iter_close(&it);
     CHECK_EQ(err, E_EOF);
     CHECK_STR(text, want);

@@ -29,7 +29,7 @@ static void clean(struct history *h)
 
     CHECK_OK(clean_world_clean(&h->w, test_random_below(&h->w.random, 2) ? SMALL_MAP : MAP_BYTES));
     h->cleanings += h->w.checkpoint > before;
-    h->compacted_to = h->compacted_to > h->w.checkpoint ? h->compacted_to : h->w.checkpoint;
+    h->compacted_to = max(h->compacted_to, h->w.checkpoint);
 }
 
 static void step(struct history *h)
@@ -62,7 +62,7 @@ static void clean_partly(struct history *h)
     CHECK_OK(clean_find_range(w->log, w->checkpoint, log_end(w->log), w->now_ms, &range));
     if (!range.due)
         return;
-    h->compacted_to = h->compacted_to > range.upto ? h->compacted_to : range.upto;
+    h->compacted_to = max(h->compacted_to, range.upto);
     c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
     clean_set_limits(c, 0.9, 1);
     for (uint64_t n = test_random_below(&w->random, 20); n > 0 && clean_world_step(w, c) == E_PENDING; n--)

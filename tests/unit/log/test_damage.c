@@ -29,7 +29,7 @@ static void capture_line(void *arg, int node, struct slice line)
 
     (void)node;
     if (r->n_lines < LINES_MAX)
-        (void)snprintf(r->lines[r->n_lines++], sizeof(r->lines[0]), "%.*s", (int)line.len, (char *)line.p);
+        (void)snprintf(r->lines[r->n_lines++], sizeof(r->lines[0]), "%.*s", STR(line));
 }
 
 /* Returns how many captured log lines contain `text`. */

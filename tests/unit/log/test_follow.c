@@ -120,7 +120,7 @@ static void remove_records(struct pair *p, struct follow_step step)
 static void check_convergence(struct pair p)
 {
     struct model *f = &p.follower;
-    const int highest_start = f->start > p.leader.start ? f->start : p.leader.start;
+    const int highest_start = max(f->start, p.leader.start);
 
     for (int steps = 0;; steps++) {
         struct follow_answer answer;

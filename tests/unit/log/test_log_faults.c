@@ -98,7 +98,7 @@ static enum err act_one(struct fault_run *r, struct io *io)
         return err ? err : world_checkpoint(w);
     case OP_TRUNCATE:
         r->truncated_to = w->base[18];
-        w->promised = r->truncated_to < w->promised ? r->truncated_to : w->promised;
+        w->promised = min(r->truncated_to, w->promised);
         w->written = r->truncated_to;
         return log_truncate(w->log, r->truncated_to);
     case OP_RETAIN:

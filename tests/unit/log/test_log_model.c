@@ -31,7 +31,7 @@ static void do_truncate(struct log_world *w, struct test_random *rnd)
     if (w->idempotent)
         world_verify_producers(w);
     w->written = w->attempted = w->base[i];
-    w->hw = w->hw < w->base[i] ? w->hw : w->base[i];
+    w->hw = min(w->hw, w->base[i]);
     if (w->promised > w->base[i])
         w->promised = w->base[i];
 }

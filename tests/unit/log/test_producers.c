@@ -318,7 +318,7 @@ static struct model_batch model_random_batch(const struct model *m, struct test_
         b.first = (int32_t)((uint32_t)b.first + 1 + test_random_below(r, 3)) & INT32_MAX;
     if (test_random_below(r, 10) == 0) {
         b.epoch = (int16_t)(b.epoch + (int)test_random_below(r, 3) - 1);
-        b.epoch = b.epoch < 0 ? 0 : b.epoch;
+        b.epoch = max(b.epoch, 0);
         b.first = (int32_t)test_random_below(r, 2);
     }
     return b;

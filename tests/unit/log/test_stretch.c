@@ -1,7 +1,6 @@
 #include "log/damage/stretch.h"
 #include "proto/bigend.h"
 #include "tests/check.h"
-#include <sys/param.h>
 
 static const size_t VALUES[] = {100, 300000, 300000, 3 * STRETCH_BYTES, 100, 100, STRETCH_BYTES};
 
@@ -37,7 +36,7 @@ static bool is_confirmed(struct stretch all, const struct bytes *file)
     while (ok && survey.seen.size < all.after.size)
         ok = survey_add(&survey, file->heap,
                         slice_of(file->p + survey.seen.size,
-                                 (size_t)MIN(all.after.size - survey.seen.size, STRETCH_BYTES)));
+                                 (size_t)min(all.after.size - survey.seen.size, STRETCH_BYTES)));
     for (int i = 0; ok && i < survey.rows.n; i++) {
         part = (struct stretch){part.after, survey.rows.v[i]};
         CHECK(stretch_is_short(&part));

@@ -84,8 +84,8 @@ TEST(torn, batch_with_a_zeroed_sector_is_torn)
     world_init(&w);
     for (size_t from = w.at[w.from] / SECTOR * SECTOR; from < w.at[w.from + 1]; from += SECTOR) {
         uint8_t *p = malloc(w.log.len);
-        size_t begin = from < w.at[w.from] ? w.at[w.from] : from;
-        size_t end = from + SECTOR < w.log.len ? from + SECTOR : w.log.len;
+        size_t begin = max(from, w.at[w.from]);
+        size_t end = min(from + SECTOR, w.log.len);
 
         memcpy(p, w.log.p, w.log.len);
         memset(p + begin, 0, end - begin);

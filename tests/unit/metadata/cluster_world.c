@@ -153,7 +153,7 @@ enum err cluster_register(struct cluster *c, int32_t id, const char *rack, bool 
     if (id == c->kafka_broker)
         req.features.n = KAFKA_FEATURE_COUNT;
     req.log_dirs.n = c->dirs;
-    req.log_dirs.v = arena_alloc(&c->w.arena, (size_t)c->dirs * sizeof(struct uuid));
+    req.log_dirs.v = arena_array(&c->w.arena, struct uuid, c->dirs);
     for (int i = 0; i < c->dirs; i++)
         memset(&req.log_dirs.v[i], 100 * (c->dirs_gone + i + 1) + id, sizeof(struct uuid));
     cluster_call(c, decide_broker_registration, &(struct broker_registration){.request = &req}, &resp, 4);

@@ -65,7 +65,7 @@ static const struct image_topic *random_topic(struct test_random *r, const struc
 /* One to three different brokers. */
 static struct ids random_replicas(struct test_random *r, struct arena *a)
 {
-    int32_t *v = arena_alloc(a, 3 * sizeof(*v));
+    int32_t *v = arena_array(a, int32_t, 3);
 
     for (int i = 0; i < 3; i++)
         v[i] = 3 * i + (int32_t)test_random_below(r, 3);
@@ -125,7 +125,7 @@ static void random_change(struct test_random *r, const struct image_topic *t, st
 
 static void random_broker(struct test_random *r, struct arena *a, struct meta_record *out)
 {
-    struct endpoint *e = arena_alloc(a, 2 * sizeof(*e));
+    struct endpoint *e = arena_array(a, struct endpoint, 2);
     struct feature_range *f = arena_alloc(a, sizeof(*f));
 
     e[0] = (struct endpoint){.name = SLICE("PLAINTEXT"), .host = random_name(r, a), .port = 9092};
@@ -346,7 +346,7 @@ static enum err world_check(const void *arg, enum config_resource type, struct s
                             struct slice name, struct slice value, char *why, size_t room)
 {
     if (name.len >= 3 && memcmp(name.p, "bad", 3) == 0) {
-        (void)snprintf(why, room, "Unknown topic config name: %.*s", (int)name.len, (const char *)name.p);
+        (void)snprintf(why, room, "Unknown topic config name: %.*s", STR(name));
         return E_INVALID_CONFIG;
     }
     return E_OK;

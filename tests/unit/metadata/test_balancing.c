@@ -24,7 +24,7 @@ static void start(struct cluster *c)
 static struct balancing_step step_to(struct cluster *c, const char *replicas, int32_t from, int32_t to)
 {
     const struct record_partition *p = cluster_part(c, "t", 0);
-    int32_t *v = arena_alloc(&c->w.arena, 9 * sizeof(*v)), n = 0;
+    int32_t *v = arena_array(&c->w.arena, int32_t, 9), n = 0;
 
     for (; replicas[n]; n++)
         v[n] = replicas[n] - '0';
@@ -330,7 +330,7 @@ static clock_t time_largest_round(struct ctl_world *w, int round)
 
         more = ctl_decide_waiting(w->c, 0);
         const clock_t took = clock() - began;
-        longest = took > longest ? took : longest;
+        longest = max(took, longest);
     }
     CHECK_EQ(w->n_proposed, 1);
     ctl_world_settle(w);
@@ -360,7 +360,7 @@ TEST(balancing, a_large_cluster_takes_short_turns)
                    &(struct IncrementalAlterConfigsRequest){.resources = {&all, 1}},
                    &(struct IncrementalAlterConfigsResponse){0}, 1);
     const clock_t first = time_largest_round(&w, 0), second = time_largest_round(&w, 1);
-    CHECK((first < second ? first : second) < TURN_MAX_MS * CLOCKS_PER_SEC / 1000);
+    CHECK(min(first, second) < TURN_MAX_MS * CLOCKS_PER_SEC / 1000);
     ctl_world_stop(&w);
 }
 

@@ -76,7 +76,7 @@ TEST_EACH(brokers, registration_is_accepted_or_refused, REGISTRATIONS)
     req.features.v[n++] =
         (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_WEIR), row->weir_min, WEIR_VERSION};
     req.features.n = n;
-    req.log_dirs.v = arena_alloc(&c.w.arena, 2 * sizeof(struct uuid));
+    req.log_dirs.v = arena_array(&c.w.arena, struct uuid, 2);
     req.log_dirs.n = row->n_dirs;
     memset(req.log_dirs.v, row->dir, 2 * sizeof(struct uuid));
     cluster_call(&c, decide_broker_registration, &in, &resp, 4);

@@ -13,7 +13,7 @@ static void check_text(struct slice got, const char *want)
 {
     char text[400];
 
-    (void)snprintf(text, sizeof(text), "%.*s", (int)got.len, (const char *)got.p);
+    (void)snprintf(text, sizeof(text), "%.*s", STR(got));
     CHECK_STR(text, want);
 }
 

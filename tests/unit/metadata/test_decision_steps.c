@@ -80,7 +80,7 @@ static const struct growth_case GROWTHS[] = {{false, false}, {true, false}, {fal
 static void assign_manually(struct ctl_world *w, int32_t **v, int32_t *n, int i)
 {
     *n = 2;
-    *v = arena_alloc(&w->arena, 2 * sizeof(**v));
+    *v = arena_array(&w->arena, **v, 2);
     (*v)[0] = 1 + i % 3;
     (*v)[1] = 1 + (i + 1) % 3;
 }

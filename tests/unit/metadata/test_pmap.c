@@ -105,7 +105,7 @@ TEST(pmap, copies_are_independent)
     enum { OLD = 6 };
     struct heap *h = heap_new(false);
     struct free_list g;
-    struct pair *pairs = heap_alloc(h, OLD * sizeof(*pairs));
+    struct pair *pairs = heap_array(h, struct pair, OLD);
     struct test_random r;
 
     free_list_init(&g, h);

@@ -32,7 +32,7 @@ static const struct image_topic *any_topic(struct scenario *s)
 
 static struct ids any_replicas(struct scenario *s)
 {
-    int32_t *v = arena_alloc(&s->c.w.arena, BROKERS * sizeof(*v));
+    int32_t *v = arena_array(&s->c.w.arena, int32_t, BROKERS);
     int n = 0, want = 1 + (int)test_random_below(&s->r, 4);
 
     while (n < want) {
@@ -187,7 +187,7 @@ static void do_alter(struct scenario *s)
     p->leader_epoch = old->leader_epoch - (test_random_below(&s->r, 20) == 0);
     p->partition_epoch = old->partition_epoch - (test_random_below(&s->r, 20) == 0);
     replicas = partition_replicas(old);
-    p->new_isr.v = arena_alloc(&s->c.w.arena, (size_t)replicas.n * sizeof(int32_t));
+    p->new_isr.v = arena_array(&s->c.w.arena, int32_t, replicas.n);
     for (int i = 0; i < replicas.n; i++)
         if (replicas.v[i] == old->leader ||
             (broker_is_active(ctl_image(s->c.w.c), replicas.v[i]) && test_random_below(&s->r, 4)))

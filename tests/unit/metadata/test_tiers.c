@@ -174,7 +174,7 @@ TEST(tiers, turning_it_off_removes_the_tiers)
 
     start(&w, PARTITIONS);
     const size_t memory = image_memory(ctl_image(w.c));
-    change *all = arena_alloc(&w.arena, PARTITIONS * sizeof(*all));
+    change *all = arena_array(&w.arena, change, PARTITIONS);
     for (int i = 0; i < PARTITIONS; i++) {
         all[i] = swap(&w, "", "a", 0, 10);
         all[i].partition_id = i;

@@ -341,8 +341,7 @@ static void respond_metadata(struct request *r)
     out->brokers.v[0].node_id = 7;
     out->brokers.v[0].host = SLICE("10.0.0.1");
     out->brokers.v[0].port = NET_WORLD_PORT;
-    PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics,
-                    in->topics.n > 0 ? in->topics.n : 0);
+    PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics, max(in->topics.n, 0));
     for (int i = 0; i < out->topics.n; i++) {
         struct MetadataResponse_MetadataResponseTopic *t = &out->topics.v[i];
 

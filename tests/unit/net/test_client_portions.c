@@ -83,7 +83,7 @@ static void send_request(struct loop *loop, void *arg)
     arena_init(arena, io_heap(a->io), SIZE_MAX);
     in = proto_new(proto_api(a->key)->request, arena, 1);
     *(struct proto_array *)(void *)(in + f->offset) = (struct proto_array){
-        f->sub ? proto_new(f->sub, arena, NAMES) : arena_alloc(arena, NAMES * sizeof(struct slice)), NAMES};
+        f->sub ? proto_new(f->sub, arena, NAMES) : arena_array(arena, struct slice, NAMES), NAMES};
     for (int i = 0; i < NAMES; i++)
         *name_of(f, in, i) = SLICE(arena_printf(arena, "n%05d", i));
     client_call_init(&a->call, a->key, client_any(), in, arena);

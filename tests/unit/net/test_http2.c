@@ -77,7 +77,7 @@ static const char *received(struct client *c, uint32_t stream)
         if (f.type == FRAME_RESET)
             bytes_printf(&c->text, "R%d", f.payload.p[3]);
         if (f.type == FRAME_DATA && f.payload.len > 0)
-            bytes_printf(&c->text, "<%.*s>", (int)f.payload.len, f.payload.p);
+            bytes_printf(&c->text, "<%.*s>", STR(f.payload));
         if (f.type == FRAME_DATA && f.flags & END)
             bytes_printf(&c->text, "$");
     }

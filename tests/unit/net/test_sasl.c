@@ -14,7 +14,7 @@ static struct slice part(const char *s)
 static void check_text(struct slice got, const char *want)
 {
     if (!slice_eq(got, SLICE(want)))
-        test_fail(__FILE__, __LINE__, "%.*s", (int)got.len, (char *)got.p);
+        test_fail(__FILE__, __LINE__, "%.*s", STR(got));
 }
 
 /* Client and server send exactly the messages of the example in RFC 7677. */

@@ -336,8 +336,7 @@ TEST(batch, fast_paths_agree_with_the_record_reader)
         batch_build(t.codecs, &t.spec, &t.b);
         /* Corrupt the first 24 bytes of the records, where the varints are. */
         for (uint64_t n = test_random_below(&rnd, 3); n > 0; n--)
-            t.b.p[BATCH_HEAD +
-                  test_random_below(&rnd, 24 < t.b.len - BATCH_HEAD ? 24 : t.b.len - BATCH_HEAD)] =
+            t.b.p[BATCH_HEAD + test_random_below(&rnd, min(24, t.b.len - BATCH_HEAD))] =
                 (uint8_t)test_random_next(&rnd);
         put_be32(t.b.p + 17, crc32c(0, t.b.p + BATCH_CRC_FROM, t.b.len - BATCH_CRC_FROM));
         bool whole = parses_completely(&t, bytes_slice(&t.b), &consecutive, &max);

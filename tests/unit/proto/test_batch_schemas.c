@@ -42,7 +42,7 @@ static struct batch_header random_header(struct test_random *r, struct arena *a,
 /* Of several headers with the same name, the last counts. */
 static bool fill_record(struct test_random *r, struct arena *a, struct batch_record *record)
 {
-    struct batch_header *headers = arena_alloc(a, 4 * sizeof(*headers));
+    struct batch_header *headers = arena_array(a, struct batch_header, 4);
     bool in_front[RECORD_FIELDS] = {true, true}, is_valid[RECORD_FIELDS];
 
     *record = (struct batch_record){
@@ -70,7 +70,7 @@ TEST_EACH(batch, finds_each_invalid_schema_id, CODECS)
         .produce_version = 9, .max_message_bytes = INT32_MAX, .schemas = {&ids, &ids}};
     struct heap *heap = heap_new(false);
     struct codec_cache *codecs = codec_cache_new(heap);
-    struct batch_record *records = heap_alloc(heap, RECORDS * sizeof(*records));
+    struct batch_record *records = heap_array(heap, struct batch_record, RECORDS);
     struct bytes batch = {.heap = heap};
     struct batch_checked checked;
     struct batch_spec spec;

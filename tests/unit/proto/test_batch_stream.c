@@ -10,7 +10,7 @@ static struct batch_stream check_in_pieces(struct slice all, size_t piece)
     struct batch_stream s = {0};
 
     for (size_t at = 0; at < all.len; at += piece)
-        batch_stream_add(&s, slice_of(all.p + at, all.len - at < piece ? all.len - at : piece));
+        batch_stream_add(&s, slice_of(all.p + at, min(all.len - at, piece)));
     return s;
 }
 

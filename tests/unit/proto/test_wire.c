@@ -340,7 +340,7 @@ static struct slice name_the_topic(struct proto_explainer *explainer, int16_t co
 {
     const struct ProduceResponse_TopicProduceResponse *topic = at->outer->value;
 
-    snprintf(to, PROTO_MESSAGE_MAX, "%.*s %d", (int)topic->name.len, (const char *)topic->name.p, code);
+    snprintf(to, PROTO_MESSAGE_MAX, "%.*s %d", STR(topic->name), code);
     return SLICE(to);
 }
 

@@ -431,7 +431,7 @@ void oworld_restart(struct observer_world *w)
 void oworld_write(struct observer_world *w, int topics)
 {
     while (topics > 0) {
-        int n = topics < WORLD_FLIGHT ? topics : WORLD_FLIGHT;
+        int n = min(topics, WORLD_FLIGHT);
 
         qworld_submit(&w->voter, n);
         CHECK(qworld_settle(&w->voter));

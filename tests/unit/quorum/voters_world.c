@@ -716,7 +716,7 @@ void vworld_write(struct vworld *w, int topics)
     int goal = w->acknowledged + topics;
 
     while (w->acknowledged < goal) {
-        int n = goal - w->acknowledged < VWORLD_FLIGHT ? goal - w->acknowledged : VWORLD_FLIGHT;
+        int n = min(goal - w->acknowledged, VWORLD_FLIGHT);
 
         vworld_submit(w, vworld_leader(w), n);
         CHECK(vworld_until(w, settled, NULL));

@@ -41,7 +41,7 @@ static bool *again_of(struct silent_brokers *m, struct slice name)
     char text[MODEL_NAME];
     int client = -1, topic = -1;
 
-    snprintf(text, sizeof(text), "%.*s", (int)name.len, (const char *)name.p);
+    snprintf(text, sizeof(text), "%.*s", STR(name));
     CHECK(sscanf(text, "of%d-%d", &client, &topic) == 2 && client < ALL_CLIENTS && topic < OWNED);
     return &m->again[client][topic];
 }

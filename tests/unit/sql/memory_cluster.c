@@ -506,7 +506,7 @@ void sql_cluster_wait(struct sql_cluster *handle, int wait_ms)
         return;
     }
     if (handle != c) {
-        c->now_ms += wait_ms < 10 ? wait_ms : 10;
+        c->now_ms += min(wait_ms, 10);
         return;
     }
     c->now_ms += wait_ms;
@@ -525,7 +525,7 @@ int32_t sql_partition_of_key(struct slice key, int32_t partitions)
 
 static struct memory_record *append(struct sql_cluster *c, struct memory_topic *t, struct sql_record r)
 {
-    struct sql_header *headers = arena_alloc(&c->arena, r.n_headers * sizeof(*headers));
+    struct sql_header *headers = arena_array(&c->arena, struct sql_header, r.n_headers);
 
     for (int i = 0; i < r.n_headers; i++)
         headers[i] = (struct sql_header){arena_copy(&c->arena, r.headers[i].name),

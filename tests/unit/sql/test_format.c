@@ -53,7 +53,7 @@ static const char *end(struct page *p)
     struct heap *heap = p->out.heap;
 
     sql_formatter_end(p->formatter);
-    snprintf(p->text, sizeof(p->text), "%.*s", (int)p->out.len, (char *)p->out.p);
+    snprintf(p->text, sizeof(p->text), "%.*s", STR(p->out));
     bytes_drop(&p->out);
     heap_drop(heap);
     setlocale(LC_CTYPE, "C");

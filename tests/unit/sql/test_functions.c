@@ -50,7 +50,7 @@ static const char *print(const struct sql_value *value, const struct sql_type *t
 
 static const struct sql_value *arguments_of(const struct sql_compiled_call *x, const struct sql_value *row)
 {
-    struct sql_value *values = arena_alloc(&context.scratch, (size_t)x->call.n_arguments * sizeof(*values));
+    struct sql_value *values = arena_array(&context.scratch, struct sql_value, x->call.n_arguments);
 
     for (int i = 0; i < x->call.n_arguments; i++)
         CHECK(sql_evaluate(x->arguments[i], row, &values[i], &error));

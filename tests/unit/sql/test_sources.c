@@ -105,7 +105,7 @@ static const char *columns_of(const struct sql_source *s)
 static const char *read_record(const struct sql_source *s, struct sql_record record)
 {
     struct sql_decoder *d = sql_decoder_new(heap, cluster, s, NULL);
-    struct sql_value *row = arena_alloc(&arena, (size_t)sql_source_slots(s) * sizeof(*row)),
+    struct sql_value *row = arena_array(&arena, struct sql_value, sql_source_slots(s)),
                      *pseudo = row + s->columns.n;
     struct bytes out = {.heap = heap};
     bool is_tombstone = false;
@@ -522,8 +522,7 @@ TEST(sql_sources, one_record_crowds_out_no_column)
 
     for (int i = 0; i < 5000; i++)
         bytes_printf(&junk, "'j%d':1,", i);
-    append(NULL, arena_printf(&arena, "{'s':{%.*s'n':'x'},%.*s'm':1}", (int)junk.len, junk.p, (int)junk.len,
-                              junk.p));
+    append(NULL, arena_printf(&arena, "{'s':{%.*s'n':'x'},%.*s'm':1}", STR(junk), STR(junk)));
     for (int i = 0; i < 3000; i++)
         append(NULL,
                arena_printf(&arena, "{'s':{'n':1},'m':{'id%d':true}%s}", i, i > 2990 ? ",'late':1" : ""));

@@ -60,7 +60,7 @@ static void on_write(void *arg, int fd, struct slice bytes)
     if (fd == 1 && r->awaited && bytes.len && memmem(bytes.p, bytes.len, r->awaited, strlen(r->awaited)))
         r->awaited = NULL;
     if (fd == 2)
-        snprintf(r->error, sizeof(r->error), "%.*s", (int)bytes.len, bytes.p);
+        snprintf(r->error, sizeof(r->error), "%.*s", STR(bytes));
 }
 
 static ssize_t try_write(void *arg, struct slice bytes)

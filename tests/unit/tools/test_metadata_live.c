@@ -93,8 +93,8 @@ static void log_respond(struct cluster *c, const struct FetchRequest *in,
         return;
     }
     left = c->log.len - c->at[offset / RECORDS];
-    len = len < c->max_bytes ? len : c->max_bytes;
-    p->records = arena_copy(a, slice_of(c->log.p + c->at[offset / RECORDS], len < left ? len : left));
+    len = min(len, c->max_bytes);
+    p->records = arena_copy(a, slice_of(c->log.p + c->at[offset / RECORDS], min(len, left)));
 }
 
 static enum err leader_check(struct cluster *c, int32_t node, int32_t epoch)
@@ -151,8 +151,8 @@ static void piece_respond(struct cluster *c, int32_t node, const struct FetchSna
     p->size = (int64_t)c->snapshot.len;
     p->position = requested->position;
     CHECK_EQ(requested->snapshot_id.end_offset, SNAPSHOT_AT);
-    p->unaligned_records = arena_copy(
-        a, slice_of(c->snapshot.p + requested->position, left < c->max_bytes ? left : c->max_bytes));
+    p->unaligned_records =
+        arena_copy(a, slice_of(c->snapshot.p + requested->position, min(left, c->max_bytes)));
 }
 
 static enum err respond(struct hostile_broker *b, int16_t key, const void *in, void *out, struct arena *a)

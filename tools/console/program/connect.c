@@ -46,9 +46,8 @@ const char *console_error_text(struct console *c, rd_kafka_resp_err_t err)
 
 static bool was_reported(struct console *c, const struct connect_error *e)
 {
-    for (int i = 0; i < c->connect_errors.n; i++)
-        if (c->connect_errors.v[i].problem == e->problem &&
-            strcmp(c->connect_errors.v[i].address, e->address) == 0)
+    each (connect_error, c->connect_errors)
+        if (connect_error->problem == e->problem && strcmp(connect_error->address, e->address) == 0)
             return true;
     return false;
 }

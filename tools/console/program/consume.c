@@ -131,7 +131,7 @@ static int64_t consume_and_print(struct console *c, struct feed *f, const struct
 
     while (n < max && (!bounded || bounded->reading > 0) && !console_is_interrupted() && !c->failed &&
            (console_now_us() - last) / 1000 < timeout_ms) {
-        ssize_t got = feed_read(c, f, TURN_MS, v, (size_t)(max - n < BATCH ? max - n : BATCH));
+        ssize_t got = feed_read(c, f, TURN_MS, v, (size_t)min(max - n, BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
             if (bounded ? bounded_accept(c, bounded, v[i]) : feed_is_record(c, v[i])) {
@@ -180,7 +180,7 @@ static int64_t print_since(struct console *c, struct feed *f, const struct recor
     struct bounded bounded = {.feed = f, .ends = r->ends};
 
     for (int i = 0; i < f->n_parts && !c->failed; i++) {
-        const int64_t begin = offset > r->begins[i] ? offset : r->begins[i];
+        const int64_t begin = max(offset, r->begins[i]);
 
         if (!stops || begin < r->ends[i])
             bounded.reading += feed_start(c, f, &f->parts[i], begin);
@@ -241,10 +241,9 @@ static bool read_windows(struct last *l)
 static int64_t print_last(struct console *c, struct feed *f, const struct record_format *format,
                           const struct range *r)
 {
-    struct last l = {
-        .c = c,
-        .format = format,
-        .windows = {.feed = f, .ends = arena_alloc(&c->arena, (size_t)f->n_parts * sizeof(int64_t))}};
+    struct last l = {.c = c,
+                     .format = format,
+                     .windows = {.feed = f, .ends = arena_array(&c->arena, int64_t, f->n_parts)}};
     int64_t max = number_or(c, "max-messages", INT64_MAX), n = 0;
     bool ok = true;
 

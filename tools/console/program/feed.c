@@ -26,8 +26,8 @@ static void feed_allocate(struct console *c, struct feed *f, const struct rd_kaf
 
     for (int i = 0; i < m->topic_cnt; i++)
         n += (size_t)m->topics[i].partition_cnt;
-    f->topics = arena_alloc(&c->arena, ((size_t)m->topic_cnt + 1) * sizeof(*f->topics));
-    f->parts = arena_alloc(&c->arena, (n + 1) * sizeof(*f->parts));
+    f->topics = arena_array(&c->arena, *f->topics, m->topic_cnt + 1);
+    f->parts = arena_array(&c->arena, *f->parts, n + 1);
 }
 
 /* True if the topic should be read. Invalid names from a broker are skipped: librdkafka can't create a handle for a long name, and
@@ -124,7 +124,7 @@ bool feed_open(struct console *c, struct feed *f, const char *topic, const char 
 int64_t *feed_find_offsets(struct console *c, const struct feed *f, int64_t time_ms)
 {
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(f->n_parts);
-    int64_t *offsets = arena_alloc(&c->arena, (size_t)f->n_parts * sizeof(*offsets));
+    int64_t *offsets = arena_array(&c->arena, int64_t, f->n_parts);
 
     for (const struct feed_part *p = f->parts; p < f->parts + f->n_parts; p++)
         rd_kafka_topic_partition_list_add(list, rd_kafka_topic_name(p->topic), p->partition)->offset =

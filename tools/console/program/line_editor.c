@@ -8,7 +8,6 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/file.h>
-#include <sys/param.h>
 #include <sys/stat.h>
 #include <termios.h>
 #include <unistd.h>
@@ -137,12 +136,12 @@ static void sort_unique_words(struct line_editor *e)
 
 static void list_words(struct line_editor *e)
 {
-    int n = MIN(e->words.n, LISTED_MAX), screen_width = console_terminal_width(fileno(e->screen)), width = 1;
+    int n = min(e->words.n, LISTED_MAX), screen_width = console_terminal_width(fileno(e->screen)), width = 1;
 
     for (int i = 0; i < n; i++)
-        width = MAX(width, text_screen_width(SLICE(e->words.v[i])) + 2);
+        width = max(width, text_screen_width(SLICE(e->words.v[i])) + 2);
     for (int i = 0; i < n; i++) {
-        if (i % MAX(screen_width / width, 1) == 0)
+        if (i % max(screen_width / width, 1) == 0)
             fprintf(e->screen, "\n%s", e->words.v[i]);
         else
             fprintf(e->screen, "%*s%s", width - text_screen_width(SLICE(e->words.v[i - 1])), "",

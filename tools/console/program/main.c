@@ -177,7 +177,7 @@ static int command_run(struct console *c, int argc, char **argv)
                 flags_parse(&c->flags, rows, argc - 2, argv + 2, commands[i].arguments_max, &c->arena, &why);
         }
         if (!parsed) {
-            console_usage(c, "%.*s", (int)why.len, (char *)why.p);
+            console_usage(c, "%.*s", STR(why));
             bytes_drop(&why);
             return EXIT_USAGE;
         }

@@ -60,7 +60,7 @@ static void consume_and_count(struct perf *p, struct feed *f, int64_t max)
     rd_kafka_message_t *v[BATCH];
 
     while (p->n < max && !console_is_interrupted() && !p->c->failed) {
-        ssize_t got = feed_read(p->c, f, TURN_MS, v, (size_t)(max - p->n < BATCH ? max - p->n : BATCH));
+        ssize_t got = feed_read(p->c, f, TURN_MS, v, (size_t)min(max - p->n, BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
             if (feed_is_record(p->c, v[i])) {

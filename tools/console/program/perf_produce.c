@@ -103,7 +103,7 @@ static bool payloads_read(struct console *c, struct payloads *p, const char *pat
     rest = slice_of(arena_alloc(&c->arena, (size_t)size), (size_t)size);
     rest.len = fread(rest.p, 1, rest.len, f);
     fclose(f);
-    p->v = arena_alloc(&c->arena, (rest.len + 1) * sizeof(*p->v));
+    p->v = arena_array(&c->arena, *p->v, rest.len + 1);
     while (rest.len) {
         uint8_t *at = memmem(rest.p, rest.len, mark, strlen(mark));
         size_t len = at ? (size_t)(at - rest.p) : rest.len;

@@ -46,8 +46,8 @@ static rd_kafka_headers_t *build_headers(const struct produce *p, const struct l
     const int n = p->headers.n + parts->n_headers;
     rd_kafka_headers_t *headers = n ? rd_kafka_headers_new((size_t)n) : NULL;
 
-    for (int i = 0; i < p->headers.n; i++)
-        rd_kafka_header_add(headers, p->headers.v[i].name, -1, p->headers.v[i].value, -1);
+    each (header, p->headers)
+        rd_kafka_header_add(headers, header->name, -1, header->value, -1);
     for (int i = 0; i < parts->n_headers; i++)
         if (!schema_header_is_stale(parts->headers[i].key, !p->keys.schema, !p->values.schema))
             rd_kafka_header_add(headers, (const char *)parts->headers[i].key.p,

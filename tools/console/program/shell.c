@@ -90,7 +90,7 @@ int console_metadata_shell(int argc, char **argv)
     s.tool.argc = argc;
     s.tool.argv = argv;
     if (!flags_parse(&s.tool.flags, flags, argc, argv, 1, &s.tool.arena, &why)) {
-        tool_usage(&s.tool, "%.*s", (int)why.len, (char *)why.p);
+        tool_usage(&s.tool, "%.*s", STR(why));
     } else if (metadata_shell_open(&s.tool, &s.m)) {
         if (isatty(0))
             run_interactive_shell(&s);

@@ -60,8 +60,8 @@ static bool lacks_server(struct command *command)
             return false;
         sql_cluster_wait(cluster, BACK_OFF_MS);
     }
-    for (int i = 0; i < servers.n; i++)
-        if (!servers.v[i].is_prompt)
+    each (server, servers)
+        if (!server->is_prompt)
             return false;
     return true;
 }

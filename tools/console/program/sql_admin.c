@@ -119,8 +119,8 @@ static bool create_topic(struct sql_cluster *c, const struct sql_topic *topic,
 
     if (!request)
         return sql_fail(e, "can't create the topic %s: %s", topic->name, why);
-    for (int i = 0; i < settings->n; i++)
-        rd_kafka_NewTopic_set_config(request, settings->v[i].name, settings->v[i].value);
+    each (setting, *settings)
+        rd_kafka_NewTopic_set_config(request, setting->name, setting->value);
 
     const bool has_payer = c->payer && !topic->is_shared;
     rd_kafka_t *own = has_payer ? create_consumer(sql_cluster_copy_payers_conf(c), e) : NULL;

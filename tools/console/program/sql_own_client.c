@@ -150,8 +150,8 @@ static struct sql_topic_id read_id(const struct MetadataResponse_MetadataRespons
 {
     struct sql_topic_id id = {.uuid = t->topic_id, .may_be_restored = t->partitions.n == 0};
 
-    for (int i = 0; i < t->partitions.n; i++)
-        id.may_be_restored |= t->partitions.v[i].leader_epoch >= RESTORE_LOST_EPOCHS;
+    each (partition, t->partitions)
+        id.may_be_restored |= partition->leader_epoch >= RESTORE_LOST_EPOCHS;
     return id;
 }
 

@@ -6,7 +6,6 @@
 #include "metadata/payer.h"
 #include "tools/console/program/sql_cluster.h"
 #include <pthread.h>
-#include <sys/param.h>
 
 struct sql_waits {
     pthread_mutex_t lock;
@@ -91,7 +90,7 @@ void sql_waits_add(struct sql_waits *all, const char *payer, int wait_ms)
         w->payer = slice_copy_to(w + 1, SLICE(payer));
         map_put(&all->by_payer, w->payer, w);
     }
-    w->until_ms = MAX(w->until_ms, now_ms + wait_ms);
+    w->until_ms = max(w->until_ms, now_ms + wait_ms);
     (void)pthread_mutex_unlock(&all->lock);
 }
 
@@ -104,5 +103,5 @@ int64_t sql_cluster_quota_wait_ms(struct sql_cluster *c)
     const int64_t until_ms = w ? w->until_ms : 0;
     (void)pthread_mutex_unlock(&c->waits->lock);
 
-    return MAX(0, until_ms - sql_cluster_monotonic_ms(c));
+    return max(0, until_ms - sql_cluster_monotonic_ms(c));
 }

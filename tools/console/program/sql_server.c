@@ -38,9 +38,9 @@ static int serve_file(struct console *c, struct sql_server_options options, cons
     const struct sql_stored_queries *queries = &sql_catalog_image(sql_engine_catalog(shell.engine))->queries;
     VECTOR(const struct sql_definition *) own = {0};
 
-    for (int i = 0; i < queries->n; i++)
-        if (queries->v[i].is_private)
-            *vector_add(&c->arena, &own) = sql_definition_copy(&c->arena, queries->v[i].definition);
+    each (query, *queries)
+        if (query->is_private)
+            *vector_add(&c->arena, &own) = sql_definition_copy(&c->arena, query->definition);
     sql_engine_drop(shell.engine);
     if (code != EXIT_OK || console_is_interrupted())
         return code;

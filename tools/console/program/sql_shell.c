@@ -3,7 +3,6 @@
 #include "tools/console/program/sql_events.h"
 #include <errno.h>
 #include <inttypes.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 enum {
@@ -45,12 +44,12 @@ static void draw_progress(struct printer *p, const struct sql_progress *progress
         snprintf(state, sizeof(state), ", waiting for more");
     else if (progress->total > 0)
         snprintf(state, sizeof(state), " (%d%%)",
-                 (int)MIN(100, 100.0 * (double)progress->records / (double)progress->total));
+                 (int)min(100, 100.0 * (double)progress->records / (double)progress->total));
     int len = progress->records < 0
                   ? snprintf(line, sizeof(line), "waiting for the server; Ctrl-C ends the query")
                   : snprintf(line, sizeof(line), "%" PRId64 " record%s read%s; Ctrl-C ends the query",
                              progress->records, progress->records == 1 ? "" : "s", state);
-    p->progress_len = MIN(MAX(p->progress_len, len), MAX(room, 1));
+    p->progress_len = min(max(p->progress_len, len), max(room, 1));
     fprintf(stderr, "\r%-*.*s", p->progress_len, p->progress_len, line);
 }
 
@@ -159,7 +158,7 @@ static void print_error(struct heap *heap, const struct sql_error *e, struct sli
 
     bytes_init(&message, heap);
     sql_format_error(&message, e, text, path);
-    fprintf(stderr, "weir: %.*s", (int)message.len, (char *)message.p);
+    fprintf(stderr, "weir: %.*s", STR(message));
     bytes_drop(&message);
 }
 

@@ -169,8 +169,8 @@ static bool begin_transaction(struct sql_writer *w, struct sql_error *e)
 
 static void forget_topics(struct sql_writer *w)
 {
-    for (int i = 0; i < w->topics.n; i++)
-        rd_kafka_topic_destroy(w->topics.v[i]);
+    each_value (topic, w->topics)
+        rd_kafka_topic_destroy(topic);
     vector_drop(w->heap, &w->topics);
 }
 
@@ -347,8 +347,8 @@ static void look_up_topic(struct sql_writer *w, const char *name)
 {
     const struct rd_kafka_metadata *metadata;
 
-    for (int i = 0; i < w->topics.n; i++)
-        if (strcmp(rd_kafka_topic_name(w->topics.v[i]), name) == 0)
+    each_value (topic, w->topics)
+        if (strcmp(rd_kafka_topic_name(topic), name) == 0)
             return;
 
     rd_kafka_topic_t *topic = rd_kafka_topic_new(w->producer, name, NULL);

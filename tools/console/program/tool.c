@@ -57,7 +57,7 @@ static void copy_settings(struct tool *t, const struct properties *p)
         json_quote(&jaas, SLICE(user));
         bytes_printf(&jaas, " password=");
         json_quote(&jaas, SLICE(password));
-        add_setting(t, "sasl.jaas.config", arena_printf(&t->arena, "%.*s;", (int)jaas.len, jaas.p));
+        add_setting(t, "sasl.jaas.config", arena_printf(&t->arena, "%.*s;", STR(jaas)));
         bytes_drop(&jaas);
     }
     add_setting(t, "sasl.mechanism", mechanism);

@@ -211,7 +211,7 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     note_waiting(d, result);
     if (result->has_progressed)
         backoff_reset(&d->backoff);
-    d->backoff.max_ms = pause_ms > RETRY_MAX_MS ? pause_ms : RETRY_MAX_MS;
+    d->backoff.max_ms = max(pause_ms, RETRY_MAX_MS);
     if (!d->is_due_again && needs_round(d))
         backoff_wait(&d->backoff, loop);
 }

@@ -59,7 +59,7 @@ static enum err finish_log(struct exclusive_job *job, struct log *log)
 static void log_success(const struct repair_round *r, const struct log *log)
 {
     const struct offset_range skip = r->order.skip, offsets = r->order.offsets;
-    const int64_t damage_end = r->repair.damage_end < offsets.end ? r->repair.damage_end : offsets.end;
+    const int64_t damage_end = min(r->repair.damage_end, offsets.end);
 
     if (!r->repair.own.is_damaged)
         TRACE(r->ps->io, log_copied, log_name(log), (long long)offsets.first, (long long)offsets.end - 1,
@@ -358,7 +358,7 @@ static void find_damaged_segment(struct msg *step)
         return;
     }
     first = ranges_next(log_damage(p->log), r->wanted).first;
-    first = first > r->wanted ? first : r->wanted;
+    first = max(first, r->wanted);
     if (first < log_end(p->log))
         round_ask_replicas(r, repair_pass_offsets(p->log, first), first);
     else

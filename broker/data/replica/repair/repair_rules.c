@@ -32,7 +32,7 @@ int64_t repair_find_deleted_end(const struct repair_case *c)
         /* It may have another history. But no follower truncates for an unverified leader, so that one can't wait. */
         if (!replica_is_verified(other) || (!other->agrees && replica_is_verified(&c->own)))
             return 0;
-        end = other->start < end ? other->start : end;
+        end = min(other->start, end);
     }
     return end;
 }
@@ -173,7 +173,7 @@ static struct offset_range find_unreplicated(const struct repair_case *c)
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
         if (!other->agrees || (other->may_take_over && !other->is_damaged && c->damage_end < c->own.end))
             return (struct offset_range){0};
-        rest.first = other->end > rest.first ? other->end : rest.first;
+        rest.first = max(other->end, rest.first);
     }
     return range_intersection(rest, range_intersection(c->recovered_tail, c->offsets));
 }

@@ -90,9 +90,7 @@ static enum err find_batches(struct served_read *read, struct partition *p)
 {
     const struct ReadReplicaRequest *in = read->in;
     struct log *log = partition_log(p);
-    struct log_limits limits = {.max_bytes =
-                                    (size_t)(in->max_bytes < READ_BYTES_MAX ? in->max_bytes : READ_BYTES_MAX),
-                                .min_one = true};
+    struct log_limits limits = {.max_bytes = (size_t)min(in->max_bytes, READ_BYTES_MAX), .min_one = true};
     int64_t damaged;
     enum err err;
 
@@ -100,7 +98,7 @@ static enum err find_batches(struct served_read *read, struct partition *p)
     limits.up_to = log_end(log);
     if (wants_headers_crc(in)) {
         limits.max_bytes = READ_BYTES_MAX;
-        limits.up_to = in->headers_end < limits.up_to ? in->headers_end : limits.up_to;
+        limits.up_to = min(in->headers_end, limits.up_to);
         read->out->headers_crc = in->headers_crc;
     }
     err = lacking_until(log, in->offset) > in->offset ? E_OK
@@ -114,8 +112,7 @@ static enum err find_batches(struct served_read *read, struct partition *p)
         err = E_OK;
     if (err || read->reader.range.file || read->out->is_lacking)
         return err;
-    read->out->end_offset =
-        damaged < limits.up_to ? damaged : limits.up_to; /* compaction has left nothing before */
+    read->out->end_offset = min(damaged, limits.up_to); /* compaction has left nothing before */
     return E_OK;
 }
 

@@ -4,7 +4,6 @@
 #include "broker/data/replica/tier/tier.h"
 #include "log/clean/purges.h"
 #include "log/damage/scrub.h"
-#include <sys/param.h>
 
 enum { PAUSE_MAX_NS = 100 * NS_PER_MS };
 
@@ -57,7 +56,7 @@ static void ask_for_headers(struct timer *pause)
     if (!partition_or_end(r))
         return;
     if (wait_ns >= NS_PER_MS) {
-        timer_set(loop, pause, loop_now(loop) + (wait_ns < PAUSE_MAX_NS ? wait_ns : PAUSE_MAX_NS));
+        timer_set(loop, pause, loop_now(loop) + min(wait_ns, PAUSE_MAX_NS));
         return;
     }
     replica_reader_send(&r->reader, r->partition,
@@ -211,8 +210,8 @@ static int count_silent_replicas(const struct repair_round *r)
 /* A purge that the log has missed since its copy makes all that was copied doubtful again. */
 static struct unverified_case describe_case(const struct repair_round *r, const struct partition *p)
 {
-    const int64_t missed_below = MIN(log_missed_purges_below(p->log), log_end(p->log));
-    const int64_t end = MAX(MIN(r->options.scanned_end, log_end(p->log)), missed_below);
+    const int64_t missed_below = min(log_missed_purges_below(p->log), log_end(p->log));
+    const int64_t end = max(min(r->options.scanned_end, log_end(p->log)), missed_below);
     const int64_t start = log_start(p->log), checked_below = r->options.checked_below;
 
     return (struct unverified_case){

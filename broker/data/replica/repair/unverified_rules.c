@@ -55,7 +55,7 @@ static struct unverified_step decide_start(const struct unverified_case *c)
         if (other->has_answered && explains_start(c, other))
             return (struct unverified_step){.action = UNVERIFIED_ACCEPT_START};
         if (has_records_before_start(c, other)) {
-            missing.first = other->start > missing.first ? other->start : missing.first;
+            missing.first = max(other->start, missing.first);
             has_source |= other->agrees && other->end >= missing.end;
         }
     }

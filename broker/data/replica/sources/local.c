@@ -11,10 +11,10 @@ static enum err find_in_log(const struct partition *p, const struct read_terms *
     return err;
 }
 
-static enum err walk_log(const struct partition *p, const struct log_range *range, log_header_fn each,
+static enum err walk_log(const struct partition *p, const struct log_range *range, log_header_fn visit,
                          void *arg, struct log_range *cold)
 {
-    const enum err err = log_read_headers(p->log, range, each, arg, cold);
+    const enum err err = log_read_headers(p->log, range, visit, arg, cold);
 
     cold->origin = open_log_origin(p->open);
     return err;

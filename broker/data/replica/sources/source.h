@@ -34,7 +34,7 @@ struct record_source {
      * `offset` and the start of the next source of records. */
     enum err (*find)(const struct partition *p, const struct read_terms *terms, int64_t offset,
                      const struct log_limits *limits, struct log_range *out);
-    enum err (*walk)(const struct partition *p, const struct log_range *range, log_header_fn each, void *arg,
+    enum err (*walk)(const struct partition *p, const struct log_range *range, log_header_fn visit, void *arg,
                      struct log_range *cold);
     enum err (*search)(const struct partition *p, const struct read_terms *terms, struct log_search *s);
     void (*note_bad_batch)(const struct partition *p, const struct log_range *range);

@@ -17,10 +17,10 @@ static void note_in_cache(const struct partition *p, const struct log_range *ran
     range->origin->failed(range->origin, E_CORRUPT_MESSAGE);
 }
 
-static enum err walk_range(const struct partition *p, const struct log_range *range, log_header_fn each,
+static enum err walk_range(const struct partition *p, const struct log_range *range, log_header_fn visit,
                            void *arg, struct log_range *cold)
 {
-    const enum err err = cache_file_walk(p->all->heap, range, each, arg);
+    const enum err err = cache_file_walk(p->all->heap, range, visit, arg);
 
     if (err == E_COLD) {
         *cold = *range;
@@ -34,7 +34,7 @@ static enum err walk_range(const struct partition *p, const struct log_range *ra
 
 /* Begins at the batch with `offset`, or shortly before it. */
 static enum err walk_block(const struct partition *p, const struct span_content *block, int64_t offset,
-                           log_header_fn each, void *arg, struct log_range *cold)
+                           log_header_fn visit, void *arg, struct log_range *cold)
 {
     const int64_t at = span_position_before(block, offset);
     const struct log_range rest = {.file = block->file,
@@ -42,7 +42,7 @@ static enum err walk_block(const struct partition *p, const struct span_content 
                                    .at = at,
                                    .len = (size_t)(block->span.bytes - at)};
 
-    return walk_range(p, &rest, each, arg, cold);
+    return walk_range(p, &rest, visit, arg, cold);
 }
 
 static struct log_range range_of_batch(const struct span_content *block, const struct batch_view *v,
@@ -155,7 +155,7 @@ static enum err search_next_block(const struct partition *p, const struct read_t
     enum err err;
 
     s->start = tier_start(p);
-    s->from = s->from > s->start ? s->from : s->start;
+    s->from = max(s->from, s->start);
     err = tier_cache_search_block(p, terms, &s->from, end, passes_span, s, &search.block);
     if (!err)
         err = walk_block(p, search.block, s->from, passes_batch, &search, &s->cold);

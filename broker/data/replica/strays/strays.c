@@ -583,8 +583,8 @@ int strays_list(const struct strays *all, struct slice after, int max, struct ar
             *vector_add(all->heap, &found) = s;
     if (found.n > 1)
         qsort(found.v, (size_t)found.n, sizeof(*found.v), compare_paths);
-    n = found.n < max ? found.n : max;
-    *out = arena_alloc(a, (size_t)n * sizeof(**out));
+    n = min(found.n, max);
+    *out = arena_array(a, **out, n);
     for (int i = 0; i < n; i++) {
         const struct stray *s = found.v[i];
         const struct image_topic *topic = image_topic_by_id(all->owner->image, s->files.topic_id);

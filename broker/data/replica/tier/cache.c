@@ -6,7 +6,6 @@
 #include "broker/data/replica/tier/tier.h"
 #include "broker/data/storage/throttle.h"
 #include "broker/node/bucket_health.h"
-#include <sys/param.h>
 
 enum {
     MEMORY_BYTES_MIN = 2 << 20,
@@ -146,7 +145,7 @@ static int64_t part_of(const struct tier_cache *c, int64_t limit)
 {
     const int loops = c->owner->node->tier_downloads->loops_with_items;
 
-    return limit / MAX(loops, 1);
+    return limit / max(loops, 1);
 }
 
 static int64_t cost_max(const struct tier_cache *c)
@@ -160,13 +159,13 @@ static bool has_room(const struct tier_cache *c, int64_t cost)
     const struct node *node = c->owner->node;
     const int64_t of_others = node->tier_downloads->cost - c->pinned - c->evictable;
 
-    return c->pinned + cost <= MIN(cost_max(c), config_int(node->config, C_bucket_cache_bytes) - of_others);
+    return c->pinned + cost <= min(cost_max(c), config_int(node->config, C_bucket_cache_bytes) - of_others);
 }
 
 /* A small block costs more than its bytes, so that one limit covers the descriptors too. */
 static int64_t block_cost(const struct tier_cache *c, int64_t bytes)
 {
-    return bytes > c->file_cost ? bytes : c->file_cost;
+    return max(bytes, c->file_cost);
 }
 
 static int64_t item_cost(const struct tier_cache *c, const struct item *it)
@@ -545,9 +544,9 @@ static void extend_sequence(struct tier_cache *c, struct item *block)
 /* The more is read ahead and unused, the less each reader gets. So they share half of the cache. */
 static int64_t window_after(const struct tier_cache *c, const struct item *block)
 {
-    const int64_t room = MIN(cost_max(c) / 2 - c->unused, AHEAD_BYTES);
+    const int64_t room = min(cost_max(c) / 2 - c->unused, AHEAD_BYTES);
 
-    return MIN(AHEAD_FACTOR * (block->streak - block->content.span.bytes), room);
+    return min(AHEAD_FACTOR * (block->streak - block->content.span.bytes), room);
 }
 
 /* The window is filled in steps of a whole download, because each request has its price. */
@@ -555,7 +554,7 @@ static void read_ahead(const struct partition *p, struct item *block)
 {
     struct tier_cache *c = p->all->owner->tier_cache;
     int64_t offset = block->content.span.end, left = window_after(c, block), left_in_step = 0;
-    const int64_t step = left / 2 < DOWNLOAD_BYTES ? left / 2 : DOWNLOAD_BYTES;
+    const int64_t step = min(left / 2, DOWNLOAD_BYTES);
     struct place at;
 
     for (int i = 0;
@@ -579,7 +578,7 @@ static void read_ahead(const struct partition *p, struct item *block)
 static void note_reader(struct item *it, int64_t asked, int64_t next)
 {
     if (it->content.span.kind == SPAN_BLOCK) {
-        it->first = MIN(it->first, asked);
+        it->first = min(it->first, asked);
     } else if (it->next_offset < 0) {
         it->asked_offset = asked;
         it->next_offset = next;
@@ -653,7 +652,7 @@ static void finish_item(struct tier_cache *c, struct item *it)
 
     read_problem_note_success(&c->problem, &it->partition->key.id, &it->content.span);
     set_state(c, it, it->user ? HELD : CACHED);
-    it->used_ms = it->used_ms > briefly_held ? it->used_ms : briefly_held;
+    it->used_ms = max(it->used_ms, briefly_held);
     if (it->user)
         want_next_span(c, it);
 }
@@ -955,8 +954,8 @@ void tier_cache_stop(struct tier_cache *c, struct msg *call)
 
 void tier_cache_drop(struct tier_cache *c)
 {
-    for (int i = 0; i < c->dirs.n; i++)
-        heap_free(c->heap, c->dirs.v[i]);
+    each_value (dir, c->dirs)
+        heap_free(c->heap, dir);
     vector_drop(c->heap, &c->dirs);
     map_drop(&c->partitions);
     map_drop(&c->users);

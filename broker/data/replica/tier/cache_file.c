@@ -16,7 +16,7 @@ static uint32_t chunk_crc(struct slice bytes, size_t i)
 {
     const size_t rest = bytes.len - i * CHUNK;
 
-    return crc32c(0, bytes.p + i * CHUNK, rest < CHUNK ? rest : CHUNK);
+    return crc32c(0, bytes.p + i * CHUNK, min(rest, CHUNK));
 }
 
 /* ---- writing ---- */
@@ -49,7 +49,7 @@ enum err cache_file_write(struct io *io, const char *dir, struct slice batches, 
         return E_FULL;
     if ((err = open_nameless(io, dir, &file)))
         return err;
-    crcs = heap_alloc(io_heap(io), n * sizeof(*crcs));
+    crcs = heap_array(io_heap(io), *crcs, n);
     for (size_t i = 0; i < n; i++)
         crcs[i] = chunk_crc(batches, i);
     err = file_write(file, 0, (struct slice[]){batches, slice_of(crcs, n * sizeof(*crcs))}, 2);
@@ -122,9 +122,9 @@ static enum err window_move(struct window *w, int64_t at, int64_t end)
 
     w->at = at - at % CHUNK;
     n = count_chunks((size_t)(end - w->at));
-    n = n < WINDOW_CHUNKS ? n : WINDOW_CHUNKS;
+    n = min(n, WINDOW_CHUNKS);
     end = w->at + (int64_t)n * CHUNK;
-    w->end = end < w->crcs_at ? end : w->crcs_at;
+    w->end = min(end, w->crcs_at);
     len = (size_t)(w->end - w->at);
     w->bytes.len = 0;
     err = read_exactly(w, w->at, bytes_more(&w->bytes, len), len);
@@ -147,7 +147,7 @@ enum err cache_file_check(struct heap *heap, const struct log_range *range)
     return err;
 }
 
-enum err cache_file_walk(struct heap *heap, const struct log_range *range, log_header_fn each, void *arg)
+enum err cache_file_walk(struct heap *heap, const struct log_range *range, log_header_fn visit, void *arg)
 {
     const int64_t end = range->at + (int64_t)range->len;
     struct window w = {.read = file_peek, .bytes.heap = heap};
@@ -160,7 +160,7 @@ enum err cache_file_walk(struct heap *heap, const struct log_range *range, log_h
         if (!err)
             err = batch_head(slice_of(w.bytes.p + (at - w.at), BATCH_HEAD), &v);
         v.p = NULL;
-        if (err || at + (int64_t)v.len > end || !each(arg, &v, at))
+        if (err || at + (int64_t)v.len > end || !visit(arg, &v, at))
             break;
     }
     bytes_drop(&w.bytes);

@@ -19,6 +19,6 @@ void cache_files_remove(struct io *io, const char *dir);
 /* Checks the range against the file's checksums. Returns E_CORRUPT_MESSAGE if the disk has changed these
  * bytes. */
 enum err cache_file_check(struct heap *heap, const struct log_range *range);
-/* Calls `each` for every batch that lies wholly in the range. The range must begin with a batch. Never waits
+/* Calls `visit` for every batch that lies wholly in the range. The range must begin with a batch. Never waits
  * for the disk: returns E_COLD if the bytes aren't in the page cache. */
-enum err cache_file_walk(struct heap *heap, const struct log_range *range, log_header_fn each, void *arg);
+enum err cache_file_walk(struct heap *heap, const struct log_range *range, log_header_fn visit, void *arg);

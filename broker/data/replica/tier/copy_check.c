@@ -51,9 +51,7 @@ static void put_pack(struct pool_job *job)
 
     if (c->aborted.n > 1)
         qsort(c->aborted.v, (size_t)c->aborted.n, sizeof(*c->aborted.v), compare_markers);
-    for (int i = 0; i < c->aborted.n; i++) {
-        struct aborted row = c->aborted.v[i];
-
+    each_value (row, c->aborted) {
         row.stable = row.last < c->run.end ? row.stable : 0;
         pack_add_aborted(c->export.pack, &row);
     }

@@ -9,7 +9,6 @@
 #include "log/retention.h"
 #include "net/backoff.h"
 #include <stdio.h>
-#include <sys/param.h>
 
 enum {
     RETRY_FIRST_MS = 50,
@@ -224,8 +223,8 @@ static void restart_log(struct catalog_job *job, struct partition *p)
     step.offloads = has_records(&job->tier);
     if (keeps_last_copy(p, &job->tier)) {
         step.sets_aside = true;
-        step.saved_end = MIN(step.saved_end, job->check.lost.first);
-        step.committed_end = MAX(step.committed_end, MIN(job->tier.end, log_end(p->log)));
+        step.saved_end = min(step.saved_end, job->check.lost.first);
+        step.committed_end = max(step.committed_end, min(job->tier.end, log_end(p->log)));
     }
     job->changes_log = true;
     partition_apply_metadata(ps, p); /* holds back a follower that has lost its patience */
@@ -299,10 +298,10 @@ static void note_loss(struct local_tier *t, const struct catalog_job *job)
     struct partition *p = t->partition;
     const struct copy_check *check = &job->check;
     const struct offset_range kept = range_intersection(check->lost, local_copy(p, &job->tier));
-    const int64_t first = MAX(check->lost.first, job->tier.start);
+    const int64_t first = max(check->lost.first, job->tier.start);
 
     t->lost = check->lost;
-    t->checked_end = MIN(t->checked_end, check->lost.first);
+    t->checked_end = min(t->checked_end, check->lost.first);
     if (range_is_empty(kept))
         report_problem(t, check->why);
     else
@@ -316,7 +315,7 @@ static void allow_retention(struct local_tier *t, const struct catalog_job *job)
     struct partition *p = t->partition;
     const int64_t end = range_is_empty(check->lost) ? job->tier.end : check->lost.first;
 
-    t->checked_end = MIN(job->due_end, end);
+    t->checked_end = min(job->due_end, end);
     t->due_end = 0;
     t->checked_ns = loop_now(p->all->owner->loop);
     t->checked_epoch = job->leader_epoch;
@@ -446,7 +445,7 @@ static void begin_patience(struct local_tier *t)
     struct loop *loop = ps->owner->loop;
 
     t->answers_seen = ps->local_tiers->checks.n_answers;
-    timer_set(loop, &t->patience, loop_now(loop) + MIN(t->backoff.max_ms, PATIENCE_MAX_MS) * NS_PER_MS);
+    timer_set(loop, &t->patience, loop_now(loop) + min(t->backoff.max_ms, PATIENCE_MAX_MS) * NS_PER_MS);
 }
 
 /* A broker that comes back has a long queue of jobs. While that moves, the bucket isn't down. */
@@ -567,9 +566,9 @@ int64_t local_tier_retention_end(struct partition *p)
         return log_start(p->log);
     end = checked_end(t, tier);
     due_end = log_retention_due_end(p->log, io_wall_ms(p->all->io), tier->end, SEGMENTS_PER_CHECK);
-    t->due_end = due_end > MAX(end, log_start(p->log)) ? due_end : 0;
+    t->due_end = due_end > max(end, log_start(p->log)) ? due_end : 0;
     start_job_if_needed(t, tier);
-    end = end < p->rep.hw ? end : p->rep.hw;
+    end = min(end, p->rep.hw);
     return end > log_start(p->log) ? end : log_start(p->log);
 }
 
@@ -589,7 +588,7 @@ void partition_recheck_tier(struct partition *p)
         return;
     t->next_recheck_ns =
         loop_now(owner->loop) +
-        MIN(config_int(owner->config, C_bucket_grace_ms) / RECHECKS_PER_GRACE, INT32_MAX) * NS_PER_MS;
+        min(config_int(owner->config, C_bucket_grace_ms) / RECHECKS_PER_GRACE, INT32_MAX) * NS_PER_MS;
     request_full_check(t);
 }
 

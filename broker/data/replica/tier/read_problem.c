@@ -27,8 +27,7 @@ void read_problem_note_failure(struct read_problem *problem, const struct partit
     if (problem->last_ms - problem->since_ms < BEGINS_MS)
         return;
     snprintf(text, sizeof(text), "offsets %lld to %lld of %.*s-%d can't be read: %.500s",
-             (long long)span->first, (long long)span->end - 1, (int)topic->name.len, topic->name.p, id->index,
-             why);
+             (long long)span->first, (long long)span->end - 1, STR(topic->name), id->index, why);
     if (node->bucket_health)
         bucket_problem_set(node, BUCKET_READS, text);
     else if (!problem->is_reported)

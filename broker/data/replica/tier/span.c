@@ -52,9 +52,7 @@ int64_t span_position_before(const struct span_content *block, int64_t offset)
 
 static void add_runs(struct span_content *c, const struct runs *runs)
 {
-    for (int i = 0; i < runs->n; i++) {
-        const struct run *r = &runs->v[i];
-
+    each (r, *runs) {
         *vector_add(c->heap, &c->children) =
             (struct span){SPAN_RUN, r->first, r->end, r->max_timestamp, r->bytes, .run = *r};
     }
@@ -67,9 +65,7 @@ static enum err load_catalog(struct bucket_call *call, struct arena *a, struct s
 
     if (err)
         return err;
-    for (int i = 0; i < catalog.pages.n; i++) {
-        const struct run_page *p = &catalog.pages.v[i];
-
+    each (p, catalog.pages) {
         *vector_add(c->heap, &c->children) =
             (struct span){SPAN_PAGE, p->first, p->end, p->max_timestamp, p->bytes, .page = *p};
     }
@@ -101,9 +97,7 @@ static enum err load_run(struct bucket_call *call, struct arena *a, struct span_
 
     if (err)
         return err;
-    for (int i = 0; i < index.blocks.n; i++) {
-        const struct run_block *b = &index.blocks.v[i];
-
+    each (b, index.blocks) {
         *vector_add(c->heap, &c->children) =
             (struct span){SPAN_BLOCK, b->first, b->end, b->max_timestamp, b->ref.len, .block = *b};
     }

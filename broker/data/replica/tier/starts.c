@@ -88,7 +88,7 @@ void tier_starts_raise(struct tier_starts *s, const struct partition_id *id, int
         list_add(&s->entries, &e->link);
     }
     e->is_first &= is_first;
-    e->offset = start > e->offset ? start : e->offset;
+    e->offset = max(start, e->offset);
     if (!s->is_busy && !s->stopped)
         send_after(s, 0);
 }

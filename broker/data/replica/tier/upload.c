@@ -4,7 +4,6 @@
 #include "broker/data/storage/throttle.h"
 #include "bucket/sweep/hold.h"
 #include <stdio.h>
-#include <sys/param.h>
 
 enum { TURN_BYTES = 256 << 20, READY_POLL_MS = 5, READY_WAIT_MS = 5000 };
 
@@ -171,7 +170,7 @@ static void note_commit(struct upload *u, struct partition *p)
         *s = (struct catalog_succession){0};
     if (u->heals)
         TRACE(p->all->io, tier_heals_bucket, log_name(p->log),
-              (long long)MIN(u->healed_from, change->end - 1), (long long)change->end - 1);
+              (long long)min(u->healed_from, change->end - 1), (long long)change->end - 1);
 }
 
 static void on_committed(struct msg *m)
@@ -273,7 +272,7 @@ static void begin_run(struct upload *u)
     int64_t end;
 
     if (p && u->heals && (log_is_lent(p->log) || quota_wait_ns(u) > 0)) {
-        continue_after(u, MAX(quota_wait_ns(u), READY_POLL_MS * NS_PER_MS), begin_run);
+        continue_after(u, max(quota_wait_ns(u), READY_POLL_MS * NS_PER_MS), begin_run);
         return;
     }
     if (!p || (end = choose_run_end(u, p)) <= from) {
@@ -281,7 +280,7 @@ static void begin_run(struct upload *u)
         return;
     }
     u->run_bytes = 0;
-    u->run_bytes_max = (size_t)MIN(quota(u).bytes, PACK_BYTES - BLOCK_BYTES);
+    u->run_bytes_max = (size_t)min(quota(u).bytes, PACK_BYTES - BLOCK_BYTES);
     u->seeks_markers = false;
     u->export.offset = from;
     u->export.end = end;
@@ -303,7 +302,7 @@ static void on_run_uploaded(struct msg *m)
 
     throttle_add(&u->owner->node->throttles->uploads, &rate, (int64_t)u->run_bytes, loop_now(u->owner->loop));
     u->has_runs |= !u->err;
-    u->turn_bytes += MAX(u->run_bytes, BLOCK_BYTES);
+    u->turn_bytes += max(u->run_bytes, BLOCK_BYTES);
     if (u->err)
         commit_runs(u, u->bucket.why);
     else
@@ -466,7 +465,7 @@ static void on_catalog_rewound(struct msg *m)
     }
     u->healed_from = u->draft.catalog.end;
     u->plan = (struct tier_plan){.upload_end = u->draft.change.end};
-    u->hole = (struct offset_range){u->healed_from, MIN(log_start(p->log), u->plan.upload_end)};
+    u->hole = (struct offset_range){u->healed_from, min(log_start(p->log), u->plan.upload_end)};
     begin_run(u);
 }
 
@@ -507,7 +506,7 @@ static void plan_when_ready(struct upload *u)
     struct partition *p = find_led_partition(u);
 
     if (!p || log_is_lent(p->log) || u->owner->image->offset < u->call.out.metadata_offset) {
-        if (p && elapsed_ms(u) < MIN(READY_WAIT_MS, grace_ms(u) / 4))
+        if (p && elapsed_ms(u) < min(READY_WAIT_MS, grace_ms(u) / 4))
             continue_after(u, READY_POLL_MS * NS_PER_MS, plan_when_ready);
         else
             end_turn(u, "its disk is busy, or this broker's metadata lags");
@@ -575,7 +574,7 @@ void upload_init(struct upload *u, struct serving_loop *owner, struct pool_queue
         .queue = queue,
         .done = done,
         .timer.fire = on_timer,
-        .export = {.owner = owner, .takes_one_step = true, .each = take_step, .done = on_step_read},
+        .export = {.owner = owner, .takes_one_step = true, .visit = take_step, .done = on_step_read},
         .bucket = {.bucket = owner->node->bucket, .heap = owner->node->heap, .canceled = &u->is_stopped}};
     list_init(&u->timer.link);
     hole_reader_init(&u->reader, owner->partitions);

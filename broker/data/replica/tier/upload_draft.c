@@ -3,7 +3,6 @@
 #include "log/producers/marker.h"
 #include "log/producers/snapshot_files.h"
 #include <stdlib.h>
-#include <sys/param.h>
 
 void tier_draft_init(struct tier_draft *d, struct heap *heap, uint64_t seed, const struct image_tier *tier,
                      struct outcomes *outcomes)
@@ -44,8 +43,8 @@ static bool load_producers(struct tier_draft *d)
 
 static void load_epochs(struct tier_draft *d)
 {
-    for (int i = 0; i < d->catalog.epochs.n; i++)
-        (void)epochs_assign(&d->epochs, d->catalog.epochs.v[i].epoch, d->catalog.epochs.v[i].start);
+    each (epoch, d->catalog.epochs)
+        (void)epochs_assign(&d->epochs, epoch->epoch, epoch->start);
 }
 
 /* The catalog must end at `end_min` or later. */
@@ -151,7 +150,7 @@ enum err tier_draft_rewind(struct tier_draft *d, struct bucket_call *c, int64_t 
         return object_is_lost(err) ? rewind_to_previous(d, c, previous) : err;
     d->catalog = d->replaced = current;
     d->catalog.epochs = (typeof(current.epochs)){0};
-    offset = MAX(offset, d->change.start);
+    offset = max(offset, d->change.start);
     err = cut_after_page(d, c, offset) ?: cut_before_run(d, c, offset);
     if (!object_is_lost(err))
         return err;
@@ -177,8 +176,8 @@ void tier_draft_add(struct tier_draft *d, struct slice batches)
     pack_add_batches(d->pack, batches);
     while (!batch_next(&batches, &v)) {
         if (v.leader_epoch >= 0)
-            (void)epochs_assign(&d->epochs, v.leader_epoch, MAX(v.base_offset, d->catalog.start));
-        if (v.producer_id < 0 || v.last_offset < MAX(d->producers.end, d->catalog.end))
+            (void)epochs_assign(&d->epochs, v.leader_epoch, max(v.base_offset, d->catalog.start));
+        if (v.producer_id < 0 || v.last_offset < max(d->producers.end, d->catalog.end))
             continue;
         producer_batch_from_view(&v, &b);
         if (producers_describe_abort(&d->producers, &b, &aborted))
@@ -250,9 +249,7 @@ enum err tier_draft_upload_run(struct tier_draft *d, struct bucket_call *c)
     enum err err;
 
     ASSERT(d->n_undecided == 0);
-    for (int i = 0; i < d->outcomes->n; i++) {
-        const struct outcome *o = &d->outcomes->v[i];
-
+    each (o, *d->outcomes) {
         if (o->aborts)
             pack_add_aborted(
                 d->pack,
@@ -295,7 +292,7 @@ static bool pass_if_unneeded(struct trim *t, int64_t end, int64_t max_timestamp,
     if (end > d->change.start && !tier_has_expired(t->settings, d->stamp.ms, max_timestamp, t->bytes - bytes))
         return false;
     t->bytes -= bytes;
-    d->change.start = MAX(d->change.start, end);
+    d->change.start = max(d->change.start, end);
     return true;
 }
 
@@ -347,9 +344,9 @@ enum err tier_draft_write(struct tier_draft *d, struct bucket_call *c)
     change->bytes = tier_catalog_bytes(x);
     change->last_epoch = x->epochs.n > 0 ? x->epochs.v[x->epochs.n - 1].epoch : -1;
     change->max_timestamp = -1;
-    for (int i = 0; i < x->pages.n; i++)
-        change->max_timestamp = MAX(change->max_timestamp, x->pages.v[i].max_timestamp);
+    each (page, x->pages)
+        change->max_timestamp = max(change->max_timestamp, page->max_timestamp);
     for (int i = 0; i < x->tail.n; i++)
-        change->max_timestamp = MAX(change->max_timestamp, x->tail.v[i].max_timestamp);
+        change->max_timestamp = max(change->max_timestamp, x->tail.v[i].max_timestamp);
     return E_OK;
 }

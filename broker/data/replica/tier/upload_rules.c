@@ -25,14 +25,12 @@ static int64_t find_retained_start(const struct tier_facts *f, int64_t later_byt
     if (t->start < t->end &&
         (t->oldest_end == 0 || !tier_has_expired(f->settings, f->now_ms, t->max_timestamp, later_bytes)))
         return t->start;
-    for (int i = 0; i < f->segments->n; i++) {
-        const struct extent *s = &f->segments->v[i];
-
+    each (s, *f->segments) {
         later_bytes -= trusted_bytes(f, s);
         if (s->end > f->hw || s->end > f->trusted_end ||
             !tier_has_expired(f->settings, f->now_ms, s->size > 0 ? s->max_timestamp : 0, later_bytes))
             break;
-        start = s->end > start ? s->end : start;
+        start = max(s->end, start);
     }
     return start;
 }
@@ -50,8 +48,8 @@ static void plan_upload(const struct tier_facts *f, struct tier_plan *plan)
 {
     int64_t later_bytes = 0;
 
-    for (int i = 0; i < f->segments->n; i++)
-        later_bytes += f->segments->v[i].size;
+    each (segment, *f->segments)
+        later_bytes += segment->size;
     for (int i = 0; i + 1 < f->segments->n && !f->settings->copy_disabled; i++) {
         const struct extent *s = &f->segments->v[i];
 
@@ -76,8 +74,8 @@ struct tier_plan tier_plan(const struct tier_facts *f)
     plan_upload(f, &plan);
     if (plan.has_hole && !f->is_start_confirmed)
         return plan;
-    for (int i = 0; i < f->segments->n; i++)
-        plan.local_bytes += trusted_bytes(f, &f->segments->v[i]);
+    each (segment, *f->segments)
+        plan.local_bytes += trusted_bytes(f, segment);
     start = find_retained_start(f, plan.local_bytes);
     if (start > t->start)
         return (struct tier_plan){.start = start, .lag_bytes = plan.lag_bytes};
@@ -112,5 +110,5 @@ int64_t tier_next_run_end(const struct log_config *settings, const struct extent
     if (bytes < SMALL_PACK_BYTES && *budget == 0)
         return 0;
     *budget -= bytes < SMALL_PACK_BYTES;
-    return v[n - 1].end < upload_end ? v[n - 1].end : upload_end;
+    return min(v[n - 1].end, upload_end);
 }

@@ -5,7 +5,6 @@
 #include "broker/data/replica/tier/upload.h"
 #include "broker/node/bucket_health.h"
 #include <stdio.h>
-#include <sys/param.h>
 
 enum {
     FAILURES_REPORTED = 2,
@@ -222,7 +221,7 @@ void tier_suspect_loss(const struct partition *p, int64_t offset)
         d = add_partition(up, p);
         list_add(&up->postponed, &d->link);
     }
-    d->task.suspect = MAX(offset, 0);
+    d->task.suspect = max(offset, 0);
 }
 
 /* Returns its lag. */
@@ -245,12 +244,12 @@ static void set_timer(struct uploader *up)
     const int64_t ms = config_int(up->owner->config, C_remote_log_manager_task_interval_ms);
 
     up->is_ticking = true;
-    timer_set(up->owner->loop, &up->timer, loop_now(up->owner->loop) + MIN(ms, INTERVAL_MAX_MS) * NS_PER_MS);
+    timer_set(up->owner->loop, &up->timer, loop_now(up->owner->loop) + min(ms, INTERVAL_MAX_MS) * NS_PER_MS);
 }
 
 static void renew_budgets(struct uploader *up)
 {
-    const int budget = MAX(SMALL_PACKS_PER_NODE / up->owner->node->serving->n, SMALL_PACKS_PER_LOOP_MIN);
+    const int budget = max(SMALL_PACKS_PER_NODE / up->owner->node->serving->n, SMALL_PACKS_PER_LOOP_MIN);
 
     for (int i = 0; i < USER_SLOTS; i++)
         up->small_packs[i] = budget;

@@ -97,8 +97,8 @@ static int worker_order(const void *a, const void *b)
 
 static void add_workers(struct sticky *s, struct sticky_member *members, int32_t n)
 {
-    s->workers = arena_alloc(s->arena, (size_t)n * sizeof(s->workers[0]));
-    s->processes = arena_alloc(s->arena, (size_t)n * sizeof(s->processes[0]));
+    s->workers = arena_array(s->arena, s->workers[0], n);
+    s->processes = arena_array(s->arena, s->processes[0], n);
     s->workers_n = n;
     for (int32_t i = 0; i < n; i++)
         s->workers[i].member = &members[i];
@@ -116,14 +116,14 @@ static void add_workers(struct sticky *s, struct sticky_member *members, int32_t
 
 static void add_tasks(struct sticky *s, int32_t standbys)
 {
-    s->first_task = arena_alloc(s->arena, (size_t)s->topology->subtopologies_n * sizeof(s->first_task[0]));
+    s->first_task = arena_array(s->arena, s->first_task[0], s->topology->subtopologies_n);
     for (int32_t i = 0; i < s->topology->subtopologies_n; i++) {
         s->first_task[i] = s->tasks.n;
         for (int32_t j = 0; j < s->topology->subtopologies[i].tasks; j++)
-            *vector_add(s->arena, &s->tasks) = (struct task){
-                .subtopology = i,
-                .partition = j,
-                .holders = arena_alloc(s->arena, (size_t)(1 + standbys) * sizeof(struct worker *))};
+            *vector_add(s->arena, &s->tasks) =
+                (struct task){.subtopology = i,
+                              .partition = j,
+                              .holders = arena_array(s->arena, struct worker *, 1 + standbys)};
     }
 }
 
@@ -156,8 +156,7 @@ static void add_claims(struct sticky *s)
     int32_t disk_claims = 0;
 
     for (struct worker *w = s->workers; w < s->workers + s->workers_n; w++) {
-        for (int32_t i = 0; i < w->member->before.n; i++) {
-            const struct assigned *had = &w->member->before.v[i];
+        each (had, w->member->before) {
             add_claim(s, task_subtopology(had), had->partition,
                       (struct claim){.rank = task_role(had) == TASK_ACTIVE ? WAS_ACTIVE : WAS_STANDBY,
                                      .worker = w});
@@ -189,9 +188,9 @@ static void grant_claims(struct sticky *s, int64_t copies)
 
     for (int32_t i = 0; i < s->workers_n; i++)
         spare -= s->workers[i].load > share;
-    for (int32_t i = 0; i < s->claims.n; i++) {
-        struct task *task = s->claims.v[i].task;
-        struct worker *w = s->claims.v[i].worker;
+    each (claim, s->claims) {
+        struct task *task = claim->task;
+        struct worker *w = claim->worker;
 
         if (task->copies < task->wanted && w->load < share + (spare > 0) &&
             !process_has_copy(w->process, task)) {
@@ -215,25 +214,21 @@ static void place_copies(struct sticky *s, int32_t standbys)
 {
     int64_t copies = 0;
 
-    for (int32_t i = 0; i < s->tasks.n; i++) {
-        struct task *task = &s->tasks.v[i];
-
+    each (task, s->tasks) {
         task->wanted = 1 + (s->topology->subtopologies[task->subtopology].changelogs.n > 0 ? standbys : 0);
         copies += task->wanted;
     }
     grant_claims(s, copies);
-    for (int32_t i = 0; i < s->tasks.n; i++)
-        while (s->tasks.v[i].copies < s->tasks.v[i].wanted)
-            give_to_least_loaded(s, &s->tasks.v[i]);
+    each (task, s->tasks)
+        while (task->copies < task->wanted)
+            give_to_least_loaded(s, task);
 }
 
 static void write_results(struct sticky *s)
 {
     for (struct worker *w = s->workers; w < s->workers + s->workers_n; w++)
         w->member->after = assignment_alloc(s->arena, w->load);
-    for (int32_t i = 0; i < s->tasks.n; i++) {
-        const struct task *task = &s->tasks.v[i];
-
+    each (task, s->tasks) {
         for (int32_t j = 0; j < task->copies; j++) {
             struct assignment *to = &task->holders[j]->member->after;
             to->v[to->n++] = task_of(j == 0 ? TASK_ACTIVE : TASK_STANDBY, task->subtopology, task->partition);

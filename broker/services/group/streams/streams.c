@@ -121,9 +121,9 @@ static bool read_owned(const struct topology *t, struct streams_beat *b, enum ta
         int32_t sub = topology_find_subtopology(t, v[i].subtopology_id);
 
         exist = exist && sub >= 0;
-        for (int32_t j = 0; j < v[i].partitions.n; j++) {
-            exist = exist && v[i].partitions.v[j] >= 0 && v[i].partitions.v[j] < t->subtopologies[sub].tasks;
-            *vector_add(b->arena, &b->owned) = task_of(role, sub, v[i].partitions.v[j]);
+        each_value (partition, v[i].partitions) {
+            exist = exist && partition >= 0 && partition < t->subtopologies[sub].tasks;
+            *vector_add(b->arena, &b->owned) = task_of(role, sub, partition);
         }
     }
     return exist;
@@ -219,7 +219,7 @@ static bool affects_assignment(const member_metadata *before, const member_metad
 static struct task_offsets read_offsets(const struct topology *t, struct arena *a,
                                         const struct StreamsGroupHeartbeatRequest_TaskOffset *v, int32_t n)
 {
-    struct task_offsets to = {.v = arena_alloc(a, (size_t)n * sizeof(to.v[0]))};
+    struct task_offsets to = {.v = arena_array(a, to.v[0], n)};
 
     for (int32_t i = 0; i < n; i++) {
         int32_t sub = topology_find_subtopology(t, v[i].subtopology_id);
@@ -311,7 +311,7 @@ static void compute_target(struct step *s, struct streams_beat *b)
 {
     int32_t n;
     struct modern_member **members = list_members(b, &n);
-    struct sticky_member *v = arena_alloc(b->arena, (size_t)n * sizeof(v[0]));
+    struct sticky_member *v = arena_array(b->arena, v[0], n);
 
     for (int32_t i = 0; i < n; i++)
         v[i] = (struct sticky_member){.process_id = members[i]->streams->stored.process_id,
@@ -356,9 +356,7 @@ static struct assignment unreleased_tasks(struct streams_beat *b)
     struct assignment wanted = assignment_alloc(b->arena, b->m.target.n);
     VECTOR(struct assigned) all = {0};
 
-    for (int32_t i = 0; i < b->m.target.n; i++) {
-        const struct assigned *task = &b->m.target.v[i];
-
+    each (task, b->m.target) {
         if (assignment_find(b->m.assigned, task->topic_id, task->partition))
             continue;
         if (task_role(task) == TASK_ACTIVE && consumer_partition_is_held(b->mg, task))
@@ -374,10 +372,10 @@ static struct assignment unreleased_tasks(struct streams_beat *b)
         if (other == b->old || !slice_eq(other->streams->stored.process_id, b->extra.stored.process_id))
             continue;
         has = assignment_with_revoking(b->arena, other);
-        for (int32_t i = 0; i < has.n; i++)
+        each (ha, has)
             for (enum task_role role = TASK_ACTIVE; role <= TASK_STANDBY; role++)
-                if (has_task_as(wanted, &has.v[i], role))
-                    *vector_add(b->arena, &all) = task_as(&has.v[i], role);
+                if (has_task_as(wanted, ha, role))
+                    *vector_add(b->arena, &all) = task_as(ha, role);
     }
     return assignment_normalize((struct assignment){all.v, all.n});
 }
@@ -425,7 +423,7 @@ static void add_status(struct streams_beat *b, enum streams_status code, const c
 static const char *find_missing_tag(const struct streams_beat *b)
 {
     const member_metadata *m = &b->extra.stored;
-    struct slice *keys = arena_alloc(b->arena, (size_t)m->client_tags.n * sizeof(keys[0]));
+    struct slice *keys = arena_array(b->arena, keys[0], m->client_tags.n);
     struct names sorted;
 
     for (int32_t i = 0; i < m->client_tags.n; i++)

@@ -20,14 +20,14 @@ static served_topic *list_input_partitions(const struct topology *t, struct assi
         struct topology_topics inputs = t->subtopologies[task_subtopology(some.v)].inputs;
         int32_t *partitions = partition_numbers(a, some);
 
-        for (int32_t i = 0; i < inputs.n; i++) {
+        each_value (input, inputs) {
             int32_t count = 0;
 
-            while (count < some.n && partitions[count] < inputs.v[i]->existing)
+            while (count < some.n && partitions[count] < input->existing)
                 count++;
             if (count > 0)
-                *vector_add(a, &all) = (served_topic){.topic = arena_copy(a, inputs.v[i]->name),
-                                                      .partitions = {partitions, count}};
+                *vector_add(a, &all) =
+                    (served_topic){.topic = arena_copy(a, input->name), .partitions = {partitions, count}};
         }
     }
     *n = all.n;
@@ -67,7 +67,7 @@ typedef struct StreamsGroupDescribeResponse_TaskOffset described_offset;
 
 static struct slice *copy_names(struct arena *a, const struct slice *v, int32_t n)
 {
-    struct slice *to = arena_alloc(a, (size_t)n * sizeof(to[0]));
+    struct slice *to = arena_array(a, to[0], n);
 
     for (int32_t i = 0; i < n; i++)
         to[i] = arena_copy(a, v[i]);

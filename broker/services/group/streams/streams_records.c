@@ -187,9 +187,9 @@ static void apply_group(struct modern_group *mg, const struct StreamsGroupMetada
 {
     int64_t standbys = 0;
 
-    for (int32_t i = 0; i < v->last_assignment_configs.n; i++)
-        if (slice_is(v->last_assignment_configs.v[i].key, STANDBYS_KEY))
-            (void)slice_int(v->last_assignment_configs.v[i].value, 0, INT32_MAX, &standbys);
+    each (last_assignment_config, v->last_assignment_configs)
+        if (slice_is(last_assignment_config->key, STANDBYS_KEY))
+            (void)slice_int(last_assignment_config->value, 0, INT32_MAX, &standbys);
     mg->epoch = v->epoch;
     mg->topics_hash = v->metadata_hash;
     mg->streams->basis =

@@ -75,15 +75,13 @@ static const char *check_subtopology(const stored_subtopology *sub, int64_t *ent
         return "The id of a subtopology is too long.";
     if (inputs == 0)
         return "A subtopology reads no topic.";
-    for (int32_t i = 0; i < sub->state_changelog_topics.n; i++)
-        if (sub->state_changelog_topics.v[i].partitions != 0)
+    each (state_changelog_topic, sub->state_changelog_topics)
+        if (state_changelog_topic->partitions != 0)
             return "The topology must not set the number of partitions of a changelog topic.";
-    for (int32_t i = 0; i < sub->repartition_source_topics.n; i++)
-        if (sub->repartition_source_topics.v[i].partitions < 0)
+    each (repartition_source_topic, sub->repartition_source_topics)
+        if (repartition_source_topic->partitions < 0)
             return "A repartition topic has a negative number of partitions.";
-    for (int32_t i = 0; i < sub->copartition_groups.n; i++) {
-        const copartition_group *g = &sub->copartition_groups.v[i];
-
+    each (g, sub->copartition_groups) {
         if (!indexes_fit(g->source_topics.v, g->source_topics.n, sub->source_topics.n) ||
             !indexes_fit(g->repartition_source_topics.v, g->repartition_source_topics.n,
                          sub->repartition_source_topics.n))
@@ -130,7 +128,7 @@ static struct topology_topics mention_topics(struct arena *a, topic_mentions *al
                                              int32_t names_n, const internal_topic *internal,
                                              int32_t internal_n)
 {
-    struct topology_topics to = {.v = arena_alloc(a, (size_t)(names_n + internal_n) * sizeof(to.v[0]))};
+    struct topology_topics to = {.v = arena_array(a, to.v[0], names_n + internal_n)};
 
     for (int32_t i = 0; i < names_n; i++)
         *vector_add(a->heap, all) = (struct topic_mention){names[i], &to.v[to.n++]};
@@ -148,7 +146,7 @@ static const char *link_mentions(struct arena *a, struct topology *t, struct top
         qsort(v, (size_t)n, sizeof(v[0]), mention_order);
     for (int32_t i = 0; i < n; i++)
         names += i == 0 || !slice_eq(v[i].name, v[i - 1].name);
-    t->topics = arena_alloc(a, names * sizeof(t->topics[0]));
+    t->topics = arena_array(a, t->topics[0], names);
     for (int32_t i = 0; i < n; i++) {
         if (!topic_name_ok(v[i].name))
             return "The topology has an invalid topic name.";
@@ -165,7 +163,7 @@ static const char *collect_topics(struct arena *a, struct topology *t)
 {
     topic_mentions all = {0};
 
-    t->subtopologies = arena_alloc(a, (size_t)t->subtopologies_n * sizeof(t->subtopologies[0]));
+    t->subtopologies = arena_array(a, t->subtopologies[0], t->subtopologies_n);
     for (int32_t i = 0; i < t->subtopologies_n; i++) {
         struct subtopology *sub = &t->subtopologies[i];
         const stored_subtopology *from = sub->stored = &t->stored.subtopologies.v[i];
@@ -251,7 +249,7 @@ static bool check_topics_exist(struct topology *t, enum streams_status status)
         if (!topic->existing && (sources ? topic->is_source : topic->internal != NULL) &&
             missing++ < NAMES_SHOWN)
             len += (size_t)snprintf(t->detail + len, sizeof(t->detail) - len, "%s%.*s", len ? ", " : head,
-                                    (int)topic->name.len, (const char *)topic->name.p);
+                                    STR(topic->name));
     }
     if (missing > NAMES_SHOWN)
         (void)snprintf(t->detail + len, sizeof(t->detail) - len, " and %d more", missing - NAMES_SHOWN);
@@ -266,9 +264,9 @@ static bool size_sinks(const struct subtopology *sub)
     bool decided = false;
     int32_t most = 0;
 
-    for (int32_t i = 0; i < sub->inputs.n; i++) {
-        int32_t n = sub->inputs.v[i]->is_source ? sub->inputs.v[i]->existing : sub->inputs.v[i]->required;
-        most = n > most ? n : most;
+    each_value (input, sub->inputs) {
+        int32_t n = input->is_source ? input->existing : input->required;
+        most = max(n, most);
     }
     for (int32_t i = 0; i < sub->sinks.n && most > 0; i++)
         if (sub->sinks.v[i]->required == 0) {
@@ -325,8 +323,7 @@ static bool copartition(struct topology *t, const struct subtopology *sub, const
             t->status = STREAMS_INCORRECTLY_PARTITIONED;
             (void)snprintf(t->detail, sizeof(t->detail),
                            "Topics %.*s and %.*s must be co-partitioned, but have %d and %d partitions",
-                           (int)fixed->name.len, (const char *)fixed->name.p, (int)topic->name.len,
-                           (const char *)topic->name.p, partitions_of(fixed), partitions_of(topic));
+                           STR(fixed->name), STR(topic->name), partitions_of(fixed), partitions_of(topic));
             return false;
         }
         fixed = topic;
@@ -342,8 +339,8 @@ static bool copartition_all(struct topology *t)
     for (int32_t i = 0; i < t->subtopologies_n; i++) {
         const struct subtopology *sub = &t->subtopologies[i];
 
-        for (int32_t j = 0; j < sub->stored->copartition_groups.n; j++)
-            if (!copartition(t, sub, &sub->stored->copartition_groups.v[j]))
+        each (group, sub->stored->copartition_groups)
+            if (!copartition(t, sub, group))
                 return false;
     }
     return true;
@@ -358,11 +355,11 @@ static bool count_tasks(struct topology *t)
         struct subtopology *sub = &t->subtopologies[i];
 
         sub->tasks = 0;
-        for (int32_t j = 0; j < sub->inputs.n; j++)
-            if (partitions_of(sub->inputs.v[j]) > sub->tasks)
-                sub->tasks = partitions_of(sub->inputs.v[j]);
-        for (int32_t j = 0; j < sub->changelogs.n; j++)
-            sub->changelogs.v[j]->required = sub->tasks;
+        each_value (input, sub->inputs)
+            if (partitions_of(input) > sub->tasks)
+                sub->tasks = partitions_of(input);
+        each_value (changelog, sub->changelogs)
+            changelog->required = sub->tasks;
         tasks += sub->tasks;
         inputs += (int64_t)sub->tasks * sub->inputs.n;
     }
@@ -380,8 +377,7 @@ static bool check_internal_sizes(struct topology *t)
             t->status = STREAMS_INCORRECTLY_PARTITIONED;
             (void)snprintf(t->detail, sizeof(t->detail),
                            "Internal topic %.*s has %d partitions, but the topology needs %d",
-                           (int)topic->name.len, (const char *)topic->name.p, topic->existing,
-                           topic->required);
+                           STR(topic->name), topic->existing, topic->required);
             return false;
         }
     }

@@ -61,8 +61,8 @@ static const char *explain(struct send_request *r, enum err err)
 
 static enum err check_response(const struct RegistryResponse *out)
 {
-    for (int i = 0; i < out->entries.n; i++)
-        if ((uint8_t)out->entries.v[i].type >= SCHEMA_TYPES)
+    each (entry, out->entries)
+        if ((uint8_t)entry->type >= SCHEMA_TYPES)
             return E_MALFORMED;
     return err_of_wire(out->error_code);
 }

@@ -236,9 +236,9 @@ void exchange_call_cached(struct exchange *x, int64_t fresh_ms, exchange_fn then
 
 const registry_entry *exchange_first_result(const struct exchange *x)
 {
-    for (int i = 0; i < x->call.out.entries.n; i++)
-        if (x->call.out.entries.v[i].roles & ENTRY_RESULT)
-            return &x->call.out.entries.v[i];
+    each (entry, x->call.out.entries)
+        if (entry->roles & ENTRY_RESULT)
+            return entry;
     return NULL;
 }
 
@@ -292,7 +292,7 @@ bool exchange_authorize(struct exchange *x, enum acl_operation right, struct sli
     return ((!x->served.principal || caller_may(&x->served, right, type, name)) &&
             caller_authorize(&x->caller, right, type, name)) ||
            exchange_fail(x, SR_FORBIDDEN, "This needs the right %s on the %s %.*s", acl_operation_name(right),
-                         subject.p ? "topic" : "cluster", (int)name.len, (const char *)name.p);
+                         subject.p ? "topic" : "cluster", STR(name));
 }
 
 /* ---- admission ---- */

@@ -250,8 +250,8 @@ static void on_deleted(struct exchange *x)
     x->rest->cache.deleted_at = loop_now(x->rest->net->loop);
     if (is_list)
         json_open(&x->json, NULL, '[');
-    for (int i = 0; i < x->call.out.entries.n; i++)
-        write_number(x, &x->call.out.entries.v[i]);
+    each (entry, x->call.out.entries)
+        write_number(x, entry);
     if (is_list)
         json_close(&x->json, ']');
     exchange_respond(x);

@@ -46,7 +46,7 @@ static struct schema_identity parse_entry(struct parser *p, const registry_entry
     p->work.problems = (typeof(p->work.problems)){0};
     if (!references_parse(&p->work, e->references, &references))
         return (struct schema_identity){0};
-    imports = arena_alloc(p->work.arena, (size_t)references.n * sizeof(*imports));
+    imports = arena_array(p->work.arena, *imports, references.n);
     for (int i = 0; i < references.n; i++) {
         imports[i] = (struct schema_import){references.v[i].name, find_import(p, &references.v[i])};
         if (!imports[i].schema)
@@ -66,9 +66,7 @@ static void parser_begin(struct parser *p, struct exchange *x)
     *p = (struct parser){.x = x};
     arena_init(&p->arena, x->body.heap, SIZE_MAX);
     p->work = schema_work_begin(&p->arena, x->rest->seed);
-    for (int i = 0; i < x->call.out.entries.n; i++) {
-        const registry_entry *e = &x->call.out.entries.v[i];
-
+    each (e, x->call.out.entries) {
         if (e->roles & ENTRY_IMPORT) {
             const struct schema *schema = parse_entry(p, e).schema;
 
@@ -318,8 +316,8 @@ static void check_each(struct parser *p, enum entry_role role, const struct sche
 
 static bool has_entry(const struct exchange *x, enum entry_role role)
 {
-    for (int i = 0; i < x->call.out.entries.n; i++)
-        if (x->call.out.entries.v[i].roles & role)
+    each (entry, x->call.out.entries)
+        if (entry->roles & role)
             return true;
     return false;
 }
@@ -365,8 +363,8 @@ static void write_verdict(struct exchange *x)
     json_bool(&x->json, "is_compatible", x->objections.n == 0);
     if (exchange_flag(x, P_VERBOSE)) {
         json_open(&x->json, "messages", '[');
-        for (int i = 0; i < x->objections.n; i++)
-            json_str(&x->json, NULL, x->objections.v[i]);
+        each_value (objection, x->objections)
+            json_str(&x->json, NULL, objection);
         json_close(&x->json, ']');
     }
     json_close(&x->json, '}');

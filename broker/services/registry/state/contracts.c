@@ -28,7 +28,7 @@ struct contract_digest contract_digest_of(const struct registry *reg, struct are
                                 .number = contract_number(c),
                                 .has_metadata = c->metadata.is_given,
                                 .n_properties = properties->n,
-                                .properties = arena_alloc(a, (size_t)properties->n * sizeof(*d.properties))};
+                                .properties = arena_array(a, *d.properties, properties->n)};
 
     for (int i = 0; i < properties->n; i++)
         d.properties[i] = (struct property_digest){map_hash(reg->seed, properties->v[i].name),

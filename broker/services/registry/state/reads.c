@@ -168,9 +168,7 @@ static bool add_versions(struct registry_step *s, const struct subject *subject,
     const struct subject_version *live = version_find(subject, VERSION_LATEST, false),
                                  *latest = live ? live : version_find(subject, VERSION_LATEST, true);
 
-    for (int i = 0; i < subject->versions.n; i++) {
-        const struct subject_version *v = subject->versions.v[i];
-
+    each_value (v, subject->versions) {
         if (v->number <= skip || (v->is_deleted && !s->in->with_deleted) ||
             (s->in->latest_only && v != latest))
             continue;
@@ -211,8 +209,8 @@ void list_subject_ids(struct registry_step *s)
 {
     const int n = s->subject ? s->subject->versions.n : 0;
 
-    s->out->ids.v = arena_alloc(s->arena, (size_t)n * sizeof(*s->out->ids.v));
-    s->out->guids.v = arena_alloc(s->arena, (size_t)n * sizeof(*s->out->guids.v));
+    s->out->ids.v = arena_array(s->arena, *s->out->ids.v, n);
+    s->out->guids.v = arena_array(s->arena, *s->out->guids.v, n);
     for (int i = 0; i < n; i++) {
         const struct subject_version *v = s->subject->versions.v[i];
 

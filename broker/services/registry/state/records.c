@@ -272,8 +272,8 @@ static bool replay_subject_deletion(struct replay *r)
 {
     const int32_t last = number_or_zero(r->value, "version");
 
-    for (int i = 0; i < r->subject->versions.n; i++)
-        r->subject->versions.v[i]->is_deleted |= r->subject->versions.v[i]->number <= last;
+    each_value (version, r->subject->versions)
+        version->is_deleted |= version->number <= last;
     return true;
 }
 

@@ -63,8 +63,8 @@ static void charge_records(struct coordinator *c, const struct coordinator_call 
 {
     size_t bytes = 0;
 
-    for (int i = 0; i < c->fx->records.n; i++)
-        bytes += c->fx->records.v[i].key.len + c->fx->records.v[i].value.len;
+    each (record, c->fx->records)
+        bytes += record->key.len + record->value.len;
     (void)use_quota(c, call->request.in, bytes);
 }
 

@@ -118,8 +118,8 @@ static struct stored_schema *add_schema(struct registry *reg, const registry_ent
     size_t size =
         sizeof(struct stored_schema) + properties.len + e->text.len + e->references.len + e->extras.len;
 
-    for (int i = 0; i < references->n; i++)
-        size += sizeof(struct reference) + references->v[i].subject.len;
+    each (reference, *references)
+        size += sizeof(struct reference) + reference->subject.len;
 
     struct stored_schema *schema = heap_alloc(reg->heap, size);
     uint8_t *at = (uint8_t *)&schema->references[references->n];

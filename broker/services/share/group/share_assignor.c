@@ -51,9 +51,7 @@ static void give(struct assignor_pool *pool, struct sharing_member *m, struct sh
 /* Lets each member keep up to `quota` of its partitions, but at most `budget` in all. */
 static void keep_partitions(struct assignor_pool *pool, int32_t quota, int32_t budget)
 {
-    for (int32_t i = 0; i < pool->partitions.n; i++) {
-        struct shared_partition *p = pool->partitions.v[i];
-
+    each_value (p, pool->partitions) {
         for (int32_t j = 0; j < p->before.n && p->members < pool->sharing && budget > 0; j++) {
             int32_t member = p->before.v[j];
 
@@ -72,9 +70,7 @@ static void fill_members(struct assignor_pool *pool, int32_t quota)
 {
     int32_t first_open = 0;
 
-    for (int32_t i = 0; i < pool->members.n; i++) {
-        struct sharing_member *m = pool->members.v[i];
-
+    each_value (m, pool->members) {
         for (int32_t j = first_open; j < pool->partitions.n && m->count < quota; j++) {
             struct shared_partition *p = pool->partitions.v[j];
 
@@ -111,13 +107,12 @@ static void assign_pool(struct assignor_pool *pool, int32_t all_n)
 
 static struct shared_partition *list_partitions(const struct assignor_task *t, struct assignment ready)
 {
-    struct shared_partition *v = arena_alloc(t->arena, (size_t)ready.n * sizeof(v[0]));
+    struct shared_partition *v = arena_array(t->arena, v[0], ready.n);
 
     for (int32_t i = 0; i < ready.n; i++)
         v[i].id = &ready.v[i];
     for (int32_t i = 0; i < t->members_n; i++)
-        for (int32_t j = 0; j < t->members[i].before.n; j++) {
-            const struct assigned *had = &t->members[i].before.v[j];
+        each (had, t->members[i].before) {
             const struct assigned *p = assignment_find(ready, had->topic_id, had->partition);
 
             if (p)
@@ -138,7 +133,7 @@ static int pool_order(const void *a, const void *b)
 static struct shared_topic *list_topics(const struct assignor_task *t, struct assignment ready)
 {
     struct shared_partition *partitions = list_partitions(t, ready);
-    struct shared_topic *v = arena_alloc(t->arena, (size_t)t->topics_n * sizeof(v[0]));
+    struct shared_topic *v = arena_array(t->arena, v[0], t->topics_n);
     size_t bytes = (size_t)t->members_n / 8 + 1;
 
     for (int32_t i = 0, at = 0; i < t->topics_n; i++) {
@@ -163,8 +158,7 @@ static struct shared_topic *list_topics(const struct assignor_task *t, struct as
 void assign_simple(struct assignor_task *t, struct assignment ready)
 {
     const struct shared_topic *topics = list_topics(t, ready);
-    struct assignor_pool pool = {.arena = t->arena,
-                                 .all = arena_alloc(t->arena, (size_t)t->members_n * sizeof(pool.all[0]))};
+    struct assignor_pool pool = {.arena = t->arena, .all = arena_array(t->arena, pool.all[0], t->members_n)};
 
     for (int32_t i = 0; i < t->topics_n;) {
         pool.subscribers = topics[i].subscribers;

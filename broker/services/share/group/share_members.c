@@ -199,7 +199,7 @@ static void describe_member(const struct step *s, struct arena *a, const struct 
     to->member_epoch = m->epoch;
     to->client_id = arena_copy(a, m->client_id);
     to->client_host = arena_copy(a, m->client_host);
-    to->subscribed_topic_names.v = arena_alloc(a, (size_t)m->own.n * sizeof(struct slice));
+    to->subscribed_topic_names.v = arena_array(a, struct slice, m->own.n);
     to->subscribed_topic_names.n = m->own.n;
     for (int32_t i = 0; i < m->own.n; i++)
         to->subscribed_topic_names.v[i] = arena_copy(a, m->own.v[i]);

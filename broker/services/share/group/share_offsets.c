@@ -69,13 +69,11 @@ static struct assignment partitions_to_alter(struct arena *a,
 {
     VECTOR(struct assigned) all = {0};
 
-    for (int32_t i = 0; i < out->responses.n; i++) {
-        const altered_topic *t = &out->responses.v[i];
-
-        for (int32_t j = 0; j < t->partitions.n; j++)
-            if (!t->partitions.v[j].error_code)
-                *vector_add(a, &all) = (struct assigned){.topic_id = t->topic_id,
-                                                         .partition = t->partitions.v[j].partition_index};
+    each (t, out->responses) {
+        each (partition, t->partitions)
+            if (!partition->error_code)
+                *vector_add(a, &all) =
+                    (struct assigned){.topic_id = t->topic_id, .partition = partition->partition_index};
     }
     return assignment_normalize((struct assignment){all.v, all.n});
 }
@@ -119,14 +117,11 @@ void share_alter_offsets(struct step *s, struct step_request *r)
 
 static void finish_alter_offsets(const struct share_task *task, struct AlterShareGroupOffsetsResponse *out)
 {
-    for (int32_t i = 0; i < out->responses.n; i++) {
-        altered_topic *t = &out->responses.v[i];
-
-        for (int32_t j = 0; j < t->partitions.n; j++)
-            if (!t->partitions.v[j].error_code)
-                t->partitions.v[j].error_code = err_wire(
-                    task->results[index_in_task(task, t->topic_id, t->partitions.v[j].partition_index)]);
-    }
+    each (t, out->responses)
+        each (partition, t->partitions)
+            if (!partition->error_code)
+                partition->error_code =
+                    err_wire(task->results[index_in_task(task, t->topic_id, partition->partition_index)]);
 }
 
 /* ---- DeleteShareGroupOffsets ---- */
@@ -146,8 +141,7 @@ void share_delete_offsets(struct step *s, struct step_request *r)
         return;
     }
     known = share_topics_with_state(s, &g->modern->share->progress);
-    for (int32_t i = 0; i < out->responses.n; i++) {
-        deleted_topic *t = &out->responses.v[i];
+    each (t, out->responses) {
         const struct image_topic *topic = group_topic_by_name(s->gs, t->topic_name);
 
         if (t->error_code)
@@ -171,12 +165,9 @@ static void finish_delete_offsets(const struct share_task *task, struct DeleteSh
     for (int32_t i = 0; i < task->partitions.n; i++) /* partition 0 gets the result of its topic */
         if (task->results[i])
             task->results[index_in_task(task, task->partitions.v[i].topic_id, 0)] = task->results[i];
-    for (int32_t i = 0; i < out->responses.n; i++) {
-        deleted_topic *t = &out->responses.v[i];
-
+    each (t, out->responses)
         if (!t->error_code)
             t->error_code = err_wire(task->results[index_in_task(task, t->topic_id, 0)]);
-    }
 }
 
 /* ---- DeleteGroups ---- */

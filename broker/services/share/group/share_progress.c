@@ -43,8 +43,8 @@ static struct assignment partitions_of(const struct step *s, struct assignment t
 {
     VECTOR(struct assigned) all = {0};
 
-    for (int32_t i = 0; i < topics.n; i++) {
-        const struct image_topic *t = group_topic_by_id(s->gs, topics.v[i].topic_id);
+    each (topic, topics) {
+        const struct image_topic *t = group_topic_by_id(s->gs, topic->topic_id);
 
         for (int32_t j = 0; t && j < (int32_t)t->partitions.count; j++)
             *vector_add(&s->fx->arena, &all) = (struct assigned){.topic_id = t->id, .partition = j};
@@ -87,8 +87,8 @@ static struct share_task *task_new(struct step *s, struct slice group, struct as
     task->owner = arena_copy(a, group_next_owner(s, group));
     task->request = r;
     task->partitions = assignment_alloc(a, partitions.n);
-    task->start_offsets = arena_alloc(a, (size_t)partitions.n * sizeof(task->start_offsets[0]));
-    task->results = arena_alloc(a, (size_t)partitions.n * sizeof(task->results[0]));
+    task->start_offsets = arena_array(a, task->start_offsets[0], partitions.n);
+    task->results = arena_array(a, task->results[0], partitions.n);
     for (int32_t i = 0; i < partitions.n; i++) {
         task->partitions.v[task->partitions.n++] = partitions.v[i];
         task->start_offsets[i] = -1;

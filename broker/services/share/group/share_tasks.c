@@ -52,8 +52,8 @@ static void log_failure(const struct running_task *t, const struct share_state_c
     if (!topic || loop_now(owner->loop) < t->all->quiet_until_ns)
         return;
     t->all->quiet_until_ns = loop_now(owner->loop) + LOG_INTERVAL_S * NS_PER_S;
-    TRACE(owner->node->io, share_task_failed, (int)group.len, (const char *)group.p, (int)topic->name.len,
-          (const char *)topic->name.p, call->partition, t->task->deletes ? "deleted" : "initialized",
+    TRACE(owner->node->io, share_task_failed, STR(group), STR(topic->name), call->partition,
+          t->task->deletes ? "deleted" : "initialized",
           call->err == E_COORDINATOR_NOT_AVAILABLE ? "__share_group_state is missing or can't be written"
                                                    : err_text(call->err));
 }

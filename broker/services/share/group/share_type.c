@@ -129,8 +129,8 @@ static void apply_progress(struct groups *gs, struct modern_group *mg,
         ASSIGNMENT_FROM_TOPICS(&gs->scratch, v->initializing_topics, &from.initializing);
         ASSIGNMENT_FROM_TOPICS(&gs->scratch, v->initialized_topics, &from.initialized);
         from.deleting = assignment_alloc(&gs->scratch, v->deleting_topics.n);
-        for (int32_t i = 0; i < v->deleting_topics.n; i++)
-            from.deleting.v[from.deleting.n++].topic_id = v->deleting_topics.v[i].topic_id;
+        each (deleting_topic, v->deleting_topics)
+            from.deleting.v[from.deleting.n++].topic_id = deleting_topic->topic_id;
     }
     membership_set_assignment(mg, &to->initializing, from.initializing);
     membership_set_assignment(mg, &to->initialized, from.initialized);

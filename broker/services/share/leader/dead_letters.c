@@ -124,8 +124,8 @@ static void fail_write(struct letter_write *w, enum err err, const char *why)
         s->err = err;
     if (s->err && take_log_turn(s))
         TRACE(owner->node->io, dead_letters_wait, (int)slice_head(b->group_id, GROUP_SHOWN_MAX).len,
-              (const char *)b->group_id.p, (long long)b->ranges[0].first_offset, (int)b->topic.len,
-              (const char *)b->topic.p, b->partition, (int)w->topic.len, (const char *)w->topic.p, why);
+              (const char *)b->group_id.p, (long long)b->ranges[0].first_offset, STR(b->topic), b->partition,
+              STR(w->topic), why);
     backoff_wait(&s->backoff, owner->loop);
     s->attempted(s);
     write_free(w);
@@ -139,8 +139,7 @@ static void finish_write(struct letter_write *w, bool written)
     if (b->why_not_copied && take_log_turn(s))
         TRACE(w->all->owner->node->io, dead_letter_not_copied,
               (int)slice_head(b->group_id, GROUP_SHOWN_MAX).len, (const char *)b->group_id.p,
-              (long long)b->not_copied_offset, (int)b->topic.len, (const char *)b->topic.p, b->partition,
-              b->why_not_copied);
+              (long long)b->not_copied_offset, STR(b->topic), b->partition, b->why_not_copied);
     s->err = E_OK;
     backoff_reset(&s->backoff);
     for (int i = 0; i < b->ranges_n; i++)
@@ -375,7 +374,7 @@ static void write_to_topic(struct letter_write *w, const struct image_topic *top
     w->to = partition_id_of(topic, partition_index(ip));
     w->leader = ip->leader;
     topic_log_config(owner->config, owner->image, w->topic, &settings);
-    w->batch.bytes_max = (size_t)(settings.max_message_bytes < memory ? settings.max_message_bytes : memory);
+    w->batch.bytes_max = (size_t)min(settings.max_message_bytes, memory);
     if (setting_bool(settings_in_force(w, w->batch.group_id), G_errors_deadletterqueue_copy_record_enable)) {
         w->originals.deadline = loop_now(owner->loop) + BUCKET_WAIT_MS * NS_PER_MS;
         read_originals(&w->originals);
@@ -409,7 +408,7 @@ static void check_topic_and_write(struct letter_write *w)
                    arena_printf(&w->arena,
                                 "set the group's errors.deadletterqueue.topic.name to a valid name "
                                 "that begins with \"%.*s\"",
-                                (int)prefix.len, prefix.p));
+                                STR(prefix)));
     else if (has_lost_write(w))
         fail_write(w, E_TOPIC_AUTHORIZATION_FAILED,
                    "the user who has named that topic may no longer write to it. Allow that, or set "

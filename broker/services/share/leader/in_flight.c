@@ -3,12 +3,12 @@
 
 static int64_t lesser(int64_t a, int64_t b)
 {
-    return a < b ? a : b;
+    return min(a, b);
 }
 
 static int64_t greater(int64_t a, int64_t b)
 {
-    return a > b ? a : b;
+    return max(a, b);
 }
 
 /* ---- ranges ---- */
@@ -107,11 +107,11 @@ static void settle(struct in_flight *f)
     int n = 0;
 
     advance_start(f);
-    for (int i = 0; i < f->ranges.n; i++) {
-        if (n > 0 && are_alike(&f->ranges.v[n - 1], &f->ranges.v[i]))
-            f->ranges.v[n - 1].end = f->ranges.v[i].end;
+    each (range, f->ranges) {
+        if (n > 0 && are_alike(&f->ranges.v[n - 1], range))
+            f->ranges.v[n - 1].end = range->end;
         else
-            f->ranges.v[n++] = f->ranges.v[i];
+            f->ranges.v[n++] = *range;
     }
     f->ranges.n = n;
     if (n == 0)
@@ -254,9 +254,7 @@ bool in_flight_deliver(struct in_flight *f, const struct acquisition *a, int64_t
     bool is_reserved = false;
 
     ASSERT(a->reservation);
-    for (int i = 0; i < f->ranges.n; i++) {
-        struct record_range *r = &f->ranges.v[i];
-
+    each (r, f->ranges) {
         if (r->reservation != a->reservation)
             continue;
         is_reserved = true;
@@ -273,9 +271,9 @@ bool in_flight_deliver(struct in_flight *f, const struct acquisition *a, int64_t
 void in_flight_cancel(struct in_flight *f, const struct acquisition *a)
 {
     ASSERT(a->reservation);
-    for (int i = 0; i < f->ranges.n; i++)
-        if (f->ranges.v[i].reservation == a->reservation)
-            unreserve(&f->ranges.v[i]);
+    each (range, f->ranges)
+        if (range->reservation == a->reservation)
+            unreserve(range);
     settle(f);
 }
 
@@ -294,9 +292,7 @@ bool acks_are_valid(const struct acks *acks, enum ack_type max_type)
 {
     int64_t previous = -1;
 
-    for (int i = 0; i < acks->n; i++) {
-        const struct ack_batch *b = &acks->v[i];
-
+    each (b, *acks) {
         if (b->first <= previous || b->last < b->first || b->n_types < 1 ||
             (b->n_types > 1 && b->last - b->first != b->n_types - 1))
             return false;
@@ -371,8 +367,8 @@ enum err in_flight_acknowledge(struct in_flight *f, uint64_t holder, const struc
     struct record_ranges after = {0};
     enum err err;
 
-    for (int i = 0; i < acks->n; i++)
-        if ((err = check_ack(f, holder, &acks->v[i], why)))
+    each (ack, *acks)
+        if ((err = check_ack(f, holder, ack, why)))
             return err;
     for (int i = 0, k = 0; i < f->ranges.n; i++) {
         for (struct record_range rest = f->ranges.v[i], piece; rest.first < rest.end;
@@ -395,9 +391,7 @@ enum err in_flight_acknowledge(struct in_flight *f, uint64_t holder, const struc
 
 void in_flight_release_all(struct in_flight *f, uint64_t holder)
 {
-    for (int i = 0; i < f->ranges.n; i++) {
-        struct record_range *r = &f->ranges.v[i];
-
+    each (r, f->ranges) {
         if (r->holder == holder && r->reservation)
             unreserve(r);
         else if (r->holder == holder)
@@ -410,9 +404,7 @@ int64_t in_flight_expire(struct in_flight *f, int64_t now_ms)
 {
     int64_t next = INT64_MAX;
 
-    for (int i = 0; i < f->ranges.n; i++) {
-        struct record_range *r = &f->ranges.v[i];
-
+    each (r, f->ranges) {
         if (!r->holder || r->reservation)
             continue;
         if (r->lock_ends_ms > now_ms) {
@@ -434,8 +426,8 @@ struct in_flight_write in_flight_begin_write(struct in_flight *f)
     struct in_flight_write w = {.n_finished = (int32_t)lesser(n_finished, INT32_MAX)};
 
     settle(f);
-    for (int i = 0; i < f->ranges.n; i++) {
-        struct record_range r = f->ranges.v[i];
+    each (range, f->ranges) {
+        struct record_range r = *range;
 
         if (r.storage != RANGE_CHANGED)
             continue;
@@ -443,7 +435,7 @@ struct in_flight_write in_flight_begin_write(struct in_flight *f)
             unreserve(&r);
         *vector_add(f->heap, &w) =
             (struct share_batch){r.first, r.end - 1, (int8_t)r.state, r.delivery_count};
-        f->ranges.v[i].storage = RANGE_WRITING;
+        range->storage = RANGE_WRITING;
     }
     f->has_changes = false;
     return w;
@@ -451,17 +443,17 @@ struct in_flight_write in_flight_begin_write(struct in_flight *f)
 
 void in_flight_end_write(struct in_flight *f)
 {
-    for (int i = 0; i < f->ranges.n; i++)
-        if (f->ranges.v[i].storage == RANGE_WRITING)
-            f->ranges.v[i].storage = RANGE_STORED;
+    each (range, f->ranges)
+        if (range->storage == RANGE_WRITING)
+            range->storage = RANGE_STORED;
     settle(f);
 }
 
 void in_flight_write_again(struct in_flight *f)
 {
-    for (int i = 0; i < f->ranges.n; i++)
-        if (f->ranges.v[i].state != DELIVERY_AVAILABLE || f->ranges.v[i].delivery_count > 0) {
-            f->ranges.v[i].storage = RANGE_CHANGED;
+    each (range, f->ranges)
+        if (range->state != DELIVERY_AVAILABLE || range->delivery_count > 0) {
+            range->storage = RANGE_CHANGED;
             f->has_changes = true;
         }
 }
@@ -490,8 +482,8 @@ int64_t in_flight_count(const struct in_flight *f, enum delivery_state state)
 {
     int64_t n = 0;
 
-    for (int i = 0; i < f->ranges.n; i++)
-        n += f->ranges.v[i].state == state ? range_len(&f->ranges.v[i]) : 0;
+    each (range, f->ranges)
+        n += range->state == state ? range_len(range) : 0;
     return n;
 }
 

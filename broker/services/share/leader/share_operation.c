@@ -119,15 +119,15 @@ static void on_piece_warmed(struct msg *call)
 
 static void warm_pieces(struct share_operation *v, struct share_ticket *t)
 {
-    for (int i = 0; i < t->records.pieces.n; i++) {
+    each (piece, t->records.pieces) {
         struct piece_job *job;
 
-        if (t->records.pieces.v[i].warm)
+        if (piece->warm)
             continue;
         job = arena_alloc(v->terms.arena, sizeof(*job));
         *job = (struct piece_job){.warm.canceled = v->is_abandoned, .ticket = t};
         v->n_awaited++;
-        read_job_start(&job->warm, v->all->owner->loop, &t->records.pieces.v[i], on_piece_warmed);
+        read_job_start(&job->warm, v->all->owner->loop, piece, on_piece_warmed);
     }
 }
 

@@ -333,7 +333,7 @@ static void on_timer(struct timer *timer)
         share_partition_unload(sp, E_NOT_LEADER_OR_FOLLOWER);
         return;
     }
-    set_timer(sp, next_ms < now_ms + COMPARE_MS ? next_ms : now_ms + COMPARE_MS);
+    set_timer(sp, min(next_ms, now_ms + COMPARE_MS));
     share_partition_requeue(sp);
     share_partition_advance(sp);
 }

@@ -79,7 +79,7 @@ static bool take_batch(void *arg, const struct batch_view *v, int64_t at)
     struct in_flight *f = w->read->in_flight;
     struct share_budget *budget = w->read->budget;
     struct acquisition *a = &w->read->out->acquisition;
-    int64_t first = v->base_offset > w->next ? v->base_offset : w->next, n;
+    int64_t first = max(v->base_offset, w->next), n;
 
     budget->work -= 1 + (int)(v->len / BYTES_PER_WORK);
     in_flight_skip(f, w->next, first);

@@ -161,8 +161,8 @@ static int count_unknown_partitions(const struct share_session_call *c)
 {
     int n = 0;
 
-    for (int i = 0; i < c->partitions.n; i++) {
-        const struct partition_id *id = &c->partitions.v[i].id;
+    each (partition, c->partitions) {
+        const struct partition_id *id = &partition->id;
         const struct image_topic *topic = image_topic_by_id(c->home->owner->image, id->topic_id);
 
         n += !topic || !image_partition(topic, id->index);

@@ -94,7 +94,7 @@ struct share_entries share_entries_read(const struct proto_type *type, const voi
 
     for (int32_t i = 0; i < topics.array->n; i++)
         entries.capacity += children_of(topics.type, child_at(topics, i)).array->n;
-    entries.v = arena_alloc(a, (size_t)entries.capacity * sizeof(*entries.v));
+    entries.v = arena_array(a, *entries.v, entries.capacity);
     share_entry_read(&e, type, message);
     for (int32_t i = 0; i < topics.array->n; i++) {
         struct children partitions = children_of(topics.type, child_at(topics, i));

@@ -69,7 +69,7 @@ void share_state_call_start(struct serving_loop *owner, struct share_state_call 
     c->pending = p;
     c->error_message = SLICE_NULL;
     sender_add(&p->all->senders[is_leaders ? FOR_LEADERS : FOR_OTHERS], &p->item, c->user,
-               timeout_ms > 0 ? timeout_ms : 0);
+               max(timeout_ms, 0));
     sender_queue(&p->item);
 }
 

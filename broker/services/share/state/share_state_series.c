@@ -54,8 +54,8 @@ static void start_first_calls(struct timer *timer)
 
 void share_state_series_start(struct share_state_series *s)
 {
-    s->slots_n = s->n < SLOTS_MAX ? s->n : SLOTS_MAX;
-    s->slots = heap_alloc(s->owner->node->heap, (size_t)s->slots_n * sizeof(s->slots[0]));
+    s->slots_n = min(s->n, SLOTS_MAX);
+    s->slots = heap_array(s->owner->node->heap, s->slots[0], s->slots_n);
     list_init(&s->begin.link);
     s->begin.fire = start_first_calls;
     timer_set(s->owner->loop, &s->begin, loop_now(s->owner->loop));

@@ -409,8 +409,8 @@ static const char *find_request_fault(const struct decision *d, int16_t api)
         return "The share partition isn't initialized.";
     if (d->in->batches.n > SHARE_BATCHES_MAX)
         return "There are too many state batches.";
-    for (int32_t i = 0; i < d->in->batches.n; i++)
-        if (!share_batch_is_valid(&d->in->batches.v[i]))
+    each (batch, d->in->batches)
+        if (!share_batch_is_valid(batch))
             return "A state batch is invalid.";
     return NULL;
 }
@@ -495,7 +495,7 @@ int64_t share_states_due(const void *core)
 {
     const struct share_states *ss = core;
 
-    return ss->sweep_ms < ss->prune_ms ? ss->sweep_ms : ss->prune_ms;
+    return min(ss->sweep_ms, ss->prune_ms);
 }
 
 void share_states_tick(void *core, struct step_time now, struct step_effects *fx)

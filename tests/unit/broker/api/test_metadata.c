@@ -363,7 +363,7 @@ TEST(api_metadata, pages_list_every_partition_once)
             int here = 0;
             for (int i = 0; i < out.topics.n; i++)
                 here += out.topics.v[i].partitions.n;
-            CHECK(here <= (limit < 1 ? 1 : limit));
+            CHECK(here <= max(limit, 1));
             n_described += here;
             pages++;
             cursor = out.next_cursor ? arena_str(&m.arena, out.next_cursor->topic_name) : NULL;

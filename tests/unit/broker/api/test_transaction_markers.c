@@ -21,7 +21,7 @@ static struct WriteTxnMarkersRequest *markers_in(struct wire_request *a, const c
         PROTO_ARRAY_NEW(&a->arena, WriteTxnMarkersRequest_WritableTxnMarkerTopic, m->topics, 1);
         m->topics.v[0].name = SLICE(topic);
         m->topics.v[0].partition_indexes.v =
-            arena_alloc(&a->arena, (size_t)partitions * sizeof(*m->topics.v[0].partition_indexes.v));
+            arena_array(&a->arena, *m->topics.v[0].partition_indexes.v, partitions);
         m->topics.v[0].partition_indexes.n = partitions;
         for (int p = 0; p < partitions; p++)
             m->topics.v[0].partition_indexes.v[p] = p;

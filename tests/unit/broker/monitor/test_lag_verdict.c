@@ -59,7 +59,7 @@ static const char *judge(struct world *w)
 
         topic.end += (uint64_t)(w->now_ms / SECOND);
         topic.lag += w->now_ms / SECOND - c->offset;
-        topic.moved_ms = c->moved_ms > topic.moved_ms ? c->moved_ms : topic.moved_ms;
+        topic.moved_ms = max(c->moved_ms, topic.moved_ms);
         lag_add_partition(&topic, c, &w->ages[i], w->now_ms);
     }
     w->verdict =

@@ -23,7 +23,7 @@ static struct slice name_of(struct arena *a, const char *prefix, int i)
 static clock_t put_and_remove_one_key_again_and_again(int n)
 {
     struct heap *heap = heap_new(true);
-    int *keys = heap_alloc(heap, (size_t)n * sizeof(*keys));
+    int *keys = heap_array(heap, int, n);
     struct map m;
     clock_t from;
 
@@ -46,7 +46,7 @@ static clock_t put_and_remove_one_key_again_and_again(int n)
 static clock_t remove_the_first_key_again_and_again(int n)
 {
     struct heap *heap = heap_new(true);
-    int *keys = heap_alloc(heap, (size_t)n * sizeof(*keys));
+    int *keys = heap_array(heap, int, n);
     struct map m;
     clock_t from;
 
@@ -98,7 +98,7 @@ static void join_consumer(struct group_world *w, int member, int topics, bool by
     in->member_id = name_of(&w->arena, "m", member);
     in->rebalance_timeout_ms = 30000;
     in->topic_partitions.n = 0;
-    in->subscribed_topic_names.v = arena_alloc(&w->arena, (size_t)topics * sizeof(struct slice));
+    in->subscribed_topic_names.v = arena_array(&w->arena, struct slice, topics);
     in->subscribed_topic_names.n = topics;
     for (int i = 0; i < topics; i++)
         in->subscribed_topic_names.v[i] = name_of(&w->arena, "t", member * topics + i);
@@ -283,7 +283,7 @@ static clock_t balance_beside_a_member_without_topics(int n)
     clock_t took;
 
     arena_init(&arena, heap, SIZE_MAX);
-    t.members = arena_alloc(&arena, (size_t)n * sizeof(t.members[0]));
+    t.members = arena_array(&arena, t.members[0], n);
     (void)assign(&t, n / PARTITIONS_PER_MEMBER, first, 1);
     took = assign(&t, 1, first, 0);
     heap_drop(heap);
@@ -301,7 +301,7 @@ static clock_t add_many_members(int n, int members_before)
     clock_t took;
 
     arena_init(&arena, heap, SIZE_MAX);
-    t.members = arena_alloc(&arena, (size_t)n * sizeof(t.members[0]));
+    t.members = arena_array(&arena, t.members[0], n);
     (void)assign(&t, members_before, first, 1);
     took = assign(&t, n / 5 - members_before, first, 1);
     for (int i = 0; i < t.members_n; i++)
@@ -327,8 +327,8 @@ static clock_t add_to_transaction(int n, int topics)
 {
     struct heap *heap = heap_new(true);
     struct TransactionLogValue v = {0};
-    added_topic *added = heap_alloc(heap, (size_t)n * sizeof(*added));
-    int32_t *partitions = heap_alloc(heap, (size_t)n * sizeof(*partitions));
+    added_topic *added = heap_array(heap, added_topic, n);
+    int32_t *partitions = heap_array(heap, int32_t, n);
     struct arena arena;
     clock_t from;
 

@@ -299,7 +299,7 @@ TEST(admission, an_array_with_too_many_elements_gets_invalid_request)
     arena_init(&a, r->heap, SIZE_MAX);
     proto_defaults(&ListGroupsRequest_type, &in);
     in.states_filter.n = CLIENT_ELEMENTS_MAX + 1;
-    in.states_filter.v = arena_alloc(&a, (size_t)in.states_filter.n * sizeof(*in.states_filter.v));
+    in.states_filter.v = arena_array(&a, *in.states_filter.v, in.states_filter.n);
     for (int i = 0; i < in.states_filter.n; i++)
         in.states_filter.v[i] = SLICE("");
     frame_add(&b, API_ListGroups, 4, 1, &in);

@@ -46,7 +46,7 @@ static int16_t topics_delete(struct node_world *w, int n)
     struct arena *a = &w->requests[0].arena;
     const struct DeleteTopicsResponse *out;
 
-    in->topic_names.v = arena_alloc(a, (size_t)n * sizeof(struct slice));
+    in->topic_names.v = arena_array(a, struct slice, n);
     in->topic_names.n = n;
     in->timeout_ms = 5000;
     for (int i = 0; i < n; i++)

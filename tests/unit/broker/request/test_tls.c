@@ -36,7 +36,7 @@ static void respond_with_topics(struct request *r)
     struct MetadataResponse *out = r->out;
     struct secure *s = net_world_of(r)->test;
 
-    snprintf(s->name, sizeof(s->name), "%.*s", (int)r->principal->name.len, r->principal->name.p);
+    snprintf(s->name, sizeof(s->name), "%.*s", STR(r->principal->name));
     PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics, in->topics.n);
     for (int i = 0; i < in->topics.n; i++)
         out->topics.v[i].name = in->topics.v[i].name;
@@ -754,7 +754,7 @@ TEST_EACH(tls, names_are_written_as_java_does, names)
     bytes_init(&to, h);
     tls_name_print(X509_get_subject_name(c.x509), &to);
     if (!slice_eq(bytes_slice(&to), SLICE(row->printed)))
-        printf("%.*s\n", (int)to.len, to.p);
+        printf("%.*s\n", STR(to));
     CHECK(slice_eq(bytes_slice(&to), SLICE(row->printed)));
     bytes_drop(&to);
     certificate_drop(&c);

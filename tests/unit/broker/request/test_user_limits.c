@@ -233,7 +233,7 @@ static void send_group_deletions(struct node_world *w, int i, int n)
     struct DeleteGroupsRequest *in = node_in(w, i, API_DeleteGroups);
     struct arena *a = &w->requests[i].arena;
 
-    in->groups_names.v = arena_alloc(a, (size_t)n * sizeof(struct slice));
+    in->groups_names.v = arena_array(a, struct slice, n);
     in->groups_names.n = n;
     for (int k = 0; k < n; k++)
         in->groups_names.v[k] = SLICE(arena_printf(a, "g%d", k));

@@ -222,7 +222,7 @@ int16_t node_topic(struct node_world *w, const char *name, int partitions, const
 
 static void batch_bytes(struct arena *a, const struct node_batch *b, int64_t now_ms, struct bytes *out)
 {
-    struct batch_record *v = arena_alloc(a, (size_t)b->n * sizeof(*v));
+    struct batch_record *v = arena_array(a, struct batch_record, b->n);
     struct batch_spec spec;
 
     batch_spec_init(&spec);

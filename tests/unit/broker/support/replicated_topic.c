@@ -23,7 +23,7 @@ struct uuid three_nodes_topic(struct three_nodes *w, int partitions, int n, cons
     PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableReplicaAssignment, t->assignments, partitions);
     for (int p = 0; p < partitions; p++) {
         t->assignments.v[p].partition_index = p;
-        t->assignments.v[p].broker_ids.v = arena_alloc(a, (size_t)n * sizeof(int32_t));
+        t->assignments.v[p].broker_ids.v = arena_array(a, int32_t, n);
         t->assignments.v[p].broker_ids.n = n;
         for (int i = 0; i < n; i++)
             t->assignments.v[p].broker_ids.v[i] = i + 1;
@@ -57,7 +57,7 @@ struct ProduceRequest *three_nodes_produce_in(struct three_nodes *w, int i, stru
 {
     struct ProduceRequest *in = wire_in(&w->requests[i], API_Produce);
     struct arena *a = &w->requests[i].arena;
-    struct batch_record *records = arena_alloc(a, (size_t)n * sizeof(*records));
+    struct batch_record *records = arena_array(a, struct batch_record, n);
     uint8_t *value = arena_alloc(a, VALUE);
     struct batch_spec spec;
     struct bytes batch;

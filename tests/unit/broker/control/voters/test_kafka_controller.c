@@ -132,7 +132,7 @@ static void fill_snapshot_piece(struct kafka *k, const struct FetchSnapshotReque
     p->snapshot_id.epoch = 1;
     p->size = (int64_t)k->snapshot.len;
     p->position = (int64_t)at;
-    p->unaligned_records = slice_of(k->snapshot.p + at, left < PIECE_BYTES ? left : PIECE_BYTES);
+    p->unaligned_records = slice_of(k->snapshot.p + at, min(left, PIECE_BYTES));
 }
 
 static void register_broker(struct kafka *k, const struct BrokerRegistrationRequest *in,

@@ -103,7 +103,7 @@ static void lone_init_of(struct lone *l, uint64_t seed, const char *const *sets,
     small_world_init(&l->settings);
     l->node.config = small_load_bare(&l->settings, NULL, own, n_own);
     if (!l->node.config)
-        test_fail(__FILE__, __LINE__, "%.*s", (int)l->settings.why.len, (char *)l->settings.why.p);
+        test_fail(__FILE__, __LINE__, "%.*s", STR(l->settings.why));
     CHECK(sim_call(l->sim, l->io, LOOP_NET, lone_net, l));
     CHECK(sim_call(l->sim, l->io, LOOP_DISK, lone_begin, l));
 }

@@ -93,7 +93,7 @@ static bool has_caught_up(void *arg)
     struct world *w = arg;
     size_t used = heap_used(io_heap(w->nodes.v[FOLLOWER]->io));
 
-    w->heap_max = used > w->heap_max ? used : w->heap_max;
+    w->heap_max = max(used, w->heap_max);
     for (int i = 0; i < w->partitions; i++)
         if (three_nodes_replica_size(&w->nodes, FOLLOWER, i) != three_nodes_replica_size(&w->nodes, SLOW, i))
             return false;

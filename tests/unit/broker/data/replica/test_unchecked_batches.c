@@ -75,7 +75,7 @@ static void put_misdirected_batches(struct cluster *c, size_t first, size_t end)
         batch[v.len - 2]++;
         update_crc(batch, v.len);
     }
-    CHECK_OK(sim_file_put(c->nodes.sim, 1, SEGMENT, bytes, len > end * v.len ? len : end * v.len));
+    CHECK_OK(sim_file_put(c->nodes.sim, 1, SEGMENT, bytes, max(len, end * v.len)));
 }
 
 struct digest {

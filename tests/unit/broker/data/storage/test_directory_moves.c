@@ -847,7 +847,7 @@ TEST(directory_moves, a_directory_can_be_named_before_the_topic)
         const struct AlterReplicaLogDirsRequest *in = move_in(w, "/data/0", "never");
         struct AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic *never = in->dirs.v[0].topics.v;
 
-        never->partitions.v = arena_alloc(&w->requests[0].arena, UNUSED * sizeof(int32_t));
+        never->partitions.v = arena_array(&w->requests[0].arena, int32_t, UNUSED);
         for (never->partitions.n = 0; never->partitions.n < UNUSED; never->partitions.n++)
             never->partitions.v[never->partitions.n] = never->partitions.n;
         CHECK(node_request(w, 0, -1, in));

@@ -67,7 +67,7 @@ static void *serve_cut(const struct BackupCutRequest *in, struct arena *a)
     x.last_cut = *in;
     if (x.on_step)
         x.on_step(in->step, out);
-    out->partitions.v = arena_alloc(a, w.image->n_partitions * sizeof(*out->partitions.v));
+    out->partitions.v = arena_array(a, *out->partitions.v, w.image->n_partitions);
     for (int i = 0; i < x.n_topics; i++) {
         const struct image_topic *t = image_topic_by_id(w.image, x.marks[i].topic_id);
 

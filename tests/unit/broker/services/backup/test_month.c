@@ -12,7 +12,6 @@
 #include "proto/schema/BackupCut.h"
 #include "tests/unit/bucket/sample_bucket.h"
 #include <stdlib.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 enum { BROKER = 2, RECORD_BYTES = 1000, RECORDS_PER_POINT = 400, TOPIC_PARTITIONS = 2 };
@@ -67,7 +66,7 @@ static void store(const char *name, struct slice content, int64_t size)
     x.n_puts++;
     x.uploaded_bytes += size;
     x.stored_bytes += size;
-    x.most_stored_bytes = MAX(x.most_stored_bytes, x.stored_bytes);
+    x.most_stored_bytes = max(x.most_stored_bytes, x.stored_bytes);
 }
 
 static enum err put_object(struct bucket_call *c, const char *name, struct slice content)
@@ -81,15 +80,15 @@ static enum err get_object(struct bucket_call *c, const char *name, int64_t at, 
     const struct object *o = map_get(&x.objects, SLICE(name));
 
     if (o && (size_t)at < o->content.len)
-        bytes_add(to, o->content.p + at, MIN(len, o->content.len - (size_t)at));
+        bytes_add(to, o->content.p + at, min(len, o->content.len - (size_t)at));
     return o ? E_OK : E_NOENT;
 }
 
-static enum err list_objects(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg)
+static enum err list_objects(struct bucket_call *c, const char *prefix, bucket_list_fn visit, void *arg)
 {
     map_each (struct object, o, &x.objects)
         if (slice_starts_with(SLICE(o->name), prefix))
-            each(arg, o->name, o->size);
+            visit(arg, o->name, o->size);
     return E_OK;
 }
 
@@ -127,14 +126,14 @@ static struct BackupCutResponse_Partition mark_log(struct uuid topic, int32_t in
     const int64_t segment = x.load->segments_per_week ? week / x.load->segments_per_week : 1;
     /* The partitions' segments don't roll together. */
     const int64_t phase = segment * ((topic.b[0] + index * 128) % 256) / 256;
-    const int64_t start = kind == USUAL ? MAX((end - week + phase) / segment * segment - phase, 0) : 0;
+    const int64_t start = kind == USUAL ? max((end - week + phase) / segment * segment - phase, 0) : 0;
 
     return (struct BackupCutResponse_Partition){.topic_id = topic,
                                                 .index = index,
                                                 .start_offset = start,
                                                 .end_offset = end,
                                                 .bytes = RECORD_BYTES *
-                                                         (kind == TABLE ? MIN(end, week / 7) : end - start),
+                                                         (kind == TABLE ? min(end, week / 7) : end - start),
                                                 .is_trusted = true};
 }
 
@@ -145,7 +144,7 @@ static void *serve_cut(const struct BackupCutRequest *in, struct arena *a)
 
     if (in->step > CUT_KEEP && in->step != CUT_DATA)
         return out;
-    out->partitions.v = arena_alloc(a, w.image->n_partitions * sizeof(*out->partitions.v));
+    out->partitions.v = arena_array(a, *out->partitions.v, w.image->n_partitions);
     for (const struct image_topic *t; (t = image_topics_next(&topics));)
         for (int32_t i = 0; i < TOPIC_PARTITIONS; i++)
             out->partitions.v[out->partitions.n++] = mark_log(t->id, i);
@@ -183,8 +182,8 @@ static void *serve_copy(const struct BackupCopyRequest *in, struct arena *a)
             if (pack.size + RECORD_BYTES > FULL_BYTES ||
                 (r->begins_pack && first == r->start_offset && pack.size >= BLOCK_BYTES))
                 end_pack(&pack);
-            const int64_t from = MAX(first, first_record);
-            end = MIN(r->end_offset, from + (FULL_BYTES - pack.size) / RECORD_BYTES);
+            const int64_t from = max(first, first_record);
+            end = min(r->end_offset, from + (FULL_BYTES - pack.size) / RECORD_BYTES);
             const uint32_t bytes = (uint32_t)(end - from) * RECORD_BYTES;
             *vector_add(a, &runs) =
                 (struct run){first,
@@ -315,7 +314,7 @@ static void play_month(void)
     x.began_ns = io_clock(w.io);
     create_topics();
     for (int64_t ms = x.interval_ms; ms <= (int64_t)DAYS * DAY_MS; ms += x.interval_ms) {
-        io_sleep(w.io, MAX(ms - now_ms(), 0) * NS_PER_MS);
+        io_sleep(w.io, max(ms - now_ms(), 0) * NS_PER_MS);
         write_point();
         if (ms % (10 * MINUTE_MS) == 0)
             run_round_of_sweeper();

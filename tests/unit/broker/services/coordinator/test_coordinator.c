@@ -442,7 +442,7 @@ TEST(coordinator, describing_one_group_many_times_is_limited)
 
     join->protocol_type = slice_of(arena_alloc(&w->requests[0].arena, BYTES), BYTES);
     (void)node_request(w, 0, 3, join);
-    in->groups.v = arena_alloc(&w->requests[1].arena, REPEATS * sizeof(*in->groups.v));
+    in->groups.v = arena_array(&w->requests[1].arena, *in->groups.v, REPEATS);
     for (int i = 0; i < REPEATS; i++)
         in->groups.v[i] = SLICE("g");
     in->groups.n = 3;

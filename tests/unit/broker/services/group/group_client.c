@@ -21,7 +21,7 @@ static void fill_owned(struct group_world *w, const struct group_client *c,
     for (int t = 0; t < TOPICS; t++) {
         struct ConsumerGroupHeartbeatRequest_TopicPartitions *to = &in->topic_partitions.v[t];
         to->topic_id.b[0] = (uint8_t)group_client_topics[t][0];
-        to->partitions.v = arena_alloc(&w->arena, PARTITIONS_MAX * sizeof(int32_t));
+        to->partitions.v = arena_array(&w->arena, int32_t, PARTITIONS_MAX);
         for (int p = 0; p < PARTITIONS_MAX; p++)
             if (c->has[t][p])
                 to->partitions.v[to->partitions.n++] = p;
@@ -44,7 +44,7 @@ int16_t group_client_heartbeat(struct group_world *w, struct group_client *c)
         in->rebalance_timeout_ms = 30000;
         in->subscribed_topic_regex = c->regex ? SLICE(c->regex) : SLICE_NULL;
         in->server_assignor = c->assignor ? SLICE(c->assignor) : SLICE_NULL;
-        in->subscribed_topic_names.v = arena_alloc(&w->arena, TOPICS * sizeof(struct slice));
+        in->subscribed_topic_names.v = arena_array(&w->arena, struct slice, TOPICS);
         in->subscribed_topic_names.n = 0;
         for (int t = 0; t < TOPICS; t++)
             if (c->topics >> t & 1)

@@ -77,7 +77,7 @@ static enum err matching(void *arg, const struct image *image, struct slice rege
         return E_INVALID_REGULAR_EXPRESSION;
     if (!image)
         return E_OK;
-    *topics = arena_alloc(a, TOPICS * sizeof(struct slice));
+    *topics = arena_array(a, struct slice, TOPICS);
     *n = 0;
     for (walk = image_topics_from(image, SLICE_NULL); (t = image_topics_next(&walk));)
         if (memchr(regex.p, t->name.p[0], regex.len))

@@ -8,7 +8,7 @@ static int list(struct group_world *w, const char *state, const char *type,
                 const struct ListGroupsResponse **out)
 {
     struct ListGroupsRequest *in = proto_new(&ListGroupsRequest_type, &w->arena, 1);
-    struct slice *filters = arena_alloc(&w->arena, 2 * sizeof(struct slice));
+    struct slice *filters = arena_array(&w->arena, struct slice, 2);
 
     filters[0] = SLICE(state);
     filters[1] = SLICE(type);

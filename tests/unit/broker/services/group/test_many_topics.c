@@ -18,7 +18,7 @@ static int16_t subscribe(struct group_world *w, int member, int first, int n)
     in->member_epoch = n > 0 ? 0 : CONSUMER_LEFT;
     in->rebalance_timeout_ms = 30000;
     in->topic_partitions.n = 0;
-    in->subscribed_topic_names.v = arena_alloc(&w->arena, (size_t)n * sizeof(struct slice));
+    in->subscribed_topic_names.v = arena_array(&w->arena, struct slice, n);
     in->subscribed_topic_names.n = n;
     for (int i = 0; i < n; i++)
         in->subscribed_topic_names.v[i] = name_of(&w->arena, "t", first + i);
@@ -59,7 +59,7 @@ TEST(group_topics, a_stored_group_may_have_more_subscriptions)
         struct modern_member m = {.id = name_of(&w.arena, "m", i),
                                   .client_id = SLICE(""),
                                   .client_host = SLICE(""),
-                                  .own = {arena_alloc(&w.arena, N * sizeof(struct slice)), N}};
+                                  .own = {arena_array(&w.arena, struct slice, N), N}};
 
         for (int j = 0; j < N; j++)
             m.own.v[j] = name_of(&w.arena, "t", i * N + j);

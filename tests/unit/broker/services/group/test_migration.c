@@ -16,7 +16,7 @@ static struct slice classic_assignment(struct group_world *w, int member, int me
     proto_defaults(&ConsumerProtocolAssignment_type, &out);
     PROTO_ARRAY_NEW(&w->arena, ConsumerProtocolAssignment_TopicPartition, out.assigned_partitions, 1);
     out.assigned_partitions.v[0].topic = SLICE("a");
-    out.assigned_partitions.v[0].partitions.v = arena_alloc(&w->arena, PARTITIONS_MAX * sizeof(int32_t));
+    out.assigned_partitions.v[0].partitions.v = arena_array(&w->arena, int32_t, PARTITIONS_MAX);
     for (int p = member; p < partitions; p += members)
         out.assigned_partitions.v[0].partitions.v[out.assigned_partitions.v[0].partitions.n++] = p;
     bytes_init(&b, w->heap);

@@ -88,7 +88,7 @@ static struct StreamsGroupHeartbeatRequest_TaskIds *ids_of(struct arena *a, uint
     struct StreamsGroupHeartbeatRequest_TaskIds *ids = arena_alloc(a, sizeof(*ids));
 
     ids->subtopology_id = SLICE("0");
-    ids->partitions.v = arena_alloc(a, TASKS * sizeof(int32_t));
+    ids->partitions.v = arena_array(a, int32_t, TASKS);
     for (int i = 0; i < TASKS; i++)
         if (tasks >> i & 1)
             ids->partitions.v[ids->partitions.n++] = i;

@@ -26,7 +26,7 @@ static void sharing_init(struct sharing *s, int32_t partitions)
         for (int32_t j = 0; j < s->topics[i].partitions; j++)
             s->ready.v[s->ready.n++] = (struct assigned){.topic_id = s->topics[i].id, .partition = j};
     }
-    s->members = arena_alloc(&s->arena, MEMBERS_MAX * sizeof(s->members[0]));
+    s->members = arena_array(&s->arena, s->members[0], MEMBERS_MAX);
     for (int i = 0; i < MEMBERS_MAX; i++)
         s->members[i] = (struct assignor_member){.topics = all, .topics_n = TOPICS};
 }

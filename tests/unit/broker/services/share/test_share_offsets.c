@@ -60,7 +60,7 @@ static const void *describe_all(struct node_world *w)
 {
     struct DescribeShareGroupOffsetsRequest *in = node_in(w, 1, API_DescribeShareGroupOffsets);
     struct arena *a = &w->requests[1].arena;
-    int32_t *numbers = arena_alloc(a, PARTITIONS * sizeof(numbers[0]));
+    int32_t *numbers = arena_array(a, numbers[0], PARTITIONS);
 
     for (int32_t i = 0; i < PARTITIONS; i++)
         numbers[i] = i;

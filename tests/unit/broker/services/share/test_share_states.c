@@ -213,7 +213,7 @@ TEST(share_states, merge_agrees_with_a_table_of_records)
             in[i].first_offset = (int64_t)sim_below(w.node->sim, OFFSETS - 10);
             in[i].last_offset = in[i].first_offset + (int64_t)sim_below(w.node->sim, 8);
             for (int64_t at = in[i].first_offset; at <= in[i].last_offset; at++)
-                rank_of[at] = rank > rank_of[at] ? rank : rank_of[at];
+                rank_of[at] = max(rank, rank_of[at]);
         }
         out = share_batches_merge((struct share_batches){in, 4}, (struct share_batches){in + 4, BATCHES - 4},
                                   START, &w.arena);

@@ -108,7 +108,7 @@ static const char *describe_all(struct checker *j)
     struct bytes text;
     const char *copy;
 
-    in->transactional_ids.v = arena_alloc(&j->w.arena, IDS * sizeof(struct slice));
+    in->transactional_ids.v = arena_array(&j->w.arena, struct slice, IDS);
     for (int i = 0; i < IDS; i++)
         in->transactional_ids.v[in->transactional_ids.n++] = SLICE(ids[i]);
     j->w.sender = NULL;

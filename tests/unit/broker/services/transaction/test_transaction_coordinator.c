@@ -296,7 +296,7 @@ static void replicated_topic(struct three_nodes *w, int leader)
     in->topics.v[0].num_partitions = in->topics.v[0].replication_factor = -1;
     PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableReplicaAssignment, in->topics.v[0].assignments, 1);
     to = &in->topics.v[0].assignments.v[0];
-    to->broker_ids.v = arena_alloc(a, N * sizeof(*to->broker_ids.v));
+    to->broker_ids.v = arena_array(a, *to->broker_ids.v, N);
     to->broker_ids.n = N;
     for (int i = 0; i < N; i++)
         to->broker_ids.v[i] = (leader + i) % N + 1;

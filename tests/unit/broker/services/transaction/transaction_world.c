@@ -169,7 +169,7 @@ void transaction_world_run(struct transaction_world *w, int64_t ms)
     int64_t end = w->now.ms + ms;
 
     while (w->now.ms < end) {
-        int64_t due = transactions_due(w->ts), next = due < end ? due : end;
+        int64_t due = transactions_due(w->ts), next = min(due, end);
         w->now.wall_ms += next - w->now.ms;
         w->now.ms = next;
         run_due_steps(w);

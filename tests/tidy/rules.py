@@ -309,6 +309,35 @@ def check_lengths(root, files):
                 yield f"{p} {name} has {n} lines, {FUNCTION_MAX} are allowed"
 
 
+TEXT_OR_COMMENT = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'""", re.S)
+
+
+def nested_conditionals(text):
+    """The line of each ?: that has another in its condition or in one of its values."""
+    code = TEXT_OR_COMMENT.sub(lambda found: "\n" * found[0].count("\n"), text)
+    # For each open bracket: the positions of the ?: in the current expression, and of those in its inner brackets, and those of earlier expressions.
+    levels = [{"own": [], "inner": [], "earlier": [], "is_head": False}]
+    for token in re.finditer(r"\b(?:if|while|for|switch) \(|[][(){}?,;]| = ", code):
+        level = levels[-1]
+        if token[0] == "?":
+            level["own"].append(token.start())
+        elif token[0][-1] in "([{":
+            levels.append({"own": [], "inner": [], "earlier": [], "is_head": token[0] not in "(["})
+        else:
+            if level["own"] and len(level["own"]) + len(level["inner"]) > 1:
+                yield code.count("\n", 0, level["own"][0]) + 1
+            level.update(own=[], inner=[], earlier=level["earlier"] + level["own"] + level["inner"])
+            if token[0] in ")]}" and len(levels) > 1:
+                levels.pop()
+                levels[-1]["inner"] += [] if level["is_head"] else level["earlier"]
+
+
+def check_conditionals(root, files):
+    for p in (p for p in sources(files) if p.split("/")[0] in PRODUCT):
+        for line in nested_conditionals(read(root, p)):
+            yield f"{p}:{line} has a nested ?: (use if, a table, or a variable with a name)"
+
+
 def has_test(root, files, recording):
     """FOLDER/recorded/FILE/TEST-PARAMETERS.* belongs to the function test_TEST in FOLDER/test_FILE.py."""
     parts = re.fullmatch(r"(.*)/recorded/(\w+)/(\w+)[-.].*", recording)

@@ -43,6 +43,10 @@ CASES = [
     *((rules.check_order, including(path, header), []) for path, header in [
         ("broker/api/a.c", "proto/schema/Produce.h"), ("broker/api/a.c", "broker/api/b.h"), ("broker/server/a.c", "broker/control/voters/a.h"),
         ("tools/a.c", "tools/lab/a.h"), ("tests/a.c", "broker/api/a.h"), ("base/a.c", "sys/stat.h")]),
+    *((rules.check_conditionals, {"log/a.c": f"f();\n{code}\n"}, ["a.c:2 has a nested ?:"]) for code in [
+        "x = a ? 1 : b ? 2 : 3;", "x = a ? f(b ? 1 : 2, 0) : 3;", "return (a ? b : c) ? 1 : 2;", "f(0, g() ?: h() ?: i());"]),
+    *((rules.check_conditionals, {"log/a.c": code}, []) for code in [
+        "f(a ? 1 : 2, b ? 3 : 4);", "if (a ? b : c)\n return d ? 1 : 2;", "x = a ? \"why?\" : \"\"; /* a ? b ? c */", "x = a ? '?' : 0;"]),
     (rules.check_order, {"broker/a.c": "", "tools/new/a.c": ""}, ["broker/a.c lies in no folder", "tools/new/a.c lies in no folder"]),
     (rules.check_walls, including("broker/services/group/a.c", "broker/control/voters/a.h"), ["nothing of the control plane"]),
     (rules.check_walls, including("tools/health/a.c", "broker/server/a.h"), ["only the commands that set up a node"]),

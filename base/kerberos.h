@@ -36,7 +36,8 @@ enum err kerberos_check(struct io *io, const struct kerberos_login *login, struc
  * becomes true when both sides are authenticated. */
 enum err kerberos_step(struct kerberos *k, struct slice token, struct bytes *out, bool *ready,
                        struct bytes *why);
-/* After authentication, kerberos_seal() adds integrity protection to a message, and kerberos_unseal() verifies a message from the peer. */
+/* After authentication, kerberos_seal() adds integrity protection to a message, and kerberos_unseal()
+ * verifies a message from the peer. */
 enum err kerberos_seal(struct kerberos *k, struct slice message, struct bytes *out, struct bytes *why);
 enum err kerberos_unseal(struct kerberos *k, struct slice sealed, struct bytes *out, struct bytes *why);
 /* For a server, after a login: appends the client's principal, such as alice@EXAMPLE.COM, to `principal`.

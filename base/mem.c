@@ -178,8 +178,9 @@ static struct block *untrack_block(struct heap *h, void *p)
     return b;
 }
 
-/* glibc has a cache of small blocks for each thread, of up to 240 KiB. Only malloc() empties it: calloc() passes it by, and realloc() fills
- * it with remainders of all sizes. So these two would make resident memory creep up for hours, and are used only for large blocks. */
+/* glibc has a cache of small blocks for each thread, of up to 240 KiB. Only malloc() empties it: calloc()
+ * passes it by, and realloc() fills it with remainders of all sizes. So these two would make resident memory
+ * creep up for hours, and are used only for large blocks. */
 enum { SMALL_BYTES_MAX = 16 << 10 };
 
 static void *allocate_zeros(size_t len)
@@ -261,8 +262,8 @@ void allowance_count(struct allowance *a, size_t bytes)
 /* Chunk sizes double from CHUNK_FIRST to CHUNK_LAST. A larger allocation gets its own chunk. */
 enum { ALIGN = 16, CHUNK_FIRST = 1024, CHUNK_LAST = 64 * 1024 };
 
-/* AddressSanitizer sees only the chunks. So all bytes of a chunk that aren't in a piece are poisoned, and a gap follows each
- * piece. The gaps don't count in arena.used, which is the same in every build. */
+/* AddressSanitizer sees only the chunks. So all bytes of a chunk that aren't in a piece are poisoned, and a
+ * gap follows each piece. The gaps don't count in arena.used, which is the same in every build. */
 #ifdef WITH_ASAN
 enum { GAP = 16 };
 #else
@@ -330,7 +331,8 @@ void *arena_alloc(struct arena *a, size_t len)
     return p ? memset(p, 0, len) : NULL;
 }
 
-/* Once the allowance is exceeded, long copies become empty. Short ones, such as names and ids, stay complete. */
+/* Once the allowance is exceeded, long copies become empty. Short ones, such as names and ids, stay
+ * complete. */
 static size_t allowed_copy_len(const struct arena *a, size_t len)
 {
     enum { SHORT = 256 };

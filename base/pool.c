@@ -1,7 +1,8 @@
-/* A job waits in its queue until the queue has a free turn, then likewise in the outer queue if there is one, and then in pool.ready
- * until a thread takes it.
+/* A job waits in its queue until the queue has a free turn, then likewise in the outer queue if there is one,
+ * and then in pool.ready until a thread takes it.
  * 1. io_lock() protects the pool and its queues. No job runs under it.
- * 2. A thread becomes idle only if no job is ready. So a job that finds no idle thread, and can't start one, still runs. */
+ * 2. A thread becomes idle only if no job is ready. So a job that finds no idle thread, and can't start one,
+ *    still runs. */
 #include "base/pool.h"
 #include "base/check.h"
 #include "base/trace.h"
@@ -34,7 +35,8 @@ static struct pool_job *take_ready_job(struct pool_thread *t)
     return job;
 }
 
-/* Under the lock: gives the free turns of `q`, and of the queues around it, to the jobs that wait for them. */
+/* Under the lock: gives the free turns of `q`, and of the queues around it, to the jobs that wait for
+ * them. */
 static void grant_turns(struct pool_queue *q)
 {
     for (; q; q = q->outer)
@@ -96,7 +98,8 @@ static struct pool_thread *take_or_start_thread(struct pool *p)
     return loop ? thread_new(p, loop) : NULL;
 }
 
-/* Finds threads for the jobs of `q` that may begin. It wakes them after it has released the lock, which they will need. */
+/* Finds threads for the jobs of `q` that may begin. It wakes them after it has released the lock, which they
+ * will need. */
 static void start_jobs_and_unlock(struct pool_queue *q)
 {
     struct pool *p = q->pool;

@@ -12,8 +12,8 @@
  *
  * A vector is any struct with the members `v` and `n`: a VECTOR, or an array of a Kafka message. A null array
  * (n < 0) counts as empty. `break` and `continue` work as in any loop. The vector is evaluated anew for each
- * element, so the loop also visits the elements that its body adds. But adding an element may move the others,
- * and then `item` is invalid for the rest of that turn. */
+ * element, so the loop also visits the elements that its body adds. But adding an element may move the
+ * others, and then `item` is invalid for the rest of that turn. */
 #define each(item, vector)       EACH_INDEX(item, vector, &(vector).v[item##_index_])
 #define each_value(item, vector) EACH_INDEX(item, vector, (vector).v[item##_index_])
 

@@ -16,7 +16,8 @@ static const struct tolerance AT_REST = {.percent = 10,
 static const struct tolerance UNDER_WAY = {
     .percent = 5, .bytes = 128 << 20, .bytes_per_s = NEGLIGIBLE_BYTES_PER_S, .chance = {[BYTES] = 0.1}};
 
-/* When the traffic has just become known, a gap may lie just below the tolerance, and the noise of some later day would move replicas. */
+/* When the traffic has just become known, a gap may lie just below the tolerance, and the noise of some later
+ * day would move replicas. */
 static const struct tolerance *choose_traffic_tolerance(const struct draft *d)
 {
     static const struct tolerance FIRST_LOOK = {.percent = 6, .bytes_per_s = 3 * NEGLIGIBLE_BYTES_PER_S / 2};
@@ -47,7 +48,8 @@ static bool is_missed(const struct candidate *c)
     return !c->is_up && !c->leaves && c->has_replicas;
 }
 
-/* True if all brokers of c's rack are down. A single broker is no loss of a rack if other racks can take its place. */
+/* True if all brokers of c's rack are down. A single broker is no loss of a rack if other racks can take its
+ * place. */
 static bool is_rack_lost(const struct draft *d, const struct candidate *c)
 {
     bool *is_rack_up = arena_array(d->a, bool, d->n_racks);
@@ -140,7 +142,8 @@ static void restrict_damaged_partitions(struct draft *d)
     for (struct planned *p = d->parts; p < d->parts + d->n_parts; p++)
         for (int i = 0; i < p->n; i++) {
             const struct candidate *c = p->v[i].on;
-            /* The broker hasn't said which replicas it repairs. If it needs space for that, or is to leave, it can't wait. */
+            /* The broker hasn't said which replicas it repairs. If it needs space for that, or is to leave,
+             * it can't wait. */
             const bool may_be_in_repair =
                 c->broker->replicas_in_repair > 0 && c->broker->full_dirs.n == 0 && !c->leaves;
 
@@ -149,7 +152,8 @@ static void restrict_damaged_partitions(struct draft *d)
         }
 }
 
-/* A small disk is the operator's choice. Other files on it may be an oversight, such as the old replicas of a broker that was gone. */
+/* A small disk is the operator's choice. Other files on it may be an oversight, such as the old replicas of a
+ * broker that was gone. */
 static const char *find_cluttered_disk(const struct draft *d)
 {
     for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
@@ -189,8 +193,8 @@ static void even_out_replicas(struct draft *d, bool is_under_way)
         d->obstacle = find_cluttered_disk(d);
 }
 
-/* Leaders wait for the copies that would upset them again. At rest, busy partitions keep their leaders: an earlier round may have chosen
- * these for their traffic. */
+/* Leaders wait for the copies that would upset them again. At rest, busy partitions keep their leaders: an
+ * earlier round may have chosen these for their traffic. */
 static void even_out_leaders(struct draft *d, struct slice rack, bool is_under_way)
 {
     for (struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
@@ -242,9 +246,10 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
     return NULL;
 }
 
-/* If a dead broker can't be replaced as a whole, the cluster stays short of replicas until the operator comes, maybe for days. The other
- * disks then need more room than for one day: a full one would take a second replica from many partitions. So the plan is drafted again,
- * with a lower limit for that broker's replicas. */
+/* If a dead broker can't be replaced as a whole, the cluster stays short of replicas until the operator
+ * comes, maybe for days. The other disks then need more room than for one day: a full one would take a second
+ * replica from many partitions. So the plan is drafted again, with a lower limit for that broker's
+ * replicas. */
 static struct draft draft_whole_plan(struct arena *a, const struct balance_input *in, const char **pause)
 {
     struct draft first = draft_begin(a, in->view, in->leaving, NEGLIGIBLE_BYTES);
@@ -294,8 +299,9 @@ static int count_copies(const struct planned_move *move)
     return move->sender->copies + move->to->copies;
 }
 
-/* Of the first moves for this reason, begins those whose senders and receivers are the least busy. The draft's other moves may never
- * happen, so the slack is checked again, with the loads that these steps really lead to. */
+/* Of the first moves for this reason, begins those whose senders and receivers are the least busy. The
+ * draft's other moves may never happen, so the slack is checked again, with the loads that these steps really
+ * lead to. */
 static void add_copies(struct draft *d, struct balance_round *round, enum balance_reason reason,
                        int copies_max)
 {

@@ -353,8 +353,8 @@ static void quorum_check(struct examination *x)
 
 /* ---- partitions ---- */
 
-/* True if the replica had all records of its leaderless partition, but its broker is down. Without eligible leader replicas, the
- * last one in sync stays in the ISR. */
+/* True if the replica had all records of its leaderless partition, but its broker is down. Without eligible
+ * leader replicas, the last one in sync stays in the ISR. */
 static bool is_awaited(const struct view *v, const struct view_replica *r)
 {
     return (r->eligible || r->in_sync) && !is_broker_up(v, r->broker);
@@ -375,7 +375,8 @@ enum finding_id partition_problem(const struct view *v, const struct view_partit
         return FINDING_LEADER_AWAITED;
     if (p->leader < 0 || !is_broker_up(v, p->leader))
         return FINDING_PARTITIONS_OFFLINE;
-    /* The effective min.insync.replicas is at most the number of replicas, without those that are still being copied. */
+    /* The effective min.insync.replicas is at most the number of replicas, without those that are still being
+     * copied. */
     if (in_sync - stopped < min(p->min_isr, counted))
         return FINDING_UNDER_MIN_ISR;
     if (stopped > 0 && v->controller < 0)
@@ -383,7 +384,8 @@ enum finding_id partition_problem(const struct view *v, const struct view_partit
     return is_under_replicated(in_sync - stopped, p->n, adding) ? FINDING_UNDER_REPLICATED : NO_FINDING;
 }
 
-/* Returns why replicas of the partition are down or out of sync. If there are several causes, the first in findings.def wins. */
+/* Returns why replicas of the partition are down or out of sync. If there are several causes, the first in
+ * findings.def wins. */
 static enum finding_id partition_cause(const struct examination *x, const struct view_partition *p)
 {
     enum finding_id cause = NO_FINDING;
@@ -535,7 +537,8 @@ static void partitions_check(struct examination *x)
         add_finding(x, NO_FINDING, FINDING_NOT_PREFERRED, (struct values){.n = not_preferred});
 }
 
-/* A drain needs a controller, a leader to copy each partition from, and enough other brokers for its replicas. */
+/* A drain needs a controller, a leader to copy each partition from, and enough other brokers for its
+ * replicas. */
 static bool can_drain(const struct view *v, int32_t broker)
 {
     int up = 0;
@@ -591,8 +594,8 @@ static void balancer_check(struct examination *x)
         add_cause(x, FINDING_BROKERS_LEAVING, &leaving, arena_str(x->arena, leaving.v[0]));
 }
 
-/* Reports throttles that are set although no move is in progress. A tool that was killed during a move leaves its throttle behind,
- * which slows down replication permanently. */
+/* Reports throttles that are set although no move is in progress. A tool that was killed during a move leaves
+ * its throttle behind, which slows down replication permanently. */
 static void throttles_check(struct examination *x)
 {
     const struct view *v = x->view;
@@ -622,8 +625,9 @@ static bool has_enough_racks(int racks, int n, int needed)
     return n - (n + racks - 1) / racks >= needed;
 }
 
-/* Warns if the loss of one rack would stop the quorum or a partition. If no placement could prevent that, as with two racks and three
- * voters, it gives a note instead of a warning: the operator may have chosen so few racks. */
+/* Warns if the loss of one rack would stop the quorum or a partition. If no placement could prevent that, as
+ * with two racks and three voters, it gives a note instead of a warning: the operator may have chosen so few
+ * racks. */
 static void racks_check(struct examination *x)
 {
     const struct view *v = x->view;
@@ -663,7 +667,8 @@ static void racks_check(struct examination *x)
 
 /* ---- groups ---- */
 
-/* Any client can choose a group's name. So only harmless names get into a command that the operator will paste. */
+/* Any client can choose a group's name. So only harmless names get into a command that the operator will
+ * paste. */
 static const char *group_flags(struct arena *a, const struct subjects *groups)
 {
     const char *flags = "";

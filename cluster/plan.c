@@ -1,4 +1,5 @@
-/* Whole plans, for the commands: each pursues some of the goals in plan/, and compares the draft with the view. */
+/* Whole plans, for the commands: each pursues some of the goals in plan/, and compares the draft with the
+ * view. */
 #include "cluster/plan.h"
 #include "cluster/plan/draft.h"
 
@@ -159,7 +160,8 @@ struct plan plan_demotion(struct arena *a, const struct view *v, int32_t broker,
 
 /* ---- another number of replicas ---- */
 
-/* The replica to remove: an out-of-sync one if there is any, or else the last one whose removal keeps the most racks. */
+/* The replica to remove: an out-of-sync one if there is any, or else the last one whose removal keeps the
+ * most racks. */
 static int choose_spare_replica(const struct planned *p)
 {
     for (int i = p->n - 1; i >= 0; i--)

@@ -4,7 +4,8 @@
 
 enum {
     USUAL_WAIT_MS = 5000,
-    /* Kafka's controllers admit a broker only when its old session has timed out, after 9 s. On the way back, a JVM has to start too. */
+    /* Kafka's controllers admit a broker only when its old session has timed out, after 9 s. On the way back,
+     * a JVM has to start too. */
     USUAL_REPLACEMENT_MS = 30000
 };
 
@@ -33,7 +34,8 @@ static bool is_half_replaced(const struct roll *r, const struct view *v, int32_t
     return r->program && b && b->fenced;
 }
 
-/* The next node to restart: the one with the lowest id, but the active controller last. -1: no node is left. */
+/* The next node to restart: the one with the lowest id, but the active controller last. -1: no node is
+ * left. */
 static int32_t choose_next_node(const struct roll *r, const struct view *v)
 {
     int32_t best = -1;

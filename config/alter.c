@@ -155,7 +155,8 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
                             row->name, fault);
 }
 
-/* A topic's settings are parsed for each partition, and a group's for each heartbeat. Only padding makes a value longer than this. */
+/* A topic's settings are parsed for each partition, and a group's for each heartbeat. Only padding makes a
+ * value longer than this. */
 enum { SHORT_VALUE_MAX = 128 };
 
 static enum err check_non_broker_setting(enum config_resource type, struct slice name, struct slice value,

@@ -1,4 +1,5 @@
-/* Resolves the value in force of each setting (the dynamic one, else the file's, else the default), and has the accessors. */
+/* Resolves the value in force of each setting (the dynamic one, else the file's, else the default), and has
+ * the accessors. */
 #include "base/check.h"
 #include "config/rows.h"
 #include <stdlib.h>
@@ -134,7 +135,8 @@ void config_resolve(struct config *c)
     config_resolve_directories(c);
 }
 
-/* Metadata that Kafka wrote may have a ${…}. It is skipped, because as plain text it would be a password that anybody can guess. */
+/* Metadata that Kafka wrote may have a ${…}. It is skipped, because as plain text it would be a password that
+ * anybody can guess. */
 static void put_dynamic(struct config *c, enum config_layer layer, const struct config_entry *v, int n)
 {
     for (int i = 0; i < n; i++)

@@ -33,8 +33,9 @@ static void add_synonym(struct config_described *d, const char *name, const char
         (struct config_synonym){.name = name, .value = d->sensitive ? NULL : value, .source = source};
 }
 
-/* Adds the synonyms of a broker setting, layer by layer, and within a layer by name. As in Kafka, entries before the first one for `id`
- * itself are omitted. So if only log.retention.hours is set, log.retention.ms has no synonyms. */
+/* Adds the synonyms of a broker setting, layer by layer, and within a layer by name. As in Kafka, entries
+ * before the first one for `id` itself are omitted. So if only log.retention.hours is set, log.retention.ms
+ * has no synonyms. */
 static void add_broker_synonyms(const struct config *c, enum config_id id, struct config_described *d,
                                 bool cluster_only)
 {
@@ -85,8 +86,8 @@ static int by_name_and_layer(const void *a, const void *b)
     return order ? order : (int)x->layer - (int)y->layer;
 }
 
-/* v: the entries of one name, the one in force first. A listener's setting is described like the setting that it overrides, but Kafka
- * calls it read-only. Any other name may be that of a secret. */
+/* v: the entries of one name, the one in force first. A listener's setting is described like the setting that
+ * it overrides, but Kafka calls it read-only. Any other name may be that of a secret. */
 static struct config_described describe_other_name(const struct config *c, bool cluster,
                                                    const struct config_unknown *v, int n, struct arena *a)
 {

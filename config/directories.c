@@ -1,4 +1,5 @@
-/* The directories that the settings name. Requests and other settings refer to a directory by its path, so each gets one spelling. */
+/* The directories that the settings name. Requests and other settings refer to a directory by its path, so
+ * each gets one spelling. */
 #include "config/rows.h"
 #include <limits.h>
 #include <stdio.h>

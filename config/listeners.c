@@ -139,7 +139,8 @@ static bool add_advertised_address(struct config *c, const char *text, char *why
 
 #define OWN_PREFIX "listener.name."
 
-/* Extracts SETTING from LISTENER.SETTING or LISTENER.MECHANISM.SETTING. Null if it isn't a security setting. */
+/* Extracts SETTING from LISTENER.SETTING or LISTENER.MECHANISM.SETTING. Null if it isn't a security
+ * setting. */
 static struct slice security_name(struct slice name)
 {
     static const char *const begins[] = {".ssl.", ".sasl.", ".connections.max.reauth.ms",
@@ -161,7 +162,8 @@ static bool ends_with(struct slice s, const char *end)
     return s.len > len && memcmp(s.p + s.len - len, end, len) == 0;
 }
 
-/* Classifies a name of the form listener.name.LISTENER.SETTING, and sets *listener. OWN_NONE: the name has another form. */
+/* Classifies a name of the form listener.name.LISTENER.SETTING, and sets *listener. OWN_NONE: the name has
+ * another form. */
 enum config_own config_classify_override(struct slice name, struct slice *listener)
 {
     static const struct {
@@ -436,7 +438,8 @@ static bool choose_peer_listeners(struct config *c, char *why, size_t why_size)
         protocol = listener_protocol(c, c->controllers.listener, &c->arena);
         c->controllers.protocol = protocol ? protocol : "PLAINTEXT";
     }
-    /* SCRAM credentials are in the metadata, but controllers must connect to each other before they have any metadata. */
+    /* SCRAM credentials are in the metadata, but controllers must connect to each other before they have any
+     * metadata. */
     if (c->n_voters > 1 && config_is_controller(c) && strncmp(c->controllers.protocol, "SASL", 4) == 0 &&
         strncmp(config_str(c, c->controllers.mechanism), "SCRAM", 5) == 0)
         return fail_with_reason(
@@ -502,7 +505,8 @@ const char *config_advertised_host(const struct config *c, const struct config_l
     return host ? host : c->machine_name[0] ? c->machine_name : "localhost";
 }
 
-/* If controller.quorum.voters is set, a controller must be in it, and a node that is only a broker must not. */
+/* If controller.quorum.voters is set, a controller must be in it, and a node that is only a broker must
+ * not. */
 static bool check_voter_role(const struct config *c, char *why, size_t why_size)
 {
     long long self = (long long)config_int(c, C_node_id);

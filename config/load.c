@@ -1,5 +1,5 @@
-/* Turns server.properties and --set into a config, or lists their errors. A setting that weir doesn't use gets one warning. It stops
- * the start only if ignoring it could lose data or weaken security. */
+/* Turns server.properties and --set into a config, or lists their errors. A setting that weir doesn't use
+ * gets one warning. It stops the start only if ignoring it could lose data or weaken security. */
 #include "config/rows.h"
 #include <stdio.h>
 #include <strings.h>
@@ -183,7 +183,8 @@ static bool add_setting(struct loading *l, const struct property *p)
     return false;
 }
 
-/* Checks that the listener of a listener.name.* setting exists. One file often serves nodes with different listeners. */
+/* Checks that the listener of a listener.name.* setting exists. One file often serves nodes with different
+ * listeners. */
 static void check_listener_exists(struct loading *l, const struct property *p)
 {
     struct slice who;
@@ -243,7 +244,8 @@ static void rename_token_key(struct properties *given)
             given->v[i].name = name;
 }
 
-/* Kafka ignores a plain ssl.client.auth on SASL_SSL listeners. weir applies it, because clusters rely on that. */
+/* Kafka ignores a plain ssl.client.auth on SASL_SSL listeners. weir applies it, because clusters rely on
+ * that. */
 static void warn_of_client_auth(struct loading *l, const struct property *p)
 {
     struct arena *a = &l->c->arena;

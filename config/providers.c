@@ -4,8 +4,9 @@
  *   config.providers.NAME.class=…                      one of KINDS
  *   config.providers.NAME.param.PARAMETER=…            restricts what the provider may read
  *
- * As in Kafka, a reference to a provider that nothing defines is plain text, except in a password while config.providers is set.
- * Unlike in Kafka, any other reference that can't be resolved is an error: left as it is, it might become a password. */
+ * As in Kafka, a reference to a provider that nothing defines is plain text, except in a password while
+ * config.providers is set. Unlike in Kafka, any other reference that can't be resolved is an error: left as
+ * it is, it might become a password. */
 #include "config/providers.h"
 #include "base/text/regex.h"
 #include "config/rows.h"
@@ -203,7 +204,8 @@ struct config_verdict config_judge_provider(const struct properties *settings, c
 
 /* ---- references ---- */
 
-/* Finds the first reference. Each byte is read a few times at most, because a client may have chosen the text. */
+/* Finds the first reference. Each byte is read a few times at most, because a client may have chosen the
+ * text. */
 static bool find_reference(struct slice text, struct reference *out)
 {
     uint8_t *begin, *end;

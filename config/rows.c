@@ -64,8 +64,8 @@ static int place_of(enum config_resource resource)
     return place;
 }
 
-/* A binary search, because a request may name a hundred thousand settings. The rows are sorted by resource and then by name, which a
- * test checks. */
+/* A binary search, because a request may name a hundred thousand settings. The rows are sorted by resource
+ * and then by name, which a test checks. */
 enum config_id config_find(enum config_resource resource, struct slice name)
 {
     int low = 0, high = CONFIG_COUNT;
@@ -85,7 +85,8 @@ enum config_id config_find(enum config_resource resource, struct slice name)
     return CONFIG_COUNT;
 }
 
-/* Fills `to` with the settings that express the same value, such as log.roll.ms and log.roll.hours. Returns their number. */
+/* Fills `to` with the settings that express the same value, such as log.roll.ms and log.roll.hours. Returns
+ * their number. */
 int config_family(enum config_id id, enum config_id to[3])
 {
     static const enum config_id families[][3] = {

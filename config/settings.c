@@ -90,7 +90,8 @@ const char *setting_shown(struct settings s, enum config_id id, struct arena *a)
                         a);
 }
 
-/* Searches the list as text, which is much faster than splitting a long list for each partition of a topic. */
+/* Searches the list as text, which is much faster than splitting a long list for each partition of a
+ * topic. */
 static bool list_has(struct slice list, struct slice item)
 {
     const uint8_t *end = list.p + list.len, *at = list.p;

@@ -94,7 +94,8 @@ static int64_t clamp(int64_t v, int64_t min, int64_t max)
     return v < min ? min : v > max ? max : v;
 }
 
-/* Kafka accepts durations up to INT64_MAX, and some below 0. These limits keep sums with a time from overflowing. */
+/* Kafka accepts durations up to INT64_MAX, and some below 0. These limits keep sums with a time from
+ * overflowing. */
 #define CENTURY_MS (INT64_C(36525) * 86400000)
 
 void config_fill_log_config(struct settings s, struct log_config *out)

@@ -85,7 +85,8 @@ static bool is_voter(struct slice s)
            config_parse_host_port(rest, &host, &port) && host.len > 0;
 }
 
-/* Limits on `match`, because a request may have many subscriptions and each regular expression is compiled. */
+/* Limits on `match`, because a request may have many subscriptions and each regular expression is
+ * compiled. */
 enum { MATCHES_MAX = 32, MATCH_BYTES_MAX = 512 };
 
 static bool is_client_match_rule(struct slice s, struct heap *heap)
@@ -200,8 +201,8 @@ static const char *string_fault(const struct config_row *row, struct slice s, st
     return NULL;
 }
 
-/* Rewrites two spellings of [id@][NAME://]host:port that Kafka accepts: it drops NAME unless the row lists listeners, and puts an IPv6
- * address into brackets. */
+/* Rewrites two spellings of [id@][NAME://]host:port that Kafka accepts: it drops NAME unless the row lists
+ * listeners, and puts an IPv6 address into brackets. */
 static struct slice normalize_address(const struct config_row *row, struct slice s, struct arena *a)
 {
     const char *text = arena_str(a, s), *at = strchr(text, '@'), *name = at ? at + 1 : text;
@@ -371,7 +372,8 @@ bool config_parse(const struct config_row *row, struct slice text, struct arena 
         return false;
     if (!row->idle || !row->builtin)
         return true;
-    /* The code that reads an IDLE_EXCEPT setting sees only values that work. If none is left, the default counts. */
+    /* The code that reads an IDLE_EXCEPT setting sees only values that work. If none is left, the default
+     * counts. */
     part = builtin_part(row, text, a, &all);
     return parse_value(row, SLICE(*part || !row->preset ? part : row->preset), a, out, why, why_size);
 }

@@ -1,6 +1,6 @@
-/* Appends batches to the active segment, and begins a new segment when that one is full or too old. Batches that
- * go into the same segment are written with one call. Only their headers are copied, to set the offset and the
- * leader epoch. */
+/* Appends batches to the active segment, and begins a new segment when that one is full or too old. Batches
+ * that go into the same segment are written with one call. Only their headers are copied, to set the offset
+ * and the leader epoch. */
 #include "base/check.h"
 #include "log/log_internal.h"
 #include "log/producers/marker.h"
@@ -34,10 +34,11 @@ static bool claim_warning_slot(const struct log_env *env, int64_t *warned_ms)
 
 /* ---- roll ---- */
 
-/* Clients control the settings and timestamps, and could make each batch a segment with four files. So a log with many segments rolls only
- * when its active segment has a minimum size, or a minimum age by the node's clock. Both minimums grow by a step with each further segment,
- * up to Kafka's defaults. The number of segments then grows with the square root of bytes and of time, and retention is delayed by only a
- * small fraction of its period. */
+/* Clients control the settings and timestamps, and could make each batch a segment with four files. So a log
+ * with many segments rolls only when its active segment has a minimum size, or a minimum age by the node's
+ * clock. Both minimums grow by a step with each further segment, up to Kafka's defaults. The number of
+ * segments then grows with the square root of bytes and of time, and retention is delayed by only a small
+ * fraction of its period. */
 enum { STEP_BYTES = 1 << 20, STEP_MS = 60000, CROWDED_STEPS = 60 };
 enum { DEFAULT_SEGMENT_BYTES = 1 << 30, DEFAULT_SEGMENT_MS = 7 * 24 * 3600 * 1000 };
 
@@ -47,8 +48,9 @@ static bool is_marker(const struct batch_view *v)
     return (v->attributes & BATCH_CONTROL) && v->producer_id >= 0;
 }
 
-/* Rolls by transaction markers are normally delayed, because one small request can cause thousands of markers. Where Kafka may run again,
- * a full segment rolls at once: Kafka may fail to replicate a segment that exceeds segment.bytes. */
+/* Rolls by transaction markers are normally delayed, because one small request can cause thousands of
+ * markers. Where Kafka may run again, a full segment rolls at once: Kafka may fail to replicate a segment
+ * that exceeds segment.bytes. */
 static bool may_marker_roll(const struct log *log, int64_t bytes)
 {
     enum { SEGMENT_BYTES_MIN = 2048 };
@@ -56,7 +58,8 @@ static bool may_marker_roll(const struct log *log, int64_t bytes)
     return log->from_kafka && bytes > log->config->segment_bytes && bytes > SEGMENT_BYTES_MIN;
 }
 
-/* Returns a segment's minimum size and age, in STEP_BYTES and STEP_MS. 0: the topic's settings apply unchanged. */
+/* Returns a segment's minimum size and age, in STEP_BYTES and STEP_MS. 0: the topic's settings apply
+ * unchanged. */
 static int64_t min_segment_steps(const struct log *log, const struct batch_view *next, int64_t bytes)
 {
     const struct log_env *env = log->env;
@@ -71,7 +74,8 @@ static int64_t min_segment_steps(const struct log *log, const struct batch_view 
     return log->producers.n >= SNAPSHOT_PRODUCERS_MANY; /* each roll writes them all to a file */
 }
 
-/* Called when the settings require a roll before the active segment grows to `bytes`. Returns false if the roll must be delayed. */
+/* Called when the settings require a roll before the active segment grows to `bytes`. Returns false if the
+ * roll must be delayed. */
 static bool may_roll(const struct log *log, const struct batch_view *next, int64_t bytes, int64_t now_ms)
 {
     int64_t steps = min_segment_steps(log, next, bytes), age_ms = now_ms - log->active_ms;
@@ -84,8 +88,9 @@ static bool may_roll(const struct log *log, const struct batch_view *next, int64
     return false;
 }
 
-/* Returns the age at which the active segment rolls. It is never compacted, so on a compacted topic max.compaction.lag.ms limits its age
- * too. A jitter of that length or more is ignored, or each append would roll. */
+/* Returns the age at which the active segment rolls. It is never compacted, so on a compacted topic
+ * max.compaction.lag.ms limits its age too. A jitter of that length or more is ignored, or each append would
+ * roll. */
 static int64_t max_active_segment_age_ms(const struct log *log)
 {
     const struct log_config *c = log->config;
@@ -182,7 +187,8 @@ static enum err roll_if_due(struct log *log, const struct log_append *a, const s
     return E_OK;
 }
 
-/* True if another append like this one, with the current time, would need a roll that has to wait for a sync. */
+/* True if another append like this one, with the current time, would need a roll that has to wait for a
+ * sync. */
 static bool is_next_roll_held_up(const struct log *log, const struct log_append *a)
 {
     const struct segment *s = log_active(log);
@@ -192,8 +198,8 @@ static bool is_next_roll_held_up(const struct log *log, const struct log_append 
             is_roll_due_by_time(log, s, a->now_ms, a->now_ms));
 }
 
-/* Kafka recovers a segment without an index before all others. It then ignores the leader epochs that it finds in earlier segments, and
- * doesn't start if a power cut has torn one of them. */
+/* Kafka recovers a segment without an index before all others. It then ignores the leader epochs that it
+ * finds in earlier segments, and doesn't start if a power cut has torn one of them. */
 static void create_index(struct segment *s)
 {
     struct file *file;
@@ -203,10 +209,12 @@ static void create_index(struct segment *s)
         (void)log_handle_error(s->log, err, "indexing");
 }
 
-/* Creates an empty segment file, whose name preserves the end offset across a restart. A power cut may lose records of the old segment and
- * keep the new one. Recovery detects that gap and drops what follows it. A missing first segment would leave the log unverified, so its name has
- * to be on disk before records go into a second one. A loop that may wait calls log_prepare_roll(). On other loops the first segment grows
- * until a sync has ended. That is rare, because log_sync_due() asks for the sync early, and is_next_roll_held_up() makes producers wait. */
+/* Creates an empty segment file, whose name preserves the end offset across a restart. A power cut may lose
+ * records of the old segment and keep the new one. Recovery detects that gap and drops what follows it. A
+ * missing first segment would leave the log unverified, so its name has to be on disk before records go into
+ * a second one. A loop that may wait calls log_prepare_roll(). On other loops the first segment grows until a
+ * sync has ended. That is rare, because log_sync_due() asks for the sync early, and is_next_roll_held_up()
+ * makes producers wait. */
 enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
 {
     struct segment *old = log_active(log), *fresh;
@@ -224,7 +232,8 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         err = snapshot_write(&log->producers, log->env->io, path);
         heap_free(log->env->heap, path);
     }
-    /* Deleted records need neither an index nor a snapshot, and only this roll lets retention free their space. */
+    /* Deleted records need neither an index nor a snapshot, and only this roll lets retention free their
+     * space. */
     if (err == E_FULL && log->dir_exists && old && log->start == log->end && log_past_state(log) == PAST_NONE)
         err = E_OK;
     fresh = segment_new(log, base, "");
@@ -266,7 +275,8 @@ enum err log_roll_durably(struct log *log)
 
 /* ---- groups ---- */
 
-/* Takes the next batch from `rest`. A batch from the leader is validated; any other gets offsets from `next` on. */
+/* Takes the next batch from `rest`. A batch from the leader is validated; any other gets offsets from `next`
+ * on. */
 static enum err read_next_batch(struct log *log, const struct log_append *a, struct slice *rest, int64_t next,
                                 struct batch_view *v)
 {
@@ -308,8 +318,8 @@ static bool is_abort_marker(const struct batch_view *v)
     return is_marker(v) && marker_read(v, &m) && !m.commit;
 }
 
-/* Takes batches from `rest` while they fit into the active segment, which is rolled first if the first batch needs
- * that. An error after some good batches is returned with the next group. */
+/* Takes batches from `rest` while they fit into the active segment, which is rolled first if the first batch
+ * needs that. An error after some good batches is returned with the next group. */
 static enum err fill_batch_group(struct log *log, const struct log_append *a, struct slice *rest,
                                  struct group *g)
 {
@@ -344,7 +354,8 @@ static enum err fill_batch_group(struct log *log, const struct log_append *a, st
     return g->n > 0 ? E_OK : err;
 }
 
-/* Writes the row of .txnindex before the marker. If a crash lost the row, consumers would read aborted records. */
+/* Writes the row of .txnindex before the marker. If a crash lost the row, consumers would read aborted
+ * records. */
 static enum err write_txn_index_row(struct log *log, const struct group *g, bool *added)
 {
     struct producer_batch b;

@@ -135,7 +135,8 @@ enum err log_handle_error(struct log *log, enum err err, const char *doing)
 
 enum { SPACE_CHECK_MS = 1000, BUDGET_DIVISOR = 16 };
 
-/* True if `until_ms` is still in the future. If it is more than wait_ms away, the wall clock was set back, and the wait counts as over. */
+/* True if `until_ms` is still in the future. If it is more than wait_ms away, the wall clock was set back,
+ * and the wait counts as over. */
 static bool is_still_waiting(int64_t now_ms, int64_t until_ms, int64_t wait_ms)
 {
     return now_ms < until_ms && until_ms - now_ms <= wait_ms;
@@ -146,7 +147,8 @@ bool log_is_still_full(const struct log *log, int64_t now_ms)
     return log->dir->full && is_still_waiting(now_ms, log->dir->full_retry_ms, FULL_RETRY_MS);
 }
 
-/* Other loops and processes write to the disk too. So a loop uses only a small part of the free space before it checks again. */
+/* Other loops and processes write to the disk too. So a loop uses only a small part of the free space before
+ * it checks again. */
 enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms)
 {
     struct log_dir *dir = log->dir;

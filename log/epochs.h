@@ -45,7 +45,8 @@ bool epochs_assign(struct epochs *e, int32_t epoch, int64_t start);
 /* Removes the epochs that start at or after `end`, the log's end after a truncation. Returns false if nothing
  * changed. */
 bool epochs_truncate_end(struct epochs *e, int64_t end);
-/* Removes the epochs that end at or before the new log start offset `start`. The first remaining epoch then begins there. */
+/* Removes the epochs that end at or before the new log start offset `start`. The first remaining epoch then
+ * begins there. */
 bool epochs_truncate_start(struct epochs *e, int64_t start);
 /* Adds the epochs of `more` to `e`. If two entries contradict each other, the entry with the lower start
  * offset stays. */
@@ -55,8 +56,9 @@ bool epochs_are_equal(const struct epochs *a, const struct epochs *b);
 int32_t epochs_latest(const struct epochs *e); /* the newest epoch, or -1 if `e` is empty */
 /* Returns the leader epoch of the batch at `offset`, or -1 if the offset is before the first known epoch. */
 int32_t epochs_at(const struct epochs *e, int64_t offset);
-/* The result of OffsetForLeaderEpoch: the largest known epoch <= `epoch`, and its end offset. The latest epoch ends at `log_end`. An epoch
- * older than all known ones is returned as it is, with the start of the first known one. A newer epoch is unknown. */
+/* The result of OffsetForLeaderEpoch: the largest known epoch <= `epoch`, and its end offset. The latest
+ * epoch ends at `log_end`. An epoch older than all known ones is returned as it is, with the start of the
+ * first known one. A newer epoch is unknown. */
 struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t log_end);
 
 /* Loads the file leader-epoch-checkpoint from the partition directory `dir` into `e`. Returns E_NOENT if the

@@ -16,7 +16,8 @@ struct epoch_end follow_epoch_end(struct log_claim log, int32_t leader_epoch, in
     return epochs_end_of(log.epochs, epoch, log.end);
 }
 
-/* Kafka only asks where the replica's last epoch ends. But no checksum covers that epoch, so it must also have begun before `offset`. */
+/* Kafka only asks where the replica's last epoch ends. But no checksum covers that epoch, so it must also
+ * have begun before `offset`. */
 static enum follow_verdict compare(const struct follow_source *s, int64_t offset, int32_t last_epoch,
                                    struct epoch_end *common)
 {
@@ -78,19 +79,21 @@ static bool is_empty(const struct follow_replica *r)
     return r->log.start == r->log.end;
 }
 
-/* A replica's high watermark lags. After a clean election, what the leader lacks wasn't committed. After an unclean one it may have been. */
+/* A replica's high watermark lags. After a clean election, what the leader lacks wasn't committed. After an
+ * unclean one it may have been. */
 static int64_t committed_end(const struct follow_replica *r, const struct follow_answer *a, int64_t offset)
 {
     if (r->unclean_epoch > 0 && epochs_at(r->log.epochs, max(offset, r->log.start)) < r->unclean_epoch)
         return r->log.end;
-    /* A source that was copied from a compacted log lacks the epochs of the removed batches. That is no loss. */
+    /* A source that was copied from a compacted log lacks the epochs of the removed batches. That is no
+     * loss. */
     if (a->verdict == FOLLOW_DIVERGES && r->is_compacted && a->diverging.end >= r->log.end)
         return 0;
     return min(r->hw, r->vouched_end);
 }
 
-/* The replica's records from `offset` on aren't the source's. If none stays, nothing shows that its start is right, unless it is in the ISR,
- * or has a past. */
+/* The replica's records from `offset` on aren't the source's. If none stays, nothing shows that its start is
+ * right, unless it is in the ISR, or has a past. */
 static struct follow_step remove_from(const struct follow_replica *r, const struct follow_answer *a,
                                       int64_t offset)
 {
@@ -129,8 +132,8 @@ static struct follow_step decide_out_of_range(const struct follow_replica *r, co
         r, a, last_epoch < 0 ? r->log.start : epochs_end_of(r->log.epochs, a->leader_epoch, r->log.end).end);
 }
 
-/* A log can't end within a batch. An empty one seems to after DeleteRecords, and begins anew with that batch. A member of the ISR has the
- * right end, so the batch's offset is wrong: no checksum covers it. */
+/* A log can't end within a batch. An empty one seems to after DeleteRecords, and begins anew with that batch.
+ * A member of the ISR has the right end, so the batch's offset is wrong: no checksum covers it. */
 static struct follow_step decide_for_batch(const struct follow_replica *r, const struct follow_answer *a)
 {
     if (a->batch.first >= r->log.end)

@@ -1,5 +1,6 @@
-/* The borrower gets a new struct log, to which the segments, files, epochs and producers move. The lender keeps its own struct as a
- * stand-in. So the two threads share no memory, whatever the lender does with its pointer. */
+/* The borrower gets a new struct log, to which the segments, files, epochs and producers move. The lender
+ * keeps its own struct as a stand-in. So the two threads share no memory, whatever the lender does with its
+ * pointer. */
 #include "log/lend.h"
 #include "base/check.h"
 #include "log/log_internal.h"

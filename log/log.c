@@ -158,8 +158,9 @@ int64_t log_segment_end(const struct log *log, uint32_t i)
 
 /* ---- open and close ---- */
 
-/* Kafka doesn't start on an incomplete partition.metadata. The rename rules that out after a kill, and the sync after a power cut. weir needs
- * the file only from the log's first sync on, so a directory that Kafka has never used is spared the wait. */
+/* Kafka doesn't start on an incomplete partition.metadata. The rename rules that out after a kill, and the
+ * sync after a power cut. weir needs the file only from the log's first sync on, so a directory that Kafka
+ * has never used is spared the wait. */
 static enum err write_partition_metadata(struct log *log, const char *path)
 {
     char *name = path_join(log->env->heap, path, METADATA_FILE);
@@ -317,7 +318,8 @@ enum err log_prepare_appends(struct log *log)
     return err;
 }
 
-/* Completes the indexes, and writes a snapshot of the producers. *snapshot is that file if it needs a sync. */
+/* Completes the indexes, and writes a snapshot of the producers. *snapshot is that file if it needs a
+ * sync. */
 static enum err write_final_state(struct log *log, struct file **snapshot)
 {
     struct producers *p = &log->producers;

@@ -265,7 +265,8 @@ enum err log_truncate(struct log *log, int64_t offset);
  * to be complete) stays unverified, because the caller may have taken `offset` from this log's own start
  * offset, which may be wrong. */
 enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms);
-/* Advances the end offset to `offset` without appending. Used when copying a log whose last offsets no longer have records. */
+/* Advances the end offset to `offset` without appending. Used when copying a log whose last offsets no longer
+ * have records. */
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms);
 /* Raises the log start offset to `offset`, as for DeleteRecords. The earlier records are only hidden, and
  * log_apply_retention() later deletes whole segments. Returns E_OFFSET_OUT_OF_RANGE if `offset` is above

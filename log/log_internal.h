@@ -29,7 +29,8 @@ struct log_file {
 enum { INDEX_PAGE_BYTES = 4096 };
 
 /* A cached page of a .index or .timeindex file. It holds only whole index entries ("rows"). The last page of
- * a file takes only the memory that its rows need: for example, the index of a segment of 40 KB has 80 bytes. */
+ * a file takes only the memory that its rows need: for example, the index of a segment of 40 KB has 80
+ * bytes. */
 struct index_page {
     struct list link;        /* env->pages, least recently used first */
     struct index_page *next; /* next page of the same segment, most recently used first */
@@ -75,7 +76,8 @@ struct log_env {
  *         log_lend() ▼ │ log_env_join()                    ▼ │
  *                    LENT ───── the borrower loads it ───► LENT
  *
- * A log may fail in any state, and so may its directory. It then keeps its state, which says what is left to close or to delete. */
+ * A log may fail in any state, and so may its directory. It then keeps its state, which says what is left to
+ * close or to delete. */
 enum log_state {
     LOG_UNLOADED, /* the log's files haven't been read yet, so the log is empty, and writes nothing */
     LOG_LOADING,  /* inside log_load() */
@@ -254,7 +256,8 @@ enum err log_prepare_roll(struct log *log);
 /* True if the active segment may have to be rolled before the next checkpoint, by its size or its age. A log
  * that has only its first segment uses this to do the sync that the roll needs in advance. */
 bool log_roll_is_near(const struct log *log);
-/* Renames the segment's files to .deleted, schedules their removal after file.delete.delay.ms, and frees the segment. */
+/* Renames the segment's files to .deleted, schedules their removal after file.delete.delay.ms, and frees the
+ * segment. */
 enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms);
 /* log_remove_segment_later() and log_remove_directory_later() schedule a removal for after
  * file.delete.delay.ms. The removal is due at once if the disk is nearly full, or if REMOVALS_MAX files are

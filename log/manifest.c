@@ -264,7 +264,8 @@ int32_t log_partition_index(const struct log *log)
     return log_dir_parse(log->name, &kind, &topic, &index) ? index : -1;
 }
 
-/* An unverified log has taken the CRC of .txnindex from the file. If its scan finds that wrong, it isn't complete before the rebuild. */
+/* An unverified log has taken the CRC of .txnindex from the file. If its scan finds that wrong, it isn't
+ * complete before the rebuild. */
 static struct manifest_segment describe_segment(const struct segment *s)
 {
     const bool has_wrong_crc = !log_is_verified(s->log) && s->to_reindex & REINDEX_ABORTED;

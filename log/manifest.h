@@ -132,10 +132,11 @@ int64_t log_newest_timestamp(const struct log *log, int64_t offset);
 enum log_doubt log_doubt(const struct log *log);
 bool log_is_verified(const struct log *log);
 void log_raise_doubt(struct log *log, enum log_doubt doubt);
-/* Makes the log unverified if its first segment is damaged only among deleted records. No repair replaces such a
- * segment, so the segment would never match its checksum again, and a batch of another log could hide in it.
- * An unverified log gets the segment from another replica, and stays readable meanwhile. Returns true if the
- * log has become unverified. That happens at most once for a segment, because there may be no better replica. */
+/* Makes the log unverified if its first segment is damaged only among deleted records. No repair replaces
+ * such a segment, so the segment would never match its checksum again, and a batch of another log could hide
+ * in it. An unverified log gets the segment from another replica, and stays readable meanwhile. Returns true
+ * if the log has become unverified. That happens at most once for a segment, because there may be no better
+ * replica. */
 bool log_doubt_first_segment(struct log *log);
 /* Tells a log that its manifest is missing because Kafka has run on the directory and removed that file, and
  * not because of a fault. The log's DOUBT_NO_MANIFEST becomes the milder DOUBT_FROM_KAFKA. */

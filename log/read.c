@@ -1,5 +1,5 @@
-/* Finds offsets and timestamps in the segments. A read by offset looks at batch headers only and returns a range
- * of the file. A search by timestamp also decodes the records of a batch. */
+/* Finds offsets and timestamps in the segments. A read by offset looks at batch headers only and returns a
+ * range of the file. A search by timestamp also decodes the records of a batch. */
 #include "log/read.h"
 #include "base/check.h"
 #include "log/damage/damage.h"
@@ -25,7 +25,8 @@ static enum err find_batch(struct segment *s, int64_t offset, int64_t *at, struc
     return segment_find(s, offset, at, head);
 }
 
-/* Finds the file position at which a read from `at` must stop: after the last batch below up_to, or at the next damaged part. */
+/* Finds the file position at which a read from `at` must stop: after the last batch below up_to, or at the
+ * next damaged part. */
 static enum err find_read_end_position(struct log *log, uint32_t i, int64_t at, int64_t up_to, int64_t *end)
 {
     struct segment *s = log->segments[i];
@@ -65,8 +66,8 @@ enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct
     return E_OK;
 }
 
-/* Lowers *offset to that of a batch at or after the position `at`, if the index has one. A wrong row would hide aborted transactions, so
- * it counts only if its batch is there. */
+/* Lowers *offset to that of a batch at or after the position `at`, if the index has one. A wrong row would
+ * hide aborted transactions, so it counts only if its batch is there. */
 static enum err limit_to_position(struct segment *s, int64_t at, int64_t *offset)
 {
     struct segment_walk w;
@@ -89,8 +90,8 @@ static bool has_aborted_from(const struct log *log, uint32_t i)
     return i < log->segments_n;
 }
 
-/* Collects the aborted transactions that have records from `offset` to the position `cut`. If max_bytes has cut the range before `end`, the
- * index maps that position to an offset. */
+/* Collects the aborted transactions that have records from `offset` to the position `cut`. If max_bytes has
+ * cut the range before `end`, the index maps that position to an offset. */
 static enum err collect_aborted_in_range(struct log *log, uint32_t i, int64_t offset,
                                          const struct log_limits *limits, int64_t cut, int64_t end)
 {
@@ -103,8 +104,9 @@ static enum err collect_aborted_in_range(struct log *log, uint32_t i, int64_t of
     return err ? err : log_collect_aborted(log, offset, upto, limits->aborted);
 }
 
-/* Damage may hide the marker of a transaction, and .txnindex may have been built without it. So before damage, a read of committed records
- * ends at the first batch of a transaction. So it does until a repair has rebuilt .txnindex. Lowers *end to that batch. */
+/* Damage may hide the marker of a transaction, and .txnindex may have been built without it. So before
+ * damage, a read of committed records ends at the first batch of a transaction. So it does until a repair has
+ * rebuilt .txnindex. Lowers *end to that batch. */
 static enum err stop_before_transactions(struct segment *s, int64_t at, int64_t base_offset, int64_t *end)
 {
     struct segment_walk w;
@@ -264,7 +266,8 @@ enum err log_read_headers(struct log *log, const struct log_range *range, log_he
     return err && err != E_COLD && err != E_PENDING ? log_handle_error(log, err, "reading") : err;
 }
 
-/* A response fails as a whole if the file ends within its range. So this also looks at the end of a file that is too short. */
+/* A response fails as a whole if the file ends within its range. So this also looks at the end of a file that
+ * is too short. */
 static enum err check_batches(struct segment *s, int64_t offset, int64_t max_bytes)
 {
     struct segment_walk w;
@@ -302,7 +305,8 @@ int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes)
 
 /* ---- search by timestamp ---- */
 
-/* Searches the records of a batch, skipping any that can't be decoded. E_TOO_SLOW: the step's time limit is exceeded. */
+/* Searches the records of a batch, skipping any that can't be decoded. E_TOO_SLOW: the step's time limit is
+ * exceeded. */
 static enum err search_records(struct log_search *s, struct heap *heap, struct codec_cache *codecs,
                                const struct batch_view *v)
 {
@@ -337,7 +341,8 @@ enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_
     return err ? E_KAFKA_STORAGE_ERROR : E_OK;
 }
 
-/* Charges `bytes` to the step's budget. A search without steps has no budget, and needs no codec cache here. */
+/* Charges `bytes` to the step's budget. A search without steps has no budget, and needs no codec cache
+ * here. */
 static enum err charge_search_budget(struct log *log, const struct log_search *s, size_t bytes)
 {
     return s->short_on ? codec_spend(log->env->config.codecs, bytes) : E_OK;

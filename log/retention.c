@@ -1,17 +1,20 @@
-/* The log's start moves past all segments that are due, and then they are deleted one at a time. Steps in brackets may be skipped:
+/* The log's start moves past all segments that are due, and then they are deleted one at a time. Steps in
+ * brackets may be skipped:
  *
  *     loop   choose_segments ─────────────────► move_start ─────────────────────► take_out_segment ─────────► on_segment_renamed
  *     work                   [load timestamps]             [save the manifest]                      rename it
  *
  * A power cut may undo any rename that isn't synced, and Kafka must find no gap. Therefore:
- * 1. Each rename is synced before the next one. If that fails, the segment returns to the log, and the next task begins with it.
- * 2. A segment is on disk before it leaves the log. Later syncs of the log skip it, and a power cut may still bring it back.
+ * 1. Each rename is synced before the next one. If that fails, the segment returns to the log, and the next
+ *    task begins with it.
+ * 2. A segment is on disk before it leaves the log. Later syncs of the log skip it, and a power cut may still
+ *    bring it back.
  * 3. The next segment's name is on disk before that. It preserves the end offset.
  * 4. A manifest with the new start is on disk before the segment leaves the log (manifest.h, 6).
  *
- * A log with a past syncs the snapshot at its new start before that start moves.
- * The active segment is chosen only when the others are gone, because a full disk may refuse even the empty file that its roll needs.
- * A segment's age and size are those of its row. Only an unscanned one is dated by its batches. */
+ * A log with a past syncs the snapshot at its new start before that start moves. The active segment is chosen
+ * only when the others are gone, because a full disk may refuse even the empty file that its roll needs. A
+ * segment's age and size are those of its row. Only an unscanned one is dated by its batches. */
 #include "log/retention.h"
 #include "log/log_internal.h"
 #include "log/producers/snapshot_files.h"
@@ -28,8 +31,8 @@ static int64_t largest_timestamp(const struct segment *s)
     return s->unscanned ? s->max_timestamp : s->row.max_timestamp;
 }
 
-/* True if nothing tells the age of some of the segment's records. Producers choose timestamps, so any damaged batch may be the newest.
- * In an unverified log, a gap may be records that were lost. */
+/* True if nothing tells the age of some of the segment's records. Producers choose timestamps, so any damaged
+ * batch may be the newest. In an unverified log, a gap may be records that were lost. */
 static bool is_undated(const struct log *log, uint32_t i)
 {
     const int64_t end = log_segment_end(log, i);
@@ -38,8 +41,8 @@ static bool is_undated(const struct log *log, uint32_t i)
                                      ranges_next(log_damage(log), log->segments[i]->base).first < end);
 }
 
-/* Returns the segment whose largest timestamp decides whether number i has expired. An undated segment expires only if its readable
- * records have expired, and the next segment has too. */
+/* Returns the segment whose largest timestamp decides whether number i has expired. An undated segment
+ * expires only if its readable records have expired, and the next segment has too. */
 static uint32_t find_dating_segment(const struct log *log, uint32_t i, int64_t expired_ms)
 {
     while (is_undated(log, i) && i + 1 < log->segments_n &&
@@ -62,7 +65,8 @@ static bool may_roll_for_upload(const struct log *log)
     return log->segments_n == 1 && log->config->tiered;
 }
 
-/* Whether an active segment goes when all its records are deleted. A small one stays, or each DeleteRecords could cause a roll. */
+/* Whether an active segment goes when all its records are deleted. A small one stays, or each DeleteRecords
+ * could cause a roll. */
 static bool is_worth_a_roll(const struct log *log, const struct segment *active)
 {
     enum { BYTES_MIN = 1 << 20 };
@@ -72,8 +76,8 @@ static bool is_worth_a_roll(const struct log *log, const struct segment *active)
     return log_end_is_damaged(log) || (!log->is_metadata && (active->size >= BYTES_MIN || log->dir->full));
 }
 
-/* Sets *why if segment i should be deleted once it is the first, and the log has `size` bytes. E_COLD: that depends on timestamps that aren't
- * loaded. */
+/* Sets *why if segment i should be deleted once it is the first, and the log has `size` bytes. E_COLD: that
+ * depends on timestamps that aren't loaded. */
 static enum err find_deletion_reason(const struct log_retention *r, const struct log *log, uint32_t i,
                                      int64_t size, const char **why)
 {

@@ -98,8 +98,9 @@ enum err set_range_aside(const struct set_aside_origin *from, const struct log_r
     return err;
 }
 
-/* The copy ends before the unused space of a preallocated file, because copying those zeros could fill the disk. Recovery can't tell
- * them from zeros at the end of the last batch, so it copies up to UNUSED_BYTES_MIN of them. */
+/* The copy ends before the unused space of a preallocated file, because copying those zeros could fill the
+ * disk. Recovery can't tell them from zeros at the end of the last batch, so it copies up to UNUSED_BYTES_MIN
+ * of them. */
 static enum err find_end_of_copy(const struct segment *s, struct file *file, int64_t at, int64_t *end)
 {
     int64_t limit = s->preallocated ? s->size : INT64_MAX, unused;

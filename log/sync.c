@@ -1,12 +1,15 @@
 /* Syncs the files of many logs together, while their loop goes on appending.
  *
- * Each log has two offsets for this. Before `synced`, the records are on disk. Before `recovered`, their index rows and leader epochs
- * are on disk, too. `recovered` goes into the recovery checkpoint, and recovery rebuilds what comes after it.
+ * Each log has two offsets for this. Before `synced`, the records are on disk. Before `recovered`, their
+ * index rows and leader epochs are on disk, too. `recovered` goes into the recovery checkpoint, and recovery
+ * rebuilds what comes after it.
  *
- * 1. log_sync_add() moves the marks of what has changed from `unsynced` to `syncing`. So a later write marks its file again.
+ * 1. log_sync_add() moves the marks of what has changed from `unsynced` to `syncing`. So a later write marks
+ *    its file again.
  * 2. A sync includes both kinds of marks. So it never relies on another sync that is still running.
  * 3. The last of a log's running syncs clears `syncing`. A sync that fails moves those marks back.
- * 4. An open file is synced through the descriptor that wrote it, because a new one may not report a failed write.
+ * 4. An open file is synced through the descriptor that wrote it, because a new one may not report a failed
+ *    write.
  * 5. A manifest gets its name only when all that it describes is on disk, names included.
  * 6. An error that concerns only one log's files ends the sync for that log alone. */
 #include "base/check.h"
@@ -65,8 +68,9 @@ static uint8_t file_kinds_to_sync(enum log_sync_how how)
     return how == LOG_SYNC_ALL ? (1 << SEGMENT_FILES) - 1 : 1 << SEGMENT_LOG;
 }
 
-/* Returns the number of the first segment that may have changed since the recovery point was at `recovered`. That includes a segment
- * which ends exactly there: a roll or a failed write may have changed it afterwards. */
+/* Returns the number of the first segment that may have changed since the recovery point was at `recovered`.
+ * That includes a segment which ends exactly there: a roll or a failed write may have changed it
+ * afterwards. */
 static uint32_t first_changed_segment(const struct log *log, int64_t recovered)
 {
     const struct segment *s = log_segment_at(log, recovered - 1);
@@ -228,8 +232,8 @@ static enum err confine_error(struct sync_part *part, enum err err)
     return E_OK;
 }
 
-/* A partition's directory that has vanished is made again: the log is damaged then, but the disk works. Nothing would repair the
- * metadata log, so its sync fails. Frees `path`. */
+/* A partition's directory that has vanished is made again: the log is damaged then, but the disk works.
+ * Nothing would repair the metadata log, so its sync fails. Frees `path`. */
 static enum err write_small_file(const struct log_sync *sync, const struct sync_part *part, char *path,
                                  const struct bytes *content)
 {
@@ -298,7 +302,8 @@ static enum err rename_epochs_file(const struct log_sync *sync, const struct syn
     return err == E_NOENT ? E_OK : err;
 }
 
-/* Syncs some of the files from number *next on, and advances *next. A missing file belongs to a segment that was deleted meanwhile. */
+/* Syncs some of the files from number *next on, and advances *next. A missing file belongs to a segment that
+ * was deleted meanwhile. */
 static enum err sync_next_files(const struct log_sync *sync, int *next)
 {
     struct file *files[FILES_AT_ONCE];
@@ -337,8 +342,9 @@ static enum err in_each_directory(const struct log_sync *sync,
     return err;
 }
 
-/* Each step is done for all logs before the next one begins, so that they share the commits of the file system's journal. If a full
- * disk refuses a small file, the sync fails, but records and truncations still reach the disk. */
+/* Each step is done for all logs before the next one begins, so that they share the commits of the file
+ * system's journal. If a full disk refuses a small file, the sync fails, but records and truncations still
+ * reach the disk. */
 void log_sync_run(struct log_sync *sync)
 {
     enum err err = E_OK, small_err = in_each_directory(sync, write_small_files);

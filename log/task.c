@@ -1,5 +1,6 @@
-/* A view opens its segments' files by name, with descriptors of its own. It may read the active segment up to the size that it had when
- * the view was made. It never rebuilds an index, because the log's loop may be using that file. */
+/* A view opens its segments' files by name, with descriptors of its own. It may read the active segment up to
+ * the size that it had when the view was made. It never rebuilds an index, because the log's loop may be
+ * using that file. */
 #include "log/task.h"
 #include "base/check.h"
 #include "log/damage/damage.h"

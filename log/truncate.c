@@ -1,7 +1,7 @@
 /* Removes records: at the end of a log (truncation), at its start (DeleteRecords), or all of them.
  *
- * The manifest is cut first (manifest.h, 6). What a crash then leaves of the old records lies beyond it, and counts as far as it is unbroken.
- * Segments are renamed newest first, which leaves Kafka no gap either. */
+ * The manifest is cut first (manifest.h, 6). What a crash then leaves of the old records lies beyond it, and
+ * counts as far as it is unbroken. Segments are renamed newest first, which leaves Kafka no gap either. */
 #include "base/check.h"
 #include "base/cover.h"
 #include "base/whole_file.h"
@@ -61,7 +61,8 @@ static enum err adjust_state_to_new_end(struct log *log)
     return log_producers_rebuild(log, log->end);
 }
 
-/* Syncs a truncation immediately. Otherwise a power cut could bring the old bytes back after newly appended ones. */
+/* Syncs a truncation immediately. Otherwise a power cut could bring the old bytes back after newly appended
+ * ones. */
 static enum err truncation_sync(struct log *log)
 {
     log->dirty |= DIRTY_NAMES;
@@ -72,7 +73,8 @@ static enum err truncation_sync(struct log *log)
     return log_sync(&log, 1, LOG_SYNC_ALL);
 }
 
-/* Returns the row that the segment had at the last checkpoint, or an empty one if that isn't known or reaches past `offset`. */
+/* Returns the row that the segment had at the last checkpoint, or an empty one if that isn't known or reaches
+ * past `offset`. */
 static struct manifest_row find_checkpointed_row(const struct segment *s, int64_t offset)
 {
     const struct log_manifest *m = &s->log->manifest;
@@ -98,7 +100,8 @@ static enum err skip_by_index(struct segment *s, int64_t offset, struct manifest
     return E_OK;
 }
 
-/* Makes the row of the batches before `offset`. Headers from the disk count only if the later ones complete the segment's row. */
+/* Makes the row of the batches before `offset`. Headers from the disk count only if the later ones complete
+ * the segment's row. */
 static enum err read_row_before(struct segment *s, int64_t offset, struct manifest_segment *cut)
 {
     struct batch_reader reader;
@@ -119,7 +122,8 @@ static enum err read_row_before(struct segment *s, int64_t offset, struct manife
     return err;
 }
 
-/* Damaged offsets may have been committed, so the log still ends at `offset`. A damaged part may have good batches, which stay. */
+/* Damaged offsets may have been committed, so the log still ends at `offset`. A damaged part may have good
+ * batches, which stay. */
 static enum err find_unchecked_cut(struct segment *s, int64_t offset, struct manifest_row *row)
 {
     struct batch_view head = {.base_offset = offset};
@@ -137,7 +141,8 @@ static enum err find_unchecked_cut(struct segment *s, int64_t offset, struct man
     return E_OK;
 }
 
-/* Finds what is left of the segment without the batches from `offset` on. Its last batch may lie before a gap. */
+/* Finds what is left of the segment without the batches from `offset` on. Its last batch may lie before a
+ * gap. */
 static enum err find_cut(struct segment *s, int64_t offset, struct manifest_segment *cut)
 {
     enum err err = E_OK;
@@ -228,9 +233,11 @@ void log_truncate_unsynced(struct log *log)
     log->dir->offline = true;
 }
 
-/* The metadata log has no manifest, and a power cut may undo any rename that isn't synced. So its segments are dropped in synced steps:
+/* The metadata log has no manifest, and a power cut may undo any rename that isn't synced. So its segments
+ * are dropped in synced steps:
  * 1. Those that begin at `offset` or later. If only they came back, recovery would take them for the new log.
- * 2. The last of the others, if it reaches `offset`. Recovery discards a log that ends earlier, also in Kafka, so a gap in it does no harm.
+ * 2. The last of the others, if it reaches `offset`. Recovery discards a log that ends earlier, also in
+ *    Kafka, so a gap in it does no harm.
  * 3. The rest. If one of them came back beside the new segment, the two could overlap. */
 static enum err drop_all_segments(struct log *log, int64_t offset, int64_t now_ms)
 {
@@ -289,7 +296,8 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     return restart_log(log, offset, PAST_NONE, now_ms);
 }
 
-/* Later records go first. A crash could bring them back, and nothing would show any more that they continue another history. */
+/* Later records go first. A crash could bring them back, and nothing would show any more that they continue
+ * another history. */
 enum err log_restart_offloaded(struct log *log, int64_t offset, int64_t now_ms)
 {
     const enum err err = log->end > offset ? log_restart_at(log, 0, now_ms) : E_OK;
@@ -332,7 +340,8 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
         log_set_past_state(log, PAST_NONE);
     if (offset <= log->start)
         return E_OK;
-    /* Damage may have hidden the marker of a transaction that seems open, and no repair will bring it back. */
+    /* Damage may have hidden the marker of a transaction that seems open, and no repair will bring it
+     * back. */
     if (log->producers_missed && log->producers.open_n > 0 && ranges_next(log_damage(log), 0).first < offset)
         log_damage_edit(log)->reindex_from = log->start;
     log->start = offset;

@@ -9,9 +9,9 @@
  *   acl_names                                           type  pattern  resource  id
  *   acls                                                                         id
  *
- * The keys encode a resource's name so that names sort in reverse order: "abc" comes before "ab" and "a". So one walk from "abc"
- * on finds all ACLs that cover the name, and skips others in between: first the literal ones, then the prefixes of the name, and
- * last "*", which has the key of an empty prefix. */
+ * The keys encode a resource's name so that names sort in reverse order: "abc" comes before "ab" and "a". So
+ * one walk from "abc" on finds all ACLs that cover the name, and skips others in between: first the literal
+ * ones, then the prefixes of the name, and last "*", which has the key of an empty prefix. */
 enum { HASH_BYTES = 8, KINDS = 2, ID_BYTES = sizeof(struct uuid), NAME_SOUGHT = 400 };
 enum { SEED = 1 }; /* of the hash; a collision of two principals only costs time */
 
@@ -164,8 +164,8 @@ struct acl_search {
     size_t head, len; /* lengths of the part of `key` before the pattern, and of the whole key */
 };
 
-/* Returns the first key of the ACLs whose name is the first `len` bytes of the resource's name. The key has at most NAME_SOUGHT of
- * these bytes. */
+/* Returns the first key of the ACLs whose name is the first `len` bytes of the resource's name. The key has
+ * at most NAME_SOUGHT of these bytes. */
 static struct slice search_key(struct acl_search *c, size_t len)
 {
     c->key[c->head] = c->prefixed ? ACL_PREFIXED : ACL_LITERAL;

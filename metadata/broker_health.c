@@ -208,8 +208,9 @@ static bool reports_cut(const struct broker_report *from, const struct broker_re
     return cut_counts(from, to) && has_id(from->unreachable, to->id);
 }
 
-/* A broker is accused if it gets the blame for another broker's report. If all brokers report each other, all cuts are ties. So a broker
- * is also accused if it ties with most other brokers. A single broken link accuses nobody, even in a cluster of two. */
+/* A broker is accused if it gets the blame for another broker's report. If all brokers report each other, all
+ * cuts are ties. So a broker is also accused if it ties with most other brokers. A single broken link accuses
+ * nobody, even in a cluster of two. */
 static bool is_accused(const struct broker_health *a, const struct broker_report *b, int n_active)
 {
     int n_ties = 0;
@@ -242,8 +243,8 @@ static struct broker_report *blamed_end(struct broker_report *from, struct broke
     return from->n_reported < to->n_reported ? to : from;
 }
 
-/* Accepts those cuts of one broker that need not wait. While all cuts are accepted, it also notes who is blamed for them. Returns true if the
- * accepted cuts have changed. */
+/* Accepts those cuts of one broker that need not wait. While all cuts are accepted, it also notes who is
+ * blamed for them. Returns true if the accepted cuts have changed. */
 static bool accept_cuts_from(struct broker_health *a, struct broker_report *from, bool accepts_all)
 {
     const int32_t *leaders = from->unreachable.v;
@@ -267,7 +268,8 @@ static bool accept_cuts(struct broker_health *a, bool accepts_all)
 {
     bool changed = false;
 
-    /* The first report of a fault is a tie, which blames the follower. Later reports must be able to take that blame back. */
+    /* The first report of a fault is a tie, which blames the follower. Later reports must be able to take
+     * that blame back. */
     for (int i = 0; accepts_all && i < a->brokers.n; i++)
         a->brokers.v[i].is_blamed = false;
     for (int i = 0; i < a->brokers.n; i++)
@@ -343,7 +345,8 @@ static struct set listed_replicas(struct heap *h, const struct BrokerHeartbeatRe
     return s;
 }
 
-/* A busy leader's silence is no new cut. An older cut stays, because giving way may be what has made the leader busy. */
+/* A busy leader's silence is no new cut. An older cut stays, because giving way may be what has made the
+ * leader busy. */
 static struct set unreachable_leaders(const struct broker_health *a, const struct broker_report *from,
                                       const struct BrokerHeartbeatRequest *beat)
 {

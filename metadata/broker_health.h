@@ -4,8 +4,9 @@
  * heartbeats. The controller's decisions read the reports (ctl_rules.health), and decide/change.h says how
  * they change leaders and ISRs.
  *
- * A broker that has had too much work to answer fetches says so itself. While such a broker reports that it is
- * *busy*, new reports that it doesn't answer are ignored. Moving its partitions would only add to that work.
+ * A broker that has had too much work to answer fetches says so itself. While such a broker reports that it
+ * is *busy*, new reports that it doesn't answer are ignored. Moving its partitions would only add to that
+ * work.
  *
  * A *cut* is one broker's report that it can't fetch from another broker. A cut doesn't say which of the two
  * brokers is at fault. So the broker that takes part in more cuts is blamed, and on a tie the broker that

@@ -10,11 +10,12 @@
  * 1. tip is sealed and equals the image of the newest batch in flight, or `image` if none is.
  * 2. `held` is sorted by `after`, and none of those offsets has committed yet.
  * 3. flight[first …] in order of offsets; next_offset follows the last of them.
- * 4. `current` is the request whose decision isn't complete or whose records aren't all in a batch; nothing else is
- *    decided meanwhile. Between turns a batch is open (`open_batch`) only while there is a current request.
+ * 4. `current` is the request whose decision isn't complete or whose records aren't all in a batch; nothing
+ *    else is decided meanwhile. Between turns a batch is open (`open_batch`) only while there is a current
+ *    request.
  * 5. A controller that doesn't lead has nothing waiting, held or in flight.
- * 6. While it leads, a transaction is open in the tip only for `current`. One that an earlier leader left open is aborted
- *    before anything is decided. */
+ * 6. While it leads, a transaction is open in the tip only for `current`. One that an earlier leader left
+ *    open is aborted before anything is decided. */
 
 enum { DECISIONS_MAX = 64 }; /* in one turn */
 
@@ -300,8 +301,8 @@ static const struct image *newest_image(const struct controller *c)
     return c->open_batch.draft ? c->open_batch.draft : c->tip;
 }
 
-/* Decisions refuse what metadata.version lacks, each with Kafka's error. If one forgets that, its records still don't reach the log,
- * where they would stop Kafka's nodes and older ones of weir. */
+/* Decisions refuse what metadata.version lacks, each with Kafka's error. If one forgets that, its records
+ * still don't reach the log, where they would stop Kafka's nodes and older ones of weir. */
 static bool metadata_version_allows_records(const struct controller *c)
 {
     int level = image_feature(newest_image(c), FEATURE_METADATA);
@@ -411,8 +412,8 @@ static void add_record_to_batch(struct controller *c, const struct meta_record *
     f->draft->offset = c->next_offset + f->n++;
 }
 
-/* Returns true if the batch is full. Its size is limited because voters receive nothing else from the leader while it is sent. During a
- * very large batch they would consider the leader dead. */
+/* Returns true if the batch is full. Its size is limited because voters receive nothing else from the leader
+ * while it is sent. During a very large batch they would consider the leader dead. */
 static bool is_batch_full(const struct controller *c)
 {
     return c->open_batch.n == CTL_BATCH_MAX || c->open_batch.values.len >= CTL_BATCH_BYTES ||
@@ -458,8 +459,9 @@ static bool exceeds_batch(struct controller *c)
     return over;
 }
 
-/* Kafka applies an aborted transaction if it reads the abort together with a later record. So there are no transactions while one of its
- * brokers is registered. For the nodes of Kafka that come later, each abort is followed by a snapshot (image.abort_end). */
+/* Kafka applies an aborted transaction if it reads the abort together with a later record. So there are no
+ * transactions while one of its brokers is registered. For the nodes of Kafka that come later, each abort is
+ * followed by a snapshot (image.abort_end). */
 static bool can_use_transactions(const struct image *i)
 {
     struct image_brokers w = image_brokers_all(i);
@@ -471,7 +473,8 @@ static bool can_use_transactions(const struct image *i)
     return image_feature(i, FEATURE_METADATA) >= METADATA_VERSION_BEGIN_END;
 }
 
-/* Returns true before a decision's first record, if all its records must apply together and may not fit into the batch. */
+/* Returns true before a decision's first record, if all its records must apply together and may not fit into
+ * the batch. */
 static bool needs_transaction(struct controller *c)
 {
     return c->out.together && !c->begun && !c->written && c->out.records.n > 0 &&
@@ -524,7 +527,8 @@ static void propose_batch(struct controller *c, int64_t now_ms)
     c->ops->propose(c->arg, b);
 }
 
-/* Decides requests and fills the batch, up to the work limit of one turn. Returns true if the batch is full. */
+/* Decides requests and fills the batch, up to the work limit of one turn. Returns true if the batch is
+ * full. */
 static bool decide_and_fill_batch(struct controller *c, int64_t now_ms)
 {
     const bool continues_decision = c->current != NULL;
@@ -570,7 +574,8 @@ static bool decide_and_fill_batch(struct controller *c, int64_t now_ms)
     return is_batch_full(c);
 }
 
-/* Decides waiting requests for one turn of the loop and proposes their records. Returns true if more can be done at once. */
+/* Decides waiting requests for one turn of the loop and proposes their records. Returns true if more can be
+ * done at once. */
 bool ctl_decide_waiting(struct controller *c, int64_t now_ms)
 {
     bool full;
@@ -587,7 +592,8 @@ bool ctl_decide_waiting(struct controller *c, int64_t now_ms)
     return c->n_flight < CTL_FLIGHT_MAX && (c->current || has_waiting(c));
 }
 
-/* The log has committed up to `offset`: sends the responses that waited for it. Returns true if the image has changed. */
+/* The log has committed up to `offset`: sends the responses that waited for it. Returns true if the image has
+ * changed. */
 bool ctl_on_committed(struct controller *c, int64_t offset)
 {
     struct image *before = image_ref(ctl_image(c));

@@ -26,7 +26,8 @@
 #define FEATURE_ELR         "eligible.leader.replicas.version"
 /* Level 1 turns on the new protocol of consumer groups (KIP-848). */
 #define FEATURE_GROUP       "group.version"
-/* transaction.version 2: each transaction has its own producer epoch, and brokers add the partitions (KIP-890). */
+/* transaction.version 2: each transaction has its own producer epoch, and brokers add the partitions
+ * (KIP-890). */
 #define FEATURE_TRANSACTION "transaction.version"
 #define FEATURE_SHARE       "share.version"   /* 1: share groups (KIP-932); 2: their dead-letter queues */
 #define FEATURE_STREAMS     "streams.version" /* 1: streams groups (KIP-1071) */

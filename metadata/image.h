@@ -226,7 +226,8 @@ struct slice image_config_owner(const struct image *i, enum config_resource type
 /* Returns the finalized level of the feature, or 0 if the feature isn't finalized. */
 int16_t image_feature(const struct image *i, const char *name);
 int16_t image_feature_slice(const struct image *i, struct slice name);
-/* Returns a feature whose level this build doesn't support, or NULL. Replay accepts any level, because a later record may lower it. */
+/* Returns a feature whose level this build doesn't support, or NULL. Replay accepts any level, because a
+ * later record may lower it. */
 const struct image_feature *image_unsupported_feature(const struct image *i);
 /* Returns the user's SCRAM credential for this mechanism, or NULL if the user has no such credential. */
 const struct image_scram *image_scram(const struct image *i, struct slice user, int8_t mechanism);

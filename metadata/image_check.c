@@ -184,8 +184,8 @@ static int count_candidates(const struct faults *f, const struct record_partitio
     return count;
 }
 
-/* While a broker is being fenced or unfenced, it may be the only one that could lead a partition, and the ISR then
- * names no other. That is only a note. */
+/* While a broker is being fenced or unfenced, it may be the only one that could lead a partition, and the ISR
+ * then names no other. That is only a note. */
 static void check_leaderless(struct faults *f, const struct record_partition *p)
 {
     int32_t candidate = -1;

@@ -186,8 +186,8 @@ bool image_equal(const struct image *x, const struct image *y, struct heap *h)
 
 /* ---- hashes ---- */
 
-/* An image's hash is the sum of its records' hashes. So a change subtracts the old record's hash and adds the new
- * one's. */
+/* An image's hash is the sum of its records' hashes. So a change subtracts the old record's hash and adds the
+ * new one's. */
 struct hash_walk {
     struct bytes b;
     uint64_t sum;

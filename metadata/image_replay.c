@@ -1,6 +1,6 @@
-/* image_replay() applies a metadata record to a draft image. No other code changes an image. A record that doesn't fit
- * the image fails an ASSERT, so records from disk or network are checked first (image_check.h). Here are the records
- * that belong to no map; the others are in kinds/. */
+/* image_replay() applies a metadata record to a draft image. No other code changes an image. A record that
+ * doesn't fit the image fails an ASSERT, so records from disk or network are checked first (image_check.h).
+ * Here are the records that belong to no map; the others are in kinds/. */
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"
 #include <inttypes.h>

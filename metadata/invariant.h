@@ -15,8 +15,8 @@
  *     topics.
  *  9. `names` has exactly the names of the topics. `collisions` has exactly those names that could collide,
  *     because they contain '.' or '_'.
- * 10. If a partition has more than one replica, its leader is registered and unfenced. If its ISR has more than
- *     one broker, all of them are registered and unfenced.
+ * 10. If a partition has more than one replica, its leader is registered and unfenced. If its ISR has more
+ *     than one broker, all of them are registered and unfenced.
  * 11. No directory id occurs twice, neither in one broker nor in two.
  * 12. Settings of a topic belong to a topic that exists.
  * 13. With ELR on, min.insync.replicas has a default for all brokers, and no single broker has its own value.

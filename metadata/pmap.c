@@ -3,9 +3,9 @@
 #include "metadata/pmap_node.h"
 #include "proto/bigend.h"
 
-/* A node may be changed if it has one reference and so do all nodes above it. make_exclusive() makes that true of one node by
- * copying it, which takes a reference to everything that the node holds. A leaf begins with capacity for CAPACITY_MIN values,
- * which is doubled up to the limit. */
+/* A node may be changed if it has one reference and so do all nodes above it. make_exclusive() makes that
+ * true of one node by copying it, which takes a reference to everything that the node holds. A leaf begins
+ * with capacity for CAPACITY_MIN values, which is doubled up to the limit. */
 enum { VALUES_MAX = PNODE_VALUES_MAX, VALUES_MIN = VALUES_MAX / 2, CAPACITY_MIN = 3 };
 
 /* ---- nodes ---- */
@@ -103,8 +103,8 @@ void free_list_init(struct free_list *fl, struct heap *h)
     *fl = (struct free_list){.heap = h};
 }
 
-/* The C library sorts all freed memory at the next larger allocation, which takes 5 ms after 250,000 partitions. Making such an
- * allocation here spreads that work over the steps. */
+/* The C library sorts all freed memory at the next larger allocation, which takes 5 ms after 250,000
+ * partitions. Making such an allocation here spreads that work over the steps. */
 static void consolidate_heap(struct heap *h)
 {
     heap_free(h, heap_alloc(h, TIDY_BYTES));
@@ -223,8 +223,8 @@ static void close_slot(struct pnode *node, int i)
                 (size_t)(node->n - i) * sizeof(struct pnode *));
 }
 
-/* Splits the full child i of `parent` (both owned). If the new key goes at its end, the child stays nearly full, so ascending keys fill
- * the nodes. */
+/* Splits the full child i of `parent` (both owned). If the new key goes at its end, the child stays nearly
+ * full, so ascending keys fill the nodes. */
 static void split_child(struct free_list *fl, struct pnode *parent, int i, bool at_end)
 {
     struct pnode *left = pnode_children(parent)[i];
@@ -377,7 +377,8 @@ static void rotate_right(struct free_list *fl, struct pnode *node, int i)
     node->val[i] = left->val[--left->n];
 }
 
-/* Rebalances child i after it lost a value. If it is too small, it merges with a sibling or takes a value from one. */
+/* Rebalances child i after it lost a value. If it is too small, it merges with a sibling or takes a value
+ * from one. */
 static void rebalance(struct free_list *fl, struct pnode *node, int i)
 {
     struct pnode **kids = pnode_children(node);

@@ -48,7 +48,8 @@ static void enter_subtree(struct walker *w, const struct pnode *tree)
     w->at[w->depth++] = 0;
 }
 
-/* Compares the next values of both maps and advances. At least one item is a value, and neither is a subtree. */
+/* Compares the next values of both maps and advances. At least one item is a value, and neither is a
+ * subtree. */
 static void compare_values(const struct pmap_kind *kind, struct walker *a, struct walker *b, struct item x,
                            struct item y, pmap_diff_fn visit, void *arg)
 {

@@ -27,8 +27,9 @@ static void note_feature(struct supported *s, struct slice feature, int16_t max)
         s->metadata_max = max;
 }
 
-/* Only weir supports weir.version, but 0.1.0 doesn't list it. That release has Kafka 4.3's metadata.version without its share.version.
- * It must be recognized to be refused, and the registration of a node that is gone for good outlasts all upgrades. */
+/* Only weir supports weir.version, but 0.1.0 doesn't list it. That release has Kafka 4.3's metadata.version
+ * without its share.version. It must be recognized to be refused, and the registration of a node that is gone
+ * for good outlasts all upgrades. */
 static enum node_program recognize(const struct supported *s)
 {
     const bool is_first_release = s->metadata_max == METADATA_VERSION_CORDONED && s->transaction && !s->share;

@@ -33,8 +33,8 @@ bool quota_of_client(const struct image *i, const struct quota_client *c, const 
     return false;
 }
 
-/* Kafka's controllers store an address as the operator has written it, such as "2001:db8::1". The quotas of addresses come first in an
- * image, because they name no user and no client id. */
+/* Kafka's controllers store an address as the operator has written it, such as "2001:db8::1". The quotas of
+ * addresses come first in an image, because they name no user and no client id. */
 static const struct image_quota *find_other_ipv6_notation(const struct image *i, struct slice ip,
                                                           const char *name)
 {

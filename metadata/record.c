@@ -11,8 +11,9 @@
 #include "proto/records/UnfenceBrokerRecord.h"
 #include "proto/varint.h"
 
-/* For the rows CONVERTED of record.def: write_…() fills a message from our struct, and read_…() does the reverse. The message
- * points into the struct. write_…() returns the oldest version that holds the content; read_…() returns false if the arena is full. */
+/* For the rows CONVERTED of record.def: write_…() fills a message from our struct, and read_…() does the
+ * reverse. The message points into the struct. write_…() returns the oldest version that holds the content;
+ * read_…() returns false if the arena is full. */
 
 #define LIST_WRITE(to, from)         ((to).v = (void *)(from).v, (to).n = (from).n)
 /* Kafka writes null where a list that may be null is empty. */

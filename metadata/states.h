@@ -1,5 +1,5 @@
-/* The states of partitions and replicas that Kafka's old controller stored, computed from the image. Tools show
- * them; nothing stores them.
+/* The states of partitions and replicas that Kafka's old controller stored, computed from the image. Tools
+ * show them; nothing stores them.
  *
  *     partition  Nonexistent  not in the image: never created, or deleted
  *                New          created, but it never had a leader

@@ -36,7 +36,8 @@ static int64_t time_after(int64_t now_ms, int64_t period_ms, int64_t latest_ms)
     return period_ms < latest_ms - now_ms ? now_ms + period_ms : latest_ms;
 }
 
-/* Returns the next token of a decision that looks at all of them in steps. NULL: there are no more, or this step is over (o->more). */
+/* Returns the next token of a decision that looks at all of them in steps. NULL: there are no more, or this
+ * step is over (o->more). */
 static const struct DelegationTokenRecord *next_token(const struct image *tip, struct ctl_out *o)
 {
     struct position {
@@ -147,7 +148,8 @@ static enum err make_token(const struct image *tip, const struct token_request *
             principal_join(req->renewers.v[i].principal_type, req->renewers.v[i].principal_name, o->work);
     if (!has_room_for_token(tip, ask->requester, o))
         return E_POLICY_VIOLATION;
-    /* Any user may create tokens. Together they count as one item, so they leave most of the memory to topics. */
+    /* Any user may create tokens. Together they count as one item, so they leave most of the memory to
+     * topics. */
     return reserve_memory(tip, o,
                           (struct growth){
                               .bytes = image_token_bytes(t), .item_bytes = tip->tokens.bytes, .is_new = true})

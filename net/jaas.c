@@ -207,7 +207,8 @@ static bool expand_properties(const char *java_options, struct arena *a, const c
     return ok;
 }
 
-/* Reads "{ MODULE; ... };". `out` gets the options of all modules of the class. As in Kafka, those of an earlier module count first. */
+/* Reads "{ MODULE; ... };". `out` gets the options of all modules of the class. As in Kafka, those of an
+ * earlier module count first. */
 static bool read_section(struct reader *r, const char *class, struct jaas *out)
 {
     *out = (struct jaas){0};

@@ -3,12 +3,14 @@
  *   handshake ──done──► open ──stream_close()──► closing ──all sent──► the socket closes ──► ops->closed()
  *       └── failed: an alert leaves, then the socket closes with E_TLS ──────────┘
  *
- * 1. At most one send on the socket is in progress. Meanwhile, tls_output_buffer() collects further bytes for the peer.
- * 2. If the owner has no buffer for received bytes (`stalled`), nothing is read until it calls stream_resume_reading().
+ * 1. At most one send on the socket is in progress. Meanwhile, tls_output_buffer() collects further bytes for
+ *    the peer.
+ * 2. If the owner has no buffer for received bytes (`stalled`), nothing is read until it calls
+ *    stream_resume_reading().
  * 3. `done` of a send runs when the socket has taken its last encrypted byte.
  * 4. ops->closed() is the owner's last callback. It is delayed while the link has a job in the pool.
- * 5. While the link has a job, which makes a step of the handshake or reads a file, nothing is encrypted or sent. During a step of the
- *    handshake, only the job uses `tls` and `unread`, and nothing is received. */
+ * 5. While the link has a job, which makes a step of the handshake or reads a file, nothing is encrypted or
+ *    sent. During a step of the handshake, only the job uses `tls` and `unread`, and nothing is received. */
 #include "net/stream.h"
 #include "base/check.h"
 

@@ -1,5 +1,5 @@
-/* One TLS connection between two byte buffers, and the certificates and rules that connections share. OpenSSL reads
- * from and writes to our buffers through a BIO of our own, so it never sees a socket. */
+/* One TLS connection between two byte buffers, and the certificates and rules that connections share. OpenSSL
+ * reads from and writes to our buffers through a BIO of our own, so it never sees a socket. */
 #include "base/check.h"
 #include "base/http_client.h"
 #include "base/text/text.h"
@@ -176,7 +176,8 @@ static enum err trust_load(const struct loading *l, bool server)
                          sizeof(why)))
         err = reject_setting(l, name, why);
     for (int i = 0; i < sk_X509_num(v); i++) {
-        /* Fills OpenSSL's cache of the extensions now. If a handshake did that, ThreadSanitizer would take it for a race. */
+        /* Fills OpenSSL's cache of the extensions now. If a handshake did that, ThreadSanitizer would take it
+         * for a race. */
         (void)X509_check_purpose(sk_X509_value(v, i), -1, 0);
         (void)X509_STORE_add_cert(SSL_CTX_get_cert_store(l->ctx), sk_X509_value(v, i));
     }

@@ -1,4 +1,5 @@
-/* Reads key stores and trust stores in PEM, JKS and PKCS#12. The content tells the format, whatever ssl.keystore.type says.
+/* Reads key stores and trust stores in PEM, JKS and PKCS#12. The content tells the format, whatever
+ * ssl.keystore.type says.
  *
  *   key store     gives one private key with its chain of certificates. Of several, is_better_key() chooses.
  *   trust store   gives its trusted certificates and, as in Java, the certificate of each key without the rest of its chain.
@@ -134,7 +135,8 @@ static EVP_PKEY *open_key(struct store *s, const X509_SIG *encrypted,
 
 /* ---- PEM ---- */
 
-/* OpenSSL calls this for the password of an encrypted key. Without this function it would ask on the terminal. */
+/* OpenSSL calls this for the password of an encrypted key. Without this function it would ask on the
+ * terminal. */
 static int supply_key_password(char *to, int size, int writing, void *password)
 {
     size_t len = password ? strlen(password) : 0;
@@ -163,7 +165,8 @@ static void pem_read_certificates(struct slice text, STACK_OF(X509) * to)
 
 static EVP_PKEY *pkcs12_decrypt_key(struct store *s, const X509_SIG *encrypted, const char *password);
 
-/* Returns the first private key. PEM_read_bio_PrivateKey() would hash the password as often as the key says. */
+/* Returns the first private key. PEM_read_bio_PrivateKey() would hash the password as often as the key
+ * says. */
 static EVP_PKEY *pem_open_key(struct store *s, BIO *in)
 {
     unsigned char *der;
@@ -265,8 +268,8 @@ static void jks_hash(const char *password, struct slice first, struct slice seco
     EVP_MD_CTX_free(md);
 }
 
-/* An encrypted key is a salt, the key XOR a stream of hashes, and SHA-1(password, key). Each hash of the stream is
- * SHA-1(password, the hash before), and the salt stands before the first. */
+/* An encrypted key is a salt, the key XOR a stream of hashes, and SHA-1(password, key). Each hash of the
+ * stream is SHA-1(password, the hash before), and the salt stands before the first. */
 static EVP_PKEY *jks_decrypt_key(struct store *s, const X509_SIG *encrypted, const char *password)
 {
     const ASN1_OCTET_STRING *data;
@@ -376,8 +379,9 @@ static void jks_read(struct store *s, struct slice file)
 
 /* ---- PKCS#12 ----
  *
- * A file is a list of safes, which may be encrypted. A safe is a list of bags, each with one key or one certificate. OpenSSL's
- * PKCS12_parse() isn't enough for them: it knows one key and one password, and no limit on the work. */
+ * A file is a list of safes, which may be encrypted. A safe is a list of bags, each with one key or one
+ * certificate. OpenSSL's PKCS12_parse() isn't enough for them: it knows one key and one password, and no
+ * limit on the work. */
 
 /* The attribute with which Java marks a trusted certificate. */
 #define JAVA_TRUSTED_OID "2.16.840.1.113894.746875.1.1"
@@ -403,7 +407,8 @@ static bool count_iterations(struct store *s, const ASN1_INTEGER *iterations)
 #define ALGORITHM_PARAMETERS(algorithm, type)                                                                \
     ((type *)ASN1_TYPE_unpack_sequence(ASN1_ITEM_rptr(type), (algorithm)->parameter))
 
-/* Counts the iterations with which an algorithm hashes a password. False: there are too many, or their number is unknown. */
+/* Counts the iterations with which an algorithm hashes a password. False: there are too many, or their number
+ * is unknown. */
 static bool count_work(struct store *s, const X509_ALGOR *algorithm)
 {
     PBEPARAM *old = ALGORITHM_PARAMETERS(algorithm, PBEPARAM);
@@ -420,8 +425,9 @@ static bool count_work(struct store *s, const X509_ALGOR *algorithm)
     return ok;
 }
 
-/* Returns the plain bytes, for OPENSSL_clear_free(); null: the password is wrong. Java 8 and OpenSSL 1 encrypted with RC2, which
- * OpenSSL 3 keeps in its legacy provider. That is loaded into a library context of its own, so TLS never sees it. */
+/* Returns the plain bytes, for OPENSSL_clear_free(); null: the password is wrong. Java 8 and OpenSSL 1
+ * encrypted with RC2, which OpenSSL 3 keeps in its legacy provider. That is loaded into a library context of
+ * its own, so TLS never sees it. */
 static struct slice pkcs12_decrypt(struct store *s, const X509_ALGOR *algorithm, struct slice in,
                                    const char *password)
 {
@@ -535,7 +541,8 @@ static X509 *find_issuer(STACK_OF(X509) * all, X509 *x)
     return NULL;
 }
 
-/* The bags have no order, so the certificate of a key is found by its public key, and the chain by the issuers. */
+/* The bags have no order, so the certificate of a key is found by its public key, and the chain by the
+ * issuers. */
 static void pkcs12_offer_key(struct pkcs12_reader *r, EVP_PKEY *key)
 {
     STACK_OF(X509) *chain = sk_X509_new_null();

@@ -33,7 +33,8 @@ static bool is_blank(uint8_t c)
     return c == ' ' || c == '\r';
 }
 
-/* Java also escapes = and # within a value, which RFC 2253 doesn't require. Rules that look for CN= rely on that. */
+/* Java also escapes = and # within a value, which RFC 2253 doesn't require. Rules that look for CN= rely on
+ * that. */
 static void value_print(struct slice v, struct bytes *to)
 {
     size_t first = 0, end = v.len; /* without the blanks at both ends */
@@ -111,7 +112,8 @@ static int rdn_index(const X509_NAME *name, int entry)
     return X509_NAME_ENTRY_set(X509_NAME_get_entry(name, entry));
 }
 
-/* Writes the components of the name in reverse order. The attributes within one component keep their order. */
+/* Writes the components of the name in reverse order. The attributes within one component keep their
+ * order. */
 void tls_name_print(X509_NAME *name, struct bytes *to)
 {
     for (int end = X509_NAME_entry_count(name), first; end > 0; end = first) {

@@ -179,7 +179,8 @@ static enum err join_stream_bytes(struct record_iter *it, size_t len)
     return E_OK;
 }
 
-/* Returns the next record's bytes as one contiguous slice, and in *size its length including the length field. */
+/* Returns the next record's bytes as one contiguous slice, and in *size its length including the length
+ * field. */
 static enum err take_record_bytes(struct record_iter *it, struct slice *out, size_t *size)
 {
     const uint8_t *p = it->rest.p;

@@ -53,7 +53,8 @@ void batch_builder_open(struct batch_builder *b, const struct batch_spec *s, str
     (void)bytes_more(out, BATCH_HEAD);
 }
 
-/* Writes a record up to and including its header count. Returns where the r->headers.len bytes of its headers belong. */
+/* Writes a record up to and including its header count. Returns where the r->headers.len bytes of its headers
+ * belong. */
 static uint8_t *record_begin(struct batch_builder *b, const struct record *r)
 {
     if (b->count++ == 0 && b->spec->delete_horizon < 0)

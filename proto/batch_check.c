@@ -26,7 +26,8 @@ struct walk {
     uint8_t prefixes[RECORD_FIELDS][SCHEMA_PREFIX]; /* of a record on the streaming path */
 };
 
-/* Limits on the uncompressed size. A small batch may expand to gigabytes, and later readers keep a whole record or batch in memory. */
+/* Limits on the uncompressed size. A small batch may expand to gigabytes, and later readers keep a whole
+ * record or batch in memory. */
 enum {
     UNPACKED_ANY = 32 << 20,
     UNPACKED_PER_BYTE = 2,
@@ -135,7 +136,8 @@ static inline const uint8_t *read_short_zigzag(const uint8_t *p, int32_t *out)
     return p;
 }
 
-/* Returns true and fills *w if the record from p to `end` is valid. At least FAST_OVERREAD bytes must follow it. */
+/* Returns true and fills *w if the record from p to `end` is valid. At least FAST_OVERREAD bytes must follow
+ * it. */
 static inline bool parse_simple_record(const uint8_t *p, const uint8_t *end, struct record_info *w)
 {
     int32_t time_delta, key, value, headers_n = -1;
@@ -435,7 +437,8 @@ static enum err records_check(const struct batch_rules *r, struct walk *k, struc
     return E_OK;
 }
 
-/* True if `bytes` starts with a complete header of magic 2, so that only its offsets or counts can be wrong. */
+/* True if `bytes` starts with a complete header of magic 2, so that only its offsets or counts can be
+ * wrong. */
 static bool has_v2_header(struct slice bytes)
 {
     return bytes.len >= BATCH_HEAD && bytes.p[BATCH_MAGIC_AT] == 2 &&

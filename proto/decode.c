@@ -1,5 +1,5 @@
-/* Decodes messages by their tables. After the first error the input counts as empty, so every later read fails too. A loop therefore needs
- * only one error check per iteration. */
+/* Decodes messages by their tables. After the first error the input counts as empty, so every later read
+ * fails too. A loop therefore needs only one error check per iteration. */
 #include "base/text/utf8.h"
 #include "proto/bigend.h"
 #include "proto/field.h"
@@ -294,7 +294,8 @@ static void decode_tags(struct dec *d, const struct proto_type *t, void *msg)
     }
 }
 
-/* A nullable struct that the input doesn't have may be non-null by default. Then it is allocated here, which proto_defaults() can't do. */
+/* A nullable struct that the input doesn't have may be non-null by default. Then it is allocated here, which
+ * proto_defaults() can't do. */
 static void allocate_absent_struct(struct dec *d, const struct proto_field *f, void *at)
 {
     *(proto_pointer *)at = proto_new(f->sub, d->arena, 1);

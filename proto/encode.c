@@ -245,7 +245,8 @@ static bool should_write_tag(const struct enc *e, const struct proto_field *f, c
     return proto_in(f->tagged, e->version) && !proto_field_is_default(f, (const char *)msg + f->offset);
 }
 
-/* The length comes before the field. One byte is kept for it, and the field is moved if the length needs more. */
+/* The length comes before the field. One byte is kept for it, and the field is moved if the length needs
+ * more. */
 static void encode_tag(struct enc *e, const struct proto_field *f, const void *msg)
 {
     size_t at, len, width;
@@ -292,7 +293,8 @@ static void encode_tags(struct enc *e, const struct proto_type *t, const void *m
     }
 }
 
-/* Most absent and tagged fields were never set, so their bytes are those of the defaults. A pointer's default isn't among those. */
+/* Most absent and tagged fields were never set, so their bytes are those of the defaults. A pointer's default
+ * isn't among those. */
 static inline bool is_default(const struct proto_type *t, const struct proto_field *f, const void *at)
 {
     return (!(f->flags & PROTO_POINTER) && memcmp(at, (const char *)t->defaults + f->offset, f->size) == 0) ||

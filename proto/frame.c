@@ -12,7 +12,8 @@ static int request_header_version(const struct proto_api *api, int version)
     return version >= api->flexible_from ? 2 : 1;
 }
 
-/* A client sends ApiVersions before it knows the broker's versions, so the response always uses header version 0. */
+/* A client sends ApiVersions before it knows the broker's versions, so the response always uses header
+ * version 0. */
 static int response_header_version(const struct proto_api *api, int version)
 {
     return version >= api->flexible_from && api->key != API_ApiVersions ? 1 : 0;
@@ -50,7 +51,8 @@ enum err proto_request_body(const struct proto_request *r, struct arena *a, void
                                     r->elements_max ? r->elements_max : INT64_MAX, msg, &used);
 }
 
-/* Fills in the frame's length prefix, which includes the parts left out in `cuts`. On an error, removes the frame from `out`. */
+/* Fills in the frame's length prefix, which includes the parts left out in `cuts`. On an error, removes the
+ * frame from `out`. */
 static enum err frame_end(struct bytes *out, size_t begin, struct proto_cuts *cuts, size_t cut_before,
                           enum err err)
 {

@@ -1,37 +1,46 @@
-/* The raft library (cowsql/raft 0.22.1) works correctly only with the following rules. Without rules 1 to 5, simulated clusters lost
- * committed entries or stayed without a leader. tests/sim/canaries.def takes each rule away, to show that a test notices.
+/* The raft library (cowsql/raft 0.22.1) works correctly only with the following rules. Without rules 1 to 5,
+ * simulated clusters lost committed entries or stayed without a leader. tests/sim/canaries.def takes each
+ * rule away, to show that a test notices.
  *
- *  1. The response to an append of an older epoch has index 0. The library would send a random index and report a success.
- *  2. An append may begin before this server's snapshot. It is trimmed to what follows the snapshot: the library would put the
- *     entries at the wrong indexes.
- *  3. A refused pre-vote gets a response with this server's epoch. Otherwise a candidate of an older epoch never learns the newer
- *     one, and nobody is elected.
- *  4. The library can't go back before an entry that a follower has confirmed, so it doesn't get the refusal of one. If the follower has
- *     really lost such entries, messages.c sends them again.
+ *  1. The response to an append of an older epoch has index 0. The library would send a random index and
+ *     report a success.
+ *  2. An append may begin before this server's snapshot. It is trimmed to what follows the snapshot: the
+ *     library would put the entries at the wrong indexes.
+ *  3. A refused pre-vote gets a response with this server's epoch. Otherwise a candidate of an older epoch
+ *     never learns the newer one, and nobody is elected.
+ *  4. The library can't go back before an entry that a follower has confirmed, so it doesn't get the refusal
+ *     of one. If the follower has really lost such entries, messages.c sends them again.
  *  5. The commit index of this server never decreases, although the library's can.
  *  6. Changes of the configuration are restricted:
  *      a. the leader begins a change only when its own barrier and the configuration before have committed;
  *      b. a follower gives the library a configuration only as the first new entry of an append, after everything that has
  *         committed before it. Otherwise the library would return to the wrong configuration when it truncates the log;
  *      c. a leader never removes itself. It transfers leadership first (membership.c).
- *  7. Only a candidate gives the library the results of votes. In any other state, the library would read invalid memory.
- *  8. A server that is being added tells its library that it is a voter already, but asks for votes as if its log was empty, so that
- *     nobody votes for it. A candidate may need its vote, because the candidate's log already promotes it, although the server hasn't
- *     received that entry yet. The library would refuse to vote then.
+ *  7. Only a candidate gives the library the results of votes. In any other state, the library would read
+ *     invalid memory.
+ *  8. A server that is being added tells its library that it is a voter already, but asks for votes as if its
+ *     log was empty, so that nobody votes for it. A candidate may need its vote, because the candidate's log
+ *     already promotes it, although the server hasn't received that entry yet. The library would refuse to
+ *     vote then.
  *  9. If the log is truncated while a write is under way, that write counts only up to there.
- * 10. A server counts only entries on its own disk as committed, and a leader sends no higher commit index. The library also commits
- *     entries that only a majority of the other servers has stored. Followers would then show newer metadata than the leader.
- * 11. A single voter leads without an election, and the library keeps its epoch. So opening.c begins a new epoch at each start.
- * 12. A leader ignores appends of its own epoch. Only a faulty server sends them, and the library would overwrite the leader's state.
- * 13. A timeout alone ends no election. A candidate whose timeout has passed asks for pre-votes, and still counts the votes of its epoch.
- *     It begins the next epoch only when a majority has granted the pre-vote. A voter responds in order, so by then the votes of that
- *     majority have arrived, however slow its disks are. The library would begin the next epoch at once, again and again.
- * 14. From the second election in a row that yields no commit, each election doubles the timeout. On a slow link, candidates would
- *     otherwise always split the votes, and a winner would step down before the first response. Without a majority no election begins
- *     (rule 13), so a network partition doesn't raise the timeout.
+ * 10. A server counts only entries on its own disk as committed, and a leader sends no higher commit index.
+ *     The library also commits entries that only a majority of the other servers has stored. Followers would
+ *     then show newer metadata than the leader.
+ * 11. A single voter leads without an election, and the library keeps its epoch. So opening.c begins a new
+ *     epoch at each start.
+ * 12. A leader ignores appends of its own epoch. Only a faulty server sends them, and the library would
+ *     overwrite the leader's state.
+ * 13. A timeout alone ends no election. A candidate whose timeout has passed asks for pre-votes, and still
+ *     counts the votes of its epoch. It begins the next epoch only when a majority has granted the pre-vote.
+ *     A voter responds in order, so by then the votes of that majority have arrived, however slow its disks
+ *     are. The library would begin the next epoch at once, again and again.
+ * 14. From the second election in a row that yields no commit, each election doubles the timeout. On a slow
+ *     link, candidates would otherwise always split the votes, and a winner would step down before the first
+ *     response. Without a majority no election begins (rule 13), so a network partition doesn't raise the
+ *     timeout.
  *
- * The library of a follower is never given the leader's snapshot: the files are replaced, and this server starts again from them
- * (quorum.c). */
+ * The library of a follower is never given the leader's snapshot: the files are replaced, and this server
+ * starts again from them (quorum.c). */
 #include "quorum/core.h"
 #include "base/check.h"
 #include "proto/batch.h"
@@ -279,7 +288,8 @@ static void call_free(struct core *c, struct call *call)
 
 /* ---- events ---- */
 
-/* Fills `call` so that the Raft library appends `e` to the log. Always returns true: there is a call to make. */
+/* Fills `call` so that the Raft library appends `e` to the log. Always returns true: there is a call to
+ * make. */
 static bool prepare_submit_call(struct core *c, struct call *call, const struct entry *e)
 {
     ASSERT(core_leads(c) && !core_is_transferring(c));
@@ -291,7 +301,8 @@ static bool prepare_submit_call(struct core *c, struct call *call, const struct 
     return true;
 }
 
-/* Fills `call` so that the Raft library appends a copy of the batch. Always returns true: there is a call to make. */
+/* Fills `call` so that the Raft library appends a copy of the batch. Always returns true: there is a call to
+ * make. */
 static bool prepare_submit_batch_call(struct core *c, struct call *call, struct slice batch)
 {
     struct batch_view v;
@@ -304,8 +315,9 @@ static bool prepare_submit_batch_call(struct core *c, struct call *call, struct 
                                                .batch = heap_copy(c->heap, batch)});
 }
 
-/* Call this before the configuration changes. A new voter with a slow disk needs many seconds to reopen its files, and would be dropped
- * again and again. So each time that one was too late, the next gets twice as long, until one has caught up. */
+/* Call this before the configuration changes. A new voter with a slow disk needs many seconds to reopen its
+ * files, and would be dropped again and again. So each time that one was too late, the next gets twice as
+ * long, until one has caught up. */
 static void adapt_catch_up_limits(struct core *c)
 {
     each (v, c->voters.now) {
@@ -320,7 +332,8 @@ static void adapt_catch_up_limits(struct core *c)
     raft_set_max_catch_up_rounds(&c->raft, (unsigned)CATCH_UP_ROUNDS << c->late_voters);
 }
 
-/* Fills `call` so that the Raft library appends a new set of voters. Always returns true: there is a call to make. */
+/* Fills `call` so that the Raft library appends a new set of voters. Always returns true: there is a call to
+ * make. */
 static bool prepare_submit_voters_call(struct core *c, struct call *call, const struct voters *next)
 {
     struct entry e = make_control_entry(c, next);
@@ -362,7 +375,8 @@ static void record_newest_snapshot(struct core *c, const struct core_snapshot *s
     c->snapshot_index = (uint64_t)s->voters.index;
 }
 
-/* Fills `call` to report a new snapshot, and frees the entries that it replaces. Returns false if it isn't newer than the last one. */
+/* Fills `call` to report a new snapshot, and frees the entries that it replaces. Returns false if it isn't
+ * newer than the last one. */
 static bool prepare_snapshot_call(struct core *c, struct call *call, const struct core_event *e)
 {
     uint64_t index = (uint64_t)e->snapshot->voters.index;
@@ -381,7 +395,8 @@ static bool prepare_snapshot_call(struct core *c, struct call *call, const struc
 
 /* ---- elections ---- */
 
-/* Rule 13: asks the other voters whether they would vote in the next epoch. The library knows nothing of this pre-vote. */
+/* Rule 13: asks the other voters whether they would vote in the next epoch. The library knows nothing of this
+ * pre-vote. */
 static void ask_for_pre_votes(struct core *c, struct core_effects *out)
 {
     struct core_election *e = &c->election;
@@ -417,7 +432,8 @@ static bool grants_own_pre_vote(const struct core *c, const struct raft_message 
     return r->pre_vote && r->vote_granted && r->term == raft_current_term(&c->raft) + 1;
 }
 
-/* Counts the pre-vote of `server`. Returns true if a majority, with this candidate, has now granted the pre-vote. */
+/* Counts the pre-vote of `server`. Returns true if a majority, with this candidate, has now granted the
+ * pre-vote. */
 static bool count_pre_vote(struct core *c, int32_t server)
 {
     const struct voters *voters = &c->voters.now;
@@ -463,8 +479,9 @@ static bool has_entry(const struct core *c, uint64_t index, int32_t epoch)
     return index == 0 || core_position_after(c, index).epoch == epoch;
 }
 
-/* Gives the library the next part of an append (rule 6b). The first part ends before the first configuration and may be empty. Each
- * further part begins with a configuration. If a part doesn't fit the log, the rest of the append is ignored. */
+/* Gives the library the next part of an append (rule 6b). The first part ends before the first configuration
+ * and may be empty. Each further part begins with a configuration. If a part doesn't fit the log, the rest of
+ * the append is ignored. */
 static bool prepare_append_call(struct core *c, struct call *call, bool first)
 {
     struct raft_append_entries *a = &call->message.append_entries;
@@ -509,7 +526,8 @@ static bool accept_append_result(const struct core *c, const struct raft_message
     return r->rejected > match;
 }
 
-/* Fills `call` with the received message, or with its next part unless `first`. Returns false if there is nothing to pass on. */
+/* Fills `call` with the received message, or with its next part unless `first`. Returns false if there is
+ * nothing to pass on. */
 static bool prepare_receive_call(struct core *c, struct call *call, bool first)
 {
     struct raft_message *m = &call->message;
@@ -534,7 +552,8 @@ static bool prepare_receive_call(struct core *c, struct call *call, bool first)
            (m->type != RAFT_REQUEST_VOTE_RESULT || current_raft_state(c) == RAFT_CANDIDATE); /* rule 7 */
 }
 
-/* The library has no calls to step down or to stand for election, so it gets a message that makes it do so. */
+/* The library has no calls to step down or to stand for election, so it gets a message that makes it do
+ * so. */
 static bool synthesize_message(struct core *c, struct call *call)
 {
     struct raft_message *m = &call->message;
@@ -560,7 +579,8 @@ static bool synthesize_message(struct core *c, struct call *call)
 
 /* ---- steps ---- */
 
-/* Fills `call` with the next call of the Raft library that the pending event needs. Returns false if it needs no more. */
+/* Fills `call` with the next call of the Raft library that the pending event needs. Returns false if it needs
+ * no more. */
 static bool prepare_call_for_event(struct core *c, struct call *call)
 {
     const struct core_event *e = c->event;

@@ -78,7 +78,8 @@ static enum err replay_into_draft(struct delivery *d, struct slice batch, image_
     return err;
 }
 
-/* A voter hasn't delivered the entries after its own snapshot, because it doesn't know that they have committed. */
+/* A voter hasn't delivered the entries after its own snapshot, because it doesn't know that they have
+ * committed. */
 void delivery_keep_replaced(struct delivery *d, const struct entries *log, int64_t snapshot_offset)
 {
     char why[REFUSAL_TEXT_MAX];
@@ -104,7 +105,8 @@ static bool is_same_process(const struct image *before, const struct image *afte
     return a && b && uuid_eq(a->reg.incarnation, b->reg.incarnation);
 }
 
-/* Rule 4. This node has restarted, but isn't registered again yet: if it leads, its registration proves nothing. */
+/* Rule 4. This node has restarted, but isn't registered again yet: if it leads, its registration proves
+ * nothing. */
 static void report_topics_deleted_in_snapshot(struct delivery *d, int32_t leader)
 {
     struct image_topics walk = image_topics_from(d->replaced, SLICE_NULL);

@@ -133,8 +133,9 @@ static enum err parse_voters(const struct batch_content *c, struct arena *a, str
     return !err && has_voters && out->n == 0 ? E_MALFORMED : err;
 }
 
-/* Parses the file, which may have any number of batches. kraft.version and the voters must be in the same batch. Kafka 4.4 also puts
- * the first metadata records here, and writes the file even if it has no voters to name. */
+/* Parses the file, which may have any number of batches. kraft.version and the voters must be in the same
+ * batch. Kafka 4.4 also puts the first metadata records here, and writes the file even if it has no voters to
+ * name. */
 static enum err parse_file(struct slice in, struct arena *a, struct formatted *out)
 {
     struct batch_content c;

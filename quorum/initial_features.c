@@ -8,8 +8,9 @@
 #define NAME "bootstrap.checkpoint"
 enum { BYTES_MAX = 1 << 20 };
 
-/* A node with a new disk writes the file even in an existing cluster, which may still go back to Kafka. Kafka refuses to
- * start if the file has a metadata.version that it doesn't know. So levels that Kafka 4.3 lacks go into a file that Kafka doesn't read. */
+/* A node with a new disk writes the file even in an existing cluster, which may still go back to Kafka. Kafka
+ * refuses to start if the file has a metadata.version that it doesn't know. So levels that Kafka 4.3 lacks go
+ * into a file that Kafka doesn't read. */
 #define OWN_NAME "weir-bootstrap.checkpoint"
 enum { METADATA_VERSION_OF_KAFKA_4_3 = 30 };
 
@@ -102,7 +103,8 @@ static enum err read_image(struct slice in, bool is_own, struct free_list *g, st
     return err;
 }
 
-/* Kafka 4.4 formats a disk without bootstrap.checkpoint, and puts its records beside the first voters. formatted_read() reports damage. */
+/* Kafka 4.4 formats a disk without bootstrap.checkpoint, and puts its records beside the first voters.
+ * formatted_read() reports damage. */
 static enum err read_from_voters_file(struct io *io, const char *dir, struct free_list *g, struct arena *a,
                                       struct initial_features *features, struct initial_users *users)
 {

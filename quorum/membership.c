@@ -111,7 +111,8 @@ static const struct core_event *remove_voter(struct membership *m, int at)
 
 /* ---- handing over ---- */
 
-/* Chooses the next leader: the responsive voter with the longest log, which must reach entry `least`. Returns its server id, or -1. */
+/* Chooses the next leader: the responsive voter with the longest log, which must reach entry `least`. Returns
+ * its server id, or -1. */
 static int32_t choose_successor(const struct membership *m, uint64_t least, bool with_space)
 {
     const struct voters *v = &m->core->voters.now;
@@ -129,9 +130,10 @@ static int32_t choose_successor(const struct membership *m, uint64_t least, bool
     return best;
 }
 
-/* A leader commits only what is on its own disk. So if its disk is full or hangs, it transfers leadership to a voter that has stored
- * more. If there is none, the other disks are no better. While the leader only uses its reserve, it transfers to a voter with free
- * space. It doesn't repeat that soon, because two nearly full disks could pass the leadership back and forth. */
+/* A leader commits only what is on its own disk. So if its disk is full or hangs, it transfers leadership to
+ * a voter that has stored more. If there is none, the other disks are no better. While the leader only uses
+ * its reserve, it transfers to a voter with free space. It doesn't repeat that soon, because two nearly full
+ * disks could pass the leadership back and forth. */
 const struct core_event *membership_hand_over(struct membership *m, bool fails)
 {
     int64_t now = loop_now(m->env->control);
@@ -198,8 +200,9 @@ static enum err check_change(const struct membership *m, struct quorum_change *c
     return c->kind == QUORUM_ADD ? check_add_voter(v, c) : raise ? E_OK : check_remove_voter(m, c, at);
 }
 
-/* True if the reason for `err` ends by itself within a round trip, so the change waits. That is common under a new leader: it records the
- * voters' endpoints and directories, and may be asked to remove its predecessor before any voter has responded. */
+/* True if the reason for `err` ends by itself within a round trip, so the change waits. That is common under
+ * a new leader: it records the voters' endpoints and directories, and may be asked to remove its predecessor
+ * before any voter has responded. */
 static bool is_too_early(const struct membership *m, const struct quorum_change *c, enum err err)
 {
     if (err == E_REQUEST_TIMED_OUT)
@@ -273,14 +276,15 @@ void membership_directory_reported(struct membership *m, int32_t node)
         TRACE(m->env->io, voter_disks_lost, lost, count_all_voters(v));
 }
 
-/* A fixed voter (kraft.version 0) that has come back with another directory, because its disk was emptied or replaced, is a new server
- * for Raft. The leader removes the old server. From then on the voter is `awaited`, and the leader adds the new one, again and again if it
- * is too slow.
+/* A fixed voter (kraft.version 0) that has come back with another directory, because its disk was emptied or
+ * replaced, is a new server for Raft. The leader removes the old server. From then on the voter is `awaited`,
+ * and the leader adds the new one, again and again if it is too slow.
  *
  *  1. One voter is replaced at a time: while one is awaited, no other is removed.
- *  2. A voter is removed or added only while a majority of all voters responds, because a configuration that can't commit would leave
- *     the leader stuck. The awaited voter is counted in "all voters".
- *  3. Nothing is replaced right after a node has reported a new directory, because another voter may have failed unnoticed. */
+ *  2. A voter is removed or added only while a majority of all voters responds, because a configuration that
+ *     can't commit would leave the leader stuck. The awaited voter is counted in "all voters".
+ *  3. Nothing is replaced right after a node has reported a new directory, because another voter may have
+ *     failed unnoticed. */
 static const struct core_event *continue_disk_replacement(struct membership *m)
 {
     const struct voters *v = &m->core->voters.now;
@@ -316,7 +320,8 @@ const struct core_event *membership_record_endpoints(struct membership *m)
     return update_endpoints(m, &next) ? propose_voters(m, next) : NULL;
 }
 
-/* Returns true if a voter has reported a directory id that isn't recorded yet, or kraft.version is to be raised. */
+/* Returns true if a voter has reported a directory id that isn't recorded yet, or kraft.version is to be
+ * raised. */
 static bool is_configuration_outdated(const struct membership *m)
 {
     const struct voters *v = &m->core->voters.now;

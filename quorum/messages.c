@@ -39,8 +39,8 @@ static bool send_message(struct messages *m, struct envelope to, Quorum__Message
     return to.node >= 0 && message_send(m->env, to.node, to.epoch, out);
 }
 
-/* Sends the entries that an append of the library names, in several messages if they are too many for one. They are encoded straight from
- * the log. */
+/* Sends the entries that an append of the library names, in several messages if they are too many for one.
+ * They are encoded straight from the log. */
 static void send_append(struct messages *m, struct envelope to, const struct raft_append_entries *append)
 {
     const int voter = voters_index_by_server(&m->core->voters.now, to.server);
@@ -275,8 +275,8 @@ static void notify_if_removed(struct messages *m, int32_t node, int32_t server)
         send_message(m, to, MESSAGE_REMOVED(.voters_index = (int64_t)at));
 }
 
-/* Returns true if the message is of a known kind, for this server, and from a server that may send it. An observer accepts only
- * EmptyDisk and TakeoverStatus. */
+/* Returns true if the message is of a known kind, for this server, and from a server that may send it. An
+ * observer accepts only EmptyDisk and TakeoverStatus. */
 static bool should_accept_message(struct messages *m, int32_t node, const Quorum__Message *in)
 {
     if (in->kind_case == QUORUM__MESSAGE__KIND_TAKEOVER_STATUS) /* its sender has no server id yet */
@@ -295,7 +295,8 @@ static bool should_accept_message(struct messages *m, int32_t node, const Quorum
            (!m->core->observes && peers_is_trusted(m->peers, in->sender));
 }
 
-/* Checks that the append's entries begin at the offset where the preceding entry ends, if this node has that entry. */
+/* Checks that the append's entries begin at the offset where the preceding entry ends, if this node has that
+ * entry. */
 static bool continues_log(const struct core *c, const Quorum__Append *append, const struct entries *entries)
 {
     const struct snapshot_id previous = core_position_after(c, (uint64_t)append->previous_index);
@@ -308,9 +309,10 @@ static bool continues_log(const struct core *c, const Quorum__Append *append, co
            entries->base == previous.offset;
 }
 
-/* A follower refuses an append, and its log ends before what it has confirmed: its disk is back at an earlier state. The library never
- * sends those entries again (rule 4 of core.c), so this does. The follower refuses each heartbeat until it has them all.
- * A new epoch would reset the library too. But in that election, the follower could vote for a log that lacks committed entries. */
+/* A follower refuses an append, and its log ends before what it has confirmed: its disk is back at an earlier
+ * state. The library never sends those entries again (rule 4 of core.c), so this does. The follower refuses
+ * each heartbeat until it has them all. A new epoch would reset the library too. But in that election, the
+ * follower could vote for a log that lacks committed entries. */
 static void resend_lost_entries(struct messages *m, struct envelope to, uint64_t last)
 {
     const struct core *c = m->core;
@@ -334,7 +336,8 @@ static void resend_lost_entries(struct messages *m, struct envelope to, uint64_t
                                                                : RESEND_ENTRIES_MAX});
 }
 
-/* Converts a message to the library's form, the reverse of messages_send(). Also updates what is known about the sender. */
+/* Converts a message to the library's form, the reverse of messages_send(). Also updates what is known about
+ * the sender. */
 static void convert_to_raft_message(struct messages *m, int32_t node, const Quorum__Message *in,
                                     struct raft_message *r)
 {

@@ -36,7 +36,8 @@ void observer_fetch_later(struct observer *o)
         timer_set(o->env->control, &o->pause, loop_now(o->env->control) + (int64_t)PAUSE_MS * NS_PER_MS);
 }
 
-/* A former voter still knows its leader. Its own epoch isn't used, because it may have raised it in elections that failed. */
+/* A former voter still knows its leader. Its own epoch isn't used, because it may have raised it in elections
+ * that failed. */
 void observer_start(struct observer *o, bool again)
 {
     o->running = true;
@@ -56,9 +57,10 @@ void observer_stop(struct observer *o)
 
 /* ---- responses ---- */
 
-/* Adopts the leader from the response, unless a leader of a newer epoch is known. An epoch without a leader is ignored, because a server
- * that was removed while it was isolated may report epochs that no other node ever reaches. Kafka continues from the epochs in
- * its log, so its leader may have a lower epoch than a leader of weir's that has committed nothing. */
+/* Adopts the leader from the response, unless a leader of a newer epoch is known. An epoch without a leader
+ * is ignored, because a server that was removed while it was isolated may report epochs that no other node
+ * ever reaches. Kafka continues from the epochs in its log, so its leader may have a lower epoch than a
+ * leader of weir's that has committed nothing. */
 static void learn_leader(struct observer *o, const struct quorum_fetched *f)
 {
     if (f->epoch < (f->program == PROGRAM_KAFKA ? last_epoch(o) : o->epoch))

@@ -36,8 +36,8 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
     return E_OK;
 }
 
-/* A disk can put valid batches of another log here. A voter must notice that before it stands for election: as the leader it would commit
- * them, and then no node could read the log. */
+/* A disk can put valid batches of another log here. A voter must notice that before it stands for election:
+ * as the leader it would commit them, and then no node could read the log. */
 static enum err check_records(struct quorum_files *d, const struct entries *log)
 {
     struct arena a;
@@ -69,8 +69,9 @@ void opened_drop(struct opened *o, struct free_list *g)
 
 /* ---- whether this node is a voter ---- */
 
-/* The index in `v` of the voter with this node's directory; -1: there is none. If the directory of a fixed voter isn't recorded yet,
- * the voter counts only if this disk began the log or has been a voter's, because the disk may have been emptied since. */
+/* The index in `v` of the voter with this node's directory; -1: there is none. If the directory of a fixed
+ * voter isn't recorded yet, the voter counts only if this disk began the log or has been a voter's, because
+ * the disk may have been emptied since. */
 static int find_own_voter(const struct quorum_settings *s, const struct quorum_state *state,
                           const struct voters *v)
 {
@@ -83,7 +84,8 @@ static int find_own_voter(const struct quorum_settings *s, const struct quorum_s
     return at;
 }
 
-/* The configuration that has removed this server may name its directory with another server id, if it comes from a takeover. */
+/* The configuration that has removed this server may name its directory with another server id, if it comes
+ * from a takeover. */
 bool opening_names_this_node(const struct quorum_settings *s, const struct quorum_state *state,
                              const struct voters_log *l)
 {
@@ -96,7 +98,8 @@ static enum err fail_inconsistent_voters(struct quorum_files *d, const char *wha
     return quorum_files_record_error(d, E_INCONSISTENT_VOTER_SET, what);
 }
 
-/* With kraft.version 0, controller.quorum.voters must have exactly the voters of the log, and the one whose disk is being replaced. */
+/* With kraft.version 0, controller.quorum.voters must have exactly the voters of the log, and the one whose
+ * disk is being replaced. */
 static bool setting_matches_log(const struct quorum_settings *s, const struct voters *v)
 {
     if (v->kraft_version > 0)
@@ -120,8 +123,9 @@ static bool must_wait_for_all_voters(const struct quorum_settings *s)
     return s->fixed && s->n_voters > 1 && !s->observes && !s->joins && named && !known;
 }
 
-/* Finds out whether this node votes or observes. It may observe only if its whole log has committed. That is so if weir-quorum-state is
- * missing, because a voter writes that file before it takes uncommitted entries. It is also so after a removal, which truncates them. */
+/* Finds out whether this node votes or observes. It may observe only if its whole log has committed. That is
+ * so if weir-quorum-state is missing, because a voter writes that file before it takes uncommitted entries.
+ * It is also so after a removal, which truncates them. */
 static enum err determine_role(struct quorum_files *d, bool fetches, struct opened *o)
 {
     const struct quorum_settings *s = d->settings;
@@ -146,14 +150,16 @@ static enum err determine_role(struct quorum_files *d, bool fetches, struct open
         return fail_inconsistent_voters(d, "looking for the voters of the configuration");
     o->empty = o->disk.observes && o->state.epoch == 0 && must_wait_for_all_voters(s) && o->last <= 1 &&
                d->newest.offset == 0;
-    /* If this node isn't among the voters, it was removed, or the batch that added it was truncated. A leader will resolve that. */
+    /* If this node isn't among the voters, it was removed, or the batch that added it was truncated. A leader
+     * will resolve that. */
     o->disk.server_id = at >= 0 ? v->v[at].server_id : voter_added_server_id(&s->directory_id);
     if (o->empty)
         o->disk.server_id = voter_initial_server_id(s->node_id);
     return E_OK;
 }
 
-/* Nothing covers the epoch of a batch without a stamp, and a raised one would win any election. But a leader begins with a control batch. */
+/* Nothing covers the epoch of a batch without a stamp, and a raised one would win any election. But a leader
+ * begins with a control batch. */
 static bool has_made_up_epoch(const struct entries *log, int32_t epoch)
 {
     struct batch_view v;
@@ -165,8 +171,9 @@ static bool has_made_up_epoch(const struct entries *log, int32_t epoch)
     return false;
 }
 
-/* Writes weir-quorum-state before a voter's log gets entries that may be truncated. A single voter begins a new epoch. For a single
- * voter, and for an observer that becomes a voter, the whole log counts as committed. */
+/* Writes weir-quorum-state before a voter's log gets entries that may be truncated. A single voter begins a
+ * new epoch. For a single voter, and for an observer that becomes a voter, the whole log counts as
+ * committed. */
 static enum err write_initial_voter_state(struct quorum_files *d, struct opened *o)
 {
     struct quorum_state *now = &o->state;
@@ -188,7 +195,8 @@ static enum err write_initial_voter_state(struct quorum_files *d, struct opened 
 
 /* ---- a new log ---- */
 
-/* Adds a voter in the order of ids, so that all voters write the same first configuration, whatever order the setting has. */
+/* Adds a voter in the order of ids, so that all voters write the same first configuration, whatever order the
+ * setting has. */
 static void insert_voter_sorted(struct voters *first, const struct voter *v)
 {
     int n = first->n++;
@@ -215,7 +223,8 @@ static void choose_initial_voters(const struct quorum_settings *s, bool begins, 
         first->n = 0;
 }
 
-/* Finds out whether `weir migrate take-over` has run. If so, quorum-state is written again, because its epoch may be only in the page cache. */
+/* Finds out whether `weir migrate take-over` has run. If so, quorum-state is written again, because its epoch
+ * may be only in the page cache. */
 static enum err find_permission(struct quorum_files *d, struct opened *o)
 {
     struct takeover_permission permission;

@@ -16,8 +16,9 @@ static struct peer peer_new(int32_t server, bool dead)
                          .progress = {.end = -1, .heard_ms = -1, .caught_up_ms = -1}};
 }
 
-/* Suspends a directory id that a new voter's node reported earlier and that differs from the configuration. The node may have reported
- * its new id only to other voters. If the node fetches with the suspended id, the configuration is outdated and that id counts again. */
+/* Suspends a directory id that a new voter's node reported earlier and that differs from the configuration.
+ * The node may have reported its new id only to other voters. If the node fetches with the suspended id, the
+ * configuration is outdated and that id counts again. */
 static void suspend_former_directory(struct peers *p, const struct voter *v)
 {
     for (int i = 0; i < NODES_MAX && !uuid_is_zero(v->directory_id); i++)
@@ -142,8 +143,9 @@ bool peers_check_sender(struct peers *p, int32_t node, int32_t server)
     return true;
 }
 
-/* A server that is in neither of the last two configurations may never have been a voter. Or the configuration that adds it hasn't
- * arrived here yet. So it is trusted if this node follows it, or has had no leader for a while. */
+/* A server that is in neither of the last two configurations may never have been a voter. Or the
+ * configuration that adds it hasn't arrived here yet. So it is trusted if this node follows it, or has had no
+ * leader for a while. */
 bool peers_is_trusted(const struct peers *p, int32_t server)
 {
     const struct voters_log *l = &p->core->voters;
@@ -183,8 +185,8 @@ bool peers_is_long_leaderless(const struct peers *p)
            loop_now(p->env->control) - p->leader_ns >= peers_timeout_ns(p);
 }
 
-/* True if the leader's process has ended, and this is the live voter with the lowest id. Its log must be on disk first, because a
- * candidate's log counts only up to there. */
+/* True if the leader's process has ended, and this is the live voter with the lowest id. Its log must be on
+ * disk first, because a candidate's log counts only up to there. */
 bool peers_should_replace_leader(const struct peers *p)
 {
     const struct voters *v = &p->core->voters.now;
@@ -198,8 +200,9 @@ bool peers_should_replace_leader(const struct peers *p)
     return true;
 }
 
-/* Call this after the core has handled the request. Returns true if the candidate's log is shorter than ours and it can't win without
- * our vote. The former leader wouldn't vote for it either, because the leader's log is at least as long as ours. */
+/* Call this after the core has handled the request. Returns true if the candidate's log is shorter than ours
+ * and it can't win without our vote. The former leader wouldn't vote for it either, because the leader's log
+ * is at least as long as ours. */
 bool peers_should_replace_candidate(const struct peers *p, const struct raft_request_vote *request)
 {
     const struct core *c = p->core;
@@ -230,7 +233,8 @@ void peers_note_response(struct peers *p, int voter, const struct raft_append_en
     /* A new voter has caught up only when it has the entry that gives it its vote. */
     const int64_t goal = p->core->voters.now.v[voter].role == VOTER_VOTES ? entries_end(log) : INT64_MAX;
 
-    /* If the voter has reached what was our log end at its previous response, it was caught up at that time. */
+    /* If the voter has reached what was our log end at its previous response, it was caught up at that
+     * time. */
     if (r->rejected == 0 && r->last_log_index + 1 >= log->first && r->last_log_index < entries_next(log)) {
         progress->end = entries_offset(log, r->last_log_index + 1);
         if (progress->end >= goal)
@@ -266,9 +270,10 @@ bool peers_is_first_response_pending(const struct peers *p)
            loop_now(p->env->control) - p->elected_ns < (int64_t)p->env->settings.election_ms * NS_PER_MS;
 }
 
-/* The library sends all missing entries, and repeats them with each heartbeat. This limits an append to one entry if it is a repetition,
- * or if it is unknown where the voter's log matches. Otherwise, on a slow connection, responses would always refer to older appends, and
- * the library would never find the match. A large entry is repeated only after a delay, so that copies don't pile up. */
+/* The library sends all missing entries, and repeats them with each heartbeat. This limits an append to one
+ * entry if it is a repetition, or if it is unknown where the voter's log matches. Otherwise, on a slow
+ * connection, responses would always refer to older appends, and the library would never find the match. A
+ * large entry is repeated only after a delay, so that copies don't pile up. */
 uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t end)
 {
     struct peer *peer = &p->v[voter];

@@ -113,9 +113,10 @@ void peers_note_response(struct peers *p, int voter, const struct raft_append_en
  * when it repeats an append. The raft library wants to send the entries from index `first` up to, but not
  * including, `end`. Returns `end`, or a lower index if fewer entries should be sent. */
 uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t end);
-/* Returns true if a heartbeat must precede the entries that this leader is about to send to the voter. The raft
- * library sends no heartbeats while it sends entries, and a voter responds to entries only after its sync. So
- * without this heartbeat, a busy leader would take voters with slow disks for lost, and step down. */
+/* Returns true if a heartbeat must precede the entries that this leader is about to send to the voter. The
+ * raft library sends no heartbeats while it sends entries, and a voter responds to entries only after its
+ * sync. So without this heartbeat, a busy leader would take voters with slow disks for lost, and step
+ * down. */
 bool peers_take_heartbeat_turn(struct peers *p, int voter);
 /* Returns true if this leader's whole log has committed and the voter has stored the whole log, but the
  * leader hasn't told the voter of that commit yet. Until it is told, the voter's node has old metadata. */

@@ -1,15 +1,16 @@
-/* Implements quorum.h by connecting the modules. It gives events to the core and carries out the effects; after each event, deliver_and_advance() lets
- * the other modules react. It also opens and closes the files:
+/* Implements quorum.h by connecting the modules. It gives events to the core and carries out the effects;
+ * after each event, deliver_and_advance() lets the other modules react. It also opens and closes the files:
  *
  *     OPENING ── on_storage_opened() ──► RUNNING ── halt_quorum() ──► CLOSED ── continue_closing() ──► gone
  *        ▲                                             │
  *        └────────────── after reopen_storage() ───────────────┘
  *
- * If the files are Kafka's, the phase is TAKING_OVER instead of RUNNING. Only takeover.c works then, and at its end they are reopened.
+ * If the files are Kafka's, the phase is TAKING_OVER instead of RUNNING. Only takeover.c works then, and at
+ * its end they are reopened.
  *
  *  1. No entry is delivered before it has certainly committed.
- *  2. The broker is notified that this node leads only after the barrier of its epoch has been delivered. When this node stops leading,
- *     that is reported before anything else. */
+ *  2. The broker is notified that this node leads only after the barrier of its epoch has been delivered.
+ *     When this node stops leading, that is reported before anything else. */
 #include "base/call.h"
 #include "quorum/initial_voters.h"
 #include "quorum/membership.h"
@@ -102,8 +103,8 @@ static void free_quorum(struct msg *msg)
     heap_free(q->env.heap, q);
 }
 
-/* Continues a stop or a reopening; called whenever some work has ended. The steps run in order: wait for submitted entries, halt the
- * core, write a last snapshot (only for a stop), close the files. */
+/* Continues a stop or a reopening; called whenever some work has ended. The steps run in order: wait for
+ * submitted entries, halt the core, write a last snapshot (only for a stop), close the files. */
 static void continue_closing(struct quorum *q)
 {
     if (q->stopped && q->phase == RUNNING &&
@@ -128,8 +129,8 @@ static void continue_closing(struct quorum *q)
     }
 }
 
-/* Closes the files and opens them again, as at a start: this node is to be a voter or an observer from now on, or the leader's snapshot
- * replaces the log. */
+/* Closes the files and opens them again, as at a start: this node is to be a voter or an observer from now
+ * on, or the leader's snapshot replaces the log. */
 static void reopen_storage(struct quorum *q, struct storage_changes changes)
 {
     halt_quorum(q);
@@ -173,15 +174,16 @@ void quorum_stop(struct quorum *q, struct msg *stopped)
 
 static void on_entries_stored(struct storage_write *w);
 
-/* The core's clock stands still while this node stores a vote. The node can't receive anything meanwhile, so that time says nothing about
- * the other voters, and must not count towards a timeout. */
+/* The core's clock stands still while this node stores a vote. The node can't receive anything meanwhile, so
+ * that time says nothing about the other voters, and must not count towards a timeout. */
 static struct core_now read_core_clock(const struct quorum *q)
 {
     return (struct core_now){(io_clock(q->env.io) - q->storing_ns) / NS_PER_MS, io_wall_ms(q->env.io)};
 }
 
-/* Blocks until the epoch and the vote are on disk. If that takes long, the voters with fast disks time out meanwhile, and ask for pre-votes.
- * If this node granted those, they would all stand at once, and depose the winner. So it ignores pre-votes for a moment afterwards. */
+/* Blocks until the epoch and the vote are on disk. If that takes long, the voters with fast disks time out
+ * meanwhile, and ask for pre-votes. If this node granted those, they would all stand at once, and depose the
+ * winner. So it ignores pre-votes for a moment afterwards. */
 static void store_vote(struct quorum *q, bool has_changed)
 {
     const int64_t began = io_clock(q->env.io);
@@ -214,7 +216,8 @@ static void apply_effects(struct quorum *q, const struct core_effects *fx)
         store_vote(q, fx->vote);
     if (q->effect_err) /* deliver_and_advance() stops the quorum */
         return;
-    /* A new leader sends a heartbeat at once, because followers respond to its first entry only after they have stored it. */
+    /* A new leader sends a heartbeat at once, because followers respond to its first entry only after they
+     * have stored it. */
     if (peers_update(&q->peers))
         messages_send_heartbeats(&q->messages, core_last_index(&q->core) - (core_barrier(&q->core) > 0));
     if (fx->n > 0) {
@@ -320,8 +323,8 @@ static void observe_voters(struct quorum *q, const struct entry *e, uint64_t ind
     report_voters(q);
 }
 
-/* Delivers committed entries in steps, so that no callback takes long. Many may have committed at once: the whole log after a start, or
- * 1 MB from a leader. */
+/* Delivers committed entries in steps, so that no callback takes long. Many may have committed at once: the
+ * whole log after a start, or 1 MB from a leader. */
 static void deliver_committed_entries(struct quorum *q)
 {
     size_t replayed = 0, most = q->delivery.loaded ? QUORUM_STEP_BYTES : DRAFT_STEP_BYTES;
@@ -361,7 +364,8 @@ static void advance_observer(struct quorum *q)
     observer_fetch(&q->observer);
 }
 
-/* A node that stops loses its connections to the other voters, so its entries would wait until it steps down. */
+/* A node that stops loses its connections to the other voters, so its entries would wait until it steps
+ * down. */
 static bool is_disconnecting(const struct quorum *q)
 {
     return q->storage.waits_ended && !voters_is_only_voter(&q->core.voters.now, q->core.server_id);
@@ -377,8 +381,9 @@ static void advance_voter(struct quorum *q)
     bool caught_up = leads || (leader >= 0 && has_all && q->delivery.barrier_epoch == epoch);
 
     report_leader(q, leader, epoch, leads, caught_up);
-    /* The library sends a new commit index with the next append or heartbeat. Without appends that takes long, while brokers wait for it.
-     * So when everything has committed for a moment, each voter gets an extra heartbeat as soon as that voter has stored the whole log. */
+    /* The library sends a new commit index with the next append or heartbeat. Without appends that takes
+     * long, while brokers wait for it. So when everything has committed for a moment, each voter gets an
+     * extra heartbeat as soon as that voter has stored the whole log. */
     if (!peers_any_awaits_commit(&q->peers))
         timer_stop(&q->commit_timer);
     else if (list_empty(&q->commit_timer.link))
@@ -448,7 +453,8 @@ static void do_periodic_voter_checks(struct quorum *q)
                  q->storage.space.is_full;
 
     peers_tick(&q->peers);
-    /* The library requests no votes if this server isn't in the newest configuration, so it would never learn of its removal. */
+    /* The library requests no votes if this server isn't in the newest configuration, so it would never learn
+     * of its removal. */
     if (voters_index_by_server(&q->core.voters.now, q->core.server_id) < 0 &&
         peers_is_long_leaderless(&q->peers))
         messages_ask_if_removed(&q->messages);

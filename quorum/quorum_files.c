@@ -1,11 +1,12 @@
 /* A start reads the newest intact snapshot, then every batch after it. The log is checked from the snapshot's
  * offset on; everything before it was synced before the snapshot got its name.
  *
- *  1. The first configuration is on disk before weir-quorum-state. So weir-quorum-state without a log means that the log
- *     was lost.
+ *  1. The first configuration is on disk before weir-quorum-state. So weir-quorum-state without a log means
+ *     that the log was lost.
  *  2. weir-quorum-state names an epoch before the first batch of that epoch is written.
- *  3. What was recovered is synced before it is reported. Only an incomplete last append is truncated (log/recovery/torn.h). A
- *     damaged batch may have been acknowledged, so it stops the start, with file and position.
+ *  3. What was recovered is synced before it is reported. Only an incomplete last append is truncated
+ *     (log/recovery/torn.h). A damaged batch may have been acknowledged, so it stops the start, with file and
+ *     position.
  *  4. Two snapshots are kept, since one may be damaged. The log before the older one may be deleted.
  *  5. A voter doesn't start if its log ends before the offset up to which it was synced. The missing part may
  *     have been committed because this voter had it, and perhaps no other node has it. */
@@ -38,16 +39,19 @@ enum {
 
 /* ---- weir-log-end ---- */
 
-/* `weir-log-end` holds the end of the metadata log. A log that has lost its last part looks like a shorter one; this number
- * distinguishes them.
+/* `weir-log-end` holds the end of the metadata log. A log that has lost its last part looks like a shorter
+ * one; this number distinguishes them.
  *
  *     00000000000000000065 0a1b2c3d      the next offset, and the CRC-32C of its digits
  *
  * 0: the log is about to restart after a snapshot that came from a leader.
  *
- * 1. Everything before it was synced: it is raised after each sync of the log, and lowered, durably, before the log is truncated.
- * 2. No acknowledgement waits for the sync of a raise: it is exact after a killed process, and may be an older number after a power cut.
- * 3. Each write finds it by its name. Open files take writes even if the disk has lost their names, and the next start must notice that.
+ * 1. Everything before it was synced: it is raised after each sync of the log, and lowered, durably, before
+ *    the log is truncated.
+ * 2. No acknowledgement waits for the sync of a raise: it is exact after a killed process, and may be an
+ *    older number after a power cut.
+ * 3. Each write finds it by its name. Open files take writes even if the disk has lost their names, and the
+ *    next start must notice that.
  * 4. Only the bytes of that line are read, so each write repairs any damage. */
 
 #define END_FILE "weir-log-end"
@@ -151,7 +155,8 @@ void quorum_files_sync_end(struct quorum_files *d)
 
 enum { READ_BYTES = 1 << 20 };
 
-/* Reads into memory, where the disk can't change the batches after they are confirmed. Only a start reads beyond d->stored. */
+/* Reads into memory, where the disk can't change the batches after they are confirmed. Only a start reads
+ * beyond d->stored. */
 static enum err read_batches(struct quorum_files *d, int64_t offset, const struct log_limits *limits,
                              struct bytes *out)
 {
@@ -279,7 +284,8 @@ static enum err make_directory(struct quorum_files *d)
     return err;
 }
 
-/* Leaves Kafka's files alone: they may end with batches that haven't committed, and Kafka may start on them again. */
+/* Leaves Kafka's files alone: they may end with batches that haven't committed, and Kafka may start on them
+ * again. */
 static enum err avoid_kafka_files(struct quorum_files *d)
 {
     enum err err = kafka_state_owner(d->io, d->path, &d->kafka_state);
@@ -346,8 +352,9 @@ static enum err load_checkpoint(struct quorum_files *d, struct image **image)
     return err;
 }
 
-/* Returns true if the newest snapshot came from the leader, and the process ended before the log was restarted after it. Then the old log
- * may have other entries up to there, and its last one isn't of the snapshot's epoch. */
+/* Returns true if the newest snapshot came from the leader, and the process ended before the log was
+ * restarted after it. Then the old log may have other entries up to there, and its last one isn't of the
+ * snapshot's epoch. */
 static bool log_predates_snapshot(const struct quorum_files *d)
 {
     struct epoch_end e;
@@ -358,8 +365,8 @@ static bool log_predates_snapshot(const struct quorum_files *d)
     return e.epoch != d->newest.epoch || e.end < d->newest.offset;
 }
 
-/* Returns the offset that a voter's log must reach, because the voter has acknowledged everything before it. Returns 0 for an observer,
- * which can fetch missing batches again. */
+/* Returns the offset that a voter's log must reach, because the voter has acknowledged everything before it.
+ * Returns 0 for an observer, which can fetch missing batches again. */
 static int64_t required_end_offset(const struct quorum_files *d, const struct quorum_state *state)
 {
     bool follows =
@@ -370,8 +377,8 @@ static int64_t required_end_offset(const struct quorum_files *d, const struct qu
     return max(d->reached, d->newest.offset);
 }
 
-/* Writes the batches after weir-log-end again. Their sync may have failed in a process that couldn't truncate them any more. Then they are
- * only in the page cache, and no later sync would store them. */
+/* Writes the batches after weir-log-end again. Their sync may have failed in a process that couldn't truncate
+ * them any more. Then they are only in the page cache, and no later sync would store them. */
 static enum err rewrite_unsynced_batches(struct quorum_files *d)
 {
     const struct log_limits limits = {.up_to = log_end(d->log), .max_bytes = INT32_MAX, .min_one = true};
@@ -448,8 +455,9 @@ enum err quorum_files_append_voters(struct quorum_files *d, const struct voters 
     return err;
 }
 
-/* A new log begins with the voters. Each voter writes this batch by itself, and all must write the same bytes. They have no common
- * clock, so the batch's timestamp is 0 if there are several voters. The barrier after it has the time when the cluster began. */
+/* A new log begins with the voters. Each voter writes this batch by itself, and all must write the same
+ * bytes. They have no common clock, so the batch's timestamp is 0 if there are several voters. The barrier
+ * after it has the time when the cluster began. */
 static enum err begin_log(struct quorum_files *d, const struct voters *first)
 {
     int64_t now_ms = first->n > 1 ? 0 : io_wall_ms(d->io);
@@ -467,8 +475,9 @@ enum err quorum_files_write_state(struct quorum_files *d, const struct quorum_st
                                      "writing weir-quorum-state");
 }
 
-/* Reads weir-quorum-state and writes it again. After a killed process or a failed sync, the file may be only in the page cache, and this
- * node is about to repeat the vote in it. On a full disk the start waits, because the next epoch couldn't be written either. */
+/* Reads weir-quorum-state and writes it again. After a killed process or a failed sync, the file may be only
+ * in the page cache, and this node is about to repeat the vote in it. On a full disk the start waits, because
+ * the next epoch couldn't be written either. */
 static enum err state_load(struct quorum_files *d, struct quorum_state *state, bool *exists)
 {
     enum err err = quorum_state_read(d->io, d->path, state);
@@ -545,7 +554,8 @@ enum err quorum_files_truncate(struct quorum_files *d, int64_t offset)
     return quorum_files_record_error(d, log_truncate(d->log, offset), "truncating the metadata log");
 }
 
-/* A start checks the log from the snapshot's end on, and takes a batch across that offset for damage. Such a batch can't have committed. */
+/* A start checks the log from the snapshot's end on, and takes a batch across that offset for damage. Such a
+ * batch can't have committed. */
 static enum err truncate_batch_across(struct quorum_files *d, int64_t offset)
 {
     struct log_range r;
@@ -562,7 +572,8 @@ static enum err truncate_batch_across(struct quorum_files *d, int64_t offset)
     return base < offset ? quorum_files_truncate(d, base) : E_OK;
 }
 
-/* The next start can continue after a crash at any step: weir-log-end is 0 until the log has been restarted, so any log end is accepted. */
+/* The next start can continue after a crash at any step: weir-log-end is 0 until the log has been restarted,
+ * so any log end is accepted. */
 enum err quorum_files_install(struct quorum_files *d, struct snapshot_id id)
 {
     if (truncate_batch_across(d, id.offset) || save_log_end_offset(d, 0) ||
@@ -636,7 +647,8 @@ enum err quorum_files_snapshot_step(struct quorum_files *d, struct snapshot_id i
 
 /* ---- reads, for observers and for tools ---- */
 
-/* A reader's disk may have made up a later epoch than this log has. A response can show a divergence only with an end offset. */
+/* A reader's disk may have made up a later epoch than this log has. A response can show a divergence only
+ * with an end offset. */
 static struct epoch_end find_epoch_up_to(const struct log *log, int32_t epoch)
 {
     const int32_t latest = epochs_latest(log_epochs(log));
@@ -644,8 +656,8 @@ static struct epoch_end find_epoch_up_to(const struct log *log, int32_t epoch)
     return log_epoch_end(log, min(epoch, latest));
 }
 
-/* Returns true if the reader has another batch before its offset. That is known only of committed batches, because later ones may still be
- * replaced. */
+/* Returns true if the reader has another batch before its offset. That is known only of committed batches,
+ * because later ones may still be replaced. */
 static bool has_reader_diverged(const struct log *log, struct quorum_read *r)
 {
     struct epoch_end ours;
@@ -716,8 +728,9 @@ static enum err read_snapshot(struct quorum_files *d, struct quorum_read *r)
     return E_OK;
 }
 
-/* A lagging voter can get a snapshot only from the leader, and begins again and again if the file is damaged. So the file is checked each
- * time that the number of its readers has doubled. If it is damaged, this node stops: another one leads, and the next start sets it aside. */
+/* A lagging voter can get a snapshot only from the leader, and begins again and again if the file is damaged.
+ * So the file is checked each time that the number of its readers has doubled. If it is damaged, this node
+ * stops: another one leads, and the next start sets it aside. */
 static void check_snapshot_if_read_often(struct quorum_files *d)
 {
     struct image *image = NULL;

@@ -64,8 +64,9 @@ static enum err fill_spare_files(struct io *io, const char *dir, const struct re
     return err;
 }
 
-/* Overwrites the spare files and renames them, which works on a full disk too. Overwriting the files themselves would save the sync of the
- * directory, but a power cut could then tear a file, and a voter with a torn vote doesn't start. */
+/* Overwrites the spare files and renames them, which works on a full disk too. Overwriting the files
+ * themselves would save the sync of the directory, but a power cut could then tear a file, and a voter with a
+ * torn vote doesn't start. */
 static enum err replace_state_files(struct io *io, const char *dir, const struct replacement *v, int n)
 {
     enum err err = fill_spare_files(io, dir, v, n);
@@ -205,7 +206,8 @@ enum err kafka_state_write(struct io *io, const char *dir, int32_t epoch)
     return write_kafka_state(io, dir, &text, epoch);
 }
 
-/* A crash may leave either file replaced without the other. That is harmless, because nobody has heard of the vote yet. */
+/* A crash may leave either file replaced without the other. That is harmless, because nobody has heard of the
+ * vote yet. */
 enum err quorum_state_write_with_kafka_state(struct io *io, const char *dir, const struct quorum_state *s)
 {
     struct bytes kafka, own;

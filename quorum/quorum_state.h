@@ -61,9 +61,9 @@ void kafka_state_reserve_space(struct io *io, const char *dir);
 /* Writes Kafka's file quorum-state, so that a Kafka that starts on this directory neither votes nor leads in
  * `epoch` or an earlier epoch. The file is on disk when the function returns. */
 enum err kafka_state_write(struct io *io, const char *dir, int32_t epoch);
-/* Does the work of both quorum_state_write() and kafka_state_write(), for the epoch of `s`. The two files share
- * their syncs: one for the contents, and one for the directory. After E_FULL or E_FILES, the two separate
- * functions may still succeed, because they need only one spare file and one file descriptor. */
+/* Does the work of both quorum_state_write() and kafka_state_write(), for the epoch of `s`. The two files
+ * share their syncs: one for the contents, and one for the directory. After E_FULL or E_FILES, the two
+ * separate functions may still succeed, because they need only one spare file and one file descriptor. */
 enum err quorum_state_write_with_kafka_state(struct io *io, const char *dir, const struct quorum_state *s);
 /* Removes Kafka's file quorum-state, without a sync. If the file is back after a power cut, it only makes
  * Kafka skip an epoch. */

@@ -70,8 +70,9 @@ static void add_record(struct appender *x, const struct meta_record *r)
     x->ends[x->n++] = x->values.len;
 }
 
-/* Returns how far to raise the epochs: more than a partition can have changed since the log's last append. The age of that append is
- * added in seconds, so a second recovery from the same backup gives higher epochs than the first. */
+/* Returns how far to raise the epochs: more than a partition can have changed since the log's last append.
+ * The age of that append is added in seconds, so a second recovery from the same backup gives higher epochs
+ * than the first. */
 static int32_t count_lost_changes(int64_t last_append_ms, int64_t now_ms)
 {
     int64_t age_s = last_append_ms > 0 && last_append_ms < now_ms ? (now_ms - last_append_ms) / 1000 : 0;
@@ -84,7 +85,8 @@ static int32_t raised_epoch(int32_t epoch, int32_t by)
     return epoch < PARTITION_EPOCH_MAX - by ? epoch + by : PARTITION_EPOCH_MAX;
 }
 
-/* A transaction that is still open is aborted first. Otherwise the next leader would abort these records with it. */
+/* A transaction that is still open is aborted first. Otherwise the next leader would abort these records with
+ * it. */
 static void append_raised_numbers(struct quorum_files *d, struct image *newest, int32_t epoch,
                                   struct ids lost)
 {

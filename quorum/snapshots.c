@@ -28,7 +28,8 @@ static void take_snapshot(struct snapshots *s)
 {
     uint64_t index = s->delivery->index, at;
     struct core_snapshot place = {s->delivery->reached, *voters_log_at(&s->core->voters, index, &at)};
-    /* A new voter's core may not know yet of commits that the node saw as an observer. Also, only the last two configurations are known. */
+    /* A new voter's core may not know yet of commits that the node saw as an observer. Also, only the last
+     * two configurations are known. */
     bool early = (!s->core->observes && index > core_committed(s->core)) || at > index;
 
     if (snapshots_busy(s) || !s->delivery->loaded || early)
@@ -39,7 +40,8 @@ static void take_snapshot(struct snapshots *s)
     s->covered_bytes = s->delivery->bytes;
     place.voters.index = (int64_t)index;
     place.voters.configuration_index = (int64_t)at;
-    /* Kafka's voters may have several listeners. A Kafka broker that starts on this snapshot needs the one that this node uses. */
+    /* Kafka's voters may have several listeners. A Kafka broker that starts on this snapshot needs the one
+     * that this node uses. */
     for (int i = 0; i < place.voters.n && place.voters.written_by_kafka && s->env->ops.endpoint; i++) {
         struct voter *v = &place.voters.v[i];
         struct voter_endpoint used = s->env->ops.endpoint(s->env->ops.arg, v->node);
@@ -121,7 +123,8 @@ static void abandon_fetch(struct snapshots *s, enum err err)
     s->fetched(s, (struct snapshot_id){0});
 }
 
-/* Returns false if this node has meanwhile received the snapshot's entries by appends. It may have acknowledged later ones. */
+/* Returns false if this node has meanwhile received the snapshot's entries by appends. It may have
+ * acknowledged later ones. */
 static bool is_snapshot_needed(const struct snapshots *s, uint64_t index, struct snapshot_id id)
 {
     struct snapshot_id have = core_position_after(s->core, index);

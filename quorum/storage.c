@@ -3,7 +3,8 @@
 
 enum {
     FULL_RETRY_MS = 500,
-    /* A write may wait for this many syncs on a disk that works, as when it follows a snapshot or begins a segment. */
+    /* A write may wait for this many syncs on a disk that works, as when it follows a snapshot or begins a
+     * segment. */
     SYNCS_PER_WRITE_MAX = 8,
     END_SYNC_SHARE = 10 /* the pause after a sync of weir-log-end is this many times as long as that sync */
 };
@@ -147,8 +148,8 @@ static void set_disk_full(struct storage *s, bool is_full)
     schedule_retry(s);
 }
 
-/* At most once a second, and less often on a slow disk: this takes three syncs, and the next write waits for them. The first write only
- * starts the clock, so that the node's start doesn't wait. */
+/* At most once a second, and less often on a slow disk: this takes three syncs, and the next write waits for
+ * them. The first write only starts the clock, so that the node's start doesn't wait. */
 static void sync_end_if_due(struct storage *s)
 {
     const int64_t began = io_clock(s->env->io);
@@ -237,7 +238,8 @@ enum err storage_write_vote(struct storage *s, int32_t epoch, int32_t voted)
 {
     struct quorum_state now = {
         .epoch = epoch, .voted_id = voted > 0 ? voted : -1, .founder = s->state.founder};
-    /* A candidate closes the epoch too, although it needs to only if it wins. Then the winner sends its first heartbeat without a sync. */
+    /* A candidate closes the epoch too, although it needs to only if it wins. Then the winner sends its first
+     * heartbeat without a sync. */
     const bool closes_epoch = voted > 0 && s->closed_epoch < epoch;
     enum err err = closes_epoch ? quorum_state_write_with_kafka_state(s->env->io, s->files.path, &now) : E_OK;
 
@@ -297,7 +299,8 @@ void storage_write_snapshot(struct storage *s, const struct image *image, const 
     loop_call(s->env->control, s->loop, &s->snapshot_call, write_next_snapshot_part, on_snapshot_done);
 }
 
-/* Space or file descriptors are short, or the earlier pieces are gone. Any other error means that the directory has failed. */
+/* Space or file descriptors are short, or the earlier pieces are gone. Any other error means that the
+ * directory has failed. */
 static bool may_succeed_with_next_fetch(enum err err)
 {
     return err == E_FULL || err == E_FILES || err == E_OFFSET_OUT_OF_RANGE;

@@ -124,8 +124,8 @@ void storage_open(struct storage *s, struct storage_changes changes);
 void storage_write(struct storage *s, const struct entries *log, uint64_t first,
                    void (*done)(struct storage_write *w));
 /* Returns true if writes have been waiting for the disk for at least `least_ns`. A disk whose last sync was
- * slow gets up to three times as long. The function logs such a wait, and logs it again each time its duration
- * has doubled. */
+ * slow gets up to three times as long. The function logs such a wait, and logs it again each time its
+ * duration has doubled. */
 bool storage_hangs(struct storage *s, int64_t least_ns);
 
 /* Stores the epoch and the vote on disk before it returns. So this call blocks the control loop. With a vote,

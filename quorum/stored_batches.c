@@ -2,8 +2,9 @@
  *
  *     int64 base offset, uint32 number of offsets, int32 epoch, uint32 the batch's CRC, uint32 running CRC
  *
- * The running CRC-32C begins with the format's version as its value, and covers the other fields of all rows so far. The list ends before
- * the first row where it is wrong. So rows are overwritten in place, and the file is never truncated. */
+ * The running CRC-32C begins with the format's version as its value, and covers the other fields of all rows
+ * so far. The list ends before the first row where it is wrong. So rows are overwritten in place, and the
+ * file is never truncated. */
 #include "quorum/stored_batches.h"
 #include "base/whole_file.h"
 #include "proto/bigend.h"

@@ -125,7 +125,8 @@ static bool needs_snapshot(struct snapshot_id end, struct snapshot_id snapshot)
     return end.offset < snapshot.offset || end.epoch < snapshot.epoch;
 }
 
-/* The leader responds to a status as Kafka's would to a fetch: with its snapshot, with the end of a diverging epoch, or with batches. */
+/* The leader responds to a status as Kafka's would to a fetch: with its snapshot, with the end of a diverging
+ * epoch, or with batches. */
 static void serve_follower(struct takeover *t, int32_t node, const Quorum__TakeoverStatus *status)
 {
     const struct snapshot_id theirs = {status->end_offset, status->last_epoch};
@@ -172,7 +173,8 @@ static void update_election_from_log(struct takeover *t)
     announce_voters(&t->env->ops, &e->voters);
 }
 
-/* Carries out what the election decides. Returns false if the takeover has ended. Otherwise the status is on disk, and may be sent. */
+/* Carries out what the election decides. Returns false if the takeover has ended. Otherwise the status is on
+ * disk, and may be sent. */
 static bool advance_takeover(struct takeover *t)
 {
     struct takeover_election *e = &t->election;
@@ -299,7 +301,8 @@ static bool is_backing_off(const struct takeover *t, int32_t node)
     return now_ms(t) < t->retry_at_ms - (node == t->failed_source ? 0 : FETCH_RETRY_MS / 2);
 }
 
-/* Returns true if the piece was stored. Whether the snapshot may replace the log is decided anew for each piece. */
+/* Returns true if the piece was stored. Whether the snapshot may replace the log is decided anew for each
+ * piece. */
 static bool receive_snapshot_piece(struct takeover *t, int32_t node, const Quorum__Message *in)
 {
     const Quorum__TakeoverSnapshot *m = in->takeover_snapshot;
@@ -332,7 +335,8 @@ static bool receive_snapshot_piece(struct takeover *t, int32_t node, const Quoru
     return !err;
 }
 
-/* This node responds only if its status has changed. Otherwise each duplicate that the ticker causes would begin another stream of messages. */
+/* This node responds only if its status has changed. Otherwise each duplicate that the ticker causes would
+ * begin another stream of messages. */
 static void handle_message(struct takeover *t, int32_t node, const Quorum__Message *in)
 {
     const struct takeover_status before = t->election.own, *own = &t->election.own;
@@ -391,8 +395,9 @@ void takeover_note_connect(struct takeover *t, int32_t node, enum err result)
 
 /* ---- after this node's own takeover ---- */
 
-/* Returns true if this node may follow rule 7. A log that has only the first configuration counts as empty. A fixed voter's new disk must
- * have become a voter first, because Kafka's rules would take it for the old disk. */
+/* Returns true if this node may follow rule 7. A log that has only the first configuration counts as empty. A
+ * fixed voter's new disk must have become a voter first, because Kafka's rules would take it for the old
+ * disk. */
 static bool may_take_part(const struct core *c)
 {
     const struct voters *v = &c->voters.now;
@@ -408,7 +413,8 @@ bool takeover_assist(struct takeover *t, int32_t node, const Quorum__TakeoverSta
     const struct snapshot_id theirs = {status->end_offset, status->last_epoch};
     const struct snapshot_id newest = t->snapshots->storage->newest.id;
     const struct voters *v = &t->peers->core->voters.now;
-    /* The sender may have this very snapshot, and be following rule 7. An observer must not end that again and again. */
+    /* The sender may have this very snapshot, and be following rule 7. An observer must not end that again
+     * and again. */
     const bool withholds = t->peers->core->observes && is_same_place(newest, theirs);
 
     if (newest.offset > 0 && log_end_reaches(newest, theirs) && !withholds) {

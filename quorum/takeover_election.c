@@ -1,11 +1,12 @@
 #include "quorum/takeover_election.h"
 
 enum {
-    /* For this many election timeouts a status stays valid, and nobody stands against a leader or a candidate. */
+    /* For this many election timeouts a status stays valid, and nobody stands against a leader or a
+     * candidate. */
     TIMEOUT_ELECTIONS = 2,
     ATTEMPTS_MAX = 10, /* each failed election adds one more, for slow disks */
-    /* The first election skips this many epochs. An absent controller may have told Kafka's brokers of a later epoch than the others
-     * know, and those brokers never accept a lower one. */
+    /* The first election skips this many epochs. An absent controller may have told Kafka's brokers of a
+     * later epoch than the others know, and those brokers never accept a lower one. */
     EPOCHS_SKIPPED = 1000,
     EPOCH_MAX = INT32_MAX - 2 * EPOCHS_SKIPPED
 };
@@ -177,7 +178,8 @@ void election_receive(struct takeover_election *e, int32_t node, struct uuid dir
         vote_for(e, node, now_ms);
 }
 
-/* A node stands only if it could win, so epochs don't rise while the voters wait. The random delay keeps votes from being split. */
+/* A node stands only if it could win, so epochs don't rise while the voters wait. The random delay keeps
+ * votes from being split. */
 enum election_result election_step(struct takeover_election *e, int64_t now_ms, uint32_t random)
 {
     if (e->own.leads)

@@ -8,7 +8,8 @@
 
 /* ---- the voters ---- */
 
-/* Without kraft.version 1 in its log, Kafka takes the voters from its settings, or from the file of the formatter. */
+/* Without kraft.version 1 in its log, Kafka takes the voters from its settings, or from the file of the
+ * formatter. */
 static struct voters configured_voters(const struct quorum_settings *s)
 {
     struct voters v = {.kraft_version = s->fixed ? 0 : 1};
@@ -37,7 +38,8 @@ static void set_voters(struct takeover_log *l, const struct voters *found)
     }
 }
 
-/* With other voters than Kafka had, a minority of Kafka's voters could take over, and lose what the majority has committed. */
+/* With other voters than Kafka had, a minority of Kafka's voters could take over, and lose what the majority
+ * has committed. */
 static enum err check_configured_voters(struct takeover_log *l)
 {
     const struct takeover_permission *p = &l->permission;
@@ -53,8 +55,8 @@ static enum err check_configured_voters(struct takeover_log *l)
     return quorum_files_record_error(&l->files, E_INCONSISTENT_VOTER_SET, what);
 }
 
-/* Kafka's log lists all listeners of a voter, in any order, and weir reads only one. If that isn't the listener between controllers, the
- * voter's registration has the right one. */
+/* Kafka's log lists all listeners of a voter, in any order, and weir reads only one. If that isn't the
+ * listener between controllers, the voter's registration has the right one. */
 static void choose_endpoints(struct takeover_log *l)
 {
     const char *listener = l->files.settings->listener;
@@ -250,8 +252,9 @@ enum err takeover_log_write_snapshot(struct takeover_log *l)
     return quorum_files_restart_log(d);
 }
 
-/* The vote for itself keeps this node from voting again in the epoch. A controller that isn't a voter counts as removed: it observes, and
- * keeps its epoch. Older snapshots are deleted, because no start can fall back on them: the log after them is gone. */
+/* The vote for itself keeps this node from voting again in the epoch. A controller that isn't a voter counts
+ * as removed: it observes, and keeps its epoch. Older snapshots are deleted, because no start can fall back
+ * on them: the log after them is gone. */
 enum err takeover_log_finish(struct takeover_log *l)
 {
     struct quorum_files *d = &l->files;

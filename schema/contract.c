@@ -1,4 +1,5 @@
-/* One table has the shape of a contract. Reading, writing, merging and the bytes of a GUID all follow that table. */
+/* One table has the shape of a contract. Reading, writing, merging and the bytes of a GUID all follow that
+ * table. */
 #include "schema/contract.h"
 #include "base/check.h"
 #include "base/text/text.h"
@@ -68,7 +69,8 @@ static const struct shape METADATA = {.name = "metadata", OBJECT, (const struct 
 
 /* ---- order ---- */
 
-/* Java compares UTF-16, in which the characters from U+E000 to U+FFFF come last. They begin with 0xee and 0xef. */
+/* Java compares UTF-16, in which the characters from U+E000 to U+FFFF come last. They begin with 0xee and
+ * 0xef. */
 static int compare_names(const void *left, const void *right)
 {
     const struct slice x = ((const struct contract_term *)left)->name,

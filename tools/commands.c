@@ -193,7 +193,8 @@ static void set_default_from_env(struct tool *t, const char *flag, const char *v
         flag_set_default(&t->flags, flag, value);
 }
 
-/* Flags override these variables. --producer.config and --consumer.config count as --command-config, which replaced them. */
+/* Flags override these variables. --producer.config and --consumer.config count as --command-config, which
+ * replaced them. */
 static void set_defaults_from_env(struct tool *t)
 {
     set_default_from_env(t, "bootstrap-server", "WEIR_BOOTSTRAP_SERVERS");
@@ -201,9 +202,9 @@ static void set_defaults_from_env(struct tool *t)
         set_default_from_env(t, "command-config", "WEIR_COMMAND_CONFIG");
 }
 
-/* To a monitoring system, the exit codes 1 and 2 of `weir status` are warnings about the cluster. So if the command itself fails,
- * it exits with 3 (unknown). Kafka's scripts have one code for every failure, and some exit with 0 although the cluster has
- * refused the request. */
+/* To a monitoring system, the exit codes 1 and 2 of `weir status` are warnings about the cluster. So if the
+ * command itself fails, it exits with 3 (unknown). Kafka's scripts have one code for every failure, and some
+ * exit with 0 although the cluster has refused the request. */
 void command_set_exit_code(struct tool *t)
 {
     void (*run)(struct tool *) = t->command ? t->command->run : NULL;
@@ -220,7 +221,8 @@ void command_set_exit_code(struct tool *t)
         t->exit = EXIT_FAILED;
 }
 
-/* Returns the command that carries out the action: `weir groups describe` is `weir consumer-groups describe`. */
+/* Returns the command that carries out the action: `weir groups describe` is `weir consumer-groups
+ * describe`. */
 static const struct command *choose_delegate(struct tool *t, const struct command *c)
 {
     const char *name = t->as_script ? NULL : short_form_delegate(c->name);

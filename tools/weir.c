@@ -76,7 +76,8 @@ static bool read_line(void *arg, char *to, size_t capacity)
     return isatty(STDIN_FILENO) && fgets(to, (int)capacity, stdin) != NULL;
 }
 
-/* Unblocks all signals, so that Ctrl-C ends the process. io_uv_new() has blocked SIGINT and SIGTERM for its loops. */
+/* Unblocks all signals, so that Ctrl-C ends the process. io_uv_new() has blocked SIGINT and SIGTERM for its
+ * loops. */
 static void unblock_signals(void *arg)
 {
     sigset_t all;

@@ -13,9 +13,11 @@
  *           32 KiB, others write the whole batch as one block. A block can't decompress to more than
  *           SNAPPY_EXPANDS times its length. One that claims more, or more than SNAPPY_MAX_BYTES, is refused
  *           before memory is allocated.
- * In short work (codec.h), a zstd window has at most 8 MiB, and a snappy block must fit into the remaining bytes.
+ * In short work (codec.h), a zstd window has at most 8 MiB, and a snappy block must fit into the remaining
+ * bytes.
  *
- * Some input takes long to decode and gives no output. So the libraries get it in portions, and the time is checked in between. */
+ * Some input takes long to decode and gives no output. So the libraries get it in portions, and the time is
+ * checked in between. */
 #include "base/compression/codec.h"
 #include "base/check.h"
 #include "base/io.h"
@@ -37,7 +39,8 @@ enum { ZSTD_WINDOW_LOG_MAX = 27, SNAPPY_EXPANDS = 22, SNAPPY_MAX_BYTES = 128 * 1
 enum { SNAPPY_BLOCK_BYTES = 32 * 1024, SNAPPY_HEAD_BYTES = 16, LZ4_BLOCK_BYTES = 64 * 1024 };
 enum { GZIP_PORTION_BYTES = 16 * 1024, ZSTD_PORTION_BYTES = 32 * 1024 };
 enum { SHORT_NS = 8000000, ZSTD_SHORT_WINDOW_LOG_MAX = 23 };
-/* The highest levels may compress less than a megabyte a second, and zstd's tables for them grow with the input. */
+/* The highest levels may compress less than a megabyte a second, and zstd's tables for them grow with the
+ * input. */
 enum { LEVEL_MAX_BYTES = 2 * 1024 * 1024 };
 
 static const struct codec_row {
@@ -98,8 +101,8 @@ struct codec_cache {
     ZSTD_DCtx *zstd_in;
 };
 
-/* isa-l uses carry-less multiplication if the processor supports it, and a table otherwise. Its function omits the initial and final
- * inversion that CRC-32C prescribes. */
+/* isa-l uses carry-less multiplication if the processor supports it, and a table otherwise. Its function
+ * omits the initial and final inversion that CRC-32C prescribes. */
 uint32_t crc32c(uint32_t crc, const void *p, size_t len)
 {
     crc = ~crc;
@@ -287,7 +290,8 @@ static void gzip_compress(struct codec_cache *c, int level, struct slice in, str
 
 static const uint8_t xerial_magic[8] = {0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0};
 
-/* Writes Java's block framing: a header (magic, version 1, oldest compatible version 1), then each block after its length. */
+/* Writes Java's block framing: a header (magic, version 1, oldest compatible version 1), then each block
+ * after its length. */
 static void snappy_compress_framed(struct slice in, struct bytes *out)
 {
     uint8_t *head = bytes_more(out, SNAPPY_HEAD_BYTES);

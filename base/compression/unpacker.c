@@ -3,7 +3,8 @@
 
 enum {
     USER_QUEUES = 64,
-    /* What the machine must have for each job that runs at a time. A hostile batch can take some hundred MiB. */
+    /* What the machine must have for each job that runs at a time. A hostile batch can take some hundred
+     * MiB. */
     CORES_PER_JOB = 4,
     GIB_PER_JOB = 2,
     RESULT_BYTES_PER_JOB = 32 << 20
@@ -17,7 +18,8 @@ struct unpacker {
     _Atomic int64_t results_bytes;
 };
 
-/* Each job has codecs of its own. Making them takes little time compared with the job, and no memory stays behind. */
+/* Each job has codecs of its own. Making them takes little time compared with the job, and no memory stays
+ * behind. */
 static void run_with_codecs(struct pool_job *pooled)
 {
     struct unpack_job *job = container_of(pooled, struct unpack_job, pooled);

@@ -4,8 +4,8 @@
 
 enum { CAPACITY_MIN = 8 };
 
-/* Above this, the next rebuild renumbers the rows from 0. That happens once in two billion new keys, and an iteration in progress may
- * then miss rows. */
+/* Above this, the next rebuild renumbers the rows from 0. That happens once in two billion new keys, and an
+ * iteration in progress may then miss rows. */
 #define SEQUENCE_MAX (UINT32_MAX / 2)
 
 /* The second half of the hash's key is derived from the first, which is secret enough for a table. */
@@ -26,7 +26,8 @@ void map_drop(struct map *m)
     map_init(m, m->heap, m->seed);
 }
 
-/* Reuses the index slot of a removed row. Otherwise, repeatedly adding and removing a key would lengthen its probe sequence. */
+/* Reuses the index slot of a removed row. Otherwise, repeatedly adding and removing a key would lengthen its
+ * probe sequence. */
 static void index_add(struct map *m, uint32_t row)
 {
     uint32_t i = m->rows[row].hash & m->index_mask;
@@ -125,7 +126,8 @@ void *map_remove(struct map *m, struct slice key)
     return old;
 }
 
-/* Returns the first row whose sequence number is at least `sequence`. Until rows are compacted, the number gives the position directly. */
+/* Returns the first row whose sequence number is at least `sequence`. Until rows are compacted, the number
+ * gives the position directly. */
 static uint32_t first_row_from_sequence(const struct map *m, uint32_t sequence)
 {
     uint32_t low = 0, high = m->n_rows;

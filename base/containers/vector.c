@@ -2,7 +2,8 @@
 #include "base/check.h"
 #include <limits.h>
 
-/* The capacity begins at one element and doubles, because each of many partitions has vectors that stay short. */
+/* The capacity begins at one element and doubles, because each of many partitions has vectors that stay
+ * short. */
 static size_t double_capacity(int *capacity)
 {
     ASSERT(*capacity <= INT_MAX / 2);

@@ -1,4 +1,5 @@
-/* Issues certificates for a small authority of our own, or for the operator's: P-256 keys, X.509 version 3, everything as PEM text. */
+/* Issues certificates for a small authority of our own, or for the operator's: P-256 keys, X.509 version 3,
+ * everything as PEM text. */
 #include "base/check.h"
 #include "base/crypto/crypto.h"
 #include <openssl/err.h>
@@ -95,7 +96,8 @@ static bool extension_add(X509V3_CTX *ctx, X509 *x, int nid, const char *value)
     return ok;
 }
 
-/* Adds the extensions that clients check. Some clients reject an authority without them, or a certificate without its issuer's key id. */
+/* Adds the extensions that clients check. Some clients reject an authority without them, or a certificate
+ * without its issuer's key id. */
 static bool extensions_add(X509 *x, X509 *issuer, const char *hosts)
 {
     X509V3_CTX ctx;

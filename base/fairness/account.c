@@ -17,7 +17,8 @@ struct accounts {
     struct map by_user; /* under the lock */
     struct account common;
     atomic_bool has_logins;
-    /* The last account that had more than all others together, or NULL. It is no reference, so follow it only under the lock. */
+    /* The last account that had more than all others together, or NULL. It is no reference, so follow it only
+     * under the lock. */
     _Atomic(struct account *) dominant[ACCOUNT_KINDS];
     struct usage used[ACCOUNT_KINDS];
 };

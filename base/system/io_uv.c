@@ -32,7 +32,8 @@ static sigset_t stop_signals(void)
     return set;
 }
 
-/* Raises the soft limit of open files to the hard limit, and returns it. On macOS the hard limit is "unlimited", which isn't true. */
+/* Raises the soft limit of open files to the hard limit, and returns it. On macOS the hard limit is
+ * "unlimited", which isn't true. */
 static int raise_open_files_limit(void)
 {
     enum { ALWAYS_GRANTED = 10240 }; /* OPEN_MAX of macOS */
@@ -323,7 +324,8 @@ bool io_notify(struct io *io, const char *text)
     return io->notify_fd >= 0;
 }
 
-/* JOURNAL_STREAM has the device and inode of the journal's stream. Compare them, because stderr may have been redirected. */
+/* JOURNAL_STREAM has the device and inode of the journal's stream. Compare them, because stderr may have been
+ * redirected. */
 static bool stderr_is_journal(void)
 {
     const char *stream = getenv("JOURNAL_STREAM");

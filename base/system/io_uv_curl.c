@@ -1,4 +1,5 @@
-/* The HTTP client, with libcurl. Its first use loads the library, so other nodes and commands need neither the package nor its memory. */
+/* The HTTP client, with libcurl. Its first use loads the library, so other nodes and commands need neither
+ * the package nor its memory. */
 #include "base/http_client.h"
 #include "base/libc.h"
 #include "base/system/io_uv_internal.h"
@@ -250,7 +251,8 @@ static void set_session_options(struct transfer *t)
 #if CURL_AT_LEAST_VERSION(7, 87, 0)
     char *bundle = NULL;
 
-    /* libcurl keeps the system's authorities only if they come from one file, without a directory. Reading them takes 50 ms. */
+    /* libcurl keeps the system's authorities only if they come from one file, without a directory. Reading
+     * them takes 50 ms. */
     if (lib.easy_getinfo(t->easy, CURLINFO_CAINFO, &bundle) == CURLE_OK && bundle)
         (void)lib.easy_setopt(t->easy, CURLOPT_CAPATH, NULL);
     (void)lib.easy_setopt(t->easy, CURLOPT_QUICK_EXIT,

@@ -1,4 +1,5 @@
-/* Files, directories and the lookup of host names. Most of these calls may block, so NET loops don't make them. */
+/* Files, directories and the lookup of host names. Most of these calls may block, so NET loops don't make
+ * them. */
 #include "base/system/io_uv_system.h"
 #include <dirent.h>
 #include <errno.h>
@@ -108,8 +109,9 @@ static void *close_descriptor(void *fd)
     return NULL;
 }
 
-/* Closing the last descriptor of a deleted file frees all its blocks and pages. A serving loop has one if a slow consumer was still reading
- * a segment. That is rare, so a thread is started for it. Returns false if the caller should close it. */
+/* Closing the last descriptor of a deleted file frees all its blocks and pages. A serving loop has one if a
+ * slow consumer was still reading a segment. That is rare, so a thread is started for it. Returns false if
+ * the caller should close it. */
 static bool close_in_background(int fd)
 {
     struct stat st;

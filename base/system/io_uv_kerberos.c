@@ -1,5 +1,5 @@
-/* Kerberos with MIT's libkrb5, through its GSS-API. The first login loads the library, so a node that doesn't use Kerberos needs neither
- * the package nor its memory. */
+/* Kerberos with MIT's libkrb5, through its GSS-API. The first login loads the library, so a node that doesn't
+ * use Kerberos needs neither the package nor its memory. */
 #include "base/kerberos.h"
 #include "base/libc.h"
 #include "base/system/io_uv_internal.h"

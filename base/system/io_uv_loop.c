@@ -1,5 +1,6 @@
-/* Event loops: their turns, messages between them, timers. A DISK loop has a thread that sleeps until a word in memory changes, and a NET
- * loop has one that sleeps in libuv. The scheduler runs the serving loops (io_uv_system.h). */
+/* Event loops: their turns, messages between them, timers. A DISK loop has a thread that sleeps until a word
+ * in memory changes, and a NET loop has one that sleeps in libuv. The scheduler runs the serving loops
+ * (io_uv_system.h). */
 #include "base/call.h"
 #include "base/system/io_uv_system.h"
 #include <errno.h>
@@ -164,8 +165,8 @@ static int64_t cpu_time_ns(const struct loop *loop)
     return trace_is_enabled(loop->io, TR_loop_stalled) ? thread_cpu_ns() : 0;
 }
 
-/* Measure each callback, and log one that takes longer than STEP_NS_MAX. `what` is its address in the program, which
- * nm and addr2line turn into a name (tests/bench/stalls.py). */
+/* Measure each callback, and log one that takes longer than STEP_NS_MAX. `what` is its address in the
+ * program, which nm and addr2line turn into a name (tests/bench/stalls.py). */
 void step_begin(struct loop *loop)
 {
     loop->now = loop->step_from = clock_ns();
@@ -252,8 +253,8 @@ static void fire_due_timers(struct loop *loop)
     }
 }
 
-/* Goes on with the messages that these post, so that a request on its own loop takes one turn, however many calls it makes. After
- * MESSAGES_NS, sockets and timers have their turn. */
+/* Goes on with the messages that these post, so that a request on its own loop takes one turn, however many
+ * calls it makes. After MESSAGES_NS, sockets and timers have their turn. */
 static void run_posted_messages(struct loop *loop)
 {
     const int64_t until = loop->step_from + MESSAGES_NS;
@@ -310,7 +311,8 @@ static void loop_end(struct loop *loop)
     pthread_mutex_unlock(&io->lock);
 }
 
-/* Takes a sample after each millisecond of turns: the loop that runs then is charged all that the thread has used since the last sample. */
+/* Takes a sample after each millisecond of turns: the loop that runs then is charged all that the thread has
+ * used since the last sample. */
 static void charge_cpu_time(struct loop *loop, int64_t turn_ns)
 {
     static _Thread_local int64_t turns_ns, charged_ns;

@@ -8,8 +8,8 @@
 
 enum { BACKLOG = 1024, ACCEPTS_PER_TURN = 64, ACCEPT_PAUSE_MS = 100 };
 
-/* A listening socket. spare_fd is held in reserve: when descriptors run out, it is closed to accept a connection and
- * refuse it. Otherwise the listener would stay readable and the loop would spin. */
+/* A listening socket. spare_fd is held in reserve: when descriptors run out, it is closed to accept a
+ * connection and refuse it. Otherwise the listener would stay readable and the loop would spin. */
 struct listening {
     struct listener *owner;
     struct loop *loop;
@@ -27,7 +27,8 @@ static void on_wake(uv_poll_t *poll, int status, int events)
 
 static void on_wait_timeout(uv_timer_t *timer)
 {
-    /* Only ends the wait; the loop runs its own timers afterwards. libuv may call this before the wait, which would then have no limit. */
+    /* Only ends the wait; the loop runs its own timers afterwards. libuv may call this before the wait, which
+     * would then have no limit. */
     uv_stop(timer->loop);
 }
 
@@ -236,7 +237,8 @@ void connection_refused_log(struct loop *loop, int error)
           error == ENOSPC ? "fs.epoll.max_user_watches is reached" : strerror(error));
 }
 
-/* Called when descriptors or the kernel's memory run out. Refuses one connection, or pauses if that isn't possible. */
+/* Called when descriptors or the kernel's memory run out. Refuses one connection, or pauses if that isn't
+ * possible. */
 static void accept_failed(struct listening *g, int error)
 {
     connection_refused_log(g->loop, error);
@@ -284,7 +286,8 @@ static bool set_buffer_sizes(int fd, const struct listener *l)
             setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &l->receive_bytes, sizeof(l->receive_bytes)) == 0);
 }
 
-/* Returns a socket that listens at `at`, or -1 with errno. Without IPv6, the wildcard address falls back to IPv4. */
+/* Returns a socket that listens at `at`, or -1 with errno. Without IPv6, the wildcard address falls back to
+ * IPv4. */
 static int open_listening_socket(const struct listener *l, struct addr *at)
 {
     struct sockaddr_storage ss;

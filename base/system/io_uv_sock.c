@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 enum { READ_BYTES_PER_TURN = 512 * 1024, WRITE_BYTES_PER_TURN = 1024 * 1024, IOV_AT_ONCE = 64 };
-/* A range of a file up to COPIED_RANGE_MAX is copied and sent with the bytes around it. sendfile() would make three system calls and two
- * TCP segments of that, and the second segment wakes the receiver again. */
+/* A range of a file up to COPIED_RANGE_MAX is copied and sent with the bytes around it. sendfile() would make
+ * three system calls and two TCP segments of that, and the second segment wakes the receiver again. */
 enum { COPIED_RANGE_MAX = 16 * 1024, COPIED_BYTES_MAX = 64 * 1024 };
 enum { LINGER_BYTES = 1024 * 1024 };
 
@@ -80,8 +80,8 @@ static struct out *pop_output(struct conn *c)
     return o;
 }
 
-/* Reads and drops what the peer has sent. Otherwise the kernel would reset the connection, and the peer could lose
- * the last bytes that we sent. */
+/* Reads and drops what the peer has sent. Otherwise the kernel would reset the connection, and the peer could
+ * lose the last bytes that we sent. */
 static void close_gracefully(int fd)
 {
     char unread[4096];
@@ -218,7 +218,8 @@ static void on_event(uv_poll_t *poll, int status, int events)
     step_end(c->loop, (const void *)handle_poll_events);
 }
 
-/* Removes completely sent outputs from the queue and calls their done(), which may send more or close the socket. */
+/* Removes completely sent outputs from the queue and calls their done(), which may send more or close the
+ * socket. */
 static void complete_sent_outputs(struct conn *c)
 {
     while (c->head) {

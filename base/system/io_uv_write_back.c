@@ -1,9 +1,11 @@
 /* Writes parts of files to the disk without a sync, and keeps the errors for the syncs.
  *
- * Linux reports a failed write once to each descriptor that is open, and to a later one only if it has not yet reported it
- * at all. So if a write-back gets the error, a later sync can succeed although bytes are lost. Therefore:
+ * Linux reports a failed write once to each descriptor that is open, and to a later one only if it has not
+ * yet reported it at all. So if a write-back gets the error, a later sync can succeed although bytes are
+ * lost. Therefore:
  * 1. A write-back is in io.write_backs before it waits for the kernel. One that fails stays there.
- * 2. A sync that the kernel has confirmed looks there for its inode, and waits for the write-backs that had begun by then.
+ * 2. A sync that the kernel has confirmed looks there for its inode, and waits for the write-backs that had
+ *    begun by then.
  * For the next process, linux/io_uv_page_cache.c marks the file itself. */
 #include "base/system/io_uv_system.h"
 #include <sys/stat.h>

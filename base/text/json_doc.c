@@ -16,7 +16,8 @@ struct parser {
     struct doc_options options;
     struct doc_outcome outcome;
     const uint8_t *start, *p, *end;
-    /* The root, and then the items of each array or object that is still open. A closing bracket moves its items to the arena. */
+    /* The root, and then the items of each array or object that is still open. A closing bracket moves its
+     * items to the arena. */
     VECTOR(struct item) items;
 };
 

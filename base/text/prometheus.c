@@ -3,8 +3,9 @@
 #include <inttypes.h>
 #include <math.h>
 
-/* In a label's value, backslashes, quotes and line feeds are escaped. Prometheus refuses a whole page that isn't UTF-8, so any other
- * byte that isn't printable becomes the text \xff, which keeps different names apart. */
+/* In a label's value, backslashes, quotes and line feeds are escaped. Prometheus refuses a whole page that
+ * isn't UTF-8, so any other byte that isn't printable becomes the text \xff, which keeps different names
+ * apart. */
 void prometheus_write_label(struct bytes *to, const char *name, struct slice value)
 {
     bytes_add(to, to->p[to->len - 1] == '{' ? "" : ",", to->p[to->len - 1] != '{');

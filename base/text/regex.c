@@ -188,7 +188,8 @@ static bool is_supported(struct slice text, enum regex_syntax syntax)
         if (at == 0)
             return false;
     }
-    /* PCRE2's compiler would look up the other case of each character in the range, which takes milliseconds for each range. */
+    /* PCRE2's compiler would look up the other case of each character in the range, which takes milliseconds
+     * for each range. */
     return !(c.caseless && c.wide_range);
 }
 
@@ -287,8 +288,8 @@ static int64_t hidden_work(const struct regex *r, const pcre2_callout_block *b)
     return (int64_t)longest * BYTE_WORK;
 }
 
-/* PCRE2 calls this before each item of the expression. PCRE2's own limit isn't enough: it restarts for each name, and counts an
- * item as one step even if it runs over the whole name. */
+/* PCRE2 calls this before each item of the expression. PCRE2's own limit isn't enough: it restarts for each
+ * name, and counts an item as one step even if it runs over the whole name. */
 static int count_work(pcre2_callout_block *b, void *arg)
 {
     struct regex_matcher *m = arg;
@@ -303,7 +304,8 @@ static int count_work(pcre2_callout_block *b, void *arg)
     m->bars = bars;
     m->byte_work = BYTE_WORK;
     if (len > 2) {
-        /* PCRE2 may scan a whole class for each character. It doesn't report how far a failed x{1000} got, so assume the worst. */
+        /* PCRE2 may scan a whole class for each character. It doesn't report how far a failed x{1000} got, so
+         * assume the worst. */
         m->byte_work += (int64_t)(len + len / 2);
         m->work_left -=
             m->byte_work *

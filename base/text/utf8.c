@@ -7,8 +7,8 @@ static bool is_byte_in_range(const uint8_t *p, const uint8_t *end, uint8_t min, 
     return p < end && *p >= min && *p <= max;
 }
 
-/* Returns the length of the sequence at p. If it is invalid, *ok is false, and one U+FFFD replaces that many bytes: the valid
- * beginning of a sequence, or a surrogate. */
+/* Returns the length of the sequence at p. If it is invalid, *ok is false, and one U+FFFD replaces that many
+ * bytes: the valid beginning of a sequence, or a surrogate. */
 static size_t scan_sequence(const uint8_t *p, const uint8_t *end, bool *ok)
 {
     uint8_t first = *p, min = 0x80, max = 0xbf;

@@ -10,8 +10,8 @@ void utf8_add(struct bytes *out, struct slice text);
 uint32_t utf8_next(struct slice *rest);
 /* Writes the code point `c` to `to` as UTF-8, and returns the number of bytes, which is at most 4. */
 size_t utf8_encode(uint8_t *to, uint32_t c);
-/* Returns how many bytes at the beginning of `text` are safe to show on a terminal: valid UTF-8 without control characters, line
- * separators, or characters that change the direction of writing. */
+/* Returns how many bytes at the beginning of `text` are safe to show on a terminal: valid UTF-8 without
+ * control characters, line separators, or characters that change the direction of writing. */
 size_t utf8_printable_len(struct slice text);
 /* Appends untrusted text to `out`, escaped so that it is safe to show to a person. An unprintable character
  * becomes an escape such as \u001b, which is also valid in JSON. An invalid byte becomes an escape such as

@@ -1,10 +1,11 @@
 /* ApiVersions: the APIs of this node and the features of the cluster.
  *
- * The response lists the APIs of handlers.def, with the stable versions of their schemas. A forwarded API is listed only
- * in versions that the active controller supports too (peer/leader_apis.h). Supported features are constants of this
- * build. Finalized features come from the metadata image, but kraft.version comes from the quorum. Clients that use a
- * version below 4 fail on a feature whose minimum is 0, so their response omits such features. The response's header
- * always has version 0, because the client doesn't know our versions yet. */
+ * The response lists the APIs of handlers.def, with the stable versions of their schemas. A forwarded API is
+ * listed only in versions that the active controller supports too (peer/leader_apis.h). Supported features
+ * are constants of this build. Finalized features come from the metadata image, but kraft.version comes from
+ * the quorum. Clients that use a version below 4 fail on a feature whose minimum is 0, so their response
+ * omits such features. The response's header always has version 0, because the client doesn't know our
+ * versions yet. */
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/peer/leader_apis.h"
@@ -34,8 +35,8 @@ static bool is_from_weir(const struct request *r)
     return r->version >= 3 && slice_eq(in->client_software_name, SLICE("weir"));
 }
 
-/* As in Kafka, Produce is listed from version 0, because old versions of librdkafka don't compress otherwise. A request in a version
- * that the schema lacks still closes its connection. */
+/* As in Kafka, Produce is listed from version 0, because old versions of librdkafka don't compress otherwise.
+ * A request in a version that the schema lacks still closes its connection. */
 static struct ApiVersionsResponse_ApiVersion listed_versions(const struct handler *h)
 {
     const struct proto_api *api = proto_api(h->key);
@@ -109,7 +110,8 @@ static void add_features(struct request *r, struct ApiVersionsResponse *out)
     out->finalized_features_epoch = image->offset;
 }
 
-/* As in Kafka: the response lists only ApiVersions, so that the client retries in a version that we support. */
+/* As in Kafka: the response lists only ApiVersions, so that the client retries in a version that we
+ * support. */
 static void respond_unsupported_version(struct request *r)
 {
     struct ApiVersionsResponse *out = r->out;
@@ -120,8 +122,8 @@ static void respond_unsupported_version(struct request *r)
     request_respond(r);
 }
 
-/* A client may name the cluster and the broker that it means to reach, because an address can pass to another broker (KIP-1242). As in
- * Kafka, a controller's listener doesn't compare them, except for weir's nodes. */
+/* A client may name the cluster and the broker that it means to reach, because an address can pass to another
+ * broker (KIP-1242). As in Kafka, a controller's listener doesn't compare them, except for weir's nodes. */
 static enum err check_request(const struct request *r)
 {
     const struct ApiVersionsRequest *in = r->in;

@@ -161,7 +161,8 @@ static void log_if_internal(const struct request *r, struct slice name, enum err
     TRACE_CLIENT(r->net->net, r->peer, internal_topic_not_created, STR(name), STR(why));
 }
 
-/* The client doesn't get the controller's errors. If its topic is still missing, its next request tries the creation again. */
+/* The client doesn't get the controller's errors. If its topic is still missing, its next request tries the
+ * creation again. */
 static void on_decided(struct control_call *c)
 {
     struct auto_topics *a = c->arg;

@@ -70,7 +70,8 @@ static void respond(struct msg *call)
     request_respond(r);
 }
 
-/* The time is that of the request's arrival. A wait for the unpacker must not make the next request seem early. */
+/* The time is that of the request's arrival. A wait for the unpacker must not make the next request seem
+ * early. */
 static void decide(struct msg *call)
 {
     struct telemetry_call *c = container_of(call, struct telemetry_call, call);

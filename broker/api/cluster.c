@@ -1,4 +1,5 @@
-/* Handles DescribeCluster. Also gives other handlers the clients' view of brokers, partitions and permissions. */
+/* Handles DescribeCluster. Also gives other handlers the clients' view of brokers, partitions and
+ * permissions. */
 #include "cluster.h"
 #include "base/check.h"
 #include "base/text/ip.h"
@@ -276,8 +277,9 @@ static void describe_controllers(struct msg *call)
     struct request *r = q->request;
     struct DescribeClusterResponse *out = r->out;
 
-    /* A controller knows no leader for a moment in each election, and when it becomes a voter or an observer. If Kafka's admin
-     * client hears -1, it doesn't ask again before its timeout. If a former leader refuses its request, it does. */
+    /* A controller knows no leader for a moment in each election, and when it becomes a voter or an observer.
+     * If Kafka's admin client hears -1, it doesn't ask again before its timeout. If a former leader refuses
+     * its request, it does. */
     out->controller_id = is_weir_command(r) ? q->view.leader : q->recent_leader;
     out->cluster_id = SLICE(r->net->node->cluster_id);
     if (r->version >= 1)
@@ -294,7 +296,8 @@ static void set_describe_error(struct request *r, enum err err)
     out->error_code = err_wire(err);
 }
 
-/* Kafka's clients find controllers by their registrations. weir's commands do without, because a takeover needs them at every level. */
+/* Kafka's clients find controllers by their registrations. weir's commands do without, because a takeover
+ * needs them at every level. */
 static bool lacks_controller_registrations(const struct request *r)
 {
     const int16_t level = image_feature(r->net->image, FEATURE_METADATA);
@@ -331,8 +334,9 @@ static void describe_brokers(struct request *r)
     request_respond(r);
 }
 
-/* On a client listener, the response lists the brokers and names one of them as controller. On the controller listener, it lists the
- * controllers and the real leader, and the client needs ALTER on the cluster, as in Kafka. */
+/* On a client listener, the response lists the brokers and names one of them as controller. On the controller
+ * listener, it lists the controllers and the real leader, and the client needs ALTER on the cluster, as in
+ * Kafka. */
 void describe_cluster(struct request *r)
 {
     const struct DescribeClusterRequest *in = r->in;

@@ -1,5 +1,6 @@
-/* FindCoordinator: returns the broker that coordinates a group, a transactional id or a share partition. The first request creates
- * the topic that it needs: __consumer_offsets, __transaction_state or __share_group_state. */
+/* FindCoordinator: returns the broker that coordinates a group, a transactional id or a share partition. The
+ * first request creates the topic that it needs: __consumer_offsets, __transaction_state or
+ * __share_group_state. */
 #include "broker/api/auto_topic.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"

@@ -1,6 +1,6 @@
 /* Handles Metadata requests: brokers, with their addresses on the request's listener, and topics. Topics are
- * encoded in steps, and equal requests for all topics share the encoded list (request/long_response.h). If a broker
- * has just died, the response waits for the election of new leaders (node/lost_brokers.h). */
+ * encoded in steps, and equal requests for all topics share the encoded list (request/long_response.h). If a
+ * broker has just died, the response waits for the election of new leaders (node/lost_brokers.h). */
 #include "proto/schema/Metadata.h"
 #include "base/check.h"
 #include "base/containers/map.h"
@@ -224,8 +224,9 @@ static bool add_next_requested(struct long_response *to, struct request *r, void
 
 /* ---- the response ---- */
 
-/* A broker that has just been fenced stays listed for producers and consumers (node/fenced_brokers.h). A request without topics doesn't
- * get it: that is how admin clients look for brokers to call, and some would wait for this one until their timeout. */
+/* A broker that has just been fenced stays listed for producers and consumers (node/fenced_brokers.h). A
+ * request without topics doesn't get it: that is how admin clients look for brokers to call, and some would
+ * wait for this one until their timeout. */
 static bool is_listed(const struct request *r, const struct node_view *n)
 {
     const struct MetadataRequest *in = r->in;
@@ -292,7 +293,8 @@ static void begin_requested_topics_response(struct request *r, struct long_plan 
     *plan = (struct long_plan){.array = &out->topics, .step = add_next_requested, .state = a};
 }
 
-/* The request uses a field that its version doesn't allow. As in Kafka, the response lists only the topics, each with INVALID_REQUEST. */
+/* The request uses a field that its version doesn't allow. As in Kafka, the response lists only the topics,
+ * each with INVALID_REQUEST. */
 static void respond_invalid(struct request *r)
 {
     const struct MetadataRequest *in = r->in;

@@ -148,7 +148,8 @@ static void add_line(struct event_history *h, struct slice encoded, uint64_t sou
     arena_drop(&a);
 }
 
-/* Returns the link of the first line after that id, or the head of the list. Most readers want only the newest lines. */
+/* Returns the link of the first line after that id, or the head of the list. Most readers want only the
+ * newest lines. */
 static const struct list *first_line_after(const struct event_history *h, int64_t id)
 {
     const struct list *it = h->lines.prev;

@@ -165,7 +165,8 @@ static void add_consumer_members(struct group *g,
     }
 }
 
-/* An assignment is two bytes of version, then partitions. Its bytes are a client's, so its memory is limited. */
+/* An assignment is two bytes of version, then partitions. Its bytes are a client's, so its memory is
+ * limited. */
 static void add_classic_assignment(struct group *g, struct member *m, struct slice bytes)
 {
     struct ConsumerProtocolAssignment in;

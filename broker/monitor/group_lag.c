@@ -24,8 +24,9 @@ struct piece {
     struct partition_offset v[];
 };
 
-/* The committed offsets in one partition of __consumer_offsets. It goes back and forth between its serving loop, which adds pieces, and the
- * monitor's loop, which notes the partitions whose end offsets are needed. */
+/* The committed offsets in one partition of __consumer_offsets. It goes back and forth between its serving
+ * loop, which adds pieces, and the monitor's loop, which notes the partitions whose end offsets are
+ * needed. */
 struct offsets_copy {
     struct msg msg;
     struct group_lag *lag;

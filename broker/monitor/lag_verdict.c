@@ -243,13 +243,15 @@ struct lag_verdict lag_judge(struct arena *a, const struct group_activity *group
                             .n_behind = o.behind.n,
                             .due_ms = o.behind.due_ms};
 
-    /* If other partitions were measured, perhaps because a leader didn't respond, the sums can't be compared. */
+    /* If other partitions were measured, perhaps because a leader didn't respond, the sums can't be
+     * compared. */
     if (before && before->samples[0].partitions == o.sample.partitions) {
         for (; v.n_samples <= before->n_samples && v.n_samples < LAG_SAMPLES; v.n_samples++)
             v.samples[v.n_samples] = before->samples[v.n_samples - 1];
         v.speed = before->speed;
     }
-    /* A consumer that has just finished one partition gets that partition's time for its first commit in the next one. */
+    /* A consumer that has just finished one partition gets that partition's time for its first commit in the
+     * next one. */
     if (before && o.behind.n > 0 &&
         (o.behind.n < before->n_behind || o.sample.moved_ms == before->samples[0].moved_ms))
         v.due_ms = larger(v.due_ms, before->due_ms);

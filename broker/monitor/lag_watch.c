@@ -42,7 +42,8 @@ struct lag_watch {
 
 /* ---- the histories ---- */
 
-/* If other partitions were measured, perhaps because a leader didn't respond, the sums can't be compared and the history begins anew. */
+/* If other partitions were measured, perhaps because a leader didn't respond, the sums can't be compared and
+ * the history begins anew. */
 static const struct lag_history *history_find(const struct lag_histories *all, const struct group_numbers *g)
 {
     for (const struct lag_history *h = all->v; h < all->v + all->n; h++)

@@ -143,7 +143,8 @@ struct health_check {
     struct http_request *request;
 };
 
-/* Serving loops aren't checked: a slow disk can hold up their writes for seconds, and a restart doesn't help against that. */
+/* Serving loops aren't checked: a slow disk can hold up their writes for seconds, and a restart doesn't help
+ * against that. */
 static void on_liveness_collected(struct collect_wait *w, struct collection *c)
 {
     struct health_check *a = container_of(w, struct health_check, wait);
@@ -330,7 +331,8 @@ static void on_kafka_dirs_response(struct node_call *call)
     count_node_response(g);
 }
 
-/* A node of Kafka's has no NodeStatus. But it has just responded to ApiVersions, and as a broker it describes its disks. */
+/* A node of Kafka's has no NodeStatus. But it has just responded to ApiVersions, and as a broker it describes
+ * its disks. */
 static void on_node_status_response(struct node_call *call)
 {
     struct node_query *q = container_of(call, struct node_query, call);
@@ -595,7 +597,8 @@ static void on_new_image(struct image_slot *slot, const struct published *old, c
     const struct image_broker *self = image_broker(now->image, m->node->id);
 
     m->net.image = now->image;
-    /* A broker that was paused may be fenced and unfenced between two images. The two then don't share its entry. */
+    /* A broker that was paused may be fenced and unfenced between two images. The two then don't share its
+     * entry. */
     m->has_caught_up &= old && self && self == image_broker(old->image, m->node->id) && !self->reg.fenced;
     if (!old)
         health_update(&m->health, now->image, io_wall_ms(m->node->io));

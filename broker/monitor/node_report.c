@@ -80,7 +80,8 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
         if (s->dirs[i].hanging)
             out->hanging_log_dirs.v[out->hanging_log_dirs.n++] = SLICE(s->dirs[i].path);
     }
-    /* The journal blocks all directories. It is named unless one of them has a fault that may be the cause. */
+    /* The journal blocks all directories. It is named unless one of them has a fault that may be the
+     * cause. */
     if (s->n_dirs > 0 && s->dirs[0].blocked_journal_dir &&
         out->full_log_dirs.n + out->hanging_log_dirs.n == 0) {
         const char *files =
@@ -94,7 +95,8 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
     out->cut_wait = s->cut_wait;
 }
 
-/* Without a list of voters in the settings, controllers beyond the third may be spares. `image` may be NULL. */
+/* Without a list of voters in the settings, controllers beyond the third may be spares. `image` may be
+ * NULL. */
 static int expected_voters(const struct node *node, const struct image *image)
 {
     int listed;

@@ -37,7 +37,8 @@ static void nodes_fill(struct arena *a, struct view *v, const struct image *imag
     view_sort(v);
 }
 
-/* Only the active controller knows how far the voters are. Elsewhere, a voter counts as caught up if it responds. */
+/* Only the active controller knows how far the voters are. Elsewhere, a voter counts as caught up if it
+ * responds. */
 static void voters_fill(struct arena *a, struct view *v, const struct numbers *n)
 {
     const struct quorum_view *q = &n->quorum;
@@ -104,7 +105,8 @@ static void partitions_fill(struct arena *a, struct view *v, const struct number
     v->n_partitions = all.n;
 }
 
-/* Only the active controller knows the plan. Without its report, this node's has at least the mode and the moves. */
+/* Only the active controller knows the plan. Without its report, this node's has at least the mode and the
+ * moves. */
 static const struct BalancerStatus *balancer_of(struct arena *a, const struct numbers *n,
                                                 const struct node_response *nodes, int n_nodes)
 {

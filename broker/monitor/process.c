@@ -23,7 +23,8 @@ static void read_text(struct io *io, const char *path, char text[FILE_BYTES])
     file_unref(f);
 }
 
-/* Field n of a `stat` file, counted from 1 as in proc(5). The second one is a name in parentheses, which may hold anything. */
+/* Field n of a `stat` file, counted from 1 as in proc(5). The second one is a name in parentheses, which may
+ * hold anything. */
 static double stat_field(const char *text, int n)
 {
     const char *at = strrchr(text, ')');

@@ -10,8 +10,8 @@
  *    from the time at which the heartbeat was sent, so a late response grants nothing.
  * 2. If the previous lease had ended, the broker may have been fenced and unfenced in between. So the new
  *    lease holds only on a loop whose metadata is as new as the controller's was at the grant.
- * 3. If records have needed a lease for LEASE_PATIENCE_MS in which the process ran, the broker goes on without
- *    a lease, as Kafka does without a controller. That lasts until the next grant, or the next pause.
+ * 3. If records have needed a lease for LEASE_PATIENCE_MS in which the process ran, the broker goes on
+ *    without a lease, as Kafka does without a controller. That lasts until the next grant, or the next pause.
  * 4. A broker that was never granted a lease needs none. Either it is the only voter, or its controllers run
  *    Kafka, or it sends no fast heartbeats and so has a session as long as Kafka's.
  *

@@ -7,8 +7,8 @@
 #include "metadata/holds.h"
 #include <stdio.h>
 
-/* An idle loop is woken for new images at most this often. That is safe because a request is posted after any image that it needs. Only
- * work that a loop starts by itself is delayed. */
+/* An idle loop is woken for new images at most this often. That is safe because a request is posted after any
+ * image that it needs. Only work that a loop starts by itself is delayed. */
 enum { WAKE_MS = 5 };
 
 /* Settings in force, shared by images that don't change them. */
@@ -140,7 +140,8 @@ static void slot_adopt(struct msg *msg)
 
 /* ---- settings ---- */
 
-/* The balancer's lists change with each move, and new settings make a broker reconfigure all its partitions. */
+/* The balancer's lists change with each move, and new settings make a broker reconfigure all its
+ * partitions. */
 static bool is_broker_setting(const struct image_config *c)
 {
     return c->type == CONFIG_BROKER && !slice_is(c->name, SETTING_BALANCER_MOVES) &&
@@ -294,7 +295,8 @@ static void note_controller_change(void *arg, const struct image_controller *bef
     *(bool *)arg |= !before || !after || !uuid_eq(before->reg.incarnation, after->reg.incarnation);
 }
 
-/* A restore restarts the controllers. So a snapshot may be from a backup if it has another Raft epoch or controller incarnation. */
+/* A restore restarts the controllers. So a snapshot may be from a backup if it has another Raft epoch or
+ * controller incarnation. */
 void publisher_note_snapshot(struct publisher *p, const struct image *snapshot)
 {
     bool restarted;

@@ -3,8 +3,8 @@
 
 enum { QUIET_S = 60, ID_SHOWN_MAX = 200 };
 
-/* Each kind of state may use 1/divisor of the memory. The coordinators' shares are small, because a node must also load the state of
- * failed brokers. */
+/* Each kind of state may use 1/divisor of the memory. The coordinators' shares are small, because a node must
+ * also load the state of failed brokers. */
 static const struct {
     const char *name;
     int divisor;

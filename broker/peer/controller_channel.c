@@ -175,8 +175,9 @@ void controller_channel_send(struct controller_channel *u, struct controller_cal
 
 /* ---- changes of the leader ---- */
 
-/* A former leader that doesn't respond is disconnected after FORMER_LEADER_WAIT_MS. Its calls are sent again. That holds even
- * if it leads again: it may have lost power meanwhile, and then nothing ends its old connections. */
+/* A former leader that doesn't respond is disconnected after FORMER_LEADER_WAIT_MS. Its calls are sent again.
+ * That holds even if it leads again: it may have lost power meanwhile, and then nothing ends its old
+ * connections. */
 static void on_former_leader_silent(struct timer *timer)
 {
     struct controller_channel *u = container_of(timer, struct controller_channel, former_leader_timer);

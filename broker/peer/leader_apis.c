@@ -28,7 +28,8 @@ static const struct api_range *find_api_range(const struct api_ranges *c, int16_
     return NULL;
 }
 
-/* Narrows *min and *max to the versions that the active controller supports. Returns false if none is left. */
+/* Narrows *min and *max to the versions that the active controller supports. Returns false if none is
+ * left. */
 bool leader_apis_intersect(const struct api_ranges *c, int16_t key, int16_t *min, int16_t *max)
 {
     const struct api_range *has = find_api_range(c, key);

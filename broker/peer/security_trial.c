@@ -56,7 +56,8 @@ static bool can_connect(struct trial *t, const struct ends *from, const struct e
     return !to->server->tls || handshake_succeeds(t, client_security_tls(from->client), to->server->tls);
 }
 
-/* PLAIN has its passwords in the settings. A user has only one, so a new one needn't work with the old settings. */
+/* PLAIN has its passwords in the settings. A user has only one, so a new one needn't work with the old
+ * settings. */
 static bool accepts_own_password(struct trial *t, const struct ends *e)
 {
     const struct sasl_login *login = client_security_login(e->client);

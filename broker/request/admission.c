@@ -4,14 +4,16 @@
  *                  ▲        │ no                           │ grows beyond a limit
  *                  └─ the connection waits                 └─► it changes nothing more, and its connection closes
  *
- * 1. A request that has started never waits for its user's share of request memory, so requests can't deadlock.
- * 2. On each loop, the connections of a user start their requests in the order in which they began to wait, but small requests
- *    may pass. A user who waits delays no other user.
- * 3. Loops don't wake each other when they return memory. A loop on which a connection waits looks again every few milliseconds.
- * 4. A connection's first request starts at once if it is very small and its share is within the limit for growth. The reason: until
- *    that request is read, a node's connection can't be told from a client's.
- * 5. Producers that a slow disk has throttled get only a part of their user's share. Their next batches may have to wait for that disk,
- *    and the user's requests for other disks need the rest. */
+ * 1. A request that has started never waits for its user's share of request memory, so requests can't
+ *    deadlock.
+ * 2. On each loop, the connections of a user start their requests in the order in which they began to wait,
+ *    but small requests may pass. A user who waits delays no other user.
+ * 3. Loops don't wake each other when they return memory. A loop on which a connection waits looks again
+ *    every few milliseconds.
+ * 4. A connection's first request starts at once if it is very small and its share is within the limit for
+ *    growth. The reason: until that request is read, a node's connection can't be told from a client's.
+ * 5. Producers that a slow disk has throttled get only a part of their user's share. Their next batches may
+ *    have to wait for that disk, and the user's requests for other disks need the rest. */
 #include "broker/request/internal.h"
 #include "proto/bigend.h"
 
@@ -49,8 +51,9 @@ static bool has_cluster_action(const struct conn *c)
     return !authorizer || authorizer_allows(authorizer, c->net->owner->image, &q);
 }
 
-/* A connection uses the cluster's budget if it has CLUSTER_ACTION, and has a broker's client id or is on the controller listener.
- * CLUSTER_ACTION alone isn't enough: super users have it, and so has everybody if there are no ACLs. */
+/* A connection uses the cluster's budget if it has CLUSTER_ACTION, and has a broker's client id or is on the
+ * controller listener. CLUSTER_ACTION alone isn't enough: super users have it, and so has everybody if there
+ * are no ACLs. */
 static struct budget_slot *budget_slot_of_conn(struct conn *c)
 {
     if (conn_is_unauthenticated(c))
@@ -226,7 +229,8 @@ static void start_reading_frame(struct conn *c, struct budget_slot *slot, int64_
     conn_read_frame(c, q);
 }
 
-/* Rule 5. Each loop has its own part, or else the loop that returns memory would always be the first to take it again. */
+/* Rule 5. Each loop has its own part, or else the loop that returns memory would always be the first to take
+ * it again. */
 static bool is_throttled_part_full(const struct net *net, const struct budget_slot *slot)
 {
     return net->slot_throttled[slot - net->shared->budgets.slots] >

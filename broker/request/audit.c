@@ -1,16 +1,16 @@
 /* The audit log: denied operations, and every change that was allowed.
  *
- *   denied: User:eve from 192.0.2.7: DELETE TOPIC payroll (DeleteTopics)
- *   request: User:ann from 192.0.2.8: AlterConfigs resources=[{resourceType=TOPIC resourceName=orders configs=[{name=… value=…}]}]
- *   allowed: User:ann from 192.0.2.8: ALTER_CONFIGS TOPIC orders (AlterConfigs)
+ *   denied: User:eve from 192.0.2.7: DELETE TOPIC payroll (DeleteTopics) request: User:ann from 192.0.2.8:
+ *   AlterConfigs resources=[{resourceType=TOPIC resourceName=orders configs=[{name=… value=…}]}] allowed:
+ *   User:ann from 192.0.2.8: ALTER_CONFIGS TOPIC orders (AlterConfigs)
  *
- * 1. Each allowed change gets a line, whatever the log level, and none is dropped. audit_backlog.h slows the user instead.
- *    Without an authorizer there is no audit log.
- * 2. The request's fields are logged before its first allowed change. They are taken from the schema, so a new API needs nothing here.
- *    Fields of bytes and the values of secret settings are never written.
+ * 1. Each allowed change gets a line, whatever the log level, and none is dropped. audit_backlog.h slows the
+ *    user instead. Without an authorizer there is no audit log.
+ * 2. The request's fields are logged before its first allowed change. They are taken from the schema, so a
+ *    new API needs nothing here. Fields of bytes and the values of secret settings are never written.
  * 3. Lines about refusals are rate-limited for each address (client_log.h).
- * 4. The controller logs a forwarded change too, because any holder of CLUSTER_ACTION can send an Envelope. The user inside is only what
- *    the sender claims, so a line for the Envelope names the sender first. */
+ * 4. The controller logs a forwarded change too, because any holder of CLUSTER_ACTION can send an Envelope.
+ *    The user inside is only what the sender claims, so a line for the Envelope names the sender first. */
 #include "broker/request/audit.h"
 #include "broker/request/internal.h"
 #include "broker/request/refusal_events.h"
@@ -63,7 +63,8 @@ static bool is_bracket(char c, const char pair[2])
     return c == pair[0] || c == pair[1];
 }
 
-/* Adds `text` or `field=text`, with a space before it unless it is next to a bracket. A full line is continued in the next one. */
+/* Adds `text` or `field=text`, with a space before it unless it is next to a bracket. A full line is
+ * continued in the next one. */
 static void append_detail(struct details *d, const char *field, const char *text)
 {
     size_t field_len = field ? strlen(field) : 0, text_len = strlen(text);
@@ -287,7 +288,8 @@ bool audit_caller(const struct caller_identity *c, bool allowed, enum acl_operat
 
 /* ---- Decisions about Kafka's requests, which are admitted once and logged with their fields ---- */
 
-/* False if the resource's name describes the change completely: a deletion by name, or a topic that is created automatically. */
+/* False if the resource's name describes the change completely: a deletion by name, or a topic that is
+ * created automatically. */
 static bool has_details(const struct request *r, enum acl_operation op, enum acl_resource type)
 {
     int16_t key = r->handler->key;

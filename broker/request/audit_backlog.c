@@ -1,6 +1,7 @@
 #include "broker/request/internal.h"
 
-/* One request may add 50,000 lines or more beyond its user's limit. The node's limit is far above that, so one user doesn't reach it. */
+/* One request may add 50,000 lines or more beyond its user's limit. The node's limit is far above that, so
+ * one user doesn't reach it. */
 enum { NODE_LINES_MIN = 32 * AUDIT_USER_LINES_MAX, MEMORY_PER_LINE = 8192, CHECK_NS = 10 * NS_PER_MS };
 
 /* The lines that one user has added in one callback. */

@@ -1,16 +1,18 @@
 /* Handles clients that haven't authenticated yet: their requests, their tokens and their limits.
  *
  * 1. A client must complete its authentication within AUTHENTICATE_NS after it has connected.
- * 2. Until then it may send one frame at a time, of at most sasl.server.max.receive.size bytes. Further bytes aren't read until it has
- *    the response. These frames don't count against the budget for requests. Their memory grows with the
- *    bytes that arrive, so an announced length costs nothing.
- * 3. Each loop has LOGIN_SLOTS for such connections, and LOGIN_BYTES_MAX for their frames and the state of their logins.
- *    pending_conns.h says which connection is closed beyond that. The controller listener's connections log in on the acceptor's
- *    loop, so that clients of the other listeners can't lock nodes out.
- * 4. The response to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes.
- * 5. TLS handshakes and the steps of slow SASL mechanisms run in the pool. Each loop has a queue for either, with one job at a time. So a
- *    flood of logins delays only other logins on the same loops, and a Kerberos step that hangs delays no TLS handshake.
- *    The inter-broker listener has queues of its own, so that brokers don't wait for the clients of other listeners. */
+ * 2. Until then it may send one frame at a time, of at most sasl.server.max.receive.size bytes. Further bytes
+ *    aren't read until it has the response. These frames don't count against the budget for requests. Their
+ *    memory grows with the bytes that arrive, so an announced length costs nothing.
+ * 3. Each loop has LOGIN_SLOTS for such connections, and LOGIN_BYTES_MAX for their frames and the state of
+ *    their logins. pending_conns.h says which connection is closed beyond that. The controller listener's
+ *    connections log in on the acceptor's loop, so that clients of the other listeners can't lock nodes out.
+ * 4. The response to a failed login is delayed by connection.failed.authentication.delay.ms. Then the
+ *    connection closes.
+ * 5. TLS handshakes and the steps of slow SASL mechanisms run in the pool. Each loop has a queue for either,
+ *    with one job at a time. So a flood of logins delays only other logins on the same loops, and a Kerberos
+ *    step that hangs delays no TLS handshake. The inter-broker listener has queues of its own, so that
+ *    brokers don't wait for the clients of other listeners. */
 #include "broker/request/internal.h"
 #include "broker/request/refusal_events.h"
 #include "metadata/token.h"
@@ -22,7 +24,8 @@ enum {
     LOGIN_SLOTS = 2000,
     TLS_SLOTS = 4, /* a connection with TLS takes this many, because its handshake needs memory (tls.h) */
     LOGIN_BYTES_MAX = 8 << 20,
-    /* Tokens stay queued in the pool even after their connections close, so they need a limit of their own. */
+    /* Tokens stay queued in the pool even after their connections close, so they need a limit of their
+     * own. */
     STEP_BYTES = 4096, /* the cost of one step, in addition to its frame */
     STEPS_BYTES_MAX = LOGIN_BYTES_MAX + LOGIN_SLOTS * STEP_BYTES,
 };
@@ -345,8 +348,8 @@ static void token_respond(struct request *r)
     request_respond(r);
 }
 
-/* After SaslHandshake version 0, tokens and their responses have only a length in front and no request header. They count
- * as SaslAuthenticate. */
+/* After SaslHandshake version 0, tokens and their responses have only a length in front and no request
+ * header. They count as SaslAuthenticate. */
 static void bare_token_respond(struct request *r)
 {
     struct net_request *q = container_of(r, struct net_request, r);

@@ -39,7 +39,8 @@ bool caller_authorize_all(const struct caller_identity *c, enum acl_operation op
     return audit_caller(c, is_allowed, op, type, SLICE("*"));
 }
 
-/* allow.everyone.if.no.acl.found doesn't count, or every user could evade its quotas in a cluster that has no SQL server. */
+/* allow.everyone.if.no.acl.found doesn't count, or every user could evade its quotas in a cluster that has no
+ * SQL server. */
 bool caller_may_name_payer(const struct caller_identity *c)
 {
     const struct authorizer *a = c->net->node->authorizer;
@@ -98,7 +99,8 @@ bool authorize_topic_or_cluster(const struct request *r, enum acl_operation op, 
     return note_and_audit(r, allowed, op, RES_TOPIC, topic);
 }
 
-/* The controller stores the payer as the owner of a change, and the owner of a setting lends its rights to dead letters. */
+/* The controller stores the payer as the owner of a change, and the owner of a setting lends its rights to
+ * dead letters. */
 static bool may_have_payer(const struct handler *h)
 {
     return !(h->traits & FORWARDED) || h->key == API_CreateTopics;

@@ -37,7 +37,8 @@ static void add_partition(struct change *c, struct slice topic, int32_t index, c
     add_topic(c, topic, SLICE(name));
 }
 
-/* The name of the group follows `deed`, unless it is null. A program may repeat a change all day, so the same text is one series. */
+/* The name of the group follows `deed`, unless it is null. A program may repeat a change all day, so the same
+ * text is one series. */
 static void tell(struct change *c, const char *deed, struct slice group)
 {
     const struct request *r = c->request;

@@ -1,8 +1,9 @@
 /* One connection: reads frames, dispatches them, and sends the responses in order.
  *
- * Each read goes where the next bytes belong: into the frame in progress, else into the loop's scratch buffer,
- * which is parsed at once (conn_parse). Bytes that can't be parsed yet are copied to the stash. A connection with a
- * stash isn't read. For an unauthenticated client, the four bytes of a frame's length are read on their own.
+ * Each read goes where the next bytes belong: into the frame in progress, else into the loop's scratch
+ * buffer, which is parsed at once (conn_parse). Bytes that can't be parsed yet are copied to the stash. A
+ * connection with a stash isn't read. For an unauthenticated client, the four bytes of a frame's length are
+ * read on their own.
  *
  * Invariants, checked by assert_conn_invariants():
  * 1. A frame is read only after its length has arrived and admission.c has admitted it.
@@ -61,7 +62,8 @@ void conn_close(struct conn *c)
         return;
     c->state = CONN_CLOSING;
     list_remove(&c->wait);
-    /* franz-go takes EOF on a new connection for a missing login, and fails its records. After a reset it retries. */
+    /* franz-go takes EOF on a new connection for a missing login, and fails its records. After a reset it
+     * retries. */
     if (c->net->stopping && !c->was_served) {
         stream_reset(&c->stream);
         return;
@@ -77,7 +79,8 @@ static int64_t bytes_transferred(const struct net_request *q)
     return q->r.ended ? q->r.conn->stream.sock.sent : (int64_t)q->r.conn->read;
 }
 
-/* Starts to watch the progress of a frame or a response, which holds memory until its transfer is complete. */
+/* Starts to watch the progress of a frame or a response, which holds memory until its transfer is
+ * complete. */
 static void transfer_begin(struct net_request *q)
 {
     struct net *net = q->net;
@@ -96,7 +99,8 @@ void conn_read_frame(struct conn *c, struct net_request *q)
     transfer_begin(q);
 }
 
-/* The first bytes of a TLS handshake read as a size of 352 MiB. If the limit allows so much, they count as a size. */
+/* The first bytes of a TLS handshake read as a size of 352 MiB. If the limit allows so much, they count as a
+ * size. */
 static bool begins_tls_handshake(const struct conn *c, size_t size)
 {
     enum { TLS_HANDSHAKE = 0x1603 };
@@ -374,8 +378,9 @@ static void send_finished_responses(struct conn *c)
     stream_send(&c->stream, &first->r.sent);
 }
 
-/* True if the connection's first request waits while later ones hold much memory. A client can make that last as long as it likes, for
- * example with Fetch or JoinGroup. Produce is exempt, because it waits only for replicas. */
+/* True if the connection's first request waits while later ones hold much memory. A client can make that last
+ * as long as it likes, for example with Fetch or JoinGroup. Produce is exempt, because it waits only for
+ * replicas. */
 static bool is_blocked(const struct conn *c)
 {
     const struct net_request *first = list_first(&c->requests, struct net_request, r.link);
@@ -554,7 +559,8 @@ void conn_enter_loop(struct conn *c, struct net *net, struct slice unread)
 
 /* ---- The loop's side ---- */
 
-/* Closes connections that were idle for too long, even if their requests wait for something, as Kafka does. */
+/* Closes connections that were idle for too long, even if their requests wait for something, as Kafka
+ * does. */
 static void close_idle_conns(struct timer *timer)
 {
     struct net *net = container_of(timer, struct net, idle);

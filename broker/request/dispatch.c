@@ -50,8 +50,8 @@ static bool log_and_drop_request(struct net_request *q, enum err err, int16_t ke
     return false;
 }
 
-/* Responds with INVALID_REQUEST to a request with too many elements, so that the client doesn't keep retrying it. False: the response
- * has no error code for the whole request. */
+/* Responds with INVALID_REQUEST to a request with too many elements, so that the client doesn't keep retrying
+ * it. False: the response has no error code for the whole request. */
 static bool respond_too_many_elements(struct request *r)
 {
     const struct proto_field *f = proto_field_find(r->handler->out, "errorCode");
@@ -73,8 +73,8 @@ bool handler_serves_version(const struct handler *h, int version)
     return version >= api->version_min && version <= api->stable_max;
 }
 
-/* Ends the connection of a client that should have logged in first. As in Kafka, ApiVersions after SaslHandshake is told why. Returns
- * what dispatch() returns. */
+/* Ends the connection of a client that should have logged in first. As in Kafka, ApiVersions after
+ * SaslHandshake is told why. Returns what dispatch() returns. */
 static bool refuse_before_login(struct net_request *q)
 {
     struct request *r = &q->r;

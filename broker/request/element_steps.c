@@ -29,7 +29,8 @@ static void run_step(struct request *r)
     }
 }
 
-/* The audit log admits each step anew. Otherwise a user could begin many requests before their lines count. */
+/* The audit log admits each step anew. Otherwise a user could begin many requests before their lines
+ * count. */
 static void on_step_due(struct msg *msg)
 {
     struct net_request *q = container_of(msg, struct element_steps, next_step)->request;

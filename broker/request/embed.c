@@ -1,4 +1,5 @@
-/* Runs requests that have no connection of their own: the one inside an Envelope, and those of this node to itself. */
+/* Runs requests that have no connection of their own: the one inside an Envelope, and those of this node to
+ * itself. */
 #include "base/call.h"
 #include "broker/request/internal.h"
 

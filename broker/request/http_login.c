@@ -32,7 +32,8 @@ struct login {
 
 /* ---- passwords ---- */
 
-/* In place of a missing credential it returns one that takes as long to check, and that no password matches. */
+/* In place of a missing credential it returns one that takes as long to check, and that no password
+ * matches. */
 static struct scram_credential copy_credential(const struct image_scram *s, struct arena *a)
 {
     if (!s || s->scram.iterations <= 0)
@@ -43,7 +44,8 @@ static struct scram_credential copy_credential(const struct image_scram *s, stru
                                      .iterations = s->scram.iterations};
 }
 
-/* Reads the user's current credentials. A cached login counts only while they stay the same, so it needn't expire. */
+/* Reads the user's current credentials. A cached login counts only while they stay the same, so it needn't
+ * expire. */
 static bool find_in_cache(struct login *l)
 {
     const struct http_logins *all = l->port->logins;
@@ -161,7 +163,8 @@ static void begin_check(struct http_turn *turn)
               on_checked);
 }
 
-/* A cached password doesn't overtake its address's other logins. Otherwise a guesser would never have to wait for a refusal. */
+/* A cached password doesn't overtake its address's other logins. Otherwise a guesser would never have to wait
+ * for a refusal. */
 void http_login(struct http_request *r, enum http_login_ways ways, http_login_done done)
 {
     const struct slice address = slice_of(r->peer.ip, IP_BYTES);

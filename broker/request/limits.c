@@ -1,4 +1,5 @@
-/* Computes the network limits from the settings: connections, their rate, their idle time, and request sizes. */
+/* Computes the network limits from the settings: connections, their rate, their idle time, and request
+ * sizes. */
 #include "base/text/text.h"
 #include "broker/request/http_port.h"
 #include "broker/request/internal.h"
@@ -71,8 +72,8 @@ static void read_listener_limits(struct io *io, const struct config *c, struct n
             out->listeners[at++] = (struct listener_limit){v[i].connections_max, v[i].creation_rate};
 }
 
-/* By default, the budget is a quarter of a small machine's memory. On a large machine it is a smaller part, which leaves more for the
- * page cache. */
+/* By default, the budget is a quarter of a small machine's memory. On a large machine it is a smaller part,
+ * which leaves more for the page cache. */
 static int64_t request_budget(const struct config *c, int64_t memory)
 {
     int64_t set = config_int(c, C_queued_max_request_bytes);

@@ -7,13 +7,13 @@
  *  3. Then it goes to the serving loop with the fewest connections.
  *  4. When it has closed, that loop notifies the acceptor's loop, which accepts the next one.
  *
- * The controller listener has separate limits, so that clients can't use up what the quorum needs. Its connections are counted
- * separately for each limit. They begin on the acceptor's loop, and may take a sixteenth of the file descriptors. While they arrive
- * too fast, it counts as full.
+ * The controller listener has separate limits, so that clients can't use up what the quorum needs. Its
+ * connections are counted separately for each limit. They begin on the acceptor's loop, and may take a
+ * sixteenth of the file descriptors. While they arrive too fast, it counts as full.
  *
- * Other nodes connect to the controller listener and, if there are several brokers, to the inter-broker listener. When one of these
- * is full, a new connection doesn't wait. It is accepted on trial (nodes.c), and never counts for the connection limits.
- * The same goes for a listener on which super users can log in. */
+ * Other nodes connect to the controller listener and, if there are several brokers, to the inter-broker
+ * listener. When one of these is full, a new connection doesn't wait. It is accepted on trial (nodes.c), and
+ * never counts for the connection limits. The same goes for a listener on which super users can log in. */
 #include "broker/request/internal.h"
 #include "broker/security/quotas.h"
 
@@ -135,7 +135,8 @@ static bool is_full(const struct net_listener *d, int64_t now)
            (d->early ? rate_due(&d->rate, now) > now : s->n_conns >= s->limits.connections_max);
 }
 
-/* Accepts more connections on trial (nodes.c) than the loops have slots for, so that the loops can choose which ones to close. */
+/* Accepts more connections on trial (nodes.c) than the loops have slots for, so that the loops can choose
+ * which ones to close. */
 static bool admits_on_trial(const struct net_listener *d)
 {
     const struct net_shared *s = d->shared;

@@ -37,7 +37,8 @@ struct listener_security *listener_security_ref(struct listener_security *s);
 /* Drops a reference; `s` may be NULL. */
 void listener_security_unref(struct listener_security *s);
 
-/* Where the security code reads one listener's settings: listener.name.<listener>.* first, then the general ones. */
+/* Where the security code reads one listener's settings: listener.name.<listener>.* first, then the general
+ * ones. */
 struct listener_settings {
     const struct config *config;
     const char *listener;

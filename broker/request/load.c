@@ -4,7 +4,8 @@
 #include "broker/request/internal.h"
 #include <stdio.h>
 
-/* A client's key is its address, the length of its user, that user, a zero, and its client id. Longer names are cut. */
+/* A client's key is its address, the length of its user, that user, a zero, and its client id. Longer names
+ * are cut. */
 enum {
     USER_MAX = 100,
     CLIENT_ID_MAX = 150,

@@ -4,11 +4,13 @@
  *                                 └─► waiting ─ fits in its user's share? ─► large ─ all other pages ─► sent
  *
  * Invariants:
- * 1. A response is in response_queue only while its request is the first of its connection and nothing is being sent there.
+ * 1. A response is in response_queue only while its request is the first of its connection and nothing is
+ *    being sent there.
  * 2. A long response in progress holds the published image until it is complete.
  * 3. Each slot has at most one response in `large`, and no two there are identical. They take turns.
- * 4. The first page counts as memory of the request. From `large` on, all pages count in the user's share for responses, until no
- *    request uses them. The response that is kept for equal requests (`kept`) isn't counted while it is unused. */
+ * 4. The first page counts as memory of the request. From `large` on, all pages count in the user's share for
+ *    responses, until no request uses them. The response that is kept for equal requests (`kept`) isn't
+ *    counted while it is unused. */
 #include "broker/request/long_response.h"
 #include "broker/node/publisher.h"
 #include "broker/request/internal.h"

@@ -77,8 +77,8 @@ void net_counts_add_error(struct net_counts *c, int16_t key, int16_t code)
     find_or_add_error_counts(c, key, code)->n++;
 }
 
-/* Checks two existing rows whenever a row is added, and frees those of deleted topics. So such rows don't pile up, and no call takes
- * long. */
+/* Checks two existing rows whenever a row is added, and frees those of deleted topics. So such rows don't
+ * pile up, and no call takes long. */
 static void forget_deleted_topics(struct net_counts *c, const struct image *image)
 {
     for (int i = 0; i < 2; i++) {

@@ -1,15 +1,19 @@
-/* Takes the connections of other nodes to the loops that serve them best, and keeps clients from delaying or locking out those nodes. A
- * node is recognized by its requests and by the permission CLUSTER_ACTION.
+/* Takes the connections of other nodes to the loops that serve them best, and keeps clients from delaying or
+ * locking out those nodes. A node is recognized by its requests and by the permission CLUSTER_ACTION.
  *
- * 1. A connection to the controller listener begins on the acceptor's loop. Its TLS handshake and its login happen there,
- *    and that loop serves administrators' requests and Envelopes.
- *    It moves to the cluster's loop at its first request for Raft, the metadata log, a registration, a heartbeat, the ISR or the like.
- * 2. A follower's connection moves to the loop that owns the first partition of its first full Fetch, so its session is made there.
- *    If both brokers have the same number of loops, that loop owns all its partitions, and replication crosses no thread.
- * 3. A connection moves once at most. Earlier requests get their responses first. The new loop reads the request again.
- * 4. If a listener that nodes use is full, listener.c lets a few more connections in, on trial. Such a connection may log
- *    in. It stays if its next request is a node's, and is closed otherwise. pending_conns.h shares these slots between addresses.
- *    A super user's other requests are served too, but its connection stays on trial. */
+ * 1. A connection to the controller listener begins on the acceptor's loop. Its TLS handshake and its login
+ *    happen there, and that loop serves administrators' requests and Envelopes.
+ *    It moves to the cluster's loop at its first request for Raft, the metadata log, a registration, a
+ *    heartbeat, the ISR or the like.
+ * 2. A follower's connection moves to the loop that owns the first partition of its first full Fetch, so its
+ *    session is made there. If both brokers have the same number of loops, that loop owns all its partitions,
+ *    and replication crosses no thread.
+ * 3. A connection moves once at most. Earlier requests get their responses first. The new loop reads the
+ *    request again.
+ * 4. If a listener that nodes use is full, listener.c lets a few more connections in, on trial. Such a
+ *    connection may log in. It stays if its next request is a node's, and is closed otherwise.
+ *    pending_conns.h shares these slots between addresses. A super user's other requests are served too, but
+ *    its connection stays on trial. */
 #include "base/call.h"
 #include "broker/node/partition_id.h"
 #include "broker/request/internal.h"
@@ -82,8 +86,9 @@ static bool check_trial_request(const struct request *r)
 
 /* ---- Moving to another loop ---- */
 
-/* A move is a call from the old loop to the new one. The old loop's stop waits for it, and takes the connection back if the new loop
- * has begun to stop. So some loop always closes the connection before the node's loops end. */
+/* A move is a call from the old loop to the new one. The old loop's stop waits for it, and takes the
+ * connection back if the new loop has begun to stop. So some loop always closes the connection before the
+ * node's loops end. */
 struct conn_move {
     struct conn *conn; /* NULL once the new loop has it */
     struct net *from, *to;
@@ -157,7 +162,8 @@ static void begin_move(struct conn *c, struct net *to, struct slice frame)
 
 /* ---- Choosing the loop ---- */
 
-/* The loop of the first partition whose topic this broker knows. NULL: there is none, or the request continues a session. */
+/* The loop of the first partition whose topic this broker knows. NULL: there is none, or the request
+ * continues a session. */
 static struct net_loop *loop_of_full_fetch(const struct request *r)
 {
     const struct FetchRequest *in = r->in;

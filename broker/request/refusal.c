@@ -62,7 +62,8 @@ static bool is_name_of(const struct proto_field *f, enum acl_resource type)
     return false;
 }
 
-/* Returns the name or id of the innermost element around the error that is a resource of this type, or NULL if there is none. */
+/* Returns the name or id of the innermost element around the error that is a resource of this type, or NULL
+ * if there is none. */
 static const char *element_name(const struct request *r, const struct proto_place *at, enum acl_resource type,
                                 char to[CLIENT_NAME_MAX])
 {
@@ -102,7 +103,8 @@ static const struct denial *find_denial(const struct refusals *x, enum err err)
     return NULL;
 }
 
-/* "WRITE". The rare request that was denied two operations on one type of resource gets "WRITE or ALTER_CONFIGS". */
+/* "WRITE". The rare request that was denied two operations on one type of resource gets "WRITE or
+ * ALTER_CONFIGS". */
 static const char *operations_text(unsigned operations, char to[OPERATIONS_TEXT_MAX])
 {
     int len = 0;
@@ -120,7 +122,8 @@ static void write_denial(const struct request *r, const struct denial *d, const 
     char user[CLIENT_NAME_MAX], operations[OPERATIONS_TEXT_MAX], buffer[CLIENT_NAME_MAX];
     const char *name = d->type == RES_CLUSTER ? NULL : element_name(r, at, d->type, buffer);
 
-    /* An error of the whole request, such as a heartbeat's, lies in no element. The handler has stopped at its first denial. */
+    /* An error of the whole request, such as a heartbeat's, lies in no element. The handler has stopped at
+     * its first denial. */
     if (!name && x->last_type == d->type && x->last_name.p && r->frame.p)
         name = client_name_text(buffer, x->last_name);
     (void)snprintf(to, PROTO_MESSAGE_MAX,

@@ -59,7 +59,8 @@ struct request {
     struct arena arena;
     const void *in; /* the decoded request; NULL for an ApiVersions request of an unknown version */
     void *out;      /* the response, filled with defaults */
-    /* The response's ThrottleTimeMs. After the response, the connection isn't read for that long (KIP-219). */
+    /* The response's ThrottleTimeMs. After the response, the connection isn't read for that long
+     * (KIP-219). */
     int32_t throttle_ms;
     /* The throttle time for `payer`, the user on whose behalf a service has sent the request, if that user
      * has exceeded its produce quota. The response's ThrottleTimeMs is the larger of this time and

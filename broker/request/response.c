@@ -1,5 +1,5 @@
-/* The lifecycle of a request: it is created for a frame, its handler ends it, and it is freed when its response has
- * been sent.
+/* The lifecycle of a request: it is created for a frame, its handler ends it, and it is freed when its
+ * response has been sent.
  *
  * A response is sent in parts. Some are encoded bytes. The parts between them aren't copied into the encoded
  * bytes: records, which may still be in files, and the pages of a long response. */
@@ -66,8 +66,8 @@ static void allocate_frame_buffer(struct net_request *q, size_t len)
     q->r.frame = slice_of(q->buf.p, len);
 }
 
-/* Keeps the request's frame buffer if that buffer is large, and frees the kept buffers that have been unused for POOL_UNUSED_MS.
- * Otherwise a loop would keep the buffers of its busiest moment for ever. */
+/* Keeps the request's frame buffer if that buffer is large, and frees the kept buffers that have been unused
+ * for POOL_UNUSED_MS. Otherwise a loop would keep the buffers of its busiest moment for ever. */
 static void keep_frame_buffer_for_reuse(struct net_request *q)
 {
     struct net *net = q->net;
@@ -158,7 +158,8 @@ void request_drop(struct net_request *q)
     heap_free(q->net->heap, q);
 }
 
-/* Requests pile up during a stall. If the pool kept them all, memory would rise with each longer stall, and never fall. */
+/* Requests pile up during a stall. If the pool kept them all, memory would rise with each longer stall, and
+ * never fall. */
 static void keep_request_for_reuse(struct net_request *q)
 {
     struct net *net = q->net;
@@ -331,7 +332,8 @@ void request_finish_encoded(struct net_request *q, enum err err)
     request_charge_to_conn(q);
     request_enter_phase(r, TIME_RESPONSE_QUEUE);
     r->conn->unsent += q->response_bytes;
-    /* The controller refuses a payer's changes beyond its quota, so a pause would only hide that refusal from the service's next try. */
+    /* The controller refuses a payer's changes beyond its quota, so a pause would only hide that refusal from
+     * the service's next try. */
     if (r->throttle_ms > 0 && !(r->payer.p && r->handler->traits & FORWARDED))
         q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
     conn_flush(r->conn);

@@ -132,8 +132,8 @@ static void session_begin(struct authentication *a, struct heap *h, struct slice
     a->state = AUTH_READY;
 }
 
-/* SCRAM reads the credential at the client's first message, and a client that re-authenticates can hold back its second one.
- * Meanwhile the password may have changed, or the delegation token may have been expired. */
+/* SCRAM reads the credential at the client's first message, and a client that re-authenticates can hold back
+ * its second one. Meanwhile the password may have changed, or the delegation token may have been expired. */
 static enum err confirm_credential(const struct sasl_server *s, const struct sasl_world *w,
                                    struct sasl_result *result)
 {

@@ -5,7 +5,8 @@
 
 enum { METERS = 8192, SPARE_METERS = 1024, PROBES = 16, WINDOWS_MAX = 1000, NS_A_PERCENT = 10000000 };
 
-/* A sample has the number of its window and the amount used in it in one word, so that both change atomically. */
+/* A sample has the number of its window and the amount used in it in one word, so that both change
+ * atomically. */
 #define AMOUNT_BITS 40
 #define AMOUNT_MAX  (((uint64_t)1 << AMOUNT_BITS) - 1)
 #define WINDOW_MASK (((uint64_t)1 << (64 - AMOUNT_BITS)) - 1)
@@ -78,8 +79,9 @@ static void add_to_window(const struct quotas *q, struct meter *a, int64_t windo
 
 /* ---- meters ---- */
 
-/* If two loops open the same meter at once, one of them succeeds and the other finds it. If a meter is given to
- * a new client while a loop still adds to it, that amount counts for the new client. It is too small to matter. */
+/* If two loops open the same meter at once, one of them succeeds and the other finds it. If a meter is given
+ * to a new client while a loop still adds to it, that amount counts for the new client. It is too small to
+ * matter. */
 static struct meter *find_or_claim_meter(const struct quotas *q, uint64_t key, struct slice user,
                                          int64_t window)
 {

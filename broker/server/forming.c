@@ -1,4 +1,5 @@
-/* Implements forming.h: sends NodeIdentity requests to the other machines, and responds to theirs on the controller listener. */
+/* Implements forming.h: sends NodeIdentity requests to the other machines, and responds to theirs on the
+ * controller listener. */
 #include "broker/server/forming.h"
 #include "base/call.h"
 #include "base/fairness/account.h"
@@ -85,7 +86,8 @@ static void free_and_report_result(struct msg *msg)
     loop_stop(control, NULL);
 }
 
-/* Stops handling signals, on the control loop. The message of a signal that has already arrived runs before free_and_report_result(). */
+/* Stops handling signals, on the control loop. The message of a signal that has already arrived runs before
+ * free_and_report_result(). */
 static void stop_handling_signals(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, end);
@@ -207,7 +209,8 @@ static void mark_incompatible(struct identity_query *a, const char *why)
     a->machine->problem = a->text;
 }
 
-/* A DNS cache may give an address that has passed to a pod of another cluster. That pod doesn't have the name among its voters. */
+/* A DNS cache may give an address that has passed to a pod of another cluster. That pod doesn't have the name
+ * among its voters. */
 static bool is_foreign_pod(struct identity_query *a, const struct NodeIdentityResponse *out)
 {
     return *config_str(a->forming->node.config, C_cluster_pods) &&

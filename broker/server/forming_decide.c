@@ -84,7 +84,8 @@ void forming_decide(const struct machine *v, int n, int self, struct forming_dec
 
 /* ---- whether to ask at all ---- */
 
-/* No name is resolved: many machines resolve their own name to a loopback address, although others reach them by that name. */
+/* No name is resolved: many machines resolve their own name to a loopback address, although others reach them
+ * by that name. */
 static bool loopback_address(struct slice host, uint8_t ip[IP_BYTES])
 {
     return ip_parse(slice_is_caseless(host, "localhost") ? SLICE("127.0.0.1") : host, ip) &&

@@ -69,8 +69,8 @@ static void set_arguments_read(struct presets_builder *f)
             *vector_add(f->arena, &f->given) = p;
 }
 
-/* The text of a setting in the arguments or the file, after the config providers. NULL: neither has it, or a provider has failed,
- * which config_load() reports. */
+/* The text of a setting in the arguments or the file, after the config providers. NULL: neither has it, or a
+ * provider has failed, which config_load() reports. */
 static const char *given_text(const struct presets_builder *f, enum config_id id)
 {
     const char *text = properties_get(&f->given, config_row(id)->name), *fault;
@@ -100,7 +100,8 @@ static struct slice given_list(const struct presets_builder *f, enum config_id i
     return is_given(f, id) ? SLICE(given_value(f, id)) : SLICE_NULL;
 }
 
-/* Without its value, such a setting would seem to be absent, and the node would write files for other settings. */
+/* Without its value, such a setting would seem to be absent, and the node would write files for other
+ * settings. */
 static bool check_providers(struct presets_builder *f)
 {
     static const enum config_id needed[] = {C_cluster_pods,
@@ -184,7 +185,8 @@ static bool host_names_match(const char *a, const char *b)
     return len == strcspn(b, ".") && strncasecmp(a, b, len) == 0 && (!a[len] || !b[len]);
 }
 
-/* Returns this machine's position in the list, counted from 1, by its name. 0: no entry or several entries match. */
+/* Returns this machine's position in the list, counted from 1, by its name. 0: no entry or several entries
+ * match. */
 static int position_by_name(const struct presets_builder *f)
 {
     char own[256];
@@ -309,8 +311,8 @@ static const char *ip_string(struct presets_builder *f, const struct addr *a)
     return text;
 }
 
-/* Returns the address by which other machines most likely reach this one: the source address of its default route. The destinations used
- * to find it are reserved for documentation, and nothing is sent to them. */
+/* Returns the address by which other machines most likely reach this one: the source address of its default
+ * route. The destinations used to find it are reserved for documentation, and nothing is sent to them. */
 static const char *public_address(struct presets_builder *f)
 {
     static const char *const outside[] = {"192.0.2.1", "2001:db8::1"};
@@ -462,7 +464,8 @@ static bool read_pod(struct presets_builder *f, int ordinal, struct entry *e)
     return false;
 }
 
-/* Returns this pod's ordinal; -1 after set_error(). The host name must fit, because that of a machine may end with a number too. */
+/* Returns this pod's ordinal; -1 after set_error(). The host name must fit, because that of a machine may end
+ * with a number too. */
 static int find_ordinal(struct presets_builder *f, struct entry *self)
 {
     const char *id = given_value(f, C_node_id) ?: given_value(f, C_broker_id);
@@ -502,7 +505,8 @@ static bool insert_ordinal(struct presets_builder *f, int ordinal)
     return true;
 }
 
-/* Puts a listener at the front of the list `id`, unless that has one of this name. Returns the port of the one in the list. */
+/* Puts a listener at the front of the list `id`, unless that has one of this name. Returns the port of the
+ * one in the list. */
 static unsigned complete_listeners(struct presets_builder *f, enum config_id id, const char *name,
                                    const char *host, unsigned port)
 {
@@ -600,7 +604,8 @@ static const char *certificate_host_names(struct presets_builder *f)
     return list;
 }
 
-/* An operator's super.users overrides the preset. Fails if it lacks the nodes' own user, because that would lock the nodes out. */
+/* An operator's super.users overrides the preset. Fails if it lacks the nodes' own user, because that would
+ * lock the nodes out. */
 static bool check_super_users(struct presets_builder *f)
 {
     const char *users = given_value(f, C_super_users);
@@ -723,7 +728,8 @@ bool node_presets_find(struct io *io, const struct config_world *world, struct a
     add_preset(&f, "controller.listener.names=CONTROLLER");
     if (from->data)
         add_preset(&f, "log.dirs=%s", from->data);
-    /* A node on a non-default port is probably a second node on this machine, where the first already has the status page's port. */
+    /* A node on a non-default port is probably a second node on this machine, where the first already has the
+     * status page's port. */
     if (from->data && from->port == NODE_PORT)
         add_preset(&f, "metrics.listener=127.0.0.1:%d", PAGE_PORT);
     if (!add_presets_for_kind(&f))

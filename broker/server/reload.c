@@ -1,10 +1,11 @@
-/* Applies changed certificates, keys, tokens and connection limits while the node runs. A check begins every CHECK_NS, and at once when a
- * setting changes. One check runs at a time:
+/* Applies changed certificates, keys, tokens and connection limits while the node runs. A check begins every
+ * CHECK_NS, and at once when a setting changes. One check runs at a time:
  *
  *   control: start_check() ──► pool: read_changes() ──► control ──► acceptor: apply_changes() ──► control: end_check()
  *
- * New connections use the new certificates; existing ones keep the old. If the new certificates can't be used, the old ones stay in use and
- * a warning says why. So they do if the node could connect to itself with the old ones, as to another node, and can't with the new ones. */
+ * New connections use the new certificates; existing ones keep the old. If the new certificates can't be
+ * used, the old ones stay in use and a warning says why. So they do if the node could connect to itself with
+ * the old ones, as to another node, and can't with the new ones. */
 #include "broker/peer/security_trial.h"
 #include "broker/request/listener_security.h"
 #include "broker/server/server_internal.h"
@@ -38,8 +39,8 @@ struct reloader {
 
 /* ---- in the pool ---- */
 
-/* Updates the digest of a listener's settings and files. Returns true if they have changed since the last check, or for the first check,
- * if they differ from those that the node has started with. */
+/* Updates the digest of a listener's settings and files. Returns true if they have changed since the last
+ * check, or for the first check, if they differ from those that the node has started with. */
 static bool update_digest(struct reloader *r, const char *listener, uint8_t *last)
 {
     uint8_t digest[DIGEST_MAX];
@@ -74,7 +75,8 @@ static struct listener_security *read_listener_if_changed(struct reloader *r, co
     return renewed;
 }
 
-/* Renews the credentials for this node's own connections to brokers or controllers. The node may have no such listener itself. */
+/* Renews the credentials for this node's own connections to brokers or controllers. The node may have no such
+ * listener itself. */
 static void renew_peer_credentials_if_changed(struct reloader *r, enum dial_to to)
 {
     struct node *node = &r->server->node;

@@ -58,8 +58,9 @@ static bool write_file(const struct secured_node *node, const char *name, struct
     return !err || fail_with_file_error(node, node->dir, name, err);
 }
 
-/* Creates the text of authority.pem. A new cluster gets the admin user in its metadata. A cluster that already has data can't get a user
- * before it runs, so its nodes' settings define the user, for SASL PLAIN. This file records that choice, because all nodes have it. */
+/* Creates the text of authority.pem. A new cluster gets the admin user in its metadata. A cluster that
+ * already has data can't get a user before it runs, so its nodes' settings define the user, for SASL PLAIN.
+ * This file records that choice, because all nodes have it. */
 static void authority_make(const struct secured_node *node, struct bytes *to)
 {
     struct log_meta meta;
@@ -243,8 +244,9 @@ static bool file_differs(const struct secured_node *node, const char *name, stru
     return differs;
 }
 
-/* As long as the login can't have changed, an existing file stays, because somebody may have edited it. The certificate is written last,
- * so that the next start completes an interrupted replacement. A usual start writes nothing, so it works on a full disk. */
+/* As long as the login can't have changed, an existing file stays, because somebody may have edited it. The
+ * certificate is written last, so that the next start completes an interrupted replacement. A usual start
+ * writes nothing, so it works on a full disk. */
 static bool write_client_files(const struct secured_node *node, const struct admin_login *login)
 {
     static const struct {
@@ -285,7 +287,8 @@ static const char *bytes_to_string(struct arena *a, const struct bytes *b)
     return arena_str(a, bytes_slice(b));
 }
 
-/* Nodes send their password to whomever they trust. So they trust only their own authority, and none above it. */
+/* Nodes send their password to whomever they trust. So they trust only their own authority, and none above
+ * it. */
 static bool issue_certificates(const struct secured_node *node, struct slice authority,
                                struct credentials *out)
 {

@@ -1,5 +1,5 @@
-/* Runs the stages of the start (start.c) and of the stop (stop.c), one after the other. A stop that is asked for during the start
- * begins when the current stage has ended. */
+/* Runs the stages of the start (start.c) and of the stop (stop.c), one after the other. A stop that is asked
+ * for during the start begins when the current stage has ended. */
 #include "broker/server/server_internal.h"
 
 static void run_on_control(struct msg *call)
@@ -42,7 +42,8 @@ static void run_on_serving(struct msg *call)
 
 static void on_stage_ended(struct msg *call);
 
-/* A stage does nothing on loops that don't exist: the node may be no broker, or may stop before it has started them. */
+/* A stage does nothing on loops that don't exist: the node may be no broker, or may stop before it has
+ * started them. */
 static void stage_run(struct server *s, const struct stage *stage)
 {
     const struct node *n = &s->node;

@@ -1,8 +1,9 @@
 /* Starts a node. START_STAGES has the order.
  *
- * Connections are accepted only when every loop has an image in which this broker is registered and unfenced, so no client sees
- * the state of a previous run. A node without the broker role has no partitions and doesn't wait for its registration. A node
- * without the controller role has no controller listener, and fetches the metadata log from the voters. */
+ * Connections are accepted only when every loop has an image in which this broker is registered and unfenced,
+ * so no client sees the state of a previous run. A node without the broker role has no partitions and doesn't
+ * wait for its registration. A node without the controller role has no controller listener, and fetches the
+ * metadata log from the voters. */
 #include "base/check.h"
 #include "base/compression/unpacker.h"
 #include "base/pool.h"
@@ -163,8 +164,8 @@ static enum err registry_listener_resolve(struct server *s)
     return err;
 }
 
-/* Logs a warning if a listener serves plain text on a public address without ACLs. It logs only one, because the advice is the same for
- * all listeners. */
+/* Logs a warning if a listener serves plain text on a public address without ACLs. It logs only one, because
+ * the advice is the same for all listeners. */
 static void warn_if_unprotected(const struct server *s)
 {
     struct authorizer rules;
@@ -299,8 +300,9 @@ static enum err initial_state_load(struct server *s)
                               sizeof(dirs->why));
 }
 
-/* Reads the certificates, passwords and keytabs of the listeners and of this node's connections to others. They are needed to
- * get the metadata, so they come from the file, like the first connection limits. reload.c then applies the dynamic settings. */
+/* Reads the certificates, passwords and keytabs of the listeners and of this node's connections to others.
+ * They are needed to get the metadata, so they come from the file, like the first connection limits. reload.c
+ * then applies the dynamic settings. */
 static enum err credentials_read(struct server *s)
 {
     enum err err = listeners_resolve(s);
@@ -534,7 +536,8 @@ static void prefetch_ids_on_loop(struct msg *call)
     loop_return(call);
 }
 
-/* Kafka's controllers may soon be stopped for a takeover. New producers shouldn't have to wait for their ids then. */
+/* Kafka's controllers may soon be stopped for a takeover. New producers shouldn't have to wait for their ids
+ * then. */
 static void prefetch_producer_ids(struct server *s, struct msg *call)
 {
     struct call_group *g = call_group_new(s->node.heap, s->control_loop, call);
@@ -563,8 +566,8 @@ static void check_vote(struct timer *timer)
     }
 }
 
-/* Automation takes "ready" as its permission to stop the next node. If this node has a new disk and doesn't vote yet, that stop can
- * end the quorum. The node already serves clients while it waits. */
+/* Automation takes "ready" as its permission to stop the next node. If this node has a new disk and doesn't
+ * vote yet, that stop can end the quorum. The node already serves clients while it waits. */
 static void await_vote(struct server *s, struct msg *call)
 {
     if (s->options.serving)

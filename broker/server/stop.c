@@ -1,8 +1,9 @@
-/* Stops a node. On SIGTERM, server_leave() in register.c begins a controlled shutdown: the broker's heartbeats ask for it
- * (registration/broker_session.h), and the controller moves its leaderships to other brokers (metadata/decide/heartbeat.c).
- * Then, or at once after a fatal error, server_stop() runs STOP_STAGES.
- * A node that leads the metadata quorum doesn't resign: the other voters hold an election as soon as its port refuses
- * connections. */
+/* Stops a node. On SIGTERM, server_leave() in register.c begins a controlled shutdown: the broker's
+ * heartbeats ask for it (registration/broker_session.h), and the controller moves its leaderships to other
+ * brokers (metadata/decide/heartbeat.c). Then, or at once after a fatal error, server_stop() runs
+ * STOP_STAGES.
+ * A node that leads the metadata quorum doesn't resign: the other voters hold an election as soon as its port
+ * refuses connections. */
 #include "base/pool.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
@@ -69,7 +70,8 @@ static void end_controller_calls_and_parts(struct server *s, struct msg *call)
     call_group_close(g);
 }
 
-/* Each closed connection has sent the acceptor a last message. This stage does nothing but queue behind those messages. */
+/* Each closed connection has sent the acceptor a last message. This stage does nothing but queue behind those
+ * messages. */
 static void await_closed_connections(struct server *s, struct msg *call)
 {
     loop_return(call);
@@ -161,8 +163,8 @@ const struct stage STOP_STAGES[] = {
     /* Take no new work. */
     {.control = stop_monitor},
     {.acceptor = close_listeners},
-    /* Respond to the requests that wait, and close the connections. This is one stage, so that a slow disk or name server keeps no
-     * connection open. */
+    /* Respond to the requests that wait, and close the connections. This is one stage, so that a slow disk or
+     * name server keeps no connection open. */
     {.stops_parts = PART_STOP_WITH_CONNECTIONS,
      .control = end_controller_calls_and_parts,
      .each_serving = stop_serving_parts,
@@ -175,8 +177,8 @@ const struct stage STOP_STAGES[] = {
     /* End the network. */
     {.control = disconnect_voters},
     {.control = end_net_loops},
-    /* Close the logs. All serving loops keep running until every one has closed its logs, because a directory failure on one is reported to
-     * all. */
+    /* Close the logs. All serving loops keep running until every one has closed its logs, because a directory
+     * failure on one is reported to all. */
     {.control = stop_watching_directories, .each_serving = log_storage_stop},
     {.each_serving = close_partitions},
     {.control = end_serving_loops},

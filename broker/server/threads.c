@@ -10,8 +10,8 @@
 
 /* ---- creating loops ---- */
 
-/* Half of the cores are left to the kernel's network stack, the pool and Raft. On most machines, two cores also share one physical
- * core. */
+/* Half of the cores are left to the kernel's network stack, the pool and Raft. On most machines, two cores
+ * also share one physical core. */
 int serving_loop_count(const struct node *n)
 {
     int given = (int)config_int(n->config, C_num_serving_threads), half = io_cores(n->io) / 2;
@@ -40,8 +40,8 @@ static void on_broker_changed(void *arg, const struct image_broker *before, cons
         return;
     const bool is_same_process = after && after->reg.epoch == before->reg.epoch;
     const bool has_gone = !before->reg.fenced && (!is_same_process || after->reg.fenced);
-    /* A broker that shuts down closes its connections itself, once its followers have its last records. If its
-     * machine vanishes first, the connections are closed when the broker registers again. */
+    /* A broker that shuts down closes its connections itself, once its followers have its last records. If
+     * its machine vanishes first, the connections are closed when the broker registers again. */
     const bool shuts_down = is_same_process && after->reg.in_controlled_shutdown;
     const bool has_shut_down = !is_same_process && before->reg.in_controlled_shutdown;
     const bool must_disconnect = (has_gone && !shuts_down) || has_shut_down;

@@ -93,7 +93,8 @@ static void note_cause(struct auditor *x, const struct bucket_call *c)
         memcpy(x->result->why, c->why, sizeof(x->result->why));
 }
 
-/* A list has no checksum, and may leave out an object that exists. So the bucket is asked for an object that wasn't listed. */
+/* A list has no checksum, and may leave out an object that exists. So the bucket is asked for an object that
+ * wasn't listed. */
 static enum err check_object(struct auditor *x, struct bucket_call *c, const struct object_id *id)
 {
     if (!x->listed || object_filter_may_have(x->listed, object_key(id)))
@@ -225,7 +226,8 @@ static enum err audit_snapshot(struct auditor *x, struct bucket_call *c, const s
     return object_is_lost(err) ? E_OK : err;
 }
 
-/* Only the pages say which offsets a page had. So a partition whose listed offsets are too few may have lost any of them. */
+/* Only the pages say which offsets a page had. So a partition whose listed offsets are too few may have lost
+ * any of them. */
 static void find_gaps(struct auditor *x, struct bucket_call *c)
 {
     for (int i = 0; i < x->choice.n; i++) {

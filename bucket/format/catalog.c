@@ -239,7 +239,8 @@ enum err tier_catalog_trim(struct bucket_call *c, struct object_stamp stamp, str
     if (start > catalog->end)
         *catalog = (struct tier_catalog){
             .topic = catalog->topic, .partition = catalog->partition, .start = start, .end = start};
-    /* The sweep removes the packs of the runs that were left out. So none of those may have had an offset from `start` on. */
+    /* The sweep removes the packs of the runs that were left out. So none of those may have had an offset
+     * from `start` on. */
     ASSERT(!had_no_gap || catalog_has_no_gap(catalog));
     return E_OK;
 }

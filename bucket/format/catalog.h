@@ -76,8 +76,8 @@ int64_t tier_catalog_bytes(const struct tier_catalog *catalog);
 /* The callback of tier_catalog_walk(), for one run (an uploaded range of batches). It returns false to stop
  * the walk. */
 typedef bool (*run_fn)(void *arg, const struct run *run);
-/* Calls `visit` for every run (uploaded range of batches) of the tiered partition that ends after `offset`, in
- * the order of the offsets. The lists of runs are downloaded one object (page) at a time, to bound the
+/* Calls `visit` for every run (uploaded range of batches) of the tiered partition that ends after `offset`,
+ * in the order of the offsets. The lists of runs are downloaded one object (page) at a time, to bound the
  * memory. */
 enum err tier_catalog_walk(struct bucket_call *c, const struct tier_catalog *catalog, int64_t offset,
                            run_fn visit, void *arg);

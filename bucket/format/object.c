@@ -1,4 +1,5 @@
-/* Names, and checked reads. A name ends with the id (encoding.h) and its CRC32C in hex, so a damaged list invents no object:
+/* Names, and checked reads. A name ends with the id (encoding.h) and its CRC32C in hex, so a damaged list
+ * invents no object:
  *
  *     packs/5f/01000001a6…                                  5f ends the random part; likewise all kinds but points
  *     points/0000000042-2027-01-01T17-24-05Z-05000001a6…    the point's number, and its time in UTC */

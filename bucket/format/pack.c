@@ -8,9 +8,10 @@
  *
  * A writer's invariants, which assert_writer() checks:
  *  1. At most one run is open. Batches go only into an open run, and a pack is uploaded only without one.
- *  2. A run's batches lie directly behind the index of the run before, and directly before its own index. Readers rely on that: a run
- *     has no position of its batches, only their size.
- * The batches come from a disk or a bucket. So offsets that are out of order are no bug, but an error of pack_upload(). */
+ *  2. A run's batches lie directly behind the index of the run before, and directly before its own index.
+ *     Readers rely on that: a run has no position of its batches, only their size.
+ * The batches come from a disk or a bucket. So offsets that are out of order are no bug, but an error of
+ * pack_upload(). */
 #include "base/check.h"
 #include "bucket/format/encoding.h"
 #include "proto/batch.h"

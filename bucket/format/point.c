@@ -10,8 +10,9 @@
  *     lineage 4, list of the bytes of why it is partial, id of the last complete point, list of the positions 4 of the stale
  *     partitions, list of the refs of the snapshot's further parts
  *
- * A point has version 2 only if it needs that. So release 0.3.0 can restore and continue the usual point. It refuses a point that it
- * would misread, and its sweeper removes nothing while such a point hasn't expired. */
+ * A point has version 2 only if it needs that. So release 0.3.0 can restore and continue the usual point. It
+ * refuses a point that it would misread, and its sweeper removes nothing while such a point hasn't
+ * expired. */
 #include "bucket/format/point.h"
 #include "base/check.h"
 #include "bucket/format/encoding.h"
@@ -264,7 +265,8 @@ static enum err list_kind(struct bucket_call *c, enum object_kind kind, struct a
     return E_OK;
 }
 
-/* Moves the ids without a receipt to `unconfirmed`. A list may leave out a receipt, so the others are asked for. */
+/* Moves the ids without a receipt to `unconfirmed`. A list may leave out a receipt, so the others are asked
+ * for. */
 static enum err sort_out_unconfirmed(struct bucket_call *c, const struct point_ids *listed, struct arena *a,
                                      struct point_ids *ids)
 {

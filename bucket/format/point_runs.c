@@ -11,7 +11,8 @@ static int compare_runs(const void *a, const void *b)
     return COMPARE(x->series, y->series) ?: COMPARE(x->end, y->end);
 }
 
-/* Returns the index of the first run that is of this series and ends after `offset`, or would follow such a one. */
+/* Returns the index of the first run that is of this series and ends after `offset`, or would follow such a
+ * one. */
 static int find_run(const struct runs *sorted, uint64_t series, int64_t offset)
 {
     const struct run key = {.series = series, .end = offset};

@@ -1,5 +1,5 @@
-/* A receipt is an object with one document, in the terms of encoding.h. In version 1 the document is empty. Version 2 is never
- * compressed, so that the summary can be read alone:
+/* A receipt is an object with one document, in the terms of encoding.h. In version 1 the document is empty.
+ * Version 2 is never compressed, so that the summary can be read alone:
  *
  *     receipt  summary, broken 1, renewal credit 8, list of scopes, number from which names are known 4,
  *              list of names, list of disks
@@ -261,7 +261,8 @@ enum err point_read_summary(struct bucket_call *c, const struct object_id *point
 
 /* ---- the search for a topic ---- */
 
-/* Returns the index of the newest point whose number is at most `number`, or -1. It looks from `at` backwards. */
+/* Returns the index of the newest point whose number is at most `number`, or -1. It looks from `at`
+ * backwards. */
 static int find_point(const struct point_ids *points, int at, int64_t number)
 {
     while (at >= 0 && point_number(&points->v[at]) > number)

@@ -1,6 +1,6 @@
-/* Kafka ignores restore.point, so clients may have used a topic between two attempts. The end of a log then says nothing about
- * what it has. So a log is continued only if a restore has written its last batch below the goal. Tiered topics need no check, because
- * Kafka can't run in their cluster. */
+/* Kafka ignores restore.point, so clients may have used a topic between two attempts. The end of a log then
+ * says nothing about what it has. So a log is continued only if a restore has written its last batch below
+ * the goal. Tiered topics need no check, because Kafka can't run in their cluster. */
 #include "bucket/restore/internal.h"
 #include "proto/schema/ReadReplica.h"
 

@@ -1,6 +1,7 @@
-/* Chooses the point to restore. All topics come from one point, so going back mends one topic at the cost of the newest records of all.
- * That pays for a recent loss, as in a replica of the bucket that lags behind. After an older loss the restore stays with the newest
- * point, and the topics concerned fail. So it does if no older point has records of those topics, as after `weir bucket free`. */
+/* Chooses the point to restore. All topics come from one point, so going back mends one topic at the cost of
+ * the newest records of all. That pays for a recent loss, as in a replica of the bucket that lags behind.
+ * After an older loss the restore stays with the newest point, and the topics concerned fail. So it does if
+ * no older point has records of those topics, as after `weir bucket free`. */
 #include "base/text/units.h"
 #include "bucket/restore/internal.h"
 
@@ -81,7 +82,8 @@ struct search {
     int64_t oldest_ms;
     int64_t lineage;   /* -1: unknown */
     struct uuid topic; /* zero: any */
-    /* The topics that would fail. An older point must have records of one of them. Empty: the whole restore would fail. */
+    /* The topics that would fail. An older point must have records of one of them. Empty: the whole restore
+     * would fail. */
     VECTOR(struct uuid) damaged;
 };
 
@@ -122,8 +124,8 @@ static enum verdict judge_point(struct restore *r, const struct search *s, struc
     return losses.why ? POINT_DAMAGED : POINT_WHOLE;
 }
 
-/* The points that need a lost object follow each other. So it goes back in growing steps until a point isn't damaged, and then halves the
- * distance. The result has no kind if there is no whole point. */
+/* The points that need a lost object follow each other. So it goes back in growing steps until a point isn't
+ * damaged, and then halves the distance. The result has no kind if there is no whole point. */
 static struct object_id search_whole_point(struct restore *r, const struct search *s)
 {
     struct object_id best = {0};

@@ -1,4 +1,5 @@
-/* Hands the batches of many partitions to a step of the restore, while run_reader.h downloads the later ones. */
+/* Hands the batches of many partitions to a step of the restore, while run_reader.h downloads the later
+ * ones. */
 #include "bucket/restore/internal.h"
 
 /* After so much, the step sends what it has gathered. Three full packs or more keep several leaders busy. */
@@ -27,8 +28,9 @@ static int64_t find_hole_end(const struct ranges *lost, int64_t offset)
     return low > 0 ? lost->v[low - 1].end : 0;
 }
 
-/* Lost offsets may have had a transaction's marker, and the producer's next marker must not count in its place. So producers get other
- * ids after each hole. What was open there stays open, and is aborted in the end. */
+/* Lost offsets may have had a transaction's marker, and the producer's next marker must not count in its
+ * place. So producers get other ids after each hole. What was open there stays open, and is aborted in the
+ * end. */
 static int64_t new_producer_id(int64_t id, int64_t hole_end)
 {
     enum { PRIME = 1000000007 }; /* below 2^30 */
@@ -55,7 +57,8 @@ static void hand_on_batches(struct download *d, const struct wanted_run *wanted,
     }
 }
 
-/* Damage does no harm among offsets that the partition doesn't need from this run, or that the plan has given up. */
+/* Damage does no harm among offsets that the partition doesn't need from this run, or that the plan has given
+ * up. */
 static bool has_unplanned_loss(const struct wanted_run *wanted, const struct run_result *result)
 {
     struct restored_partition *p = wanted->owner;

@@ -69,7 +69,8 @@ bool restore_check_failures(struct restore *r)
     return false;
 }
 
-/* If all names are taken, the command probably speaks to the wrong cluster, whose settings and ACLs it must not touch. */
+/* If all names are taken, the command probably speaks to the wrong cluster, whose settings and ACLs it must
+ * not touch. */
 bool restore_plan_failures(struct restore *r)
 {
     struct topic_list failing = {0};

@@ -1,8 +1,9 @@
-/* Fills the topics and opens them, a portion at a time. A portion is a few topics that are restored together, or one large topic.
+/* Fills the topics and opens them, a portion at a time. A portion is a few topics that are restored together,
+ * or one large topic.
  *
- * The schemas come first, and then the urgent topics. Among equals the small ones come first, so that most topics open early. Then the
- * order is that of the topics' ids, as in the pages and in the packs. So a portion reads few pages, and the runs that its topics have in
- * one pack take one request. */
+ * The schemas come first, and then the urgent topics. Among equals the small ones come first, so that most
+ * topics open early. Then the order is that of the topics' ids, as in the pages and in the packs. So a
+ * portion reads few pages, and the runs that its topics have in one pack take one request. */
 #include "bucket/restore/internal.h"
 #include "proto/order.h"
 #include <stdlib.h>
@@ -48,7 +49,8 @@ static int count_portion(const struct restore *r, struct restored_topic *const *
     return n;
 }
 
-/* Whoever continues the restore must know the holes too, or it would change a producer's id within a transaction (download.c). */
+/* Whoever continues the restore must know the holes too, or it would change a producer's id within a
+ * transaction (download.c). */
 static bool mark_damaged_topics(struct restore *r)
 {
     struct topic_list damaged = {0};

@@ -1,5 +1,6 @@
-/* Gives groups their saved offsets, with Kafka's ordinary requests. An offset that a group has already stays: so a repeated restore
- * rewinds nobody, and isn't refused by the members that have joined since. Offsets get no leader epoch, because the old ones are gone. */
+/* Gives groups their saved offsets, with Kafka's ordinary requests. An offset that a group has already stays:
+ * so a repeated restore rewinds nobody, and isn't refused by the members that have joined since. Offsets get
+ * no leader epoch, because the old ones are gone. */
 #include "base/containers/map.h"
 #include "bucket/restore/internal.h"
 #include "proto/schema/AlterShareGroupOffsets.h"
@@ -167,7 +168,8 @@ static void skip_existing_offsets(struct commit *c, const void *response)
     }
 }
 
-/* Once the topic is open, no restore commits these offsets any more. The list may be too long for restore_note(). */
+/* Once the topic is open, no restore commits these offsets any more. The list may be too long for
+ * restore_note(). */
 static void note_lost_offsets(struct restore *r, const struct commit *c, const char *why)
 {
     const struct slice group = c->v->group, topic = c->v->topic->wanted.name;
@@ -186,7 +188,8 @@ static void note_lost_offsets(struct restore *r, const struct commit *c, const c
     bytes_drop(&text);
 }
 
-/* A single topic comes back without the offsets of such a group, whose members may well be busy with other topics. */
+/* A single topic comes back without the offsets of such a group, whose members may well be busy with other
+ * topics. */
 static void give_up(struct restore *r, struct commit *c, struct refusal why)
 {
     const bool has_members = why.err == E_UNKNOWN_MEMBER_ID || why.err == E_NON_EMPTY_GROUP;
@@ -199,7 +202,8 @@ static void give_up(struct restore *r, struct commit *c, struct refusal why)
     c->n = 0;
 }
 
-/* The old cluster had a higher offset.metadata.max.bytes. Returns false if there is no metadata to leave out. */
+/* The old cluster had a higher offset.metadata.max.bytes. Returns false if there is no metadata to leave
+ * out. */
 static bool drop_metadata(struct restore *r, struct commit *c)
 {
     bool had_metadata = false;

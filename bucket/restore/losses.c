@@ -1,6 +1,6 @@
-/* Finds what the bucket has lost of a point, for a restore that is to skip that. It reads all records once, so that the plan can name each
- * loss before anything changes. Each partition keeps only its holes, by which runs.c later leaves out the same runs,
- * and download.c the same blocks. */
+/* Finds what the bucket has lost of a point, for a restore that is to skip that. It reads all records once,
+ * so that the plan can name each loss before anything changes. Each partition keeps only its holes, by which
+ * runs.c later leaves out the same runs, and download.c the same blocks. */
 #include "bucket/restore/internal.h"
 
 static void note_loss(struct restore *r, struct restored_partition *p, int64_t first, int64_t end)
@@ -32,7 +32,8 @@ static void check_catalog(struct restore *r, struct restored_partition *p)
     }
 }
 
-/* A pack that stays tiered is copied whole or not at all. Of any other run, the leader gets the intact blocks. */
+/* A pack that stays tiered is copied whole or not at all. Of any other run, the leader gets the intact
+ * blocks. */
 static void add_damage(struct download *d, const struct wanted_run *wanted, const struct run_result *result)
 {
     struct restored_partition *p = wanted->owner;
@@ -46,7 +47,8 @@ static void add_damage(struct download *d, const struct wanted_run *wanted, cons
             *vector_add(&d->restore->arena, holes) = result->lost.v[i];
 }
 
-/* `holes` has the damage. This adds the gaps between the runs, and makes a sorted set of all that lies in `all`. */
+/* `holes` has the damage. This adds the gaps between the runs, and makes a sorted set of all that lies in
+ * `all`. */
 static void complete_holes(struct restore *r, const struct runs *runs, struct offset_range all,
                            struct ranges *holes)
 {

@@ -1,5 +1,6 @@
-/* Sends the point's batches to the leaders. A pass asks each leader where its log ends, and sends what follows. A partition that loses
- * records meanwhile waits for the next pass. The work is done when one round of questions finds all partitions complete. */
+/* Sends the point's batches to the leaders. A pass asks each leader where its log ends, and sends what
+ * follows. A partition that loses records meanwhile waits for the next pass. The work is done when one round
+ * of questions finds all partitions complete. */
 #include "bucket/restore/internal.h"
 #include "log/producers/producers.h"
 #include "proto/schema/RestoreRecords.h"
@@ -195,7 +196,8 @@ static bool fill_gap(struct restore *r, struct restored_partition *p, int64_t en
     return true;
 }
 
-/* DeleteRecords may have left the start within a batch. The deleted records stay out of the log, so no crash can show them again. */
+/* DeleteRecords may have left the start within a batch. The deleted records stay out of the log, so no crash
+ * can show them again. */
 void restore_queue_from_start(struct restore *r, struct restored_partition *p, const struct batch_view *batch)
 {
     const int32_t deleted = (int32_t)(p->saved.start - batch->base_offset);

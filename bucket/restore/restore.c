@@ -133,7 +133,8 @@ static bool read_brokers(struct restore *r)
     return !r->err;
 }
 
-/* A broker that can't restore would let clients into the topics. One that doesn't respond is no reason to wait. */
+/* A broker that can't restore would let clients into the topics. One that doesn't respond is no reason to
+ * wait. */
 static bool check_broker_versions(struct restore *r)
 {
     const struct RestoreMetadataRequest in = {.point = SLICE("")};
@@ -163,7 +164,8 @@ static bool read_cluster(struct restore *r)
     return true;
 }
 
-/* A label is "CLUSTER/POINT". A topic that gets another name has ":TOPIC" after that, so that no other topic can continue it. */
+/* A label is "CLUSTER/POINT". A topic that gets another name has ":TOPIC" after that, so that no other topic
+ * can continue it. */
 static struct slice make_label(struct restore *r)
 {
     const bool renames = r->o.topic && strcmp(r->o.topic, r->o.new_name) != 0;
@@ -262,8 +264,8 @@ static bool raise_stage(struct restore *r, enum restore_stage stage)
     return restore_ask_controller(r, (struct RestoreMetadataRequest){.stage = (int8_t)stage});
 }
 
-/* Another command may have ended the stage meanwhile. The ACLs or the clients that it has let in then refuse this command's
- * repetition of the stage, and that is no error. */
+/* Another command may have ended the stage meanwhile. The ACLs or the clients that it has let in then refuse
+ * this command's repetition of the stage, and that is no error. */
 static bool is_overtaken(struct restore *r, enum restore_stage stage)
 {
     const enum err err = r->err;
@@ -327,8 +329,9 @@ static void note_next_steps(struct restore *r)
 
 enum err restore_run(struct restore *r)
 {
-    /* Offsets come before records: a consumer that starts meanwhile then finds them, and waits. They also come before the ACLs, after
-     * which the user who restores needs rights only on the cluster. Quotas come last, because they may slow that user down. */
+    /* Offsets come before records: a consumer that starts meanwhile then finds them, and waits. They also
+     * come before the ACLs, after which the user who restores needs rights only on the cluster. Quotas come
+     * last, because they may slow that user down. */
     static const struct {
         enum restore_stage stage;
         bool (*run)(struct restore *r);

@@ -142,7 +142,8 @@ static enum err read_blocks(struct bucket_call *c, const struct run *run, struct
     return err;
 }
 
-/* Damage costs only the blocks that it touches. If the whole pack is lost, no run needs a request of its own. */
+/* Damage costs only the blocks that it touches. If the whole pack is lost, no run needs a request of its
+ * own. */
 static enum err read_one_by_one(struct bucket_call *c, const struct span *s)
 {
     struct span_result *result = s->result;

@@ -1,5 +1,5 @@
-/* Loads the lists of runs, for a slice of the partitions at a time. A point of 20 TB has 100 million runs, and all of them would take
- * 10 GB. Each slice reads only the pages that can have its topics. */
+/* Loads the lists of runs, for a slice of the partitions at a time. A point of 20 TB has 100 million runs,
+ * and all of them would take 10 GB. Each slice reads only the pages that can have its topics. */
 #include "bucket/restore/internal.h"
 
 enum { SMALL_TIERED_RUN = 1 << 20 }; /* bytes, for an estimate */

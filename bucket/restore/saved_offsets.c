@@ -1,5 +1,6 @@
-/* Replays the point's __consumer_offsets and __share_group_state, for the offsets of groups in the topics that are restored. Of the two
- * records for one key, the later one counts. A transaction's records count once its commit marker has come. */
+/* Replays the point's __consumer_offsets and __share_group_state, for the offsets of groups in the topics
+ * that are restored. Of the two records for one key, the later one counts. A transaction's records count once
+ * its commit marker has come. */
 #include "base/containers/map.h"
 #include "bucket/restore/internal.h"
 #include "log/producers/marker.h"
@@ -137,7 +138,8 @@ static void replay_record(struct download *d, const struct batch_view *batch, co
                                                                                           record, &o) ||
         !o.topic || o.partition < 0 || o.partition >= o.topic->wanted.num_partitions)
         return;
-    /* In a partial point, or with backup.enable=false, a partition may have an older end. The group must not skip what is written there next. */
+    /* In a partial point, or with backup.enable=false, a partition may have an older end. The group must not
+     * skip what is written there next. */
     const struct point_partition *saved = &o.topic->partitions[o.partition].saved;
     if (o.offset > saved->end)
         o.offset = saved->end;

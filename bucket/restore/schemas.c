@@ -1,5 +1,6 @@
-/* _schemas is restored as any topic, and gets one more record. The old registry may have handed out ids after the point, and copies of
- * records with those may survive somewhere. So new ids continue after a gap. broker/services/registry/state/records.c has the format. */
+/* _schemas is restored as any topic, and gets one more record. The old registry may have handed out ids after
+ * the point, and copies of records with those may survive somewhere. So new ids continue after a gap.
+ * broker/services/registry/state/records.c has the format. */
 #include "bucket/restore/internal.h"
 #include "proto/schema/DeleteTopics.h"
 #include "proto/schema/RestoreMetadata.h"
@@ -90,7 +91,8 @@ bool restore_plan_schemas(struct restore *r, struct restored_topic *t)
 
 /* ---- the new cluster's own _schemas ---- */
 
-/* Asks its leader. With `once_closed` it waits until that takes no more records, so that the answer stays true. */
+/* Asks its leader. With `once_closed` it waits until that takes no more records, so that the answer stays
+ * true. */
 static bool has_no_records(struct restore *r, const struct restored_topic *t, bool once_closed)
 {
     struct RestoreRecordsRequest_Partition partition = {

@@ -1,5 +1,5 @@
-/* What a whole cluster has beside its topics and groups: feature levels, settings, ACLs, quotas and users. Whatever could lock out the
- * new cluster's nodes or its administrator is left out, and named in the plan. */
+/* What a whole cluster has beside its topics and groups: feature levels, settings, ACLs, quotas and users.
+ * Whatever could lock out the new cluster's nodes or its administrator is left out, and named in the plan. */
 #include "bucket/restore/internal.h"
 #include "metadata/balancing.h"
 #include "metadata/kinds/tiers.h"
@@ -115,9 +115,9 @@ static void plan_configs(struct restore *r)
     r->plan.settings = r->settings.n + r->group_settings.n;
 }
 
-/* Once the ACLs are back, the restore needs rights only on the cluster. So the user keeps all that it needs if no ACL takes one of those
- * away. A denial takes rights away, and so does any ACL where everyone is allowed without one. If the user who restores is in super.users, the
- * nodes are taken to be there too. */
+/* Once the ACLs are back, the restore needs rights only on the cluster. So the user keeps all that it needs
+ * if no ACL takes one of those away. A denial takes rights away, and so does any ACL where everyone is
+ * allowed without one. If the user who restores is in super.users, the nodes are taken to be there too. */
 static bool may_lock_out(const struct restore *r, const struct AccessControlEntryRecord *a)
 {
     return a->resource_type == RES_CLUSTER && !r->is_super_user &&
@@ -250,8 +250,9 @@ static struct refusal alter_cluster(struct restore *r, cluster_setting *v, int n
     return why;
 }
 
-/* These settings must agree with the new brokers' files, or a broker wouldn't start again. They are checked together, so they are
- * first tried together. Leaving out one of them is no reason to withhold the records. */
+/* These settings must agree with the new brokers' files, or a broker wouldn't start again. They are checked
+ * together, so they are first tried together. Leaving out one of them is no reason to withhold the
+ * records. */
 static void apply_cluster_settings(struct restore *r)
 {
     if (r->settings.n == 0 || !alter_cluster(r, r->settings.v, r->settings.n).err)

@@ -1,5 +1,6 @@
-/* Refuses a plan whose records can't fit on the brokers' disks. It errs towards the restore: directories on one file system each count
- * its free space, and a broker that doesn't report its space may have any amount. */
+/* Refuses a plan whose records can't fit on the brokers' disks. It errs towards the restore: directories on
+ * one file system each count its free space, and a broker that doesn't report its space may have any
+ * amount. */
 #include "base/text/units.h"
 #include "bucket/restore/internal.h"
 #include "proto/schema/DescribeLogDirs.h"
@@ -16,7 +17,8 @@ static bool is_to_be_filled(const struct restored_topic *t)
     return t && t->is_planned && !t->failure;
 }
 
-/* Returns the broker's free bytes, and those that the planned topics have there already. -1: it doesn't tell. */
+/* Returns the broker's free bytes, and those that the planned topics have there already. -1: it doesn't
+ * tell. */
 static int64_t read_room(struct restore *r, int32_t broker)
 {
     const struct DescribeLogDirsRequest in = {.topics.n = r->plan.has_begun ? -1 : 0};

@@ -1,8 +1,9 @@
-/* Looks at a point's lists of runs, one page at a time, for what the plan must know: how large and how old each partition is, and whether
- * the bucket still has its objects.
+/* Looks at a point's lists of runs, one page at a time, for what the plan must know: how large and how old
+ * each partition is, and whether the bucket still has its objects.
  *
- * For a whole cluster, bucket/audit answers the second question from a list of the bucket. That list takes 3,000 requests at 20 TB. So the
- * plan for one topic first asks for the topic's oldest and newest packs, and needs the list only if one of those is missing. */
+ * For a whole cluster, bucket/audit answers the second question from a list of the bucket. That list takes
+ * 3,000 requests at 20 TB. So the plan for one topic first asks for the topic's oldest and newest packs, and
+ * needs the list only if one of those is missing. */
 #include "bucket/audit/audit.h"
 #include "bucket/restore/internal.h"
 #include "bucket/store/jobs.h"

@@ -1,5 +1,6 @@
-/* Tiered records stay in the bucket. Their objects are copied into the cluster's own folder, and each partition gets a new catalog and a
- * tier record, at whose end its replicas begin. Nothing is swept meanwhile, because the topic has restore.point. */
+/* Tiered records stay in the bucket. Their objects are copied into the cluster's own folder, and each
+ * partition gets a new catalog and a tier record, at whose end its replicas begin. Nothing is swept
+ * meanwhile, because the topic has restore.point. */
 #include "metadata/kinds/tiers.h"
 #include "base/text/units.h"
 #include "bucket/restore/internal.h"
@@ -95,8 +96,8 @@ static enum err read_usable_catalog(const struct restore *r, struct bucket_call 
 
 /* ---- the plan ---- */
 
-/* A point of weir 0.3.0 names no catalog for a topic with backup.enable=false, but its snapshot does. The sweeper hasn't kept that
- * catalog for the point, so it may be gone. */
+/* A point of weir 0.3.0 names no catalog for a topic with backup.enable=false, but its snapshot does. The
+ * sweeper hasn't kept that catalog for the point, so it may be gone. */
 void restore_adopt_tiers(struct restore *r)
 {
     if (r->point.receipt.summary.is_known) /* a later release has written it */
@@ -165,7 +166,8 @@ static enum err measure_tier(struct bucket_call *unused, void *lanes, int i)
     return E_OK;
 }
 
-/* Also for the topics that this command only creates, because their settings depend on their oldest records. */
+/* Also for the topics that this command only creates, because their settings depend on their oldest
+ * records. */
 bool restore_plan_tiers(struct restore *r)
 {
     struct lane *lanes = arena_array(&r->arena, struct lane, BUCKET_JOBS_AT_ONCE);
@@ -184,8 +186,9 @@ bool restore_plan_tiers(struct restore *r)
 
 /* ---- the copy ---- */
 
-/* Checks the bytes of `ref` in the copy: a whole page, or the index at a pack's end. To check the records too, it would have to download
- * them all while the clients wait. The folder has the object already after an interruption, and if it is the source's own. */
+/* Checks the bytes of `ref` in the copy: a whole page, or the index at a pack's end. To check the records
+ * too, it would have to download them all while the clients wait. The folder has the object already after an
+ * interruption, and if it is the source's own. */
 static bool copy_object(struct lane *l, const struct object_ref *ref)
 {
     struct bytes bytes = {.heap = l->to.heap};
@@ -238,7 +241,8 @@ static bool copy_run(void *lane, const struct run *run)
     return l->runs_seen++ % l->n != l->index || copy_object(l, &run->index);
 }
 
-/* The catalog's producers have the old cluster's ids, which live ones may have too. All their tiered transactions are decided. */
+/* The catalog's producers have the old cluster's ids, which live ones may have too. All their tiered
+ * transactions are decided. */
 static void write_catalog(struct lane *l, struct tier_catalog *catalog)
 {
     const struct object_stamp stamp = {.ms = io_wall_ms(l->restore->o.io)};

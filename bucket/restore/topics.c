@@ -86,7 +86,8 @@ static bool is_name_taken(const struct restore *r, const struct restored_topic *
     return t->state == TOPIC_OTHER && (r->stage <= RESTORE_CREATING || !t->has_old_epoch);
 }
 
-/* A registry creates _schemas by itself. Looking at that topic may show that another command has just replaced it. */
+/* A registry creates _schemas by itself. Looking at that topic may show that another command has just
+ * replaced it. */
 const struct restored_topic *restore_check_names(struct restore *r)
 {
     const struct restored_topic *registry = NULL;
@@ -191,7 +192,8 @@ static bool has_expired_records(const struct planner *p, const struct restored_t
     return false;
 }
 
-/* True if the topic would get another default than it had. The restore of a whole cluster also brings back cluster-wide settings. */
+/* True if the topic would get another default than it had. The restore of a whole cluster also brings back
+ * cluster-wide settings. */
 static bool loses_default(const struct planner *p, const struct restored_topic *t, const struct property *old)
 {
     const char *now = properties_get(&p->new_defaults, old->name);

@@ -1,8 +1,9 @@
 /* A bucket in a directory, which several machines may share: an object is the file ROOT/FOLDER/NAME.
  *
- * It is written as ROOT/FOLDER/.writing-TIME-RANDOM, synced and renamed. Each write removes such files that are an hour old. If a wrong
- * clock removes one too early, its rename fails, and nothing worse.
- * ROOT is never created. Without it every call fails, so a file system that isn't mounted doesn't look like an empty bucket. */
+ * It is written as ROOT/FOLDER/.writing-TIME-RANDOM, synced and renamed. Each write removes such files that
+ * are an hour old. If a wrong clock removes one too early, its rename fails, and nothing worse.
+ * ROOT is never created. Without it every call fails, so a file system that isn't mounted doesn't look like
+ * an empty bucket. */
 #include "base/text/text.h"
 #include "base/whole_file.h"
 #include "bucket/store/internal.h"
@@ -159,7 +160,8 @@ struct walk {
 
 static void visit_entry(void *arg, const char *entry, bool is_dir);
 
-/* A folder that nothing was written to has no directory, and others may remove objects meanwhile. So E_NOENT is no error. */
+/* A folder that nothing was written to has no directory, and others may remove objects meanwhile. So E_NOENT
+ * is no error. */
 static void note_error(struct walk *w, enum err err)
 {
     err = explain(w->call, err);

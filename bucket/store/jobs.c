@@ -1,5 +1,6 @@
-/* Each worker begins the next job as soon as there is room for its result. If the jobs have take(), the caller's thread takes their results.
- * It also runs the next job if no worker has begun that one, so nothing depends on there being threads.
+/* Each worker begins the next job as soon as there is room for its result. If the jobs have take(), the
+ * caller's thread takes their results. It also runs the next job if no worker has begun that one, so nothing
+ * depends on there being threads.
  *
  *     0            n_taken                     n_begun          n
  *     |   taken    |   running, or waiting     |   not begun    |

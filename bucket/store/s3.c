@@ -1,6 +1,6 @@
-/* A bucket on a server that speaks S3. It needs five requests: PutObject, GetObject, DeleteObject, CopyObject and ListObjectsV2.
- * Each can be repeated without harm, so every failure is retried, except for a lost object, a full bucket and a refused key.
- * Valid names need no encoding in a path. */
+/* A bucket on a server that speaks S3. It needs five requests: PutObject, GetObject, DeleteObject, CopyObject
+ * and ListObjectsV2. Each can be repeated without harm, so every failure is retried, except for a lost
+ * object, a full bucket and a refused key. Valid names need no encoding in a path. */
 #include "base/crypto/crypto.h"
 #include "base/crypto/crypto_md5.h"
 #include "base/text/text.h"
@@ -175,8 +175,9 @@ static const struct refusal {
     {"AccessDenied", E_ACCESS, "a node needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket"},
 };
 
-/* Servers share no code for a full bucket. MinIO and Ceph send 507 for full disks, and XMinioAdminBucketQuotaExceeded or QuotaExceeded for a
- * quota. Garage sends AccessDenied with "size quota is reached". SeaweedFS sends only InternalError. */
+/* Servers share no code for a full bucket. MinIO and Ceph send 507 for full disks, and
+ * XMinioAdminBucketQuotaExceeded or QuotaExceeded for a quota. Garage sends AccessDenied with "size quota is
+ * reached". SeaweedFS sends only InternalError. */
 static bool says_full(int status, const char *refusal)
 {
     const bool limits_requests = status == 429 || status == 503;
@@ -210,7 +211,8 @@ static enum err explain_refusal(struct bucket_call *c, struct arena *a, const st
     return bucket_fail(c, status == 403 ? E_ACCESS : E_IO, "%s", what);
 }
 
-/* All servers check Content-MD5, and buckets with locked objects demand it. SHA-256 serves where the system forbids MD5. */
+/* All servers check Content-MD5, and buckets with locked objects demand it. SHA-256 serves where the system
+ * forbids MD5. */
 static void add_payload_hash(struct arena *a, const struct slice *content, struct signed_request *to)
 {
     struct bytes header = {.heap = a->heap};
@@ -295,7 +297,8 @@ static enum err back_off(struct bucket_call *c, int failures)
     return bucket_wait(c, ms / 2 + random % ms);
 }
 
-/* True if time may mend the failure: no response, a response that broke off after its status 200, a timeout, or an overloaded server. */
+/* True if time may mend the failure: no response, a response that broke off after its status 200, a timeout,
+ * or an overloaded server. */
 static bool may_pass(int status)
 {
     return status < 300 || status == 408 || status == 429 || (status >= 500 && status != 501);
@@ -363,8 +366,9 @@ static enum err s3_remove(struct bucket_call *c, const char *name)
     return send_request(c, &(struct request){"DELETE", name, .count = &c->bucket->removals});
 }
 
-/* The server sends the status 200 before it has copied. Only the document tells whether it has succeeded.
- * A server that refuses may not let this key read the source, may keep its tenants apart, or may be unable to copy. */
+/* The server sends the status 200 before it has copied. Only the document tells whether it has succeeded. A
+ * server that refuses may not let this key read the source, may keep its tenants apart, or may be unable to
+ * copy. */
 static enum err s3_copy(struct bucket_call *c, const struct bucket *from, const char *name)
 {
     struct request r = {"PUT", name, .copy_from = from->s3, .root = "CopyObjectResult",
@@ -416,7 +420,8 @@ static bool read_entry(struct listing *l, struct arena *a, struct slice entry)
     return true;
 }
 
-/* A list that ends too early would make objects look unused. So the last page must say that it is the last. */
+/* A list that ends too early would make objects look unused. So the last page must say that it is the
+ * last. */
 static bool read_page(struct listing *l, struct arena *a, struct slice page)
 {
     const char *token = xml_text(a, page, "NextContinuationToken");

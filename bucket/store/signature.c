@@ -1,4 +1,5 @@
-/* Signs requests as "Authenticating Requests (AWS Signature Version 4)" in the reference of S3 describes it. */
+/* Signs requests as "Authenticating Requests (AWS Signature Version 4)" in the reference of S3 describes
+ * it. */
 #include "bucket/store/signature.h"
 #include "base/check.h"
 #include "base/crypto/crypto.h"

@@ -98,7 +98,8 @@ static enum err count_partitions(struct planner *p, const struct restore_point *
     return err;
 }
 
-/* `names` is the metadata of a point. A deleted topic that it doesn't know is only in a draft, from which nobody can restore it. */
+/* `names` is the metadata of a point. A deleted topic that it doesn't know is only in a draft, from which
+ * nobody can restore it. */
 static bool is_discarded(const struct planner *p, const struct image *names, struct uuid topic)
 {
     const struct image_topic *now = image_topic_by_id(p->image, topic);
@@ -107,8 +108,8 @@ static bool is_discarded(const struct planner *p, const struct image *names, str
     return !t || slice_eq(t->name, p->name);
 }
 
-/* For a draft, `point_id` is the newest point, or NULL. The draft must be newer than that point: an older draft may have a topic that the
- * newest point lacks, and that the points in between can restore. */
+/* For a draft, `point_id` is the newest point, or NULL. The draft must be newer than that point: an older
+ * draft may have a topic that the newest point lacks, and that the points in between can restore. */
 static enum err count_root(struct planner *p, const struct object_id *id, const struct object_id *point_id)
 {
     struct restore_point root, point;

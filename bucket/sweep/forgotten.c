@@ -68,8 +68,9 @@ static bool is_named_by(const struct image_tier *tier, const struct forgotten_ti
     return tier && object_ref_decode(tier->catalog, &ref) && object_id_eq(&ref.id, &f->catalog.id);
 }
 
-/* Returns the newest catalog with the records just before `offset`. NULL: there is none, or it was trimmed later.
- * An earlier join also shares its last pack with a shorter catalog, but has the stamp of no cluster. */
+/* Returns the newest catalog with the records just before `offset`. NULL: there is none, or it was trimmed
+ * later. An earlier join also shares its last pack with a shorter catalog, but has the stamp of no
+ * cluster. */
 static const struct forgotten_tier *find_older(const struct forgotten_tier *v, int n, int64_t offset)
 {
     int at = 0;

@@ -3,7 +3,8 @@
 #include "quorum/recover.h"
 #include <inttypes.h>
 
-/* Returns the index of the span with the key's epoch and mark. If there is none, returns the index at which to insert it. */
+/* Returns the index of the span with the key's epoch and mark. If there is none, returns the index at which
+ * to insert it. */
 static int find_span(const struct history *h, struct epoch_span key, bool *found)
 {
     int low = 0, high = h->n;

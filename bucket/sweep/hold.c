@@ -1,4 +1,5 @@
-/* A hold is an object with one document (format/encoding.h): the list of the bytes of its reason. A damaged one holds too. */
+/* A hold is an object with one document (format/encoding.h): the list of the bytes of its reason. A damaged
+ * one holds too. */
 #include "bucket/sweep/hold.h"
 #include "bucket/format/encoding.h"
 #include <stdio.h>

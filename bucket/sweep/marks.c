@@ -58,7 +58,8 @@ static void key_set_make_room(struct key_set *s, struct heap *heap)
     heap_free(heap, old.slots);
 }
 
-/* Returns false if it was visited before. Each sweep has another seed, so two references never collide in seven sweeps. */
+/* Returns false if it was visited before. Each sweep has another seed, so two references never collide in
+ * seven sweeps. */
 static bool visit(struct marks *m, const struct object_ref *ref)
 {
     uint8_t bytes[OBJECT_REF_BYTES];

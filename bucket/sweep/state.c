@@ -21,7 +21,8 @@ static void encode_history(struct bytes *to, const struct history *h)
     }
 }
 
-/* A state that the next sweeper refuses would count as lost, without a message, and nothing would ever be removed. */
+/* A state that the next sweeper refuses would count as lost, without a message, and nothing would ever be
+ * removed. */
 static void assert_readable(const struct sweep_state *state)
 {
     ASSERT(state->history.n <= HISTORY_SPANS_MAX && state->accepted.n <= HISTORY_SPANS_MAX);

@@ -1,10 +1,14 @@
-/* One round of a sweeper. sweep.h has the rules. A root is what keeps objects alive: a restore point, the newest draft of one, or the
- * catalog of a tiered partition. An object is doomed when seven sweeps in a row have found no root that leads to it.
+/* One round of a sweeper. sweep.h has the rules. A root is what keeps objects alive: a restore point, the
+ * newest draft of one, or the catalog of a tiered partition. An object is doomed when seven sweeps in a row
+ * have found no root that leads to it.
  *
  * Before each removal, assert_may_remove() checks these invariants:
- *  1. The round is a sweep. It has read every root that stays, has listed the whole folder, has missed no object, and knows of no hold.
- *  2. Points and drafts go first. All other objects go only after those, and after the new state is in the bucket.
- *  3. No point of an older lineage goes. Those of the newest go from the oldest on, except for the last complete one.
+ *  1. The round is a sweep. It has read every root that stays, has listed the whole folder, has missed no
+ *     object, and knows of no hold.
+ *  2. Points and drafts go first. All other objects go only after those, and after the new state is in the
+ *     bucket.
+ *  3. No point of an older lineage goes. Those of the newest go from the oldest on, except for the last
+ *     complete one.
  *  4. That point and the newest one go only if the backup has been turned off for backup.retention.ms.
  *  5. Any other object goes only if it is doomed by the counts in that new state. */
 #include "bucket/sweep/sweep.h"
@@ -96,7 +100,8 @@ static enum err check_listed(struct sweep *s, const struct object_id *id)
     return err == E_NOENT ? E_OK : err;
 }
 
-/* Only the newest point says which points may expire. If it is of another history, no point of this cluster has been written yet. */
+/* Only the newest point says which points may expire. If it is of another history, no point of this cluster
+ * has been written yet. */
 static enum err read_lineage(struct sweep *s, const struct image *image)
 {
     const struct object_id *newest = &s->points.v[s->points.n - 1];
@@ -113,8 +118,8 @@ static enum err read_lineage(struct sweep *s, const struct image *image)
     return object_is_lost(err) ? E_OK : err; /* mark_kept_point() reports that */
 }
 
-/* The writer of the partial points may have missed a later complete point than the one that they name, while the bucket hid that point.
- * So no later point expires unless its own receipt allows it. */
+/* The writer of the partial points may have missed a later complete point than the one that they name, while
+ * the bucket hid that point. So no later point expires unless its own receipt allows it. */
 static enum err find_last_complete(struct sweep *s)
 {
     struct point_summary summary;
@@ -160,8 +165,8 @@ static bool has_expired(const struct sweep *s, int i)
            (s->is_backup_over || !object_id_eq(&s->points.v[i], &s->last_complete));
 }
 
-/* A receipt may still come, so these points stay as long as the next one that has its own. One that can't be read stops nothing:
- * it may have come too late, and no command could give it up. */
+/* A receipt may still come, so these points stay as long as the next one that has its own. One that can't be
+ * read stops nothing: it may have come too late, and no command could give it up. */
 static enum err mark_unconfirmed(struct sweep *s, struct marks *m)
 {
     each (id, s->points.unconfirmed) {
@@ -179,8 +184,9 @@ static enum err mark_unconfirmed(struct sweep *s, struct marks *m)
     return E_OK;
 }
 
-/* Only the operator may give up a point that can't be read: the objects behind the lost one may be all that is left of a cluster. Many
- * points share a page, and those of an old lineage never expire. So for such a point the message also names the command for all of them. */
+/* Only the operator may give up a point that can't be read: the objects behind the lost one may be all that
+ * is left of a cluster. Many points share a page, and those of an old lineage never expire. So for such a
+ * point the message also names the command for all of them. */
 static enum err mark_kept_point(struct sweep *s, struct marks *m, int i)
 {
     const uint32_t number = point_number(&s->points.v[i]);
@@ -274,7 +280,8 @@ static struct object_id find_reported_without_receipt(const struct sweep *s)
     return (struct object_id){0};
 }
 
-/* A last complete point that is gone is damage only until the brokers no longer report it. So deleting such a point lets removal go on. */
+/* A last complete point that is gone is damage only until the brokers no longer report it. So deleting such a
+ * point lets removal go on. */
 static enum err audit_roots(struct sweep *s, const struct object_filter *listed, const struct image *image)
 {
     const bool has_points = s->points.n > 0 && !s->is_backup_over;
@@ -320,7 +327,8 @@ static void note_damage(struct sweep *s)
             STR(s->damage.why)));
 }
 
-/* Old metadata may name a catalog that is gone. So the stamps are checked, and the roots audited, even if a root can't be read. */
+/* Old metadata may name a catalog that is gone. So the stamps are checked, and the roots audited, even if a
+ * root can't be read. */
 static enum err examine_folder(struct sweep *s, const struct image *image, bool counts)
 {
     const enum err find_err = find_roots(s, image);
@@ -361,7 +369,8 @@ static void watch_state(struct sweep *s)
     s->watch->since = io_clock(io_of(s));
 }
 
-/* In the 1st, 2nd, 4th … round with damage. Only an audit ends the damage, also if the object that names it can't be read. */
+/* In the 1st, 2nd, 4th … round with damage. Only an audit ends the damage, also if the object that names it
+ * can't be read. */
 static bool is_audit_due(const struct sweep *s)
 {
     const int64_t n = s->watch->n_damaged_rounds;
@@ -369,7 +378,8 @@ static bool is_audit_due(const struct sweep *s)
     return n > 0 && (!s->had_damage || (n & (n - 1)) == 0);
 }
 
-/* A hold stops the clock and the sweeps, but not the audits of known damage: points may be partial until an audit ends that damage. */
+/* A hold stops the clock and the sweeps, but not the audits of known damage: points may be partial until an
+ * audit ends that damage. */
 static enum err survey(struct sweep *s, const struct image *image)
 {
     struct sweep_state *state = &s->state;
@@ -436,7 +446,8 @@ static enum err remove_objects(struct sweep *s, const struct object_id *v, int n
     return err;
 }
 
-/* A point or draft that exists may be continued. So a sweep counts only if those that it has left out are gone. */
+/* A point or draft that exists may be continued. So a sweep counts only if those that it has left out are
+ * gone. */
 static enum err remove_old_roots(struct sweep *s)
 {
     s->phase = SWEEP_REMOVING_ROOTS;

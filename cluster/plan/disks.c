@@ -1,5 +1,5 @@
-/* Finds the disks behind the brokers' log directories, and accounts for their space. A broker itself chooses the directory of a new
- * replica, so the replica must fit into each one that the broker might choose. */
+/* Finds the disks behind the brokers' log directories, and accounts for their space. A broker itself chooses
+ * the directory of a new replica, so the replica must fit into each one that the broker might choose. */
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
 
@@ -33,7 +33,8 @@ static void add_disk_for_each_dir(struct draft *d, struct candidate *c)
     }
 }
 
-/* Nothing names a file system. Two directories of a host are on one if they report the same, and that covers the logs of both. */
+/* Nothing names a file system. Two directories of a host are on one if they report the same, and that covers
+ * the logs of both. */
 static bool is_same_disk(const struct disk *x, const struct disk *y)
 {
     return x->total == y->total && llabs(x->used - y->used) <= x->total / NOISE_FRACTION &&

@@ -103,8 +103,8 @@ static void add_partition(struct draft *d, const struct view_partition *seen,
         p->freedom = is_in_sync ? FOR_ALL_GOALS : FOR_MENDING;
 }
 
-/* A copy of a tiered partition leaves out what the bucket has. If no other replica keeps the former size, its new broker would still seem
- * empty, and get more and more. */
+/* A copy of a tiered partition leaves out what the bucket has. If no other replica keeps the former size, its
+ * new broker would still seem empty, and get more and more. */
 static int64_t lasting_size(const struct planned *p)
 {
     return p->seen->is_tiered && p->n == 1 ? 0 : p->size;

@@ -1,7 +1,9 @@
-/* Evens out the preferred leaders by reordering replicas: first within each topic, and then in total, as far as the topics stay even.
+/* Evens out the preferred leaders by reordering replicas: first within each topic, and then in total, as far
+ * as the topics stay even.
  *
- * A broker hands a partition to one that leads at least two fewer. If the two share no partition, a chain of brokers does it: each
- * hands one partition to the next. That lowers the sum of the squares of their numbers, so it comes to rest. */
+ * A broker hands a partition to one that leads at least two fewer. If the two share no partition, a chain of
+ * brokers does it: each hands one partition to the next. That lowers the sum of the squares of their numbers,
+ * so it comes to rest. */
 #include "cluster/plan/draft.h"
 
 enum { CHAINS_MAX = 4 }; /* for each topic and call, because each takes a search */
@@ -50,7 +52,8 @@ static bool may_lead(const struct election *e, const struct planned *p, int at)
            (!e->in_total || leader_at(e, p, 0)->in_topic > leader_at(e, p, at)->in_topic);
 }
 
-/* The two fractions are far apart, so that no change of a partition's traffic frees at rest what was refused under way. */
+/* The two fractions are far apart, so that no change of a partition's traffic frees at rest what was refused
+ * under way. */
 static bool keeps_traffic_even(const struct election *e, const struct planned *p, int at)
 {
     if (!e->tolerance)

@@ -1,14 +1,14 @@
-/* The urgent goals: to empty brokers, to spread partitions over racks, and to relieve full disks. Each finds replicas that must move,
- * the largest first, and puts them where they need not move again. */
+/* The urgent goals: to empty brokers, to spread partitions over racks, and to relieve full disks. Each finds
+ * replicas that must move, the largest first, and puts them where they need not move again. */
 #include "base/text/units.h"
 #include "cluster/findings.h"
 #include "cluster/plan/draft.h"
 
 #define TOPIC_IMPORTANCE 0.1 /* of an even topic, compared with even brokers */
 
-/* Chooses the least loaded broker that can take replica `at`. The larger the partition, the more a broker's bytes
- * count, and the less its number of replicas. With `may_keep_disk`, the limit doesn't apply to a broker that shares the replica's
- * disk. NULL: there is none. */
+/* Chooses the least loaded broker that can take replica `at`. The larger the partition, the more a broker's
+ * bytes count, and the less its number of replicas. With `may_keep_disk`, the limit doesn't apply to a broker
+ * that shares the replica's disk. NULL: there is none. */
 static struct candidate *choose_broker(const struct draft *d, const struct planned *p, int at,
                                        bool must_add_rack, enum fill_limit limit, bool may_keep_disk)
 {

@@ -1,9 +1,10 @@
-/* Evens out the brokers' bytes and numbers of replicas. Again and again, the broker with the least takes a replica from the one with
- * the most: a large one if their bytes differ more, and a small one if their numbers do. So both gaps close together, and little is
- * copied twice.
+/* Evens out the brokers' bytes and numbers of replicas. Again and again, the broker with the least takes a
+ * replica from the one with the most: a large one if their bytes differ more, and a small one if their
+ * numbers do. So both gaps close together, and little is copied twice.
  *
- * It comes to rest: a move for bytes lowers the sum of the squares of the brokers' bytes. A move for numbers doesn't raise that sum,
- * and lowers that of their numbers. No move makes the brokers' traffic uneven. It is quick because the search of a pair of brokers continues where it has stopped. */
+ * It comes to rest: a move for bytes lowers the sum of the squares of the brokers' bytes. A move for numbers
+ * doesn't raise that sum, and lowers that of their numbers. No move makes the brokers' traffic uneven. It is
+ * quick because the search of a pair of brokers continues where it has stopped. */
 #include "cluster/plan/draft.h"
 
 enum {
@@ -118,7 +119,8 @@ static struct market open_market(struct draft *d, const struct tolerance *tolera
 
 /* ---- which brokers ---- */
 
-/* True if the gap is wider than random placement explains. That alone would accept 10 replicas against 6, so their gap has a limit too. */
+/* True if the gap is wider than random placement explains. That alone would accept 10 replicas against 6, so
+ * their gap has a limit too. */
 static bool exceeds_chance(const struct market *m, enum measure k, int64_t gap, double variance)
 {
     return (double)gap * (double)gap > m->tolerance->chance[k] * variance ||
@@ -246,7 +248,8 @@ bool share_is_uneven(struct draft *d, const struct tolerance *tolerance)
     struct market m = open_market(d, tolerance);
     struct pair pair;
 
-    /* Less slack than the moves will have. Otherwise each small change of the traffic could free a move that was refused before. */
+    /* Less slack than the moves will have. Otherwise each small change of the traffic could free a move that
+     * was refused before. */
     m.of_traffic = &(struct tolerance){.percent = 2, .bytes_per_s = NEGLIGIBLE_BYTES_PER_S / 2};
     return find_move(&m, &pair) != NULL;
 }

@@ -1,8 +1,9 @@
-/* Spreads each topic evenly over the brokers. A topic that is idle today may be the busiest tomorrow, and its consumers' traffic isn't
- * measured. If each broker has its share of each topic, neither matters.
+/* Spreads each topic evenly over the brokers. A topic that is idle today may be the busiest tomorrow, and its
+ * consumers' traffic isn't measured. If each broker has its share of each topic, neither matters.
  *
- * This goal gives way to all others: a move must not make the brokers' traffic, bytes or numbers of replicas uneven. But it is drafted
- * before them, because on a new broker a share of each topic is also a share of all three. */
+ * This goal gives way to all others: a move must not make the brokers' traffic, bytes or numbers of replicas
+ * uneven. But it is drafted before them, because on a new broker a share of each topic is also a share of all
+ * three. */
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
 
@@ -26,7 +27,8 @@ static bool is_fuller(const struct spreading *s, const struct candidate *x, cons
     return more ? more > 0 : x->load[REPLICAS] > y->load[REPLICAS];
 }
 
-/* A large replica moves for its topic only where bytes have to move anyway. Otherwise a cluster that is even would copy much. */
+/* A large replica moves for its topic only where bytes have to move anyway. Otherwise a cluster that is even
+ * would copy much. */
 static bool is_worth_its_bytes(const struct spreading *s, const struct planned *p,
                                const struct candidate *from, const struct candidate *to)
 {
@@ -68,7 +70,8 @@ static const struct candidate *find_giver(const struct spreading *s)
     return giver && s->counts[giver->index] - fewest > s->tolerated ? giver : NULL;
 }
 
-/* Each giver begins its search at another partition. If all began at the first, they would move the same partitions, as a block. */
+/* Each giver begins its search at another partition. If all began at the first, they would move the same
+ * partitions, as a block. */
 static struct planned *next_partition(struct spreading *s, const struct candidate *giver)
 {
     const int64_t n = s->topic->parts.n, first = n * (giver->index * 618 % 1000) / 1000;

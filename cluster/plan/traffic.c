@@ -1,8 +1,8 @@
-/* Evens out the brokers' traffic: by moving replicas, for the bytes that each broker receives, and then by changing the preferred leaders,
- * which also send those bytes to the followers and the consumers.
+/* Evens out the brokers' traffic: by moving replicas, for the bytes that each broker receives, and then by
+ * changing the preferred leaders, which also send those bytes to the followers and the consumers.
  *
- * Both act only on averages over a whole window, so they follow no daily peak. They come to rest: a step lowers the sum of the squares of
- * the brokers' traffic, and the other goals keep to draft_has_slack(). */
+ * Both act only on averages over a whole window, so they follow no daily peak. They come to rest: a step
+ * lowers the sum of the squares of the brokers' traffic, and the other goals keep to draft_has_slack(). */
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
 

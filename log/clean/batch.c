@@ -83,7 +83,8 @@ static enum err find_change(const struct clean_rules *rules, const struct batch_
     return err;
 }
 
-/* Writes nothing if no record is kept. Timestamps count from the delete horizon, so a record that needs one makes it start over. */
+/* Writes nothing if no record is kept. Timestamps count from the delete horizon, so a record that needs one
+ * makes it start over. */
 static enum err write_kept_records(const struct clean_rules *rules, const struct batch_view *v,
                                    bool new_horizon, struct bytes *out, int32_t *records)
 {
@@ -190,7 +191,8 @@ static enum err write_header(const struct clean_rules *rules, const struct batch
     return err;
 }
 
-/* Compacts a transaction marker. If the producer state depends on the marker, its record is kept, so that its epochs stay known. */
+/* Compacts a transaction marker. If the producer state depends on the marker, its record is kept, so that its
+ * epochs stay known. */
 static enum err compact_marker(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
                                struct bytes *out, int32_t *records)
 {

@@ -6,8 +6,9 @@
  *  - A tombstone (a record without a value) stays until the delete horizon of its batch. The horizon is set
  *    when a batch with a tombstone is first cleaned: to now + delete.retention.ms. It is stored in the batch
  *    itself. So a reader that starts from the beginning has that much time to see the tombstone.
- *  - A batch without records is deleted. But its header stays if it has the last sequence of a live producer or
- *    the last offset of the new segment. So there is never a gap between two segments, unless a power cut took files.
+ *  - A batch without records is deleted. But its header stays if it has the last sequence of a live producer
+ *    or the last offset of the new segment. So there is never a gap between two segments, unless a power cut
+ *    took files.
  *  - Records that stay keep their offset, timestamp and sequence. The batch keeps its first and last offset,
  *    its producer and its codec.
  *  - Records of aborted transactions are deleted. The marker of a transaction gets a delete horizon when no
@@ -15,12 +16,14 @@
  *
  * Two rules are weir's own. Both keep a header for a replica that copies or scans the log:
  *
- *  - The header of a leader epoch's first batch stays, and tells where the epoch begins. With a later offset, that replica as leader
- *    would let a follower keep uncommitted records of the epoch before.
- *  - The headers of an idempotent producer's last five batches stay, so that the replica recognizes a retry of each.
+ *  - The header of a leader epoch's first batch stays, and tells where the epoch begins. With a later offset,
+ *    that replica as leader would let a follower keep uncommitted records of the epoch before.
+ *  - The headers of an idempotent producer's last five batches stay, so that the replica recognizes a retry
+ *    of each.
  *
  * Loop:   any, but one at a time. No file is read or written here.
- * Memory: a batch that loses records is held uncompressed while it is rewritten. Headers are copied as bytes. */
+ * Memory: a batch that loses records is held uncompressed while it is rewritten. Headers are copied as
+ *         bytes. */
 #pragma once
 #include "log/clean/map.h"
 #include "log/epochs.h"

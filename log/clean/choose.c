@@ -1,7 +1,8 @@
 #include "log/clean/choose.h"
 #include "base/check.h"
 
-/* Returns the first dirty offset. A checkpoint outside the log is ignored, and the whole log counts as dirty. */
+/* Returns the first dirty offset. A checkpoint outside the log is ignored, and the whole log counts as
+ * dirty. */
 static int64_t first_dirty_offset(const struct clean_view *v)
 {
     return v->checkpoint < v->log_start || v->checkpoint > v->log_end ? v->log_start : v->checkpoint;

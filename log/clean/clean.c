@@ -1,4 +1,5 @@
-/* Compacts one log (clean.h). Each call of log_task_work() does one of these, on a view of the log as it was after the sync:
+/* Compacts one log (clean.h). Each call of log_task_work() does one of these, on a view of the log as it was
+ * after the sync:
  *
  *     sync ──► open_map ──► map_next_batches … ──► copy_next_batches … ──► the steps of log_task_swap() ──► release
  *                                                        ▲                                     │
@@ -9,8 +10,10 @@
  * 1. Segments from range.upto on are neither compacted nor replaced. The active segment is one of them.
  * 2. A record is dropped as outdated only if the map has a later record with the same key. The later one
  *    stays.
- * 3. The later one is on disk, and so is the marker that has committed it. Otherwise a power cut could take both records.
- * 4. Both passes scan each segment to its end, so it has matched its row before anything is replaced because of it. */
+ * 3. The later one is on disk, and so is the marker that has committed it. Otherwise a power cut could take
+ *    both records.
+ * 4. Both passes scan each segment to its end, so it has matched its row before anything is replaced because
+ *    of it. */
 #include "log/clean/clean.h"
 #include "base/check.h"
 #include "log/clean/batch.h"
@@ -70,8 +73,8 @@ static struct clean *clean_of(struct log_task *task)
 
 /* ---- choosing the range ---- */
 
-/* Builds the summary of the log for clean/choose.h. Free it with summary_drop(). The size of an index is estimated from
- * index.interval.bytes, because counting its rows would need a file descriptor. */
+/* Builds the summary of the log for clean/choose.h. Free it with summary_drop(). The size of an index is
+ * estimated from index.interval.bytes, because counting its rows would need a file descriptor. */
 static struct clean_view summarize_log(const struct log *log)
 {
     struct clean_segment *v = heap_array(log->env->heap, struct clean_segment, log->segments_n);
@@ -198,8 +201,8 @@ static enum err load_aborted(struct clean *c)
     return err;
 }
 
-/* Calls `visit` for the segment's next batches, until it fails or about step_bytes are read. At the segment's end it goes to the
- * next segment and returns E_EOF. */
+/* Calls `visit` for the segment's next batches, until it fails or about step_bytes are read. At the segment's
+ * end it goes to the next segment and returns E_EOF. */
 static enum err visit_next_batches(struct clean *c,
                                    enum err (*visit)(struct clean *c, const struct batch_view *v))
 {
@@ -230,7 +233,8 @@ static enum err visit_next_batches(struct clean *c,
 
 /* ---- work: the first pass ---- */
 
-/* E_NOMEM: not even one record can be mapped. The mapped range ends inside a batch only if that is its first batch. */
+/* E_NOMEM: not even one record can be mapped. The mapped range ends inside a batch only if that is its first
+ * batch. */
 static enum err map_batch(struct clean *c, const struct batch_view *v)
 {
     int64_t end = v->last_offset + 1;
@@ -283,8 +287,8 @@ static enum err begin_group(struct clean *c)
     return clean_swap_begin(view, view->segments[c->segment]->base, &c->fresh);
 }
 
-/* The header of a producer's last batch stays. If that batch was aborted, Kafka's compaction keeps the marker only while .txnindex has its
- * row. Without the marker, the transaction would stay open on a new replica. */
+/* The header of a producer's last batch stays. If that batch was aborted, Kafka's compaction keeps the marker
+ * only while .txnindex has its row. Without the marker, the transaction would stay open on a new replica. */
 static enum err keep_last_aborted_row(struct clean *c, const struct batch_view *marker)
 {
     const struct producer *p = producers_get(c->rules.producers, marker->producer_id);

@@ -45,7 +45,8 @@ enum err clean_find_range(const struct log *log, int64_t checkpoint, int64_t sta
 void clean_load_timestamps(struct log_task *task, struct log *log);
 
 struct clean *clean_new(struct log *log, const struct clean_range *range, uint64_t map_bytes, int64_t now_ms);
-/* Sets the maximum load factor of the offset map (capped at 0.9), and the bytes that one step reads instead of CLEAN_STEP_BYTES. */
+/* Sets the maximum load factor of the offset map (capped at 0.9), and the bytes that one step reads instead
+ * of CLEAN_STEP_BYTES. */
 void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes);
 /* Makes this compaction write no batch without records. Where only a batch's header would stay, a tombstone
  * for the batch's first key stays too. That changes nothing for a reader of the whole log, because the key

@@ -46,8 +46,8 @@ static struct clean_slot *find_slot(const struct clean_map *m, const uint64_t ha
     return s;
 }
 
-/* It grows in place, because two tables wouldn't fit into the memory. A key that is in the way and hasn't moved yet moves next. That is
- * rare, because nearly all keys move up, and the highest go first. */
+/* It grows in place, because two tables wouldn't fit into the memory. A key that is in the way and hasn't
+ * moved yet moves next. That is rare, because nearly all keys move up, and the highest go first. */
 static void grow_table(struct clean_map *m)
 {
     const uint64_t old = m->n_slots;

@@ -65,7 +65,8 @@ static enum err seal_segment(struct segment *fresh)
     return err ? err : log_names_sync(fresh->log);
 }
 
-/* Drops the old segments, and the producer snapshots that were taken at their bases. After the error `err` it only frees them. */
+/* Drops the old segments, and the producer snapshots that were taken at their bases. After the error `err` it
+ * only frees them. */
 static enum err drop_replaced_segments(struct log *log, struct segment *const *old, uint32_t n, enum err err)
 {
     char *path = log_path(log);
@@ -108,7 +109,8 @@ static enum err discard_segments(struct log_task *task)
     return task->swap->err;
 }
 
-/* The log can't go back to the old segments. So an error takes it offline, and the next start follows the manifest. */
+/* The log can't go back to the old segments. So an error takes it offline, and the next start follows the
+ * manifest. */
 static enum err install_segments(struct log_task *task)
 {
     const struct log_swap *swap = task->swap;
@@ -260,8 +262,8 @@ static bool is_segment_file(const char *name)
     return ends_with(name, ".log") || ends_with(name, "index");
 }
 
-/* Finishes one swap with the .log file alone. The crash may have left only some of the indexes, and a missing .txnindex would mean
- * that nothing was aborted. Recovery rebuilds all three if it finds none. */
+/* Finishes one swap with the .log file alone. The crash may have left only some of the indexes, and a missing
+ * .txnindex would mean that nothing was aborted. Recovery rebuilds all three if it finds none. */
 static enum err finish_swap(struct io *io, const char *dir, const struct names *l, const char *swap,
                             const struct manifest *m)
 {
@@ -299,7 +301,8 @@ static enum err remove_swap_indexes(struct io *io, const char *dir, const struct
     return err;
 }
 
-/* Of several new segments, the first is renamed last, as in Kafka. So a .swap after a .cleaned is part of an unfinished set. */
+/* Of several new segments, the first is renamed last, as in Kafka. So a .swap after a .cleaned is part of an
+ * unfinished set. */
 static enum err remove_unfinished_swaps(struct io *io, const char *dir, struct names *l)
 {
     bool is_unfinished = false;

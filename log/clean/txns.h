@@ -1,5 +1,5 @@
-/* Determines for compaction which batches belong to aborted transactions, and which markers aren't needed any more.
- * Compaction passes it each batch, from the log's start on.
+/* Determines for compaction which batches belong to aborted transactions, and which markers aren't needed any
+ * more. Compaction passes it each batch, from the log's start on.
  *
  *  - Records of aborted transactions are removed, wherever they are. All of them lie below the last stable
  *    offset, where each transaction has ended. So no reader needs the .txnindex of a compacted segment.

@@ -84,7 +84,8 @@ static bool is_row_of(const struct abort_check *c, const struct aborted *row, co
            (row->first == a->row.first || may_begin_earlier);
 }
 
-/* Each row must belong to a marker, and each marker that may abort records must have a row. Both lists are sorted by the marker's offset. */
+/* Each row must belong to a marker, and each marker that may abort records must have a row. Both lists are
+ * sorted by the marker's offset. */
 static bool do_rows_match_aborts(const struct abort_check *c, const struct aborted_list *rows, int64_t end,
                                  bool is_compacted)
 {

@@ -23,7 +23,8 @@ const struct damage *damage_with_offset(const struct segment *s, int64_t offset)
 /* Returns the file position of the first damaged part that begins after `at`, or the segment's size if there
  * is none. */
 int64_t damage_next(const struct segment *s, int64_t at);
-/* True if the segment has damaged records, and all of them lie before the log's start. No repair mends those. */
+/* True if the segment has damaged records, and all of them lie before the log's start. No repair mends
+ * those. */
 bool damage_is_all_deleted(const struct segment *s);
 /* Returns the size, offsets and checksums that the last checkpoint has saved for the active segment, or a
  * zeroed struct if there are none. While the log is being opened, these values are available even if the

@@ -24,7 +24,8 @@ struct ranges {
 void ranges_add(struct ranges *set, struct heap *heap, struct offset_range r);
 void ranges_remove(struct ranges *set, struct heap *heap, struct offset_range r);
 void ranges_add_all(struct ranges *set, struct heap *heap, const struct ranges *more);
-/* Returns the range that contains `offset`, or else the next one. If there is none, both its fields are INT64_MAX. */
+/* Returns the range that contains `offset`, or else the next one. If there is none, both its fields are
+ * INT64_MAX. */
 struct offset_range ranges_next(const struct ranges *set, int64_t offset);
 static inline bool ranges_contain(const struct ranges *set, int64_t offset)
 {

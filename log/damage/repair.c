@@ -127,7 +127,8 @@ static enum err write_batch(struct repair *r, const struct batch_view *v)
     return segment_append(last_fresh(r), &bytes, 1, v, 1);
 }
 
-/* Makes an empty batch, which consumers and followers pass over. It ends at `end`, or with its leader epoch. */
+/* Makes an empty batch, which consumers and followers pass over. It ends at `end`, or with its leader
+ * epoch. */
 static enum err build_filler(struct repair *r, int64_t end, struct batch_view *v)
 {
     const struct epochs *known = log_epochs(r->task.view);
@@ -161,7 +162,8 @@ static enum err write_filler(struct repair *r, int64_t end)
 
 /* ---- work: choosing the next batch. The take_…() functions advance the offset if they can ---- */
 
-/* A log that was loaded without its last batches may have lost their epochs too. As in an election, the later epoch then wins. */
+/* A log that was loaded without its last batches may have lost their epochs too. As in an election, the later
+ * epoch then wins. */
 static bool may_have_lost_epoch(const struct repair *r, int32_t known_epoch, int32_t epoch)
 {
     const struct log *view = r->task.view;
@@ -210,7 +212,8 @@ static bool read_bytes(struct repair *r, struct file *file, int64_t at, size_t l
     return !file_read(file, at, bytes_more(&r->batch, len), len, &got) && got == len;
 }
 
-/* If the new segment is going to match, its size is the position of the next batch in the old one. So no damage hides a good batch. */
+/* If the new segment is going to match, its size is the position of the next batch in the old one. So no
+ * damage hides a good batch. */
 static enum err take_own_by_position(struct repair *r)
 {
     struct segment *old = old_segment(r);
@@ -272,20 +275,23 @@ static enum err take_own(struct repair *r)
     return r->order.method == REPAIR_MATCH ? take_own_by_position(r) : take_own_by_offset(r);
 }
 
-/* Rebuilding the producers reads the rest of the log. An old batch, as the scrubber finds them, isn't worth that. */
+/* Rebuilding the producers reads the rest of the log. An old batch, as the scrubber finds them, isn't worth
+ * that. */
 static bool has_live_producer(const struct log_env *env, const struct batch_view *v)
 {
     return v->producer_id >= 0 && v->max_timestamp > env->now_ms - env->config.producer_expiration_ms;
 }
 
-/* A disk can put back a manifest from before a truncation. That shows when a source for which the caller vouches has another epoch. */
+/* A disk can put back a manifest from before a truncation. That shows when a source for which the caller
+ * vouches has another epoch. */
 static bool refutes_epochs(const struct repair *r, const struct batch_view *v)
 {
     return r->order.method == REPAIR_COPY && !r->order.accepts_gaps && v->base_offset == r->offset &&
            v->leader_epoch != epochs_at(log_epochs(r->task.view), v->base_offset);
 }
 
-/* True if a source's batch shows that ours before the range is wrong: it crosses the range's start, or has a lower epoch. */
+/* True if a source's batch shows that ours before the range is wrong: it crosses the range's start, or has a
+ * lower epoch. */
 static bool refutes_border(const struct repair *r, const struct batch_view *v)
 {
     const bool overlaps = !last_fresh(r) && v->base_offset < r->range.first;
@@ -326,7 +332,8 @@ static enum err take_from_piece(struct repair *r)
     return write_batch(r, &v);
 }
 
-/* Where the operator hasn't given the offsets up, their empty batch gets a wrong CRC. So they are damaged for every reader. */
+/* Where the operator hasn't given the offsets up, their empty batch gets a wrong CRC. So they are damaged for
+ * every reader. */
 static enum err replace_lost_offsets(struct repair *r)
 {
     const struct offset_range skip = r->order.skip;
@@ -385,7 +392,8 @@ static enum err write_next_batches(struct log_task *task)
     return segment_sync(last_fresh(r));
 }
 
-/* Without a row to match, the range ends with a batch: consumers and followers can't get past a gap at the end of a log. */
+/* Without a row to match, the range ends with a batch: consumers and followers can't get past a gap at the
+ * end of a log. */
 static enum err complete_segments(struct log_task *task)
 {
     struct repair *r = repair_of(task);
@@ -413,7 +421,8 @@ static enum err discard_segments(struct log_task *task)
 
 /* ---- on the log's loop ---- */
 
-/* A verified log only learns where epochs began within its gaps. An unverified one may have had wrong epochs in the range. */
+/* A verified log only learns where epochs began within its gaps. An unverified one may have had wrong epochs
+ * in the range. */
 static void adopt_epochs(struct repair *r, struct log *log)
 {
     const int32_t after = epochs_at(&log->epochs, r->range.end);

@@ -27,7 +27,8 @@ static bool has_damaged_offsets(const struct segment *s)
     return d;
 }
 
-/* Damage before the log's start is never repaired, so nothing would remove bytes without records after the start. */
+/* Damage before the log's start is never repaired, so nothing would remove bytes without records after the
+ * start. */
 static bool has_junk_behind_deleted_damage(const struct segment *s)
 {
     bool has_junk = false;
@@ -123,7 +124,8 @@ void segment_scans_drop(struct segment *s)
 
 /* ---- past rows ---- */
 
-/* A row goes once its neighbours are nearer to each other than to the end. So a scan reads at most twice what the reader lacks. */
+/* A row goes once its neighbours are nearer to each other than to the end. So a scan reads at most twice what
+ * the reader lacks. */
 void segment_extend_row(struct segment *s, const struct batch_view *v)
 {
     const struct manifest_row *past = s->past_rows.v;
@@ -146,7 +148,8 @@ void segment_forget_rows_after(struct segment *s, int64_t size)
 
 /* ---- the headers of a range ---- */
 
-/* A read, and the nearest rows around it that are known to be right. They include the batches that the search for `offset` has passed over. */
+/* A read, and the nearest rows around it that are known to be right. They include the batches that the search
+ * for `offset` has passed over. */
 struct bracket {
     int64_t offset, at, end;
     struct manifest_row before, after;
@@ -170,7 +173,8 @@ static void drop_marks(struct segment *s)
     s->scans->n_confirmed = 0;
 }
 
-/* The reader has left the segment before this one. Without dropping its marks, the copy of a whole disk would fill the memory. */
+/* The reader has left the segment before this one. Without dropping its marks, the copy of a whole disk would
+ * fill the memory. */
 static void begin_marks(struct segment *s, const struct manifest_row *first)
 {
     const uint32_t i = log_segment_number(s->log, s);
@@ -181,7 +185,8 @@ static void begin_marks(struct segment *s, const struct manifest_row *first)
     *vector_add(s->log->env->heap, &s->scans->marks) = *first;
 }
 
-/* Scans the segment from its last mark to its end, and sets further marks. A serving loop does that in several calls. */
+/* Scans the segment from its last mark to its end, and sets further marks. A serving loop does that in
+ * several calls. */
 static enum err confirm_marks(struct segment *s, struct segment_scans *scans)
 {
     struct manifest_row seen = scans->marks.v[scans->marks.n - 1];
@@ -250,7 +255,8 @@ static enum err walk_headers(struct segment *s, const struct batch_view *first, 
     return damage_at_position(s, at) ? E_CORRUPT_MESSAGE : E_OK;
 }
 
-/* Damage before the log's start isn't in log_damage(), so the reader would wait for a repair that never comes. */
+/* Damage before the log's start isn't in log_damage(), so the reader would wait for a repair that never
+ * comes. */
 static enum err refuse_damaged(struct segment *s)
 {
     if (ranges_next(log_damage(s->log), s->base).first >= s->row.end)
@@ -276,7 +282,8 @@ enum err segment_check_headers(struct segment *s, int64_t offset, const struct b
         return err;
     if (limits->needs_whole_segment)
         return refuse_damaged(s);
-    /* Without gaps, a walk knows each offset and epoch. But a file of the wrong size may be another log's, whose first batches fit by chance. */
+    /* Without gaps, a walk knows each offset and epoch. But a file of the wrong size may be another log's,
+     * whose first batches fit by chance. */
     if (limits->is_for_follower || (!s->row.compacted && (size == s->row.size || s->preallocated)))
         return walk_headers(s, first, at, end);
     return refuse_damaged(s);

@@ -105,8 +105,8 @@ static bool has_passed_lost_offsets(const struct stretch *x)
     return x->damaged || (x->scrub->seen.end < x->scrub->next && !x->scrub->is_partial && !is_compacted(x));
 }
 
-/* The page cache may have the last good copy of a batch that is damaged on disk. Writing it back also makes the disk replace a bad sector.
- * Returns what segment_walk_batch() does. */
+/* The page cache may have the last good copy of a batch that is damaged on disk. Writing it back also makes
+ * the disk replace a bad sector. Returns what segment_walk_batch() does. */
 static enum err restore_from_cache(struct stretch *x, struct batch_view *v)
 {
     struct segment_walk *w = &x->walk;
@@ -201,7 +201,8 @@ static enum err walk_stretch(struct stretch *x)
     return defer_if_malformed(x->s, check_txn_index(x), REINDEX_ABORTED);
 }
 
-/* Makes the next read of the file return what the disk has. E_MALFORMED: it is missing, or has a bad sector. */
+/* Makes the next read of the file return what the disk has. E_MALFORMED: it is missing, or has a bad
+ * sector. */
 static enum err inspect_file(struct io *io, const char *path)
 {
     uint8_t bytes[4096];
@@ -249,7 +250,8 @@ static enum err check_manifest(struct log_scrub *scrub)
     return err == E_MALFORMED ? E_OK : err;
 }
 
-/* A disk may bring back files that were deleted. Such segments are removed, and such a manifest is replaced by a higher generation. */
+/* A disk may bring back files that were deleted. Such segments are removed, and such a manifest is replaced
+ * by a higher generation. */
 static enum err check_names(struct log_scrub *scrub)
 {
     struct log *view = scrub->task.view;
@@ -300,7 +302,8 @@ static enum err scrub_stretch(struct log_task *task)
 
 /* ---- on the log's loop ---- */
 
-/* Gives an unscanned segment its row. The page cache has what was appended during the stretch; otherwise the next stretch reads it. */
+/* Gives an unscanned segment its row. The page cache has what was appended during the stretch; otherwise the
+ * next stretch reads it. */
 static void adopt_row(struct log_scrub *scrub, struct segment *s)
 {
     struct manifest_row *seen = &scrub->seen;
@@ -439,8 +442,8 @@ static enum err end_stretch(struct log_task *task, enum err err)
     return err ? err : save_progress(scrub);
 }
 
-/* Returns NULL if there is nothing to scrub. An unscanned segment needs its row even if it lies before the log's start. A log whose
- * records are all deleted still has a manifest, and a file for the next append. */
+/* Returns NULL if there is nothing to scrub. An unscanned segment needs its row even if it lies before the
+ * log's start. A log whose records are all deleted still has a manifest, and a file for the next append. */
 static struct segment *choose_segment(struct log_scrub *scrub)
 {
     const struct log *log = scrub->task.log;

@@ -25,7 +25,8 @@
  *       that detects a failure notifies the other loops (log_env_config.failed), and they call
  *       log_dir_fail(). The functions that take a path keep no state. */
 #pragma once
-/* Advice in the error message for a read-only directory. The packaged systemd unit may only write to /var/lib/weir. */
+/* Advice in the error message for a read-only directory. The packaged systemd unit may only write to
+ * /var/lib/weir. */
 #define SERVICE_WRITES_ADVICE                                                                                \
     "systemd lets a service write there if `systemctl edit weir` says: [Service], ReadWritePaths=DIRECTORY"
 #include "base/io.h"
@@ -70,7 +71,8 @@ enum err log_dir_lock(struct io *io, const char *dir, struct file **out);
 /* Checks that log_dir_make() would succeed, and that the directory would be writable. Returns E_EXISTS if
  * *obstacle exists but isn't a directory. */
 enum err log_dir_check_make(struct io *io, const char *dir, struct arena *a, const char **obstacle);
-/* True if "Orders-0" and "orders-0" are the same name in this formatted directory, as on most disks of macOS and Windows. */
+/* True if "Orders-0" and "orders-0" are the same name in this formatted directory, as on most disks of macOS
+ * and Windows. */
 bool log_dir_ignores_case(struct io *io, const char *dir);
 /* Checks that this process can write to the directory, its lock file, its partitions and their segments. */
 enum err log_dir_check_writable(struct io *io, const char *dir, struct arena *a, const char **obstacle);
@@ -111,8 +113,8 @@ enum err log_dir_list(struct io *io, const char *dir, log_dir_cb visit, void *ar
 /* Splits the name of a partition directory, such as "orders-3", into its kind, topic and partition. Returns
  * false if `name` is no such name. */
 bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topic, int32_t *partition);
-/* Turns "t-0" into "t-0.<hex>-delete", -stray or -future. The topic is shortened if the name would exceed 255 bytes. The caller frees the
- * result. */
+/* Turns "t-0" into "t-0.<hex>-delete", -stray or -future. The topic is shortened if the name would exceed 255
+ * bytes. The caller frees the result. */
 char *log_dir_unique_name(struct io *io, const char *name, const char *ending);
 /* Renames the partition directory dir/name to <name>.<uuid>-stray. */
 enum err log_dir_mark_stray(struct io *io, const char *dir, const char *name);

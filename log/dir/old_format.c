@@ -108,8 +108,9 @@ static void check_if_segment(void *arg, const char *name, bool is_dir)
     heap_free(io_heap(s->io), path);
 }
 
-/* Returns the offset below which messages of an old format may lie. Kafka forgets all leader epochs when it appends such a message, so
- * there is none after the first epoch begins. Usually that is at the log's start, and nothing has to be searched. */
+/* Returns the offset below which messages of an old format may lie. Kafka forgets all leader epochs when it
+ * appends such a message, so there is none after the first epoch begins. Usually that is at the log's start,
+ * and nothing has to be searched. */
 static int64_t find_end_of_search(const struct search *s, int64_t log_start)
 {
     struct epochs epochs;

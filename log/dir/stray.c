@@ -150,7 +150,8 @@ static int64_t find_indexed_position(struct stray *s, int64_t base, int64_t offs
     return at;
 }
 
-/* Moves the cut over the unbroken run of valid batches that begins at the position `at`, and ends before `offset`. */
+/* Moves the cut over the unbroken run of valid batches that begins at the position `at`, and ends before
+ * `offset`. */
 static enum err pass_batches(struct batch_reader *r, int64_t base, int64_t at, int64_t offset,
                              struct stray_cut *cut)
 {

@@ -1,9 +1,10 @@
-/* Divides the memory for the producers of a loop's logs: first among the users who own the logs, then among the logs of each.
- * So many partitions give a user no more room, and a log is also protected where one administrator has created all topics.
+/* Divides the memory for the producers of a loop's logs: first among the users who own the logs, then among
+ * the logs of each. So many partitions give a user no more room, and a log is also protected where one
+ * administrator has created all topics.
  *
  * 1. When there are too many producers, the largest logs of the largest owners forget some.
- * 2. A producer with an open transaction can't be forgotten. So open transactions are limited by base/fairness/growth.h, and what that
- *    reserves for existing items goes to the logs that have few.
+ * 2. A producer with an open transaction can't be forgotten. So open transactions are limited by
+ *    base/fairness/growth.h, and what that reserves for existing items goes to the logs that have few.
  * 3. Every log may have LOG_TRANSACTIONS_FEW. */
 #include "base/check.h"
 #include "base/fairness/growth.h"
@@ -103,7 +104,8 @@ static void halves_add(struct halves *h, int64_t size)
     h->by_bit[63 - __builtin_clzll((uint64_t)size | 1)] += size / 2;
 }
 
-/* Returns a size such that halving all larger ones evicts at least `excess` producers, if that is possible. */
+/* Returns a size such that halving all larger ones evicts at least `excess` producers, if that is
+ * possible. */
 static int64_t halves_threshold(const struct halves *h, int64_t excess)
 {
     int bit = 62;

@@ -173,8 +173,8 @@ static enum err check_sequence(const struct producer *r, const struct producer_b
     return b->base_sequence == next ? E_OK : E_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }
 
-/* True for a delayed marker of transaction version 2 that would end the producer's next transaction. Epoch INT16_MAX is exempt, because it
- * can't be bumped. */
+/* True for a delayed marker of transaction version 2 that would end the producer's next transaction. Epoch
+ * INT16_MAX is exempt, because it can't be bumped. */
 static bool is_stale_marker(const struct producer *r, const struct producer_batch *b)
 {
     return b->control && b->transaction_version >= 2 && b->epoch == r->epoch && r->txn_first >= 0 &&
@@ -244,8 +244,8 @@ static struct unstable *find_unstable_transaction(const struct producers *p, int
     return at < p->unstable_n && p->unstable[at].first == first ? &p->unstable[at] : NULL;
 }
 
-/* Makes space for one more unstable transaction. First removes those whose markers are replicated, because many can accumulate after a
- * transaction that stays open. */
+/* Makes space for one more unstable transaction. First removes those whose markers are replicated, because
+ * many can accumulate after a transaction that stays open. */
 static void unstable_grow(struct producers *p)
 {
     uint32_t left = 0;

@@ -9,19 +9,21 @@
  *    earlier records may have been deleted.
  *  - Otherwise the first sequence follows the last one; after 2^31-1 comes 0.
  *  - Batches from the leader are applied without checks. Batches of our own coordinators have no sequences.
- *  - Transaction version 2 gives a producer a new epoch with each marker. So a marker's epoch is greater than the
- *    epoch of the transaction that it ends, and an unknown producer begins its transaction at sequence 0. A
- *    marker that arrives again is appended again. It is refused if the next transaction has begun, which it would
- *    end.
+ *  - Transaction version 2 gives a producer a new epoch with each marker. So a marker's epoch is greater than
+ *    the epoch of the transaction that it ends, and an unknown producer begins its transaction at sequence 0.
+ *    A marker that arrives again is appended again. It is refused if the next transaction has begun, which it
+ *    would end.
  *  - In older versions a marker has the epoch of its transaction, or a greater one.
  *
  * Loop:   the log's own.
- * Memory: 152 bytes and about 10 of index for each producer seen within producer.id.expiration.ms. Clients can invent
- *         ids, so a table of PRODUCERS_MAX or more evicts its older half instead of growing. No batch is refused for that.
+ * Memory: 152 bytes and about 10 of index for each producer seen within producer.id.expiration.ms. Clients
+ *         can invent ids, so a table of PRODUCERS_MAX or more evicts its older half instead of growing. No
+ *         batch is refused for that.
  * Order:  producers_check(), write the batch, producers_apply(). producers_check() changes nothing, and
  *         producers_apply() can't fail.
- * Always: producer ids are distinct. The stored batches of a producer have its current epoch and are sorted by
- *         offset; there are at most five. `unstable` is sorted by `first` and has each open transaction once. */
+ * Always: producer ids are distinct. The stored batches of a producer have its current epoch and are sorted
+ *         by offset; there are at most five. `unstable` is sorted by `first` and has each open transaction
+ *         once. */
 #pragma once
 #include "base/err.h"
 #include "base/mem.h"
@@ -148,8 +150,9 @@ void producers_apply(struct producers *p, const struct producer_batch *b);
 void producers_advance(struct producers *p, int64_t end);
 /* Adds a producer from a snapshot. If the same producer id is added twice, the later `row` counts. */
 void producers_put(struct producers *p, const struct producer *row);
-/* Returns the last stable offset for the high watermark `hw`: the first offset of the oldest transaction that is open or has its marker at
- * or above `hw`, or else `hw`. Once `hw` has passed a marker, later calls must not pass a lower one. */
+/* Returns the last stable offset for the high watermark `hw`: the first offset of the oldest transaction that
+ * is open or has its marker at or above `hw`, or else `hw`. Once `hw` has passed a marker, later calls must
+ * not pass a lower one. */
 int64_t producers_last_stable_offset(struct producers *p, int64_t hw);
 /* Returns true, and describes the transaction in *out, if the batch is a marker that aborts a transaction
  * with records in this partition. Call this before producers_apply(). */
@@ -161,9 +164,11 @@ void producers_unstable_put(struct producers *p, struct unstable u);
  * don't say when a batch was appended. So for a transaction that was loaded from the disk, the producer's
  * timestamp counts as its beginning, or the time of the first call if that is earlier. */
 int64_t producers_oldest_open_ms(struct producers *p, int64_t now_ms);
-/* Removes the producers whose last batch is at least `expiration_ms` old and that have no open transaction. Returns their number. */
+/* Removes the producers whose last batch is at least `expiration_ms` old and that have no open transaction.
+ * Returns their number. */
 uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiration_ms);
-/* Evicts about half of the producers, those with the oldest last batches. Producers with an open transaction are kept. */
+/* Evicts about half of the producers, those with the oldest last batches. Producers with an open transaction
+ * are kept. */
 void producers_evict_older_half(struct producers *p);
 /* Returns true if compaction must keep this batch's header even without records, because no other batch has
  * the last sequence number or the epoch of a producer that hasn't expired. */

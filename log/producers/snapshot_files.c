@@ -14,7 +14,8 @@ enum {
     SNAPSHOT_FILE_MAX = 1 << 30,
 };
 
-/* Kafka drops each expired row by itself. So no row has a later timestamp than the producer's last row, which it would then replace. */
+/* Kafka drops each expired row by itself. So no row has a later timestamp than the producer's last row, which
+ * it would then replace. */
 static void encode_row(const struct producer *r, const struct producer_past *batch, bool is_last, uint8_t *to)
 {
     const bool has_own_timestamp = !is_last && batch->timestamp < r->last_timestamp;
@@ -57,7 +58,8 @@ static int64_t row_producer_id(const uint8_t *row)
     return (int64_t)get_be64(row);
 }
 
-/* Adds a row to what the producer's earlier rows have put into `r`. A row that doesn't continue those rows replaces them. */
+/* Adds a row to what the producer's earlier rows have put into `r`. A row that doesn't continue those rows
+ * replaces them. */
 static void decode_row(const uint8_t *row, struct producer *r)
 {
     const int16_t epoch = (int16_t)get_be16(row + 8);
@@ -221,7 +223,8 @@ enum err snapshot_remove_before(struct io *io, const char *dir, int64_t offset)
     return err;
 }
 
-/* Durably deletes the snapshots outside the log's range. After a truncation they would describe records that no longer exist. */
+/* Durably deletes the snapshots outside the log's range. After a truncation they would describe records that
+ * no longer exist. */
 static enum err remove_snapshots_outside_log(struct io *io, const char *dir, const struct snapshot_list *l,
                                              int64_t log_start, int64_t log_end)
 {

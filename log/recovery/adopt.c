@@ -1,10 +1,12 @@
-/* Makes rows for a log that has no manifest: Kafka has written it last, its manifest is lost, or it never had one, like a
- * log before its first checkpoint and the metadata log.
+/* Makes rows for a log that has no manifest: Kafka has written it last, its manifest is lost, or it never had
+ * one, like a log before its first checkpoint and the metadata log.
  *
  * 1. Of what was synced, only the headers after each segment's last index row are read.
- * 2. A bad batch ends the log only if a crash may have torn it. Otherwise it stays, and reads find it damaged.
- * 3. Gaps are believed if compaction can have left them. So the log is unverified, unless nothing says that it has had a checkpoint, and it
- *    is one unbroken run of good batches from offset 0. That is all that an empty manifest would demand. */
+ * 2. A bad batch ends the log only if a crash may have torn it. Otherwise it stays, and reads find it
+ *    damaged.
+ * 3. Gaps are believed if compaction can have left them. So the log is unverified, unless nothing says that
+ *    it has had a checkpoint, and it is one unbroken run of good batches from offset 0. That is all that an
+ *    empty manifest would demand. */
 #include "base/cover.h"
 #include "log/clean/purges.h"
 #include "log/damage/damage.h"
@@ -41,8 +43,9 @@ static enum err check_left_open(const struct adoption *a, struct segment *s, boo
     return err;
 }
 
-/* A killed Kafka may have truncated the segment of its recovery point, or emptied its .txnindex, without lowering the point. Only its open
- * indexes show that. Recovery trims them, so a .recovery file remembers it until there is a manifest. */
+/* A killed Kafka may have truncated the segment of its recovery point, or emptied its .txnindex, without
+ * lowering the point. Only its open indexes show that. Recovery trims them, so a .recovery file remembers it
+ * until there is a manifest. */
 static enum err find_recovery_point(struct adoption *a)
 {
     struct recovery *r = a->recovery;
@@ -71,8 +74,9 @@ static bool may_have_hole_at(const struct adoption *a, int64_t offset)
 
 /* ---- one segment ---- */
 
-/* A cleanly closed log ends at its recovery point, and nothing compacts the last segment. So a gap there that leads beyond the point was
- * copied from a compacted log before a crash. Otherwise the file is another log's, and would make this replica the longest. */
+/* A cleanly closed log ends at its recovery point, and nothing compacts the last segment. So a gap there that
+ * leads beyond the point was copied from a compacted log before a crash. Otherwise the file is another log's,
+ * and would make this replica the longest. */
 static bool is_gap_unexplained(const struct adoption *a, const struct batch_view *v)
 {
     const struct log_start *from = a->recovery->from;
@@ -81,8 +85,8 @@ static bool is_gap_unexplained(const struct adoption *a, const struct batch_view
            (from->past.clean || !(a->written_by_kafka || a->segment->log->config->cleanup_compact));
 }
 
-/* A gap may be a damaged offset. So it counts only if what follows the batch leaves room for it. A last batch after a true gap
- * was copied from another replica, and can be copied again. */
+/* A gap may be a damaged offset. So it counts only if what follows the batch leaves room for it. A last batch
+ * after a true gap was copied from another replica, and can be copied again. */
 static enum err check_gap(struct adoption *a, int64_t at, const struct batch_view *v)
 {
     const struct log *log = a->segment->log;
@@ -126,7 +130,8 @@ static enum err read_good_batches(struct adoption *a)
     return err;
 }
 
-/* Moves the row's end to position `at`, if a later batch is there that begins at offset `latest` or before. E_EOF: there is none. */
+/* Moves the row's end to position `at`, if a later batch is there that begins at offset `latest` or before.
+ * E_EOF: there is none. */
 static enum err skip_to_position(struct adoption *a, int64_t at, int64_t latest)
 {
     struct manifest_row *row = &a->segment->row;
@@ -144,7 +149,8 @@ static enum err skip_to_position(struct adoption *a, int64_t at, int64_t latest)
     return E_OK;
 }
 
-/* A row has the last offset of its batch, or of a later one, which must then exist. No CRC covers the batch's own offset. */
+/* A row has the last offset of its batch, or of a later one, which must then exist. No CRC covers the batch's
+ * own offset. */
 static enum err skip_to_index_row(struct adoption *a, uint32_t i)
 {
     struct index_row row;
@@ -178,7 +184,8 @@ static enum err skip_synced_batches(struct adoption *a)
     return err == E_EOF ? E_OK : err;
 }
 
-/* Goes on where the bad batch's own length points, or else the index or the checkpoint. E_EOF: none leads to a batch. */
+/* Goes on where the bad batch's own length points, or else the index or the checkpoint. E_EOF: none leads to
+ * a batch. */
 static enum err skip_bad_batch(struct adoption *a)
 {
     const struct segment *s = a->segment;
@@ -215,7 +222,8 @@ static enum err read_segment(struct adoption *a)
     return err == E_EOF ? E_OK : err;
 }
 
-/* Returns the offset that the segment's batches must have reached, if its file has bad bytes after the row. */
+/* Returns the offset that the segment's batches must have reached, if its file has bad bytes after the
+ * row. */
 static int64_t find_known_end(const struct adoption *a)
 {
     const struct segment *s = a->segment;
@@ -227,8 +235,8 @@ static int64_t find_known_end(const struct adoption *a)
     return may_have_hole_at(a, s->row.end) ? 0 : a->next_base;
 }
 
-/* The bad bytes at the log's end may hide records beyond the recovery point, which their repair would destroy. That is so even after a
- * clean stop, if the disk has put that point back. */
+/* The bad bytes at the log's end may hide records beyond the recovery point, which their repair would
+ * destroy. That is so even after a clean stop, if the disk has put that point back. */
 static enum err keep_hidden_end(const struct adoption *a)
 {
     struct segment *s = a->segment;
@@ -272,7 +280,8 @@ static enum err adopt_segment(struct adoption *a, uint32_t i)
 
 /* ---- the whole log ---- */
 
-/* After a crash, the log may have been truncated or shortened by retention since the checkpoint. But none of that leaves it without files. */
+/* After a crash, the log may have been truncated or shortened by retention since the checkpoint. But none of
+ * that leaves it without files. */
 static void claim_checkpointed_offsets(const struct adoption *a)
 {
     const struct log_start *from = a->recovery->from;
@@ -322,7 +331,8 @@ enum err recovery_adopt_files(struct recovery *r)
         log->manifest.compacted |= a.is_unbroken && s->row.compacted;
         if (s->unscanned || s->row.compacted)
             log_note_purges(log, s->row.end);
-        /* An interrupted swap leaves no index at all. After a crash the active segment may not have had any yet. */
+        /* An interrupted swap leaves no index at all. After a crash the active segment may not have had any
+         * yet. */
         if (s->no_index && s->base < r->rewrite_from && (from->past.clean || s != log_active(log)))
             r->rewrite_from = s->base;
     }

@@ -1,4 +1,5 @@
-/* Reads a partition's directory when its log is opened, and removes the files that don't belong to the log. */
+/* Reads a partition's directory when its log is opened, and removes the files that don't belong to the
+ * log. */
 #include "base/whole_file.h"
 #include "log/recovery/recovery.h"
 #include <inttypes.h>

@@ -1,11 +1,14 @@
 /* Opens a log from its files, in two steps.
  *
- * 1. What the log claims: its rows, start and leader epochs. That is its manifest, with the row from the directory's checkpoint, and the good
- *    batches that follow (tail.c). Without a manifest the files have to do (adopt.c).
- * 2. What it can serve. Files that are missing or too short are damage, and new records then go to a new segment. Indexes and producers are
- *    made again from the last sync on. The scrub compares the rest with the rows.
+ * 1. What the log claims: its rows, start and leader epochs. That is its manifest, with the row from the
+ *    directory's checkpoint, and the good batches that follow (tail.c). Without a manifest the files have to
+ *    do (adopt.c).
+ * 2. What it can serve. Files that are missing or too short are damage, and new records then go to a new
+ *    segment. Indexes and producers are made again from the last sync on. The scrub compares the rest with
+ *    the rows.
  *
- * After a clean stop nothing follows the manifest, so nothing is scanned. Recovery may be repeated, so a crash during it does no harm. */
+ * After a clean stop nothing follows the manifest, so nothing is scanned. Recovery may be repeated, so a
+ * crash during it does no harm. */
 #include "base/cover.h"
 #include "log/clean/swap.h"
 #include "log/damage/damage.h"
@@ -14,8 +17,9 @@
 
 /* ---- 1. the claim ---- */
 
-/* A checkpoint saves the manifest and its tip before the recovery point. So if that point covers a segment beyond both, the disk has put the
- * manifest back. The same is likely if compaction can have removed the manifest's last segment. */
+/* A checkpoint saves the manifest and its tip before the recovery point. So if that point covers a segment
+ * beyond both, the disk has put the manifest back. The same is likely if compaction can have removed the
+ * manifest's last segment. */
 static bool is_manifest_outdated(const struct recovery *r, const struct manifest *m)
 {
     const struct manifest_tip *tip = &r->from->tip;
@@ -114,7 +118,8 @@ static enum err check_has_offsets(const struct recovery *r, bool *has)
     return err;
 }
 
-/* E_MALFORMED: the directory is, or may be, another topic's. A manifest overrules partition.metadata, which has no checksum. */
+/* E_MALFORMED: the directory is, or may be, another topic's. A manifest overrules partition.metadata, which
+ * has no checksum. */
 static enum err check_topic_id(const struct recovery *r, bool has_manifest)
 {
     struct log *log = r->log;
@@ -184,7 +189,8 @@ static enum err check_aborted(struct recovery *r, struct segment *s)
     return E_OK;
 }
 
-/* This reads the last page of the index and the headers after its last row. It also rebuilds an index that is far too sparse. */
+/* This reads the last page of the index and the headers after its last row. It also rebuilds an index that is
+ * far too sparse. */
 static enum err check_segment_end(struct segment *s)
 {
     const struct offset_range all = {s->base, s->row.end};

@@ -1,14 +1,17 @@
-/* Finds the leader epochs of a log without a manifest. leader-epoch-checkpoint has no checksum, so it is compared with the batches on both
- * sides of each row. After any difference the epochs are read from all batches. The log has no epochs meanwhile, so no batch is blamed. */
+/* Finds the leader epochs of a log without a manifest. leader-epoch-checkpoint has no checksum, so it is
+ * compared with the batches on both sides of each row. After any difference the epochs are read from all
+ * batches. The log has no epochs meanwhile, so no batch is blamed. */
 #include "log/recovery/recovery.h"
 
-/* If a log is copied into another cluster, its epochs begin anew, and the file loses the rows of the older batches. */
+/* If a log is copied into another cluster, its epochs begin anew, and the file loses the rows of the older
+ * batches. */
 static bool is_from_earlier_cluster(const struct epochs *saved, const struct batch_view *v)
 {
     return saved->n > 0 && v->last_offset < saved->v[0].start && v->leader_epoch > saved->v[0].epoch;
 }
 
-/* E_MALFORMED: the batch at `offset` has another epoch than `saved` says. The first row may begin within a batch, at the log's start. */
+/* E_MALFORMED: the batch at `offset` has another epoch than `saved` says. The first row may begin within a
+ * batch, at the log's start. */
 static enum err compare_at(struct log *log, const struct epochs *saved, int64_t offset)
 {
     struct batch_view v;

@@ -1,4 +1,5 @@
-/* Rebuilds the producers' state and the rows of .txnindex, from the newest snapshot and the headers of the batches after it. */
+/* Rebuilds the producers' state and the rows of .txnindex, from the newest snapshot and the headers of the
+ * batches after it. */
 #include "log/log_internal.h"
 #include "log/producers/marker.h"
 #include "log/producers/snapshot_files.h"
@@ -39,8 +40,8 @@ enum err log_visit_headers(struct log *log, int64_t from,
     return err;
 }
 
-/* True unless the batch just continues its producer's sequence. A damaged header could fence a producer, or begin a transaction that never
- * ends. So it isn't believed without its CRC. */
+/* True unless the batch just continues its producer's sequence. A damaged header could fence a producer, or
+ * begin a transaction that never ends. So it isn't believed without its CRC. */
 static bool needs_crc_check(const struct log *log, const struct batch_view *v)
 {
     const struct producer *p = v->producer_id >= 0 ? producers_get(&log->producers, v->producer_id) : NULL;
@@ -52,7 +53,8 @@ static bool needs_crc_check(const struct log *log, const struct batch_view *v)
            (p->txn_first >= 0) != ((v->attributes & BATCH_TRANSACTIONAL) != 0);
 }
 
-/* Applies a batch to the producer state. Rewrites the .txnindex row of an abort marker at or after the offset *arg. */
+/* Applies a batch to the producer state. Rewrites the .txnindex row of an abort marker at or after the offset
+ * *arg. */
 static enum err replay_producer_batch(struct log *log, const struct batch_view *v, void *arg)
 {
     const int64_t *rewrite_from = arg;
@@ -74,7 +76,8 @@ struct replay {
     int64_t snapshot; /* the newest one that there is */
 };
 
-/* Writes the snapshots at the segments' bases again, as the rolls did. `producers.snapshot` goes on to name the one that was loaded. */
+/* Writes the snapshots at the segments' bases again, as the rolls did. `producers.snapshot` goes on to name
+ * the one that was loaded. */
 static enum err snapshot_at_base(struct log *log, struct segment *s, struct replay *r)
 {
     enum err err = E_OK;
@@ -140,8 +143,8 @@ static enum err find_unreplicated_markers(struct log *log, int64_t hw)
     return err;
 }
 
-/* Restores the unreplicated markers after a truncation. A truncated marker may have stood for earlier ones too (find_unreplicated_markers()), so
- * the log's last offset takes its place. */
+/* Restores the unreplicated markers after a truncation. A truncated marker may have stood for earlier ones
+ * too (find_unreplicated_markers()), so the log's last offset takes its place. */
 static void restore_unreplicated_markers(struct log *log, const struct unstable *v, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++)
@@ -178,7 +181,8 @@ static uint32_t known_snapshot_crc(const struct log *log, int64_t offset)
     return offset == log->manifest.tip.snapshot ? log->manifest.tip.snapshot_crc : 0;
 }
 
-/* True if the log has another batch where the snapshot has its newest one. The scan checks the older ones (damage/abort_check.h). */
+/* True if the log has another batch where the snapshot has its newest one. The scan checks the older ones
+ * (damage/abort_check.h). */
 static bool contradicts_snapshot(const struct log *log, const struct producers *loaded)
 {
     const struct producer *newest = NULL;
@@ -209,7 +213,8 @@ static bool contradicts_snapshot(const struct log *log, const struct producers *
     return !producer_ends_with(newest, &b);
 }
 
-/* Any other snapshot may be another history's, or another partition's. Only an unverified log has to do without that CRC. */
+/* Any other snapshot may be another history's, or another partition's. Only an unverified log has to do
+ * without that CRC. */
 static bool is_own_snapshot(const struct log *log, const struct producers *loaded)
 {
     const uint32_t known = known_snapshot_crc(log, loaded->snapshot);
@@ -218,7 +223,8 @@ static bool is_own_snapshot(const struct log *log, const struct producers *loade
                  : !log_is_verified(log) && !contradicts_snapshot(log, loaded);
 }
 
-/* Loads the log's newest snapshot up to `end`, and removes the later ones. The one at the start counts only as a part of its past. */
+/* Loads the log's newest snapshot up to `end`, and removes the later ones. The one at the start counts only
+ * as a part of its past. */
 static enum err load_snapshot(struct log *log, int64_t end)
 {
     struct producers *p = &log->producers;
@@ -238,7 +244,8 @@ static enum err load_snapshot(struct log *log, int64_t end)
     return err;
 }
 
-/* True if the log is being opened, and had no producers at its last sync. Otherwise a clean stop writes a snapshot. */
+/* True if the log is being opened, and had no producers at its last sync. Otherwise a clean stop writes a
+ * snapshot. */
 static bool had_no_producers(const struct log *log)
 {
     if (!log->opening || log->producers.n > 0)
@@ -277,14 +284,16 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
     return err;
 }
 
-/* In an unverified log, a wrong row may come from a wrong snapshot. But only snapshots know what was at missing offsets. */
+/* In an unverified log, a wrong row may come from a wrong snapshot. But only snapshots know what was at
+ * missing offsets. */
 static bool trusts_only_batches(const struct log *log)
 {
     return !log_is_verified(log) && log_damage(log)->n == 0 &&
            (log->config->cleanup_compact || !log_has_gap_between_segments(log));
 }
 
-/* A rebuild that fails halfway has lost rows, and consumers would read aborted records. So any error takes the log offline. */
+/* A rebuild that fails halfway has lost rows, and consumers would read aborted records. So any error takes
+ * the log offline. */
 enum err log_rebuild_aborted(struct segment *s)
 {
     struct log *log = s->log;

@@ -1,5 +1,6 @@
-/* Recovers what was appended since the last checkpoint. No CRC covers a batch's offset and leader epoch, so a batch counts only if it
- * continues the offsets, and its epoch doesn't fall. The log ends at the first one that doesn't count.
+/* Recovers what was appended since the last checkpoint. No CRC covers a batch's offset and leader epoch, so a
+ * batch counts only if it continues the offsets, and its epoch doesn't fall. The log ends at the first one
+ * that doesn't count.
  *
  * The epoch of a batch that counts may still be wrong: see rule 8 of log/manifest.h. */
 #include "base/cover.h"
@@ -37,8 +38,9 @@ static bool has_lost_power(const struct recovery *r)
     return !r->from->past.clean && !r->from->past.same_boot;
 }
 
-/* Keeps what follows the segment's row; `is_torn`: a crash explains why it is cut off. On a full disk only the last copy of records keeps the
- * log from opening. A single replica commits each append, so after a kill its high watermark was beyond the checkpoint's. */
+/* Keeps what follows the segment's row; `is_torn`: a crash explains why it is cut off. On a full disk only
+ * the last copy of records keeps the log from opening. A single replica commits each append, so after a kill
+ * its high watermark was beyond the checkpoint's. */
 static enum err set_rest_aside(const struct recovery *r, struct segment *s, bool is_torn)
 {
     const bool is_last_copy = !is_torn && !r->from->is_replicated;
@@ -48,7 +50,8 @@ static enum err set_rest_aside(const struct recovery *r, struct segment *s, bool
     return err == E_FULL && !is_last_copy ? E_OK : err;
 }
 
-/* A follower may crash after it has appended a compacted batch, and before it has written the manifest that the batch needs. */
+/* A follower may crash after it has appended a compacted batch, and before it has written the manifest that
+ * the batch needs. */
 static bool is_compacted_batch_next(const struct recovery *r, struct segment *s)
 {
     struct batch_reader reader;
@@ -112,7 +115,8 @@ enum err recovery_cut_segment(struct recovery *r, struct segment *s)
     return err ? err : file_sync(&file, 1);
 }
 
-/* The deletion is synced, or another power cut could bring them back when the log has other records at their offsets. */
+/* The deletion is synced, or another power cut could bring them back when the log has other records at their
+ * offsets. */
 enum err recovery_drop_segments(struct recovery *r, uint32_t first)
 {
     struct log *log = r->log;
@@ -164,7 +168,8 @@ static int32_t read_first_epoch(struct segment *s)
     return has_batch ? v.leader_epoch : -1;
 }
 
-/* Only a bad disk has two batches for one offset. The later segments count, unless their older epochs show that they were truncated. */
+/* Only a bad disk has two batches for one offset. The later segments count, unless their older epochs show
+ * that they were truncated. */
 static bool belongs_to_next_segment(const struct segment *s, const struct batch_view *v)
 {
     const struct log *log = s->log;
@@ -233,7 +238,8 @@ enum err recovery_count_index_rows(struct segment *s, int64_t limit, uint32_t *i
     return err;
 }
 
-/* Opens a walk at the last index row below `from`, and loads the times before it. E_MALFORMED: a row doesn't match its batch. */
+/* Opens a walk at the last index row below `from`, and loads the times before it. E_MALFORMED: a row doesn't
+ * match its batch. */
 static enum err open_walk_below(struct segment *s, int64_t from, struct segment_walk *w)
 {
     uint32_t index_n = 0, time_n = 0;
@@ -248,7 +254,8 @@ static enum err open_walk_below(struct segment *s, int64_t from, struct segment_
     return err;
 }
 
-/* Without a manifest the tail may have damage. This finds it while the old index rows can still lead past it. */
+/* Without a manifest the tail may have damage. This finds it while the old index rows can still lead past
+ * it. */
 static enum err find_damage_from(struct segment *s, int64_t from)
 {
     struct segment_walk w;

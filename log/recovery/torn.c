@@ -14,8 +14,8 @@ static bool is_all_zero(struct slice s)
     return true;
 }
 
-/* Returns true if the part of `bytes` in one of the file's sectors is all zeros. `at` is where `bytes` begin in the
- * file. */
+/* Returns true if the part of `bytes` in one of the file's sectors is all zeros. `at` is where `bytes` begin
+ * in the file. */
 static bool has_zeroed_sector(struct slice bytes, int64_t at)
 {
     for (size_t i = 0; i < bytes.len;) {
@@ -30,14 +30,16 @@ static bool has_zeroed_sector(struct slice bytes, int64_t at)
     return false;
 }
 
-/* Applies has_zeroed_sector() to the header and the records separately, because they are written from two different buffers. */
+/* Applies has_zeroed_sector() to the header and the records separately, because they are written from two
+ * different buffers. */
 static bool batch_has_zeroed_sector(struct slice batch, int64_t at)
 {
     return has_zeroed_sector(slice_of(batch.p, BATCH_HEAD), at) ||
            has_zeroed_sector(slice_of(batch.p + BATCH_HEAD, batch.len - BATCH_HEAD), at + BATCH_HEAD);
 }
 
-/* True if all records of the batch are there, and only its length says otherwise. That can't be told of a compressed batch. */
+/* True if all records of the batch are there, and only its length says otherwise. That can't be told of a
+ * compressed batch. */
 static bool has_all_records(struct heap *h, struct slice rest, struct batch_view v)
 {
     struct record_iter it;
@@ -109,8 +111,8 @@ enum err tail_find_final_zeros(struct heap *h, struct file *file, int64_t at, in
     return err == E_EOF ? E_OK : err;
 }
 
-/* `preallocate` may have been turned off since the file was created. So a sparse file also counts as preallocated if its last
- * UNUSED_BYTES_MIN bytes were never written. */
+/* `preallocate` may have been turned off since the file was created. So a sparse file also counts as
+ * preallocated if its last UNUSED_BYTES_MIN bytes were never written. */
 static bool is_preallocated(const struct log *log, struct file *file, int64_t size)
 {
     int64_t data;

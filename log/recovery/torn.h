@@ -26,8 +26,8 @@ enum tail {
 /* Tells from the bytes of an invalid batch whether a crash can explain it, or whether the disk has damaged
  * it, and sets *out accordingly. The batch is at the position `at` of a file that has `size` bytes. */
 enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out);
-/* Sets *out to the position where a preallocated file's trailing zeros begin, rounded up to a sector. It is `at` if only zeros
- * follow `at`, and `size` if the file isn't preallocated. */
+/* Sets *out to the position where a preallocated file's trailing zeros begin, rounded up to a sector. It is
+ * `at` if only zeros follow `at`, and `size` if the file isn't preallocated. */
 enum err tail_find_unused(const struct log *log, struct file *file, int64_t at, int64_t size, int64_t *out);
 /* Sets *out to the position where the zeros at the file's end begin, searching no further back than `at`.
  * Unlike tail_find_unused(), it does so whether or not the file is preallocated. *out is rounded up to a

@@ -116,7 +116,8 @@ static enum err find_first_row_from(struct segment *s, int64_t offset, uint32_t 
     return E_OK;
 }
 
-/* Extends *row by the file's rows that follow it, up to `n` in all, while their markers are before `offset`. */
+/* Extends *row by the file's rows that follow it, up to `n` in all, while their markers are before
+ * `offset`. */
 static enum err extend_row(struct segment *s, uint32_t n, int64_t offset, struct manifest_row *row)
 {
     uint8_t bytes[ABORTED_ROW];

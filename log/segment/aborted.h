@@ -11,8 +11,8 @@
  *         26     8  last stable offset after the marker: the first offset of the oldest transaction
  *                   that is still open, or else the offset after the marker
  *
- * A row is written before its marker, so a crash of the process can't lose one. Recovery removes the rows whose
- * markers were never written.
+ * A row is written before its marker, so a crash of the process can't lose one. Recovery removes the rows
+ * whose markers were never written.
  *
  * Loop:   the log's.
  * Memory: a page of rows at a time. */

@@ -40,8 +40,9 @@ bool cold_is_active(const struct segment *s)
     return s->log->env->cold.active;
 }
 
-/* Asks for more than is missing, so that the next try gets far. A search in an index jumps about, so it gets the whole neighbourhood, which
- * is usually the whole file. A walk over batches begins anew at each try, so it gets at least as much again as it has read. */
+/* Asks for more than is missing, so that the next try gets far. A search in an index jumps about, so it gets
+ * the whole neighbourhood, which is usually the whole file. A walk over batches begins anew at each try, so
+ * it gets at least as much again as it has read. */
 static enum err ask_for_range(struct cold *cold, enum segment_file kind, struct file *file, int64_t at,
                               size_t len)
 {
@@ -156,7 +157,8 @@ enum err cold_check_scan(struct segment *s, int64_t bytes)
     return cold_is_active(s) && bytes > COLD_SCAN_MAX ? segment_rebuild_indexes(s) : E_OK;
 }
 
-/* Without space for new indexes it reads all batches. Otherwise the search would ask for this again and again. */
+/* Without space for new indexes it reads all batches. Otherwise the search would ask for this again and
+ * again. */
 static enum err reindex_timestamps(struct segment *s)
 {
     enum err err = segment_load_timestamps(s);

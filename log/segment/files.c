@@ -71,8 +71,8 @@ static void mark_used(struct log_env *env, struct log_file *f)
     list_add(&env->files, &f->link);
 }
 
-/* Closes files until at most files_max are open, except those of `keep`, which is in use. If many in a row can't be closed, it leaves the
- * rest to the next call. */
+/* Closes files until at most files_max are open, except those of `keep`, which is in use. If many in a row
+ * can't be closed, it leaves the rest to the next call. */
 void files_close_excess(struct log_env *env, const struct segment *keep)
 {
     enum { KEPT_MAX = 4 * SEGMENT_FILES };
@@ -89,7 +89,8 @@ void files_close_excess(struct log_env *env, const struct segment *keep)
     }
 }
 
-/* Frees the buffers of the active segments whose .log is closed. It visits all logs, so it does that only once in FILE_IDLE_MS. */
+/* Frees the buffers of the active segments whose .log is closed. It visits all logs, so it does that only
+ * once in FILE_IDLE_MS. */
 static void release_idle_segments(struct log_env *env)
 {
     if (llabs(env->now_ms - env->released_ms) < FILE_IDLE_MS)
@@ -196,8 +197,9 @@ enum err segment_rename(struct segment *s, const char *suffix)
     enum err err = E_OK;
 
     segment_files_close(s);
-    /* The .log is renamed first, because Kafka deletes the indexes that it finds beside a .log.swap. When a suffix is removed, .txnindex is
-     * next. The sync keeps a power cut from leaving a .log with both indexes, but without its aborted transactions. */
+    /* The .log is renamed first, because Kafka deletes the indexes that it finds beside a .log.swap. When a
+     * suffix is removed, .txnindex is next. The sync keeps a power cut from leaving a .log with both indexes,
+     * but without its aborted transactions. */
     for (int i = 0; i < SEGMENT_FILES && !err; i++) {
         enum segment_file kind = (enum segment_file)(*suffix || i == 0 ? i : SEGMENT_FILES - i);
         char *from = segment_path(s, kind, s->suffix);

@@ -1,5 +1,5 @@
-/* The two index files of a segment, .index and .timeindex. Rows are read through a few cached pages, and added through the segment's
- * tail. */
+/* The two index files of a segment, .index and .timeindex. Rows are read through a few cached pages, and
+ * added through the segment's tail. */
 #include "base/check.h"
 #include "log/log_internal.h"
 #include "proto/bigend.h"
@@ -230,7 +230,8 @@ static void narrow_search_range(const struct segment *s, int64_t offset, uint32_
     }
 }
 
-/* Counts the leading rows whose value in `column` is <= `max`. The last of them is <= `max` even if the index is damaged. */
+/* Counts the leading rows whose value in `column` is <= `max`. The last of them is <= `max` even if the index
+ * is damaged. */
 static enum err count_rows_up_to(struct segment *s, enum column column, int64_t max, uint32_t *n)
 {
     uint32_t low = 0, high;

@@ -5,7 +5,8 @@
 #include "proto/batch.h"
 
 enum { RECENT_BATCHES = 16 };
-/* Appended bytes are assumed to stay in the page cache for RECENT_MS, unless more than RECENT_BYTES follow them. */
+/* Appended bytes are assumed to stay in the page cache for RECENT_MS, unless more than RECENT_BYTES follow
+ * them. */
 enum { RECENT_MS = 15000, RECENT_BYTES = 16 << 20 };
 
 struct recent {

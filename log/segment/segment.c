@@ -153,7 +153,8 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n, con
     }
     for (const struct batch_view *b = batches; b < batches + batches_n; b++) {
         recent_add(&segment_tail(s)->recent, b->base_offset, b->last_offset, s->size, b->len, now_ms);
-        /* The records are already written. A missing index row only makes searches longer, so the append still succeeds. */
+        /* The records are already written. A missing index row only makes searches longer, so the append
+         * still succeeds. */
         err = segment_index_batch(s, b, s->size);
         if (err)
             (void)log_handle_error(s->log, err, "indexing");

@@ -110,7 +110,8 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n, con
 /* Returns the bytes between two index entries: index.interval.bytes, but at most 1 MiB, because each read
  * scans the batch headers from the nearest index entry on. */
 int32_t segment_index_interval(const struct segment *s);
-/* Updates the indexes and timestamps for the batch at position `at` of the .log file. Called by segment_append() and by recovery. */
+/* Updates the indexes and timestamps for the batch at position `at` of the .log file. Called by
+ * segment_append() and by recovery. */
 enum err segment_index_batch(struct segment *s, const struct batch_view *b, int64_t at);
 /* Reads everything that appends need to know from the segment's files, so that later appends never read from
  * the disk. */

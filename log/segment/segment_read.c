@@ -1,10 +1,11 @@
 /* Finds batches in one segment, by offset or by time, and reads them in order.
  *
- * 1. A batch is good if its CRC holds, its offset follows the batch before, and its leader epoch is the one that the log has for that offset.
- *    Only a segment that is compacted, or has no row yet, may have gaps.
+ * 1. A batch is good if its CRC holds, its offset follows the batch before, and its leader epoch is the one
+ *    that the log has for that offset. Only a segment that is compacted, or has no row yet, may have gaps.
  * 2. A walk over headers believes a length if the next header is where it points. Otherwise the CRC decides.
- * 3. After damage a walk goes on only where the damaged header, the index, or the segment's current or checkpointed row points to a
- *    good batch. It never searches, because a record's value may look like a batch. */
+ * 3. After damage a walk goes on only where the damaged header, the index, or the segment's current or
+ *    checkpointed row points to a good batch. It never searches, because a record's value may look like a
+ *    batch. */
 #include "base/check.h"
 #include "base/cover.h"
 #include "log/damage/damage.h"
@@ -77,7 +78,8 @@ static enum err fill_walk_buffer(struct segment_walk *w, int64_t at, size_t len,
 
 /* ---- good batches ---- */
 
-/* Reads the header at `at`. E_CORRUPT_MESSAGE: the segment can't have such a batch. The log knows no epochs before its start. */
+/* Reads the header at `at`. E_CORRUPT_MESSAGE: the segment can't have such a batch. The log knows no epochs
+ * before its start. */
 static enum err read_header_at(struct segment_walk *w, int64_t at, struct batch_view *v)
 {
     struct slice in;
@@ -98,7 +100,8 @@ static bool does_follow(const struct segment *s, int64_t next, const struct batc
     return v->base_offset == next || (v->base_offset > next && (s->row.compacted || !segment_has_row(s)));
 }
 
-/* Reads the header at w->at. E_CORRUPT_MESSAGE also if the file ends here, and the segment's offsets don't. */
+/* Reads the header at w->at. E_CORRUPT_MESSAGE also if the file ends here, and the segment's offsets
+ * don't. */
 static enum err read_next_header(struct segment_walk *w, struct batch_view *v)
 {
     const struct segment *s = w->s;
@@ -130,7 +133,8 @@ static enum err check_crc_in_pieces(struct segment_walk *w, const struct batch_v
     return err || crc == v->crc ? err : E_CORRUPT_MESSAGE;
 }
 
-/* Compares `v`, the header at w->at, with what comes after it. If two batches overlap, the one after a gap has nothing to vouch for it. */
+/* Compares `v`, the header at w->at, with what comes after it. If two batches overlap, the one after a gap
+ * has nothing to vouch for it. */
 static enum err confirm_header(struct segment_walk *w, const struct batch_view *v)
 {
     const int64_t end = w->at + (int64_t)v->len;
@@ -230,7 +234,8 @@ static enum err try_to_end_part(struct segment_walk *w, struct damage *part)
     return err;
 }
 
-/* Most damage leaves the length and the number of offsets as they were. If the rest of the header is a zeroed sector, then so may they. */
+/* Most damage leaves the length and the number of offsets as they were. If the rest of the header is a zeroed
+ * sector, then so may they. */
 static enum err follow_lengths(struct segment_walk *w, struct damage *part)
 {
     enum { LENGTH_AT = 8, DELTA_AT = 23, REST_AT = 27 };
@@ -356,7 +361,8 @@ int64_t segment_sparse_bytes(const struct segment *s)
     return segment_index_interval(s) + (s->log->from_kafka ? COARSE_BYTES : SPARSE_BYTES);
 }
 
-/* Walks on to the first batch whose last offset is >= `offset`. E_TOO_SLOW: it has passed a batch that the index should have had a row for. */
+/* Walks on to the first batch whose last offset is >= `offset`. E_TOO_SLOW: it has passed a batch that the
+ * index should have had a row for. */
 static enum err walk_to_offset(struct segment_walk *w, int64_t offset, struct batch_view *head)
 {
     int64_t sparse_at = w->s->rebuilt ? INT64_MAX : w->at + segment_sparse_bytes(w->s);
@@ -414,7 +420,8 @@ enum err segment_walk_time(struct segment_walk *w, struct segment *s, int64_t ti
                            size_t ahead)
 {
     struct time_row row;
-    /* A row with this exact timestamp may point past earlier batches that also have it, so start from an older row. */
+    /* A row with this exact timestamp may point past earlier batches that also have it, so start from an
+     * older row. */
     enum err err = time_row_find(s, timestamp - 1, &row);
 
     if (err == E_MALFORMED && !(err = segment_rebuild_indexes(s)))
@@ -424,8 +431,9 @@ enum err segment_walk_time(struct segment_walk *w, struct segment *s, int64_t ti
     return err ? err : segment_walk_to(w, s, max(row.offset, offset), ahead);
 }
 
-/* Updates the segment's largest timestamp. A timestamp that the time index doesn't confirm is only taken from a batch with a valid CRC,
- * because a wrong one would make retention delete the segment too early, or never. */
+/* Updates the segment's largest timestamp. A timestamp that the time index doesn't confirm is only taken from
+ * a batch with a valid CRC, because a wrong one would make retention delete the segment too early, or
+ * never. */
 static enum err update_max_timestamp(struct segment_walk *w, struct batch_view *v, int64_t indexed_timestamp)
 {
     struct segment *s = w->s;
@@ -442,7 +450,8 @@ static enum err update_max_timestamp(struct segment_walk *w, struct batch_view *
     return err;
 }
 
-/* Sets max_timestamp from the batches of the walk that begin before `at`, and closes the walk. E_MALFORMED: none of them matches `last`. */
+/* Sets max_timestamp from the batches of the walk that begin before `at`, and closes the walk. E_MALFORMED:
+ * none of them matches `last`. */
 static enum err walk_timestamps(struct segment_walk *w, struct time_row last, int64_t at)
 {
     struct segment *s = w->s;

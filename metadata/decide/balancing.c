@@ -1,4 +1,5 @@
-/* Decides a round of the balancer (metadata/balancing.h). It writes the same records as an operator's requests would. */
+/* Decides a round of the balancer (metadata/balancing.h). It writes the same records as an operator's
+ * requests would. */
 #include "metadata/balancing.h"
 #include "base/check.h"
 #include "metadata/decide/change.h"

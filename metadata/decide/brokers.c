@@ -1,5 +1,5 @@
-/* Decides BrokerRegistration, UnregisterBroker, ControllerRegistration, UnregisterController and AllocateProducerIds,
- * and the first records of a cluster. */
+/* Decides BrokerRegistration, UnregisterBroker, ControllerRegistration, UnregisterController and
+ * AllocateProducerIds, and the first records of a cluster. */
 #include "base/check.h"
 #include "metadata/balancing.h"
 #include "metadata/decide/change.h"
@@ -120,8 +120,9 @@ bool broker_is_restarted(const struct image_broker *old, const struct BrokerRegi
     return !uuid_eq(old->reg.incarnation, req->incarnation_id) && shares_directory(old, req);
 }
 
-/* Returns true if another process holds this broker id and may still be running. If the new process has a disk of the
- * old one, the old one has ended once its connections are closed. Otherwise its session must have ended too. */
+/* Returns true if another process holds this broker id and may still be running. If the new process has a
+ * disk of the old one, the old one has ended once its connections are closed. Otherwise its session must have
+ * ended too. */
 static bool id_in_use(const struct image_broker *old, const struct broker_registration *in)
 {
     if (!old || uuid_eq(old->reg.incarnation, in->request->incarnation_id))
@@ -146,8 +147,9 @@ static struct uuids dirs_missing(const struct image_broker *old, const struct Br
     return (struct uuids){missing, n};
 }
 
-/* A broker names its previous epoch if it has lost no records: it stopped cleanly, or the machine kept running. The epoch may be an old
- * one if a process was killed while it registered, and its successor read the metadata before that committed. No records are lost then. */
+/* A broker names its previous epoch if it has lost no records: it stopped cleanly, or the machine kept
+ * running. The epoch may be an old one if a process was killed while it registered, and its successor read
+ * the metadata before that committed. No records are lost then. */
 static bool names_previous_epoch(const struct image_broker *old, const struct BrokerRegistrationRequest *req)
 {
     return req->previous_broker_epoch == old->reg.epoch ||
@@ -155,9 +157,10 @@ static bool names_previous_epoch(const struct image_broker *old, const struct Br
             req->previous_broker_epoch < old->reg.epoch);
 }
 
-/* Removes a restarted broker from every ISR, and from the ELR if it may have lost records. It stays leader where it is the only
- * replica, because no other broker can have led meanwhile. It keeps the leader epoch if it lost no records. Otherwise a new epoch warns
- * clients that offsets may now refer to other records. It doesn't lead partitions whose directory is missing. */
+/* Removes a restarted broker from every ISR, and from the ELR if it may have lost records. It stays leader
+ * where it is the only replica, because no other broker can have led meanwhile. It keeps the leader epoch if
+ * it lost no records. Otherwise a new epoch warns clients that offsets may now refer to other records. It
+ * doesn't lead partitions whose directory is missing. */
 static bool begin_incarnation(const struct image *tip, const struct image_broker *old,
                               const struct BrokerRegistrationRequest *req, struct ctl_out *o)
 {
@@ -257,7 +260,8 @@ void decide_broker_registration(const struct image *tip, const void *in, void *o
 
 /* ---- UnregisterBroker ---- */
 
-/* Unlike in Kafka, the broker leaves the ELR too, and no election waits for it: the next broker with this id has other disks. */
+/* Unlike in Kafka, the broker leaves the ELR too, and no election waits for it: the next broker with this id
+ * has other disks. */
 void decide_unregister_broker(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct UnregisterBrokerRequest *req = in;

@@ -45,8 +45,8 @@ bool directory_is_online(const struct image_broker *b, struct uuid dir)
 
 /* ---- settings of a topic ---- */
 
-/* Returns a topic's setting from the first source that has it: the topic, this node's dynamic settings, the default of all brokers,
- * this node's static settings, Kafka's default. */
+/* Returns a topic's setting from the first source that has it: the topic, this node's dynamic settings, the
+ * default of all brokers, this node's static settings, Kafka's default. */
 static struct slice topic_setting(const struct image *tip, const struct ctl_rules *rules, struct slice topic,
                                   const char *name)
 {
@@ -73,7 +73,8 @@ static int parse_int_or(struct slice s, int otherwise)
 static const char *const throttles[] = {"leader.replication.throttled.replicas",
                                         "follower.replication.throttled.replicas"};
 
-/* Returns true if the setting is a list of replicas, as tools set it for a reassignment. "*" was set by an operator, and stays. */
+/* Returns true if the setting is a list of replicas, as tools set it for a reassignment. "*" was set by an
+ * operator, and stays. */
 static bool is_replica_list(const struct changer *c, const char *setting)
 {
     struct slice v = slice_trim(image_config(c->tip, CONFIG_TOPIC, c->topic->name, setting));
@@ -110,7 +111,8 @@ bool partition_is_reassigning(const struct record_partition *p)
     return p->adding.n + p->removing.n > 0;
 }
 
-/* When the operator's last move in a topic ends, the controller removes the throttles, because the tool that set them may have exited. */
+/* When the operator's last move in a topic ends, the controller removes the throttles, because the tool that
+ * set them may have exited. */
 static void remove_finished_throttles(struct changer *c, const struct change *ch)
 {
     if (is_moved_by_operator(c, &ch->old) == is_moved_by_operator(c, &ch->now))
@@ -188,8 +190,9 @@ static struct ids replicas_among(struct ctl_out *o, const struct record_partitio
     return ids_without(o, p->replicas, ids_without(o, p->replicas, list));
 }
 
-/* Kafka copies partitions from ZooKeeper unchecked, and may derive two records of one batch from the same state. This writes a record
- * that makes the lists agree again. The leader joins the ISR, because it has every committed record. */
+/* Kafka copies partitions from ZooKeeper unchecked, and may derive two records of one batch from the same
+ * state. This writes a record that makes the lists agree again. The leader joins the ISR, because it has
+ * every committed record. */
 static void repair_lists(struct changer *c, struct record_partition *p)
 {
     struct record_partition_change r = partition_unchanged(p->topic, p->index);
@@ -256,8 +259,8 @@ static bool has_online_directory(const struct change *ch, const struct image_bro
     return true; /* a new replica: its broker hasn't reported the directory yet */
 }
 
-/* One whole replica beside damaged ones isn't enough: its disk may be the next to fail. An unverified new replica blocks the
- * removal by itself: no old one is given up for it. */
+/* One whole replica beside damaged ones isn't enough: its disk may be the next to fail. An unverified new
+ * replica blocks the removal by itself: no old one is given up for it. */
 static bool are_enough_whole(const struct changer *c, const struct change *ch, struct ids staying,
                              bool must_be_verified)
 {
@@ -274,8 +277,9 @@ static bool are_enough_whole(const struct changer *c, const struct change *ch, s
     return whole == staying.n || (whole >= 2 && whole >= c->min_isr);
 }
 
-/* A removed replica keeps its files unless it is online (broker/data/replica/follow_metadata.c). A broker that is being fenced
- * still counts as online, because it may learn of the removal before it learns of the fencing. */
+/* A removed replica keeps its files unless it is online (broker/data/replica/follow_metadata.c). A broker
+ * that is being fenced still counts as online, because it may learn of the removal before it learns of the
+ * fencing. */
 static bool is_online(const struct changer *c, const struct change *ch, int32_t id)
 {
     return broker_is_active(c->tip, id) && has_online_directory(ch, image_broker(c->tip, id));
@@ -299,7 +303,8 @@ bool changer_may_remove(const struct changer *c, const struct change *ch, struct
     return staying.n > 0 && (ch->is_proposal || is_witness_of(&ch->old, staying.v[0]));
 }
 
-/* Nobody has asked for a move of the balancer. So it doesn't give up a member of the ISR for a worse one, even if enough others stay. */
+/* Nobody has asked for a move of the balancer. So it doesn't give up a member of the ISR for a worse one,
+ * even if enough others stay. */
 static bool is_bad_exchange(const struct changer *c, const struct change *ch)
 {
     const struct broker_health *a = c->out->rules->health;
@@ -314,8 +319,8 @@ static bool is_bad_exchange(const struct changer *c, const struct change *ch)
     return is_worse && ids_has(ch->isr, from);
 }
 
-/* A reassignment is complete when all added replicas are in sync. If it reduces the number of replicas, all remaining
- * ones must be in sync, because the removed ones may be most of the ISR. */
+/* A reassignment is complete when all added replicas are in sync. If it reduces the number of replicas, all
+ * remaining ones must be in sync, because the removed ones may be most of the ISR. */
 static void complete_reassignment(struct changer *c, struct change *ch)
 {
     struct ids isr, replicas, awaited;
@@ -333,10 +338,10 @@ static void complete_reassignment(struct changer *c, struct change *ch)
     ch->removing = ch->adding = (struct ids){0};
 }
 
-/* The new ELR. While the ISR is smaller than min.insync.replicas, no write with acks=all succeeds. So a replica that
- * leaves the ISR then has every acknowledged record, and stays eligible. Unlike Kafka's, the ELR contains only
- * current replicas. With the feature off, an ELR remains only where the ISR was empty when the feature was turned
- * off, until one of its replicas leads. */
+/* The new ELR. While the ISR is smaller than min.insync.replicas, no write with acks=all succeeds. So a
+ * replica that leaves the ISR then has every acknowledged record, and stays eligible. Unlike Kafka's, the ELR
+ * contains only current replicas. With the feature off, an ELR remains only where the ISR was empty when the
+ * feature was turned off, until one of its replicas leads. */
 static struct ids compute_elr(struct changer *c, const struct change *ch)
 {
     int32_t *v;
@@ -523,8 +528,8 @@ static int32_t elect_by_logs(struct changer *c, const struct change *ch, struct 
 
 /* ---- unhealthy replicas ---- */
 
-/* Returns the follower that is to leave the ISR first, or NOBODY. A newcomer goes before a member of the same health, so that the two don't
- * take turns. */
+/* Returns the follower that is to leave the ISR first, or NOBODY. A newcomer goes before a member of the same
+ * health, so that the two don't take turns. */
 static int32_t worst_follower(const struct changer *c, const struct change *ch, int32_t leader)
 {
     enum replica_health worst_health = changer_health(c, ch, leader, NOBODY);
@@ -617,7 +622,8 @@ static void put_isr_and_elr(struct changer *c, struct change *ch, struct record_
     if (r->isr.n >= 0 || (!c->elr && ch->isr.n > 0))
         elr = (struct ids){0};
     put_ids_if_changed(&r->elr, elr, ch->old.elr);
-    /* Without ELR, the last in-sync replica stays in the ISR when its broker is fenced, so that only it may lead again. */
+    /* Without ELR, the last in-sync replica stays in the ISR when its broker is fenced, so that only it may
+     * lead again. */
     if (r->isr.n < 0 && (ch->isr.n > 0 || c->elr))
         put_ids_if_changed(&r->isr, ch->isr, ch->old.isr);
 }
@@ -738,8 +744,8 @@ static void bump_leader_epoch(struct changer *c, const struct change *ch)
     ctl_emit(c->out, RECORD_PARTITION_CHANGE, false)->partition_change = r;
 }
 
-/* A quick filter that reads only the tip. That is enough, because no earlier change of this decision can make another partition
- * match. */
+/* A quick filter that reads only the tip. That is enough, because no earlier change of this decision can make
+ * another partition match. */
 static bool may_match_walk(const struct changer *c, const struct image_partition *p, enum change_walk what,
                            struct uuids dirs)
 {
@@ -768,7 +774,8 @@ static void remove_from_isr(struct changer *c, const struct image_partition *p, 
     (void)changer_emit_change(c, &ch);
 }
 
-/* Updates ISR and leader of the matching partitions until the step ends. Returns true when all have been visited. */
+/* Updates ISR and leader of the matching partitions until the step ends. Returns true when all have been
+ * visited. */
 static bool change_matching_partitions(struct changer *c, struct walk *w, enum change_walk what,
                                        struct uuids dirs)
 {

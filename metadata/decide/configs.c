@@ -1,6 +1,6 @@
 /* Decides AlterConfigs and IncrementalAlterConfigs with Kafka's rules and messages. The broker's ctl_rules
- * (controller.h) say which values are valid. All changes of one resource are checked before its first record is
- * written, so no resource is refused halfway. */
+ * (controller.h) say which values are valid. All changes of one resource are checked before its first record
+ * is written, so no resource is refused halfway. */
 #include "base/check.h"
 #include "base/containers/map.h"
 #include "base/text/text.h"
@@ -188,9 +188,10 @@ static struct api_error apply_config_operation(const struct image *tip, struct c
     }
 }
 
-/* A new min.insync.replicas empties the ELR, because its replicas may lack records that are acknowledged under the new value. They stay
- * witnesses, which Kafka's ClearElrRecord would forget. The record also voids a proposed ISR that was meant for the old value.
- * A partition that waits for its only eligible replica acknowledges nothing without it, and stays as it is. */
+/* A new min.insync.replicas empties the ELR, because its replicas may lack records that are acknowledged
+ * under the new value. They stay witnesses, which Kafka's ClearElrRecord would forget. The record also voids
+ * a proposed ISR that was meant for the old value. A partition that waits for its only eligible replica
+ * acknowledges nothing without it, and stays as it is. */
 static void empty_elr(const struct image *tip, struct ctl_out *o, const struct image_topic *t,
                       const struct image_partition *p)
 {
@@ -230,7 +231,8 @@ static bool visit_partitions(const struct image *tip, struct ctl_out *o, const s
     return true;
 }
 
-/* Dead letters need the rights of the user who has named their topic. Another user takes over by naming it again. */
+/* Dead letters need the rights of the user who has named their topic. Another user takes over by naming it
+ * again. */
 static bool changes_owner(const struct image *tip, const struct ctl_out *o, const struct target *t,
                           const struct config_change *c)
 {
@@ -238,8 +240,8 @@ static bool changes_owner(const struct image *tip, const struct ctl_out *o, cons
            !slice_eq(image_config_owner(tip, t->type, t->name, c->name), o->user.name);
 }
 
-/* Writes a record if the value changes. For BROKER it always writes one, so that brokers load their certificates
- * again. false: call it again in the next step. */
+/* Writes a record if the value changes. For BROKER it always writes one, so that brokers load their
+ * certificates again. false: call it again in the next step. */
 static bool emit_config(const struct image *tip, struct ctl_out *o, const struct target *t,
                         const struct config_change *c, struct walk *walk)
 {
@@ -262,8 +264,8 @@ static bool emit_config(const struct image *tip, struct ctl_out *o, const struct
     return true;
 }
 
-/* ELR needs one min.insync.replicas for all brokers. So with ELR on, the common value can't be removed, and a single
- * broker can't have its own. */
+/* ELR needs one min.insync.replicas for all brokers. So with ELR on, the common value can't be removed, and a
+ * single broker can't have its own. */
 static struct api_error check_min_isr(const struct image *tip, struct ctl_out *o, const struct target *t)
 {
     if (t->type != CONFIG_BROKER || image_feature(tip, FEATURE_ELR) == 0)
@@ -366,7 +368,8 @@ static int times_named(const struct alter_state *s, struct ctl_out *o, int8_t ty
     return *mentions_find_count(&s->seen, resource_key(o->work, type, name));
 }
 
-/* After the checks of a resource: begins to write its changes, or goes on to the next resource if there was an error. */
+/* After the checks of a resource: begins to write its changes, or goes on to the next resource if there was
+ * an error. */
 static void finish_resource_check(struct alter_state *s, struct ctl_out *o, struct target t, enum err err)
 {
     o->cost += 1 + t.n / 8;

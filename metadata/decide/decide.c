@@ -37,7 +37,8 @@ void api_error_set(struct api_error e, int16_t *code, struct slice *text)
     *text = e.text;
 }
 
-/* Charges partitions to the client's controller_mutation_rate. From request version `strict_since` on, an exhausted quota is an error. */
+/* Charges partitions to the client's controller_mutation_rate. From request version `strict_since` on, an
+ * exhausted quota is an error. */
 struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t partitions)
 {
     struct quota_spending *q = o->quota;
@@ -83,7 +84,8 @@ struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, stru
     return API_OK;
 }
 
-/* Adds a record to the decision, for the caller to fill. glued: it must be in the same batch as the previous record. */
+/* Adds a record to the decision, for the caller to fill. glued: it must be in the same batch as the previous
+ * record. */
 struct meta_record *ctl_emit(struct ctl_out *o, enum record_type type, bool glued)
 {
     struct ctl_record *r = vector_add(o->work, &o->records);
@@ -107,7 +109,8 @@ uint64_t ctl_random(struct ctl_out *o)
     return z ^ (z >> 31);
 }
 
-/* A random UUID (version 4). As in Kafka its text doesn't begin with '-', which tools would take for a flag. */
+/* A random UUID (version 4). As in Kafka its text doesn't begin with '-', which tools would take for a
+ * flag. */
 struct uuid ctl_random_uuid(struct ctl_out *o)
 {
     struct uuid u;

@@ -17,8 +17,8 @@ static deleted *add_delete_result(struct DeleteTopicsResponse *resp, struct slic
     return d;
 }
 
-/* The decision's progress, and how often the request names each topic by name and by id. A negative count means that the topic's result
- * is already in the response. */
+/* The decision's progress, and how often the request names each topic by name and by id. A negative count
+ * means that the topic's result is already in the response. */
 struct delete_state {
     struct mentions names;
     struct mentions ids;

@@ -1,7 +1,8 @@
 /* Decides ElectLeaders, and the elections that the controller starts itself:
  *  - of preferred leaders, when a broker leads too few of the partitions that prefer it;
  *  - unclean ones, for topics with unclean.leader.election.enable;
- *  - of partitions that have no leader, when their logs have been reported or a controller has failed in the middle of a decision;
+ *  - of partitions that have no leader, when their logs have been reported or a controller has failed in the
+ *    middle of a decision;
  *  - of healthier replicas, when a leader is unhealthy. */
 #include "base/check.h"
 #include "metadata/decide/change.h"
@@ -29,15 +30,16 @@ static enum err elect_partition_leader(struct changer *c, int32_t index, enum el
     return type == ELECT_PREFERRED ? E_PREFERRED_LEADER_NOT_AVAILABLE : E_ELIGIBLE_LEADERS_NOT_AVAILABLE;
 }
 
-/* A requested unclean election may lose records. If every replica is in a directory that its broker no longer has,
- * the first replica begins again, empty, in another directory. That isn't done while the broker of a replica is away,
- * because it may have the records. */
+/* A requested unclean election may lose records. If every replica is in a directory that its broker no longer
+ * has, the first replica begins again, empty, in another directory. That isn't done while the broker of a
+ * replica is away, because it may have the records. */
 static enum err elect_on_request(struct changer *c, int32_t index, int type)
 {
     enum err err = elect_partition_leader(c, index, type == PREFERRED ? ELECT_PREFERRED : ELECT_FORCED);
     struct change ch;
 
-    /* The election may have put a reassignment's last missing replica into the ISR. A second change completes that reassignment. */
+    /* The election may have put a reassignment's last missing replica into the ISR. A second change completes
+     * that reassignment. */
     if (!err && type != PREFERRED && changer_begin_change(c, index, &ch))
         (void)changer_emit_change(c, &ch);
     if (err != E_ELIGIBLE_LEADERS_NOT_AVAILABLE || !changer_begin_change(c, index, &ch))

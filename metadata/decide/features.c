@@ -1,7 +1,7 @@
 /* Decides UpdateFeatures: all features of a request change, or none. A downgrade that would lose metadata is
- * refused. The error names what would be lost, except for metadata.version. kraft.version belongs to the quorum:
- * the decision only writes a record that asks for the new level. The leader of the quorum then raises it
- * (quorum_upgrade_kraft_version()). */
+ * refused. The error names what would be lost, except for metadata.version. kraft.version belongs to the
+ * quorum: the decision only writes a record that asks for the new level. The leader of the quorum then raises
+ * it (quorum_upgrade_kraft_version()). */
 #include "base/containers/map.h"
 #include "metadata/decide/change.h"
 #include "proto/records/ConfigRecord.h"
@@ -186,8 +186,8 @@ static void emit_min_isr(struct ctl_out *o, struct slice broker, struct slice va
                                                                       .value = value};
 }
 
-/* ELR needs one min.insync.replicas for all brokers. So the common value is written down, and each broker's own is
- * removed, also that of a broker that isn't registered any more. */
+/* ELR needs one min.insync.replicas for all brokers. So the common value is written down, and each broker's
+ * own is removed, also that of a broker that isn't registered any more. */
 void emit_elr_prerequisites(const struct image *tip, struct ctl_out *o)
 {
     struct image_configs w = image_configs_all(tip);
@@ -200,8 +200,8 @@ void emit_elr_prerequisites(const struct image *tip, struct ctl_out *o)
             emit_min_isr(o, c->resource, SLICE_NULL);
 }
 
-/* When ELR is switched off, empties the ELRs, in steps; true: all are done. A partition with an empty ISR keeps its
- * ELR, because no other replica may lead it. That is why CLEAR_ELR can't be used. */
+/* When ELR is switched off, empties the ELRs, in steps; true: all are done. A partition with an empty ISR
+ * keeps its ELR, because no other replica may lead it. That is why CLEAR_ELR can't be used. */
 static bool clear_elrs(const struct image *tip, struct walk *w, struct ctl_out *o)
 {
     const struct image_partition *p;
@@ -217,8 +217,8 @@ static bool clear_elrs(const struct image *tip, struct walk *w, struct ctl_out *
     return w->over;
 }
 
-/* Returns a feature's current level. For kraft.version, the quorum's level counts if it is higher, because a quorum may start at a
- * level that no feature record has. */
+/* Returns a feature's current level. For kraft.version, the quorum's level counts if it is higher, because a
+ * quorum may start at a level that no feature record has. */
 static int current_level(const struct image *tip, struct slice name, const struct ctl_out *o)
 {
     int level = image_feature_slice(tip, name);
@@ -265,8 +265,8 @@ bool features_raised_kraft_version(const struct UpdateFeaturesRequest *req,
     return false;
 }
 
-/* Returns the request without duplicate features; the last mention counts. This limits the number of records, which must fit into one
- * batch. */
+/* Returns the request without duplicate features; the last mention counts. This limits the number of records,
+ * which must fit into one batch. */
 static struct UpdateFeaturesRequest without_duplicates(const struct UpdateFeaturesRequest *req,
                                                        struct ctl_out *o)
 {

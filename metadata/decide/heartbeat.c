@@ -1,5 +1,5 @@
-/* Decides BrokerHeartbeat: whether a broker is fenced, unfenced or in controlled shutdown, and when it may stop.
- * It also fences a broker that the controller has found dead.
+/* Decides BrokerHeartbeat: whether a broker is fenced, unfenced or in controlled shutdown, and when it may
+ * stop. It also fences a broker that the controller has found dead.
  *
  *     fenced         ── has read its own registration ────────────────► unfenced
  *     fenced         ── wants to stop ────────────────────────────────► fenced, may stop
@@ -8,8 +8,8 @@
  *     unfenced       ── wants to stop, leads partitions ──────────────► shutting down
  *     shutting down  ── leads no partition, all brokers know that ────► fenced, may stop
  *
- * The records that remove a broker from every ISR come before the record that fences it, so a fenced broker never
- * leads, even if the controller fails in between. */
+ * The records that remove a broker from every ISR come before the record that fences it, so a fenced broker
+ * never leads, even if the controller fails in between. */
 #include "metadata/decide/change.h"
 #include "metadata/program.h"
 #include "proto/schema/BrokerHeartbeat.h"
@@ -69,13 +69,15 @@ struct beat {
     enum { STAY, FENCE, UNFENCE, SHUT_DOWN } transition;
 };
 
-/* Returns true if the decision depends on whether the broker leads any partition. Only then are the partitions searched. */
+/* Returns true if the decision depends on whether the broker leads any partition. Only then are the
+ * partitions searched. */
 static bool needs_leader_search(const struct image_broker *b, const struct broker_heartbeat *in)
 {
     return !b->reg.fenced && (in->leaving || (in->request->want_shut_down && !in->request->want_fence));
 }
 
-/* Searches for a partition that the broker leads, and sets s->leads. Returns true when the search has ended. */
+/* Searches for a partition that the broker leads, and sets s->leads. Returns true when the search has
+ * ended. */
 static bool search_leaderships(struct beat *s, const struct image *tip, int32_t id, struct ctl_out *o)
 {
     const struct image_partition *p;
@@ -130,8 +132,8 @@ static bool run_transition(struct beat *s, struct changer *c, const struct image
     return true;
 }
 
-/* Elects other leaders for partitions in failed directories. If none of its directories is left, the broker is about
- * to stop, and its registration isn't changed. */
+/* Elects other leaders for partitions in failed directories. If none of its directories is left, the broker
+ * is about to stop, and its registration isn't changed. */
 static bool handle_failed_dirs(struct changer *c, const struct image_broker *b, struct walk *w,
                                struct uuids offline)
 {
@@ -170,7 +172,8 @@ static void emit_cordoned_dirs(struct ctl_out *o, const struct image_broker *b, 
         ctl_emit(o, RECORD_BROKER_CHANGE, false)->broker_change = r;
 }
 
-/* Runs the stages of a heartbeat's decision. Returns true when all are done, false if it needs another step. */
+/* Runs the stages of a heartbeat's decision. Returns true when all are done, false if it needs another
+ * step. */
 static bool advance_heartbeat(struct beat *s, struct changer *c, const struct image_broker *b,
                               const struct broker_heartbeat *in)
 {

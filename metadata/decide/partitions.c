@@ -1,5 +1,5 @@
-/* Decides AlterPartition (a leader changes its ISR) and AssignReplicasToDirs (a broker reports where its replicas
- * are). */
+/* Decides AlterPartition (a leader changes its ISR) and AssignReplicasToDirs (a broker reports where its
+ * replicas are). */
 #include "base/check.h"
 #include "metadata/decide/change.h"
 #include "proto/schema/AlterPartition.h"
@@ -59,7 +59,8 @@ static bool adds_unreported_follower(const struct broker_health *a, const struct
     return false;
 }
 
-/* If the request's epochs are higher than ours, another node has become the controller and this one hasn't noticed. */
+/* If the request's epochs are higher than ours, another node has become the controller and this one hasn't
+ * noticed. */
 static enum err check_isr_change(const struct image *tip, const struct record_partition *p, int32_t broker,
                                  const alter *a, const struct new_isr *isr)
 {
@@ -79,9 +80,10 @@ static enum err check_isr_change(const struct image *tip, const struct record_pa
     return is_isr_eligible(tip, isr) ? E_OK : E_INELIGIBLE_REPLICA;
 }
 
-/* Changes one partition's ISR. If that completes a reassignment which removes the requesting leader, or adds a healthier replica, the
- * change is made and the broker gets NEW_LEADER_ELECTED. An unhealthy follower is left out without holding up the rest of the change.
- * Unlike Kafka's, an accepted request raises the partition epoch even if it changes nothing: a leader withdraws a proposal that way. */
+/* Changes one partition's ISR. If that completes a reassignment which removes the requesting leader, or adds
+ * a healthier replica, the change is made and the broker gets NEW_LEADER_ELECTED. An unhealthy follower is
+ * left out without holding up the rest of the change. Unlike Kafka's, an accepted request raises the
+ * partition epoch even if it changes nothing: a leader withdraws a proposal that way. */
 static enum err alter_partition_isr(struct changer *c, int32_t broker, const alter *a, altered *out)
 {
     struct new_isr isr = requested_isr(a, c->out);
@@ -99,7 +101,8 @@ static enum err alter_partition_isr(struct changer *c, int32_t broker, const alt
         return E_INELIGIBLE_REPLICA;
     ch.recovering = a->leader_recovery_state == RECOVERING;
     (void)changer_emit_change(c, &ch);
-    /* An unhealthy leader hands over in a second record, so that the log shows each new leader in the ISR before it is elected. */
+    /* An unhealthy leader hands over in a second record, so that the log shows each new leader in the ISR
+     * before it is elected. */
     if (health_has_problems(c->out->rules->health) && changer_begin_change(c, a->partition_index, &ch))
         (void)changer_emit_change(c, &ch);
     if (ch.now.leader != broker)
@@ -156,8 +159,8 @@ struct assignment {
     struct uuid dir;
 };
 
-/* Returns true if the broker copies this replica from the leader, because the directory that had it is gone. Without a leader, the broker
- * looks for the replica in its other directories. */
+/* Returns true if the broker copies this replica from the leader, because the directory that had it is gone.
+ * Without a leader, the broker looks for the replica in its other directories. */
 static bool must_copy_from_leader(const struct assignment *a, const struct change *ch)
 {
     const int32_t self = a->broker->reg.id;

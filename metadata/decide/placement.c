@@ -10,8 +10,10 @@
  *     doesn't share all its partitions with the same other brokers.
  *  5. A broker whose log directories are all full or hang counts as fenced, unless no other broker is better.
  *  6. A broker that is fenced or shuts down gets followers, after the active ones of its rack. So a rolling
- *     restart never makes a creation fail. A rack without an active broker is left out if there are enough others.
- *  7. A broker from which an operator has taken all leaderships comes last among a partition's replicas, while its hold lasts (holds.h). */
+ *     restart never makes a creation fail. A rack without an active broker is left out if there are enough
+ *     others.
+ *  7. A broker from which an operator has taken all leaderships comes last among a partition's replicas,
+ *     while its hold lasts (holds.h). */
 #include "base/check.h"
 #include "metadata/balancing.h"
 #include "metadata/decide/change.h"
@@ -50,8 +52,9 @@ struct placer {
     struct ids relieved; /* rule 7 */
 };
 
-/* Negative: broker a is preferred. A leader goes to the broker with the fewest leaders, a follower to the broker with the fewest
- * replicas. On a tie, a follower goes to the broker with more leaders, which keeps the other one free for a leader. */
+/* Negative: broker a is preferred. A leader goes to the broker with the fewest leaders, a follower to the
+ * broker with the fewest replicas. On a tie, a follower goes to the broker with more leaders, which keeps the
+ * other one free for a leader. */
 static int compare_load(const struct broker_load *a, const struct broker_load *b, bool leads)
 {
     if (leads)
@@ -149,7 +152,8 @@ static bool has_writable_broker(const struct image *tip, const struct broker_hea
     return false;
 }
 
-/* Rule 6. Otherwise a partition could begin below min.insync.replicas, although it would be in no more racks. */
+/* Rule 6. Otherwise a partition could begin below min.insync.replicas, although it would be in no more
+ * racks. */
 static void leave_out_inactive_racks(struct placer *p)
 {
     int active = 0;
@@ -176,7 +180,8 @@ static bool is_a_preferred_leader(const struct image *tip, int32_t broker)
     return false;
 }
 
-/* Rule 7. A hold alone isn't enough: the reassignment of one small topic may hold most brokers, and the rest would lead every new partition. */
+/* Rule 7. A hold alone isn't enough: the reassignment of one small topic may hold most brokers, and the rest
+ * would lead every new partition. */
 static struct ids list_relieved_brokers(const struct image *tip, struct ctl_out *o)
 {
     const struct ids held = holds_list_brokers(o->work, holds_begin(tip, o).holds);
@@ -241,7 +246,8 @@ static bool is_up(const struct placer *p, int32_t broker)
     return false;
 }
 
-/* Rule 7. The other brokers that are up move to the front, so the first replica is still one that can lead. */
+/* Rule 7. The other brokers that are up move to the front, so the first replica is still one that can
+ * lead. */
 static void put_relieved_brokers_last(const struct placer *p, int32_t *replicas)
 {
     for (int i = 0, front = 0; p->relieved.n > 0 && i < p->replicas; i++) {
@@ -316,7 +322,8 @@ bool broker_is_active(const struct image *tip, int32_t id)
     return b && is_active(b);
 }
 
-/* The healthiest replicas on active brokers. If min.insync.replicas needs others too, they join with their first fetch. */
+/* The healthiest replicas on active brokers. If min.insync.replicas needs others too, they join with their
+ * first fetch. */
 static struct ids initial_isr(const struct image *tip, struct ctl_out *o, const struct record_partition *p)
 {
     int32_t *isr = arena_array(o->work, int32_t, p->replicas.n);

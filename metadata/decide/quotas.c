@@ -75,8 +75,8 @@ static struct api_error read_entity(const struct image *tip, struct ctl_out *o, 
         of[type].how = name.p ? QUOTA_NAMED : QUOTA_DEFAULT;
         of[type].name = name;
     }
-    /* What is stored can be removed, even under an invalid name: Kafka stores host names. weir 0.1.0 stored empty names,
-     * and no upgrade removes those. */
+    /* What is stored can be removed, even under an invalid name: Kafka stores host names. weir 0.1.0 stored
+     * empty names, and no upgrade removes those. */
     if (only_removes_stored_quotas(tip, e, of))
         return API_OK;
     for (enum quota_entity type = 0; type < QUOTA_ENTITIES; type++)

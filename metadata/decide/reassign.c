@@ -1,5 +1,5 @@
-/* Decides AlterPartitionReassignments and ListPartitionReassignments (KIP-455). While a partition moves it has its
- * old and its new replicas; change.c finishes the move as soon as the new ones are in sync. */
+/* Decides AlterPartitionReassignments and ListPartitionReassignments (KIP-455). While a partition moves it
+ * has its old and its new replicas; change.c finishes the move as soon as the new ones are in sync. */
 #include "base/check.h"
 #include "metadata/balancing.h"
 #include "metadata/decide/change.h"
@@ -40,9 +40,10 @@ static int replication_factor(const struct record_partition *p, struct ctl_out *
     return ids_without(o, p->replicas, p->removing).n;
 }
 
-/* The replicas from which a reassignment to `target` begins. If an earlier reassignment is still in progress, replicas that it was
- * adding and that aren't in `target` are removed at once. They stay for now if too few others are in sync, and are
- * then both adding and removing, so that a cancellation still knows the original replicas. */
+/* The replicas from which a reassignment to `target` begins. If an earlier reassignment is still in progress,
+ * replicas that it was adding and that aren't in `target` are removed at once. They stay for now if too few
+ * others are in sync, and are then both adding and removing, so that a cancellation still knows the original
+ * replicas. */
 static struct ids drop_unwanted_new_replicas(struct changer *c, struct change *ch, struct ids target)
 {
     struct ids unwanted = ids_without(c->out, ch->old.adding, target);
@@ -79,7 +80,8 @@ static struct api_error check_and_start(struct changer *c, struct change *ch, st
     return API_OK;
 }
 
-/* The loser of an unclean election sets its records aside. A replica that is removed doesn't, so it must not have the only right copy. */
+/* The loser of an unclean election sets its records aside. A replica that is removed doesn't, so it must not
+ * have the only right copy. */
 static bool may_cancel_uncleanly(const struct changer *c, const struct change *ch)
 {
     for (int i = 0; i < ch->old.adding.n; i++)
@@ -88,7 +90,8 @@ static bool may_cancel_uncleanly(const struct changer *c, const struct change *c
     return c->unclean_allowed;
 }
 
-/* Returns to the replicas from before the reassignment. If none of them is in sync, that is an unclean election. */
+/* Returns to the replicas from before the reassignment. If none of them is in sync, that is an unclean
+ * election. */
 struct api_error reassignment_cancel(struct changer *c, struct change *ch)
 {
     struct slice name = c->topic->name;
@@ -143,7 +146,8 @@ static struct api_error reassign_partition(struct changer *c, const struct image
     return e;
 }
 
-/* What the operator asks for is no move of the balancer any more, even if it adds and removes the same replicas. */
+/* What the operator asks for is no move of the balancer any more, even if it adds and removes the same
+ * replicas. */
 static void disown_move(struct own_moves *own, struct uuid topic, int32_t index)
 {
     for (int i = own->n - 1; i >= 0; i--)

@@ -1,8 +1,9 @@
-/* Decides RestoreMetadata. The cluster-wide setting restore.progress holds a stage and a point, as in "opening POINT". A stage never
- * falls, so a late request or a second tool can't repeat what is done.
+/* Decides RestoreMetadata. The cluster-wide setting restore.progress holds a stage and a point, as in
+ * "opening POINT". A stage never falls, so a late request or a second tool can't repeat what is done.
  *
- * What a cluster has stored is always loaded. So a restore passes the checks that a snapshot of the metadata must pass, and not those for
- * new requests: the old cluster may have had other defaults and limits, or have taken over its state from Kafka. */
+ * What a cluster has stored is always loaded. So a restore passes the checks that a snapshot of the metadata
+ * must pass, and not those for new requests: the old cluster may have had other defaults and limits, or have
+ * taken over its state from Kafka. */
 #include "base/crypto/crypto.h"
 #include "base/text/text.h"
 #include "metadata/decide/decide.h"

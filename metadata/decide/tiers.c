@@ -1,9 +1,12 @@
-/* Decides AlterTier, and what a change of settings means for tiered storage. Any copy of a request may arrive at any later time.
+/* Decides AlterTier, and what a change of settings means for tiered storage. Any copy of a request may arrive
+ * at any later time.
  *
  * 1. Only the leader changes a tier, in its current epoch. It never lowers the start or the end.
  * 2. A catalog replaces only the one that it was made from.
- * 3. Objects that nothing names are removed after a grace period. So a request that names new ones has a deadline on this controller's clock.
- * 4. Turning tiering off begins a new leader epoch, so that no earlier request counts when it is turned on again.
+ * 3. Objects that nothing names are removed after a grace period. So a request that names new ones has a
+ *    deadline on this controller's clock.
+ * 4. Turning tiering off begins a new leader epoch, so that no earlier request counts when it is turned on
+ *    again.
  * 5. An operator's tool may install any catalog, with any offsets. Rules 2 and 3 hold for it too. */
 #include "metadata/kinds/tiers.h"
 #include "base/text/text.h"
@@ -102,7 +105,8 @@ void decide_alter_tier(const struct image *tip, const void *in, void *out, struc
                      : has_changed_in_step(o, c) ? E_INVALID_REQUEST
                                                  : alter_one_tier(tip, req->broker_id, c, o));
     }
-    /* The other nodes count a change of the voters in their images' offsets. This one does so only with its next record. */
+    /* The other nodes count a change of the voters in their images' offsets. This one does so only with its
+     * next record. */
     if (o->records.n == 0 && tip->offset < o->base_offset - 1)
         ctl_emit(o, RECORD_NO_OP, false);
     resp->now_ms = o->now_ms;

@@ -1,5 +1,5 @@
-/* Decides CreateTopics and CreatePartitions with Kafka's rules and messages. Everything about a topic is checked
- * before its first record is written, so no topic is refused halfway. */
+/* Decides CreateTopics and CreatePartitions with Kafka's rules and messages. Everything about a topic is
+ * checked before its first record is written, so no topic is refused halfway. */
 #include "base/check.h"
 #include "base/containers/map.h"
 #include "metadata/decide/decide.h"
@@ -58,8 +58,8 @@ struct new_partitions {
     bool kept;                /* `placer` is in memory that lasts for all steps */
 };
 
-/* Writes new partitions until the step ends. Returns true when all are written. A topic's first partition is in the same batch as the
- * topic. */
+/* Writes new partitions until the step ends. Returns true when all are written. A topic's first partition is
+ * in the same batch as the topic. */
 static bool write_partitions(const struct image *tip, struct new_partitions *s, struct ctl_out *o)
 {
     while (s->next < s->end) {
@@ -126,7 +126,8 @@ static struct api_error check_manual_partition(const struct image *tip, struct c
         h->first + index);
 }
 
-/* Continues to check a manual assignment. Returns true when all partitions are checked, or when h->e has an error. */
+/* Continues to check a manual assignment. Returns true when all partitions are checked, or when h->e has an
+ * error. */
 static bool continue_manual_check(const struct image *tip, struct ctl_out *o, struct manual_assignment *h,
                                   struct ids (*of)(const void *topic, int i, int *index), const void *topic)
 {
@@ -181,8 +182,8 @@ static struct api_error check_new_name(const struct image *tip, struct ctl_out *
     return check_letter_case(tip, o, name);
 }
 
-/* The value of a new topic's setting and its source, for CreateTopics' response. Dynamic settings come before static
- * ones. */
+/* The value of a new topic's setting and its source, for CreateTopics' response. Dynamic settings come before
+ * static ones. */
 static struct slice effective_config(const struct image *tip, struct ctl_out *o,
                                      const struct config_change *v, int n, const struct ctl_topic_config *row,
                                      int8_t *source)
@@ -207,7 +208,8 @@ static struct slice effective_config(const struct image *tip, struct ctl_out *o,
     return row->value;
 }
 
-/* All settings of topics. A request lists them only once, because that takes far longer than creating a topic. */
+/* All settings of topics. A request lists them only once, because that takes far longer than creating a
+ * topic. */
 typedef VECTOR(struct ctl_topic_config) config_rows;
 
 static void describe_configs(const struct image *tip, struct ctl_out *o, config_rows *rows,
@@ -273,8 +275,8 @@ static struct api_error plan_new_partitions(const struct image *tip, const new_t
     return API_OK;
 }
 
-/* Copies a new topic's settings to v, which is large enough for all, and returns how many they are. If one is named twice,
- * the last counts. */
+/* Copies a new topic's settings to v, which is large enough for all, and returns how many they are. If one is
+ * named twice, the last counts. */
 static int collect_topic_configs(const new_topic *t, struct ctl_out *o, struct config_change *v)
 {
     struct map seen; /* name → its place in v */
@@ -393,8 +395,8 @@ static size_t estimate_record_bytes(const new_topic *t, const struct ctl_out *o)
     return sum;
 }
 
-/* Does a single topic need more records, or more bytes, than a batch can hold? Then it needs a transaction, so that
- * nobody sees a part of it. */
+/* Does a single topic need more records, or more bytes, than a batch can hold? Then it needs a transaction,
+ * so that nobody sees a part of it. */
 static bool has_large_topic(const struct CreateTopicsRequest *req, const struct ctl_out *o)
 {
     each (topic, req->topics)
@@ -404,8 +406,8 @@ static bool has_large_topic(const struct CreateTopicsRequest *req, const struct 
     return false;
 }
 
-/* The progress of a decision that handles one topic after the other. `names` counts how often the request names each topic. The count
- * becomes 0 when the topic's result is in the response. */
+/* The progress of a decision that handles one topic after the other. `names` counts how often the request
+ * names each topic. The count becomes 0 when the topic's result is in the response. */
 struct by_topic {
     struct mentions names;
     int counted;
@@ -529,7 +531,8 @@ static int replication_factor(const struct image_topic *t)
     return p->n_removing < p->n_replicas ? p->n_replicas - p->n_removing : p->n_replicas;
 }
 
-/* Checks the replicas that the request names. true: it is done, or the topic will be refused for another reason. */
+/* Checks the replicas that the request names. true: it is done, or the topic will be refused for another
+ * reason. */
 static bool check_added_replicas(const struct image *tip, const grown *g, struct by_topic *s,
                                  struct ctl_out *o)
 {

@@ -41,7 +41,8 @@ static bool is_proven(const struct log_summary *log, int row)
     return log->epochs[row].start < first_unproven(log);
 }
 
-/* One leader wrote each epoch, so two logs agree as far as both have it. Compaction may have moved the starts of their epochs. */
+/* One leader wrote each epoch, so two logs agree as far as both have it. Compaction may have moved the starts
+ * of their epochs. */
 static int64_t end_of_common_epoch(const struct log_summary *a, const struct log_summary *b, bool needs_proof)
 {
     for (int i = a->n_epochs - 1; i >= 0; i--)
@@ -52,8 +53,8 @@ static int64_t end_of_common_epoch(const struct log_summary *a, const struct log
     return higher(a->epochs[0].start, b->epochs[0].start);
 }
 
-/* Epochs that were read from batches last across a gap. If the logs agree again after this row, a comparison of the batches decides. No
- * follower truncates for an unverified leader until then (log/follow.h). */
+/* Epochs that were read from batches last across a gap. If the logs agree again after this row, a comparison
+ * of the batches decides. No follower truncates for an unverified leader until then (log/follow.h). */
 static bool may_span_gap(const struct log_summary *log, int row, const struct log_summary *other)
 {
     const int64_t end = epoch_end(log, row);
@@ -66,8 +67,8 @@ static bool may_span_gap(const struct log_summary *log, int row, const struct lo
     return false;
 }
 
-/* Returns the offset up to which nothing shows that the logs differ. Unproven epochs must be equal at every offset, and say nothing about
- * the offsets before them. */
+/* Returns the offset up to which nothing shows that the logs differ. Unproven epochs must be equal at every
+ * offset, and say nothing about the offsets before them. */
 static int64_t common_end(const struct log_summary *a, const struct log_summary *b)
 {
     const int64_t from = higher(lower(first_unproven(a), first_unproven(b)), higher(a->start, b->start));
@@ -227,7 +228,8 @@ static bool confirms(const struct log_summary *follower, const struct log_summar
            fork >= higher(leader.epochs[0].start, log->epochs[0].start) && common_end(&leader, log) > fork;
 }
 
-/* Returns the highest one that covers the log's record at the fork, or -1. Those of other replicas count from `upgrade` on. */
+/* Returns the highest one that covers the log's record at the fork, or -1. Those of other replicas count from
+ * `upgrade` on. */
 static int32_t stored_epoch(const struct log_election *e, const struct contender *c, int64_t fork,
                             int32_t upgrade)
 {
@@ -339,7 +341,8 @@ static bool suffices_alone(const struct contender *c)
            (c->log->stopped_cleanly && c->is_eligible && c->log->verified && !c->log->damaged);
 }
 
-/* Rule 2. An offline replica counts as the one with the bad disk, but only after the timeout: it may just lack a mount. */
+/* Rule 2. An offline replica counts as the one with the bad disk, but only after the timeout: it may just
+ * lack a mount. */
 static enum election_outcome outcome_of(const struct log_election *e)
 {
     int witnesses = 0, answers = 0, logs = 0; /* only the answers and logs of witnesses count */
@@ -368,7 +371,8 @@ static enum election_outcome outcome_of(const struct log_election *e)
     return e->unclean == UNCLEAN_FORBIDDEN ? ELECTION_WAITS : ELECTION_UNCLEAN;
 }
 
-/* Rule 3. A range of damage may have good batches, which count again when a repair has replaced the bad ones. */
+/* Rule 3. A range of damage may have good batches, which count again when a repair has replaced the bad
+ * ones. */
 static bool awaits_repair(const struct log_election *e, const struct contender *leader)
 {
     each_candidate (c, e)

@@ -5,7 +5,8 @@
 
 enum { CONFIG_KEY_HEAD = 3 };
 
-/* Builds a key from the resource's type, the length of its name, its name and the setting's name. Null: the buffer is too small. */
+/* Builds a key from the resource's type, the length of its name, its name and the setting's name. Null: the
+ * buffer is too small. */
 static struct slice config_key_write(uint8_t *to, size_t capacity, enum config_resource type,
                                      struct slice resource, struct slice name)
 {

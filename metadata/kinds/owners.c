@@ -1,10 +1,12 @@
 /* How much of the metadata counts in each user's account (base/fairness/account.h).
  *
- * 1. A topic, a partition and a setting belong to the user whose request has written them. So whoever enlarges another's topic
- *    pays for that. A delegation token belongs to its requester.
- * 2. The owner is a tagged field of the record, and so outlasts snapshots, restarts and controllers. Kafka skips the
- *    field and leaves it out of its snapshots. So the field may restrict what is allowed, but never allow anything.
- * 3. All else is in the common account: what has no such field, and ACLs, quotas and credentials, which need rights on the cluster.
+ * 1. A topic, a partition and a setting belong to the user whose request has written them. So whoever
+ *    enlarges another's topic pays for that. A delegation token belongs to its requester.
+ * 2. The owner is a tagged field of the record, and so outlasts snapshots, restarts and controllers. Kafka
+ *    skips the field and leaves it out of its snapshots. So the field may restrict what is allowed, but never
+ *    allow anything.
+ * 3. All else is in the common account: what has no such field, and ACLs, quotas and credentials, which need
+ *    rights on the cluster.
  * 4. The map has the sums of exactly those users who own something. */
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"
@@ -75,8 +77,8 @@ void owner_subtract(struct image *i, struct free_list *fl, struct slice user, st
 
 /* ---- memory ---- */
 
-/* Every node holds the image, and a broker also holds the logs of its replicas. The estimate assumes three replicas for each
- * partition, spread over at least three brokers. */
+/* Every node holds the image, and a broker also holds the logs of its replicas. The estimate assumes three
+ * replicas for each partition, spread over at least three brokers. */
 size_t image_memory_for(const struct image *i, struct metadata_amount amount)
 {
     enum { TOPIC_BYTES = 1024, PARTITION_BYTES = 256, REPLICA_BYTES = 2816, REPLICAS = 3 };
@@ -86,7 +88,8 @@ size_t image_memory_for(const struct image *i, struct metadata_amount amount)
            amount.partitions * (PARTITION_BYTES + REPLICA_BYTES * REPLICAS / brokers) + amount.bytes;
 }
 
-/* The kinds without owners count their own memory (pmap_kind.size). So do tokens, for a limit of their own. */
+/* The kinds without owners count their own memory (pmap_kind.size). So do tokens, for a limit of their
+ * own. */
 static size_t memory_without_owners(const struct image *i)
 {
     size_t bytes = 0;

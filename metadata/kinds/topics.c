@@ -54,8 +54,9 @@ static struct image_partition *partition_make(struct free_list *fl, const struct
     return p;
 }
 
-/* Kafka lists partitions in the order of a hash map: when it copies them from ZooKeeper, and in a snapshot if a topic has more than
- * 65,536. A partition that comes early is kept outside its topic until all lower ones have come. */
+/* Kafka lists partitions in the order of a hash map: when it copies them from ZooKeeper, and in a snapshot if
+ * a topic has more than 65,536. A partition that comes early is kept outside its topic until all lower ones
+ * have come. */
 struct early_partition {
     struct pval ref;
     uint8_t key[PARTITION_KEY_BYTES];
@@ -148,7 +149,8 @@ static struct slice name_key(const struct pval *v)
 
 const struct image_kind name_kind = {.map = {.key = name_key}};
 
-/* Builds a key from the name with '.' replaced by '_'. Returns true if the name has either character, and so may collide. */
+/* Builds a key from the name with '.' replaced by '_'. Returns true if the name has either character, and so
+ * may collide. */
 bool image_collision_prefix(struct slice name, uint8_t to[NAME_KEY_MAX], struct slice *key)
 {
     bool has = false;

@@ -1,6 +1,7 @@
 /* Sends each call to the right node. A new call waits until the loop's next turn, so that no call ends inside
  * client_send(). Then it goes to the connection of its target node. If the target is unknown, the client
- * requests Metadata and the call waits for the response. A response to an earlier Metadata request doesn't count.
+ * requests Metadata and the call waits for the response. A response to an earlier Metadata request doesn't
+ * count.
  *
  * The client remembers the addresses of brokers until it closes. It remembers the partition
  * leaders until client_forget_leaders(). */
@@ -32,8 +33,8 @@ static int64_t call_timeout_ns(const struct client_call *call)
     return call->timeout_ns ? call->timeout_ns : call->client->o.timeout_ns;
 }
 
-/* Moves the deadline of a patient call to one timeout after the node's last sign of life. The call still ends, because the setup of a
- * connection and the responses before the call's own have limited sizes. */
+/* Moves the deadline of a patient call to one timeout after the node's last sign of life. The call still
+ * ends, because the setup of a connection and the responses before the call's own have limited sizes. */
 static void extend_deadline(struct client_call *call)
 {
     const bool is_patient = call->is_patient || call->records_max > 0;
@@ -107,7 +108,8 @@ void client_set_address(struct client *c, int32_t node, struct slice host, uint1
         peer_set_address(p, host, port);
 }
 
-/* Connections by address have no node id. An idle one is reused for another address, so that they don't pile up. */
+/* Connections by address have no node id. An idle one is reused for another address, so that they don't pile
+ * up. */
 static struct peer *get_peer_for_address(struct client *c, struct slice host, uint16_t port)
 {
     struct peer *idle = NULL;

@@ -159,9 +159,9 @@ struct client_call {
     const void *in;
     struct arena *arena;
     int64_t timeout_ns; /* 0 to use the client's default timeout */
-    /* Only silence ends a patient call: its timeout begins again when the connection opens, and whenever bytes
-     * arrive on the connection. A timeout closes the connection, so on a slow link each retry would otherwise
-     * fail at the same point. A call with records_max is always patient. */
+    /* Only silence ends a patient call: its timeout begins again when the connection opens, and whenever
+     * bytes arrive on the connection. A timeout closes the connection, so on a slow link each retry would
+     * otherwise fail at the same point. A call with records_max is always patient. */
     bool is_patient;
     size_t response_more, records_max;
     /* An optional buffer that receives the response's raw bytes in place of the arena. A broker's call to

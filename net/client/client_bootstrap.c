@@ -1,9 +1,11 @@
-/* Finds a bootstrap server for the calls to any node. The servers race, so one that hangs delays the calls only briefly.
+/* Finds a bootstrap server for the calls to any node. The servers race, so one that hangs delays the calls
+ * only briefly.
  *
  * 1. The first server of the list begins alone. All others begin when it has failed, or after HEAD_START_MS.
- * 2. The first connection that is ready, login included, gets the calls, and later ones until it ends. The others are closed.
- * 3. The calls fail when all servers have failed, or CONNECT_GRACE_MS after the first lasting problem. They get the error
- *    that tells the most. */
+ * 2. The first connection that is ready, login included, gets the calls, and later ones until it ends. The
+ *    others are closed.
+ * 3. The calls fail when all servers have failed, or CONNECT_GRACE_MS after the first lasting problem. They
+ *    get the error that tells the most. */
 #include "net/client/client_connection.h"
 
 enum { HEAD_START_MS = 250 };

@@ -1,6 +1,6 @@
 /* One connection of the client that brokers and tools use (client.h): host lookup, connection setup,
- * ApiVersions, then pipelined calls. If the connection fails before it is ready, the host's next address is tried.
- * If the last one fails too, the waiting calls end with the error. */
+ * ApiVersions, then pipelined calls. If the connection fails before it is ready, the host's next address is
+ * tried. If the last one fails too, the waiting calls end with the error. */
 #include "net/client/client_connection.h"
 #include "base/trace.h"
 #include "metadata/program.h"
@@ -164,7 +164,8 @@ static void peer_request_versions(struct peer *p, int16_t version)
     peer_transmit(p, call);
 }
 
-/* A node that lacks our version of ApiVersions responds in version 0 and lists its own. It is asked once more. */
+/* A node that lacks our version of ApiVersions responds in version 0 and lists its own. It is asked once
+ * more. */
 static void versions_done(struct client_call *call)
 {
     struct peer *p = call->peer;

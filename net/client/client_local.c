@@ -1,5 +1,6 @@
-/* A broker's calls to itself: the encoded request goes to a loop that runs handlers, and the encoded response comes back. The
- * handler works on its own copy, so a call can time out or be cancelled while the handler still runs. */
+/* A broker's calls to itself: the encoded request goes to a loop that runs handlers, and the encoded response
+ * comes back. The handler works on its own copy, so a call can time out or be cancelled while the handler
+ * still runs. */
 #include "base/call.h"
 #include "net/client/client_connection.h"
 

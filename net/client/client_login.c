@@ -1,5 +1,6 @@
-/* Logs in on a connection of the client: SaslHandshake, then SaslAuthenticate until the mechanism is done. If the server
- * ends the session after a time, the client logs in again on the same connection before it sends the next call. */
+/* Logs in on a connection of the client: SaslHandshake, then SaslAuthenticate until the mechanism is done. If
+ * the server ends the session after a time, the client logs in again on the same connection before it sends
+ * the next call. */
 #include "net/client/client_connection.h"
 #include "proto/schema/SaslAuthenticate.h"
 #include "proto/schema/SaslHandshake.h"
@@ -97,7 +98,8 @@ static void process_server_token(struct peer *p, struct slice token)
     pool_call(o->net, o->dialing, &p->login_step.job, run_login_step, on_login_step_done);
 }
 
-/* Frees the login's state. Returns false if a step is still in the pool; on_login_step_done() then ends the connection. */
+/* Frees the login's state. Returns false if a step is still in the pool; on_login_step_done() then ends the
+ * connection. */
 bool peer_login_stop(struct peer *p)
 {
     p->login_closed = p->login_step.running;

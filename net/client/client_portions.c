@@ -37,7 +37,8 @@ static struct proto_array *array_field(const void *message, const struct proto_f
     return (struct proto_array *)(void *)((char *)message + f->offset);
 }
 
-/* Returns an item's weight: 1 for the item, 1 for each element of its arrays, and 1 for each PROTO_ELEMENT_BYTES of its names. */
+/* Returns an item's weight: 1 for the item, 1 for each element of its arrays, and 1 for each
+ * PROTO_ELEMENT_BYTES of its names. */
 static int64_t item_weight(const struct proto_field *f, const void *item)
 {
     int64_t n = 1;

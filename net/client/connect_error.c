@@ -10,7 +10,8 @@ enum connect_problem connect_problem_of_tls(enum tls_fault fault)
     return problems[fault];
 }
 
-/* A broker gives no reason when a client lacks TLS or a login: it closes the connection. The moment tells which one is missing. */
+/* A broker gives no reason when a client lacks TLS or a login: it closes the connection. The moment tells
+ * which one is missing. */
 static enum connect_problem problem_of_closed_connection(const struct connect_facts *f)
 {
     if (f->first_contact && !f->has_versions && !f->uses_tls)

@@ -1,8 +1,10 @@
 /* HTTP/1.1: a connection has one exchange at a time.
  *
- * 1. Nothing is read between a request and the end of its response, because a client may close its half of the connection and still
- *    wait. Only a live body and http_watch_client() need to notice that the client has gone.
- * 2. Only a complete request is followed by another one. So no part of a refused request is ever taken for a new one. */
+ * 1. Nothing is read between a request and the end of its response, because a client may close its half of
+ *    the connection and still wait. Only a live body and http_watch_client() need to notice that the client
+ *    has gone.
+ * 2. Only a complete request is followed by another one. So no part of a refused request is ever taken for a
+ *    new one. */
 #include "base/check.h"
 #include "base/crypto/crypto.h"
 #include "base/text/text.h"
@@ -62,7 +64,8 @@ static bool wants_input(const struct http_conn *c)
     return drops_input(x) || (x->state == SERVING && x->on_gone && c->unread.len == 0);
 }
 
-/* RFC 7540, 3.2. A server may ignore the offer. This one accepts it once the request is admitted and complete. */
+/* RFC 7540, 3.2. A server may ignore the offer. This one accepts it once the request is admitted and
+ * complete. */
 static bool upgrade_if_offered(struct exchange *x)
 {
     struct http_conn *c = x->conn;
@@ -225,7 +228,8 @@ static bool send_piece(struct exchange *x)
     return true;
 }
 
-/* Unless the client has sent all, the exchange stays until the client closes the connection, or until its deadline. */
+/* Unless the client has sent all, the exchange stays until the client closes the connection, or until its
+ * deadline. */
 static void finish_exchange(struct exchange *x)
 {
     struct http_conn *c = x->conn;

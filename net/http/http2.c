@@ -1,17 +1,20 @@
-/* HTTP/2, by nghttp2: each stream is an exchange. The library checks the frames and the headers. This file bounds what a client can
- * make the library and the server keep or do:
+/* HTTP/2, by nghttp2: each stream is an exchange. The library checks the frames and the headers. This file
+ * bounds what a client can make the library and the server keep or do:
  *
- * 1. Until its request is admitted, a stream's window is HTTP_READ_BYTES, as much as HTTP/1.1 reads ahead. Until the client has confirmed
- *    that setting, the connection's window stays at its first 64 KiB.
- * 2. A request that was reset counts among the HTTP2_STREAMS_MAX for as long as the server's owner has it. So resets can't multiply the
- *    work ("rapid reset"), and UNANSWERED_MAX requests in a row without a response end the connection.
- * 3. A block of headers that goes on far beyond `head_max` ends the connection, whether it has endless CONTINUATION frames, or small frames
- *    that stand for large headers.
+ * 1. Until its request is admitted, a stream's window is HTTP_READ_BYTES, as much as HTTP/1.1 reads ahead.
+ *    Until the client has confirmed that setting, the connection's window stays at its first 64 KiB.
+ * 2. A request that was reset counts among the HTTP2_STREAMS_MAX for as long as the server's owner has it. So
+ *    resets can't multiply the work ("rapid reset"), and UNANSWERED_MAX requests in a row without a response
+ *    end the connection.
+ * 3. A block of headers that goes on far beyond `head_max` ends the connection, whether it has endless
+ *    CONTINUATION frames, or small frames that stand for large headers.
  * 4. Nothing is read while QUEUED_FRAMES_MAX frames wait for a client that doesn't read.
- * 5. A client may ignore the window of a streamed body, as ksqlDB's client for Java does. It is then slowed as with HTTP/1.1: nothing is
- *    read from its connection while that body has more than HTTP_UNTAKEN_MAX bytes waiting. A client that obeys never gets there.
+ * 5. A client may ignore the window of a streamed body, as ksqlDB's client for Java does. It is then slowed
+ *    as with HTTP/1.1: nothing is read from its connection while that body has more than HTTP_UNTAKEN_MAX
+ *    bytes waiting. A client that obeys never gets there.
  *
- * The library must not be asked for its output from inside one of its callbacks, so only flush() does that, in a timer. */
+ * The library must not be asked for its output from inside one of its callbacks, so only flush() does that,
+ * in a timer. */
 #include "base/check.h"
 #include "base/containers/vector.h"
 #include "base/text/text.h"
@@ -114,7 +117,8 @@ static void on_timer(struct timer *timer)
 
 /* ---- The response ---- */
 
-/* Each line of a live body gets a frame of its own, because npm's ksqldb-client takes each frame for one row. */
+/* Each line of a live body gets a frame of its own, because npm's ksqldb-client takes each frame for one
+ * row. */
 static ssize_t fill_data_frame(nghttp2_session *library, int32_t stream_id, uint8_t *to, size_t room,
                                uint32_t *flags, nghttp2_data_source *source, void *session)
 {
@@ -293,7 +297,8 @@ static void add_header(struct session *s, struct slice name, struct slice value)
         bytes_printf(&s->headers, "%.*s:%.*s\n", STR(name), STR(value));
 }
 
-/* The library has refused line feeds in names and values. Headers that follow a body are dropped: the request was admitted without them. */
+/* The library has refused line feeds in names and values. Headers that follow a body are dropped: the request
+ * was admitted without them. */
 static int on_header(nghttp2_session *library, const nghttp2_frame *frame, const uint8_t *name,
                      size_t name_len, const uint8_t *value, size_t value_len, uint8_t flags, void *session)
 {
@@ -347,7 +352,8 @@ static void on_body_taken(struct exchange *x, size_t len)
     stream_resume_reading(&x->conn->stream);
 }
 
-/* The window bounds the bytes that wait for an admission, and rule 5 those that wait for http_take_body(). `body_max` bounds any other body. */
+/* The window bounds the bytes that wait for an admission, and rule 5 those that wait for http_take_body().
+ * `body_max` bounds any other body. */
 static int on_data(nghttp2_session *library, uint8_t flags, int32_t stream_id, const uint8_t *data,
                    size_t len, void *session)
 {

@@ -28,7 +28,8 @@ static struct slice digest_of(const struct cached_login *login)
     return slice_of(login->digest, LOGIN_DIGEST_BYTES);
 }
 
-/* The digest of each part is the key for the next part. So no part can be mistaken for another, and the password isn't copied. */
+/* The digest of each part is the key for the next part. So no part can be mistaken for another, and the
+ * password isn't copied. */
 static void make_digest(const struct login_cache *cache, const struct slice *parts, size_t n,
                         struct cached_login *out)
 {

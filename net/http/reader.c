@@ -70,9 +70,10 @@ struct http_reader {
 
 enum { CONTINUE = 0, FAIL = -1 };
 
-/* All of a request but the data of its body is lines. A line ends with CR LF, has neither byte elsewhere, and doesn't begin with a blank.
- * The size of a chunk has only digits, and its data is followed by CR LF. The parsers allow more, and a proxy that reads such bytes in
- * another way sees other requests than this server does (RFC 9112, 11.2). */
+/* All of a request but the data of its body is lines. A line ends with CR LF, has neither byte elsewhere, and
+ * doesn't begin with a blank. The size of a chunk has only digits, and its data is followed by CR LF. The
+ * parsers allow more, and a proxy that reads such bytes in another way sees other requests than this server
+ * does (RFC 9112, 11.2). */
 static bool check_lines(struct http_reader *r, const uint8_t *end)
 {
     for (; r->unchecked < end; r->unchecked++) {

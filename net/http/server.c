@@ -177,7 +177,8 @@ static void on_exchange_deadline(struct timer *timer)
         close_exchange(x);
 }
 
-/* For an exchange that the owner gives back. If the client has gone, it returns true, and `x` must not be used. */
+/* For an exchange that the owner gives back. If the client has gone, it returns true, and `x` must not be
+ * used. */
 static bool end_if_gone(struct exchange *x)
 {
     if (x->client == CLIENT_OPEN)
@@ -190,7 +191,8 @@ static bool end_if_gone(struct exchange *x)
 
 /* ---- Places ---- */
 
-/* With HTTP/2, a client can also keep the server waiting for the end of a request that may have no body. admit() doesn't limit those. */
+/* With HTTP/2, a client can also keep the server waiting for the end of a request that may have no body.
+ * admit() doesn't limit those. */
 static bool is_busy(const struct exchange *x)
 {
     return is_with_owner(x) || (x->state == READING_BODY && x->request.route->body_max > 0) ||
@@ -213,7 +215,8 @@ static bool is_responding(const struct exchange *x)
     return x && x->state == RESPONDING;
 }
 
-/* Neither idle clients nor slow readers can keep a new client out, and a flood displaces only its own connections and requests. */
+/* Neither idle clients nor slow readers can keep a new client out, and a flood displaces only its own
+ * connections and requests. */
 static void take_place(struct http_conn *newcomer)
 {
     struct http *h = newcomer->http;

@@ -60,8 +60,8 @@ static enum err fail_authentication(struct gssapi *g, const char *why)
     return E_SASL_AUTHENTICATION_FAILED;
 }
 
-/* Sends the server's offer or the client's choice: no security layer. A client may add a user name, which Kafka ignores in favor of the
- * principal. */
+/* Sends the server's offer or the client's choice: no security layer. A client may add a user name, which
+ * Kafka ignores in favor of the principal. */
 static enum err send_no_security_layer(struct gssapi *g)
 {
     static const uint8_t none[CHOICE_BYTES] = {NO_LAYER};

@@ -30,8 +30,8 @@ struct jwt_rules {
 
 /* ---- JSON ---- */
 
-/* NULL: the text isn't valid JSON, is nested too deeply, or has a duplicate name or a NUL in a string, which other parsers might read
- * differently. */
+/* NULL: the text isn't valid JSON, is nested too deeply, or has a duplicate name or a NUL in a string, which
+ * other parsers might read differently. */
 static const struct doc *parse_json_strictly(struct arena *a, struct slice text)
 {
     const struct doc_options options = {.depth_max = JWT_DEPTH_MAX, .refuses_duplicate_names = true};

@@ -250,7 +250,8 @@ void kerberos_rules_drop(struct kerberos_rules *r)
 }
 
 /* v: the realm, then the names. Returns the number of names; 0: it isn't NAME@REALM or NAME/NAME@REALM.
- * Kerberos writes a backslash before a / or @ that is part of a name; the rules would take it for a separator. */
+ * Kerberos writes a backslash before a / or @ that is part of a name; the rules would take it for a
+ * separator. */
 static int principal_split(struct slice principal, struct slice v[PARTS_MAX])
 {
     uint8_t *at = principal.len ? memchr(principal.p, '@', principal.len) : NULL, *slash;

@@ -100,7 +100,8 @@ static enum err report_missing_module(const struct security_settings *settings, 
     return E_INVALID_CONFIG;
 }
 
-/* The service name, the first part of the servers' principals, is in sasl.kerberos.service.name or in the login module. */
+/* The service name, the first part of the servers' principals, is in sasl.kerberos.service.name or in the
+ * login module. */
 static enum err service_read(const struct security_settings *settings, const struct jaas *module,
                              const char **out, char *why, size_t why_size)
 {
@@ -345,7 +346,8 @@ static enum err verify_plain_login(struct sasl_server *s, struct slice token, st
 
 /* ---- SCRAM ---- */
 
-/* A client's message is a name, a nonce and a proof: about 200 bytes. The exchange keeps several copies of it. */
+/* A client's message is a name, a nonce and a proof: about 200 bytes. The exchange keeps several copies of
+ * it. */
 enum { SCRAM_MESSAGE_MAX = 4096 };
 
 /* Makes up a credential for a user who doesn't exist, so that a client can't find out which users exist. It
@@ -363,7 +365,8 @@ static void credential_invent(struct sasl_server *s, struct slice user, struct s
                                  s->arena);
 }
 
-/* No password is stretched for an unknown token, because anybody can name one. The shorter time reveals nothing: ids can't be guessed. */
+/* No password is stretched for an unknown token, because anybody can name one. The shorter time reveals
+ * nothing: ids can't be guessed. */
 static bool has_delegation_token(const struct sasl_server *s)
 {
     return s->scram.by_token && !s->unknown;

@@ -1,5 +1,5 @@
-/* Avro's schema resolution: can the reader read all that the writer can write? Logical types play no part, as in Java.
- * A pair of named types counts as readable while it is being compared, which ends the recursion. */
+/* Avro's schema resolution: can the reader read all that the writer can write? Logical types play no part, as
+ * in Java. A pair of named types counts as readable while it is being compared, which ends the recursion. */
 #include "base/containers/map.h"
 #include "schema/avro/avro.h"
 

@@ -1,4 +1,5 @@
-/* From Avro's binary encoding to JSON. Each piece of output pays steps, so a huge count of empty items ends too. */
+/* From Avro's binary encoding to JSON. Each piece of output pays steps, so a huge count of empty items ends
+ * too. */
 #include "schema/avro/avro.h"
 #include "schema/values.h"
 #include <inttypes.h>

@@ -1,5 +1,7 @@
-/* From JSON to Avro's binary encoding. A plain value doesn't say which branch of a union it means, so it gets:
- * 1. the first branch that would be decoded to the same JSON again, so that nothing which was decoded changes its value;
+/* From JSON to Avro's binary encoding. A plain value doesn't say which branch of a union it means, so it
+ * gets:
+ * 1. the first branch that would be decoded to the same JSON again, so that nothing which was decoded changes
+ *    its value;
  * 2. or else the branch that it names, as in {"string": "x"};
  * 3. or else the first branch that accepts it. */
 #include "base/text/text.h"
@@ -145,7 +147,8 @@ static bool add_scalar(struct encoder *e, const struct avro_type *t, const struc
     }
 }
 
-/* True if the output from `start` on is decoded to `d`. Only numbers and logical types can change, and their texts need no escapes. */
+/* True if the output from `start` on is decoded to `d`. Only numbers and logical types can change, and their
+ * texts need no escapes. */
 static bool is_exact(struct encoder *e, const struct avro_type *t, const struct doc *d, size_t start)
 {
     const size_t quote = d->kind == DOC_STRING;
@@ -226,7 +229,8 @@ static bool encode_branch(struct encoder *e, const struct avro_type *t, const st
     return add_long(e, branch - t->members.v) && encode_value(e, branch->type, d, mode);
 }
 
-/* A float rounds the most. A date or a time is exactly a number only if it is out of range, which readers may refuse. */
+/* A float rounds the most. A date or a time is exactly a number only if it is out of range, which readers may
+ * refuse. */
 static bool is_last_resort(const struct avro_type *t, const struct doc *d, enum mode mode)
 {
     return mode == EXACT ? t->logical && t->kind <= AVRO_LONG && d->kind == DOC_NUMBER

@@ -1,5 +1,5 @@
-/* From JSON to types, by the rules of Avro's Java library 1.12. A name may be used before its definition: the first mention makes an
- * AVRO_UNDEFINED type, and the end of the definition fills it in. */
+/* From JSON to types, by the rules of Avro's Java library 1.12. A name may be used before its definition: the
+ * first mention makes an AVRO_UNDEFINED type, and the end of the definition fills it in. */
 #include "base/containers/map.h"
 #include "base/text/text.h"
 #include "schema/avro/avro.h"
@@ -120,7 +120,8 @@ static bool end_list(struct parser *p, const char *what, struct avro_list *list)
     return true;
 }
 
-/* `space` is NULL for a field, whose aliases may be any text. Java's text of a schema drops the dot of ".Name", so it can mean nothing. */
+/* `space` is NULL for a field, whose aliases may be any text. Java's text of a schema drops the dot of
+ * ".Name", so it can mean nothing. */
 static const char *parse_alias(struct parser *p, const struct doc *d, const char *space)
 {
     const char *name = read_name(p, d, "an alias");
@@ -255,7 +256,8 @@ static const struct avro_type *define_type(struct parser *p, const struct avro_t
     return known;
 }
 
-/* A short name means the type in the same namespace, unless only a type without a namespace has been defined so far. */
+/* A short name means the type in the same namespace, unless only a type without a namespace has been defined
+ * so far. */
 static const struct avro_type *parse_reference(struct parser *p, const struct doc *d, const char *space)
 {
     const char *name = read_name(p, d, "\"type\""), *full = name ? make_full_name(p, name, space) : NULL;
@@ -458,7 +460,8 @@ static size_t measure_comment(struct slice s)
     return is_block ? 0 : s.len;
 }
 
-/* Java allows comments in a schema. Any other slash between the strings stays, and the JSON parser refuses it. */
+/* Java allows comments in a schema. Any other slash between the strings stays, and the JSON parser refuses
+ * it. */
 static void blank_comments(struct slice s)
 {
     bool in_string = false;

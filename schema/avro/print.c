@@ -1,4 +1,5 @@
-/* Prints a schema as Java's Schema.toString() does, down to escapes and numbers, because Confluent's registry has stored that text. */
+/* Prints a schema as Java's Schema.toString() does, down to escapes and numbers, because Confluent's registry
+ * has stored that text. */
 #include "base/containers/map.h"
 #include "base/text/text.h"
 #include "schema/avro/avro.h"

@@ -1,5 +1,6 @@
-/* The writer's schema gives facts about a value, and each rule of the reader must follow from them. If one doesn't follow at once, the
- * proof splits into a case for each alternative of the writer. To overlook a fact is always safe. */
+/* The writer's schema gives facts about a value, and each rule of the reader must follow from them. If one
+ * doesn't follow at once, the proof splits into a case for each alternative of the writer. To overlook a fact
+ * is always safe. */
 #include "schema/json/compare.h"
 #include "schema/json/same.h"
 #include "schema/json/validate.h"
@@ -197,8 +198,9 @@ static enum claim *find_claim(struct prover *p, const struct facts *part, const 
     return claim;
 }
 
-/* For a member or an item, with facts that come from assume() alone. A claim is believed during its own proof: it can only come up
- * again for a smaller value, so this is induction. If the proof fails, all that was proven meanwhile is forgotten. */
+/* For a member or an item, with facts that come from assume() alone. A claim is believed during its own
+ * proof: it can only come up again for a smaller value, so this is induction. If the proof fails, all that
+ * was proven meanwhile is forgotten. */
 static bool prove_part(struct prover *p, const struct facts *part, const struct js_node *node,
                        const struct js_path *path)
 {
@@ -538,9 +540,10 @@ static bool prove_contains(struct prover *p, const struct facts *known, const st
 
 /* ---- alternatives ---- */
 
-/* True if the value can't be valid for the node: then it would also be valid for a node that the writer rules out, such as another
- * alternative of the writer's oneOf. That covers a closed alternative with a new property, which the other facts say the value lacks.
- * `hint` is where a oneOf of the writer is likely to have the node's counterpart. */
+/* True if the value can't be valid for the node: then it would also be valid for a node that the writer rules
+ * out, such as another alternative of the writer's oneOf. That covers a closed alternative with a new
+ * property, which the other facts say the value lacks. `hint` is where a oneOf of the writer is likely to
+ * have the node's counterpart. */
 static bool excludes(struct prover *p, const struct facts *known, const struct js_node *node, int hint)
 {
     const struct facts *both = assume(p, known, node);

@@ -1,5 +1,5 @@
-/* Turns a schema's JSON into the graph of model.h: first the keywords, then the references, then a search for endless loops.
- * Imports are compiled again, because a pointer may make a schema of any part of them. */
+/* Turns a schema's JSON into the graph of model.h: first the keywords, then the references, then a search for
+ * endless loops. Imports are compiled again, because a pointer may make a schema of any part of them. */
 #include "base/text/text.h"
 #include "schema/json/model.h"
 #include "schema/json/pattern.h"

@@ -1,10 +1,12 @@
-/* Confluent's rules of compatibility. Messages are matched by name, and fields by number. These changes are refused:
+/* Confluent's rules of compatibility. Messages are matched by name, and fields by number. These changes are
+ * refused:
  * 1. Another package, or a missing message.
  * 2. A type of another family, or a message of another name.
  * 3. Another label of a number, if both fields have a label in their text.
  * 4. A required field that only one side has.
  * 5. A oneof that loses some of its fields, or that joins fields which the writer can set together.
- * weir also refuses a single number where the writer packs a list, because the reader would drop it as an unknown field. */
+ * weir also refuses a single number where the writer packs a list, because the reader would drop it as an
+ * unknown field. */
 #include "base/containers/map.h"
 #include "schema/protobuf/passes.h"
 

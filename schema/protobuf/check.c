@@ -1,4 +1,5 @@
-/* The rules of the language that need resolved names. A client's library would refuse a file that breaks one. */
+/* The rules of the language that need resolved names. A client's library would refuse a file that breaks
+ * one. */
 #include "schema/protobuf/passes.h"
 #include "schema/protobuf/wire.h"
 

@@ -224,8 +224,8 @@ static bool add_message(struct decoder *d, const struct pb_node *type, struct sl
 
 /* ---- the payload ---- */
 
-/* kafkajs writes no indexes. A count of up to three is no valid tag, so only a schema with four levels of messages leaves any doubt.
- * There the indexes are tried first. */
+/* kafkajs writes no indexes. A count of up to three is no valid tag, so only a schema with four levels of
+ * messages leaves any doubt. There the indexes are tried first. */
 bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
 {
     const size_t len_before = out->len;

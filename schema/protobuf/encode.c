@@ -1,4 +1,5 @@
-/* JSON as records. Fields are written by number and without needless zeros, as by protobuf's libraries, so that equal keys get equal bytes. */
+/* JSON as records. Fields are written by number and without needless zeros, as by protobuf's libraries, so
+ * that equal keys get equal bytes. */
 #include "base/crypto/crypto.h"
 #include "base/time.h"
 #include "proto/varint.h"

@@ -182,7 +182,8 @@ static bool descriptor_to_text(struct schema_work *w, const struct schema_source
     return file && pb_print(w, file, (struct pb_layout){0}, out);
 }
 
-/* A descriptor can say things that no text can. So it is printed and parsed again: a schema is what its stored text means. */
+/* A descriptor can say things that no text can. So it is printed and parsed again: a schema is what its
+ * stored text means. */
 static struct pb_file *from_descriptor(struct schema_work *w, const struct schema_source *source,
                                        struct slice bytes)
 {

@@ -1,5 +1,5 @@
-/* A record names its message by indexes: the message's position in the file, or in the message around it. Clients don't agree on
- * whether the entry type of a map has a position:
+/* A record names its message by indexes: the message's position in the file, or in the message around it.
+ * Clients don't agree on whether the entry type of a map has a position:
  *
  *     message Order {                     in the descriptor      in the text
  *       map<string, string> tags = 1;     0 (TagsEntry)
@@ -7,15 +7,17 @@
  *       message Refunded {}               2                      1
  *     }
  *
- * The serializers for Python and Go count in the descriptor, and Java's deserializer counts the word `message` in the text. Java's
- * serializer spells each entry out, as a message with the option map_entry, and counts it unless it asks for normalization.
- * JavaScript's serializer never counts an entry.
+ * The serializers for Python and Go count in the descriptor, and Java's deserializer counts the word
+ * `message` in the text. Java's serializer spells each entry out, as a message with the option map_entry, and
+ * counts it unless it asks for normalization. JavaScript's serializer never counts an entry.
  *
- * Rules: 1. An entry stays spelled out if a message follows it, so both counts agree. Other entries become `map<K, V>`, because Go
+ * Rules: 1. An entry stays spelled out if a message follows it, so both counts agree. Other entries become
+ * `map<K, V>`, because Go
  *           and protoc refuse the option map_entry. A posted descriptor has all its entries spelled out.
  *        2. If the sender doesn't count the entries that it spells out, they move behind the messages.
- *        3. A text that has `map<K, V>` before a message stays so. That message may then be named by either count, or by any index
- *           between them, because Go prints maps first wherever they were. An index that fits two messages names none. */
+ *        3. A text that has `map<K, V>` before a message stays so. That message may then be named by either
+ *           count, or by any index between them, because Go prints maps first wherever they were. An index
+ *           that fits two messages names none. */
 #include "base/check.h"
 #include "proto/varint.h"
 #include "schema/protobuf/passes.h"
@@ -63,8 +65,8 @@ static void count_in_text(struct pb_node *scope)
     }
 }
 
-/* Java posts a text, or with schema.format=serialized a descriptor that is named "default". Python posts a descriptor with its file's
- * name, and counts the entries also if it asks for normalization. */
+/* Java posts a text, or with schema.format=serialized a descriptor that is named "default". Python posts a
+ * descriptor with its file's name, and counts the entries also if it asks for normalization. */
 static bool skips_entries(const struct pb_file *file, struct schema_sender sender, bool is_from_text)
 {
     const char *name = file->descriptor->name;
@@ -85,8 +87,9 @@ void pb_place_messages(struct schema_work *w, struct pb_file *file, struct schem
     }
 }
 
-/* Confluent's normal form has `map<K, V>` before the messages, and its producers count in the text. So with normalization it is enough
- * that each index by which the posted message may be named also names the stored one. */
+/* Confluent's normal form has `map<K, V>` before the messages, and its producers count in the text. So with
+ * normalization it is enough that each index by which the posted message may be named also names the stored
+ * one. */
 bool pb_have_same_indexes(struct schema_work *w, const struct pb_file *posted, const struct pb_file *stored,
                           bool normalizes)
 {

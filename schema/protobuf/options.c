@@ -1,4 +1,5 @@
-/* Options go from text to their encoding, and from there to their canonical text. So all notations of a value give one text. */
+/* Options go from text to their encoding, and from there to their canonical text. So all notations of a value
+ * give one text. */
 #include "schema/protobuf/passes.h"
 #include "schema/protobuf/tokens.h"
 #include "schema/protobuf/wire.h"
@@ -120,7 +121,8 @@ static bool encode_line(struct options *o, const struct pb_node *type, struct sl
 
     if (encode_path(o, type, 0))
         return true;
-    /* Confluent's registry accepts a custom option whose file isn't imported. Such an option stays in the text as it is. */
+    /* Confluent's registry accepts a custom option whose file isn't imported. Such an option stays in the
+     * text as it is. */
     o->out.len = len_before;
     *vector_add(w->arena, &o->node->option_texts) = arena_str(w->arena, line);
     return (pb_accept(&start, "(") && !resolve(o, pb_take_name(&start))) ||
@@ -191,7 +193,8 @@ static bool describe_value(struct options *o, struct pb_value v, int depth)
     return schema_step(w, 5);
 }
 
-/* A descriptor has only an option's number, and a text needs its name. Unknown standard options pass, because a client may be newer than weir. */
+/* A descriptor has only an option's number, and a text needs its name. Unknown standard options pass, because
+ * a client may be newer than weir. */
 static bool check_declared(const struct options *o, const struct pb_node *type, struct slice rest)
 {
     for (struct pb_raw raw; pb_take_raw(o->work, &rest, &raw);) {

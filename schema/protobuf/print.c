@@ -218,7 +218,8 @@ static void print_all(struct printer *p, const struct pb_nodes *from, enum pb_ki
         print_node(p, list.v[i]);
 }
 
-/* The default stays first, and aliases keep their order. Confluent's normal form has lost both, so an outline leaves them out. */
+/* The default stays first, and aliases keep their order. Confluent's normal form has lost both, so an outline
+ * leaves them out. */
 static void print_constants(struct printer *p, const struct pb_nodes *all)
 {
     const int n_fixed = p->layout.is_outline ? 0 : 1;
@@ -229,7 +230,8 @@ static void print_constants(struct printer *p, const struct pb_nodes *all)
         print_node(p, i < n_fixed ? all->v[i] : rest[i - n_fixed]);
 }
 
-/* Fields or extensions that are yet to be printed. A map or a group declares a message, so it waits for a free place among those. */
+/* Fields or extensions that are yet to be printed. A map or a group declares a message, so it waits for a
+ * free place among those. */
 struct queue {
     struct pb_nodes nodes;
     int next, free_places;
@@ -261,8 +263,8 @@ static void print_ready(struct printer *p, struct queue *q)
     }
 }
 
-/* Confluent prints a message's oneofs after its other fields, and all fields before its messages. So a text that Confluent has stored
- * has lost these orders. */
+/* Confluent prints a message's oneofs after its other fields, and all fields before its messages. So a text
+ * that Confluent has stored has lost these orders. */
 static void print_outline(struct printer *p, const struct pb_node *n)
 {
     const struct pb_nodes fields = select_nodes(p, &n->members, NODE_FIELD);

@@ -1,4 +1,5 @@
-/* The catalog is a log of changes in the one partition of _weir-sql-<service id>-catalog, which has no retention. A record's value is
+/* The catalog is a log of changes in the one partition of _weir-sql-<service id>-catalog, which has no
+ * retention. A record's value is
  *
  *     {"version":3,"id":8127,"format":1,"edits":[EDIT…]}
  *
@@ -8,11 +9,15 @@
  *           {"kind":"pause","name":"CSAS_BIG_2"}, or "resume"
  *
  * 1. An edit of the first three kinds without a value removes the name.
- * 2. Only the first record with the next version counts. A writer reads its own record back, and sees by the random id whether it has won.
- * 3. A record that counts but can't be loaded changes only the version. So all releases agree on which records count.
- * 4. A reader begins with the last record that has counted. If that has another id now, the topic is a new one.
- * 5. A query is loaded only if its state's topic is _weir-sql-<service id>-<query id>-<8 hex digits>. Servers write to that topic, and
- *    TERMINATE deletes it, so a copied or forged record must not name one of another service id. */
+ * 2. Only the first record with the next version counts. A writer reads its own record back, and sees by the
+ *    random id whether it has won.
+ * 3. A record that counts but can't be loaded changes only the version. So all releases agree on which
+ *    records count.
+ * 4. A reader begins with the last record that has counted. If that has another id now, the topic is a new
+ *    one.
+ * 5. A query is loaded only if its state's topic is _weir-sql-<service id>-<query id>-<8 hex digits>. Servers
+ *    write to that topic, and TERMINATE deletes it, so a copied or forged record must not name one of another
+ *    service id. */
 #include "sql/catalog/catalog.h"
 #include "base/containers/map.h"
 #include "base/text/text.h"

@@ -101,8 +101,8 @@ static bool has_word(struct slice text, const char *word)
     return false;
 }
 
-/* A statement that the client can't parse is sent all the same, by its first word. It may name a type of CREATE TYPE, or be one that only
- * a newer server knows. */
+/* A statement that the client can't parse is sent all the same, by its first word. It may name a type of
+ * CREATE TYPE, or be one that only a newer server knows. */
 static bool run_statement(struct sql_client *client, struct arena *a, struct slice text,
                           struct sql_output *output, struct sql_error *e)
 {

@@ -1,5 +1,5 @@
-/* Reads a response of /ksql: an array with the statement's entity, or with none. An entity becomes the tables that statements/present.c
- * shows without a server. A member that the server doesn't send becomes NULL. */
+/* Reads a response of /ksql: an array with the statement's entity, or with none. An entity becomes the tables
+ * that statements/present.c shows without a server. A member that the server doesn't send becomes NULL. */
 #include "base/text/text.h"
 #include "sql/client/response.h"
 
@@ -95,7 +95,8 @@ static struct sql_value function_description(struct arena *a, const struct doc *
 
 /* ---- types ---- */
 
-/* What it can't read becomes the type of NULL. A map's keys are strings, unless weir's server adds "keySchema". */
+/* What it can't read becomes the type of NULL. A map's keys are strings, unless weir's server adds
+ * "keySchema". */
 static const struct sql_type *read_type(struct arena *a, const struct doc *schema)
 {
     const struct doc *parameters = doc_get(schema, "parameters"), *list = doc_get(schema, "fields");

@@ -32,7 +32,8 @@ void sql_response_refuse(struct sql_response *r)
 
 /* ---- errors ---- */
 
-/* Removes "line 2:15: " from the message, and returns the token of the text that begins there. Null: the message names no place. */
+/* Removes "line 2:15: " from the message, and returns the token of the text that begins there. Null: the
+ * message names no place. */
 static struct slice take_place(struct slice *message, struct slice text)
 {
     struct slice rest = *message, word, line_text, column_text;

@@ -1,4 +1,5 @@
-/* Reads a response of /query. For SELECT it is a JSON array with one item in each line, so that it can be read while it grows:
+/* Reads a response of /query. For SELECT it is a JSON array with one item in each line, so that it can be
+ * read while it grows:
  *
  *     [{"header":{"queryId":"…","schema":"`ID` STRING KEY, `TOTAL` INTEGER"}},
  *     {"row":{"columns":["a",1]}},
@@ -16,7 +17,8 @@
 
 /* ---- the header ---- */
 
-/* JSON has a map's keys as text, from which an ARRAY, a MAP or a STRUCT can't be read again. So such keys stay strings. */
+/* JSON has a map's keys as text, from which an ARRAY, a MAP or a STRUCT can't be read again. So such keys
+ * stay strings. */
 static const struct sql_type *readable_type(struct arena *a, const struct sql_type *type)
 {
     struct sql_fields fields = {0};
@@ -45,7 +47,8 @@ static const struct sql_type *take_type(struct arena *a, struct slice *rest, boo
 
     for (struct sql_token t;
          (t = sql_token_next(rest)).kind != SQL_TOKEN_END && (depth > 0 || !sql_token_is(t, ","));) {
-        /* The language has no name for the type of the literal NULL, and any other type takes its one value. */
+        /* The language has no name for the type of the literal NULL, and any other type takes its one
+         * value. */
         const struct slice word = sql_token_is(t, "NULL") ? SLICE("STRING") : t.text;
 
         depth += sql_token_is(t, "< (") - sql_token_is(t, "> )");
@@ -93,8 +96,8 @@ static bool read_header(struct sql_response *r, const struct doc *header)
 
 /* ---- values: the reverse of sql_value_print_json() ---- */
 
-/* Reads a DATE or a TIMESTAMP such as +10000-01-01, which CAST refuses. The calendar repeats every 400 years, so it reads the same day of a
- * year near 2000, and moves that. */
+/* Reads a DATE or a TIMESTAMP such as +10000-01-01, which CAST refuses. The calendar repeats every 400 years,
+ * so it reads the same day of a year near 2000, and moves that. */
 static bool read_distant_time(struct arena *a, struct slice text, const struct sql_type *type,
                               struct sql_value *out)
 {
@@ -258,7 +261,8 @@ static bool read_item(struct sql_response *r, struct arena *scratch, struct slic
     return item != NULL;
 }
 
-/* A record's value may have line breaks. So a line that looks like an error is one only if the response ends with it. */
+/* A record's value may have line breaks. So a line that looks like an error is one only if the response ends
+ * with it. */
 static void read_printed_line(struct sql_response *r, struct arena *scratch, struct slice line, bool is_last)
 {
     const struct doc *error = is_last ? sql_response_parse(scratch, line) : NULL;

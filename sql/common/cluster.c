@@ -30,8 +30,9 @@ bool sql_cluster_count_needed_partitions(struct sql_cluster *c, const char *topi
                                 sql_cluster_count_partitions(c, topic, partitions, e)));
 }
 
-/* Finds the replicas of the topic `like`, or the most of any topic if that is NULL. Each request may go to another broker, which may not
- * know a new topic yet. So this waits for `like`: the cluster's default may be a single replica. */
+/* Finds the replicas of the topic `like`, or the most of any topic if that is NULL. Each request may go to
+ * another broker, which may not know a new topic yet. So this waits for `like`: the cluster's default may be
+ * a single replica. */
 static bool find_replicas(struct sql_cluster *c, struct heap *heap, const char *like, int32_t *replicas,
                           struct sql_error *e)
 {
@@ -147,7 +148,8 @@ struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactio
     return sql_writer_open_limited(c, transactional_id, SQL_BATCH_BYTES, e);
 }
 
-/* It waits only once, or a persistent query that keeps its creator at the quota would stop all statements of that user. */
+/* It waits only once, or a persistent query that keeps its creator at the quota would stop all statements of
+ * that user. */
 bool sql_cluster_await_quota(struct sql_cluster *c, struct sql_error *e)
 {
     enum { WAIT_MAX_MS = 30000 };

@@ -188,7 +188,8 @@ enum sql_read sql_read_record(struct sql_cluster *c, struct sql_reader *reader, 
  * are fetched again later. */
 void sql_reader_set_paused(struct sql_reader *r, int32_t partition, bool is_paused);
 void sql_reader_close(struct sql_reader *r); /* Frees the reader. `r` may be NULL. */
-/* Waits until something may have arrived for a reader that has returned SQL_READ_WAIT, or for at most `wait_ms`. */
+/* Waits until something may have arrived for a reader that has returned SQL_READ_WAIT, or for at most
+ * `wait_ms`. */
 void sql_cluster_wait(struct sql_cluster *c, int wait_ms);
 /* Sleeps until the monotonic clock shows `monotonic_ms`. Returns false if the sleep was interrupted. */
 bool sql_cluster_sleep_until(struct sql_cluster *c, int64_t monotonic_ms);

@@ -1,6 +1,8 @@
-/* A report's key is the name of the query's state topic. Its value is JSON (version 1), or null once the query is gone:
+/* A report's key is the name of the query's state topic. Its value is JSON (version 1), or null once the
+ * query is gone:
  *
- *   {"version":1, "id":…, "server":…, "headless":…, "state":…, "time":…, "lag":…, "read":…, "written":…, "skipped":…, "failed":…, "late":…,
+ *   {"version":1, "id":…, "server":…, "headless":…, "state":…, "time":…, "lag":…, "read":…, "written":…,
+ *   "skipped":…, "failed":…, "late":…,
  *    "incomplete":…, "error":…, "errorTime":…, "inputs":[{"topic":…, "position":…}], "acceptedGaps":…}
  *
  * "incomplete" and "acceptedGaps" may be missing. */

@@ -120,7 +120,8 @@ static bool evaluate_arithmetic(const struct sql_expression *x, struct sql_evalu
     return ok || fail_calculation(x, right, run->e);
 }
 
-/* ksqlDB's scale, up to a limit: with a sum as the divisor, that scale alone would take more digits than a value has. */
+/* ksqlDB's scale, up to a limit: with a sum as the divisor, that scale alone would take more digits than a
+ * value has. */
 static int quotient_scale(const struct sql_context *c, const struct sql_type *x, const struct sql_type *y)
 {
     const int scale = max(QUOTIENT_SCALE_MIN, x->scale + y->precision + 1);

@@ -1,4 +1,5 @@
-/* Calls of functions: finds the function, binds the call, and converts the arguments to the types that it wants. */
+/* Calls of functions: finds the function, binds the call, and converts the arguments to the types that it
+ * wants. */
 #include "sql/expression/compiled.h"
 #include "sql/syntax/parse.h"
 

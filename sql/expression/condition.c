@@ -1,5 +1,6 @@
 /* Comparisons, IN, logic and CASE.
- * As in ksqlDB, a comparison with NULL or NaN is false, so its NOT is true. NOT, AND and OR take a NULL as unknown. */
+ * As in ksqlDB, a comparison with NULL or NaN is false, so its NOT is true. NOT, AND and OR take a NULL as
+ * unknown. */
 #include "base/text/text.h"
 #include "sql/expression/compiled.h"
 #include "sql/types/calendar.h"
@@ -113,7 +114,8 @@ static bool convert_times(struct sql_compiler *c, const struct sql_node *node, s
     return true;
 }
 
-/* Texts of times sort wrongly if their separators or offsets differ. A declared STRING is only text, as in ksqlDB. */
+/* Texts of times sort wrongly if their separators or offsets differ. A declared STRING is only text, as in
+ * ksqlDB. */
 static bool orders_texts_of_times(const struct sql_expression *x)
 {
     return (x->kind == SQL_NODE_BETWEEN || (x->kind >= SQL_NODE_LESS && x->kind <= SQL_NODE_GREATER_EQUAL)) &&

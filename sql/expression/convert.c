@@ -4,7 +4,8 @@
 #include "sql/types/calendar.h"
 #include "sql/types/decimal.h"
 
-/* Matching the fields of two STRUCTs takes quadratic time, and a list can make its common type grow with each element. */
+/* Matching the fields of two STRUCTs takes quadratic time, and a list can make its common type grow with each
+ * element. */
 enum { TYPING_WORK_MAX = 1 << 27, FIELD_WORK = 128, NAME_WORK = 8 };
 
 /* Returns the narrowest type that holds the number exactly. NULL: there is none. */

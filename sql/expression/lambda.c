@@ -1,5 +1,6 @@
-/* TRANSFORM, FILTER and REDUCE. The operands are the collection, the first state of REDUCE, and the bodies of the lambdas. The bodies
- * read their parameters from the call's `values`: the state, and then the element, or the key and its value. */
+/* TRANSFORM, FILTER and REDUCE. The operands are the collection, the first state of REDUCE, and the bodies of
+ * the lambdas. The bodies read their parameters from the call's `values`: the state, and then the element, or
+ * the key and its value. */
 #include "sql/expression/compiled.h"
 
 enum { STATE, ENTRY, PARAMETERS_MAX = 3 };

@@ -1,4 +1,5 @@
-/* LIKE. After a mismatch only the last % takes one more character, so the time is at most the product of the two lengths. */
+/* LIKE. After a mismatch only the last % takes one more character, so the time is at most the product of the
+ * two lengths. */
 #include "base/text/utf8.h"
 #include "sql/expression/compiled.h"
 

@@ -60,8 +60,8 @@ bool sql_qualifier_fits(struct sql_name qualifier, const struct sql_scope_column
                                                         qualifier.text, column->qualifier) == 0);
 }
 
-/* 0: the name doesn't mean this column. Of those that fit equally, a pseudo column wins over a sampled field, and a column of the
- * query itself wins over those of its sources. */
+/* 0: the name doesn't mean this column. Of those that fit equally, a pseudo column wins over a sampled field,
+ * and a column of the query itself wins over those of its sources. */
 static int rank_column(const struct sql_node *node, const struct sql_scope_column *column)
 {
     const int fit =

@@ -113,7 +113,8 @@ static const struct sql_type *type_of(struct printer *p, const struct sql_node *
 
 static const char *expression(struct printer *p, const struct sql_node *node);
 
-/* Flink would parse a flat chain of ANDs or ORs into a tree as deep as the chain is long. So this prints it in halves. */
+/* Flink would parse a flat chain of ANDs or ORs into a tree as deep as the chain is long. So this prints it
+ * in halves. */
 static const char *chain(struct printer *p, const struct form *f, const struct sql_node *const *operands,
                          int n)
 {

@@ -1,7 +1,9 @@
-/* The entries are in a hash table with chains. That takes 16 to 24 bytes for a row, and `struct map` would take 40 to 120.
+/* The entries are in a hash table with chains. That takes 16 to 24 bytes for a row, and `struct map` would
+ * take 40 to 120.
  *
- * Eviction is the clock algorithm: a hand goes round the buckets, and takes the entries that weren't used since it last came by. It passes
- * unwritten entries, until it finds too few others. Then all are written at once, so that each page of the file gets many rows. */
+ * Eviction is the clock algorithm: a hand goes round the buckets, and takes the entries that weren't used
+ * since it last came by. It passes unwritten entries, until it finds too few others. Then all are written at
+ * once, so that each page of the file gets many rows. */
 #include "sql/flow/cache.h"
 #include "base/check.h"
 #include "base/compression/codec.h"
@@ -35,7 +37,8 @@ static struct sql_cached_space *space_of(struct sql_cache *c, struct slice key)
     return &c->spaces[key.len ? (unsigned)(key.p[0] - 'a') % SQL_SPACES : 0];
 }
 
-/* Its sum is stored in the topic. The shift keeps the sum from staying the same if two rows swap their values. */
+/* Its sum is stored in the topic. The shift keeps the sum from staying the same if two rows swap their
+ * values. */
 static uint64_t hash_row(struct slice key, struct slice value)
 {
     uint64_t hash = 0;
@@ -453,7 +456,8 @@ bool sql_cache_next(struct sql_cache *c, struct bytes *cursor, size_t prefix, st
 
 void sql_cache_open(struct sql_cache *c, sqlite3 *db, uint64_t seed)
 {
-    /* A heap of its own keeps these bytes out of other limits, such as that of a server's running statements. */
+    /* A heap of its own keeps these bytes out of other limits, such as that of a server's running
+     * statements. */
     *c = (struct sql_cache){.root = heap_new(false), .seed = seed, .round = memory.round};
     c->heap = heap_part(c->root);
     heap_count_in(c->heap, &memory.used);

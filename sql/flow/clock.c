@@ -1,4 +1,5 @@
-/* A stored clock is a list of numbers: `closed_ms`, the newest timestamp of each side, and that of each partition. */
+/* A stored clock is a list of numbers: `closed_ms`, the newest timestamp of each side, and that of each
+ * partition. */
 #include "sql/flow/clock.h"
 
 enum {
@@ -71,7 +72,8 @@ int64_t sql_clock_observe(struct sql_clock *c, int32_t partition, int side, int6
     int64_t reached = min(timestamp, now);
     int index = (uint32_t)partition % PARTITIONS_MAX;
 
-    /* After a silence of all partitions, such as an outage, the first that is back mustn't run away from the others. */
+    /* After a silence of all partitions, such as an outage, the first that is back mustn't run away from the
+     * others. */
     for (int i = 0; now - c->arrival_ms >= SQL_IDLE_MS && i < c->partitions.n; i++)
         c->partitions.v[i].arrival_ms = now;
     sql_clock_expect(c, index + 1);

@@ -1,8 +1,9 @@
 /* Describes a plan: for EXPLAIN, and as the layout of its state.
  *
- * The layout has all that gives the stored rows and the result's keys their meaning: the inputs, the joins with the columns that they
- * store, the window, the terms of the key, and the aggregates. So WHERE, HAVING, the rest of SELECT, aliases and spelling may change.
- * It begins with the version of the format in state.h. */
+ * The layout has all that gives the stored rows and the result's keys their meaning: the inputs, the joins
+ * with the columns that they store, the window, the terms of the key, and the aggregates. So WHERE, HAVING,
+ * the rest of SELECT, aliases and spelling may change. It begins with the version of the format in
+ * state.h. */
 #include "sql/flow/planner.h"
 #include <inttypes.h>
 

@@ -1,4 +1,5 @@
-/* Takes a row through the steps of its plan, and carries out the simple ones: WHERE, PARTITION BY, table functions and SELECT. */
+/* Takes a row through the steps of its plan, and carries out the simple ones: WHERE, PARTITION BY, table
+ * functions and SELECT. */
 #include "base/check.h"
 #include "sql/flow/operators.h"
 #include "sql/types/result_size.h"
@@ -229,8 +230,8 @@ static void emit_to_stream(struct sql_flow *f, struct sql_change c)
         sql_flow_emit(f, &c);
 }
 
-/* With WHERE, only a row that the result has gets a tombstone. A persistent query may be replaced by one with WHERE, so it always keeps
- * track of its rows. */
+/* With WHERE, only a row that the result has gets a tombstone. A persistent query may be replaced by one with
+ * WHERE, so it always keeps track of its rows. */
 static void emit_to_table(struct sql_flow *f, const struct sql_change *c)
 {
     struct sql_change named = *c;

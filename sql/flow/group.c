@@ -1,7 +1,8 @@
-/* GROUP BY, windows and HAVING. An aggregate that has no room for a row leaves it out and says so; the others still take it.
+/* GROUP BY, windows and HAVING. An aggregate that has no room for a row leaves it out and says so; the others
+ * still take it.
  *
- * A stored group has a byte that says whether the result has its row, its newest timestamp, and for each aggregate the length of its state
- * and that state. */
+ * A stored group has a byte that says whether the result has its row, its newest timestamp, and for each
+ * aggregate the length of its state and that state. */
 #include "sql/flow/operators.h"
 
 /* A state that is large leaves some room to the others, such as those of MAX and COUNT_DISTINCT. */
@@ -63,7 +64,8 @@ static struct sql_change read_key(struct sql_flow *f, struct slice key)
     return c;
 }
 
-/* Emits the group's row, or its tombstone if the result must lose it. Returns whether the result has it now. */
+/* Emits the group's row, or its tombstone if the result must lose it. Returns whether the result has it
+ * now. */
 static bool emit_group(struct sql_flow *f, struct slice key, struct slice stored, bool is_removed)
 {
     struct arena outer = f->context->scratch; /* one row or flush may emit any number of groups */
@@ -97,8 +99,8 @@ static void emit_entry(void *flow, struct sql_entry *entry)
         emit_group(flow, slice_of(entry->key, entry->key_len), slice_of(entry->value, entry->len), false);
 }
 
-/* A flush emits all pending groups without a pause. So only as many may be pending as can be emitted in RELEASE_MS, at the pace of the last
- * ones that reached this limit. */
+/* A flush emits all pending groups without a pause. So only as many may be pending as can be emitted in
+ * RELEASE_MS, at the pace of the last ones that reached this limit. */
 static void limit_pending(struct sql_flow *f)
 {
     const int64_t n = sql_cache_count_pending(f->state.rows);
@@ -123,8 +125,8 @@ static void announce(struct sql_flow *f, struct sql_entry *entry)
     limit_pending(f);
 }
 
-/* History must give the versions that a live query would have written, because a stream may be joined with them. All groups are emitted
- * together, which keeps their topic in the order of time. */
+/* History must give the versions that a live query would have written, because a stream may be joined with
+ * them. All groups are emitted together, which keeps their topic in the order of time. */
 static void limit_combining(struct sql_flow *f, int64_t timestamp)
 {
     f->pending_from_ms = min(f->pending_from_ms, timestamp);
@@ -156,7 +158,8 @@ static bool take_refusal(struct sql_flow *f, struct slice *refusals, int aggrega
     return true;
 }
 
-/* Puts the changed state into f->aggregate, or reports why it can't change. The rest of the group has `other_bytes`. */
+/* Puts the changed state into f->aggregate, or reports why it can't change. The rest of the group has
+ * `other_bytes`. */
 static bool change_state(struct sql_flow *f, const struct sql_call *call, struct slice state,
                          size_t other_bytes, struct update *u)
 {
@@ -178,7 +181,8 @@ static bool change_state(struct sql_flow *f, const struct sql_call *call, struct
     return ok;
 }
 
-/* Puts the changed group into f->value and sets f->refusals, or reports why it can't change. It uses up `u`. */
+/* Puts the changed group into f->value and sets f->refusals, or reports why it can't change. It uses up
+ * `u`. */
 static bool compute(struct sql_flow *f, struct slice stored, struct update *u)
 {
     struct group g = read_group(f, stored);
@@ -338,7 +342,8 @@ static void replace_row(struct sql_flow *f, const struct sql_change *c)
 
 /* ---- windows ---- */
 
-/* Adds the evaluated row to the window at *start and to later ones, until the output wants a pause. Returns whether windows remain. */
+/* Adds the evaluated row to the window at *start and to later ones, until the output wants a pause. Returns
+ * whether windows remain. */
 static bool fill_windows(struct sql_flow *f, int64_t timestamp, int64_t *start)
 {
     do {
@@ -353,7 +358,8 @@ static bool fill_windows(struct sql_flow *f, int64_t timestamp, int64_t *start)
     return *start <= timestamp;
 }
 
-/* The job's number is the start of the next window. Its cursor is no key: it has the row's timestamp, and the evaluated row. */
+/* The job's number is the start of the next window. Its cursor is no key: it has the row's timestamp, and the
+ * evaluated row. */
 bool sql_grouping_step_hops(struct sql_flow *f, struct sql_job *job)
 {
     struct slice packed = bytes_slice(&job->cursor);
@@ -446,7 +452,8 @@ static void add_to_session(struct sql_flow *f, int64_t timestamp, int64_t stream
     }
     if (!compute(f, stored, &(struct update){.kind = ADD, .timestamp = end, .arguments = f->arguments}))
         return;
-    /* As in Kafka Streams, the old sessions get tombstones even if the bounds stay, unless all rows have one timestamp. */
+    /* As in Kafka Streams, the old sessions get tombstones even if the bounds stay, unless all rows have one
+     * timestamp. */
     for (int i = 0; i < n && start < end; i++) {
         emit_group(f, old[i].key, old[i].stored, true);
         sql_cache_put(f->state.rows, old[i].key, SLICE_NULL);

@@ -1,6 +1,8 @@
-/* The four methods of joining. Their results, timestamps and tombstones are those of Kafka Streams. NULL matches nothing.
+/* The four methods of joining. Their results, timestamps and tombstones are those of Kafka Streams. NULL
+ * matches nothing.
  *
- * A stored row has its timestamp, the bounds of its window if the inputs have windows, its value of ON, and its side's stored slots. */
+ * A stored row has its timestamp, the bounds of its window if the inputs have windows, its value of ON, and
+ * its side's stored slots. */
 #include "sql/flow/operators.h"
 
 enum { FAN_OUT_MAX = 1000 * 1000 }; /* the matches of several joins multiply */
@@ -222,8 +224,8 @@ static void change_referred_row(struct sql_flow *f, const struct sql_join *j, st
 
 /* ---- two streams ---- */
 
-/* The timestamp of the oldest row that a side keeps. Kafka Streams leaves out the first millisecond, which only a one-sided window
- * still needs. */
+/* The timestamp of the oldest row that a side keeps. Kafka Streams leaves out the first millisecond, which
+ * only a one-sided window still needs. */
 static int64_t kept_from(const struct sql_flow *f, const struct sql_join *j, int side)
 {
     const struct sql_clock *clock = &f->joins[j->number].clock;

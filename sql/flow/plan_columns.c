@@ -1,4 +1,5 @@
-/* Plans SELECT and HAVING: collects their aggregates and table functions, and finds the columns that are the result's key. */
+/* Plans SELECT and HAVING: collects their aggregates and table functions, and finds the columns that are the
+ * result's key. */
 #include "base/containers/list.h"
 #include "sql/flow/planner.h"
 #include "sql/types/result_size.h"
@@ -119,8 +120,8 @@ static void add_bounds(struct sql_planner *p)
     }
 }
 
-/* Where a star has this column after PARTITION BY: the new key comes first, and each input ends with its old key. After a join, ksqlDB
- * also shows the first three pseudo columns. */
+/* Where a star has this column after PARTITION BY: the new key comes first, and each input ends with its old
+ * key. After a join, ksqlDB also shows the first three pseudo columns. */
 static int rank_in_star(const struct sql_planner *p, struct sql_scope_column *column)
 {
     const struct sql_steps *s = p->steps;

@@ -152,7 +152,8 @@ static void plan_within(struct sql_join *j, const struct sql_from *from)
         j->awaits_partner ? from->within.grace_ms : sql_default_grace_ms(2 * from->within.before_ms);
 }
 
-/* Each plain column that equals the key can name it. After a FULL JOIN none does, because either may be NULL. */
+/* Each plain column that equals the key can name it. After a FULL JOIN none does, because either may be
+ * NULL. */
 static void take_join_key(struct sql_planner *p, const struct sql_join *j, const struct sql_from *from,
                           bool is_on_key)
 {

@@ -1,4 +1,5 @@
-/* Unfinished work is stored as one string of bytes, cut into pieces that fit into a row. Without such work there is no piece.
+/* Unfinished work is stored as one string of bytes, cut into pieces that fit into a row. Without such work
+ * there is no piece.
  *
  * Version 1, which task.c names. Numbers have 8 bytes, and a slice has its length first:
  *   the flow's partition and fan-out; the caller's cause, as a slice; and then each job, the oldest first:

@@ -1,9 +1,11 @@
-/* The format AVRO. Types correspond as in Kafka Connect, so that ksqlDB and weir can read each other's topics:
+/* The format AVRO. Types correspond as in Kafka Connect, so that ksqlDB and weir can read each other's
+ * topics:
  *   - a union of null and one type is that type; any other is a STRUCT with a field for each branch
  *   - a MAP is written as an array of entries, because its keys may be NULL
  *
- * A record is decoded with the schema that it was written with. If its source has a reader's schema, Avro's schema resolution applies too:
- * the reader's aliases, defaults, promotions and branches. Where Avro would refuse the record, the writer's schema alone decides. */
+ * A record is decoded with the schema that it was written with. If its source has a reader's schema, Avro's
+ * schema resolution applies too: the reader's aliases, defaults, promotions and branches. Where Avro would
+ * refuse the record, the writer's schema alone decides. */
 #include "schema/avro/avro.h"
 #include "base/text/text.h"
 #include "sql/formats/format.h"
@@ -222,7 +224,8 @@ bool sql_avro_is_reader_for(const struct schema *reader, const struct schema *wr
     return r->kind == AVRO_UNION || w->kind == AVRO_UNION || avro_types_match(r, w);
 }
 
-/* The reader's type, or that branch of it, for a writer's type that is no union. A branch of the same name wins over a promotion. */
+/* The reader's type, or that branch of it, for a writer's type that is no union. A branch of the same name
+ * wins over a promotion. */
 static const struct avro_type *resolve_type(struct sql_coding *c, struct types t)
 {
     const struct avro_type *first = NULL;
@@ -240,7 +243,8 @@ static const struct avro_type *resolve_type(struct sql_coding *c, struct types t
     return first;
 }
 
-/* The writer's field that has the name of the reader's field, or else one of its aliases. NULL: there is none. */
+/* The writer's field that has the name of the reader's field, or else one of its aliases. NULL: there is
+ * none. */
 static const struct avro_member *resolve_field(struct sql_coding *c, const struct avro_type *writer,
                                                const struct avro_member *field)
 {
@@ -372,7 +376,8 @@ static bool read_default(struct sql_coding *c, const struct avro_type *record, s
     return read_member(c, &data, (struct types){field->type, NULL}, m, fields);
 }
 
-/* Reads the defaults of the reader's fields that the writer lacks. Sets readers[i] to the reader's field for the writer's field i. */
+/* Reads the defaults of the reader's fields that the writer lacks. Sets readers[i] to the reader's field for
+ * the writer's field i. */
 static bool resolve_record(struct sql_coding *c, struct types t, const struct sql_shape *shape,
                            struct sql_value *fields, const struct avro_member **readers)
 {
@@ -433,7 +438,8 @@ static bool read_record(struct sql_coding *c, struct slice *rest, struct types t
     return true;
 }
 
-/* Gives the types of a container's keys (NULL: it has none) and elements. False: it is no container for that shape. */
+/* Gives the types of a container's keys (NULL: it has none) and elements. False: it is no container for that
+ * shape. */
 static bool find_item_types(const struct avro_type *t, const struct sql_shape *shape,
                             const struct avro_type **key, const struct avro_type **element)
 {
@@ -496,7 +502,8 @@ static bool is_choice(const struct avro_type *t)
     return t->kind == AVRO_UNION && !only_branch(t);
 }
 
-/* The STRUCT of a choice has a field for each branch. The reader's schema decides whether there is a choice, and names the branch. */
+/* The STRUCT of a choice has a field for each branch. The reader's schema decides whether there is a choice,
+ * and names the branch. */
 static bool read_value(struct sql_coding *c, struct slice *rest, struct types t,
                        const struct sql_shape *shape, struct sql_value *out)
 {
@@ -635,7 +642,8 @@ static bool write_items(struct sql_coding *c, const struct avro_type *t, const s
     return true;
 }
 
-/* Takes the first branch that fits. A STRUCT for a real choice must have one field that isn't NULL, which names its branch. */
+/* Takes the first branch that fits. A STRUCT for a real choice must have one field that isn't NULL, which
+ * names its branch. */
 static bool write_union(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
                         const struct sql_shape *shape)
 {

@@ -1,6 +1,8 @@
-/* What is the same in all formats: the registry's frame, windows, headers, timestamps and the other pseudo columns.
+/* What is the same in all formats: the registry's frame, windows, headers, timestamps and the other pseudo
+ * columns.
  *
- * As in Kafka Streams, a key with a window is followed by the window's start in 8 bytes. A session has its end before that. */
+ * As in Kafka Streams, a key with a window is followed by the window's start in 8 bytes. A session has its
+ * end before that. */
 #include "sql/formats/codec.h"
 #include "base/text/utf8.h"
 #include "sql/formats/format.h"
@@ -122,8 +124,8 @@ static bool use_own_schema(struct codec *c, struct side *p, struct sql_coding *c
     return coding->schema;
 }
 
-/* Returns the schema's format. No record may be skipped for lack of a registry or a right, because both can be mended.
- * But a record with an id from somebody else's subject must not stop the query. */
+/* Returns the schema's format. No record may be skipped for lack of a registry or a right, because both can
+ * be mended. But a record with an id from somebody else's subject must not stop the query. */
 static const struct sql_format *use_schema(struct codec *c, const struct side *p, struct schema_frame frame,
                                            struct sql_coding *coding, struct sql_error *e)
 {
@@ -346,7 +348,8 @@ static struct sql_value read_headers(struct side *p, const struct sql_record *r,
     return SQL_ITEMS_VALUE(SQL_ARRAY, all, r->n_headers);
 }
 
-/* A query of pseudo columns has taken no sample. It needs the formats only for what may be a long or a frame, or if the registry fails. */
+/* A query of pseudo columns has taken no sample. It needs the formats only for what may be a long or a frame,
+ * or if the registry fails. */
 static bool sample_late(struct codec *c, struct sql_error *e)
 {
     if (c->source->columns.n > 0 || c->late_sample)

@@ -246,7 +246,8 @@ static const char *name_avro_key(struct arena *a, const char *source_name)
     return arena_printf(a, "io.confluent.ksql.avro_schemas.%.*sKey", (int)(to - name), name);
 }
 
-/* If the format stays, it inherits what it does in ksqlDB: DELIMITED its delimiter, PROTOBUF its name, and PROTOBUF_NOSR its nullables. */
+/* If the format stays, it inherits what it does in ksqlDB: DELIMITED its delimiter, PROTOBUF its name, and
+ * PROTOBUF_NOSR its nullables. */
 static bool read_serde(struct declaration *d, enum sql_column_part part, const char *default_format)
 {
     const struct sql_property *const *with = d->with + part, *format = with[VALUE_FORMAT],
@@ -476,7 +477,8 @@ static bool has_room_for(enum sql_serde_kind kind, struct sql_fields fields)
     return kind != SQL_SERDE_KAFKA || fields.n <= 1;
 }
 
-/* Whether a result has a sampled key or value as it was. Such a column has the type of its schema, or else its name. */
+/* Whether a result has a sampled key or value as it was. Such a column has the type of its schema, or else
+ * its name. */
 static bool check_kept(struct declaration *d, enum sql_column_part part, bool *is_kept)
 {
     const struct sql_serde *serde = serde_of(d, part);

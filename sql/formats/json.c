@@ -1,4 +1,5 @@
-/* The format JSON. Reading is the inner loop of most queries: it makes one pass, and only checks the syntax of what no column needs. */
+/* The format JSON. Reading is the inner loop of most queries: it makes one pass, and only checks the syntax
+ * of what no column needs. */
 #include "sql/formats/json.h"
 #include "base/libc.h"
 #include "base/text/json_tokens.h"
@@ -114,7 +115,8 @@ static bool convert_other(struct sql_coding *c, struct slice text, const struct 
     return true;
 }
 
-/* The last member of a name counts, but one in another case doesn't replace the one with the field's own spelling. */
+/* The last member of a name counts, but one in another case doesn't replace the one with the field's own
+ * spelling. */
 static const uint8_t *read_struct(struct sql_coding *c, const uint8_t *p, const uint8_t *end,
                                   const struct sql_shape *shape, struct sql_value *out)
 {

@@ -1,5 +1,6 @@
-/* The format JSON_SR: JSON with a JSON Schema. Kafka Connect's annotations, such as connect.type, tell the types that JSON lacks.
- * A record is read like other JSON. It is written with the names of its schema, and must be valid. */
+/* The format JSON_SR: JSON with a JSON Schema. Kafka Connect's annotations, such as connect.type, tell the
+ * types that JSON lacks. A record is read like other JSON. It is written with the names of its schema, and
+ * must be valid. */
 #include "base/text/json_scan.h"
 #include "base/text/text.h"
 #include "schema/json/model.h"

@@ -1,5 +1,6 @@
-/* Finds a type for examples of JSON. Each record has one vote at each place, and the most common fields get the room first. So a single
- * record can't change a type, crowd out a field or take over its name. Only in a small sample it can widen a number. */
+/* Finds a type for examples of JSON. Each record has one vote at each place, and the most common fields get
+ * the room first. So a single record can't change a type, crowd out a field or take over its name. Only in a
+ * small sample it can widen a number. */
 #include "base/containers/map.h"
 #include "base/text/utf8.h"
 #include "sql/formats/format.h"
@@ -15,7 +16,8 @@ enum {
     ALL_FIELDS_MAX = 5000,
     ITEMS_OF_RECORD_MAX = 1000, /* at one place */
     NAMES_MAX = 20000,
-    /* With more names than this, those of a single record are left out. If many records bring new ones, the names are data. */
+    /* With more names than this, those of a single record are left out. If many records bring new ones, the
+     * names are data. */
     MANY_NAMES = 200,
     MANY_RECORDS = 10,
     MANY_NUMBERS = 100,
@@ -119,7 +121,8 @@ static bool are_times(const struct sql_examples *examples)
     return times.count > 0 && times.count >= others.count;
 }
 
-/* Returns the items of the examples that begin with the bracket. Those of objects alternate with their names if `with_names`. */
+/* Returns the items of the examples that begin with the bracket. Those of objects alternate with their names
+ * if `with_names`. */
 static struct sql_examples list_items(struct arena *a, const struct sql_examples *examples, uint8_t bracket,
                                       bool with_names)
 {
@@ -183,7 +186,8 @@ static int compare_votes(const void *left, const void *right)
     return (*y)->votes.count - (*x)->votes.count ?: compare_orders(left, right);
 }
 
-/* A query may name a field in any case, but prefers its own spelling. So that of a single record must not stand beside a common one. */
+/* A query may name a field in any case, but prefers its own spelling. So that of a single record must not
+ * stand beside a common one. */
 static void remove_rare_spellings(struct names *by_votes)
 {
     for (int i = by_votes->n - 1; i > 0; i--) {

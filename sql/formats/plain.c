@@ -1,4 +1,5 @@
-/* The formats whose records have no field names: NONE, KAFKA (the serializers of Java's client) and DELIMITED (a line of CSV). */
+/* The formats whose records have no field names: NONE, KAFKA (the serializers of Java's client) and DELIMITED
+ * (a line of CSV). */
 #include "sql/formats/format.h"
 #include <ctype.h>
 

@@ -1,6 +1,9 @@
-/* The formats PROTOBUF and PROTOBUF_NOSR. Types correspond as in Kafka Connect, so that ksqlDB and weir can read each other's topics:
- *   - a field that was left out has its default, unless its absence has a meaning; NULL is written by leaving the field out
- *   - the first oneof `x` is a STRUCT with the name x_0. A topic without a declaration has its fields directly
+/* The formats PROTOBUF and PROTOBUF_NOSR. Types correspond as in Kafka Connect, so that ksqlDB and weir can
+ * read each other's topics:
+ *   - a field that was left out has its default, unless its absence has a meaning; NULL is written by leaving
+ *     the field out
+ *   - the first oneof `x` is a STRUCT with the name x_0. A topic without a declaration has its fields
+ *     directly
  *   - a repeated message …Entry with a key and a value is a MAP too */
 #include "base/time.h"
 #include "proto/varint.h"
@@ -87,7 +90,8 @@ static const struct sql_member *find_member(struct sql_coding *c, const struct p
     return *outer ? sql_shape_find((*outer)->shape, SLICE(field->name)) : m;
 }
 
-/* The message that the data begins with the indexes of, or else the one that the source names, or else the first. */
+/* The message that the data begins with the indexes of, or else the one that the source names, or else the
+ * first. */
 static const struct pb_node *find_message(struct sql_coding *c, struct slice *data)
 {
     const struct pb_file *file = (const struct pb_file *)c->schema;

@@ -1,4 +1,5 @@
-/* Finds the formats and columns of a topic without a declaration, from its oldest and newest records and their schemas.
+/* Finds the formats and columns of a topic without a declaration, from its oldest and newest records and
+ * their schemas.
  *
  * A key's format is chosen so that writing the key gives the same bytes again. */
 #include "base/text/utf8.h"
@@ -255,8 +256,9 @@ static int compare_ids(const void *left, const void *right)
     return *(const int32_t *)right - *(const int32_t *)left;
 }
 
-/* Takes the sample's schemas as Avro's readers. The subject's newest comes first; of the others, a higher id counts as newer. If the
- * reader of the most common schema can read it, the reader gets to decide the types and the order of the columns. */
+/* Takes the sample's schemas as Avro's readers. The subject's newest comes first; of the others, a higher id
+ * counts as newer. If the reader of the most common schema can read it, the reader gets to decide the types
+ * and the order of the columns. */
 static bool choose_readers(struct sample *s, struct census *c, int32_t *ids, struct sql_error *e)
 {
     struct sql_serde serde = {0};
@@ -290,7 +292,8 @@ static bool choose_readers(struct sample *s, struct census *c, int32_t *ids, str
     return true;
 }
 
-/* Leaves *type NULL if the records have no schemas. The registry is needed only if most of them clearly have one. */
+/* Leaves *type NULL if the records have no schemas. The registry is needed only if most of them clearly have
+ * one. */
 static bool type_from_schemas(struct sample *s, struct census *c, struct sql_serde *serde,
                               const struct sql_type **type, struct sql_error *e)
 {

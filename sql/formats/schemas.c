@@ -156,7 +156,8 @@ bool sql_type_covers(struct arena *a, const struct sql_type *whole, const struct
     return covers(whole, sql_shape_new(a, type));
 }
 
-/* Only Confluent's serializers run rules. A record that has skipped them may be invalid, or have a secret in the clear. */
+/* Only Confluent's serializers run rules. A record that has skipped them may be invalid, or have a secret in
+ * the clear. */
 static bool has_no_rules(struct arena *a, const struct sql_source *source, enum sql_column_part part,
                          const struct sql_schema *schema, struct sql_error *e)
 {

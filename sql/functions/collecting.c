@@ -51,7 +51,8 @@ static uint32_t count_entries(struct sql_computation *c, struct slice state)
     return 0;
 }
 
-/* Moves on to the entry at `entry->end`. After the last one it returns false, and leaves an entry without bytes there. */
+/* Moves on to the entry at `entry->end`. After the last one it returns false, and leaves an entry without
+ * bytes there. */
 static bool next_entry(struct sql_computation *c, struct slice state, struct entry *entry)
 {
     const size_t start = entry->start = entry->end, value = start + sizeof(struct entry_head);
@@ -181,8 +182,9 @@ const struct sql_aggregator sql_aggregator_list = {collect_add, collect_retract,
                                                    collect_result};
 
 /* ---- sets ----
- * The entries form a digital search tree: each half of a tag is the offset of a child or 0, and the bits of a value's hash choose the way
- * down. So the tree needs no balancing, and the entries stay in the order of their arrival. */
+ * The entries form a digital search tree: each half of a tag is the offset of a child or 0, and the bits of a
+ * value's hash choose the way down. So the tree needs no balancing, and the entries stay in the order of
+ * their arrival. */
 
 static void set_put(struct sql_computation *c, struct bytes *state, struct entry entry)
 {
@@ -288,8 +290,8 @@ const struct sql_aggregator sql_aggregator_histogram = {counts_add, counts_retra
 const struct sql_aggregator sql_aggregator_attr = {counts_add, counts_retract, counts_merge, only_value};
 
 /* ---- rankings ----
- * The best entry comes first. By offset, a tag is the row's sequence. Otherwise it is the length of the value that is compared; TOPK's
- * other columns follow that value. */
+ * The best entry comes first. By offset, a tag is the row's sequence. Otherwise it is the length of the value
+ * that is compared; TOPK's other columns follow that value. */
 
 /* Positive if the new entry is better. */
 static int compare_rank(const struct sql_computation *c, struct entry new, struct entry old)

@@ -1,5 +1,5 @@
-/* COUNT_DISTINCT. A continuous query stores a group after each change, so its state must stay small. That is empty, or a byte for its form
- * and then:
+/* COUNT_DISTINCT. A continuous query stores a group after each change, so its state must stay small. That is
+ * empty, or a byte for its form and then:
  *
  *     2:  the sorted hashes of up to 2,000 values, of 8 bytes each, big-endian
  *     3:  a HyperLogLog sketch. The first 14 bits of a hash choose a byte, which has the latest place at which such a hash had its next 1

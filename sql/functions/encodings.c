@@ -31,7 +31,8 @@ static void add_encoded(struct sql_computation *c, struct slice bytes, enum enco
             sql_add_bytes(c, slice_of((char[]){digits[bytes.p[i] >> 4], digits[bytes.p[i] & 15]}, 2));
 }
 
-/* It also takes 0x1F and X'1F'. After 0x, the first digit may be missing. Null: the text is something else. */
+/* It also takes 0x1F and X'1F'. After 0x, the first digit may be missing. Null: the text is something
+ * else. */
 static struct slice read_hex(struct arena *a, struct slice text)
 {
     const bool may_be_odd = sql_slice_take(&text, "0x");

@@ -91,8 +91,8 @@ struct sql_value sql_scalar_geo_distance(struct sql_computation *c)
 
 /* ---- rounding ---- */
 
-/* ROUND and TRUNC without places drop a DECIMAL's fraction. ksqlDB's type has no room for a carry, as from 9.9 to 10; ours has,
- * unless a topic stores it. */
+/* ROUND and TRUNC without places drop a DECIMAL's fraction. ksqlDB's type has no room for a carry, as from
+ * 9.9 to 10; ours has, unless a topic stores it. */
 bool sql_prepare_round(struct sql_call *call, struct sql_error *e)
 {
     const struct sql_type *type = call->type;

@@ -1,13 +1,15 @@
 /* Which of the sorted values a percentile is. once/aggregate.c keeps and sorts them.
  *
- * An exact percentile needs all values of its group, and the stored state of a group is bounded. So continuous queries have none. */
+ * An exact percentile needs all values of its group, and the stored state of a group is bounded. So
+ * continuous queries have none. */
 #include "base/check.h"
 #include "sql/functions/builtin.h"
 
 enum { FRACTION_DIGITS = 18 }; /* times a count, it still fits a DECIMAL */
 #define WHOLE INT64_C(1000000000000000000)
 
-/* The fraction counts as it is written: 0.07 of 100 values is 7, although the product of the DOUBLEs is more. */
+/* The fraction counts as it is written: 0.07 of 100 values is 7, although the product of the DOUBLEs is
+ * more. */
 static bool read_fraction(const struct sql_value *given, int64_t *out)
 {
     struct sql_value exact;

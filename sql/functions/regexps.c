@@ -116,7 +116,8 @@ struct sql_value sql_scalar_regexp_replace(struct sql_computation *c)
     return sql_give_text(c);
 }
 
-/* An empty match at either end separates nothing. If the expression matches the empty text, no empty parts remain at the end. */
+/* An empty match at either end separates nothing. If the expression matches the empty text, no empty parts
+ * remain at the end. */
 struct sql_value sql_scalar_regexp_split(struct sql_computation *c)
 {
     struct scan s = begin_scan(c, c->v[1].bytes, SLICE(""));

@@ -2,8 +2,9 @@
  *
  *     (a ARRAY<T>, [x T?...]) -> T | (n CONSTANT INTEGER) -> STRING
  *
- * The first form that fits counts. [x] may be left out, x... may be repeated, and x? may be NULL; any other NULL gives NULL without a call,
- * or makes an aggregate skip the row. A type is a kind, one of the variables below, or ANY, MOMENT or UNIT. */
+ * The first form that fits counts. [x] may be left out, x... may be repeated, and x? may be NULL; any other
+ * NULL gives NULL without a call, or makes an aggregate skip the row. A type is a kind, one of the variables
+ * below, or ANY, MOMENT or UNIT. */
 #include "base/text/text.h"
 #include "sql/functions/builtin.h"
 
@@ -24,7 +25,8 @@ static const struct {
 };
 enum { VARIABLES = sizeof(variables) / sizeof(variables[0]), PARAMETERS_MAX = 6 };
 
-/* What is cast to a kind without being asked for. Sampled numbers are BIGINT, so that must serve as an INTEGER. */
+/* What is cast to a kind without being asked for. Sampled numbers are BIGINT, so that must serve as an
+ * INTEGER. */
 static const unsigned also_accepted[SQL_KINDS] = {
     [SQL_INTEGER] = KIND(BIGINT),
     [SQL_BIGINT] = KIND(INTEGER),

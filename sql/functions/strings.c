@@ -1,4 +1,5 @@
-/* The functions on strings, many of which also take BYTES. Positions count characters in a STRING, and bytes in BYTES. */
+/* The functions on strings, many of which also take BYTES. Positions count characters in a STRING, and bytes
+ * in BYTES. */
 #include "base/libc.h"
 #include "base/text/json_scan.h"
 #include "base/text/utf8.h"
@@ -33,7 +34,8 @@ static struct sql_value take_characters(struct sql_value *rest, int64_t n)
     return head;
 }
 
-/* Moves the text before the separator, which isn't empty, to `head`. False: there was none, and `head` has all the text. */
+/* Moves the text before the separator, which isn't empty, to `head`. False: there was none, and `head` has
+ * all the text. */
 static bool cut_at(struct slice *rest, struct slice separator, struct slice *head)
 {
     const uint8_t *found = rest->len ? memmem(rest->p, rest->len, separator.p, separator.len) : NULL;
@@ -178,7 +180,8 @@ static struct slice reverse(struct arena *a, struct slice text)
     return slice_of(reversed, text.len);
 }
 
-/* The offset of the n-th occurrence, or -1. Occurrences may overlap, so each can cost the whole length of the part. */
+/* The offset of the n-th occurrence, or -1. Occurrences may overlap, so each can cost the whole length of the
+ * part. */
 static int64_t find_occurrence(struct sql_computation *c, struct slice text, struct slice part, int64_t n)
 {
     int64_t offset = -1;

@@ -1,8 +1,9 @@
-/* The aggregates that keep a few numbers: counts, sums, and moments. A row is a small state that is merged in; to retract it, it gets the
- * weight -1.
+/* The aggregates that keep a few numbers: counts, sums, and moments. A row is a small state that is merged
+ * in; to retract it, it gets the weight -1.
  *
- * A state is empty, or has the version 1 (1 byte) and then the fields of its struct below, each as 8 little-endian bytes.
- * Exact sums have 128 bits whatever their type. So only a result overflows, and it is right again once the sum fits. */
+ * A state is empty, or has the version 1 (1 byte) and then the fields of its struct below, each as 8
+ * little-endian bytes. Exact sums have 128 bits whatever their type. So only a result overflows, and it is
+ * right again once the sum fits. */
 #include "base/libc.h"
 #include "sql/functions/builtin.h"
 #include <math.h>
@@ -96,8 +97,9 @@ const struct sql_aggregator sql_aggregator_count = {count_add, count_retract, co
 
 /* ---- SUM and AVG ---- */
 
-/* A sum has the widest type of its kind. In ksqlDB it has the type of its terms, which two of them can overflow. Only an
- * INTEGER in a topic stays as in ksqlDB, because a BIGINT would have other bytes, or a schema that old consumers can't read. */
+/* A sum has the widest type of its kind. In ksqlDB it has the type of its terms, which two of them can
+ * overflow. Only an INTEGER in a topic stays as in ksqlDB, because a BIGINT would have other bytes, or a
+ * schema that old consumers can't read. */
 bool sql_prepare_sum(struct sql_call *call, struct sql_error *e)
 {
     const struct sql_type *type = call->type;
@@ -221,7 +223,8 @@ static bool is_finite(struct moments m)
     return isfinite(m.x) && isfinite(m.y) && isfinite(m.xx) && isfinite(m.yy) && isfinite(m.xy);
 }
 
-/* The pairwise update of Chan, Golub and LeVeque. Plain sums of squares would lose all digits of a small spread around a large mean. */
+/* The pairwise update of Chan, Golub and LeVeque. Plain sums of squares would lose all digits of a small
+ * spread around a large mean. */
 static void moments_change(struct sql_computation *c, struct bytes *state, struct moments b)
 {
     const struct moments a = moments_load(c, bytes_slice(state));

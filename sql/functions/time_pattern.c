@@ -1,5 +1,5 @@
-/* A pattern is a list of items: fields, literal bytes, and the brackets of optional parts. Weeks are those of the USA: they begin on
- * Sunday, and the first one has January 1. */
+/* A pattern is a list of items: fields, literal bytes, and the brackets of optional parts. Weeks are those of
+ * the USA: they begin on Sunday, and the first one has January 1. */
 #include "sql/functions/time_pattern.h"
 #include "sql/functions/builtin.h"
 #include "sql/types/calendar.h"
@@ -339,7 +339,8 @@ static bool set_field(struct parser *p, enum field field, int64_t value)
     return true;
 }
 
-/* A number leaves digits for those that follow it without a separator, as in yyyyMMdd. A year needs a sign to be longer than yyyy. */
+/* A number leaves digits for those that follow it without a separator, as in yyyyMMdd. A year needs a sign to
+ * be longer than yyyy. */
 static bool parse_number(struct parser *p, const struct item *item)
 {
     const bool is_year = item->field <= YEAR_OF_WEEK && item->style == NUMBER;
@@ -441,7 +442,8 @@ static int64_t field_or(const struct parser *p, enum field field, int64_t otherw
     return p->has[field] ? p->values[field] : otherwise;
 }
 
-/* As in Java, the 31st of a shorter month is its last day. Y serves as the year, since many people write YYYY for yyyy. */
+/* As in Java, the 31st of a shorter month is its last day. Y serves as the year, since many people write YYYY
+ * for yyyy. */
 static bool resolve_date(struct parser *p, int64_t *days)
 {
     const int64_t of_era = field_or(p, YEAR_OF_ERA, field_or(p, YEAR_OF_WEEK, 1970));

@@ -1,4 +1,5 @@
-/* Reads TZif files: a list of the changes of a zone's offset, and a POSIX rule such as CET-1CEST,M3.5.0,M10.5.0/3 for the years after it. */
+/* Reads TZif files: a list of the changes of a zone's offset, and a POSIX rule such as
+ * CET-1CEST,M3.5.0,M10.5.0/3 for the years after it. */
 #include "sql/functions/time_zone.h"
 #include "sql/functions/builtin.h"
 #include "sql/types/calendar.h"

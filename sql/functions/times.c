@@ -234,7 +234,8 @@ static __int128 start_of_period(const struct sql_period *p, __int128 ms)
     return (__int128)days * SQL_DAY_MS;
 }
 
-/* As in PostgreSQL, a period shorter than a day keeps the time's offset, so an hour that the clocks repeat stays two periods. */
+/* As in PostgreSQL, a period shorter than a day keeps the time's offset, so an hour that the clocks repeat
+ * stays two periods. */
 struct sql_value sql_scalar_date_trunc(struct sql_computation *c)
 {
     const struct sql_period *period = sql_read_period(c, c->v[0].bytes);

@@ -1,4 +1,5 @@
-/* The functions on URLs. They split them by RFC 2396, as Java does: scheme://user@host:port/path?query#fragment. */
+/* The functions on URLs. They split them by RFC 2396, as Java does:
+ * scheme://user@host:port/path?query#fragment. */
 #include "base/text/utf8.h"
 #include "sql/functions/builtin.h"
 #include <ctype.h>

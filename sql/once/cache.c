@@ -1,5 +1,6 @@
-/* The copies of a server, and their files. A process locks the first free one of the directories NAME, NAME.1, NAME.2 and so on, so that servers
- * may share a state directory. A file is named after a hash of its table's declaration. */
+/* The copies of a server, and their files. A process locks the first free one of the directories NAME,
+ * NAME.1, NAME.2 and so on, so that servers may share a state directory. A file is named after a hash of its
+ * table's declaration. */
 #include "sql/once/cache.h"
 #include "base/check.h"
 #include "base/containers/map.h"
@@ -174,7 +175,8 @@ static bool accept_old_rows(struct once_query *q, struct once_copy *c)
     return once_database_fail(&q->database, &e);
 }
 
-/* False also if the copy is stuck for an unknown reason. The query then reads the topic itself, and so gets either new rows or the reason. */
+/* False also if the copy is stuck for an unknown reason. The query then reads the topic itself, and so gets
+ * either new rows or the reason. */
 static bool wait_until_fresh(struct once_query *q, struct once_copy *c)
 {
     const int64_t began_ms = sql_cluster_monotonic_ms(q->o->cluster);
@@ -317,7 +319,8 @@ static void list_tables(struct sql_table_cache *cache, const struct sql_sources 
     bytes_drop(&saved);
 }
 
-/* A query may know a newer catalog, so a copy that was used since the catalog was asked stays. True: no dropped table has a copy. */
+/* A query may know a newer catalog, so a copy that was used since the catalog was asked stays. True: no
+ * dropped table has a copy. */
 static bool end_unneeded_copies(struct sql_table_cache *cache)
 {
     bool is_done = true;

@@ -1,11 +1,13 @@
-/* The file is an SQLite database (version 1). The last eight bytes of each page have a checksum of the rest and of the page's place.
+/* The file is an SQLite database (version 1). The last eight bytes of each page have a checksum of the rest
+ * and of the page's place.
  *
  *   t0        the table of latest.c
  *   identity  one row: the version, the release of weir and the source, with blanks between them
  *   contents  one row of JSON: {"boot":…, "topicId":…, "read":[[start, next offset]], "whole":…, "time":…,
  *             "skipped":[count, the first], "incomplete":[count, the first]}
  *
- * "boot" is null in a file that was closed. A new file is filled without a journal, and gets the row of `contents` only afterwards. */
+ * "boot" is null in a file that was closed. A new file is filled without a journal, and gets the row of
+ * `contents` only afterwards. */
 #include "sql/once/copy_file.h"
 #include "base/check.h"
 #include "base/compression/codec.h"
@@ -261,7 +263,8 @@ void once_copy_file_close(struct once_copy_file *f)
     if (f->path && f->contents.read.n > 0) {
         once_copy_file_save(f);
         once_execute(&f->database, "COMMIT");
-        /* The rows must reach the disk before the mark that says so. SQLite syncs only after a change, which this boot id is. */
+        /* The rows must reach the disk before the mark that says so. SQLite syncs only after a change, which
+         * this boot id is. */
         sync_boot_id(f, "");
         sync_boot_id(f, NULL);
     }

@@ -1,5 +1,6 @@
-/* Once a second, the thread asks where its topic ends, and checks that the topic still has the same id. When it has read that far, the copy
- * is known to be as new as that check. After an outage or a change of the topic, it connects again, as it does after a restart. */
+/* Once a second, the thread asks where its topic ends, and checks that the topic still has the same id. When
+ * it has read that far, the copy is known to be as new as that check. After an outage or a change of the
+ * topic, it connects again, as it does after a restart. */
 #include "sql/once/follower.h"
 #include "base/check.h"
 #include "sql/once/cache.h"
@@ -61,7 +62,8 @@ static bool is_same_topic(const struct once_contents *c, struct uuid id, const s
     return is_same;
 }
 
-/* An unread tombstone stays for delete.retention.ms from the time of the contents on. Half of that is left for catching up. */
+/* An unread tombstone stays for delete.retention.ms from the time of the contents on. Half of that is left
+ * for catching up. */
 static bool check_tombstones(struct follower *f, bool *may_be_gone)
 {
     const struct once_contents *c = f->contents;
@@ -75,7 +77,8 @@ static bool check_tombstones(struct follower *f, bool *may_be_gone)
                                              2 * (f->checked_wall_ms - c->time_ms), may_be_gone, &f->error);
 }
 
-/* Removes the rows that retention has removed from the topic, and counts the partitions with unread records. */
+/* Removes the rows that retention has removed from the topic, and counts the partitions with unread
+ * records. */
 static bool adopt_ranges(struct follower *f, const struct once_ranges *now)
 {
     struct once_copy *c = f->copy;
@@ -239,7 +242,8 @@ static enum step follow_step(struct follower *f)
         return GO_ON;
     sql_cluster_wait(c->cluster, WAIT_MS);
 
-    /* A reader reports no outage, so a copy that waits for records asks whether the partitions have leaders. */
+    /* A reader reports no outage, so a copy that waits for records asks whether the partitions have
+     * leaders. */
     return time_ms - c->active_ms < CHECK_INTERVAL_MS || f->n_behind == 0 ||
                    once_ranges_find(c->cluster, &f->scratch, c->source->topic, &(struct once_ranges){0},
                                     &f->error)

@@ -1,4 +1,5 @@
-/* Aggregates. The input is sorted by the keys, and for sessions by time. So only one group is in memory, and its rows keep their order. */
+/* Aggregates. The input is sorted by the keys, and for sessions by time. So only one group is in memory, and
+ * its rows keep their order. */
 #include "sql/once/aggregate.h"
 
 struct aggregate {

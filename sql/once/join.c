@@ -1,4 +1,5 @@
-/* A join stores its right input in a table with an index of keys and times, and searches that for each row of its left input. */
+/* A join stores its right input in a table with an index of keys and times, and searches that for each row of
+ * its left input. */
 #include "sql/once/scan.h"
 
 struct join {

@@ -1,5 +1,6 @@
-/* Calls with OVER. The rows are stored in their order, so a row's id is its position. SQLite finds the ranks, and the positions at which
- * frames begin and end. Values and aggregates then come from the arguments that are stored at those positions. */
+/* Calls with OVER. The rows are stored in their order, so a row's id is its position. SQLite finds the ranks,
+ * and the positions at which frames begin and end. Values and aggregates then come from the arguments that
+ * are stored at those positions. */
 #include "sql/once/aggregate.h"
 #include <stdlib.h>
 
@@ -58,7 +59,8 @@ static const char *bound_text(struct arena *a, int64_t bound)
     return bound == 0 ? "CURRENT ROW" : bound < 0 ? "UNBOUNDED PRECEDING" : "UNBOUNDED FOLLOWING";
 }
 
-/* The index gives SQLite the rows without another sort, and so those of equal rank in the order of their ids. */
+/* The index gives SQLite the rows without another sort, and so those of equal rank in the order of their
+ * ids. */
 static void create_table(struct over *o)
 {
     struct once_query *q = o->step.query;
@@ -88,8 +90,8 @@ static void bind_terms(struct over *o, int index, const struct once_terms *terms
     once_bind(&o->step.query->database, o->insert, index, bytes_slice(&o->step.key));
 }
 
-/* Gives SQLite the row's ORDER BY value as a number that rises in the sort order. SQLite sorts NULL before all numbers, and a blob after
- * them. */
+/* Gives SQLite the row's ORDER BY value as a number that rises in the sort order. SQLite sorts NULL before
+ * all numbers, and a blob after them. */
 static void bind_measure(struct over *o, int index)
 {
     const struct once_term *term = &o->order.v[0];

@@ -1,5 +1,5 @@
-/* The steps of a SELECT come in this order: FROM and WHERE, WINDOW, GROUP BY, HAVING, OVER, table functions, the items, DISTINCT,
- * ORDER BY, LIMIT. */
+/* The steps of a SELECT come in this order: FROM and WHERE, WINDOW, GROUP BY, HAVING, OVER, table functions,
+ * the items, DISTINCT, ORDER BY, LIMIT. */
 #include "sql/once/plan.h"
 #include "base/text/text.h"
 

@@ -1,4 +1,5 @@
-/* FROM and WHERE. Each condition goes as near to the sources as it can. There it narrows a scan, or gives a join a key. */
+/* FROM and WHERE. Each condition goes as near to the sources as it can. There it narrows a scan, or gives a
+ * join a key. */
 #include "base/check.h"
 #include "sql/once/plan.h"
 #include "sql/once/scan.h"
@@ -63,7 +64,8 @@ static bool split_conditions(struct once_block *b, const struct sql_node *node, 
     return true;
 }
 
-/* The side of an equality by which the rows of `right` can be found from those of `left`. -1: there is none. */
+/* The side of an equality by which the rows of `right` can be found from those of `left`. -1: there is
+ * none. */
 static int find_stored_side(const struct condition *c, const struct once_step *left,
                             const struct once_step *right)
 {
@@ -223,7 +225,8 @@ static int find_connected(const struct once_step *joined, const struct members *
     return 0;
 }
 
-/* Inner joins may have any order. So a source waits until an equality connects it with the others. This empties both lists. */
+/* Inner joins may have any order. So a source waits until an equality connects it with the others. This
+ * empties both lists. */
 static bool join_inner(struct once_block *b, struct members *waiting, struct conditions *conditions)
 {
     while (waiting->n > 0 && once_check_limits(&b->at, b->select->place)) {

@@ -1,4 +1,5 @@
-/* Compiles the expressions of a SELECT, and gives a slot to each aggregate, table function, call with OVER and subquery in them. */
+/* Compiles the expressions of a SELECT, and gives a slot to each aggregate, table function, call with OVER
+ * and subquery in them. */
 #include "sql/once/plan.h"
 
 static void add_read(const struct once_setting *at, struct once_term *term, int slot)

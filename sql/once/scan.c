@@ -211,8 +211,8 @@ static bool narrow_ranges(struct scan *s, struct sql_error *e)
     return true;
 }
 
-/* All columns of a declared table must fit, so that each query and the cache agree on which row is the latest. Returns whether the
- * query can miss fields. */
+/* All columns of a declared table must fit, so that each query and the cache agree on which row is the
+ * latest. Returns whether the query can miss fields. */
 static bool create_decoder(struct scan *s)
 {
     struct once_query *q = s->step.query;
@@ -309,7 +309,8 @@ static void report_losses(struct once_query *q, const struct once_topic *t)
         (long long)incomplete->count, incomplete->count == 1 ? "" : "s", t->name,
         incomplete->count == 1 ? "" : " the first", incomplete->first.message);
 
-    /* The result has all columns that DESCRIBE shows for a stream or a table, and ksqlDB's clients expect no more. */
+    /* The result has all columns that DESCRIBE shows for a stream or a table, and ksqlDB's clients expect no
+     * more. */
     (t->scans.v[0]->source->is_undeclared ? output->notice : sql_output_hint)(output, text);
 }
 
@@ -404,7 +405,8 @@ bool once_scan_has_slice(const struct once_step *step)
     return once_ranges_size(&((const struct scan *)step)->unread) > 0;
 }
 
-/* Moves the highest or lowest offsets from `unread` to `ranges`. Slices grow while they are small, to get across gaps. */
+/* Moves the highest or lowest offsets from `unread` to `ranges`. Slices grow while they are small, to get
+ * across gaps. */
 static void cut_slice(struct scan *s)
 {
     int64_t low = INT64_MAX, high = 0, partitions = 0;

@@ -1,4 +1,5 @@
-/* ORDER BY, DISTINCT, UNION and its kin. Each is one statement on the virtual table input(), which has the rows of an earlier step. */
+/* ORDER BY, DISTINCT, UNION and its kin. Each is one statement on the virtual table input(), which has the
+ * rows of an earlier step. */
 #include "base/containers/map.h"
 #include "sql/once/scan.h"
 
@@ -265,7 +266,8 @@ static void stop_sorter(struct once_step *s)
     sorter->rest = SLICE_NULL;
 }
 
-/* Finds the scan of ORDER BY ROWOFFSET. Equal offsets are sorted by partition, so that the same query gives the same rows. */
+/* Finds the scan of ORDER BY ROWOFFSET. Equal offsets are sorted by partition, so that the same query gives
+ * the same rows. */
 static void find_sliced_scan(struct once_step *s)
 {
     struct once_step *scan = s->left.step;

@@ -91,7 +91,8 @@ void once_check_term(struct once_query *q, const struct once_term *term, unsigne
     arena_drop(&a);
 }
 
-/* A condition can't be evaluated again if it has RANDOM(), or a subquery that hasn't run. Such a one counts as it did, or else as true. */
+/* A condition can't be evaluated again if it has RANDOM(), or a subquery that hasn't run. Such a one counts
+ * as it did, or else as true. */
 static bool terms_hold_without(struct once_step *s, enum sql_ksql_rule rule, int n_evaluated, bool holds)
 {
     for (int i = 0; i < s->terms.n; i++) {

@@ -1,4 +1,5 @@
-/* Runs the subqueries in expressions. One that isn't correlated runs once. A correlated one runs once for each set of parameters. */
+/* Runs the subqueries in expressions. One that isn't correlated runs once. A correlated one runs once for
+ * each set of parameters. */
 #include "sql/once/step.h"
 
 struct once_results {

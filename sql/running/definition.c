@@ -1,10 +1,13 @@
-/* The stored form is JSON (version 1). Sources are as in formats/source.h, and types as sql_type_text() prints them.
+/* The stored form is JSON (version 1). Sources are as in formats/source.h, and types as sql_type_text()
+ * prints them.
  *
- *   {"version":1, "id":…, "stateTopic":…, "text":…, "creator":…, "creatorHost":…, "types":{name:type}, "inputs":[source], "sink":source,
+ *   {"version":1, "id":…, "stateTopic":…, "text":…, "creator":…, "creatorHost":…, "types":{name:type},
+ *   "inputs":[source], "sink":source,
  *    "settings":{name:value}, "starts":[[input, partition, offset]], "acceptedGap":…, "wideTypes":true}
  *
- * "acceptedGap" may be missing. weir 0.3.0 ignores it, and so stops at that gap.
- * A query that 0.3.0 has created lacks "wideTypes". 0.3.0 ignores that member: it computes in narrow types, which fit the wide columns. */
+ * "acceptedGap" may be missing. weir 0.3.0 ignores it, and so stops at that gap. A query that 0.3.0 has
+ * created lacks "wideTypes". 0.3.0 ignores that member: it computes in narrow types, which fit the wide
+ * columns. */
 #include "sql/running/definition.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"

@@ -1,9 +1,10 @@
 /* Takes rows from a merge to a flow.
  *
- * With unfinished work, the flow stores what its results and the processing log need of the record that has caused it. These are numbers
- * of 8 bytes: the input, the partition, the offset, whether the headers are unreadable, and their count. Then follow the name and the value of
- * each header, each with its length first, or -1 for null. If a header names a schema, the key and the value follow in the same form.
- * The version is that of the work. */
+ * With unfinished work, the flow stores what its results and the processing log need of the record that has
+ * caused it. These are numbers of 8 bytes: the input, the partition, the offset, whether the headers are
+ * unreadable, and their count. Then follow the name and the value of each header, each with its length first,
+ * or -1 for null. If a header names a schema, the key and the value follow in the same form. The version is
+ * that of the work. */
 #include "sql/running/driver.h"
 #include "base/check.h"
 #include "sql/flow/state.h"

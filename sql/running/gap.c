@@ -33,7 +33,8 @@ struct gap {
 struct input {
     const char *topic;
     const struct sql_positions *positions;
-    /* What the ids tell. A topic that `weir restore` may have made has the same records in the same places, so it counts as the same. */
+    /* What the ids tell. A topic that `weir restore` may have made has the same records in the same places,
+     * so it counts as the same. */
     enum { ID_UNKNOWN, ID_SAME, ID_NEW } identity;
 
     struct sql_offsets starts, ends;
@@ -205,7 +206,8 @@ static void add_unread(struct arena *a, struct unread_ranges *unread, struct sql
         *vector_add(a, unread) = range;
 }
 
-/* Sets *loss if the ranges may have lost a tombstone, and else clears it. Their records are at most `age_ms` old. */
+/* Sets *loss if the ranges may have lost a tombstone, and else clears it. Their records are at most `age_ms`
+ * old. */
 static bool find_lost_tombstones(struct sql_store *s, struct arena *a, int input, const char *topic,
                                  const struct unread_ranges *unread, int64_t age_ms, const char **loss,
                                  struct sql_error *e)
@@ -258,7 +260,8 @@ static bool check_tombstones(struct gap *g, struct sql_store *s, int input, stru
     return true;
 }
 
-/* The gap covers all that the table has now. So a short delete.retention.ms doesn't stop the query again while it catches up. */
+/* The gap covers all that the table has now. So a short delete.retention.ms doesn't stop the query again
+ * while it catches up. */
 static bool accept_tombstones(struct sql_store *s, struct arena *a, int input, const struct input *in,
                               struct sql_error *e)
 {
@@ -303,7 +306,8 @@ bool sql_gap_watch_tombstones(struct sql_store *s, struct arena *a, int input, c
 
 /* ---- results ---- */
 
-/* Puts the rows for the topic that exists now. They are committed only if there is no gap, or if it is accepted. */
+/* Puts the rows for the topic that exists now. They are committed only if there is no gap, or if it is
+ * accepted. */
 static bool check_results(struct gap *g, struct sql_gap_check *c, struct sql_error *e)
 {
     const struct sql_source *sink = c->log->query->sink;

@@ -1,7 +1,7 @@
 /* Runs the queries of a file in turns, on one thread. After a retriable error, all of them start again.
  *
- * A query that reads the results of another waits until that has caught up once. Otherwise a join would take a table that is still being
- * built for a complete one. */
+ * A query that reads the results of another waits until that has caught up once. Otherwise a join would take
+ * a table that is still being built for a complete one. */
 #include "sql/running/task.h"
 #include <stdio.h>
 

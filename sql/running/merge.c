@@ -1,4 +1,5 @@
-/* Each input has one reader, whose records wait in a queue for each partition. Only the first of a queue is decoded. */
+/* Each input has one reader, whose records wait in a queue for each partition. Only the first of a queue is
+ * decoded. */
 #include "sql/running/merge.h"
 #include "base/check.h"
 #include "base/compression/codec.h"
@@ -150,7 +151,8 @@ static bool replace_reader(struct sql_merge *m, struct input *in, struct sql_err
     return true;
 }
 
-/* Too few partitions may only mean that this broker's metadata is behind. If one is really gone, the reader notices it. */
+/* Too few partitions may only mean that this broker's metadata is behind. If one is really gone, the reader
+ * notices it. */
 static bool find_partitions(struct sql_merge *m, struct input *in, struct sql_error *e)
 {
     const char *topic = in->source->topic;

@@ -1,5 +1,6 @@
-/* Partition P of input I has the row "#position I P". Its value is next_offset and last_offset in decimal, and last_hash in hex, with blanks between
- * them. The row "#topic I" has the id of their topic, in base64url. It is missing if no id was ever known. */
+/* Partition P of input I has the row "#position I P". Its value is next_offset and last_offset in decimal,
+ * and last_hash in hex, with blanks between them. The row "#topic I" has the id of their topic, in base64url.
+ * It is missing if no id was ever known. */
 #include "sql/running/positions.h"
 #include <inttypes.h>
 #include <stdio.h>

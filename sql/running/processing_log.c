@@ -1,4 +1,5 @@
-/* A line is JSON. Its members `logger`, `level`, `time` and `message` are as in ksqlDB, and the others say where the record is. */
+/* A line is JSON. Its members `logger`, `level`, `time` and `message` are as in ksqlDB, and the others say
+ * where the record is. */
 #include "sql/running/processing_log.h"
 #include "base/text/text.h"
 #include <inttypes.h>

@@ -1,4 +1,5 @@
-/* Push queries. Their state is in a temporary file, and ends with them. They wait for an unavailable cluster. */
+/* Push queries. Their state is in a temporary file, and ends with them. They wait for an unavailable
+ * cluster. */
 #include "sql/flow/steps.h"
 #include "sql/running/driver.h"
 #include <inttypes.h>
@@ -141,7 +142,8 @@ static bool run_steps(struct push *p, struct sql_error *e)
     return true;
 }
 
-/* With 'latest', a query skips the old records of streams. A join, a group or a condition needs the old rows of a table, so it reads those. */
+/* With 'latest', a query skips the old records of streams. A join, a group or a condition needs the old rows
+ * of a table, so it reads those. */
 static bool find_starts(struct push *p, const struct properties *settings, struct sql_positions *starts,
                         struct sql_error *e)
 {

@@ -11,7 +11,8 @@ struct sql_reporter {
     int64_t retry_ms;
 };
 
-/* Each reader reads all of the newest segment, so it is as small as Kafka allows. Reports that nobody renews stay. */
+/* Each reader reads all of the newest segment, so it is as small as Kafka allows. Reports that nobody renews
+ * stay. */
 bool sql_reports_create_topic(struct sql_cluster *c, struct arena *a, const char *service_id,
                               struct sql_error *e)
 {

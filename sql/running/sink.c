@@ -164,7 +164,8 @@ static const char *find_refusal(const struct sql_sink *s, const struct sql_recor
     return NULL;
 }
 
-/* A group or a joined row keeps its newest time. So leaving a result out for its time would lose all later ones of its key, too. */
+/* A group or a joined row keeps its newest time. So leaving a result out for its time would lose all later
+ * ones of its key, too. */
 static void fit_time(const struct sql_sink *s, struct sql_record *r)
 {
     const int64_t now_ms = s->driver->plan->context->now_ms;

@@ -65,7 +65,8 @@ static bool fail_old_state(const struct sql_store *s, struct sql_error *e)
                                    "continue it. Keep running it with 0.2.0, or write to another topic");
 }
 
-/* A row that changed at another time would miss the topic, and a commit after a failed one might write a checkpoint without its rows. */
+/* A row that changed at another time would miss the topic, and a commit after a failed one might write a
+ * checkpoint without its rows. */
 static void assert_open(const struct sql_store *s)
 {
     ASSERT(s->state == SQL_STORE_OPEN);
@@ -265,7 +266,8 @@ bool sql_store_commit(struct sql_store *s, struct sql_error *e)
                             &s->checkpoint_offset, e))
         return false;
     s->has_sent = false;
-    /* Eviction has written all rows since the previous checkpoint, so the file may name that one, at no further cost. */
+    /* Eviction has written all rows since the previous checkpoint, so the file may name that one, at no
+     * further cost. */
     if (s->rows.has_spilled && !commit_file(s, previous, e))
         return false;
     s->state = SQL_STORE_OPEN;
@@ -412,7 +414,8 @@ static bool choose_path(struct restore *r, struct sql_error *e)
     return sql_make_state_dir(s->directory, e);
 }
 
-/* Opens the file of an earlier run, and returns the offset of its checkpoint, or -1 if the file is of no use. */
+/* Opens the file of an earlier run, and returns the offset of its checkpoint, or -1 if the file is of no
+ * use. */
 static int64_t open_cache(struct restore *r)
 {
     struct sql_store *s = r->store;

@@ -7,16 +7,19 @@
  *   #partitions   how many the topic of the results had at first. A table keeps to these, so that no key moves
  *   #counts       struct sql_counts, in decimal, with blanks between the numbers. 0.3.0 writes and reads only the first five
  *
- * Each record counts exactly once because one transaction has its results, its changes of the state, and its position. So before each
- * commit of a running query, assert_may_commit() checks these invariants:
- *  1. Nothing has failed since the start. A failure may leave a record half processed, so the task must be stopped.
- *  2. The flow has given all its state to the store since it last worked. A record is in the flow only as the cause of unfinished work.
+ * Each record counts exactly once because one transaction has its results, its changes of the state, and its
+ * position. So before each commit of a running query, assert_may_commit() checks these invariants:
+ *  1. Nothing has failed since the start. A failure may leave a record half processed, so the task must be
+ *     stopped.
+ *  2. The flow has given all its state to the store since it last worked. A record is in the flow only as the
+ *     cause of unfinished work.
  *  3. The store has the position behind the last processed record of each partition.
  *  4. The writer has all lines of the processing log.
  * And afterwards:
  *  5. A step that reports SQL_STEP_IDLE leaves nothing uncommitted. sql_task_publish() relies on that.
  *
- * Unfinished work has rows of the plan that began it. So after a change of the query, the earlier definition runs until that work is done. */
+ * Unfinished work has rows of the plan that began it. So after a change of the query, the earlier definition
+ * runs until that work is done. */
 #include "sql/running/task.h"
 #include "base/check.h"
 #include "base/text/text.h"
@@ -166,7 +169,8 @@ static void on_problem(struct sql_driver *d, enum sql_problem problem, const cha
     struct run *run = (struct run *)d;
 
     if (problem == SQL_PROBLEM_UNKNOWN_FIELD) {
-        /* After a change of a producer, each record may be like this. The lines must leave room for those about errors. */
+        /* After a change of a producer, each record may be like this. The lines must leave room for those
+         * about errors. */
         if (run->context.now_ms < run->unknown_field_due_ms)
             return;
         run->unknown_field_due_ms = run->context.now_ms + UNKNOWN_FIELD_MS;
@@ -430,7 +434,8 @@ static struct run *new_run(struct sql_task *t)
 
     run->driver = (struct sql_driver){
         .output.change = on_change, .problem = on_problem, .runner = r, .works_in_parts = true};
-    /* The last run may have failed because fast groups were followed by slow ones. This run must get further. */
+    /* The last run may have failed because fast groups were followed by slow ones. This run must get
+     * further. */
     run->driver.output.is_cautious = t->store.was_owner;
     run->store = &t->store;
     arena_init(&run->arena, r->heap, SIZE_MAX);
@@ -594,7 +599,8 @@ static void blame_gap(struct sql_task *t, struct sql_error *e)
         *e = gap;
 }
 
-/* A reader notices that its topic is deleted, unless the topic is created and filled again while the process is paused or cut off. */
+/* A reader notices that its topic is deleted, unless the topic is created and filled again while the process
+ * is paused or cut off. */
 static bool check_inputs_after_pause(struct sql_task *t, struct sql_error *e)
 {
     const bool ok = now_ms(t) - t->run->watched_ms < PAUSE_MS || rule_out_gap(t, e);
@@ -657,7 +663,8 @@ static bool commit_transaction(struct sql_task *t, struct sql_error *e)
     return sql_store_commit(&t->store, e);
 }
 
-/* A result or a line of the log comes with a change of the store, unless a broker has sent the same offset twice. */
+/* A result or a line of the log comes with a change of the store, unless a broker has sent the same offset
+ * twice. */
 static bool has_uncommitted_work(const struct sql_task *t)
 {
     return sql_store_has_changes(&t->store) || t->run->driver.counts.written != t->report.counts.written ||
@@ -748,7 +755,8 @@ enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_
     return end_step(t, SQL_STEP_IDLE);
 }
 
-/* Brokers may confirm a commit before readers can see its records, but they accept the next transaction only afterwards. */
+/* Brokers may confirm a commit before readers can see its records, but they accept the next transaction only
+ * afterwards. */
 bool sql_task_publish(struct sql_task *t, struct sql_error *e)
 {
     ASSERT(!has_uncommitted_work(t));

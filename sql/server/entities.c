@@ -1,5 +1,5 @@
-/* Clients' classes require some members that mean nothing here, such as the tasks of Kafka Streams. Those are written empty.
- * Clients ignore the members that weir adds; docs/sql-server.md lists them. */
+/* Clients' classes require some members that mean nothing here, such as the tasks of Kafka Streams. Those are
+ * written empty. Clients ignore the members that weir adds; docs/sql-server.md lists them. */
 #include "sql/server/entities.h"
 #include "sql/server/rest.h"
 #include "sql/service/status.h"
@@ -86,7 +86,8 @@ static void write_fields(struct json *j, const struct sql_columns *columns, enum
 
 /* ---- queries ---- */
 
-/* ksqlDB has no state for a query that waits for its server. It does so only briefly while a server lives, and this one does. */
+/* ksqlDB has no state for a query that waits for its server. It does so only briefly while a server lives,
+ * and this one does. */
 static void write_query_state(const struct sql_entity *x, const struct sql_stored_query *query)
 {
     const struct sql_report *report = sql_status_find(&x->reports, query->definition->state_topic);

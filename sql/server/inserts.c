@@ -1,17 +1,21 @@
-/* POST /inserts-stream: the first line of the body names a stream or a table, and each further line is a row. The response acknowledges
- * each row once the brokers have. It ends with the body, or with the first row that fails.
+/* POST /inserts-stream: the first line of the body names a stream or a table, and each further line is a row.
+ * The response acknowledges each row once the brokers have. It ends with the body, or with the first row that
+ * fails.
  *
- * The rows that have arrived together are one INSERT. So each batch finds the target and checks the caller's rights anew.
+ * The rows that have arrived together are one INSERT. So each batch finds the target and checks the caller's
+ * rights anew.
  *
- * While the body goes on, nothing here waits for the client to read. Many clients read only after they have sent all, and with HTTP/2 the
- * client's permission to send more may be queued behind its rows. Acknowledgements that wait take no memory, because a count stands for them. */
+ * While the body goes on, nothing here waits for the client to read. Many clients read only after they have
+ * sent all, and with HTTP/2 the client's permission to send more may be queued behind its rows.
+ * Acknowledgements that wait take no memory, because a count stands for them. */
 #include "base/text/text.h"
 #include "sql/server/rest.h"
 
 enum {
     BATCH_ROWS = 1000,
     PIECE_ROWS = 2000, /* their acknowledgements have about HTTP_PIECE bytes */
-    /* A body that ends by then is an ordinary request, like that of a single row. Any other takes a place among the push queries. */
+    /* A body that ends by then is an ordinary request, like that of a single row. Any other takes a place
+     * among the push queries. */
     ENDLESS_AFTER_MS = SQL_BODY_WAIT_MS,
 };
 
@@ -106,7 +110,8 @@ static bool receive(struct inserts *in)
     return !sql_cluster_is_interrupted(in->job->cluster) || sql_fail_interrupted(&in->error);
 }
 
-/* Skips empty lines. The last line needs no line feed. False: no line is complete, or the next one is too long. */
+/* Skips empty lines. The last line needs no line feed. False: no line is complete, or the next one is too
+ * long. */
 static bool take_line(struct inserts *in, struct slice *line)
 {
     for (struct slice rest = in->unread; rest.len > 0 && slice_cut(&rest, '\n', line);) {

@@ -1,4 +1,5 @@
-/* A cluster may know one user by SCRAM and another by PLAIN, so a login tries one mechanism after the other. */
+/* A cluster may know one user by SCRAM and another by PLAIN, so a login tries one mechanism after the
+ * other. */
 #include "sql/server/logins.h"
 #include "base/check.h"
 #include "base/text/utf8.h"
@@ -132,7 +133,8 @@ void sql_log_in(struct sql_logins *all, struct http_request *r,
         http_respond_text(r, 401, "Log in with the name and the password of a user of this cluster.");
 }
 
-/* PLAIN sends the password itself. Without TLS it is tried only if the server's own password travels in the same way. */
+/* PLAIN sends the password itself. Without TLS it is tried only if the server's own password travels in the
+ * same way. */
 struct sql_logins *sql_logins_new(const struct client_options *own)
 {
     struct sql_logins *all = heap_alloc(io_heap(own->io), sizeof(*all));

@@ -1,5 +1,5 @@
-/* GET /metrics: the persistent queries of the whole service, for Prometheus. Every server shows all of them, so that a query which nobody
- * runs shows too. */
+/* GET /metrics: the persistent queries of the whole service, for Prometheus. Every server shows all of them,
+ * so that a query which nobody runs shows too. */
 #include "base/text/prometheus.h"
 #include "sql/server/rest.h"
 #include "sql/service/status.h"

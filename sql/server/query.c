@@ -1,6 +1,7 @@
 /* POST /query and /query-stream: run one SELECT or PRINT, and send its rows.
  *
- * A one-time result is held back until it fills a piece. So a short one keeps its connection, and has the status of its error. */
+ * A one-time result is held back until it fills a piece. So a short one keeps its connection, and has the
+ * status of its error. */
 #include "sql/server/rest.h"
 #include "sql/syntax/parse.h"
 #include "sql/types/calendar.h"
@@ -16,7 +17,8 @@ struct layout {
     const char *first, *between, *after_each, *last;
 };
 static const struct layout ENVELOPE_ARRAY = {"application/json", true, "[", ",\n", "", "]"};
-/* Clients read a push query line by line, so a row ends its line at once. A final message follows the last comma. */
+/* Clients read a push query line by line, so a row ends its line at once. A final message follows the last
+ * comma. */
 static const struct layout ENDLESS_ENVELOPE_ARRAY = {"application/json", true, "[", "", ",\n", "]"};
 static const struct layout ENVELOPE_LINES = {SQL_REST_DELIMITED, true, "", "", "\n", ""};
 static const struct layout ROW_ARRAY = {"application/json", false, "[", ",", "", "]"};
@@ -183,7 +185,8 @@ static void finish(struct response *r, const struct sql_rest_error *error, bool 
 
     move_to_job(r);
 
-    /* After bare rows only an error can follow. A one-time result that lacks records mustn't look complete. */
+    /* After bare rows only an error can follow. A one-time result that lacks records mustn't look
+     * complete. */
     const struct sql_rest_error incomplete = {SQL_REST_BAD_STATEMENT,
                                               .message = arena_str(&r->job->arena, bytes_slice(&r->notices))};
 

@@ -63,7 +63,8 @@ bool sql_rest_fail(struct sql_job *job, struct sql_rest_error error)
 
 /* ---- arguments ---- */
 
-/* NULL: it is null, an array or an object. A number with a fraction or an exponent is printed as Java prints a double. */
+/* NULL: it is null, an array or an object. A number with a fraction or an exponent is printed as Java prints
+ * a double. */
 static const char *scalar_text(struct arena *a, const struct doc *value)
 {
     const char *text = (const char *)value->text.p;
@@ -91,7 +92,8 @@ static bool apply_map(struct sql_job *job, const struct doc *body, const char *m
     return true;
 }
 
-/* A change has its response only once it is in the catalog's topic. So there is nothing to wait for after a refresh. */
+/* A change has its response only once it is in the catalog's topic. So there is nothing to wait for after a
+ * refresh. */
 static bool catch_up(struct sql_job *job, int64_t version)
 {
     struct sql_catalog *catalog = sql_engine_catalog(job->engine);
@@ -109,7 +111,8 @@ static bool catch_up(struct sql_job *job, int64_t version)
                             &job->arena, "no command has the sequence number %" PRId64 " yet", version)});
 }
 
-/* The older and the newer endpoints name their arguments differently, and their documents mix the names up. So both count everywhere. */
+/* The older and the newer endpoints name their arguments differently, and their documents mix the names up.
+ * So both count everywhere. */
 static bool read_arguments(struct sql_job *job, struct slice json, bool has_target, struct slice *out)
 {
     struct doc_outcome outcome;

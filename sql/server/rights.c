@@ -1,4 +1,5 @@
-/* The copy of the ACLs is an image of the metadata that has nothing else, so that the brokers' own code searches it. */
+/* The copy of the ACLs is an image of the metadata that has nothing else, so that the brokers' own code
+ * searches it. */
 #include "sql/server/rights.h"
 #include "base/text/text.h"
 #include "metadata/acl_settings.h"

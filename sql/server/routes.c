@@ -122,8 +122,9 @@ static bool is_from_web_page(const struct http_request *r)
     return http_header(r, "Origin").p || (site.p && !slice_is(site, "none"));
 }
 
-/* A site can point its own name at this server, but then has no login for it. Beyond loopback, programs use names that we can't know,
- * and some look like browsers. So there only the GETs that name queries are kept from browsers. */
+/* A site can point its own name at this server, but then has no login for it. Beyond loopback, programs use
+ * names that we can't know, and some look like browsers. So there only the GETs that name queries are kept
+ * from browsers. */
 static bool is_allowed_host(const struct sql_routes *routes, const struct http_request *r)
 {
     const struct slice host = http_host(r);

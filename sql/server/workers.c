@@ -1,5 +1,5 @@
-/* A worker and the loop never use a job's response at the same time: the worker posts a message, and sleeps until the loop wakes it. So
- * nothing here needs a lock. */
+/* A worker and the loop never use a job's response at the same time: the worker posts a message, and sleeps
+ * until the loop wakes it. So nothing here needs a lock. */
 #include "sql/server/workers.h"
 #include "base/call.h"
 #include "base/check.h"
@@ -282,8 +282,9 @@ static void on_long(struct msg *msg)
         http_queue_add(&j->all->long_turns, user_of_turns(j), &j->long_turn);
 }
 
-/* As with turns, a user gets a place only while more than three times its own are free. A job keeps its place until it is freed:
- * a response that nobody reads outlasts its handler, and the HTTP server can't take that request's connection for another client. */
+/* As with turns, a user gets a place only while more than three times its own are free. A job keeps its place
+ * until it is freed: a response that nobody reads outlasts its handler, and the HTTP server can't take that
+ * request's connection for another client. */
 static void on_endless(struct msg *msg)
 {
     struct worker *w = container_of(msg, struct worker, msg);
@@ -495,7 +496,8 @@ bool sql_job_is_client_behind(const struct sql_job *job)
     return container_of(job, struct job, public)->is_client_behind;
 }
 
-/* Call it before each step of a request: a statement, or a wait for its body. The time counts from the first step, so that one never is late. */
+/* Call it before each step of a request: a statement, or a wait for its body. The time counts from the first
+ * step, so that one never is late. */
 static bool is_past_short_time(struct job *j)
 {
     const int64_t now_ms = sql_cluster_monotonic_ms(j->public.cluster);

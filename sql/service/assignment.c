@@ -108,7 +108,8 @@ static void place_others(struct plan *p, bool only_at_home)
     }
 }
 
-/* A killed server stays in the group for some seconds beside its next process. That process then disturbs no other server. */
+/* A killed server stays in the group for some seconds beside its next process. That process then disturbs no
+ * other server. */
 static const char *find_shared_name(const struct plan *p, const struct seat *taker)
 {
     for (const struct seat *s = p->seats.v; s < p->seats.v + p->seats.n; s++)

@@ -1,4 +1,5 @@
-/* The record's value is as in assignment.c. It is no report, so readers of reports skip it, also those of weir 0.3.0. */
+/* The record's value is as in assignment.c. It is no report, so readers of reports skip it, also those of
+ * weir 0.3.0. */
 #include "sql/service/board.h"
 #include "base/text/text.h"
 #include "sql/service/members.h"
@@ -12,7 +13,8 @@ struct sql_board {
     const char *service_id, *topic, *key;
     struct sql_reader *reader; /* NULL: not opened yet, or it has failed */
     struct bytes last;
-    /* The writer builds on its own record before that comes back. After `sent_until_ms` the record counts as lost. */
+    /* The writer builds on its own record before that comes back. After `sent_until_ms` the record counts as
+     * lost. */
     struct bytes sent;
     int64_t sent_until_ms;
 };

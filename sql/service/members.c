@@ -1,5 +1,6 @@
-/* A member's client id is "server" or "prompt", its id and its name, with slashes between them. Members of different releases must agree
- * on that. An id has 16 random hex digits. Since weir 0.4.0 it goes on with STICKY_MARK, which 0.3.0 takes as a part of the id. */
+/* A member's client id is "server" or "prompt", its id and its name, with slashes between them. Members of
+ * different releases must agree on that. An id has 16 random hex digits. Since weir 0.4.0 it goes on with
+ * STICKY_MARK, which 0.3.0 takes as a part of the id. */
 #include "sql/service/members.h"
 #include "base/text/text.h"
 #include <inttypes.h>

@@ -46,7 +46,8 @@ bool sql_service_prepare_query(struct heap *heap, struct sql_cluster *cluster, c
     return ok;
 }
 
-/* Without the topic no transaction can get its checkpoint. Fencing aborts the open one, which would hold up the readers of the results. */
+/* Without the topic no transaction can get its checkpoint. Fencing aborts the open one, which would hold up
+ * the readers of the results. */
 bool sql_service_remove_query(struct heap *heap, struct sql_cluster *cluster, const char *service_id,
                               const struct sql_definition *d, struct sql_error *e)
 {

@@ -1,7 +1,9 @@
-/* The service's thread. In each round it reads the queries and the group's members, and starts and stops workers to match them.
+/* The service's thread. In each round it reads the queries and the group's members, and starts and stops
+ * workers to match them.
  *
- * Always: a query's state topic has at most one worker in this process, because two would fence each other for ever. So a query that has
- *         changed starts again only when its old worker has ended. Neither the catalog nor a file accepts two queries with one state topic. */
+ * Always: a query's state topic has at most one worker in this process, because two would fence each other
+ *         for ever. So a query that has changed starts again only when its old worker has ended. Neither the
+ *         catalog nor a file accepts two queries with one state topic. */
 #include "base/check.h"
 #include "base/system/threads.h"
 #include "base/text/text.h"
@@ -85,7 +87,8 @@ static bool has_same_feeders(struct sql_service *s, const struct sql_worker *w)
     return sql_feeders_equal(&feeders, &w->feeders);
 }
 
-/* Also clears the flags of the queries that still have workers. It waits for none, because one record may take very long. */
+/* Also clears the flags of the queries that still have workers. It waits for none, because one record may
+ * take very long. */
 static void stop_other_workers(struct sql_service *s, bool *is_own)
 {
     const struct sql_catalog_image *image = get_image(s);

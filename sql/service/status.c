@@ -1,4 +1,5 @@
-/* Completes the reports of queries by what the group and the topics say now. If the user may not ask those, a report stays as it is. */
+/* Completes the reports of queries by what the group and the topics say now. If the user may not ask those, a
+ * report stays as it is. */
 #include "sql/running/reporter.h"
 #include "sql/service/members.h"
 

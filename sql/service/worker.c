@@ -90,7 +90,8 @@ static bool run_task(struct sql_worker *w, struct sql_error *e)
     return step != SQL_STEP_FAILED;
 }
 
-/* A query that has moved or was terminated fails too. So the error counts only once the service has confirmed the worker. */
+/* A query that has moved or was terminated fails too. So the error counts only once the service has confirmed
+ * the worker. */
 static void back_off(struct sql_worker *w, int delay_ms, const struct sql_error *e)
 {
     const int64_t failed_ms = now_ms(w);
@@ -157,7 +158,8 @@ struct sql_worker *sql_worker_start(struct sql_workplace *place, const struct sq
                              .is_paused = query->is_paused};
     arena_init(&w->arena, place->heap, SIZE_MAX);
     w->definition = sql_definition_copy(&w->arena, query->definition);
-    /* Without a host it keeps the server's rights in the registry. Its columns are fixed, so it shows nothing of the schemas that it reads. */
+    /* Without a host it keeps the server's rights in the registry. Its columns are fixed, so it shows nothing
+     * of the schemas that it reads. */
     sql_cluster_work_for(w->cluster, (struct sql_identity){.principal = w->definition->creator});
     for (int i = 0; i < feeders->n; i++)
         *vector_add(&w->arena, &w->feeders) = sql_definition_copy(&w->arena, feeders->v[i]);

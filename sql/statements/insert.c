@@ -1,5 +1,6 @@
-/* INSERT that runs once. It makes all its records before it writes the first, so a wrong row writes nothing. Only rows in JSON
- * are written up to the wrong one, because they are part of a stream whose earlier rows are written already. */
+/* INSERT that runs once. It makes all its records before it writes the first, so a wrong row writes nothing.
+ * Only rows in JSON are written up to the wrong one, because they are part of a stream whose earlier rows are
+ * written already. */
 #include "base/containers/list.h"
 #include "sql/formats/codec.h"
 #include "sql/statements/json_row.h"
@@ -203,7 +204,8 @@ static bool encode_row(struct insert *in, const struct sql_source *target, struc
     return encode_values(in, target, encoder, values);
 }
 
-/* ksqlDB leaves out a member that names no column. That would acknowledge a row whose misspelled column is lost. */
+/* ksqlDB leaves out a member that names no column. That would acknowledge a row whose misspelled column is
+ * lost. */
 static bool encode_json_row(struct insert *in, const struct sql_source *target, struct sql_encoder *encoder,
                             struct slice text)
 {

@@ -8,7 +8,8 @@ static bool is_creator(const struct sql_run *r, const char *creator)
     return creator && sql_principal(r) && strcmp(creator, sql_principal(r)) == 0;
 }
 
-/* The text of a query names its sources and its sink, so only its creator and those who may describe them all see it. */
+/* The text of a query names its sources and its sink, so only its creator and those who may describe them all
+ * see it. */
 static bool add_query(struct sql_run *r, struct sql_stored_queries *list,
                       const struct sql_stored_query *query)
 {

@@ -44,7 +44,8 @@ static bool is_exact_time(struct slice text, enum sql_kind kind)
     return kind != SQL_DATE || (sql_timestamp_parse(slice_trim(text), &ms) && sql_timestamp_time(ms) == 0);
 }
 
-/* A fraction such as 0.1 has no exact DOUBLE. An integer must have one, or be the text of one, as JavaScript prints large doubles. */
+/* A fraction such as 0.1 has no exact DOUBLE. An integer must have one, or be the text of one, as JavaScript
+ * prints large doubles. */
 static bool is_exact_double(struct slice text, double real)
 {
     struct sql_value given, printed;

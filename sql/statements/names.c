@@ -1,4 +1,5 @@
-/* Finds the stream, table or topic that a name means. No message names a topic that the caller may not describe. */
+/* Finds the stream, table or topic that a name means. No message names a topic that the caller may not
+ * describe. */
 #include "base/containers/list.h"
 #include "base/text/text.h"
 #include "sql/once/cache.h"
@@ -111,8 +112,8 @@ static bool is_once_on_server(const struct sql_run *r)
            r->statement->query->emit == SQL_EMIT_NONE;
 }
 
-/* A pull query doesn't wait for a catalog that is unavailable: it gets the table that the server knows, and its copy decides on the rest.
- * *recalled stays NULL if the session's catalog is new enough. */
+/* A pull query doesn't wait for a catalog that is unavailable: it gets the table that the server knows, and
+ * its copy decides on the rest. *recalled stays NULL if the session's catalog is new enough. */
 static bool refresh_or_recall(struct sql_run *r, const char *name, const struct sql_source **recalled)
 {
     bool is_late;

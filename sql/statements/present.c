@@ -16,7 +16,8 @@ static struct sql_value count(int64_t value)
     return value >= 0 ? SQL_INTEGER_VALUE(SQL_BIGINT, value) : SQL_NULL_VALUE;
 }
 
-/* The names have blanks between them, and a # before that of a number. Rows may have more values than there are names. */
+/* The names have blanks between them, and a # before that of a number. Rows may have more values than there
+ * are names. */
 static void begin(struct sql_run *r, const char *names, const char *extended_names)
 {
     struct slice rest =

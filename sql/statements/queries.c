@@ -1,4 +1,5 @@
-/* Creates, replaces, pauses and ends persistent queries. They only enter the catalog here; service/ and running/ run them. */
+/* Creates, replaces, pauses and ends persistent queries. They only enter the catalog here; service/ and
+ * running/ run them. */
 #include "base/containers/map.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"
@@ -60,7 +61,8 @@ static bool name_insert(struct sql_run *r, struct sql_definition *d)
            sql_fail_at_name(r, "the query %s already exists", d->id);
 }
 
-/* The name must stay the same when other statements of the file change. So it has the sink's topic, and for an INSERT its id or source. */
+/* The name must stay the same when other statements of the file change. So it has the sink's topic, and for
+ * an INSERT its id or source. */
 static const char *name_headless_state(struct sql_run *r, const struct sql_definition *d,
                                        const char *sink_topic)
 {
@@ -424,7 +426,8 @@ bool sql_commit_removals(struct sql_run *r, const char *message)
     return true;
 }
 
-/* Only the query knows at which gap it stands, so this goes by its last error. A file's query has none before it starts. */
+/* Only the query knows at which gap it stands, so this goes by its last error. A file's query has none before
+ * it starts. */
 static bool check_gap_name(struct sql_run *r, const struct sql_definition *d, const char *name)
 {
     struct sql_reports reports;

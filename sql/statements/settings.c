@@ -1,4 +1,5 @@
-/* Which of ksqlDB's properties SET takes. Those that only tune Kafka Streams or ksqlDB's server are accepted and forgotten. */
+/* Which of ksqlDB's properties SET takes. Those that only tune Kafka Streams or ksqlDB's server are accepted
+ * and forgotten. */
 #include "sql/statements/settings.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"

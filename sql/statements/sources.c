@@ -178,8 +178,8 @@ static bool register_schemas(struct sql_run *r, const struct sql_source *source)
             (r->e->is_denied && !r->statement->query));
 }
 
-/* A name hides the topic of that name from everybody's statements. Its creator could forge what they read and see what they insert, so it needs
- * both rights anyway. */
+/* A name hides the topic of that name from everybody's statements. Its creator could forge what they read and
+ * see what they insert, so it needs both rights anyway. */
 static bool check_hidden_topics(struct sql_run *r, const struct sql_source *source)
 {
     struct sql_topics all = {0};
@@ -385,7 +385,8 @@ static bool delete_subject(struct sql_run *r, const char *topic, const char *par
            sql_registry_delete(r->cluster, arena_printf(r->arena, "%s-%s", topic, part), r->e);
 }
 
-/* The topic is deleted after the commit, because only then it is sure that nothing else has begun to use it. */
+/* The topic is deleted after the commit, because only then it is sure that nothing else has begun to use
+ * it. */
 bool sql_run_drop(struct sql_run *r)
 {
     const bool deletes_topic = r->statement->deletes_topic;

@@ -1,4 +1,5 @@
-/* CAST. A number loses its fraction on the way to an integer, and is rounded half up to a DECIMAL. It never wraps around. */
+/* CAST. A number loses its fraction on the way to an integer, and is rounded half up to a DECIMAL. It never
+ * wraps around. */
 #include "base/crypto/crypto.h"
 #include "base/text/text.h"
 #include "sql/types/calendar.h"

@@ -1,4 +1,5 @@
-/* A decimal is a 128-bit integer and a scale. Doubles pass through their decimal digits, so that libc does the hard rounding. */
+/* A decimal is a 128-bit integer and a scale. Doubles pass through their decimal digits, so that libc does
+ * the hard rounding. */
 #include "sql/types/decimal.h"
 #include <ctype.h>
 #include <inttypes.h>

@@ -1,5 +1,6 @@
-/* `weir accounts`: lists users by the memory of their state, shows what one of them owns, and removes what is idle.
- * Items are handled a page at a time, so their number and their names need little memory here and on the brokers. */
+/* `weir accounts`: lists users by the memory of their state, shows what one of them owns, and removes what is
+ * idle. Items are handled a page at a time, so their number and their names need little memory here and on
+ * the brokers. */
 #include "base/containers/map.h"
 #include "base/fairness/account.h"
 #include "base/text/text.h"
@@ -205,7 +206,8 @@ static void walk_pages(struct walk *w, enum owned_kind last,
     bytes_drop(&cursor);
 }
 
-/* A tenant chooses the names, so one must neither flood the screen nor look like further lines. JSON has them as they are. */
+/* A tenant chooses the names, so one must neither flood the screen nor look like further lines. JSON has them
+ * as they are. */
 static void row_name(struct tool *t, struct slice name)
 {
     struct slice rest = slice_head(name, NAME_SHOWN_MAX), shown = rest;

@@ -55,7 +55,8 @@ struct acls {
 
 /* ---- names ---- */
 
-/* Accepts Read, READ and read, or DescribeConfigs and DESCRIBE_CONFIGS. Returns 0 if there is no such name. */
+/* Accepts Read, READ and read, or DescribeConfigs and DESCRIBE_CONFIGS. Returns 0 if there is no such
+ * name. */
 static int8_t enum_by_name(const char *(*name)(int number), const char *word)
 {
     for (int i = 1; i < NUMBERS; i++) {

@@ -34,7 +34,8 @@ struct broker {
 };
 typedef VECTOR(struct broker) broker_list;
 
-/* Begins the session and finds the brokers with these ids, or all if n_ids is 0. Returns false if it has reported an error. */
+/* Begins the session and finds the brokers with these ids, or all if n_ids is 0. Returns false if it has
+ * reported an error. */
 static bool brokers_find(struct tool *t, const int32_t *ids, int n_ids, broker_list *out)
 {
     if (!session_begin(t))

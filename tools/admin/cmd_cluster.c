@@ -1,4 +1,5 @@
-/* `weir cluster`: prints the id, the endpoints and the APIs of a cluster, and unregisters a node that won't come back. */
+/* `weir cluster`: prints the id, the endpoints and the APIs of a cluster, and unregisters a node that won't
+ * come back. */
 #include "tools/admin/cmd_cluster.h"
 #include "cluster/balancer_status.h"
 #include "proto/schema/UnregisterController.h"

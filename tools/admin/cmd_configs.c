@@ -220,7 +220,8 @@ const struct DescribeConfigsResponse_DescribeConfigsResult *configs_described(st
     return result;
 }
 
-/* An entity's settings, sorted by name. Returns NULL if it has reported an error, or that the entity doesn't exist. */
+/* An entity's settings, sorted by name. Returns NULL if it has reported an error, or that the entity doesn't
+ * exist. */
 static const entity_configs *described_settings(struct tool *t, const struct configs *s,
                                                 const struct entity *e)
 {

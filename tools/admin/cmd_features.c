@@ -1,5 +1,5 @@
-/* `weir features`: shows and changes the feature levels of a cluster. The controller validates every change; with --dry-run it
- * does nothing else. */
+/* `weir features`: shows and changes the feature levels of a cluster. The controller validates every change;
+ * with --dry-run it does nothing else. */
 #include "metadata/features.h"
 #include "proto/schema/ApiVersions.h"
 #include "proto/schema/UpdateFeatures.h"

@@ -89,7 +89,8 @@ static void record_election_result(struct tool *t, const struct election *s, str
     row_end(r);
 }
 
-/* An error of the whole request has no field for a message, but each partition repeats that error with one. */
+/* An error of the whole request has no field for a message, but each partition repeats that error with
+ * one. */
 static struct slice first_message(const struct ElectLeadersResponse *out)
 {
     const struct ElectLeadersResponse_ReplicaElectionResult *topic = out->replica_election_results.v;
@@ -144,7 +145,8 @@ static bool is_partition_selected(const struct election *s, const struct view_pa
     return s->all;
 }
 
-/* The broker that would be elected. -1: the partition needs no such election, or no replica can be elected. */
+/* The broker that would be elected. -1: the partition needs no such election, or no replica can be
+ * elected. */
 static int32_t next_leader(const struct view *v, const struct view_partition *p, int type)
 {
     int n = type == PREFERRED ? 1 : p->leader < 0 ? p->n : 0;

@@ -286,8 +286,8 @@ static void add_controller(struct tool *t)
 
 /* ---- remove-controller ---- */
 
-/* An active controller that is asked to remove itself only hands over its leadership. With --bootstrap-controller, no broker repeats
- * the request at the successor, so the command does. */
+/* An active controller that is asked to remove itself only hands over its leadership. With
+ * --bootstrap-controller, no broker repeats the request at the successor, so the command does. */
 static void request_removal(struct tool *t, int id, const struct uuid *directory_id)
 {
     struct RemoveRaftVoterRequest *in = session_request(t, API_RemoveRaftVoter);

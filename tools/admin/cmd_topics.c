@@ -304,7 +304,8 @@ static bool settings_set(struct tool *t, const struct topics *topics, const stru
     return changes.n == 0 || settings_change(t, changes.v, changes.n, validate_only);
 }
 
-/* Partitions can't be taken back. So they are added only if the settings are valid, and the settings change only if that has worked. */
+/* Partitions can't be taken back. So they are added only if the settings are valid, and the settings change
+ * only if that has worked. */
 static void topics_alter(struct tool *t)
 {
     const bool dry = flag_given(&t->flags, "dry-run"), adds_partitions = flag_given(&t->flags, "partitions");

@@ -48,7 +48,8 @@ static bool configs_read(struct tool *t, struct describe *d)
     return d->configs != NULL;
 }
 
-/* Adds a topic of a response. If it continues from the previous page, its partitions are appended to that entry. */
+/* Adds a topic of a response. If it continues from the previous page, its partitions are appended to that
+ * entry. */
 static void topic_append(struct tool *t, struct describe *d, const described_topic *topic)
 {
     described_topic *last = d->described.n ? &d->described.v[d->described.n - 1] : NULL;

@@ -340,7 +340,8 @@ static bool names_a_time(struct tool *t)
            !object_name_parse(text, &(struct object_id){0});
 }
 
-/* The packaged settings win over WEIR_BOOTSTRAP_SERVERS, because the command must work on a node while the cluster is down. */
+/* The packaged settings win over WEIR_BOOTSTRAP_SERVERS, because the command must work on a node while the
+ * cluster is down. */
 static bool ask_cluster_for_bucket(struct tool *t)
 {
     struct backup_settings packaged = {0};

@@ -1,5 +1,6 @@
-/* `weir bucket`: compares the bucket with the metadata of a running cluster, gives partitions their forgotten records back,
- * ends a hold (bucket/sweep/hold.h), and makes room in a full bucket (bucket/sweep/discard.h). */
+/* `weir bucket`: compares the bucket with the metadata of a running cluster, gives partitions their forgotten
+ * records back, ends a hold (bucket/sweep/hold.h), and makes room in a full bucket
+ * (bucket/sweep/discard.h). */
 #include "base/text/text.h"
 #include "base/text/units.h"
 #include "bucket/sweep/discard.h"

@@ -1,4 +1,5 @@
-/* `weir restore`: chooses the point, shows the plan and the progress, and gives bucket/restore its requests and threads. */
+/* `weir restore`: chooses the point, shows the plan and the progress, and gives bucket/restore its requests
+ * and threads. */
 #include "base/text/text.h"
 #include "base/text/units.h"
 #include "bucket/restore/restore.h"
@@ -195,7 +196,8 @@ static bool open_source(struct restore_command *c, const struct restore_begun *b
     return !t->ended;
 }
 
-/* A time such as 15m would mean another point at each attempt, so only a number can contradict the point that has begun. */
+/* A time such as 15m would mean another point at each attempt, so only a number can contradict the point that
+ * has begun. */
 static bool find_point(struct restore_command *c, const struct restore_begun *begun)
 {
     const char *given = flag_text(&c->t->flags, "point"), *topic = flag_text(&c->t->flags, "topic");
@@ -217,7 +219,8 @@ static void add_point(struct tool *t, const char *cluster_id, const struct objec
     row_str(&t->rows, "time", backup_time_text(&t->arena, point->stamp.ms));
 }
 
-/* Returns a note if the points after the chosen one are partial, and the newest has the topic of --topic. Or else NULL. */
+/* Returns a note if the points after the chosen one are partial, and the newest has the topic of --topic. Or
+ * else NULL. */
 static const char *mention_partial_points(struct restore_command *c)
 {
     const struct object_id *last = c->points.all.n > 0 ? &c->points.all.v[c->points.all.n - 1] : NULL;
@@ -310,7 +313,8 @@ static void print_finished(struct tool *t, const char *cluster_id, const struct 
 
 /* ---- the command ---- */
 
-/* A plan that fails isn't shown, so its error has to mention the partial points, which may have what the complete one has lost. */
+/* A plan that fails isn't shown, so its error has to mention the partial points, which may have what the
+ * complete one has lost. */
 static void report_error(struct restore_command *c, enum err err)
 {
     const char *partial = object_is_lost(err) && c->is_choosing ? mention_partial_points(c) : NULL;

@@ -198,7 +198,8 @@ static enum err search_snapshots(struct backup_source *s, const struct point_ids
     return err;
 }
 
-/* Returns the last point of an earlier topic with this name, or -1. It only takes samples, because a week has 10,000 points. */
+/* Returns the last point of an earlier topic with this name, or -1. It only takes samples, because a week has
+ * 10,000 points. */
 static int sample_for_namesake(struct bucket_call *call, const struct object_id *points, int newest,
                                const char *name)
 {
@@ -264,7 +265,8 @@ static void add_candidate(struct backup_source *s, const struct lineage *l, cons
                                                        !is_usable, &l->points.v[newest]};
 }
 
-/* A running producer may have created the deleted topic again. Only the operator knows which of the two is meant. */
+/* A running producer may have created the deleted topic again. Only the operator knows which of the two is
+ * meant. */
 static void add_candidates_with_topic(struct backup_source *s, const struct lineage *l, const char *topic,
                                       struct candidates *to)
 {

@@ -77,7 +77,8 @@ struct config *backup_load_settings(struct tool *t, const struct backup_settings
     return storage_load_node_config(t, &node, &(struct node_presets){0});
 }
 
-/* It runs on any thread, so it can't use tool_warn(). At a terminal it replaces the line that shows the progress. */
+/* It runs on any thread, so it can't use tool_warn(). At a terminal it replaces the line that shows the
+ * progress. */
 static void announce_wait(void *tool, const char *text)
 {
     const struct tool *t = tool;
@@ -145,8 +146,8 @@ static void ask_for_cluster(struct backup_source *s, const struct folders *f)
     tool_usage(s->t, "the bucket has several clusters; choose one:%s", lines);
 }
 
-/* Leaves out clusters without a point, and the target of a restore unless an earlier cluster had its id. The last one stays, so that the
- * error can name it. */
+/* Leaves out clusters without a point, and the target of a restore unless an earlier cluster had its id. The
+ * last one stays, so that the error can name it. */
 static bool keep_restorable(struct backup_source *s, struct folders *f, const char *target)
 {
     struct folder_points points;

@@ -78,7 +78,8 @@ static void add_broker_settings(const struct backup_source *source,
         set(t, to, C_bucket_ca_location, "");
 }
 
-/* A file without a key chooses that of the environment or the instance, as for a node. So does an empty key. */
+/* A file without a key chooses that of the environment or the instance, as for a node. So does an empty
+ * key. */
 static bool is_key_chosen(struct tool *t, const struct backup_settings *of_flags)
 {
     each_value (of_flag, *of_flags)

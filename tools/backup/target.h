@@ -34,5 +34,6 @@ bool backup_target_find(const struct backup_source *source, const char *cluster_
 bool backup_target_probe(const struct backup_target *target, bool *is_full);
 void backup_target_drop(struct backup_target *target);
 
-/* Returns the cluster's bucket.url, which is empty if the cluster has no bucket. Returns NULL after an error. */
+/* Returns the cluster's bucket.url, which is empty if the cluster has no bucket. Returns NULL after an
+ * error. */
 const char *backup_ask_cluster_for_url(struct tool *t);

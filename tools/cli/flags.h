@@ -68,7 +68,8 @@ bool flag_is_defined(const struct flags *f, const char *name); /* true if the co
 bool flag_is_present(const struct flags *f, const char *name);
 /* Makes `text` the flag's default, in place of the default in the flag's row. */
 void flag_set_default(struct flags *f, const char *name, const char *text);
-/* Sets a flag as if it had been given on the command line. On an error, returns false and writes a message to `why`. */
+/* Sets a flag as if it had been given on the command line. On an error, returns false and writes a message to
+ * `why`. */
 bool flag_set(struct flags *f, const char *name, const char *text, struct bytes *why);
 /* If a flag was given under its older name `older`, copies the value to the flag `name`. */
 void flag_apply_alias(struct flags *f, const char *older, const char *name);

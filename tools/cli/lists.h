@@ -12,6 +12,7 @@ void properties_parse_names(struct arena *a, const char *text, struct properties
 bool names_select(const struct properties *names, struct slice name);
 /* Splits NAME=VALUE like property_split(), but also trims the value. Returns false if the text has no '='. */
 bool property_parse(struct arena *a, const char *text, struct property *out);
-/* Parses a list of non-negative numbers, such as broker ids, with `separator` between them. Returns false if the text is invalid. */
+/* Parses a list of non-negative numbers, such as broker ids, with `separator` between them. Returns false if
+ * the text is invalid. */
 bool ids_parse(struct arena *a, const char *text, char separator, int32_t **out, int32_t *n);
 const char *ids_text(struct arena *a, const int32_t *v, int n); /* Formats numbers as a list such as 1,2,3. */

@@ -1,5 +1,5 @@
-/* The output of a command. The command builds lists of rows, and this module prints them as Kafka's text, as a table
- * that fits the terminal, or as JSON.
+/* The output of a command. The command builds lists of rows, and this module prints them as Kafka's text, as
+ * a table that fits the terminal, or as JSON.
  *
  *     static const struct layout layout = {.line = "{topic}:{partition}:{offset|none}\n"};
  *
@@ -15,12 +15,13 @@
  *
  * JSON:   a list is an array and a row is an object; they nest. `key` is NULL inside a list and at the top. Each value at the
  *         top takes one line, so a stream is a sequence of rows outside any list.
- * Text:   a field appears only where a template names it. A template sees the fields of the open row and of the rows around
- *         it; the newest field of a name wins.
+ * Text:   a field appears only where a template names it. A template sees the fields of the open row and of
+ *         the rows around it; the newest field of a name wins.
  *             {key}       the field; nothing if it is null      {key:15}   padded with blanks to 15 characters
  *             {key|none}  "none" if the field is null           {{         a brace
  *         A field without a key, directly in a list, counts as a row. Its template is {}.
- * Loop:   any. Memory: values are copied. Keys are borrowed until their row ends, and a layout until its list ends. */
+ * Loop:   any. Memory: values are copied. Keys are borrowed until their row ends, and a layout until its list
+ *         ends. */
 #pragma once
 #include "base/containers/vector.h"
 #include "tools/cli/table.h"
@@ -90,7 +91,8 @@ void row_json(struct rows *r, const char *key, struct slice json);
  * the same key, templates print this text instead. */
 void row_label(struct rows *r, const char *key, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
-/* Returns false with --json. Use it only for text that isn't built from rows, such as a screen that is redrawn. */
+/* Returns false with --json. Use it only for text that isn't built from rows, such as a screen that is
+ * redrawn. */
 static inline bool rows_are_text(const struct rows *r)
 {
     return r->format != ROWS_JSON;

@@ -111,7 +111,8 @@ void screen_progress(struct tool *t, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
-    /* Turns off line wrapping, so that a long line is truncated instead of leaving stale text on the screen. */
+    /* Turns off line wrapping, so that a long line is truncated instead of leaving stale text on the
+     * screen. */
     tool_write_terminal_codes(t, SLICE("\r\033[?7l"));
     bytes_printf(&t->out, "%s", text);
     tool_write_terminal_codes(t, SLICE("\033[K\033[?7h"));

@@ -38,5 +38,6 @@ bool screen_confirm(struct tool *t, enum confirm confirm, const char *fmt, ...)
 void screen_progress(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void screen_progress_end(struct tool *t);
 void screen_clear(struct tool *t); /* clears the screen; the next output begins at its top */
-/* Overwrites the screen with t->out, without flicker. Text that doesn't fit the screen's width or height is truncated. */
+/* Overwrites the screen with t->out, without flicker. Text that doesn't fit the screen's width or height is
+ * truncated. */
 void screen_redraw(struct tool *t, int lines);

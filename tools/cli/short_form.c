@@ -67,7 +67,8 @@ bool short_form_exists(const char *command)
 
 /* ---- parsing ---- */
 
-/* Finds the form by the first word, which it then removes, or else by the flags. NULL: the action is missing. */
+/* Finds the form by the first word, which it then removes, or else by the flags. NULL: the action is
+ * missing. */
 static const struct form *take_action(struct flags *f, const char *command)
 {
     const struct form *form = f->n_rest ? find_form_by_action(command, f->rest[0]) : NULL;
@@ -101,7 +102,8 @@ static bool reject_unknown_action(const char *command, const char *word, struct 
     return false;
 }
 
-/* Refuses a space in place of a hyphen: `delete offsets billing` would delete the groups "offsets" and "billing". */
+/* Refuses a space in place of a hyphen: `delete offsets billing` would delete the groups "offsets" and
+ * "billing". */
 static bool check_hyphen(const struct form *form, const char *word, struct arena *a, struct bytes *why)
 {
     const char *joined = arena_printf(a, "%s-%s", form->action, word);

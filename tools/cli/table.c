@@ -31,8 +31,8 @@ int text_screen_width(struct slice printable)
     return width;
 }
 
-/* The number of bytes of `text` that fit into so many columns. Breaks at the last blank if there is one. A command between backquotes stays
- * on one line even if it doesn't fit, so that it can be copied. */
+/* The number of bytes of `text` that fit into so many columns. Breaks at the last blank if there is one. A
+ * command between backquotes stays on one line even if it doesn't fit, so that it can be copied. */
 static size_t line_length(struct slice text, int columns)
 {
     size_t blank = 0;
@@ -102,7 +102,8 @@ static struct slice cell_text(const struct table *t, const struct table_cell *ce
     return cell->len > 0 ? slice_of(t->text.p + cell->start, cell->len) : SLICE("");
 }
 
-/* Escapes the text before measuring it, so that the widths are right and a newline in a name can't add a row. */
+/* Escapes the text before measuring it, so that the widths are right and a newline in a name can't add a
+ * row. */
 void table_add(struct table *t, struct slice text, enum cell_kind kind)
 {
     struct table_column *column = &t->columns[t->cells.n % t->n_columns];
@@ -180,8 +181,8 @@ static int print_shortened(struct printer *p, struct slice text, int width)
     return max(width - 1, 0);
 }
 
-/* Prints the cell after that many blanks, and returns how many blanks are due to fill `width`. So no line ends with blanks. A cell that is
- * wrapped has its place at the screen's right edge. */
+/* Prints the cell after that many blanks, and returns how many blanks are due to fill `width`. So no line
+ * ends with blanks. A cell that is wrapped has its place at the screen's right edge. */
 static int print_cell(struct printer *p, int blanks, const struct table_cell *cell, int width)
 {
     const struct slice text = cell_text(p->table, cell);

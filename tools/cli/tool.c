@@ -25,8 +25,8 @@ void tool_init(struct tool *t, struct io *io, const struct tool_world *world)
     rows_init(&t->rows, &t->out, ROWS_PLAIN, 0);
 }
 
-/* Writes text with control characters escaped, because names and messages from brokers and files may contain terminal escape
- * sequences. */
+/* Writes text with control characters escaped, because names and messages from brokers and files may contain
+ * terminal escape sequences. */
 static void write_escaped(struct tool *t, int fd, struct slice text)
 {
     struct bytes safe;
@@ -115,8 +115,8 @@ static int64_t timeout_ns(const char *value)
     return slice_int(SLICE(value), 0, INT64_MAX / NS_PER_MS, &ms) ? ms * NS_PER_MS : 0;
 }
 
-/* Applies a property of --command-config, except for TLS and SASL. Properties that have no meaning for a tool are ignored.
- * servers: the flag that overrides the file's addresses; NULL: they are ignored. */
+/* Applies a property of --command-config, except for TLS and SASL. Properties that have no meaning for a tool
+ * are ignored. servers: the flag that overrides the file's addresses; NULL: they are ignored. */
 static bool apply_client_property(struct tool *t, const char *servers, const char *name, const char *value)
 {
     if (servers && strcmp(name, t->to_controllers ? "bootstrap.controllers" : "bootstrap.servers") == 0 &&

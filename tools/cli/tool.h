@@ -15,7 +15,8 @@
 #include "tools/cli/rows.h"
 #include <stdio.h>
 
-/* Callbacks for access to the terminal, the environment and exec(). main() provides them, and tests replace them. */
+/* Callbacks for access to the terminal, the environment and exec(). main() provides them, and tests replace
+ * them. */
 struct tool_world {
     void (*write)(void *arg, int fd, struct slice bytes);
     /* Makes one attempt to write to stdout, and returns the number of bytes written, or -errno. Unlike
@@ -32,7 +33,8 @@ struct tool_world {
     /* Is called before long work on the main thread. From then on, Ctrl-C ends the process at once. */
     void (*interruptible)(void *arg);
     int (*socket_ticket)(struct io *io, int fd); /* see io_uv_socket_ticket() */
-    /* Lets the event loops run briefly. NULL except in the simulator, where loops have no threads of their own. */
+    /* Lets the event loops run briefly. NULL except in the simulator, where loops have no threads of their
+     * own. */
     void (*yield)(void *arg);
     void *arg;
 };
@@ -129,14 +131,16 @@ bool tool_read_client_file(struct tool *t, const char *path);
 void tool_start_net_loop(struct tool *t); /* Starts the event loops that the Kafka client needs. */
 /* Returns a message that says why a request has failed, and what to do. */
 const char *tool_call_error_text(struct tool *t, const struct client_call *call);
-/* Returns the response of a finished call. If the call failed, reports the error by tool_fail() and returns NULL. */
+/* Returns the response of a finished call. If the call failed, reports the error by tool_fail() and returns
+ * NULL. */
 const void *tool_response_or_fail(struct tool *t, const struct client_call *call);
 /* Validates a response. The caller passes as `matches` whether the response has the results that the request
  * asked for. If not, the function calls tool_fail(). Returns `matches`. */
 bool tool_response_check(struct tool *t, const struct client_call *call, bool matches);
 /* Returns the first positional argument, or "" if there is none. */
 const char *tool_first_argument(const struct tool *t);
-/* Formats a broker's error for use in a message: the broker's own text or else a default text, and the error's name. */
+/* Formats a broker's error for use in a message: the broker's own text or else a default text, and the
+ * error's name. */
 const char *tool_error_text(struct tool *t, int16_t code, struct slice message);
 /* tool_read_file() reads a file into t->arena, and tool_read_properties() also parses it as properties. Call
  * them only on the main thread. They return false after printing an error. */

@@ -24,7 +24,8 @@ static void add_response(struct tool *t, const struct MetadataResponse *m, int32
 
 bool load_read(struct tool *t, enum load_order order, int limit, bool is_optional, struct cluster_load *out)
 {
-    /* A row that is small on each broker may be large in the sum, so the brokers send more rows than are shown. */
+    /* A row that is small on each broker may be large in the sum, so the brokers send more rows than are
+     * shown. */
     const struct NodeLoadRequest in = {.order = (int8_t)order, .limit = LOAD_ROWS_MAX};
     const struct MetadataResponse *m = session_list_brokers(t);
     struct load_sum sum;

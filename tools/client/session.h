@@ -1,5 +1,5 @@
-/* Sends requests to a cluster from the main thread and waits for each response. It is the only way in which a command
- * talks to a broker.
+/* Sends requests to a cluster from the main thread and waits for each response. It is the only way in which a
+ * command talks to a broker.
  *
  *     const struct MetadataResponse *m;
  *
@@ -9,9 +9,10 @@
  *     if (!m)
  *         return;                                 // tool_fail() has reported the error
  *
- * Loop:   the main thread calls. The client lives on a NET loop, which session_begin() starts and the end of the
- *         command stops.
- * Memory: requests and responses come from session_arena(), until session_reset_arena() or the end of the command. */
+ * Loop:   the main thread calls. The client lives on a NET loop, which session_begin() starts and the end of
+ *         the command stops.
+ * Memory: requests and responses come from session_arena(), until session_reset_arena() or the end of the
+ *         command. */
 #pragma once
 #include "proto/schema/Metadata.h"
 #include "tools/cli/tool.h"
@@ -21,11 +22,12 @@
 bool session_begin(struct tool *t);
 /* Starts a session with t->options. Returns false if options.bootstrap isn't a list of host:port. */
 bool session_open(struct tool *t);
-/* Connects the session to other servers, with the same login. On an error it prints a message, and returns false. */
+/* Connects the session to other servers, with the same login. On an error it prints a message, and returns
+ * false. */
 bool session_move(struct tool *t, const char *servers, bool to_controllers);
 
-/* Returns the route for a request that changes metadata. Any broker forwards such a request, but of the controllers only the
- * active one accepts it. */
+/* Returns the route for a request that changes metadata. Any broker forwards such a request, but of the
+ * controllers only the active one accepts it. */
 struct client_route session_controller_route(struct tool *t);
 /* For a session with --bootstrap-controller: sends DescribeCluster to learn the controllers' addresses, so
  * that client_node() can reach each controller. Returns the finished call. */
@@ -48,8 +50,9 @@ const struct MetadataResponse *session_list_topics(struct tool *t, const char *n
 const char *session_find_registry(struct tool *t, const char **cluster_id, const char **why);
 /* Sends a request and returns the finished call. Prints no error if the request has failed. */
 struct client_call *session_try(struct tool *t, struct client_route route, int16_t api_key, const void *in);
-/* Sends several requests at once: call session_queue_call() for each, then session_wait(). After that, tool_response_or_fail() returns the
- * responses. Read call->err instead if an error shouldn't end the command. */
+/* Sends several requests at once: call session_queue_call() for each, then session_wait(). After that,
+ * tool_response_or_fail() returns the responses. Read call->err instead if an error shouldn't end the
+ * command. */
 struct client_call *session_queue_call(struct tool *t, struct client_route route, int16_t api_key,
                                        const void *in);
 void session_wait(struct tool *t);
@@ -70,7 +73,8 @@ void session_call_all(struct tool *t, struct client_call *calls, int n);
  * session_should_repeat() restarts the session and returns true. */
 bool session_schedule_retry(struct tool *t);
 bool session_should_repeat(struct tool *t);
-/* Calls session_schedule_retry() if the error says that another broker leads the partition now, and returns its result. */
+/* Calls session_schedule_retry() if the error says that another broker leads the partition now, and returns
+ * its result. */
 bool session_retry_if_leader_moved(struct tool *t, int16_t code);
 /* Prints t->out, waits `ms`, and starts the session afresh: with new connections, without the old requests
  * and responses, and with the error cleared. */

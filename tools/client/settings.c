@@ -16,7 +16,8 @@ static struct client_call *queue_setting_changes(struct tool *t, const struct se
                                                  enum operation op, bool validate_only)
 {
     struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
-    /* Only the broker itself can validate its settings. With --bootstrap-controller, all changes go to the active controller. */
+    /* Only the broker itself can validate its settings. With --bootstrap-controller, all changes go to the
+     * active controller. */
     struct client_route to = v->type == SETTING_BROKER && v->of.len > 0 && !t->to_controllers
                                  ? client_node(atoi(arena_str(&t->arena, v->of)))
                                  : session_controller_route(t);

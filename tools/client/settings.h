@@ -13,9 +13,11 @@ struct setting_change {
     struct slice of; /* the topic's name or the broker's id; empty for the default of all brokers */
     struct slice name, value;
 };
-/* Applies the changes, or only validates them if `validate_only` is true. Changes of the same topic or broker must be adjacent. */
+/* Applies the changes, or only validates them if `validate_only` is true. Changes of the same topic or broker
+ * must be adjacent. */
 bool settings_change(struct tool *t, const struct setting_change *v, int n, bool validate_only);
-/* Like settings_change(), but doesn't call tool_fail(). Returns NULL, or a message that says which change was refused and why. */
+/* Like settings_change(), but doesn't call tool_fail(). Returns NULL, or a message that says which change was
+ * refused and why. */
 const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool validate_only);
 /* For a setting that is a list: appends the items in c->value if `adds` is true, and otherwise removes
  * them. */

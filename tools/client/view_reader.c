@@ -117,7 +117,8 @@ static const struct client_call *cluster_read(struct tool *t, struct client_rout
     return NULL;
 }
 
-/* Reads min.insync.replicas of all topics. Returns NULL, or why that failed for a topic; the other topics still get their value. */
+/* Reads min.insync.replicas of all topics. Returns NULL, or why that failed for a topic; the other topics
+ * still get their value. */
 static const char *min_isr_read(struct tool *t, struct client_route from, struct view *v)
 {
     struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
@@ -254,8 +255,9 @@ static struct ids brokers_of(struct tool *t, const struct view_partition *p)
     return (struct ids){v, p->n};
 }
 
-/* Brings `p` up to date if its replicas have changed between two reads. A new replica that is out of sync belongs to a move, even
- * if that wasn't listed. Each such replica of the balancer's replaces the last one. */
+/* Brings `p` up to date if its replicas have changed between two reads. A new replica that is out of sync
+ * belongs to a move, even if that wasn't listed. Each such replica of the balancer's replaces the last
+ * one. */
 static void follow_change(struct tool *t, const struct view *v, struct view_partition *p,
                           const struct view_partition *before, const struct view_partition *after)
 {
@@ -279,8 +281,9 @@ static void follow_change(struct tool *t, const struct view *v, struct view_part
     }
 }
 
-/* Adds the moves to a view that has its partitions, and returns their call, or one that has failed. Moves begin and end between the
- * requests, and their partitions would seem to have a replica out of sync. So the partitions are read once more. */
+/* Adds the moves to a view that has its partitions, and returns their call, or one that has failed. Moves
+ * begin and end between the requests, and their partitions would seem to have a replica out of sync. So the
+ * partitions are read once more. */
 static const struct client_call *moves_read(struct tool *t, struct client_route from, struct view *v)
 {
     const struct client_call *call = list_reassignments(t, from);
@@ -308,7 +311,8 @@ static const struct client_call *moves_read(struct tool *t, struct client_route 
     return call;
 }
 
-/* Asks by name for some topics that the broker has and the view lacks. A topic that is just new or deleted isn't refused. */
+/* Asks by name for some topics that the broker has and the view lacks. A topic that is just new or deleted
+ * isn't refused. */
 static bool is_a_topic_hidden(struct tool *t, const struct view *v,
                               const struct DescribeLogDirsResponse *dirs)
 {
@@ -364,7 +368,8 @@ static bool check_reassignments_response(struct tool *t, const struct ListPartit
     return out && !out->error_code;
 }
 
-/* Reads the view from controllers, which report only the partitions that are being moved, and their brokers. */
+/* Reads the view from controllers, which report only the partitions that are being moved, and their
+ * brokers. */
 static bool read_view_from_controllers(struct tool *t, struct view *v)
 {
     const struct ListPartitionReassignmentsResponse *out =
@@ -477,8 +482,8 @@ static const struct NodeStatusResponse *status_read(struct tool *t, const struct
     return call->err ? NULL : call->out;
 }
 
-/* Reads the voters and the moves, which only the active controller knows. A broker holds such requests back until they time out if
- * there is none, so a broker of weir's is first asked whether it has one. */
+/* Reads the voters and the moves, which only the active controller knows. A broker holds such requests back
+ * until they time out if there is none, so a broker of weir's is first asked whether it has one. */
 static void controller_read(struct tool *t, struct view *v)
 {
     const struct NodeStatusResponse *status = status_read(t, v);

@@ -42,6 +42,6 @@ struct client_call *view_queue_versions(struct tool *t, struct client_route to);
  * call has failed, or `versions` is NULL. */
 enum node_program view_program_of(const struct client_call *versions);
 
-/* Sends DescribeQuorum. The state of the controllers is in topics.v[0].partitions.v[0]. On failure, returns NULL and sets *why,
- * unless `why` is NULL. */
+/* Sends DescribeQuorum. The state of the controllers is in topics.v[0].partitions.v[0]. On failure, returns
+ * NULL and sets *why, unless `why` is NULL. */
 const struct DescribeQuorumResponse *view_describe_quorum(struct tool *t, const char **why);

@@ -1,4 +1,5 @@
-/* The flags of weir-console's commands. weir checks them before it starts weir-console, which uses the same table. */
+/* The flags of weir-console's commands. weir checks them before it starts weir-console, which uses the same
+ * table. */
 #include "tools/cli/commands.h"
 
 #define JAVA "Java classes, which can't run here"

@@ -1,5 +1,6 @@
-/* `weir share-consume`: prints records as a member of a share group. It acknowledges a record only after it has written all of it to
- * stdout. It runs on weir's own client, because Debian's librdkafka has no share groups. */
+/* `weir share-consume`: prints records as a member of a share group. It acknowledges a record only after it
+ * has written all of it to stdout. It runs on weir's own client, because Debian's librdkafka has no share
+ * groups. */
 #include "base/check.h"
 #include "base/text/text.h"
 #include "base/time.h"
@@ -61,7 +62,8 @@ static bool wants_records(const struct printer *p)
     return p->printed < p->max && !interrupted && !p->pipe_closed && !p->t->ended;
 }
 
-/* Empties t->out, and returns true if all of it was written. Even with nothing to write, it notices a closed pipe. */
+/* Empties t->out, and returns true if all of it was written. Even with nothing to write, it notices a closed
+ * pipe. */
 static bool write_output(struct printer *p)
 {
     struct tool *t = p->t;
@@ -141,8 +143,8 @@ static void print_until_done(struct printer *p, struct share_member *m)
     }
 }
 
-/* The first Ctrl-C lets the member acknowledge and leave, and the second ends the process. SIGTERM always acts as the first,
- * because timeout(1) sends it twice. Either signal interrupts a blocked write. */
+/* The first Ctrl-C lets the member acknowledge and leave, and the second ends the process. SIGTERM always
+ * acts as the first, because timeout(1) sends it twice. Either signal interrupts a blocked write. */
 static void consume(struct printer *p, const struct share_member_options *options)
 {
     const struct sigaction once = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};

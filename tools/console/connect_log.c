@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The first row whose words are in the text counts. The words are those that librdkafka's versions have in common. */
+/* The first row whose words are in the text counts. The words are those that librdkafka's versions have in
+ * common. */
 static const struct {
     const char *words;
     enum err err;
@@ -38,7 +39,8 @@ static const char *text_after(const char *text, const char *words)
     return found ? found + strlen(words) : NULL;
 }
 
-/* Reads "PROTOCOL://HOST:PORT/ID: ", which lacks the protocol if that is PLAINTEXT. Returns the rest of the line, or NULL. */
+/* Reads "PROTOCOL://HOST:PORT/ID: ", which lacks the protocol if that is PLAINTEXT. Returns the rest of the
+ * line, or NULL. */
 static const char *parse_broker_name(const char *line, struct connect_error *out)
 {
     const char *rest = text_after(line, ": "), *host = text_after(line, "://"), *slash;

@@ -17,7 +17,8 @@ struct latency {
 void latency_init(struct latency *l, struct heap *h, int64_t expected, int64_t now_us);
 void latency_drop(struct latency *l);
 void latency_add(struct latency *l, int64_t us, int64_t bytes);
-/* Prints Kafka's progress line ("N records sent, … ms max latency.") for the current window, and starts a new window. */
+/* Prints Kafka's progress line ("N records sent, … ms max latency.") for the current window, and starts a new
+ * window. */
 void latency_window_print(struct latency *l, int64_t now_us, struct bytes *out);
 /* Returns a percentile of the sampled latencies. Call it only after the last latency_add(). */
 int64_t latency_percentile_us(struct latency *l, double part);

@@ -82,7 +82,8 @@ static void merge_window(struct newest *n, struct newest_part *p)
     }
 }
 
-/* A partition is finished if one of its records is dropped or is the oldest that stays, because its unread ones are older still. */
+/* A partition is finished if one of its records is dropped or is the oldest that stays, because its unread
+ * ones are older still. */
 static void keep_newest(struct newest *n)
 {
     const int excess = n->records.n - n->wanted;

@@ -52,7 +52,8 @@ struct newest {
 /* Begins a search for the newest `wanted` records. `wanted` must be above 0. */
 void newest_init(struct newest *n, struct heap *heap, int wanted);
 void newest_drop(struct newest *n);
-/* Before the first round: adds a partition that has the offsets from `begin` to before `end`. Neither is negative. */
+/* Before the first round: adds a partition that has the offsets from `begin` to before `end`. Neither is
+ * negative. */
 void newest_add_partition(struct newest *n, int64_t begin, int64_t end);
 /* Chooses the range of offsets to read next in each partition. Returns false if all ranges are empty; the
  * result is then complete. */

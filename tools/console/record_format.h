@@ -1,4 +1,5 @@
-/* Prints records for `weir consume` and `weir share-consume`: as Kafka's formatter properties say, or as JSON.
+/* Prints records for `weir consume` and `weir share-consume`: as Kafka's formatter properties say, or as
+ * JSON.
  * Loop: any. Memory: a format borrows the values of its properties. */
 #pragma once
 #include "base/text/properties.h"

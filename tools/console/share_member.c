@@ -199,7 +199,8 @@ static const struct MetadataRequest *metadata_request(struct share_member *m)
     return in;
 }
 
-/* Replaces all leaders. Their next fetches open new sessions, which replace the old ones. `out` may be NULL. */
+/* Replaces all leaders. Their next fetches open new sessions, which replace the old ones. `out` may be
+ * NULL. */
 static void apply_metadata(struct share_member *m, const struct MetadataResponse *out)
 {
     m->refresh_due = session_now(m->t) + RETRY_MS * NS_PER_MS;
@@ -274,7 +275,8 @@ static void apply_assignment(struct share_member *m, const struct ShareGroupHear
     m->refresh_due = 0;
 }
 
-/* After any error the member joins again, because the response that it has missed may have had an assignment. */
+/* After any error the member joins again, because the response that it has missed may have had an
+ * assignment. */
 static void heartbeat(struct share_member *m, int64_t now)
 {
     const struct ShareGroupHeartbeatResponse *out =
@@ -364,7 +366,8 @@ static void deliver_partition(struct share_member *m, const struct client_call *
             .partition_index = p->partition_index, .acknowledgement_batches = {.v = acks.v, .n = acks.n}};
 }
 
-/* Delivers what the leader has sent. Returns the queued ShareAcknowledge, or NULL if there were no records. */
+/* Delivers what the leader has sent. Returns the queued ShareAcknowledge, or NULL if there were no
+ * records. */
 static struct client_call *deliver_response(struct share_member *m, struct leader *l)
 {
     const struct ShareFetchResponse *out = response_of(m, l->call);
@@ -400,7 +403,8 @@ static void check_acknowledged(struct share_member *m, struct leader *l)
     l->epoch = EPOCH_OPEN;
 }
 
-/* `wanted` is divided among the leaders, because a record that is acquired in vain uses up one of its deliveries. */
+/* `wanted` is divided among the leaders, because a record that is acquired in vain uses up one of its
+ * deliveries. */
 static void fetch_and_acknowledge(struct share_member *m, int64_t wanted)
 {
     struct leader *leaders = m->leaders.v;

@@ -26,9 +26,11 @@ struct share_member *share_member_open(struct tool *t, const struct share_member
 /* Asks all leaders together for at most `wanted` records, and delivers them. If there are no records, the
  * call returns after a fraction of a second. */
 void share_member_poll(struct share_member *m, int64_t wanted);
-/* True while a new member waits for its first partitions, but only for some seconds, and not after an error. */
+/* True while a new member waits for its first partitions, but only for some seconds, and not after an
+ * error. */
 bool share_member_is_joining(const struct share_member *m);
-/* Calls tool_fail() if the member has no partitions, or an error has kept it from fetching since the last successful poll. */
+/* Calls tool_fail() if the member has no partitions, or an error has kept it from fetching since the last
+ * successful poll. */
 void share_member_fail_if_stalled(struct share_member *m);
 /* Closes the share sessions, leaves the group, and frees the member. */
 void share_member_close(struct share_member *m);

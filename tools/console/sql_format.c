@@ -6,7 +6,8 @@
 
 #define DELETED_COLUMN "_deleted"
 
-/* A table collects this many rows or bytes, and then chooses the widths of its columns and prints the rows. */
+/* A table collects this many rows or bytes, and then chooses the widths of its columns and prints the
+ * rows. */
 enum { BATCH_ROWS = 1000, BATCH_BYTES = 1 << 20 };
 /* How many bytes of a long line an error shows, and how many of them may come before its place. */
 enum { EXCERPT_MAX = 74, EXCERPT_BEFORE = 54 };

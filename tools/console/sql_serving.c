@@ -131,7 +131,8 @@ static bool update_rights(struct server *s, struct sql_error *e)
     return ok;
 }
 
-/* A query without a creator was stored by someone who may write the catalog itself. Unknown rights pause a query, like missing ones. */
+/* A query without a creator was stored by someone who may write the catalog itself. Unknown rights pause a
+ * query, like missing ones. */
 static bool check_creator(void *server, const struct sql_definition *d, struct sql_error *e)
 {
     const struct server *s = server;

@@ -1,5 +1,5 @@
-/* `weir dump` prints the files of a log as text. This file checks the flags and passes each file to its reader
- * (dump.h). */
+/* `weir dump` prints the files of a log as text. This file checks the flags and passes each file to its
+ * reader (dump.h). */
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/dump/dump.h"

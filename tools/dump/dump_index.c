@@ -1,5 +1,5 @@
-/* Dumps the files beside a segment: offset, time and transaction indexes, and producer snapshots. Offset and time
- * indexes are also compared with the log. */
+/* Dumps the files beside a segment: offset, time and transaction indexes, and producer snapshots. Offset and
+ * time indexes are also compared with the log. */
 #include "base/whole_file.h"
 #include "log/producers/producers.h"
 #include "log/producers/snapshot_files.h"

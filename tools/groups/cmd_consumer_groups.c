@@ -1,5 +1,6 @@
-/* consumer-groups: flags, --delete, --delete-offsets and --validate-regex. The other actions are in cmd_groups.c (--list),
- * cmd_groups_describe.c (--describe, --watch) and cmd_groups_reset.c. share-groups and streams-groups use them too. */
+/* consumer-groups: flags, --delete, --delete-offsets and --validate-regex. The other actions are in
+ * cmd_groups.c (--list), cmd_groups_describe.c (--describe, --watch) and cmd_groups_reset.c. share-groups and
+ * streams-groups use them too. */
 #include "base/text/regex.h"
 #include "proto/schema/DeleteGroups.h"
 #include "proto/schema/Metadata.h"
@@ -52,7 +53,8 @@ static const char *delete_error_text(struct tool *t, int16_t code, struct slice 
     }
 }
 
-/* DeleteGroups deletes a group of any type. So this removes the groups of other kinds from the requests, and reports them. */
+/* DeleteGroups deletes a group of any type. So this removes the groups of other kinds from the requests, and
+ * reports them. */
 static void keep_groups_of_command(struct tool *t, struct groups *g, const listed_groups *listed)
 {
     for (int i = 0; i < listed->n; i++) {

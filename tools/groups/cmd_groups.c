@@ -1,4 +1,5 @@
-/* --list of `groups`, `consumer-groups`, `share-groups` and `streams-groups`: lists the groups of a cluster. */
+/* --list of `groups`, `consumer-groups`, `share-groups` and `streams-groups`: lists the groups of a
+ * cluster. */
 #include "base/text/text.h"
 #include "tools/cli/commands.h"
 #include "tools/groups/groups.h"

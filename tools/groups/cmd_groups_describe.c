@@ -1,5 +1,5 @@
-/* consumer-groups --describe: offsets and lag, members, state; and --watch, the lag as it changes. share-groups and
- * streams-groups run here too, but have tables of their own. */
+/* consumer-groups --describe: offsets and lag, members, state; and --watch, the lag as it changes.
+ * share-groups and streams-groups run here too, but have tables of their own. */
 #include "base/time.h"
 #include "proto/schema/FindCoordinator.h"
 #include "proto/schema/Metadata.h"
@@ -55,8 +55,8 @@ static bool is_assigned(const struct group *group, const struct position *p)
     return false;
 }
 
-/* Lists the partitions of all groups, group by group, and reads the end offsets of their logs. An end offset stays unknown
- * if its leader doesn't respond. */
+/* Lists the partitions of all groups, group by group, and reads the end offsets of their logs. An end offset
+ * stays unknown if its leader doesn't respond. */
 static bool lags_read(struct tool *t, const struct groups *g, struct lags *lags)
 {
     struct positions ends = {0};
@@ -103,8 +103,8 @@ static bool has_lag(const struct lag *r)
     return r->committed && r->end >= 0;
 }
 
-/* Only partitions that a member reads count. A partition without a committed offset may be entirely unread, so all its records count
- * as lag. */
+/* Only partitions that a member reads count. A partition without a committed offset may be entirely unread,
+ * so all its records count as lag. */
 static struct hot_partition find_hot_partition(struct lags lags)
 {
     const struct lag *hottest = NULL;

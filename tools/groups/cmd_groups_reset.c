@@ -54,7 +54,8 @@ static bool is_inactive(const struct group *group)
     return !group->exists || slice_eq(group->state, SLICE("Empty"));
 }
 
-/* Returns the partitions whose offsets are reset for a group. With --from-file, they already carry their new offsets. */
+/* Returns the partitions whose offsets are reset for a group. With --from-file, they already carry their new
+ * offsets. */
 static struct positions partitions_to_reset(struct tool *t, const struct reset *r, const struct group *group,
                                             const struct MetadataResponse *m)
 {
@@ -274,7 +275,8 @@ static bool commit_new_offsets(struct tool *t, const struct groups *g, const mov
     return !t->ended;
 }
 
-/* The internal topics hold what the application has computed from its input, so they may be deleted with the reset. */
+/* The internal topics hold what the application has computed from its input, so they may be deleted with the
+ * reset. */
 static bool reset_application(struct tool *t, const struct groups *g, const moves *m)
 {
     int topics = 0;

@@ -62,7 +62,8 @@ static void offsets_print(struct rows *r, const struct group *group, bool verbos
     rows_end(r);
 }
 
-/* Adds a list of tasks. Its text is "ACTIVE: 0:[0,1]; 1:[0]; STANDBY: 1:[1]; ", with `prefix` before each role. */
+/* Adds a list of tasks. Its text is "ACTIVE: 0:[0,1]; 1:[0]; STANDBY: 1:[1]; ", with `prefix` before each
+ * role. */
 static void add_tasks_field(struct tool *t, const char *key, const char *prefix,
                             const struct StreamsGroupDescribeResponse_Assignment *a)
 {

@@ -56,8 +56,8 @@ typedef VECTOR(struct open_transaction) open_transactions;
 
 /* ---- list ---- */
 
-/* Sends ListTransactions to each broker, filtered by these producer ids (n = 0: no filter). Returns true if all calls in `out`
- * succeeded. */
+/* Sends ListTransactions to each broker, filtered by these producer ids (n = 0: no filter). Returns true if
+ * all calls in `out` succeeded. */
 static bool transactions_list(struct tool *t, int64_t *producer_ids, int n, calls *out)
 {
     const struct MetadataResponse *m = session_list_brokers(t);
@@ -271,7 +271,8 @@ static const producers *producers_response(struct tool *t, const struct client_c
     return p;
 }
 
-/* The producers of the partition that --topic and --partition name. Returns NULL if it has reported an error. */
+/* The producers of the partition that --topic and --partition name. Returns NULL if it has reported an
+ * error. */
 static const producers *producers_read(struct tool *t)
 {
     struct client_call *call = queue_describe_producers(t, SLICE(flag_text(&t->flags, "topic")),
@@ -350,7 +351,8 @@ static void abort_transaction(struct tool *t)
     struct WriteTxnMarkersRequest_WritableTxnMarker *marker = &in->markers.v[0];
     marker->producer_id = p.producer_id;
     marker->producer_epoch = (int16_t)p.producer_epoch;
-    /* The epoch is -1 if the partition has no marker of this producer. Use 0 then, which is too low to fence any later marker. */
+    /* The epoch is -1 if the partition has no marker of this producer. Use 0 then, which is too low to fence
+     * any later marker. */
     marker->coordinator_epoch = max(p.coordinator_epoch, 0);
     PROTO_ARRAY_NEW(session_arena(t), WriteTxnMarkersRequest_WritableTxnMarkerTopic, marker->topics, 1);
     marker->topics.v[0].name = topic;
@@ -419,7 +421,8 @@ static bool find_old_transactions(struct tool *t, const struct MetadataResponse 
     return !t->ended;
 }
 
-/* Asks the coordinators to describe the transactions of these producers. true: all calls in `out` have a response. */
+/* Asks the coordinators to describe the transactions of these producers. true: all calls in `out` have a
+ * response. */
 static bool describe_old_transactions(struct tool *t, const open_transactions *suspects, calls *out)
 {
     int64_t *ids = arena_array(session_arena(t), int64_t, suspects->n);
@@ -443,7 +446,8 @@ static bool describe_old_transactions(struct tool *t, const open_transactions *s
     return true;
 }
 
-/* True if the coordinator lists this partition in the producer's transaction, so it will write the marker there. */
+/* True if the coordinator lists this partition in the producer's transaction, so it will write the marker
+ * there. */
 static bool is_known_to_coordinator(const calls *described, const struct open_transaction *open)
 {
     for (int i = 0; i < described->n; i++) {

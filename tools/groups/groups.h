@@ -77,7 +77,8 @@ typedef VECTOR(listed_group) listed_groups;
 
 /* Lists the groups of all brokers, sorted by id. */
 bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_groups *out);
-/* True for a consumer group, including one that only commits offsets. False for other protocols, such as Kafka Connect's. */
+/* True for a consumer group, including one that only commits offsets. False for other protocols, such as
+ * Kafka Connect's. */
 bool is_consumers_group(const listed_group *l);
 
 /* What differs between the commands `consumer-groups`, `share-groups` and `streams-groups`, which run the
@@ -100,16 +101,19 @@ bool groups_find_coordinators(struct tool *t, struct groups *out);
 bool groups_read_details(struct tool *t, struct groups *out);
 /* Returns the group with this id, or NULL if the list has no such group. */
 struct group *group_named(const struct groups *g, struct slice id);
-/* Finds the group that a response names. Calls tool_fail() and returns NULL if that group wasn't requested. */
+/* Finds the group that a response names. Calls tool_fail() and returns NULL if that group wasn't
+ * requested. */
 struct group *group_in_response(struct tool *t, const struct groups *g, const struct client_call *call,
                                 struct slice id);
 
 /* Like tool_error_text(), with advice if an ACL for the group is missing. */
 const char *group_error_text(struct tool *t, int16_t code, struct slice message);
 
-/* Calls session_schedule_retry() if the error says that the coordinator is moving or loading, and returns its result. */
+/* Calls session_schedule_retry() if the error says that the coordinator is moving or loading, and returns its
+ * result. */
 bool coordinator_retry_if_unavailable(struct tool *t, int16_t code);
-/* Like tool_response_or_fail(), but schedules a retry if the coordinator has just stopped: another broker will soon take over. */
+/* Like tool_response_or_fail(), but schedules a retry if the coordinator has just stopped: another broker
+ * will soon take over. */
 const void *coordinator_response(struct tool *t, const struct client_call *call);
 
 /* Adds a member's assigned partitions `p` as the field `key` to the output row that the caller has begun in

@@ -106,7 +106,8 @@ void lag_causes_read(struct tool *t, struct groups *g)
 
 /* ---- printing ---- */
 
-/* For example "orders-3 at offset 120, which client worker-1 at /192.0.2.8 reads". NULL: the user may not describe the topic. */
+/* For example "orders-3 at offset 120, which client worker-1 at /192.0.2.8 reads". NULL: the user may not
+ * describe the topic. */
 static const char *place_text(struct arena *a, const struct group *g)
 {
     const struct GroupLagResponse_Group *v = g->verdict;

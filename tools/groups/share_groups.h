@@ -4,7 +4,8 @@
 
 /* Reads the members and start offsets of groups whose coordinators have been found. */
 bool share_groups_read_details(struct tool *t, struct groups *g);
-/* Sets start offsets of a group that has no members, and creates the group if necessary. `offsets` is sorted. */
+/* Sets start offsets of a group that has no members, and creates the group if necessary. `offsets` is
+ * sorted. */
 bool share_group_alter_offsets(struct tool *t, const struct group *group, const struct positions *offsets);
 
 /* Like tool_error_text(), with advice if share groups are disabled or an ACL is missing. */

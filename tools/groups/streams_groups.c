@@ -129,7 +129,8 @@ struct positions streams_group_input_offsets(struct tool *t, const struct group 
     "-(.*-)?(changelog|repartition|subscription-(registration|response)-topic|"                              \
     "KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\\d+-topic)"
 
-/* A member may call any topic a changelog in its topology. So a topic is deleted only if its name says so, too. */
+/* A member may call any topic a changelog in its topology. So a topic is deleted only if its name says so,
+ * too. */
 static void choose_topic(struct tool *t, struct group *group, const struct pattern *internal,
                          struct slice topic)
 {

@@ -18,7 +18,8 @@ static void zeros_add(struct bytes *out, size_t n)
         memset(bytes_more(out, n), 0, n);
 }
 
-/* Writes a POSIX ustar header (name, mode, owner, group, size, time, checksum, type), whose numbers are octal text, and the file. */
+/* Writes a POSIX ustar header (name, mode, owner, group, size, time, checksum, type), whose numbers are octal
+ * text, and the file. */
 void archive_add(struct archive *a, const char *name, struct slice text)
 {
     char head[BLOCK] = "";

@@ -1,9 +1,9 @@
-/* `weir check`: writes unique records to a topic of its own, reads them twice, and reports records that were lost,
- * duplicated or reordered. It works with any cluster that speaks Kafka's protocol.
+/* `weir check`: writes unique records to a topic of its own, reads them twice, and reports records that were
+ * lost, duplicated or reordered. It works with any cluster that speaks Kafka's protocol.
  *
- * Each partition has one batch in flight. The producer is idempotent and repeats a batch that wasn't acknowledged, so a
- * duplicate is the cluster's fault. Ctrl-C ends the writing. The records written so far are still checked, and the topic is
- * deleted. */
+ * Each partition has one batch in flight. The producer is idempotent and repeats a batch that wasn't
+ * acknowledged, so a duplicate is the cluster's fault. Ctrl-C ends the writing. The records written so far
+ * are still checked, and the topic is deleted. */
 #include "base/check.h"
 #include "base/time.h"
 #include "proto/schema/CreateTopics.h"
@@ -241,7 +241,8 @@ static bool is_interrupted(void)
     return sigpending(&pending) == 0 && (sigismember(&pending, SIGINT) || sigismember(&pending, SIGTERM));
 }
 
-/* Sends one round of requests for all partitions; `writing` false: only Fetch. Returns false if it has reported an error. */
+/* Sends one round of requests for all partitions; `writing` false: only Fetch. Returns false if it has
+ * reported an error. */
 static bool produce_and_fetch_once(struct check *k, bool writing)
 {
     int64_t timeout = flag_number(&k->t->flags, "timeout") * NS_PER_S;
@@ -285,8 +286,8 @@ static void write_all_records(struct check *k)
     }
 }
 
-/* True if the partition has been read to its high watermark. With `await_acked`, all acknowledged offsets must have been read as
- * well, because a new leader may report an old high watermark at first. */
+/* True if the partition has been read to its high watermark. With `await_acked`, all acknowledged offsets
+ * must have been read as well, because a new leader may report an old high watermark at first. */
 static bool is_read_to_end(const struct check_partition *l, bool await_acked)
 {
     return l->end >= 0 && l->offset >= l->end && (l->offset >= l->stored || !await_acked);

@@ -1,4 +1,5 @@
-/* `weir e2e-latency`: measures how long a record takes from a producer to a consumer, one record at a time. */
+/* `weir e2e-latency`: measures how long a record takes from a producer to a consumer, one record at a
+ * time. */
 #include "base/time.h"
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/Metadata.h"

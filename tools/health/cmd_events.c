@@ -1,4 +1,5 @@
-/* `weir events`: reads the history of each node (broker/events), and prints them as one story, the oldest event first. */
+/* `weir events`: reads the history of each node (broker/events), and prints them as one story, the oldest
+ * event first. */
 #include "base/containers/map.h"
 #include "base/text/text.h"
 #include "base/text/units.h"
@@ -218,8 +219,8 @@ static void add_repetition(struct arena *a, node_event *sum, const node_event *e
         sum->count = INT64_MAX;
 }
 
-/* A node keeps a line for every few minutes of a cause that goes on, so that --since and --until can cut it. This makes one line of those
- * that are left. The events must be sorted. */
+/* A node keeps a line for every few minutes of a cause that goes on, so that --since and --until can cut it.
+ * This makes one line of those that are left. The events must be sorted. */
 static void fold_repetitions(struct story *s)
 {
     struct arena *a = session_arena(s->t);

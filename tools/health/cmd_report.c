@@ -1,6 +1,7 @@
-/* `weir report`: writes an archive for a bug report. It contains the state of the cluster and the last log lines of each node that
- * responds. A node sends those since its start. For the cluster's nodes on this machine, the archive also has what their log file or the
- * journal holds, so it works for a node that doesn't respond and has the lines before a restart. */
+/* `weir report`: writes an archive for a bug report. It contains the state of the cluster and the last log
+ * lines of each node that responds. A node sends those since its start. For the cluster's nodes on this
+ * machine, the archive also has what their log file or the journal holds, so it works for a node that doesn't
+ * respond and has the lines before a restart. */
 #include "base/http_client.h"
 #include "base/text/text.h"
 #include "base/text/units.h"
@@ -99,8 +100,8 @@ static char *setting_value(const struct client_call *settings, const char *name,
     return "";
 }
 
-/* The password leaves only over TLS, and so only to a server that this command's own settings trust. With SCRAM a broker
- * never learns it otherwise, so the user must ask for that. */
+/* The password leaves only over TLS, and so only to a server that this command's own settings trust. With
+ * SCRAM a broker never learns it otherwise, so the user must ask for that. */
 static void use_own_credentials(struct tool *t, const char *protocol, struct http_call *call)
 {
     const struct tls_context *tls = client_security_tls(t->options.security);
@@ -116,8 +117,8 @@ static void use_own_credentials(struct tool *t, const char *protocol, struct htt
     }
 }
 
-/* Adds the metrics that the broker serves at metrics.listener (HOST:PORT). An empty or wildcard host means the broker's advertised
- * host. */
+/* Adds the metrics that the broker serves at metrics.listener (HOST:PORT). An empty or wildcard host means
+ * the broker's advertised host. */
 static void metrics_add(struct report *r, const struct view_broker *b, const struct client_call *settings,
                         const char *name)
 {

@@ -1,5 +1,6 @@
-/* `weir scrub`: has the brokers read their logs now, and shows the damage that they find and what becomes of it. With --skip, it has the
- * leader give up records that no replica has. The brokers do the work by themselves (proto/scrub_codes.h); the command polls them. */
+/* `weir scrub`: has the brokers read their logs now, and shows the damage that they find and what becomes of
+ * it. With --skip, it has the leader give up records that no replica has. The brokers do the work by
+ * themselves (proto/scrub_codes.h); the command polls them. */
 #include "base/text/text.h"
 #include "base/text/units.h"
 #include "proto/schema/Scrub.h"
@@ -411,7 +412,8 @@ static bool confirm_skip(struct run *run, const char *what)
         "The damaged records at %s will be given up for good. Consumers will pass over them.", what);
 }
 
-/* Returns true if the leader still has damage there. It forgets the request if it loses the leadership, so the caller repeats it. */
+/* Returns true if the leader still has damage there. It forgets the request if it loses the leadership, so
+ * the caller repeats it. */
 static bool send_skip(struct run *run)
 {
     struct tool *t = run->t;

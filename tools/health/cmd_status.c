@@ -1,4 +1,5 @@
-/* `weir status`: shows the problems of a cluster on one screen: the worst cause first, with its effects and what to do. */
+/* `weir status`: shows the problems of a cluster on one screen: the worst cause first, with its effects and
+ * what to do. */
 #include "base/fairness/account.h"
 #include "base/text/text.h"
 #include "base/text/units.h"
@@ -140,7 +141,8 @@ static void programs_print(struct tool *t, const struct view *v)
         rows_printf(&t->rows, "only weir's brokers report on share groups:\n");
 }
 
-/* Names the user with the most of one kind of state on one broker. Without logins there is nobody to tell apart. */
+/* Names the user with the most of one kind of state on one broker. Without logins there is nobody to tell
+ * apart. */
 static void largest_user_print(struct tool *t, const struct view *v)
 {
     const struct NodeStatusResponse_StateUse *most = NULL;
@@ -253,7 +255,8 @@ static void balancer_print(struct tool *t, const struct view *v)
         rows_printf(r, "--json shows %d more\n", s->moves.n - MOVES_SHOWN);
 }
 
-/* The first line begins with the verdict and says the most important thing, because a monitoring system shows only that line. */
+/* The first line begins with the verdict and says the most important thing, because a monitoring system shows
+ * only that line. */
 static void findings_print(struct tool *t, struct view *v, const struct diagnosis *d,
                            const struct sql_reports *queries)
 {

@@ -1,4 +1,5 @@
-/* `weir top`: shows the busiest clients, users, topics and partitions of the cluster. At a terminal it refreshes itself. */
+/* `weir top`: shows the busiest clients, users, topics and partitions of the cluster. At a terminal it
+ * refreshes itself. */
 #include "base/fairness/account.h"
 #include "base/text/text.h"
 #include "base/text/units.h"

@@ -222,7 +222,8 @@ static bool read_answer(struct run *run, const struct replica *r, int64_t from, 
     return true;
 }
 
-/* The partition stays in its stage while a replica still checks its start, or the leader still tries a repair. */
+/* The partition stays in its stage while a replica still checks its start, or the leader still tries a
+ * repair. */
 static void judge_answers(struct run *run, struct target *p)
 {
     int32_t silent = -1;
@@ -253,7 +254,8 @@ static void judge_answers(struct run *run, struct target *p)
 
 /* ---- giving them up ---- */
 
-/* The request doesn't wait for the followers, because that would hold up the requests for all other partitions. */
+/* The request doesn't wait for the followers, because that would hold up the requests for all other
+ * partitions. */
 static void send_deletion(struct run *run, struct target *p)
 {
     struct DeleteRecordsRequest *in = session_request(run->t, API_DeleteRecords);
@@ -268,7 +270,8 @@ static void send_deletion(struct run *run, struct target *p)
     p->call = queue_call(run, p->leader, API_DeleteRecords, in);
 }
 
-/* After REQUEST_TIMED_OUT the next round asks again. OFFSET_OUT_OF_RANGE: the damage holds the high watermark back. */
+/* After REQUEST_TIMED_OUT the next round asks again. OFFSET_OUT_OF_RANGE: the damage holds the high watermark
+ * back. */
 static void read_deletion(struct run *run, struct target *p)
 {
     enum err err = p->call ? p->call->err : E_BROKER_NOT_AVAILABLE;

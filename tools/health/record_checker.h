@@ -1,8 +1,9 @@
-/* Checks whether a partition has kept the records that were written to it: each acknowledged record once, and in
- * the order of writing. Records are numbered from 0 on in the order of writing.
+/* Checks whether a partition has kept the records that were written to it: each acknowledged record once, and
+ * in the order of writing. Records are numbered from 0 on in the order of writing.
  *
  * Loop:   any: it does no I/O.
- * Memory: 16 bytes for each record, and the first CHECKER_FAULTS_MAX faults of each kind; further faults are only counted. */
+ * Memory: 16 bytes for each record, and the first CHECKER_FAULTS_MAX faults of each kind; further faults are
+ *         only counted. */
 #pragma once
 #include "base/mem.h"
 

@@ -1,5 +1,5 @@
-/* `weir lab`: a cluster on this machine to test applications, failures, upgrades and the move from Kafka with. Each command
- * that changes a node prints the list of nodes at its end. */
+/* `weir lab`: a cluster on this machine to test applications, failures, upgrades and the move from Kafka
+ * with. Each command that changes a node prints the list of nodes at its end. */
 #include "broker/server/node_presets.h"
 #include "broker/server/secured.h"
 #include "tools/cli/commands.h"

@@ -3,9 +3,10 @@
  *     the test ──stdin──► weir lab run ──a pipe──► the cleaner
  *                              └──► the nodes
  *
- * The command ends when its stdin has a line or is closed, as it is when the test's process dies. The cleaner waits for the end of the
- * pipe, and then kills the nodes and deletes their directory. The cleaner is a process in a session of its own, so it also does its
- * work after Ctrl-C, and after `kill -9` of the command or of the test's whole process group. */
+ * The command ends when its stdin has a line or is closed, as it is when the test's process dies. The cleaner
+ * waits for the end of the pipe, and then kills the nodes and deletes their directory. The cleaner is a
+ * process in a session of its own, so it also does its work after Ctrl-C, and after `kill -9` of the command
+ * or of the test's whole process group. */
 #include "base/check.h"
 #include "tools/cli/commands.h"
 #include "tools/lab/lab.h"
@@ -45,7 +46,8 @@ static void remove_lab(struct tool *t, const char *dir)
     for (struct lab_node *n = lab.v; n < lab.v + lab.n; n++)
         while (process_get_state(n->pid, n->settings) != PROCESS_GONE)
             process_sleep(1);
-    /* If the command was killed before it had noted a node's pid, that node may create files until it notices the command's end. */
+    /* If the command was killed before it had noted a node's pid, that node may create files until it notices
+     * the command's end. */
     for (int i = 0; i < REMOVE_TRIES && path_remove(t->io, dir) != E_OK; i++)
         process_sleep(REMOVE_PAUSE_MS);
 }

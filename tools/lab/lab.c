@@ -222,7 +222,8 @@ const char *lab_log_tail(const struct lab *lab, const struct lab_node *n, int64_
     return tail;
 }
 
-/* Returns the last error that the node has logged since its start. Java has the reason in the lines that follow an error. */
+/* Returns the last error that the node has logged since its start. Java has the reason in the lines that
+ * follow an error. */
 static const char *last_error(struct lab *lab, const struct lab_node *n)
 {
     struct bytes text;
@@ -588,8 +589,8 @@ static int serving_count(const struct lab *lab, const struct DescribeClusterResp
     return serve;
 }
 
-/* True if each running broker lists all running brokers, and each separate controller knows the active one. A suspended node is skipped,
- * because it can't respond. */
+/* True if each running broker lists all running brokers, and each separate controller knows the active one. A
+ * suspended node is skipped, because it can't respond. */
 static bool are_all_nodes_serving(struct lab *lab, int brokers)
 {
     struct tool *t = lab->t;

@@ -45,7 +45,8 @@ struct lab {
     const char *client; /* the path of client.properties; NULL if the cluster isn't secure */
     bool never_ran;     /* the cluster's first start has failed, so the cluster has no data to lose */
     bool is_strict;     /* an unknown setting is an error, and not just a warning */
-    /* Only while a cluster is created: the port of the first node's status page. The other nodes take the next ones. */
+    /* Only while a cluster is created: the port of the first node's status page. The other nodes take the
+     * next ones. */
     uint16_t first_page_port;
     uint16_t first_registry_port; /* like `first_page_port`, for the nodes' schema registries */
     /* Only while a cluster is created: the folder of Kafka's jars, which format and run the nodes; NULL for
@@ -89,8 +90,8 @@ struct lab_plan {
     const char *settings; /* the text of the node's server.properties */
 };
 void lab_node_init(struct lab *lab, struct lab_node *n, int32_t id, uint16_t port, bool votes);
-/* Returns the text of a node's server.properties. `quorum` is the line that names the controllers, `nodes` the number of
- * brokers, and `sets` the values of --set. */
+/* Returns the text of a node's server.properties. `quorum` is the line that names the controllers, `nodes`
+ * the number of brokers, and `sets` the values of --set. */
 const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nodes, const char *quorum,
                               const struct flag_value *sets);
 bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan *plan);

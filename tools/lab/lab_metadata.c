@@ -1,11 +1,12 @@
-/* `weir lab start --metadata COPY`: starts a cluster on this machine with the nodes, topics and settings of another one, but
- * without its records, to rehearse an upgrade.
+/* `weir lab start --metadata COPY`: starts a cluster on this machine with the nodes, topics and settings of
+ * another one, but without its records, to rehearse an upgrade.
  *
- *  1. The new cluster has an id of its own, and its nodes know only addresses on 127.0.0.1. So it can't reach the
- *     original cluster, and can't be mistaken for a part of it.
- *  2. The copy is never changed. The first controller starts from a snapshot of the copy as the only voter, as after `weir
- *     quorum recover`. The other controllers join it.
- *  3. Each broker keeps the ids of its log directories, because the metadata assigns partitions to these ids. */
+ *  1. The new cluster has an id of its own, and its nodes know only addresses on 127.0.0.1. So it can't reach
+ *     the original cluster, and can't be mistaken for a part of it.
+ *  2. The copy is never changed. The first controller starts from a snapshot of the copy as the only voter,
+ *     as after `weir quorum recover`. The other controllers join it.
+ *  3. Each broker keeps the ids of its log directories, because the metadata assigns partitions to these
+ *     ids. */
 #include "log/dir/dir.h"
 #include "metadata/topic_name.h"
 #include "quorum/metadata_snapshot.h"
@@ -27,7 +28,8 @@ static void add_or_update_node(struct lab *lab, int32_t id, uint16_t port, bool 
     lab->n++;
 }
 
-/* Controllers register from metadata.version 3.7-IV0 on. If the metadata has none, the first brokers become the voters. */
+/* Controllers register from metadata.version 3.7-IV0 on. If the metadata has none, the first brokers become
+ * the voters. */
 static bool nodes_find(struct lab *lab, const struct image *image, uint16_t port)
 {
     const struct image_broker *b;
@@ -125,7 +127,8 @@ static const char *log_dir(struct lab *lab, const struct lab_node *n, int i)
                   : arena_printf(&lab->t->arena, "%s/data-%d", n->dir, i + 1);
 }
 
-/* Creates a node whose log directories have the ids in `dirs`, which is empty if the broker registered without any. */
+/* Creates a node whose log directories have the ids in `dirs`, which is empty if the broker registered
+ * without any. */
 static bool node_make(struct lab *lab, struct lab_node *n, const char *cluster_id, const char *quorum,
                       struct uuids dirs, const struct flag_value *sets)
 {

@@ -1,8 +1,8 @@
 /* `weir lab start --port 0`: finds ports for labs that run side by side.
  *
- * The kernel can't choose them, because voters must know each other's ports, and a killed node needs its own again. So a lab takes a
- * block of ports below those that the kernel hands out. A block is taken while anything listens in it: first this command, on the
- * last port, and then any of the nodes. */
+ * The kernel can't choose them, because voters must know each other's ports, and a killed node needs its own
+ * again. So a lab takes a block of ports below those that the kernel hands out. A block is taken while
+ * anything listens in it: first this command, on the last port, and then any of the nodes. */
 #include "tools/lab/lab.h"
 #include "tools/node/local_ports.h"
 #include <sys/socket.h>
@@ -14,7 +14,8 @@ _Static_assert(4 * LAB_NODES_MAX < BLOCK_PORTS, "a block has four ports for each
 uint16_t lab_reserve_ports(struct tool *t)
 {
     for (int i = 0; i < BLOCKS; i++) {
-        /* Labs begin at different blocks, so that the clients of a finished test rarely reach the next one's cluster. */
+        /* Labs begin at different blocks, so that the clients of a finished test rarely reach the next one's
+         * cluster. */
         const int first = FIRST_PORT + (getpid() + i) % BLOCKS * BLOCK_PORTS, last = first + BLOCK_PORTS - 1;
         const int reservation = bind_port(last);
 

@@ -1,4 +1,5 @@
-/* `weir metadata blame`: every change of one topic, partition, broker or setting, with the record that made it. */
+/* `weir metadata blame`: every change of one topic, partition, broker or setting, with the record that made
+ * it. */
 #include "tools/metadata/blame.h"
 #include "tools/metadata/cmd_metadata.h"
 #include "tools/metadata/words.h"

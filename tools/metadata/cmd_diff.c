@@ -1,4 +1,5 @@
-/* `weir metadata diff`: shows how the metadata differs between two offsets or times, or between two clusters. */
+/* `weir metadata diff`: shows how the metadata differs between two offsets or times, or between two
+ * clusters. */
 #include "tools/metadata/cmd_metadata.h"
 #include "tools/metadata/live.h"
 #include "tools/metadata/words.h"
@@ -47,7 +48,8 @@ static void side_close(struct side *s)
     meta_walk_close(&s->walk);
 }
 
-/* True if both sides are places in the same log, and `a` is the earlier one. Then the log is read only once. */
+/* True if both sides are places in the same log, and `a` is the earlier one. Then the log is read only
+ * once. */
 static bool is_earlier_in_same_log(const struct side *a, const struct side *b)
 {
     return strcmp(a->place.path, b->place.path) == 0 && a->point.kind == b->point.kind &&
@@ -68,8 +70,8 @@ static void diff_within_one_log(struct tool *t, struct side *a, const struct sid
     side_close(a);
 }
 
-/* Lists the positional arguments in order. A --bootstrap flag replaces a path, so it is listed too, as NULL. So is
- * WEIR_BOOTSTRAP_SERVERS, if the first argument is no path. */
+/* Lists the positional arguments in order. A --bootstrap flag replaces a path, so it is listed too, as NULL.
+ * So is WEIR_BOOTSTRAP_SERVERS, if the first argument is no path. */
 static int list_positional_arguments(const struct tool *t, const char **out)
 {
     const char *flag =
@@ -90,7 +92,8 @@ static int list_positional_arguments(const struct tool *t, const char **out)
     return n;
 }
 
-/* Parses one of these forms, where A and B are offsets or times: PATH A B; PATH A (B is the end); PATH PATH; PATH A PATH B. */
+/* Parses one of these forms, where A and B are offsets or times: PATH A B; PATH A (B is the end); PATH PATH;
+ * PATH A PATH B. */
 static bool parse_sides(struct tool *t, struct side side[2])
 {
     const char **word = arena_array(&t->arena, const char *, t->argc + 2);

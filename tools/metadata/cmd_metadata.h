@@ -28,5 +28,6 @@ bool meta_point(struct tool *t, const char *text, struct meta_point *out);
 /* Adds the fields of a change of the metadata (kind, subject, what, before and after) to the output row that
  * the caller has begun. Templates for text output can print the change's description as {words}. */
 void meta_add_change_fields(struct rows *r, const struct meta_change *c);
-/* Describes the position of the image's last record: "offset 45, epoch 2, 2026-11-21T10:15:02.123Z", or "before the first record". */
+/* Describes the position of the image's last record: "offset 45, epoch 2, 2026-11-21T10:15:02.123Z", or
+ * "before the first record". */
 const char *meta_image_position(const struct image *i, struct arena *a);

@@ -1,5 +1,5 @@
-/* `weir quorum recover`: lets the last remaining controller continue as the only voter (quorum/recover.h). There are two
- * cases:
+/* `weir quorum recover`: lets the last remaining controller continue as the only voter (quorum/recover.h).
+ * There are two cases:
  *
  *  - The majority of the voters is lost for good: this node becomes the only voter.
  *  - No other voter works, and this one has lost the end of its metadata log: it continues without that end.

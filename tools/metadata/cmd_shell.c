@@ -1,5 +1,6 @@
-/* `weir metadata shell`: browses the cluster's metadata like a file system. This file runs one command from the
- * command line, or a script. Without either it starts weir-console, which reads commands from standard input. */
+/* `weir metadata shell`: browses the cluster's metadata like a file system. This file runs one command from
+ * the command line, or a script. Without either it starts weir-console, which reads commands from standard
+ * input. */
 #include "tools/metadata/cmd_metadata.h"
 #include "tools/metadata/shell_program.h"
 

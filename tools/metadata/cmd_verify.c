@@ -6,10 +6,10 @@
  *  3. Each record can be decoded, and fits the image that the records before it lead to
  *     (metadata/image_check.h).
  *  4. Each snapshot is complete. It equals the image that the log leads to at the snapshot's offset.
- *  5. image_report_faults() finds nothing wrong with any snapshot, or with the image at the end of the log. If the log
- *     ends inside a transaction, that is only a note.
- *  6. The stamps (quorum/stamp.h) fit the cluster id in the log directory's meta.properties, if there is one. Before the newest
- *     snapshot a wrong one is only a note, because a recovery may have changed the id.
+ *  5. image_report_faults() finds nothing wrong with any snapshot, or with the image at the end of the log.
+ *     If the log ends inside a transaction, that is only a note.
+ *  6. The stamps (quorum/stamp.h) fit the cluster id in the log directory's meta.properties, if there is one.
+ *     Before the newest snapshot a wrong one is only a note, because a recovery may have changed the id.
  *
  * Memory: one image and one batch. While a snapshot is compared, its image too. */
 #include "log/dir/dir.h"
@@ -120,14 +120,16 @@ static void check_image(struct verify *v, const char *where, struct image *i)
     image_report_faults(image_settled(i), v->t->heap, on_image_fault, v);
 }
 
-/* A node that has fetched a snapshot from the leader keeps its own older one, but not the log between the two. */
+/* A node that has fetched a snapshot from the leader keeps its own older one, but not the log between the
+ * two. */
 static bool is_newer_start_of_log(const struct verify *v, const struct meta_file *f)
 {
     return f->offset > v->from && v->place.n_logs > 0 && f->offset <= v->place.logs[0].offset;
 }
 
-/* Checks a checkpoint by itself, and compares it with the log if that has reached the same offset. The checkpoint at
- * offset 0 is no state of the log: since 4.4, Kafka keeps the first records of a new cluster in it. */
+/* Checks a checkpoint by itself, and compares it with the log if that has reached the same offset. The
+ * checkpoint at offset 0 is no state of the log: since 4.4, Kafka keeps the first records of a new cluster in
+ * it. */
 static void check_checkpoint(struct verify *v, const struct meta_file *f)
 {
     struct meta_state s;

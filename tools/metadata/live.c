@@ -9,8 +9,8 @@
 
 /* ---- one request ---- */
 
-/* Sends a request to the controller. The response is allocated from `a`, not from the session, because several sources may be open
- * at once. If there is no response, l->why says why. */
+/* Sends a request to the controller. The response is allocated from `a`, not from the session, because
+ * several sources may be open at once. If there is no response, l->why says why. */
 static enum err controller_call(struct meta_live *l, int16_t api_key, const void *in, struct arena *a,
                                 const void **out)
 {
@@ -92,8 +92,8 @@ static bool is_temporary(enum err err)
            err == E_REFUSED || err == E_RESET || err == E_EOF;
 }
 
-/* Retries Fetch until a leader responds. If the leader can't be reached, falls back to the controllers of --bootstrap-controller.
- * On failure, returns NULL and sets l->why. */
+/* Retries Fetch until a leader responds. If the leader can't be reached, falls back to the controllers of
+ * --bootstrap-controller. On failure, returns NULL and sets l->why. */
 static const struct FetchResponse_PartitionData *fetch_from_leader(struct meta_live *l, int64_t offset,
                                                                    int32_t epoch, int32_t max,
                                                                    struct arena *a)
@@ -138,7 +138,8 @@ static bool redirects_to_snapshot(const struct FetchResponse_PartitionData *p)
     return p->snapshot_id.end_offset >= 0;
 }
 
-/* Begins at the start of the log, even if there is a later snapshot, provided that the node still has these records. */
+/* Begins at the start of the log, even if there is a later snapshot, provided that the node still has these
+ * records. */
 static bool find_start_offset(struct meta_live *l, int64_t log_start, struct arena *a)
 {
     const struct FetchResponse_PartitionData *p;
@@ -276,8 +277,8 @@ static enum err log_fetch(struct live *s)
     return E_OK;
 }
 
-/* Returns the next batch. If the response has no complete one, sends a larger request. If it has no records, waits a moment,
- * because a new leader may be behind the controller that responded first. */
+/* Returns the next batch. If the response has no complete one, sends a larger request. If it has no records,
+ * waits a moment, because a new leader may be behind the controller that responded first. */
 static enum err read_log_batch(struct live *s, struct batch_view *v)
 {
     struct meta_live *l = s->l;

@@ -1,13 +1,13 @@
-/* Reads the metadata of a running cluster from its controllers, like an observer: Fetch of __cluster_metadata,
- * and FetchSnapshot if the log no longer begins at 0. Callers read it as they read metadata files
- * (source.h).
+/* Reads the metadata of a running cluster from its controllers, like an observer: Fetch of
+ * __cluster_metadata, and FetchSnapshot if the log no longer begins at 0. Callers read it as they read
+ * metadata files (source.h).
  *
  *     begin    ─► Fetch at 0: the leader, the high watermark, and the snapshot if the log begins later
  *     log      ─► Fetch from there up to that high watermark; each request has the epoch of the batch before
  *     snapshot ─► FetchSnapshot, piece by piece
  *
- * Any voter of weir responds. Of Apache Kafka's controllers only the leader responds. The others name the leader,
- * which gets the next request.
+ * Any voter of weir responds. Of Apache Kafka's controllers only the leader responds. The others name the
+ * leader, which gets the next request.
  *
  * Loop:   the main thread, in a session with the cluster.
  * Memory: one response, and the incomplete batch at the end of a snapshot's piece.

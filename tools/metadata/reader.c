@@ -22,7 +22,8 @@ void meta_reader_close(struct meta_reader *r)
     arena_drop(&r->arena);
 }
 
-/* Sets r->why and returns false. The message is allocated from the tool's arena, so it outlives the reader. */
+/* Sets r->why and returns false. The message is allocated from the tool's arena, so it outlives the
+ * reader. */
 static bool set_read_error(struct meta_reader *r, const char *what, enum err err)
 {
     struct arena *a = &r->t->arena;
@@ -38,7 +39,8 @@ static bool set_read_error(struct meta_reader *r, const char *what, enum err err
     return false;
 }
 
-/* Reads the next batch and starts to iterate over its records. False at the end, or after an error, which sets r->why. */
+/* Reads the next batch and starts to iterate over its records. False at the end, or after an error, which
+ * sets r->why. */
 static bool batch_begin(struct meta_reader *r)
 {
     enum err err = r->source->next(r->source, &r->batch);

@@ -47,7 +47,7 @@ bool meta_item_record(const struct meta_item *i, struct arena *a, struct meta_re
 enum control_type meta_control_type(const struct meta_item *i);
 /* Returns the item's location for messages: "FILE, position 1234, offset 56". */
 const char *meta_item_where(const struct meta_item *i, struct arena *a);
-/* meta_item_name() returns the record type as Kafka prints it, such as "TOPIC_RECORD". meta_item_json() appends the content as one
- * line of JSON, without secrets. */
+/* meta_item_name() returns the record type as Kafka prints it, such as "TOPIC_RECORD". meta_item_json()
+ * appends the content as one line of JSON, without secrets. */
 const char *meta_item_name(const struct meta_item *i, struct arena *a);
 void meta_item_json(const struct meta_item *i, struct arena *a, struct bytes *out);

@@ -40,7 +40,8 @@ struct match {
 static int visit_matches_below(struct meta_shell *s, const char *base, const struct tree_node *dir,
                                const char *rest, path_fn visit, void *arg);
 
-/* Follows the rest of the pattern below a child whose name matches. Returns true, so that the listing continues. */
+/* Follows the rest of the pattern below a child whose name matches. Returns true, so that the listing
+ * continues. */
 static bool match_child(void *arg, const char *name, const struct tree_node *n)
 {
     struct match *m = arg;

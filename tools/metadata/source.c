@@ -84,7 +84,8 @@ static bool list_metadata_files(struct tool *t, const char *dir, struct meta_loc
     return !t->ended;
 }
 
-/* A segment that doesn't begin at 0 isn't enough for an image, so the checkpoints beside it are listed, too. */
+/* A segment that doesn't begin at 0 isn't enough for an image, so the checkpoints beside it are listed,
+ * too. */
 static void locate_segment_and_checkpoints(struct tool *t, const char *path, struct meta_location *out)
 {
     struct meta_file f = {.path = path};

@@ -1,5 +1,5 @@
-/* Reads batches of metadata records in order, from files or from a running cluster (tools/metadata/live.h). Also finds the segments
- * and snapshots at a path.
+/* Reads batches of metadata records in order, from files or from a running cluster (tools/metadata/live.h).
+ * Also finds the segments and snapshots at a path.
  * Loop:   the main thread. Memory: a batch is valid until the next call. Files are read piece by piece.
  * Always: damaged input gives an error that says where, never a failed assertion. */
 #pragma once
@@ -17,8 +17,8 @@ struct meta_batch {
 };
 
 struct meta_source {
-    /* Reads the next batch; the caller checks its checksum. Returns E_EOF at the end. After any other error, no more batches
-     * follow. */
+    /* Reads the next batch; the caller checks its checksum. Returns E_EOF at the end. After any other error,
+     * no more batches follow. */
     enum err (*next)(struct meta_source *s, struct meta_batch *out);
     void (*close)(struct meta_source *s);
     /* After next() has failed: a message to print; if NULL, print the returned error's text. */
@@ -35,8 +35,8 @@ struct meta_file {
     struct meta_live *live; /* the running cluster from which the data is read; NULL for a real file */
 };
 
-/* The metadata files at a path. The path may be a directory with segments and checkpoints, the parent of __cluster_metadata-0, one
- * checkpoint, or one segment (with the checkpoints in its directory). */
+/* The metadata files at a path. The path may be a directory with segments and checkpoints, the parent of
+ * __cluster_metadata-0, one checkpoint, or one segment (with the checkpoints in its directory). */
 struct meta_location {
     const char *path;
     struct meta_file *logs, *checkpoints; /* each sorted by offset */

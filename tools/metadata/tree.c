@@ -340,7 +340,8 @@ static bool number_parse(const char *name, int32_t *out)
     return len > 0 && len < 10 && strspn(name, "0123456789") == len;
 }
 
-/* Looks up a topic or partition by its key instead of scanning the directory, which may have a million entries. */
+/* Looks up a topic or partition by its key instead of scanning the directory, which may have a million
+ * entries. */
 static bool find_child_by_key(const struct tree *t, const struct tree_node *dir, const char *name,
                               struct tree_node *out)
 {

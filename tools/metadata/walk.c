@@ -128,7 +128,8 @@ static void read_error_report(struct meta_walk *w)
         tool_fail(w->t, "%s", w->reader.why);
 }
 
-/* Reads the next record. Skips those that the state has already, because a checkpoint may end inside a batch. */
+/* Reads the next record. Skips those that the state has already, because a checkpoint may end inside a
+ * batch. */
 static void record_read_next(struct meta_walk *w)
 {
     int64_t next = w->state.draft->offset + 1;

@@ -1,4 +1,5 @@
-/* `weir migrate check`, `status`, `run` and `back`. They store nothing: each begins by asking the nodes what they run. */
+/* `weir migrate check`, `status`, `run` and `back`. They store nothing: each begins by asking the nodes what
+ * they run. */
 #include "base/time.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

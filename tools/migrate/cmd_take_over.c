@@ -1,4 +1,5 @@
-/* `weir migrate take-over`: permits weir to take over the metadata log of a stopped Kafka controller (quorum/takeover.h). */
+/* `weir migrate take-over`: permits weir to take over the metadata log of a stopped Kafka controller
+ * (quorum/takeover.h). */
 #include "base/system/system.h"
 #include "base/text/text.h"
 #include "base/trace.h"
@@ -34,7 +35,8 @@ static bool parse_permission(struct tool *t, struct takeover_permission *out)
     return true;
 }
 
-/* Root continues as the owner of the metadata log. Otherwise neither weir nor Kafka could write to the files that this command creates. */
+/* Root continues as the owner of the metadata log. Otherwise neither weir nor Kafka could write to the files
+ * that this command creates. */
 static bool become_owner(struct tool *t, const char *metadata_dir)
 {
     const char *dir = arena_printf(&t->arena, "%s/" METADATA_LOG_NAME, metadata_dir);

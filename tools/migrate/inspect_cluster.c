@@ -31,8 +31,8 @@ static struct client_call *queue_settings(struct tool *t, struct client_route to
     return session_queue_call(t, to, API_DescribeConfigs, in);
 }
 
-/* Asks the nodes from index `first` on for their versions, and then for their settings. A controller that hasn't had a leader yet
- * responds only to the first. Returns the number of nodes that have responded. */
+/* Asks the nodes from index `first` on for their versions, and then for their settings. A controller that
+ * hasn't had a leader yet responds only to the first. Returns the number of nodes that have responded. */
 static int nodes_ask(struct tool *t, struct migration *m, int first)
 {
     struct arena *a = session_arena(t);
@@ -82,7 +82,8 @@ static void reconnect(struct tool *t)
     session_restart(t, 0);
 }
 
-/* Asks the separate controllers with the client settings in that file, and then returns to those for the brokers. */
+/* Asks the separate controllers with the client settings in that file, and then returns to those for the
+ * brokers. */
 static bool controllers_ask_with(struct tool *t, struct migration *m, const char *path)
 {
     const struct client_options options = t->options;
@@ -147,7 +148,8 @@ static void brokers_add(struct arena *a, struct migration *m)
     }
 }
 
-/* A controller's port is often closed to tools. But a voter that keeps up with the leader runs the leader's program. */
+/* A controller's port is often closed to tools. But a voter that keeps up with the leader runs the leader's
+ * program. */
 static void controller_add(struct arena *a, struct migration *m, int32_t id, struct slice host, uint16_t port)
 {
     struct migration_node *known = migration_node(m, id);

@@ -1,5 +1,5 @@
-/* `weir storage format`, also `weir format`: prepares the directories of a node, and names the first voters of the
- * quorum. */
+/* `weir storage format`, also `weir format`: prepares the directories of a node, and names the first voters
+ * of the quorum. */
 #include "log/dir/dir.h"
 #include "metadata/features.h"
 #include "quorum/initial_features.h"

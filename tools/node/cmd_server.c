@@ -1,5 +1,6 @@
-/* `weir server`: runs a node. Its settings come from a file, or follow from --cluster or --join. Without any of these, it is a
- * single node on 127.0.0.1. Empty log directories are formatted first, but with a file only if --format is given. */
+/* `weir server`: runs a node. Its settings come from a file, or follow from --cluster or --join. Without any
+ * of these, it is a single node on 127.0.0.1. Empty log directories are formatted first, but with a file only
+ * if --format is given. */
 #include "base/system/system.h"
 #include "broker/server/forming.h"
 #include "broker/server/server.h"
@@ -80,7 +81,8 @@ static void print_getting_started(struct server *s, unsigned port)
                 flag_text(&t->flags, "data"));
 }
 
-/* Prints how to connect as admin. A single node started without --config prints print_getting_started() instead. */
+/* Prints how to connect as admin. A single node started without --config prints print_getting_started()
+ * instead. */
 static void print_admin_hint(struct server *s)
 {
     rows_printf(&s->tool->rows,
@@ -160,7 +162,8 @@ static bool admin_make(struct server *s, struct initial_users *out)
     return scram_users_parse(s->tool, &users, out);
 }
 
-/* Formats the log directories. If cluster_id is NULL, uses the id of an already formatted directory, or a new one. */
+/* Formats the log directories. If cluster_id is NULL, uses the id of an already formatted directory, or a new
+ * one. */
 static bool format_log_dirs(struct server *s, const char *cluster_id)
 {
     struct storage_plan plan = {
@@ -262,7 +265,8 @@ static void check_start(struct tool *t, const struct config *c, bool formats)
         rows_printf(&t->rows, "It can write, read, list and remove objects in %s.\n", bucket);
 }
 
-/* Implements --issue-credentials. Only the presets are computed, so the node itself reports a fault in its other settings. */
+/* Implements --issue-credentials. Only the presets are computed, so the node itself reports a fault in its
+ * other settings. */
 static void issue_credentials(struct tool *t, const struct node_source *from)
 {
     const struct config_world world = tool_config_world(t);
@@ -279,7 +283,8 @@ static void issue_credentials(struct tool *t, const struct node_source *from)
     row_end(&t->rows);
 }
 
-/* Translates --cluster, --join, --node-id, --secure and --with-registry into the settings that they stand for. */
+/* Translates --cluster, --join, --node-id, --secure and --with-registry into the settings that they stand
+ * for. */
 static const char **settings_from_flags(struct tool *t, int *n)
 {
     const struct flag_value *a = flag_list(&t->flags, "set"), *b = flag_list(&t->flags, "override");

@@ -1,5 +1,5 @@
-/* `weir settings`: explains the settings of nodes, topics, groups and metrics subscriptions. docs/settings.md and
- * the manual page weir.properties(5) are generated from its output. */
+/* `weir settings`: explains the settings of nodes, topics, groups and metrics subscriptions. docs/settings.md
+ * and the manual page weir.properties(5) are generated from its output. */
 #include "base/text/text.h"
 #include "config/rows.h"
 #include "tools/cli/commands.h"
@@ -84,7 +84,8 @@ static void explain_settings(struct tool *t, const char *word)
         tool_fail(t, "no setting has \"%s\" in its name; `weir settings` lists all", word);
 }
 
-/* The file needn't have all that a node needs, and no default applies. A script reads the value, so no byte is escaped. */
+/* The file needn't have all that a node needs, and no default applies. A script reads the value, so no byte
+ * is escaped. */
 static void print_value_in_file(struct tool *t, const char *name, const char *path)
 {
     struct properties file;

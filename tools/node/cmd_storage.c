@@ -1,5 +1,5 @@
-/* `weir storage`: info about the directories of a node, version-mapping, feature-dependencies and random-uuid.
- * `format` is in cmd_format.c. This file also loads the settings file for other commands. */
+/* `weir storage`: info about the directories of a node, version-mapping, feature-dependencies and
+ * random-uuid. `format` is in cmd_format.c. This file also loads the settings file for other commands. */
 #include "log/dir/dir.h"
 #include "metadata/features.h"
 #include "quorum/quorum.h"

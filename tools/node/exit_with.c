@@ -1,5 +1,5 @@
-/* PR_SET_PDEATHSIG can't do this job. It fires when the parent's thread ends, which happens early in Java and Go. And the test isn't
- * the parent if a script or `weir lab` has started the node. */
+/* PR_SET_PDEATHSIG can't do this job. It fires when the parent's thread ends, which happens early in Java and
+ * Go. And the test isn't the parent if a script or `weir lab` has started the node. */
 #include "tools/node/exit_with.h"
 #include "base/system/system.h"
 #include <errno.h>

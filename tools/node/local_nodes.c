@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Reads the node's settings file below the root directory of its process, because the node may run in a container. A file that
- * can't be read is ignored. */
+/* Reads the node's settings file below the root directory of its process, because the node may run in a
+ * container. A file that can't be read is ignored. */
 static void file_settings_read(struct tool *t, struct local_node *p, const char *file)
 {
     const char *path = system_path_in_process(&t->arena, p->pid, file);

@@ -6,7 +6,8 @@
 struct local_node {
     int pid;
     const char *id, *roles; /* node.id and process.roles when the node started */
-    /* One of the node's log directories, and the id of its cluster. NULL if the node has no data yet, or another user runs it. */
+    /* One of the node's log directories, and the id of its cluster. NULL if the node has no data yet, or
+     * another user runs it. */
     const char *dir, *cluster_id;
     struct local_node *next;
 };

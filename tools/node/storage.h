@@ -35,7 +35,8 @@ void storage_make_standalone_voter(struct tool *t, const struct config *c, struc
 /* Creates missing directories, and formats those that aren't formatted yet. Prints what it does. Returns
  * false after printing an error. */
 bool storage_format(struct tool *t, const struct config *c, const struct storage_plan *plan);
-/* Returns false if a directory needs formatting. An unreadable directory is ignored here, because the server reports it. */
+/* Returns false if a directory needs formatting. An unreadable directory is ignored here, because the server
+ * reports it. */
 bool storage_is_formatted(struct tool *t, const struct config *c);
 /* storage_lock_controller() locks the metadata directory of a stopped controller, and fills this struct with
  * the settings for opening the metadata log. It returns NULL after printing an error. */

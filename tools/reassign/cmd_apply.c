@@ -1,5 +1,6 @@
-/* `weir apply`: changes the topics of a cluster so that they match a file. It shows all changes and lets the cluster validate
- * them before it makes the first one. With --export it prints the file that matches the cluster. */
+/* `weir apply`: changes the topics of a cluster so that they match a file. It shows all changes and lets the
+ * cluster validate them before it makes the first one. With --export it prints the file that matches the
+ * cluster. */
 #include "proto/schema/CreatePartitions.h"
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/DeleteTopics.h"
@@ -56,7 +57,8 @@ static int replication_factor(const struct MetadataResponse_MetadataResponseTopi
     return 0;
 }
 
-/* Adds the topics that the request names and that exist. If it asks for all topics, leaves out the internal ones. */
+/* Adds the topics that the request names and that exist. If it asks for all topics, leaves out the internal
+ * ones. */
 static bool topics_add(struct tool *t, struct apply *s, struct MetadataRequest *in)
 {
     const int known = s->have.n;
@@ -83,7 +85,8 @@ static bool topics_add(struct tool *t, struct apply *s, struct MetadataRequest *
     return m != NULL;
 }
 
-/* Asks for the file's topics by name. A request for all topics would omit those that this user may not describe, so they would look new. */
+/* Asks for the file's topics by name. A request for all topics would omit those that this user may not
+ * describe, so they would look new. */
 static bool read_declared_topics(struct tool *t, struct apply *s)
 {
     struct MetadataRequest *in = session_request(t, API_Metadata);
@@ -102,7 +105,8 @@ static bool read_all_topics(struct tool *t, struct apply *s)
     return topics_add(t, s, in);
 }
 
-/* While a partition moves, it has its old and its new replicas; only the new ones count. A user who may not list the moves sees both. */
+/* While a partition moves, it has its old and its new replicas; only the new ones count. A user who may not
+ * list the moves sees both. */
 static void discount_leaving_replicas(struct tool *t, struct apply *s)
 {
     struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);

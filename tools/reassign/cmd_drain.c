@@ -1,6 +1,7 @@
-/* `weir drain`: moves all replicas off a broker, so that it can be removed. The cluster stores the progress, as balancer.leaving.brokers
- * and the moves in progress. Under Kafka's controllers, the broker's cordoned.log.dirs stands in for that setting.
- * So if the command is interrupted, running it again continues. */
+/* `weir drain`: moves all replicas off a broker, so that it can be removed. The cluster stores the progress,
+ * as balancer.leaving.brokers and the moves in progress. Under Kafka's controllers, the broker's
+ * cordoned.log.dirs stands in for that setting. So if the command is interrupted, running it again
+ * continues. */
 #include "base/text/units.h"
 #include "cluster/balancer_status.h"
 #include "cluster/plan.h"

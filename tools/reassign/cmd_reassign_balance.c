@@ -1,4 +1,5 @@
-/* `weir reassign-partitions --balance` and `--replication-factor`: show which replicas would change, and then change them. */
+/* `weir reassign-partitions --balance` and `--replication-factor`: show which replicas would change, and then
+ * change them. */
 #include "base/text/units.h"
 #include "cluster/balancer_status.h"
 #include "tools/cli/screen.h"
@@ -9,7 +10,8 @@
 
 enum { GUESSED_RATE = 100000000 }; /* bytes per second, to estimate the time without a throttle */
 
-/* Adds the load of each broker. Text output shows it only if `before` is given, as a table that compares the two. */
+/* Adds the load of each broker. Text output shows it only if `before` is given, as a table that compares the
+ * two. */
 static void loads_print(struct tool *t, const char *key, const struct load *v, const struct load *before,
                         int n)
 {
@@ -39,7 +41,8 @@ static void loads_print(struct tool *t, const char *key, const struct load *v, c
     rows_end(r);
 }
 
-/* The bytes that the busiest broker receives. All brokers copy at the same time, so this determines how long it takes. */
+/* The bytes that the busiest broker receives. All brokers copy at the same time, so this determines how long
+ * it takes. */
 static int64_t max_bytes_per_broker(struct tool *t, const struct view *v, const struct plan *plan)
 {
     int64_t most = 0;
@@ -94,7 +97,8 @@ static void plan_print(struct tool *t, const struct view *v, const struct plan *
         rows_printf(r, "All partitions have that many replicas: nothing has to change.\n");
 }
 
-/* Writes the present assignment to --rollback-file. Never overwrites a file, because an earlier move may need it. */
+/* Writes the present assignment to --rollback-file. Never overwrites a file, because an earlier move may need
+ * it. */
 static const char *rollback_write(struct tool *t, const struct assignments *before)
 {
     const char *path = flag_text(&t->flags, "rollback-file");

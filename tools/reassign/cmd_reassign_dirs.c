@@ -74,7 +74,8 @@ static struct client_call *queue_dir_move(struct tool *t, const struct dir_move 
     return session_queue_call(t, client_node(m->broker), API_AlterReplicaLogDirs, in);
 }
 
-/* Tries to start all moves. Returns the number of those that have to wait because the broker doesn't have the replica yet. */
+/* Tries to start all moves. Returns the number of those that have to wait because the broker doesn't have the
+ * replica yet. */
 static int try_start_moves(struct tool *t, struct dir_move *v, int n)
 {
     struct client_call **calls = arena_array(&t->arena, struct client_call *, n + 1);

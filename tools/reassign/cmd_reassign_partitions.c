@@ -1,5 +1,6 @@
-/* `weir reassign-partitions`: moves replicas to other brokers and directories. A file has the new assignment, or
- * --balance or --replication-factor plans it. The brokers copy the replicas, so the moves continue if this command ends or is killed. */
+/* `weir reassign-partitions`: moves replicas to other brokers and directories. A file has the new assignment,
+ * or --balance or --replication-factor plans it. The brokers copy the replicas, so the moves continue if this
+ * command ends or is killed. */
 #include "base/text/units.h"
 #include "cluster/balancer_status.h"
 #include "proto/schema/ListPartitionReassignments.h"
@@ -65,7 +66,8 @@ const char *partitions_text(struct tool *t, const struct assignments *s)
     return out;
 }
 
-/* The present assignment of the partitions in `of`. If one of them doesn't exist, reports an error and returns NULL. */
+/* The present assignment of the partitions in `of`. If one of them doesn't exist, reports an error and
+ * returns NULL. */
 static struct assignments *current_assignments(struct tool *t, const struct view *v,
                                                const struct assignments *of)
 {

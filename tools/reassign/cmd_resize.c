@@ -1,6 +1,7 @@
-/* `weir cluster resize N` declares that the brokers up to the id N stay, and empties the others. It starts and stops no node. Once the
- * operator or Kubernetes has done that, --finish does the rest. The cluster stores the progress (membership.h), so the same command
- * continues after an interruption, and the command with the former N takes a shrink back. */
+/* `weir cluster resize N` declares that the brokers up to the id N stay, and empties the others. It starts
+ * and stops no node. Once the operator or Kubernetes has done that, --finish does the rest. The cluster
+ * stores the progress (membership.h), so the same command continues after an interruption, and the command
+ * with the former N takes a shrink back. */
 #include "base/text/text.h"
 #include "base/time.h"
 #include "cluster/balancer_status.h"

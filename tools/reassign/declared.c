@@ -10,7 +10,8 @@ static int declared_order(const void *a, const void *b)
 
 /* ---- the file ---- */
 
-/* NULL: it is null, an array or an object. A number such as 1e3 or 5.0 becomes 1000 or 5, which a setting for whole numbers accepts. */
+/* NULL: it is null, an array or an object. A number such as 1e3 or 5.0 becomes 1000 or 5, which a setting for
+ * whole numbers accepts. */
 static const char *setting_text(struct arena *a, const struct doc *value)
 {
     const char *text = (const char *)value->text.p;
@@ -112,7 +113,8 @@ bool declared_parse(struct arena *a, struct slice json, struct declared *out, co
     return !*why;
 }
 
-/* True if the setting belongs into a file. A throttle belongs to a move in progress, and a secret has no value that could be read. */
+/* True if the setting belongs into a file. A throttle belongs to a move in progress, and a secret has no
+ * value that could be read. */
 static bool is_declarable(const struct present_setting *s)
 {
     return s->own && s->value && !strstr(s->name, ".replication.throttled.replicas");

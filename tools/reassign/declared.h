@@ -1,4 +1,5 @@
-/* The topics that a file declares, and the changes that a cluster needs to match the file. `weir apply` uses both.
+/* The topics that a file declares, and the changes that a cluster needs to match the file. `weir apply` uses
+ * both.
  *
  *     [{"topic": "orders", "partitions": 6, "replicationFactor": 3, "configs": {"retention.ms": "86400000"}}]
  *

@@ -236,8 +236,8 @@ int64_t moves_bytes_left(const struct view *v, const struct assignments *target)
     return bytes;
 }
 
-/* Counts the unfinished partitions in *left. If no move is in progress any more, returns one of them, which has stalled; else
- * NULL. */
+/* Counts the unfinished partitions in *left. If no move is in progress any more, returns one of them, which
+ * has stalled; else NULL. */
 static const struct view_partition *progress_read(const struct view *v, const struct assignments *target,
                                                   int *left)
 {
@@ -275,8 +275,8 @@ bool moves_wait_until_done(struct tool *t, const struct assignments *target, str
                        "it when they have ended.");
             return false;
         }
-        /* Moves come from the controller and replicas from a broker, which may lag. So a stall counts only if two polls in a row
-         * show it. */
+        /* Moves come from the controller and replicas from a broker, which may lag. So a stall counts only if
+         * two polls in a row show it. */
         const struct view_partition *stalled = progress_read(&v, target, &left);
         if (stalled && was_stalled) {
             waiting_end(t, w);

@@ -10,7 +10,8 @@
 #include "tools/client/view_reader.h"
 #include "tools/reassign/assignment_text.h"
 
-/* A long wait that shows its progress: on one line at a terminal, and otherwise by a line on stderr now and then. */
+/* A long wait that shows its progress: on one line at a terminal, and otherwise by a line on stderr now and
+ * then. */
 struct waiting {
     int64_t deadline; /* on the clock of session_now(); INT64_MAX for no deadline */
     int64_t log_at;
@@ -26,7 +27,8 @@ void waiting_end(struct tool *t, struct waiting *w);
  * receive its records. */
 struct copy *moves_list_copies(struct tool *t, const struct view *v, const struct assignments *target,
                                int *n);
-/* Limits the copying to `rate` bytes per second, by the settings (leader|follower).replication.throttled.(replicas|rate). */
+/* Limits the copying to `rate` bytes per second, by the settings
+ * (leader|follower).replication.throttled.(replicas|rate). */
 bool moves_throttle(struct tool *t, const struct view *v, const struct assignments *target, int64_t rate);
 /* The number of a broker's settings that limit the rate of copying replicas; `throttle_rates` has their
  * names. */

@@ -14,7 +14,8 @@ extern char **environ;
 
 enum { EXEC_MS = 10000 };
 
-/* Resets the signals, because io_uv_new() blocks some and ignores SIGPIPE, and the new process would inherit that. */
+/* Resets the signals, because io_uv_new() blocks some and ignores SIGPIPE, and the new process would inherit
+ * that. */
 static int spawn(char *const *argv, const char *output, pid_t *out)
 {
     posix_spawn_file_actions_t files;
@@ -51,7 +52,8 @@ int process_start(char *const *argv, const char *mark, const char *output, pid_t
     err = spawn(argv, output, out);
     if (inherited >= 0)
         close(inherited);
-    /* posix_spawn() returns before the kernel shows the new arguments. Until then, process_get_state() would return PROCESS_GONE. */
+    /* posix_spawn() returns before the kernel shows the new arguments. Until then, process_get_state() would
+     * return PROCESS_GONE. */
     for (int ms = 0; !err && ms < EXEC_MS && process_get_state(*out, mark) == PROCESS_GONE; ms++) {
         if (!process_signal(*out, 0))
             break; /* it has ended */

@@ -17,8 +17,8 @@ enum { PROCESS_NOT_RUN = 127 };
 int process_run(char *const *argv, const char *output);
 /* Runs the command in a shell on this terminal. */
 int process_run_shell(const char *command);
-/* Starts this program again, with `fds` as its stdin, stdout and stderr. On Linux, the kernel kills the child when this process ends in
- * any way. Returns 0 or an errno. */
+/* Starts this program again, with `fds` as its stdin, stdout and stderr. On Linux, the kernel kills the child
+ * when this process ends in any way. Returns 0 or an errno. */
 int process_start_self(char *const *argv, const int fds[3], pid_t *out);
 int process_wait(pid_t pid); /* Waits for a child, and returns its exit code as process_run() does. */
 

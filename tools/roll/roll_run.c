@@ -57,7 +57,8 @@ static void remember_broker_addresses(struct run *r)
     }
 }
 
-/* Switches to the restarted broker once it has responded as the new program, or on a new connection (rule 4 in roll.h). */
+/* Switches to the restarted broker once it has responded as the new program, or on a new connection (rule 4
+ * in roll.h). */
 static void prefer_restarted_broker(struct run *r)
 {
     const struct view_broker *b = view_broker(&r->view, r->roll.restarting);
@@ -71,7 +72,8 @@ static void prefer_restarted_broker(struct run *r)
         }
 }
 
-/* Reads a new view. On failure, returns false with the reason in r->why, and the next call tries another broker. */
+/* Reads a new view. On failure, returns false with the reason in r->why, and the next call tries another
+ * broker. */
 static bool view_update(struct run *r)
 {
     prefer_restarted_broker(r);
@@ -128,7 +130,8 @@ static bool nodes_choose(struct run *r)
 
 /* ---- --exec ---- */
 
-/* The host name comes from the cluster and becomes part of a shell command, so it must not contain anything special. */
+/* The host name comes from the cluster and becomes part of a shell command, so it must not contain anything
+ * special. */
 static bool is_shell_safe(struct slice host)
 {
     for (size_t i = 0; i < host.len; i++)

@@ -1,6 +1,6 @@
-/* `weir schemas import`: copies another registry. It reads all of the source before it changes the target, and leaves out the versions
- * that the target has already. What the target refuses is reported, and the rest is still copied. What only the target has is
- * reported too, and never deleted. */
+/* `weir schemas import`: copies another registry. It reads all of the source before it changes the target,
+ * and leaves out the versions that the target has already. What the target refuses is reported, and the rest
+ * is still copied. What only the target has is reported too, and never deleted. */
 #include "base/containers/map.h"
 #include "base/text/text.h"
 #include "schema/identity.h"
@@ -157,7 +157,8 @@ static void report_difference(struct import *im, const char *path, const char *h
     tool_warn(im->tool, "weir: %s is %s here, but %s in the registry of --from", path, here, there);
 }
 
-/* An id keeps its first GUID. So a schema that weir 0.3.0 has imported with another layout has another GUID than in the source. */
+/* An id keeps its first GUID. So a schema that weir 0.3.0 has imported with another layout has another GUID
+ * than in the source. */
 static void compare_guids(struct import *im, const struct schema_version *v, const char *here)
 {
     if (v->guid && here && strcasecmp(v->guid, here) != 0)
@@ -166,7 +167,8 @@ static void compare_guids(struct import *im, const struct schema_version *v, con
                           here, v->guid);
 }
 
-/* The same id proves nothing, because all registries count from 1. Another text doesn't either, because each has its own layout. */
+/* The same id proves nothing, because all registries count from 1. Another text doesn't either, because each
+ * has its own layout. */
 static bool target_has(struct import *im, const struct schema_version *v)
 {
     struct arena *a = &im->scratch;
@@ -256,7 +258,8 @@ static bool compare_level(struct import *im, const char *subject)
     return ok;
 }
 
-/* Only READONLY is copied, once nothing is missing. IMPORT would turn the checks off, and READWRITE would block the next import. */
+/* Only READONLY is copied, once nothing is missing. IMPORT would turn the checks off, and READWRITE would
+ * block the next import. */
 static bool copy_or_compare_mode(struct import *im, const char *subject)
 {
     const char *path = registry_path(&im->scratch, "/mode/", subject, ""), *here;
@@ -330,7 +333,8 @@ static void print_summary(struct import *im, const char *mode)
         t->exit = EXIT_FAILED;
 }
 
-/* The first Ctrl-C waits, so that the mode is restored. A request that has timed out may still have set it. */
+/* The first Ctrl-C waits, so that the mode is restored. A request that has timed out may still have set
+ * it. */
 static bool write_target(struct import *im)
 {
     struct tool *t = im->tool;

@@ -111,7 +111,8 @@ void registry_run_command(struct tool *t, bool (*run)(struct registry_client *r)
 
 /* ---- finding the registry ---- */
 
-/* Rule 2. Without TLS, anybody may have forged the broker's response with the URL. SCRAM shows no password even to a false broker. */
+/* Rule 2. Without TLS, anybody may have forged the broker's response with the URL. SCRAM shows no password
+ * even to a false broker. */
 static void reuse_kafka_security(struct registry_client *r, const char *url)
 {
     const struct tls_context *tls = client_security_tls(r->tool->options.security);

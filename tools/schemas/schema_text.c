@@ -6,7 +6,8 @@ enum { INDENT = 2, ONE_LINE_VALUES = 8, CELLS_MAX = 25000000 };
 
 /* ---- indenting ---- */
 
-/* A field takes one line, but a list of fields never does, however short it is. So a new field is one new line. */
+/* A field takes one line, but a list of fields never does, however short it is. So a new field is one new
+ * line. */
 static bool fits_one_line(const struct doc *d, int *values_left)
 {
     if (slice_is(d->name, "fields") || slice_is(d->name, "properties"))
@@ -77,7 +78,8 @@ static bool is_same(struct diff_line x, struct diff_line y)
     return slice_eq(without_comma(x.text), without_comma(y.text));
 }
 
-/* common[i * width + k] is the length of the longest common subsequence of the lines from from[i] and to[k] on. */
+/* common[i * width + k] is the length of the longest common subsequence of the lines from from[i] and to[k]
+ * on. */
 static void add_lines(struct arena *a, struct diff_lines *out, const struct diff_line *from, int n_from,
                       const struct diff_line *to, int n_to)
 {

@@ -1,4 +1,5 @@
-/* `weir ui`: checks that the cluster can be reached, prints the address of the page, and serves it until Ctrl-C. */
+/* `weir ui`: checks that the cluster can be reached, prints the address of the page, and serves it until
+ * Ctrl-C. */
 #include "base/text/ip.h"
 #include "tools/cli/commands.h"
 #include "tools/client/session.h"
@@ -33,7 +34,8 @@ static const char *make_secret(struct tool *t)
     return arena_printf(&t->arena, "%016" PRIx64 "%016" PRIx64, random[0], random[1]);
 }
 
-/* Browsers refuse 0.0.0.0 and ::, so these become 127.0.0.1. That also works for a container's published port. */
+/* Browsers refuse 0.0.0.0 and ::, so these become 127.0.0.1. That also works for a container's published
+ * port. */
 static const char *host_for_browser(struct tool *t, const char *host)
 {
     if (host[strspn(host, "0.:")] == 0)

@@ -9,7 +9,8 @@
 enum { CONNS_MAX = 128, COMMANDS_MAX = 32 };
 enum { HEAD_MAX = 64 << 10 }; /* browsers also send the cookies of all other servers on this host */
 
-/* The page can run only its own files, can't turn text into HTML, talks only to this server, and can't be embedded in another page. */
+/* The page can run only its own files, can't turn text into HTML, talks only to this server, and can't be
+ * embedded in another page. */
 static const char HEADERS[] =
     "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
     "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
@@ -18,7 +19,8 @@ static const char HEADERS[] =
     "Cross-Origin-Resource-Policy: same-origin\r\n"
     "Referrer-Policy: same-origin\r\n";
 
-/* A parameter of a request becomes the command's flag of the same name. The command checks numbers and dates. */
+/* A parameter of a request becomes the command's flag of the same name. The command checks numbers and
+ * dates. */
 struct parameter {
     const char *name;
     enum { TEXT, NO_VALUE, TOPIC, TOPIC_PATTERN /* the flag takes a regular expression */ } kind;
@@ -35,8 +37,9 @@ struct command {
 
 /* ---- access ---- */
 
-/* A web site can point its own name at 127.0.0.1, so other names are refused. The port is free, because an ssh tunnel may change it.
- * A server that listens elsewhere can't know its names. There such a site gets the page's files, but no data: it lacks the secret. */
+/* A web site can point its own name at 127.0.0.1, so other names are refused. The port is free, because an
+ * ssh tunnel may change it. A server that listens elsewhere can't know its names. There such a site gets the
+ * page's files, but no data: it lacks the secret. */
 static bool is_allowed_host(const struct ui_options *options, struct slice host)
 {
     if (strcmp(options->host, UI_DEFAULT_HOST) != 0)
@@ -53,7 +56,8 @@ static bool is_same_origin(const struct http_request *r, struct arena *a)
            slice_is(origin, arena_printf(a, "https://%.*s", STR(host)));
 }
 
-/* The secret is no cookie, because browsers send a cookie to every port of a host, and so to the servers of other users. */
+/* The secret is no cookie, because browsers send a cookie to every port of a host, and so to the servers of
+ * other users. */
 static bool has_secret(const struct http_request *r, const char *secret, struct arena *a)
 {
     const char *expected = arena_printf(a, "Bearer %s", secret);

@@ -21,7 +21,8 @@ extern const char __executable_start[]; /* defined by the linker */
 
 /* ---- the process ---- */
 
-/* Lowers *max to the limit of a cgroup or of one of its ancestors. A processor quota is scaled to CPU_PERIOD_US. Shortens `group`. */
+/* Lowers *max to the limit of a cgroup or of one of its ancestors. A processor quota is scaled to
+ * CPU_PERIOD_US. Shortens `group`. */
 static void cgroup_limit_read(const char *mount, char *group, const char *file, int64_t *max)
 {
     for (char *end = group + strlen(group); end; end = strrchr(group, '/')) {
@@ -42,8 +43,8 @@ static void cgroup_limit_read(const char *mount, char *group, const char *file, 
     }
 }
 
-/* Returns `max`, or a lower limit of this process's cgroups. libuv misses cgroups of version 2 before 1.45, and the limits of
- * ancestors. */
+/* Returns `max`, or a lower limit of this process's cgroups. libuv misses cgroups of version 2 before 1.45,
+ * and the limits of ancestors. */
 static int64_t cgroup_limit(const char *file, const char *v1_controller, const char *v1_file, int64_t max)
 {
     FILE *f = fopen("/proc/self/cgroup", "re");
@@ -168,9 +169,9 @@ void socket_set_system_options(int fd)
     socket_set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEP_IDLE_S);
 }
 
-/* Turns pacing off for connections within this machine, where it has no use. If the system's congestion control paces
- * (bbr), setting its timers is a third of what a fetch costs. "reno" is in every kernel and doesn't pace; if it can't
- * be used, nothing changes. */
+/* Turns pacing off for connections within this machine, where it has no use. If the system's congestion
+ * control paces (bbr), setting its timers is a third of what a fetch costs. "reno" is in every kernel and
+ * doesn't pace; if it can't be used, nothing changes. */
 void socket_disable_local_pacing(int fd, const struct sockaddr_storage *peer)
 {
     const struct sockaddr_in *in = (const void *)peer;
@@ -184,7 +185,8 @@ void socket_disable_local_pacing(int fd, const struct sockaddr_storage *peer)
         (void)!setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
 }
 
-/* While a loop is busy, requests queue in its sockets, and only the kernel knows for how long. Its timestamps are of the wall clock. */
+/* While a loop is busy, requests queue in its sockets, and only the kernel knows for how long. Its timestamps
+ * are of the wall clock. */
 ssize_t socket_receive(int fd, void *to, size_t len, int64_t now, int64_t *arrived_at)
 {
     union {
@@ -218,10 +220,11 @@ ssize_t socket_send_file(int fd, int file, off_t at, size_t len)
     return sendfile(fd, file, &at, len);
 }
 
-/* With data in flight, the kernel sends no keepalive but retransmits for 15 minutes, while queued responses hold their memory.
- * TCP_USER_TIMEOUT would shorten this, but would also disconnect a consumer that pauses for longer with its receive window closed. So a
- * timer checks the connections that can't send. A live peer acknowledges each window probe. A peer is dead if it has missed
- * VANISHED_TRIES transmissions in a row and has acknowledged nothing for VANISHED_MS. */
+/* With data in flight, the kernel sends no keepalive but retransmits for 15 minutes, while queued responses
+ * hold their memory. TCP_USER_TIMEOUT would shorten this, but would also disconnect a consumer that pauses
+ * for longer with its receive window closed. So a timer checks the connections that can't send. A live peer
+ * acknowledges each window probe. A peer is dead if it has missed VANISHED_TRIES transmissions in a row and
+ * has acknowledged nothing for VANISHED_MS. */
 bool socket_peer_is_dead(int fd)
 {
     enum { VANISHED_MS = 30000, VANISHED_TRIES = 3 };

@@ -1,5 +1,5 @@
-/* What Linux tells about its page cache, and lets us do with it: reads that don't wait or don't fill the cache, the write-back of ranges,
- * and the repetition of writes that have failed. */
+/* What Linux tells about its page cache, and lets us do with it: reads that don't wait or don't fill the
+ * cache, the write-back of ranges, and the repetition of writes that have failed. */
 #include "base/system/io_uv_system.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -18,7 +18,8 @@ static enum err note_missed_peek(struct file *f)
     return E_COLD;
 }
 
-/* Some file systems lack RWF_NOWAIT. There it reads, and waits if they have a disk. E_COLD would be the answer for ever. */
+/* Some file systems lack RWF_NOWAIT. There it reads, and waits if they have a disk. E_COLD would be the
+ * answer for ever. */
 enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got)
 {
     struct iovec iov = {.iov_base = to, .iov_len = len};
@@ -40,7 +41,8 @@ enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got
     return !err && at + n < size ? note_missed_peek(f) : err;
 }
 
-/* Sets the lowest bit of in[i] if page i of the range is in memory. `at` is the start of a page. mincore() needs a mapping for that. */
+/* Sets the lowest bit of in[i] if page i of the range is in memory. `at` is the start of a page. mincore()
+ * needs a mapping for that. */
 static bool find_cached_pages(struct file *f, int64_t at, size_t len, uint8_t *in)
 {
     void *p = mmap(NULL, len, PROT_READ, MAP_SHARED, f->fd, at);
@@ -67,8 +69,9 @@ static bool is_in_page_cache(struct file *f, int64_t at, size_t len)
     return warm;
 }
 
-/* readahead() doesn't wait for the pages, so they are read as well. After a peek has missed, even cached pages are read: many kernels refuse
- * RWF_NOWAIT for the page that would start their next read-ahead, until an ordinary read has passed it. */
+/* readahead() doesn't wait for the pages, so they are read as well. After a peek has missed, even cached
+ * pages are read: many kernels refuse RWF_NOWAIT for the page that would start their next read-ahead, until
+ * an ordinary read has passed it. */
 enum err file_warm(struct file *f, int64_t at, size_t len)
 {
     uint8_t scratch[WARM_STEP];
@@ -189,11 +192,12 @@ void file_drop_differing_cache(struct file *f, int64_t end)
         (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
 }
 
-/* Pages that Linux couldn't write stay in the cache, and count as clean. The next process would read them, and its syncs would succeed
- * without writing them. So the file gets a mark, and whoever opens it for writing makes its cached pages dirty again.
+/* Pages that Linux couldn't write stay in the cache, and count as clean. The next process would read them,
+ * and its syncs would succeed without writing them. So the file gets a mark, and whoever opens it for writing
+ * makes its cached pages dirty again.
  *
- * The mark needn't reach the disk, because it matters only as long as the cache lasts. A file system that is too broken to take it has to be
- * mounted again, which empties the cache. */
+ * The mark needn't reach the disk, because it matters only as long as the cache lasts. A file system that is
+ * too broken to take it has to be mounted again, which empties the cache. */
 void mark_failed_write(int fd)
 {
     (void)fsetxattr(fd, FAILED_WRITE_MARK, "", 0, 0);

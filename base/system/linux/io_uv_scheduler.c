@@ -1,19 +1,22 @@
 /* Runs the serving loops on as few threads as keep up with them.
  *
- * Waking a thread costs more than most requests do, and a request passes through several loops. So a serving loop has no thread of its
- * own. A loop that has work is put into one queue, and any working thread takes it from there and runs one turn of it. There is one thread
- * for each loop, but a thread that isn't needed is spare, and no event wakes it.
+ * Waking a thread costs more than most requests do, and a request passes through several loops. So a serving
+ * loop has no thread of its own. A loop that has work is put into one queue, and any working thread takes it
+ * from there and runs one turn of it. There is one thread for each loop, but a thread that isn't needed is
+ * spare, and no event wakes it.
  *
  *   a loop:    sleeping ──message, timer or socket──► ready ──taken by a thread──► running ──┬─► sleeping
  *                                                       ▲──────── has more work ─────────────┘
  *   a thread:  spare ──the alarm rings──► busy ◄──► idle
  *                ▲── has no work, and another thread is idle ──┘
  *
- * An idle thread waits in one epoll for everything that can make a loop ready. The alarm counts down while no thread is idle, and is wound
- * up again while one is. So it rings if a callback blocks for 2 ms, and also if all threads are busy for more than two thirds of the time.
- * Spare threads then join one by one, until a thread is idle again.
+ * An idle thread waits in one epoll for everything that can make a loop ready. The alarm counts down while no
+ * thread is idle, and is wound up again while one is. So it rings if a callback blocks for 2 ms, and also if
+ * all threads are busy for more than two thirds of the time. Spare threads then join one by one, until a
+ * thread is idle again.
  *
- * Always, while the lock is free (unlock() sees to rules 2 and 3, and tests/model/scheduler.pml checks all four):
+ * Always, while the lock is free (unlock() sees to rules 2 and 3, and tests/model/scheduler.pml checks all
+ * four):
  * 1. Only the thread that has taken a loop from the queue touches that loop, until the turn ends.
  * 2. If a loop is ready and a thread is idle, then wake_fd has been written.
  * 3. If no thread is idle and a thread is spare, then the alarm is set.
@@ -144,7 +147,8 @@ static void on_timer(struct scheduler *s, int64_t now)
     wake_no_later_than(s, earliest);
 }
 
-/* Makes the loops ready for which something has arrived. If none is ready yet, the thread is idle until something arrives. */
+/* Makes the loops ready for which something has arrived. If none is ready yet, the thread is idle until
+ * something arrives. */
 static void poll_events(struct scheduler *s)
 {
     struct epoll_event v[EVENTS_AT_ONCE];
@@ -173,7 +177,8 @@ static void poll_events(struct scheduler *s)
     }
 }
 
-/* Has the loop's sockets reported once. From then on the loop polls them itself, for as long as they have events. */
+/* Has the loop's sockets reported once. From then on the loop polls them itself, for as long as they have
+ * events. */
 static int watch_sockets(struct scheduler *s, struct loop *loop, int operation)
 {
     struct epoll_event e = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &loop->scheduled};

@@ -1,8 +1,10 @@
-/* Syncs many files at the same time, with Linux's asynchronous I/O. One by one, each fdatasync() waits for its own flush of the disk's
- * cache; together they share a few. syncfs() is as fast, but also waits for the writes of all other programs.
+/* Syncs many files at the same time, with Linux's asynchronous I/O. One by one, each fdatasync() waits for
+ * its own flush of the disk's cache; together they share a few. syncfs() is as fast, but also waits for the
+ * writes of all other programs.
  *
- * Destroying a context takes some 30 ms, so a loop keeps its context between calls. But a process that is killed destroys its contexts
- * before it closes its sockets, which delays a failover. So a loop keeps it only while it is in use. */
+ * Destroying a context takes some 30 ms, so a loop keeps its context between calls. But a process that is
+ * killed destroys its contexts before it closes its sockets, which delays a failover. So a loop keeps it only
+ * while it is in use. */
 #include "base/system/io_uv_system.h"
 #include <errno.h>
 #include <linux/aio_abi.h>
@@ -17,7 +19,8 @@ static void *destroy_context(void *context)
     return NULL;
 }
 
-/* The pool may give this loop a job at any moment, so it must not wait. Without a thread it keeps the context until after its next use. */
+/* The pool may give this loop a job at any moment, so it must not wait. Without a thread it keeps the context
+ * until after its next use. */
 static void on_context_idle(struct timer *t)
 {
     struct loop *loop = container_of(t, struct loop, aio_idle);

@@ -158,7 +158,8 @@ enum process_state system_process_state(pid_t pid, const char *mark)
     if (!fields || sscanf(fields, ") %c %*s %*s %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d",
                           &state, &session, &threads) != 3)
         return PROCESS_GONE;
-    /* A process shows no arguments while it starts or exits. Nor does a thread of the kernel, but that leads no session. */
+    /* A process shows no arguments while it starts or exits. Nor does a thread of the kernel, but that leads
+     * no session. */
     if (len == 0 && (session != pid || (state == 'Z' && threads <= 1)))
         return PROCESS_GONE;
     return state == 'T' || state == 't' ? PROCESS_PAUSED : PROCESS_RUNS;

@@ -1,8 +1,11 @@
-/* io_uv_system.h without Linux's own calls. It is simpler and slower than the Linux variant, and promises less:
+/* io_uv_system.h without Linux's own calls. It is simpler and slower than the Linux variant, and promises
+ * less:
  * - Each serving loop has a thread of its own.
- * - Nothing asks what is in the page cache. So a serving loop may wait for the disk, and a scrub reads what the cache has.
+ * - Nothing asks what is in the page cache. So a serving loop may wait for the disk, and a scrub reads what
+ *   the cache has.
  * - A failed write isn't remembered for the next process.
- * - A sync is fsync(), which on macOS leaves the bytes in the disk's own cache. F_FULLFSYNC would empty that, at some 20 ms for each sync.
+ * - A sync is fsync(), which on macOS leaves the bytes in the disk's own cache. F_FULLFSYNC would empty that,
+ *   at some 20 ms for each sync.
  * - A peer that vanishes while bytes are on their way is noticed only when TCP gives up. */
 #include "base/libc.h"
 #include "base/system/io_uv_system.h"
@@ -71,7 +74,8 @@ void io_populate_pages(void *p, size_t len)
 
 /* ---- signals ----
  *
- * They have a handler, and are unblocked, only while the main thread waits. At all other times they stay pending, as they do on Linux. */
+ * They have a handler, and are unblocked, only while the main thread waits. At all other times they stay
+ * pending, as they do on Linux. */
 
 static const int STOP_SIGNALS[] = {SIGTERM, SIGINT};
 enum { N_STOP_SIGNALS = sizeof(STOP_SIGNALS) / sizeof(*STOP_SIGNALS) };
@@ -121,7 +125,8 @@ void thread_set_name(pthread_t thread, const char *name)
 {
 }
 
-/* A word's address chooses the bed in which its thread sleeps. Words that share a bed wake each other's threads, which does no harm. */
+/* A word's address chooses the bed in which its thread sleeps. Words that share a bed wake each other's
+ * threads, which does no harm. */
 enum { BEDS = 61 };
 static struct bed {
     uv_mutex_t lock;
@@ -218,7 +223,8 @@ enum err redo_failed_writes(struct file *f)
     return E_OK;
 }
 
-/* The first kind of lock also excludes Kafka and the Linux build. POSIX has it since 2024, and older systems only have flock(). */
+/* The first kind of lock also excludes Kafka and the Linux build. POSIX has it since 2024, and older systems
+ * only have flock(). */
 bool descriptor_lock(int fd)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};

@@ -1,4 +1,5 @@
-/* system.h without Linux's own calls, and without /proc. The branches for Apple have been compiled, but have never run on a Mac. */
+/* system.h without Linux's own calls, and without /proc. The branches for Apple have been compiled, but have
+ * never run on a Mac. */
 #include "base/system/system.h"
 #include "base/cover.h"
 #include <errno.h>
@@ -66,7 +67,8 @@ const char *system_invocation_name(void)
 
 /* ---- descriptors ---- */
 
-/* A fork() by another thread could come between the creation of a descriptor and this call. No program of ours has such a thread. */
+/* A fork() by another thread could come between the creation of a descriptor and this call. No program of
+ * ours has such a thread. */
 static int close_on_exec(int fd)
 {
     if (fd >= 0)
@@ -194,7 +196,8 @@ int system_watch_begin(struct system_watch *w, pid_t pid)
     return 0;
 }
 
-/* kill() also finds a process that has ended and hasn't been reaped yet. Only its children know better: they get a new parent. */
+/* kill() also finds a process that has ended and hasn't been reaped yet. Only its children know better: they
+ * get a new parent. */
 void system_watch_wait(const struct system_watch *w)
 {
     while (w->is_parent ? getppid() == w->pid : kill(w->pid, 0) == 0 || errno != ESRCH)

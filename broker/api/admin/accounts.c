@@ -1,7 +1,8 @@
 /* The requests of `weir accounts`: ListAccounts, ListOwned and RemoveOwned.
  *
- * Both lists need DESCRIBE on the cluster, which already shows the users in ACLs and credentials. An item is listed only to a client
- * that may describe it. A removal needs ALTER on the cluster, and also DELETE on the group or WRITE on the transactional id. */
+ * Both lists need DESCRIBE on the cluster, which already shows the users in ACLs and credentials. An item is
+ * listed only to a client that may describe it. A removal needs ALTER on the cluster, and also DELETE on the
+ * group or WRITE on the transactional id. */
 #include "base/text/text.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"

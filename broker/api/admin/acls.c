@@ -1,5 +1,5 @@
-/* DescribeAcls, CreateAcls and DeleteAcls. Any node describes them from its image; the controller creates and deletes
- * them (metadata/decide/acls.c). */
+/* DescribeAcls, CreateAcls and DeleteAcls. Any node describes them from its image; the controller creates and
+ * deletes them (metadata/decide/acls.c). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
@@ -120,7 +120,8 @@ static void set_create_error(struct request *r, enum err err)
     }
 }
 
-/* Writes the request's ACLs into the audit log in steps. authorize() would write them all at once, and block the loop. */
+/* Writes the request's ACLs into the audit log in steps. authorize() would write them all at once, and block
+ * the loop. */
 static void audit_if_allowed(struct request *r, void (*done)(struct request *r))
 {
     if (may(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME))

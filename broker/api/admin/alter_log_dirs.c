@@ -1,6 +1,7 @@
-/* AlterReplicaLogDirs: moves replicas of this broker to other log directories (storage/directory_moves.h). If the broker
- * doesn't have the replica yet, it responds with an error, but will create the replica in that directory. As in Kafka, the
- * response has each topic and partition once, and the last directory that is named for a partition counts. */
+/* AlterReplicaLogDirs: moves replicas of this broker to other log directories (storage/directory_moves.h). If
+ * the broker doesn't have the replica yet, it responds with an error, but will create the replica in that
+ * directory. As in Kafka, the response has each topic and partition once, and the last directory that is
+ * named for a partition counts. */
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/storage/move_requests.h"

@@ -1,5 +1,5 @@
-/* DescribeClientQuotas and AlterClientQuotas. Any broker describes quotas from its image; the controller changes them
- * (metadata/decide/quotas.c). */
+/* DescribeClientQuotas and AlterClientQuotas. Any broker describes quotas from its image; the controller
+ * changes them (metadata/decide/quotas.c). */
 #include "base/text/ip.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -12,7 +12,8 @@
 
 enum match { MATCH_EXACT, MATCH_DEFAULT, MATCH_SPECIFIED };
 
-/* The request's filter: an `enum match` for each kind of entity, or -1 if the request doesn't name that kind. */
+/* The request's filter: an `enum match` for each kind of entity, or -1 if the request doesn't name that
+ * kind. */
 struct filter {
     int how[QUOTA_ENTITIES];
     struct slice name[QUOTA_ENTITIES];

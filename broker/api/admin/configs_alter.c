@@ -1,4 +1,5 @@
-/* Handles AlterConfigs and IncrementalAlterConfigs. This broker decides some changes, the controller the rest.
+/* Handles AlterConfigs and IncrementalAlterConfigs. This broker decides some changes, the controller the
+ * rest.
  *
  *   each resource ─► rejected here: named twice, null value, another broker's, an invalid broker setting
  *                 ├► done here: log levels of this broker
@@ -67,7 +68,8 @@ static void refuse(struct alter *a, enum err err, const char *why)
     a->why = why;
 }
 
-/* True if the request changes a TLS or SASL setting. AlterConfigs also does so by omitting one, which deletes it. */
+/* True if the request changes a TLS or SASL setting. AlterConfigs also does so by omitting one, which deletes
+ * it. */
 static bool changes_security(const struct altering *x, const struct alter *a)
 {
     const struct image_config *c;
@@ -84,7 +86,8 @@ static bool changes_security(const struct altering *x, const struct alter *a)
     return false;
 }
 
-/* A user who can change the login settings can become any user. So this needs ALTER on the cluster, like changing ACLs and passwords. */
+/* A user who can change the login settings can become any user. So this needs ALTER on the cluster, like
+ * changing ACLs and passwords. */
 static bool authorize_security_change(struct altering *x, struct alter *a)
 {
     if (!changes_security(x, a) || authorize(x->r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME))
@@ -94,7 +97,8 @@ static bool authorize_security_change(struct altering *x, struct alter *a)
     return false;
 }
 
-/* Brokers write dead letters with their own permissions, so the user who names the topic needs WRITE on it. */
+/* Brokers write dead letters with their own permissions, so the user who names the topic needs WRITE on
+ * it. */
 static bool authorize_dead_letter_topic(struct request *r, struct alter *a)
 {
     for (int i = 0; a->type == CONFIG_GROUP && i < a->n; i++) {
@@ -319,7 +323,8 @@ static void apply_setting_change(struct altering *x, struct alter *a, const stru
     settings_put(o, c->name, value);
 }
 
-/* Only the broker knows its directories. So a controller cordons none, but it lets a client uncordon those of a broker that is down. */
+/* Only the broker knows its directories. So a controller cordons none, but it lets a client uncordon those of
+ * a broker that is down. */
 static void check_cordoned_dirs(struct altering *x, struct alter *a, struct slice value)
 {
     const struct slice before = image_config(x->r->net->image, CONFIG_BROKER, a->name, SETTING_CORDONED);
@@ -336,8 +341,8 @@ static void check_cordoned_dirs(struct altering *x, struct alter *a, struct slic
 }
 
 /* Checks all settings of the broker together. Only the broker knows its static settings, so it checks before
- * it forwards the request. A client may also send a change of any broker to a controller; the controller's own
- * static settings are used then. */
+ * it forwards the request. A client may also send a change of any broker to a controller; the controller's
+ * own static settings are used then. */
 static void check_broker(struct altering *x, struct alter *a)
 {
     struct dynamic_settings o;
@@ -437,7 +442,8 @@ static void respond_with_results(struct altering *x)
     request_respond(x->r);
 }
 
-/* Warns of the first change that was made but has no effect. One line is enough for a request, which may have thousands. */
+/* Warns of the first change that was made but has no effect. One line is enough for a request, which may have
+ * thousands. */
 static void warn_of_ignored_change(const struct altering *x)
 {
     if (x->validate_only || request_is_embedded(x->r))

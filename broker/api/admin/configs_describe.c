@@ -1,5 +1,5 @@
-/* Handles DescribeConfigs and ListConfigResources from the image and the loop's settings. Responses are encoded in steps, so that
- * the loop can serve other requests in between (request/long_response.h). */
+/* Handles DescribeConfigs and ListConfigResources from the image and the loop's settings. Responses are
+ * encoded in steps, so that the loop can serve other requests in between (request/long_response.h). */
 #include "base/trace.h"
 #include "broker/api/handlers.h"
 #include "broker/node/node.h"

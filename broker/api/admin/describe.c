@@ -120,7 +120,8 @@ static int compare_partitions(const void *a, const void *b)
     return i != j ? (i > j) - (i < j) : slice_cmp(x->topic, y->topic);
 }
 
-/* Returns a copy of the request that is_partition_requested() can search: one entry for each requested partition that exists, sorted. */
+/* Returns a copy of the request that is_partition_requested() can search: one entry for each requested
+ * partition that exists, sorted. */
 static const struct DescribeLogDirsRequest *sorted_request_copy(struct request *r)
 {
     const struct DescribeLogDirsRequest *in = r->in;

@@ -115,7 +115,8 @@ static void add_topic_error(struct long_response *to, struct slice name, enum er
     long_add(to, &DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponseTopic_type, &result);
 }
 
-/* Begins a topic, whose partitions follow in the next steps. Returns false if the response ends inside this topic. */
+/* Begins a topic, whose partitions follow in the next steps. Returns false if the response ends inside this
+ * topic. */
 static bool begin_topic(struct long_response *to, struct request *r, struct page *p,
                         const struct image_topic *t)
 {

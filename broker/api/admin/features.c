@@ -1,10 +1,11 @@
-/* Handles UpdateFeatures. The controller writes the new feature levels as records (metadata/decide/features.c).
- * All records of one request are in one batch, so that all or none commit.
+/* Handles UpdateFeatures. The controller writes the new feature levels as records
+ * (metadata/decide/features.c). All records of one request are in one batch, so that all or none commit.
  *
- * kraft.version belongs to the quorum. Its record only says that the version is to be raised. The leader of the
- * quorum then raises it, or the next leader if this one fails (quorum_upgrade_kraft_version()). The response waits
- * for that. While voters are being added or removed, the version can't be raised. If that takes longer than the
- * request's timeout, the response is REQUEST_TIMED_OUT, and the version is raised later. */
+ * kraft.version belongs to the quorum. Its record only says that the version is to be raised. The leader of
+ * the quorum then raises it, or the next leader if this one fails (quorum_upgrade_kraft_version()). The
+ * response waits for that. While voters are being added or removed, the version can't be raised. If that
+ * takes longer than the request's timeout, the response is REQUEST_TIMED_OUT, and the version is raised
+ * later. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"

@@ -1,4 +1,5 @@
-/* NodeEvents: `weir events` reads a page of this node's history, or of a controller's that it can't reach itself. */
+/* NodeEvents: `weir events` reads a page of this node's history, or of a controller's that it can't reach
+ * itself. */
 #include "base/call.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"

@@ -1,4 +1,5 @@
-/* NodeLoad: `weir top` asks who causes this broker's load. One message visits the serving loops in turn, and each adds its counters. */
+/* NodeLoad: `weir top` asks who causes this broker's load. One message visits the serving loops in turn, and
+ * each adds its counters. */
 #include "base/call.h"
 #include "broker/api/handlers.h"
 #include "broker/node/node.h"

@@ -1,7 +1,7 @@
 /* NodeLog: `weir report` requests the newest log lines of this node.
  *
- * They name users, groups, topics, addresses and files, and no single permission covers all of these. So a client needs ALTER on
- * the cluster: with it, the client could change the ACLs and see all of them anyway. */
+ * They name users, groups, topics, addresses and files, and no single permission covers all of these. So a
+ * client needs ALTER on the cluster: with it, the client could change the ACLs and see all of them anyway. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/node/node.h"

@@ -1,4 +1,5 @@
-/* NodeStatus: returns what this node knows about itself (monitor/node_report.h), for `weir status` or another node's status page. */
+/* NodeStatus: returns what this node knows about itself (monitor/node_report.h), for `weir status` or another
+ * node's status page. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"

@@ -80,7 +80,8 @@ static void list_with_balancer(const struct image *tip, const void *in, void *ou
         response->balancer = balancer_report(listing->node, o->arena);
 }
 
-/* As in Kafka, Describe on the cluster shows the names of all topics: here, and with their sizes in DescribeLogDirs. */
+/* As in Kafka, Describe on the cluster shows the names of all topics: here, and with their sizes in
+ * DescribeLogDirs. */
 void list_partition_reassignments(struct request *r)
 {
     if (!cluster_authorize_or_respond(r, OP_DESCRIBE, set_list_error))

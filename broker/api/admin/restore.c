@@ -1,5 +1,5 @@
-/* The requests of `weir restore`. Both need ALTER on the cluster, with which a user could give itself any other right. The audit log has
- * RestoreMetadata, without which RestoreRecords changes nothing. */
+/* The requests of `weir restore`. Both need ALTER on the cluster, with which a user could give itself any
+ * other right. The audit log has RestoreMetadata, without which RestoreRecords changes nothing. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"

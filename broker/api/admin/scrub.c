@@ -1,5 +1,6 @@
-/* Scrub: queues partitions for the scrubber (storage/scrubber.h), or gives up lost records (replica/repair/repair.h). It never waits for either.
- * Each loop visits its partitions in short steps, and reports how much is left to read, and which offsets are or were damaged. */
+/* Scrub: queues partitions for the scrubber (storage/scrubber.h), or gives up lost records
+ * (replica/repair/repair.h). It never waits for either. Each loop visits its partitions in short steps, and
+ * reports how much is left to read, and which offsets are or were damaged. */
 #include "proto/schema/Scrub.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
@@ -75,7 +76,8 @@ static void add_scrub_result(struct shard *shard, const struct stored_summary *s
         add_finding(shard, s, SCRUB_UNREADABLE, none);
 }
 
-/* A missing start is one finding, however many gaps it has. So a tool sees where the readable records begin. */
+/* A missing start is one finding, however many gaps it has. So a tool sees where the readable records
+ * begin. */
 static void add_damage(struct shard *shard, const struct stored_summary *s, struct offset_range missing_start)
 {
     static const enum scrub_outcome outcomes[] = {[REPAIR_RUNNING] = SCRUB_REPAIRING,

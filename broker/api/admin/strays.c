@@ -1,4 +1,5 @@
-/* Strays: lists this broker's stray directories, or removes one. The first serving loop has them (replica/strays/strays.h). */
+/* Strays: lists this broker's stray directories, or removes one. The first serving loop has them
+ * (replica/strays/strays.h). */
 #include "proto/schema/Strays.h"
 #include "broker/api/handlers.h"
 #include "broker/data/replica/scatter.h"

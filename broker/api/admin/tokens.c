@@ -1,4 +1,5 @@
-/* Delegation tokens (metadata/token.h): the controller creates, renews and expires them, and each node describes them. */
+/* Delegation tokens (metadata/token.h): the controller creates, renews and expires them, and each node
+ * describes them. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/request/audit.h"
@@ -69,8 +70,8 @@ static void set_create_error(struct request *r, enum err err)
     out->token_id = out->hmac = SLICE("");
 }
 
-/* Returns true if the names of the owner, the requester and the renewers exceed TOKEN_BYTES_MAX. Any user may ask for a token, so a
- * large request is refused here, before it takes the control loop's time. */
+/* Returns true if the names of the owner, the requester and the renewers exceed TOKEN_BYTES_MAX. Any user may
+ * ask for a token, so a large request is refused here, before it takes the control loop's time. */
 static bool is_too_large(const struct request *r, struct slice owner)
 {
     const struct CreateDelegationTokenRequest *in = r->in;

@@ -1,8 +1,8 @@
 /* CreateTopics, DeleteTopics and CreatePartitions. The handlers check permissions. The controller decides
  * about the permitted topics (metadata/decide/topics.c, decide/delete.c), and the handlers add the refused
- * ones to the response. The response is sent when the records have committed and this node's images show them.
- * The request's timeout limits how long it may wait for a decision, for example during an election or while
- * the metadata disk is full. */
+ * ones to the response. The response is sent when the records have committed and this node's images show
+ * them. The request's timeout limits how long it may wait for a decision, for example during an election or
+ * while the metadata disk is full. */
 #include "base/check.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -166,8 +166,9 @@ static enum err delete_error(const struct request *r, const struct DeleteTopicsR
                : E_TOPIC_AUTHORIZATION_FAILED;
 }
 
-/* Returns true, and fills `result`, if the client may not delete the topic. A topic's name is hidden from clients that may not
- * describe it. An id that this loop doesn't know yet goes to the controller only if the client may delete all topics. */
+/* Returns true, and fills `result`, if the client may not delete the topic. A topic's name is hidden from
+ * clients that may not describe it. An id that this loop doesn't know yet goes to the controller only if the
+ * client may delete all topics. */
 static bool refuse_unauthorized_delete(const struct request *r,
                                        const struct DeleteTopicsRequest_DeleteTopicState *t,
                                        deleted_topic *result)

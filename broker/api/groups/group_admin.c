@@ -66,7 +66,8 @@ struct consumers_described {
     struct ConsumerGroupDescribeResponse out;
 };
 
-/* True if the client may describe all topics of the group's members. Otherwise the response lists no members. */
+/* True if the client may describe all topics of the group's members. Otherwise the response lists no
+ * members. */
 static bool may_describe_topics(const struct request *r,
                                 const struct ConsumerGroupDescribeResponse_DescribedGroup *g)
 {
@@ -208,7 +209,8 @@ static bool may_see_group(const struct step_request *r, struct slice id)
                                 id);
 }
 
-/* Lists the groups that this broker coordinates. If some of them are still being loaded, the response is only that error. */
+/* Lists the groups that this broker coordinates. If some of them are still being loaded, the response is only
+ * that error. */
 void list_groups(struct request *r)
 {
     struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_list_groups);

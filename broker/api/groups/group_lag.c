@@ -1,5 +1,5 @@
-/* GroupLag: returns what the monitor has last found out about the lag of some groups (monitor/lag_watch.h). It measures nothing itself, so
- * it is cheap enough for every user. */
+/* GroupLag: returns what the monitor has last found out about the lag of some groups (monitor/lag_watch.h).
+ * It measures nothing itself, so it is cheap enough for every user. */
 #include "base/call.h"
 #include "broker/api/handlers.h"
 #include "broker/monitor/monitor.h"

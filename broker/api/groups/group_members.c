@@ -1,7 +1,7 @@
 /* The requests of group members: JoinGroup, SyncGroup, Heartbeat and LeaveGroup, and the heartbeats of the
- * newer protocols. The handlers check authorization; the group coordinator decides the response. JoinGroup and
- * SyncGroup get their responses when the other members have sent theirs. Until then, later responses on the same
- * connection wait too, as in Kafka. */
+ * newer protocols. The handlers check authorization; the group coordinator decides the response. JoinGroup
+ * and SyncGroup get their responses when the other members have sent theirs. Until then, later responses on
+ * the same connection wait too, as in Kafka. */
 #include "broker/api/groups/group_members.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"

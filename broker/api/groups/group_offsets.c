@@ -1,6 +1,6 @@
-/* Handles OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. Topics that the client may not access, or
- * that don't exist, get their errors here. The group's coordinator decides the rest; coordinator/README.md follows
- * an OffsetCommit there and back. */
+/* Handles OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete. Topics that the client may not access,
+ * or that don't exist, get their errors here. The group's coordinator decides the rest; coordinator/README.md
+ * follows an OffsetCommit there and back. */
 #include "base/check.h"
 #include "broker/api/handlers.h"
 #include "broker/request/client_log.h"
@@ -11,7 +11,8 @@
 #include "proto/schema/OffsetFetch.h"
 #include "proto/schema/TxnOffsetCommit.h"
 
-/* The partitions that are sent to the group's coordinator. errors[i] points to the i-th one's error code in the client's response. */
+/* The partitions that are sent to the group's coordinator. errors[i] points to the i-th one's error code in
+ * the client's response. */
 struct accepted_partitions {
     int16_t **errors;
     int32_t n;
@@ -31,7 +32,8 @@ static enum err topic_check(const struct request *r, const struct image_topic *t
     return topic ? E_OK : E_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-/* Returns true if the partition passes the checks and is sent to the coordinator. `err` is the error of the whole topic, if any. */
+/* Returns true if the partition passes the checks and is sent to the coordinator. `err` is the error of the
+ * whole topic, if any. */
 static bool accept_partition(struct accepted_partitions *a, enum err err, const struct image_topic *topic,
                              int32_t partition, int16_t *error)
 {
@@ -160,8 +162,8 @@ void offset_commit(struct request *r)
 
 /* ---- TxnOffsetCommit: an OffsetCommit with a producer ---- */
 
-/* The transaction coordinator must know that the transaction writes to the group's partition, because it ends the transaction only in
- * partitions that it knows. So the call takes a detour on its serving loop:
+/* The transaction coordinator must know that the transaction writes to the group's partition, because it ends
+ * the transaction only in partitions that it knows. So the call takes a detour on its serving loop:
  *
  *     transaction_gate_enter() ─► transaction_check_start() ─► transaction coordinator ─► coordinator_call_decide() */
 struct commit_transaction {
@@ -172,7 +174,8 @@ struct commit_transaction {
     struct transaction_check_partition partition;
 };
 
-/* Translates errors of transaction coordinators and partitions into those that clients of a group coordinator know. */
+/* Translates errors of transaction coordinators and partitions into those that clients of a group coordinator
+ * know. */
 static enum err to_group_error(enum err err)
 {
     switch (err) {
@@ -226,8 +229,8 @@ static void verify_transaction(struct coordinator_call *call)
     }
 }
 
-/* For clients of transaction.version 2 the broker adds the group's partition to the transaction. Older clients add it themselves, and
- * the broker verifies that. */
+/* For clients of transaction.version 2 the broker adds the group's partition to the transaction. Older
+ * clients add it themselves, and the broker verifies that. */
 static void make_commit_transactional(struct coordinator_calls *calls)
 {
     struct request *r = calls->from;
@@ -257,7 +260,8 @@ static void make_commit_transactional(struct coordinator_calls *calls)
                                           .partitions_n = 1};
 }
 
-/* Clients before Kafka 2.0 fail on COORDINATOR_LOAD_IN_PROGRESS, but retry after COORDINATOR_NOT_AVAILABLE. */
+/* Clients before Kafka 2.0 fail on COORDINATOR_LOAD_IN_PROGRESS, but retry after
+ * COORDINATOR_NOT_AVAILABLE. */
 static int16_t error_for_client_version(const struct request *r, int16_t error)
 {
     return r->version < 2 && error == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS)
@@ -498,8 +502,9 @@ static void split_off_refused_topics(struct request *r, struct group_fetch *f, c
     }
 }
 
-/* Merges the coordinator's topics with the refused ones. If the client requested all topics, those that it may not describe are omitted.
- * From version 10 on, deleted topics are omitted too, because the response needs their ids. */
+/* Merges the coordinator's topics with the refused ones. If the client requested all topics, those that it
+ * may not describe are omitted. From version 10 on, deleted topics are omitted too, because the response
+ * needs their ids. */
 static void merge_fetched_topics(struct request *r, struct group_fetch *f,
                                  struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
 {

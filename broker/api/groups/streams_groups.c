@@ -1,5 +1,6 @@
 /* The handlers of streams groups (KIP-1071): StreamsGroupHeartbeat, StreamsGroupDescribe and
- * StreamsGroupTopologyDescriptionUpdate. They check authorization, and create the internal topics that the coordinator finds missing. */
+ * StreamsGroupTopologyDescriptionUpdate. They check authorization, and create the internal topics that the
+ * coordinator finds missing. */
 #include "broker/api/auto_topic.h"
 #include "broker/api/cluster.h"
 #include "broker/api/groups/group_members.h"
@@ -32,7 +33,8 @@ static bool may_describe(const struct request *r, const struct slice *topics, in
     return true;
 }
 
-/* True if the client may describe all topics of a topology, which may be NULL. Each API has its own type for it. */
+/* True if the client may describe all topics of a topology, which may be NULL. Each API has its own type for
+ * it. */
 #define MAY_DESCRIBE_TOPOLOGY(r, topology)                                                                   \
     ({                                                                                                       \
         bool may_ = true;                                                                                    \
@@ -189,7 +191,8 @@ void streams_group_describe(struct request *r)
 
 /* ---- StreamsGroupTopologyDescriptionUpdate ---- */
 
-/* Kafka stores these descriptions only with a Java plug-in. Without one it never asks for them, and responds like this. */
+/* Kafka stores these descriptions only with a Java plug-in. Without one it never asks for them, and responds
+ * like this. */
 void streams_group_topology_description_update(struct request *r)
 {
     const struct StreamsGroupTopologyDescriptionUpdateRequest *in = r->in;

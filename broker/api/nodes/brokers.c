@@ -1,6 +1,7 @@
-/* Handles requests of brokers and controllers to the active controller: registrations, heartbeats, ISR changes, directory assignments,
- * tiers, producer ids, and the removal of registrations. The decisions are in metadata/decide/. For registrations and heartbeats,
- * controller/controller_tasks.h adds the brokers' connections, sessions and metadata offsets to the input. */
+/* Handles requests of brokers and controllers to the active controller: registrations, heartbeats, ISR
+ * changes, directory assignments, tiers, producer ids, and the removal of registrations. The decisions are in
+ * metadata/decide/. For registrations and heartbeats, controller/controller_tasks.h adds the brokers'
+ * connections, sessions and metadata offsets to the input. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"

@@ -1,7 +1,7 @@
 /* DescribeQuorum: the voters, the leader, and the progress of each replica.
  *
- * Only the leader knows the progress. So brokers forward the request to it, and it responds after a majority has
- * confirmed that it still leads. On the controller listener, a node that isn't the leader returns
+ * Only the leader knows the progress. So brokers forward the request to it, and it responds after a majority
+ * has confirmed that it still leads. On the controller listener, a node that isn't the leader returns
  * NOT_LEADER_OR_FOLLOWER, as in Kafka. The observers in the response are those that fetch from the leader. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -66,7 +66,8 @@ static bool is_voter(const struct quorum_view *v, const struct known_observer *x
     return at >= 0 && uuid_eq(v->progress[at].directory_id, x->directory);
 }
 
-/* Adds the non-voters that recently fetched from this node. Observers that fetch from another voter are not listed. */
+/* Adds the non-voters that recently fetched from this node. Observers that fetch from another voter are not
+ * listed. */
 static void add_observers(const struct observers *f, const struct quorum_view *v, struct ctl_out *o,
                           struct DescribeQuorumResponse_PartitionData *p)
 {

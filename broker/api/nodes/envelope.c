@@ -1,7 +1,7 @@
-/* Envelope: a broker forwards a request of one of its clients to the active controller. The inner request runs
- * with the client's principal and address. Its response is sent inside the Envelope's response. If this node isn't
- * the active controller, the Envelope's own error code is NOT_CONTROLLER, so that the broker tries another
- * node. */
+/* Envelope: a broker forwards a request of one of its clients to the active controller. The inner request
+ * runs with the client's principal and address. Its response is sent inside the Envelope's response. If this
+ * node isn't the active controller, the Envelope's own error code is NOT_CONTROLLER, so that the broker tries
+ * another node. */
 #include "proto/schema/Envelope.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"

@@ -1,6 +1,6 @@
-/* Handles observers' Fetch requests for the metadata log, on the controller listener. Every voter serves them, not only the leader: it
- * sends the records that it knows to be committed, and names the leader. Fetches that wait for new records are in
- * voters/metadata_fetch_server.h. */
+/* Handles observers' Fetch requests for the metadata log, on the controller listener. Every voter serves
+ * them, not only the leader: it sends the records that it knows to be committed, and names the leader.
+ * Fetches that wait for new records are in voters/metadata_fetch_server.h. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
@@ -54,14 +54,15 @@ static bool find_leader_address(const struct metadata_fetch *f, struct slice *ho
 
     if (leader < 0 || !transport)
         return false;
-    /* Only the cluster's loop may use the transport. It lacks this node's own address, which only a Kafka broker needs. */
+    /* Only the cluster's loop may use the transport. It lacks this node's own address, which only a Kafka
+     * broker needs. */
     if (net->index != CLUSTER_LOOP || (leader == net->node->id && f->fetch.leader_epoch >= 0))
         return dial_find_address(net, DIAL_CONTROLLERS, leader, host, port);
     return raft_transport_find_address(transport, leader, host, port);
 }
 
-/* A Kafka broker stops if it learns of a leader without an address. And it never returns from an epoch, so it must not learn that of a
- * failed election. In both cases it is only told to ask again. */
+/* A Kafka broker stops if it learns of a leader without an address. And it never returns from an epoch, so it
+ * must not learn that of a failed election. In both cases it is only told to ask again. */
 static void name_leader(struct metadata_fetch *f)
 {
     struct observer_fetch *x = &f->fetch;

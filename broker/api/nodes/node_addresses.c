@@ -1,4 +1,5 @@
-/* NodeAddresses: notes where a node calls from, and tells it where the others do (peer/address_exchange.h). */
+/* NodeAddresses: notes where a node calls from, and tells it where the others do
+ * (peer/address_exchange.h). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "net/seen_addresses.h"

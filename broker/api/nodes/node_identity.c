@@ -15,8 +15,8 @@ static struct slice endpoint_text(struct request *r, const struct endpoint *at)
     return arena_copy(&r->arena, SLICE(text));
 }
 
-/* The address of a live broker with that id. A broker at the requester's own address is the requester before its restart, and is
- * ignored. */
+/* The address of a live broker with that id. A broker at the requester's own address is the requester before
+ * its restart, and is ignored. */
 static struct slice broker_with_id(struct request *r, const struct NodeIdentityRequest *in)
 {
     const struct image_broker *b = image_broker(r->net->image, in->node_id);

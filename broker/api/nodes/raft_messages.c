@@ -1,12 +1,13 @@
-/* Handles RaftHello, Raft and FetchSnapshot, by which controllers talk to each other. Observers and tools send
- * FetchSnapshot, too. These requests are served only on the controller listener. They are served even before the
- * quorum has loaded, because it may need them to load.
+/* Handles RaftHello, Raft and FetchSnapshot, by which controllers talk to each other. Observers and tools
+ * send FetchSnapshot, too. These requests are served only on the controller listener. They are served even
+ * before the quorum has loaded, because it may need them to load.
  *
  * RaftHello binds a connection to the controller that sent it. Raft messages are accepted only on such a
  * connection, and only while that controller uses the metadata directory that its hello named. A hello with
  * VoterId -1 binds nothing: it only asks which node this is and which controllers it knows.
  *
- * A Raft message gets its response after the control loop has taken it. This limits what a connection can queue. */
+ * A Raft message gets its response after the control loop has taken it. This limits what a connection can
+ * queue. */
 #include "base/call.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -91,7 +92,8 @@ static enum err identity_check(struct request *r, const char **why)
     return E_OK;
 }
 
-/* True if the peer is still connected with its known directory. After a power failure its connection may stay open here, but silent. */
+/* True if the peer is still connected with its known directory. After a power failure its connection may stay
+ * open here, but silent. */
 static bool is_peer_connected(const struct transport_peer *p)
 {
     int64_t now = loop_now(p->transport->net);
@@ -309,7 +311,8 @@ static void on_snapshot_read(struct msg *call)
     if (!err)
         err = q->err;
     if (err && requested->current_leader_epoch >= 0) {
-        /* Without a snapshot id, a Kafka broker returns to Fetch. There it learns of a new leader, and of its address too. */
+        /* Without a snapshot id, a Kafka broker returns to Fetch. There it learns of a new leader, and of its
+         * address too. */
         p->snapshot_id.end_offset = p->snapshot_id.epoch = p->current_leader.leader_id = -1;
         if (q->leader < 0)
             p->current_leader.leader_epoch = -1;

@@ -1,18 +1,20 @@
 /* AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter.
  *
  * The first two change the voters. Brokers forward them to the active controller, which passes them to the
- * quorum. If the active controller itself is removed, it hands over leadership, and the request goes to the next
- * leader. On the controller listener, a node that isn't the leader returns NOT_LEADER_OR_FOLLOWER, as in Kafka.
- * A leader that hands over returns that error only once it knows its successor, so that the client finds the successor.
+ * quorum. If the active controller itself is removed, it hands over leadership, and the request goes to the
+ * next leader. On the controller listener, a node that isn't the leader returns NOT_LEADER_OR_FOLLOWER, as in
+ * Kafka. A leader that hands over returns that error only once it knows its successor, so that the client
+ * finds the successor.
  *
  *     handler ─► control_start_call ─► active controller: checks ─► quorum_change ─► response
  *                                      AddRaftVoter first checks the new voter's identity (voters/raft_handshake.c)
  *
- * A new voter that can't be reached at the given address, or is another node, is refused before anything changes.
- * AddRaftVoter's TimeoutMs limits that check and the wait for the response. A change that has begun goes on.
+ * A new voter that can't be reached at the given address, or is another node, is refused before anything
+ * changes. AddRaftVoter's TimeoutMs limits that check and the wait for the response. A change that has begun
+ * goes on.
  *
- * UpdateRaftVoter only sends the leader a voter's new address. Addresses go to voters/raft_transport.h, because
- * the quorum doesn't know them. */
+ * UpdateRaftVoter only sends the leader a voter's new address. Addresses go to voters/raft_transport.h,
+ * because the quorum doesn't know them. */
 #include "base/check.h"
 #include "base/text/text.h"
 #include "broker/api/handlers.h"
@@ -114,8 +116,8 @@ static void on_change_ended(struct quorum_change *change, enum err err)
     free_change_if_finished(c);
 }
 
-/* Runs after the quorum has seen the change: unless it was refused at once, it is in progress. The address is stored only now, because
- * the transport has few slots (RAFT_PEERS_MAX) and never frees one. */
+/* Runs after the quorum has seen the change: unless it was refused at once, it is in progress. The address is
+ * stored only now, because the transport has few slots (RAFT_PEERS_MAX) and never frees one. */
 static void on_change_begun(struct msg *msg)
 {
     struct voter_change *c = container_of(msg, struct voter_change, begun);

@@ -1,4 +1,5 @@
-/* BackupCut and BackupCopy: the requests of the broker that writes restore points (services/backup/README.md). */
+/* BackupCut and BackupCopy: the requests of the broker that writes restore points
+ * (services/backup/README.md). */
 #include "broker/api/handlers.h"
 #include "broker/services/backup/copy.h"
 #include "broker/services/backup/cut.h"

@@ -1,5 +1,5 @@
-/* Fetch: sends records to consumers and followers. Each partition's loop finds a range of a log file, and the request's loop sends the
- * ranges from the page cache.
+/* Fetch: sends records to consumers and followers. Each partition's loop finds a range of a log file, and the
+ * request's loop sends the ranges from the page cache.
  *
  *   fetch() ─► open the session ─► find the active partitions ─► first pass ─► advance() ─► respond
  *                                                                                ▲   │ too little, or not in memory
@@ -17,8 +17,8 @@
 #include "broker/api/records/fetch_response.h"
 #include "broker/node/lost_brokers.h"
 
-/* A session's idle partitions are still read this many times per replica.lag.time.max.ms. That keeps a follower in the ISR, and shows
- * every reader what retention has deleted. */
+/* A session's idle partitions are still read this many times per replica.lag.time.max.ms. That keeps a
+ * follower in the ISR, and shows every reader what retention has deleted. */
 enum { IDLE_READS = 4 };
 
 struct fetch {
@@ -40,8 +40,9 @@ static void end_fetch(struct fetch *f)
     request_respond(f->r);
 }
 
-/* A follower that catches up on some partitions must not hold back the others, whose producers wait. Its session remembers what the pool
- * has read, so a later response can have it. Every other fetch waits for the disk. */
+/* A follower that catches up on some partitions must not hold back the others, whose producers wait. Its
+ * session remembers what the pool has read, so a later response can have it. Every other fetch waits for the
+ * disk. */
 static bool skips_cold(const struct fetch *f)
 {
     return f->reader.is_broker && f->session->id;
@@ -65,7 +66,8 @@ static bool waits_for_disk(const struct fetch *f)
     return f->session->set.jobs > 0 && !skips_cold(f);
 }
 
-/* As in Kafka, a fetch whose only records are in the bucket waits remote.fetch.max.wait.ms for them, even if its max.wait is shorter. */
+/* As in Kafka, a fetch whose only records are in the bucket waits remote.fetch.max.wait.ms for them, even if
+ * its max.wait is shorter. */
 static bool keep_waiting_for_bucket(struct fetch *f, const struct fetch_found *found)
 {
     struct request *r = f->r;
@@ -140,7 +142,8 @@ static void on_connection_closed(struct request *r)
 
 /* ---- finding the partitions ---- */
 
-/* A topic is looked up and authorized once for all its partitions in a row, because a fetch may name thousands. */
+/* A topic is looked up and authorized once for all its partitions in a row, because a fetch may name
+ * thousands. */
 struct topic_lookup {
     const struct fetch_part *of;
     enum err err;
@@ -185,7 +188,8 @@ static bool update_terms(struct fetch *f)
     const struct request *r = f->r;
     const struct FetchRequest *in = r->in;
     int64_t period_ms = config_int(r->net->config, C_replica_lag_time_max_ms) / IDLE_READS;
-    /* The session's id staggers the periods. A broker is authorized for all topics at once, and its watches see those that it follows. */
+    /* The session's id staggers the periods. A broker is authorized for all topics at once, and its watches
+     * see those that it follows. */
     struct fetch_terms terms = {.access_version = f->reader.is_broker ? 0 : r->net->access_version,
                                 .replica_epoch = f->reader.replica_epoch,
                                 .period = (loop_now(r->net->loop) / NS_PER_MS + f->session->id) /

@@ -1,14 +1,17 @@
-/* A consumer's fetch. It reads committed records of the topics that it may read, from the leader or a follower, within its quota. */
+/* A consumer's fetch. It reads committed records of the topics that it may read, from the leader or a
+ * follower, within its quota. */
 #include "broker/api/records/fetch_part.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/security/quotas.h"
 #include "proto/schema/Fetch.h"
 
 enum { FOLLOWERS_FROM = 11 }; /* from this version of Fetch on, consumers may read from followers (KIP-392) */
-/* A consumer gets records from at most RANGES_MAX partitions of each serving loop, and from none after ABORTED_MAX aborted transactions
- * have been read. That limits the time of a fetch. The other partitions are treated as if max.bytes were used up. */
+/* A consumer gets records from at most RANGES_MAX partitions of each serving loop, and from none after
+ * ABORTED_MAX aborted transactions have been read. That limits the time of a fetch. The other partitions are
+ * treated as if max.bytes were used up. */
 enum { RANGES_MAX = 2000, ABORTED_MAX = 50000 };
-/* A fetch stops waiting once it holds more aborted transactions than this for a partition, because no memory budget covers them. */
+/* A fetch stops waiting once it holds more aborted transactions than this for a partition, because no memory
+ * budget covers them. */
 enum { WAITING_ABORTED_MAX = 32 };
 
 /* ---- on the request's loop ---- */
@@ -87,7 +90,8 @@ static enum err find_committed_records(const struct fetch_read *read)
     return err;
 }
 
-/* The consumer has seen an offset or a leader epoch that this replica lacks. It waits until no other leader can have them. */
+/* The consumer has seen an offset or a leader epoch that this replica lacks. It waits until no other leader
+ * can have them. */
 static enum err refuse_beyond_end(const struct fetch_read *read)
 {
     enum { CONFIRMATION_MS = 5000 };
@@ -100,7 +104,8 @@ static enum err refuse_beyond_end(const struct fetch_read *read)
     return E_OK;
 }
 
-/* While descriptors are scarce, a fetch takes only one partition of each loop, and doesn't wait for min.bytes with its files open. */
+/* While descriptors are scarce, a fetch takes only one partition of each loop, and doesn't wait for min.bytes
+ * with its files open. */
 static enum err find_records_within_limits(const struct fetch_read *read)
 {
     struct fetch_part *part = read->part;

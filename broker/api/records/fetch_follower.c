@@ -1,7 +1,8 @@
 /* A follower's fetch. It reads up to the log's end, and its offset acknowledges all records before it.
  *
- * A follower gets a new high watermark with its next response: with the next records of any partition, or when max.wait is over. A response
- * for the high watermark alone would double the number of fetches. It is sent only if consumers may depend on it. */
+ * A follower gets a new high watermark with its next response: with the next records of any partition, or
+ * when max.wait is over. A response for the high watermark alone would double the number of fetches. It is
+ * sent only if consumers may depend on it. */
 #include "broker/api/handlers.h"
 #include "broker/api/records/fetch_part.h"
 #include "broker/data/replica/repair/repair.h"
@@ -9,7 +10,8 @@
 #include "broker/node/lost_brokers.h"
 #include "proto/schema/Fetch.h"
 
-/* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in bursts. */
+/* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in
+ * bursts. */
 enum { STAGGER_NS = 7 * NS_PER_MS };
 
 /* ---- on the request's loop ---- */
@@ -22,7 +24,8 @@ static void follower_begin(struct request *r, struct fetch_reader *reader)
         r->version < 15 ? image_broker(r->net->image, reader->replica) : NULL;
 
     reader->replica_epoch = assumed ? assumed->reg.epoch : in->replica_state.replica_epoch;
-    /* Aligns the deadlines of one follower's fetches, so that one wake-up of a loop serves several. That shortens the first waits. */
+    /* Aligns the deadlines of one follower's fetches, so that one wake-up of a loop serves several. That
+     * shortens the first waits. */
     if (in->max_wait_ms > 0)
         reader->deadline -= (reader->deadline + (int64_t)reader->replica * STAGGER_NS) %
                             ((int64_t)in->max_wait_ms * NS_PER_MS);
@@ -65,8 +68,9 @@ static bool is_throttle_exceeded(const struct serving_loop *owner, struct thrott
     return throttle_exceeded(t, &rate, loop_now(owner->loop));
 }
 
-/* Consumers see a follower's high watermark if they read from followers. They also do if it takes over from this broker with an ISR
- * below min.insync.replicas: it can't raise the high watermark then, and would hide records that were acknowledged. */
+/* Consumers see a follower's high watermark if they read from followers. They also do if it takes over from
+ * this broker with an ISR below min.insync.replicas: it can't raise the high watermark then, and would hide
+ * records that were acknowledged. */
 static bool consumers_may_need_follower_hw(const struct fetch_read *read)
 {
     const struct replication *rep = partition_replication(read->partition);
@@ -103,8 +107,9 @@ static enum err compare_logs(const struct fetch_read *read)
     return answer.verdict == FOLLOW_OUT_OF_RANGE ? E_OFFSET_OUT_OF_RANGE : E_OK;
 }
 
-/* No row confirms the good batches of a damaged segment, so a follower waits while the repair makes progress. After that, the repair may
- * need this follower. Producers wait for a member of the ISR, so nothing is withheld from such a member. */
+/* No row confirms the good batches of a damaged segment, so a follower waits while the repair makes progress.
+ * After that, the repair may need this follower. Producers wait for a member of the ISR, so nothing is
+ * withheld from such a member. */
 static void withhold_during_repair(const struct fetch_read *read, const struct replica *follower)
 {
     if (read->part->records->range.is_unchecked && !follower->in_isr &&
@@ -112,8 +117,8 @@ static void withhold_during_repair(const struct fetch_read *read, const struct r
         fetch_part_drop_records(read->part, read->owner->node->heap, read->found);
 }
 
-/* Each range keeps a file open, and one user's topic may have more partitions than the process has descriptors. The remaining partitions
- * are treated as if max.bytes were used up. */
+/* Each range keeps a file open, and one user's topic may have more partitions than the process has
+ * descriptors. The remaining partitions are treated as if max.bytes were used up. */
 static bool holds_enough_files(const struct fetch_read *read)
 {
     enum { RANGES_MIN = 64, FILES_PART = 64 };
@@ -123,7 +128,8 @@ static bool holds_enough_files(const struct fetch_read *read)
            read->found->ranges >= io_files_max(node->io) / FILES_PART / node->serving->n;
 }
 
-/* Kafka stops copying a partition if one response has more than its segment.bytes. A delayed roll makes a segment larger than that. */
+/* Kafka stops copying a partition if one response has more than its segment.bytes. A delayed roll makes a
+ * segment larger than that. */
 static int64_t max_bytes_to_send(const struct fetch_read *read)
 {
     const int32_t segment_bytes = partition_settings(read->partition)->segment_bytes;
@@ -143,7 +149,8 @@ static void exchange_copied_offsets(const struct fetch_read *read, struct replic
         part->copied_below = partition_copied_below(read->partition);
 }
 
-/* The offset counts only when the request arrives. After a wait, the follower may have restarted and lost those records. */
+/* The offset counts only when the request arrives. After a wait, the follower may have restarted and lost
+ * those records. */
 static enum err follower_read(const struct fetch_read *read)
 {
     const struct fetch_reader *reader = read->reader;

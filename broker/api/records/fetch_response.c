@@ -16,8 +16,8 @@ struct space {
     bool is_used;
 };
 
-/* Returns how much of a part's range fits, and takes that from `space`. The first batch of a response always fits: otherwise a client
- * could never read a batch that is larger than its limits. */
+/* Returns how much of a part's range fits, and takes that from `space`. The first batch of a response always
+ * fits: otherwise a client could never read a batch that is larger than its limits. */
 static size_t take_space(struct space *space, const struct fetch_part *part, size_t len)
 {
     int64_t whole = (int64_t)part->records->range.first_len;

@@ -283,7 +283,8 @@ bool fetch_session_must_send(struct fetch_session *session, struct fetch_part *p
 
 /* ---- limits ---- */
 
-/* The memory for the request's partitions if all are new to the session. A map has capacity for twice its rows. */
+/* The memory for the request's partitions if all are new to the session. A map has capacity for twice its
+ * rows. */
 static size_t session_bytes_needed(const struct FetchRequest *in)
 {
     const size_t each = sizeof(struct session_part) + sizeof(struct uuid) + sizeof(int32_t) +
@@ -307,8 +308,9 @@ static bool user_has_capacity(const struct cache *p, struct slice user, size_t b
     return (o ? o->bytes : 0) + bytes <= p->owner_bytes_max;
 }
 
-/* Makes space for `slots` more sessions and `bytes` more bytes. If necessary, evicts sessions that have been idle for eviction_ms.
- * It evicts all such sessions of followers: these never pause for so long, and each restart or cut network leaves a session behind. */
+/* Makes space for `slots` more sessions and `bytes` more bytes. If necessary, evicts sessions that have been
+ * idle for eviction_ms. It evicts all such sessions of followers: these never pause for so long, and each
+ * restart or cut network leaves a session behind. */
 static bool make_capacity(struct fetch_sessions *s, struct fetch_user user, int slots, size_t bytes,
                           int64_t now_ms)
 {

@@ -50,8 +50,8 @@ void fetch_set_mark_unread(struct fetch_part *part)
 
 /* ---- on a shard's owner ---- */
 
-/* Without a session, watches serve only a fetch that waits. It doesn't if this shard alone has enough. One that has nothing may
- * wait for the bucket, whatever its min.bytes is. */
+/* Without a session, watches serve only a fetch that waits. It doesn't if this shard alone has enough. One
+ * that has nothing may wait for the bucket, whatever its min.bytes is. */
 static bool needs_watches(const struct fetch_shard *shard)
 {
     const struct fetch_set *set = shard->set;
@@ -367,7 +367,8 @@ static void make_first_pass(struct msg *msg)
     report_event(set);
 }
 
-/* The pass begins behind the wakes that are queued, so that it finds all records that were acknowledged before the request came. */
+/* The pass begins behind the wakes that are queued, so that it finds all records that were acknowledged
+ * before the request came. */
 void fetch_set_begin(struct fetch_set *set, struct loop *home, const struct fetch_reader *reader,
                      void (*on_event)(void *arg), void *arg)
 {

@@ -1,5 +1,5 @@
-/* The handlers of ListOffsets, OffsetForLeaderEpoch and DeleteRecords. A request sends one message to each serving
- * loop that owns some of its partitions. */
+/* The handlers of ListOffsets, OffsetForLeaderEpoch and DeleteRecords. A request sends one message to each
+ * serving loop that owns some of its partitions. */
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/partitions.h"
@@ -48,7 +48,8 @@ struct list_part {
     struct ListOffsetsResponse_ListOffsetsPartitionResponse *out;
 };
 
-/* A shard is processed in steps. A timestamp search that isn't finished SEARCH_MS after the request arrived gets REQUEST_TIMED_OUT. */
+/* A shard is processed in steps. A timestamp search that isn't finished SEARCH_MS after the request arrived
+ * gets REQUEST_TIMED_OUT. */
 enum { STEP_NS = 2 * NS_PER_MS, SEARCH_MS = 10000, TIERED_SEARCHES = 8 };
 
 /* Takes one part of its shard after the other. */
@@ -60,7 +61,8 @@ struct list_worker {
     struct msg step;
 };
 
-/* Searches that may need the bucket have workers of their own, so they delay neither the others nor each other. */
+/* Searches that may need the bucket have workers of their own, so they delay neither the others nor each
+ * other. */
 struct list_shard {
     struct list local, tiered;
     struct list_worker worker; /* for `local` */
@@ -261,7 +263,8 @@ static void respond_list_offsets(struct scatter *s)
     request_respond(s->request);
 }
 
-/* As in Kafka, a partition that is named twice gets one response, with an error. Returns the number of parts, and leaves `seen` empty. */
+/* As in Kafka, a partition that is named twice gets one response, with an error. Returns the number of parts,
+ * and leaves `seen` empty. */
 static int32_t list_parts_fill(struct map *seen, const struct ListOffsetsRequest_ListOffsetsTopic *in,
                                struct list_part *parts)
 {

@@ -1,21 +1,25 @@
 /* Produce. The sections of this file are the steps of a request, in their order:
  *
  * On the request's loop:
- *  1. produce() finds each partition in the image, and has the batches checked (produce_batches.h). Costly checks run in the pool.
+ *  1. produce() finds each partition in the image, and has the batches checked (produce_batches.h). Costly
+ *     checks run in the pool.
  *  2. on_batches_checked() sends each serving loop its shard of the request (replica/scatter.h).
  * On the loops of its partitions:
- *  3. part_append() appends each batch to its partition's log, which wakes the followers' fetches (replica/watchers.c).
- *     Each follower appends what it receives and fetches again (replica/fetcher.c).
- *  4. With log.durable or flush.messages, the shard waits for a flush, which it shares with other appends (storage/flush.h).
- *  5. With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
- *     is its acknowledgement: partition_on_follower_fetch() in replica/isr.c may raise the high watermark.
- *     With acks=1, a batch waits only if this broker may have been replaced as the leader (node/lease.h).
+ *  3. part_append() appends each batch to its partition's log, which wakes the followers' fetches
+ *     (replica/watchers.c). Each follower appends what it receives and fetches again (replica/fetcher.c).
+ *  4. With log.durable or flush.messages, the shard waits for a flush, which it shares with other appends
+ *     (storage/flush.h).
+ *  5. With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next
+ *     fetch of a follower is its acknowledgement: partition_on_follower_fetch() in replica/isr.c may raise
+ *     the high watermark. With acks=1, a batch waits only if this broker may have been replaced as the leader
+ *     (node/lease.h).
  * On the request's loop again:
- *  6. When all shards are back, respond_to_produce() sends the response. If a disk is behind, the connection then pauses as for a quota.
+ *  6. When all shards are back, respond_to_produce() sends the response. If a disk is behind, the connection
+ *     then pauses as for a quota.
  *
- * Transactions add a detour before step 3. The first batch that a transaction writes to a partition isn't appended until the
- * transaction's coordinator has confirmed that the partition belongs to the transaction (replica/transaction_gate.h). The producer's
- * later batches wait behind it. */
+ * Transactions add a detour before step 3. The first batch that a transaction writes to a partition isn't
+ * appended until the transaction's coordinator has confirmed that the partition belongs to the transaction
+ * (replica/transaction_gate.h). The producer's later batches wait behind it. */
 #include "proto/schema/Produce.h"
 #include "base/check.h"
 #include "base/trace.h"
@@ -32,7 +36,8 @@
 #include "metadata/quota.h"
 
 enum { ACKS_ALL = -1 };
-/* Frames below RELEASED_FRAME_MIN are kept until the response. Releasing one below RELEASED_AT_ONCE_MIN doesn't wake the request's loop. */
+/* Frames below RELEASED_FRAME_MIN are kept until the response. Releasing one below RELEASED_AT_ONCE_MIN
+ * doesn't wake the request's loop. */
 enum { RELEASED_FRAME_MIN = 4096, RELEASED_AT_ONCE_MIN = 256 << 10 };
 
 struct produce_part {
@@ -121,7 +126,8 @@ static void part_fail(struct produce *s, struct produce_part *p, enum err err)
 
 /* ---- 1. on the request's loop: find the partitions ---- */
 
-/* Checks that all transactional batches have the same producer, and that the client may use the transactional id. */
+/* Checks that all transactional batches have the same producer, and that the client may use the transactional
+ * id. */
 static enum err transactions_check(const struct request *r, const struct ProduceRequest *in)
 {
     struct batch_view first, v;
@@ -393,7 +399,8 @@ static bool is_committed(const struct partition *p, const struct produce_part *p
     return replication_has_committed(partition_replication(p), part->leader_epoch, part->last_offset);
 }
 
-/* After a change of the leader epoch, another leader may have overwritten the records, unless they had committed. */
+/* After a change of the leader epoch, another leader may have overwritten the records, unless they had
+ * committed. */
 static enum err check_not_overwritten(const struct partition *p, const struct produce_part *part)
 {
     const struct replication *r = p ? partition_replication(p) : NULL;
@@ -454,9 +461,9 @@ static void on_part_replicated(struct hw_wait *w, enum err err)
     shard_release(part->shard);
 }
 
-/* A batch begins to wait as soon as it is appended, or flushed if that is due. So its result doesn't depend on what happens
- * to the partition while the shard's other batches are appended. Each batch that waits holds the shard, and the last
- * release returns the shard to the request's loop. */
+/* A batch begins to wait as soon as it is appended, or flushed if that is due. So its result doesn't depend
+ * on what happens to the partition while the shard's other batches are appended. Each batch that waits holds
+ * the shard, and the last release returns the shard to the request's loop. */
 static void await_replicas(struct shard *shard, struct produce_part *part, struct partition *p)
 {
     struct partitions *ps = shard->owner->partitions;
@@ -494,7 +501,8 @@ static void add_new_leaders(struct request *r, const struct produce *s)
         NEW_LEADERS_FILL(&leaders, ProduceResponse_NodeEndpoint, out->node_endpoints);
 }
 
-/* Translates the coordinator's errors for producers. After NOT_ENOUGH_REPLICAS a producer just sends the batch again. */
+/* Translates the coordinator's errors for producers. After NOT_ENOUGH_REPLICAS a producer just sends the
+ * batch again. */
 static enum err verification_error(const struct request *r, struct produce_part *p)
 {
     switch (p->item.err) {

@@ -4,7 +4,8 @@
 #include "proto/recompress.h"
 #include "proto/wire.h"
 
-/* The limit on decompressed bytes grows with the request's size, so many small requests cost the loop no more than a large one. */
+/* The limit on decompressed bytes grows with the request's size, so many small requests cost the loop no more
+ * than a large one. */
 enum { UNPACKED_PER_BYTE = 64, SHORT_BYTES_MAX = 2 << 20 };
 enum {
     LONG_BYTES_ANY = 32 << 20,
@@ -138,8 +139,8 @@ static enum err recompress(struct heap *heap, struct codec_cache *codecs, struct
     return err;
 }
 
-/* Checks a batch if it is unchecked, and recompresses it if necessary. E_TOO_SLOW: too expensive for the request's loop; the call may be
- * repeated. */
+/* Checks a batch if it is unchecked, and recompresses it if necessary. E_TOO_SLOW: too expensive for the
+ * request's loop; the call may be repeated. */
 static enum err prepare_batch(struct request *r, struct codec_cache *codecs, struct produce_batch *batch,
                               bool has_capacity)
 {
@@ -203,8 +204,8 @@ static void pause_connection(struct produce_batches *b)
     request_pause_connection(b->request);
 }
 
-/* Prepares the batches on the request's loop. Returns false if that is too expensive. All results are freed then, because the unpacker may
- * wait for their memory before it runs this request. */
+/* Prepares the batches on the request's loop. Returns false if that is too expensive. All results are freed
+ * then, because the unpacker may wait for their memory before it runs this request. */
 static bool try_prepare_here(struct produce_batches *b)
 {
     struct request *r = b->request;

@@ -1,5 +1,5 @@
-/* ReadReplica: another broker repairs or verifies its replica, or `weir restore` checks a log, with LeaderEpoch -1 for any.
- * repair/replica_server.h describes the response. */
+/* ReadReplica: another broker repairs or verifies its replica, or `weir restore` checks a log, with
+ * LeaderEpoch -1 for any. repair/replica_server.h describes the response. */
 #include "broker/api/handlers.h"
 #include "broker/data/replica/repair/replica_server.h"
 #include "config/topic_config.h"

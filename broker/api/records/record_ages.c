@@ -1,7 +1,9 @@
-/* RecordAges: a group's coordinator asks how old some records of this leader are, and how near retention is to deleting them.
+/* RecordAges: a group's coordinator asks how old some records of this leader are, and how near retention is
+ * to deleting them.
  *
- * The coordinator asks again every few seconds. So the handler reads only the headers of batches, downloads nothing from the bucket, and gives
- * up after LOOKUP_MS. What it has read stays in the page cache, and the next request gets further. */
+ * The coordinator asks again every few seconds. So the handler reads only the headers of batches, downloads
+ * nothing from the bucket, and gives up after LOOKUP_MS. What it has read stays in the page cache, and the
+ * next request gets further. */
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/records.h"
@@ -39,7 +41,8 @@ static enum err read_header(struct age_shard *s, const struct partition *p, int6
     return err || !s->reader.range.file ? err : records_walk(&s->reader, p, copy_header, head);
 }
 
-/* A consumer may commit the offset of a transaction's marker, and then stays there although it has read all records. */
+/* A consumer may commit the offset of a transaction's marker, and then stays there although it has read all
+ * records. */
 static enum err find_age(struct age_shard *s, struct age_query *q)
 {
     const int64_t now_ms = io_wall_ms(s->shard->owner->node->io);

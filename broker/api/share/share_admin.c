@@ -1,5 +1,5 @@
-/* The handlers that describe share groups and change their offsets: ShareGroupDescribe, AlterShareGroupOffsets and
- * DeleteShareGroupOffsets. */
+/* The handlers that describe share groups and change their offsets: ShareGroupDescribe,
+ * AlterShareGroupOffsets and DeleteShareGroupOffsets. */
 #include "broker/api/cluster.h"
 #include "broker/api/groups/group_members.h"
 #include "broker/api/handlers.h"

@@ -1,4 +1,5 @@
-/* The handlers of ShareFetch and ShareAcknowledge. They translate between the messages and share_request.h. */
+/* The handlers of ShareFetch and ShareAcknowledge. They translate between the messages and
+ * share_request.h. */
 #include "broker/api/handlers.h"
 #include "broker/api/records/fetch_part.h"
 #include "broker/api/records/new_leaders.h"
@@ -13,7 +14,8 @@
 
 enum acquire_mode { ACQUIRE_WHOLE_BATCHES, ACQUIRE_RECORD_LIMIT };
 
-/* Each record may take two elements of the request that acknowledges it, which has CLIENT_ELEMENTS_MAX. The last batch may exceed this. */
+/* Each record may take two elements of the request that acknowledges it, which has CLIENT_ELEMENTS_MAX. The
+ * last batch may exceed this. */
 enum { FETCH_RECORDS_MAX = 10000 };
 
 /* The two APIs have the same fields in different types, hence the macros. */
@@ -45,7 +47,8 @@ enum { FETCH_RECORDS_MAX = 10000 };
         (response)->partition_index = (id).index;                                                            \
     } while (0)
 
-/* Without an error it is all zero, as in Kafka. With one, some clients would take that for broker 0, and stall. */
+/* Without an error it is all zero, as in Kafka. With one, some clients would take that for broker 0, and
+ * stall. */
 static struct new_leader leader_hint(struct new_leaders *leaders, const struct share_part *part)
 {
     const struct share_ticket *t = &part->ticket;
@@ -81,7 +84,8 @@ static void fill_records(struct request *r, const struct share_part *part,
     }
     net_counts_add_read(net_counts(r->net->net), r->net->image, &part->item.id.topic_id, len, false);
     load_add_read(r, &part->item.id, len);
-    /* Unlike a Fetch, a response over the quota keeps its records, because they are locked. The member waits afterwards. */
+    /* Unlike a Fetch, a response over the quota keeps its records, because they are locked. The member waits
+     * afterwards. */
     request_use_quota(r, QUOTA_FETCH, (int64_t)len);
 }
 

@@ -1,5 +1,6 @@
-/* InitializeShareGroupState, ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and ReadShareGroupStateSummary: the requests
- * of brokers to the share coordinator. Each partition becomes one call. */
+/* InitializeShareGroupState, ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and
+ * ReadShareGroupStateSummary: the requests of brokers to the share coordinator. Each partition becomes one
+ * call. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/services/coordinator/calls.h"

@@ -2,7 +2,8 @@
  *
  *   1. For a group without a list of topics, its coordinator lists the partitions.
  *   2. The share coordinators have each start offset, and the number of finished records after it.
- *   3. The partitions' leaders have the end offsets. The lag is what lies between the two offsets and isn't finished. */
+ *   3. The partitions' leaders have the end offsets. The lag is what lies between the two offsets and isn't
+ *      finished. */
 #include "broker/api/share/share_lag.h"
 #include "broker/api/groups/group_members.h"
 #include "broker/api/handlers.h"

@@ -106,7 +106,8 @@ static void on_operations_ended(struct scatter *s)
         respond(q);
 }
 
-/* No lock starts before all operations have settled. Otherwise a slow partition could use up the delivery attempts of the others. */
+/* No lock starts before all operations have settled. Otherwise a slow partition could use up the delivery
+ * attempts of the others. */
 static void on_operations_settled(struct scatter *s)
 {
     s->pass = end_operation;

@@ -6,8 +6,8 @@
 #include "proto/schema/AllocateProducerIds.h"
 #include "proto/schema/InitProducerId.h"
 
-/* A loop's block of producer ids. Requests queue in `waiting` while the next block is allocated. The limits on requests bound the
- * queue's length. */
+/* A loop's block of producer ids. Requests queue in `waiting` while the next block is allocated. The limits
+ * on requests bound the queue's length. */
 struct producer_ids {
     struct net_loop *net;
     int64_t next;

@@ -1,6 +1,6 @@
 /* WriteTxnMarkers: a transaction coordinator commits or aborts a transaction in the partitions that it has
- * written to. The leader of each partition appends a marker behind the transaction's records. The response waits
- * until all in-sync replicas have the marker, so that no new leader lacks it. */
+ * written to. The leader of each partition appends a marker behind the transaction's records. The response
+ * waits until all in-sync replicas have the marker, so that no new leader lacks it. */
 #include "base/time.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -178,8 +178,8 @@ static int producer_order(const void *left, const void *right)
     return ((*a)->producer_id > (*b)->producer_id) - ((*a)->producer_id < (*b)->producer_id);
 }
 
-/* Returns the result for each marker, with room for its topics. The markers of one producer share a result, because Kafka's coordinator
- * reads only one for each producer. */
+/* Returns the result for each marker, with room for its topics. The markers of one producer share a result,
+ * because Kafka's coordinator reads only one for each producer. */
 static marker_out **add_results(struct request *r)
 {
     const struct WriteTxnMarkersRequest *in = r->in;

@@ -1,6 +1,6 @@
-/* Handlers of the transaction APIs: InitProducerId with a transactional id, AddPartitionsToTxn, AddOffsetsToTxn,
- * EndTxn, DescribeTransactions, ListTransactions. They check what the client is authorized for and whether the
- * partitions exist. The transaction coordinator decides the rest.
+/* Handlers of the transaction APIs: InitProducerId with a transactional id, AddPartitionsToTxn,
+ * AddOffsetsToTxn, EndTxn, DescribeTransactions, ListTransactions. They check what the client is authorized
+ * for and whether the partitions exist. The transaction coordinator decides the rest.
  *
  * ListTransactions queries every partition of __transaction_state that this broker leads. */
 #include "broker/api/transactions/transactions.h"
@@ -54,7 +54,8 @@ static void on_producer_change_returned(struct request *r)
     request_respond(r);
 }
 
-/* Sends r->in to the coordinator. If the coordinator needs a new producer id, gets one and sends the request again. */
+/* Sends r->in to the coordinator. If the coordinator needs a new producer id, gets one and sends the request
+ * again. */
 static void send_producer_change(struct request *r, struct slice transactional_id)
 {
     struct coordinator_calls *calls =

@@ -1,4 +1,5 @@
-/* Handles InitProducerId with a transactional id. The caller has checked that the client is authorized for the id. */
+/* Handles InitProducerId with a transactional id. The caller has checked that the client is authorized for
+ * the id. */
 #pragma once
 #include "broker/request/request.h"
 

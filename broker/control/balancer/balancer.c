@@ -281,7 +281,8 @@ static const void *find_response(const struct round *r, int32_t broker, int16_t 
     return NULL;
 }
 
-/* For so long a broker has only just started. That bridges the gaps of a rolling restart, which itself waits for dns.cache.ms. */
+/* For so long a broker has only just started. That bridges the gaps of a rolling restart, which itself waits
+ * for dns.cache.ms. */
 static int64_t settle_ms(const struct config *c)
 {
     const int64_t interval_ms = config_int(c, C_balancer_interval_ms);
@@ -427,7 +428,8 @@ void balancer_set_image(struct balancer *b, struct image *image, const struct co
     look_again(b, has_new_settings);
 }
 
-/* An operator who turns the balancer off for a reassignment expects the hold afterwards. A cluster that has never used it needs none. */
+/* An operator who turns the balancer off for a reassignment expects the hold afterwards. A cluster that has
+ * never used it needs none. */
 int64_t balancer_hold_ms(const struct balancer *b)
 {
     const bool is_unused =

@@ -243,7 +243,8 @@ static bool must_cancel(const struct planning *x, const struct own_move *m, cons
     return is_given_up(x, m->to) || ids_has(IDS(x->leaving), m->to) || is_target_unwritable(x, m, p);
 }
 
-/* A broker that is given up, and without which the move can't end: the partition has no leader, or too few others are in sync. */
+/* A broker that is given up, and without which the move can't end: the partition has no leader, or too few
+ * others are in sync. */
 static int32_t find_missed_broker(const struct planning *x, const struct own_move *m,
                                   const struct view_partition *p)
 {
@@ -343,7 +344,8 @@ static void plan_steps(struct planning *x)
     s->bytes_left = count_add(s->bytes_left, next.bytes_left);
     s->pause = next.pause ? arena_str(x->result, SLICE(next.pause)) : NULL;
     s->obstacle = next.obstacle ? arena_str(x->result, SLICE(next.obstacle)) : s->obstacle;
-    /* A new order alone doesn't count, or each new topic would make small differences of size a reason to copy. */
+    /* A new order alone doesn't count, or each new topic would make small differences of size a reason to
+     * copy. */
     x->plan.is_under_way = s->moves.n > 0 || (in.is_under_way && (s->steps_left > 0 || s->pause));
 }
 

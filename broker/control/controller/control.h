@@ -178,7 +178,8 @@ struct control_query {
     struct msg call;
     struct request *request;
     struct quorum_view view;
-    /* view.leader, or else the last leader that this node knew, until control_lacks_quorum(). -1 if there is none. */
+    /* view.leader, or else the last leader that this node knew, until control_lacks_quorum(). -1 if there is
+     * none. */
     int32_t recent_leader;
 };
 void control_query_quorum(struct request *r, msg_fn done);

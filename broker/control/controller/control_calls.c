@@ -78,7 +78,8 @@ static bool is_client_call(const struct control_call *call)
     return call->handler->traits & FORWARDED;
 }
 
-/* The forwarded call has ended. If this node has become the active controller meanwhile, it decides the call itself. */
+/* The forwarded call has ended. If this node has become the active controller meanwhile, it decides the call
+ * itself. */
 static void on_forwarded_call_done(struct controller_call *forwarded)
 {
     struct control_call *call = container_of(forwarded, struct control_call, forwarded);
@@ -106,8 +107,8 @@ void control_end_waits_for_successor(struct control *c)
         end_wait_for_successor(&container_of(it, struct control_call, ctl.link)->timer);
 }
 
-/* Tells a client that looks for the active controller itself that this node isn't that controller. Kafka's admin client then asks
- * once who leads. If it hears "nobody", it doesn't ask again before its timeout. */
+/* Tells a client that looks for the active controller itself that this node isn't that controller. Kafka's
+ * admin client then asks once who leads. If it hears "nobody", it doesn't ask again before its timeout. */
 static void call_refuse(struct control_call *call)
 {
     struct control *c = call->node->control;
@@ -159,8 +160,8 @@ void control_call_end(struct control_call *call, enum err err)
         call_respond(call);
 }
 
-/* Returns the first metadata offset that reflects the response, or 0 if any does. A client's request that changed nothing still needs
- * the current offset, because it may be a retry of a request that did. */
+/* Returns the first metadata offset that reflects the response, or 0 if any does. A client's request that
+ * changed nothing still needs the current offset, because it may be a retry of a request that did. */
 static int64_t first_visible_offset(const struct control_call *call)
 {
     if (call->ctl.changed)
@@ -168,8 +169,8 @@ static int64_t first_visible_offset(const struct control_call *call)
     return is_client_call(call) ? ctl_image(call->node->control->ctl)->offset : 0;
 }
 
-/* A decision that wrote no records could come from a controller that has lost its leadership. So a majority must confirm the leadership
- * before the response is sent. */
+/* A decision that wrote no records could come from a controller that has lost its leadership. So a majority
+ * must confirm the leadership before the response is sent. */
 static void on_call_decided(struct ctl_request *r, enum err err)
 {
     struct control_call *call = container_of(r, struct control_call, ctl);
@@ -211,7 +212,8 @@ void control_release_held(struct control *c, enum err err)
     }
 }
 
-/* A call can't time out once some of its records were submitted. It completes when all of them have committed. */
+/* A call can't time out once some of its records were submitted. It completes when all of them have
+ * committed. */
 static void on_call_timeout(struct timer *timer)
 {
     struct control_call *call = container_of(timer, struct control_call, timer);
@@ -229,7 +231,8 @@ static void call_submit(struct control_call *call)
 {
     struct control *c = call->node->control;
 
-    /* While this node stops, its connections to the other voters end: nothing that begins now would commit. */
+    /* While this node stops, its connections to the other voters end: nothing that begins now would
+     * commit. */
     if (c->ending && c->n_voters > 1) {
         control_call_end(call, E_NOT_CONTROLLER);
         return;
@@ -249,7 +252,8 @@ static void call_submit(struct control_call *call)
         call->ctl.client_ip = call->peer.ip;
         call->ctl.quota_permissive =
             call->handler != call->request->handler; /* another request, such as Metadata, creates a topic */
-        /* An old version is only throttled on its connection, and a service opens a new one for each payer. */
+        /* An old version is only throttled on its connection, and a service opens a new one for each
+         * payer. */
         call->ctl.quota_strict = call->request->payer.p != NULL;
     }
     if (c->leads)
@@ -271,7 +275,8 @@ static void call_start(struct msg *msg)
     call_submit(call);
 }
 
-/* Without logins no owners are stored, so the records are exactly Kafka's. A name that no string can hold shares the common account. */
+/* Without logins no owners are stored, so the records are exactly Kafka's. A name that no string can hold
+ * shares the common account. */
 static struct ctl_user user_of_call(const struct control_call *c)
 {
     struct account *account =

@@ -87,7 +87,8 @@ static void channels_set_leader(struct control *c, int32_t leader, int32_t epoch
     controller_channel_set_leader(c->forwarding, leader, epoch);
 }
 
-/* An observer keeps its leader while no voter responds, so only the time of the last response counts there. */
+/* An observer keeps its leader while no voter responds, so only the time of the last response counts
+ * there. */
 static void publish_leaderless_since(struct control *c)
 {
     const bool has_leader = c->knows_leader && !quorum_view(c->quorum).observes;
@@ -180,8 +181,8 @@ static void on_disk_reserve_changed(void *arg, bool on_reserve)
         control_release_held(c, E_OK);
 }
 
-/* Stops the node after an error of the metadata log; waiting requests go to another controller. If the disk is full, the node restarts
- * and waits for free space, unless it is stopping anyway. */
+/* Stops the node after an error of the metadata log; waiting requests go to another controller. If the disk
+ * is full, the node restarts and waits for free space, unless it is stopping anyway. */
 static void on_failed(void *arg, enum err err, const char *what)
 {
     struct control *c = arg;

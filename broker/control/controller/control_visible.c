@@ -1,21 +1,22 @@
-/* Once this broker has acknowledged a change, the change is visible on all its connections. So the
- * response waits until all loops that serve requests have adopted an image with the change. Nothing polls: each loop reports
- * what it has adopted.
+/* Once this broker has acknowledged a change, the change is visible on all its connections. So the response
+ * waits until all loops that serve requests have adopted an image with the change. Nothing polls: each loop
+ * reports what it has adopted.
  *
  *     decided here ─► committed ─► published ──────────────┐
  *     decided elsewhere ─► response, with the offset        ├─► adopted by all of them ─► respond
  *                          … this node follows up to it ───┘
  *
- * 1. A response waits at most VISIBLE_WAIT_MS, and never past its request's deadline. Then it is sent as it is:
- *    a success doesn't become an error because this node is behind. The log says once that responses are sent
- *    before the image is adopted.
+ * 1. A response waits at most VISIBLE_WAIT_MS, and never past its request's deadline. Then it is sent as it
+ *    is: a success doesn't become an error because this node is behind. The log says once that responses are
+ *    sent before the image is adopted.
  * 2. A response without a change waits too, for the state that it was decided on: it may be the response to a
  *    repeated request. Responses on the controller listener or to this broker's own requests don't wait.
  * 3. On the active controller, the newest image is enough. Higher offsets belong to later responses, or to
  *    records that change no image (voters, control records).
  * 4. Some changes aren't part of an image. control_call.is_visible checks whether they are visible. For
  *    example, kraft.version is visible when the voters' configuration has it.
- * 5. A request is kept while its response waits. So the limits for requests also limit how many responses wait. */
+ * 5. A request is kept while its response waits. So the limits for requests also limit how many responses
+ *    wait. */
 #include "broker/control/controller/control_internal.h"
 
 enum { VISIBLE_WAIT_MS = 1000 };

@@ -13,8 +13,8 @@
 
 enum {
     ELECTIONS_MAX = 1000,
-    /* A new controller waits this long before it looks for leaderless partitions. By then it has fenced the brokers that died with the
-     * previous controller. */
+    /* A new controller waits this long before it looks for leaderless partitions. By then it has fenced the
+     * brokers that died with the previous controller. */
     LEADERLESS_CHECK_MS = 1000
 };
 

@@ -45,7 +45,8 @@ static const void *forwarded_message(const struct control_call *call)
     return call->sent ? call->sent : call->in;
 }
 
-/* Wraps the client's request in an Envelope: re-encoded as this broker has checked it, with its header but without its length. */
+/* Wraps the client's request in an Envelope: re-encoded as this broker has checked it, with its header but
+ * without its length. */
 static enum err envelope_make(struct controller_call *forwarded)
 {
     struct control_call *call = forwarded->arg;

@@ -4,8 +4,8 @@
 
 enum {
     GATHER_MS = 200,
-    /* The followers of an unreachable leader notice that at different times. If the first one left the ISR at once, the leader might have
-     * nobody to hand over to when the others report. */
+    /* The followers of an unreachable leader notice that at different times. If the first one left the ISR at
+     * once, the leader might have nobody to hand over to when the others report. */
     GATHER_CUTS_MS = 1000
 };
 
@@ -20,7 +20,8 @@ struct give_way {
     struct timer decide, reports_overdue;
 };
 
-/* A decision doesn't wait until the previous one has committed. If this node's disk hangs, its records still reach the next controller. */
+/* A decision doesn't wait until the previous one has committed. If this node's disk hangs, its records still
+ * reach the next controller. */
 struct decision {
     struct give_way *give_way;
     struct ctl_request ctl;
@@ -88,7 +89,8 @@ static void on_reports_overdue(struct timer *timer)
 
 /* ---- events ---- */
 
-/* Decides even if all brokers are healthy: a reassignment can end once the broker that it waits for is fenced. */
+/* Decides even if all brokers are healthy: a reassignment can end once the broker that it waits for is
+ * fenced. */
 void give_way_set_image(struct give_way *g, const struct image *image)
 {
     g->image = image;

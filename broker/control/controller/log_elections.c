@@ -4,7 +4,8 @@
 #include "metadata/election/reported_logs.h"
 
 enum { TICK_MS = 500 };
-/* A decision looks at every report, so the pause before it grows with their number. The reports that arrive meanwhile share it. */
+/* A decision looks at every report, so the pause before it grows with their number. The reports that arrive
+ * meanwhile share it. */
 enum { PAUSE_PER_REPORT_NS = 10000 };
 
 struct log_elections {

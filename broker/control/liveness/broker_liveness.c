@@ -24,7 +24,8 @@ struct known_broker {
     bool in_image; /* in the newest image */
 };
 
-/* Connections from a broker epoch that this node's image doesn't have yet, because a follower's image lags a little. */
+/* Connections from a broker epoch that this node's image doesn't have yet, because a follower's image lags a
+ * little. */
 struct early_connections {
     int32_t id;
     int64_t epoch;
@@ -332,8 +333,9 @@ int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
 
 /* ---- what the controller's decisions need to know ---- */
 
-/* True if a new process that registers with this broker's directories must wait. Fast heartbeats show whether the old process is
- * alive. Without them its connections are closed, so that it has to reconnect. If none could be closed, its silence proves nothing. */
+/* True if a new process that registers with this broker's directories must wait. Fast heartbeats show whether
+ * the old process is alive. Without them its connections are closed, so that it has to reconnect. If none
+ * could be closed, its silence proves nothing. */
 static bool blocks_registration(struct broker_liveness *w, struct known_broker *b, bool connected,
                                 int64_t now_ms)
 {

@@ -84,9 +84,9 @@ void broker_liveness_fast_heartbeat(struct broker_liveness *w, const struct Brok
 /* Returns for how long after its last heartbeat the broker won't be fenced (node/lease.h), or 0 if this voter
  * can't promise that. `active_controller` is the node that this voter takes for the active controller, or -1.
  *
- * The active controller makes that promise to the other brokers. The broker in its own process could be fenced
- * only by the next active controller. So the other voters make the promise to that broker, for as long as they
- * follow its node. */
+ * The active controller makes that promise to the other brokers. The broker in its own process could be
+ * fenced only by the next active controller. So the other voters make the promise to that broker, for as long
+ * as they follow its node. */
 int64_t broker_liveness_lease_ms(const struct broker_liveness *w, int32_t id, int64_t epoch,
                                  int32_t active_controller);
 void broker_liveness_probed(struct broker_liveness *w, int32_t id, int64_t epoch, bool refused,

@@ -110,8 +110,9 @@ static void post_voter_status(struct voter_connection *at, bool dead)
 
 static void heartbeat_done(struct node_call *call);
 
-/* Sends a heartbeat if the voter hasn't got the current epoch. A connection that works doesn't wait for earlier responses. TCP may need
- * seconds to get a response through a full link, and the controller must hear of this broker meanwhile. CALL_MS limits how many wait. */
+/* Sends a heartbeat if the voter hasn't got the current epoch. A connection that works doesn't wait for
+ * earlier responses. TCP may need seconds to get a response through a full link, and the controller must hear
+ * of this broker meanwhile. CALL_MS limits how many wait. */
 static void send_heartbeat_if_needed(struct voter_connection *at)
 {
     const struct liveness_client *p = at->liveness;
@@ -226,7 +227,8 @@ static void on_connection_ended(void *arg, int32_t node)
                   loop_now(p->net->loop) + LIVENESS_RECONNECT_DELAY_MS * NS_PER_MS);
 }
 
-/* Sends each voter a heartbeat, and repeats that if they are fast. A node that has no other voter to call sets no timer. */
+/* Sends each voter a heartbeat, and repeats that if they are fast. A node that has no other voter to call
+ * sets no timer. */
 static void send_heartbeats(struct liveness_client *p)
 {
     for (int i = 0; i < p->n; i++) {

@@ -137,7 +137,8 @@ static void on_image(struct broker_session *s, const struct broker_session_event
         s->due_ms = s->last_response_ms + SESSION_LEAVE_POLL_MS;
 }
 
-/* A new leader gets a heartbeat at once, even in this process: it adds no replica of this broker to an ISR before that. */
+/* A new leader gets a heartbeat at once, even in this process: it adds no replica of this broker to an ISR
+ * before that. */
 static void on_leader(struct broker_session *s, const struct broker_session_event *ev)
 {
     s->local = ev->local;

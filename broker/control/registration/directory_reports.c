@@ -72,7 +72,8 @@ static void mark_failures_reported(struct directory_reports *d, int n)
     }
 }
 
-/* A resignation keeps its place until its last step, so that a later choice for its partition can't overtake it. */
+/* A resignation keeps its place until its last step, so that a later choice for its partition can't overtake
+ * it. */
 static void finish_choices(struct directory_reports *d, int n)
 {
     list_each_safe (it, &d->choices) {
@@ -175,7 +176,8 @@ static void send_failures(struct directory_reports *d)
     send_heartbeat(d, in);
 }
 
-/* A request names no partition twice: Kafka compares each entry with the state before the request, and would miss a move back. */
+/* A request names no partition twice: Kafka compares each entry with the state before the request, and would
+ * miss a move back. */
 static int count_choices_to_send(const struct directory_reports *d)
 {
     int n = 0;
@@ -196,7 +198,8 @@ static int count_choices_to_send(const struct directory_reports *d)
     return n;
 }
 
-/* Sends the directories chosen for replicas. Each choice gets its own directory, topic and partition entry, because their order matters. */
+/* Sends the directories chosen for replicas. Each choice gets its own directory, topic and partition entry,
+ * because their order matters. */
 static void send_directory_choices(struct directory_reports *d)
 {
     struct AssignReplicasToDirsRequest *in = proto_new(&AssignReplicasToDirsRequest_type, &d->arena, 1);

@@ -119,7 +119,8 @@ static void list_replica(struct health_reports *a, struct map *list, const struc
     }
 }
 
-/* Returns false if the next periodic heartbeat is early enough: after an upgrade, thousands of replicas are verified one by one. */
+/* Returns false if the next periodic heartbeat is early enough: after an upgrade, thousands of replicas are
+ * verified one by one. */
 static bool set_replica(struct health_reports *a, const struct damage_report *now)
 {
     const uint32_t n_damaged = a->damaged.count;

@@ -28,8 +28,8 @@ static void finish_isr_change(struct isr_change *c, bool refused)
     loop_return(&c->report.call);
 }
 
-/* True if the controller has rejected the change itself. Other errors mean that a newer state of the partition will arrive with the
- * next image. */
+/* True if the controller has rejected the change itself. Other errors mean that a newer state of the
+ * partition will arrive with the next image. */
 static bool is_refusal(enum err err)
 {
     return err == E_INELIGIBLE_REPLICA || err == E_INVALID_REQUEST || err == E_UNKNOWN_TOPIC_ID ||
@@ -50,7 +50,8 @@ static enum err partition_error(const struct AlterPartitionResponse *out, int i)
                                               : E_OK;
 }
 
-/* If this broker knows newer epochs than Kafka's controller, the controller reports NOT_CONTROLLER for the partition, not for the request. */
+/* If this broker knows newer epochs than Kafka's controller, the controller reports NOT_CONTROLLER for the
+ * partition, not for the request. */
 static bool is_from_former_controller(const struct AlterPartitionResponse *out)
 {
     for (int i = 0; i < out->topics.n; i++)
@@ -59,7 +60,8 @@ static bool is_from_former_controller(const struct AlterPartitionResponse *out)
     return false;
 }
 
-/* Kafka's controller accepts an unchanged ISR without raising the partition epoch. No image will then end the proposal, so it ends here. */
+/* Kafka's controller accepts an unchanged ISR without raising the partition epoch. No image will then end the
+ * proposal, so it ends here. */
 static void finish_first_change(struct isr_changes *s, const struct AlterPartitionResponse *out, int i)
 {
     struct isr_change *c = list_first(&s->changes, struct isr_change, report.link);

@@ -231,8 +231,8 @@ static void register_controller(struct registration *r, const struct image *imag
     control_start_call(&t->call);
 }
 
-/* The active controller refuses a broker that is too old, but a controller must check itself. Only an image with its registration is
- * recent enough for that: an earlier one may have a level that was lowered again. */
+/* The active controller refuses a broker that is too old, but a controller must check itself. Only an image
+ * with its registration is recent enough for that: an earlier one may have a level that was lowered again. */
 static void check_controller_features(struct registration *r, const struct image *image)
 {
     const struct image_feature *f = image_unsupported_feature(image);
@@ -280,8 +280,8 @@ static void check_kafka_tiering(struct registration *r, const struct image *imag
     r->ops.failed(r->ops.arg, E_INVALID_CONFIG, what);
 }
 
-/* Stops the node if it can't work in this cluster. Only an image with this process's registration is recent enough: since an earlier one,
- * the operator may have upgraded a broker, or turned Kafka's tiering off. */
+/* Stops the node if it can't work in this cluster. Only an image with this process's registration is recent
+ * enough: since an earlier one, the operator may have upgraded a broker, or turned Kafka's tiering off. */
 static void check_cluster_once(struct registration *r, const struct image *image)
 {
     const struct image_broker *self = image_broker(image, r->node->id);

@@ -7,18 +7,22 @@
  * 1. struct log_fetch belongs to one loop at a time: to net[0] during a fetch, else to the control loop.
  * 2. If the control loop requests an offset again after a response with records, those records were damaged.
  *    Then another voter is asked.
- * 3. The leader is preferred unless it is skipped. When a request to it fails, another voter is asked at once. The leader is
- *    preferred again only when a response names it. So while all requests fail, every voter gets its turn.
- * 4. A voter is skipped if for LEADERLESS_MS it has known no leader and sent no new records. It may be cut off
- *    from the other voters, or removed from the quorum without knowing it.
- * 5. Of Apache Kafka's voters only the leader serves, and only requests that name its epoch. Each refusal has leader and epoch.
- * 6. Kafka also sends batches that haven't committed. They are dropped, and requested again after a short back-off. They aren't kept
- *    until the high watermark passes them, because the next leader may replace them.
+ * 3. The leader is preferred unless it is skipped. When a request to it fails, another voter is asked at
+ *    once. The leader is preferred again only when a response names it. So while all requests fail, every
+ *    voter gets its turn.
+ * 4. A voter is skipped if for LEADERLESS_MS it has known no leader and sent no new records. It may be cut
+ *    off from the other voters, or removed from the quorum without knowing it.
+ * 5. Of Apache Kafka's voters only the leader serves, and only requests that name its epoch. Each refusal has
+ *    leader and epoch.
+ * 6. Kafka also sends batches that haven't committed. They are dropped, and requested again after a short
+ *    back-off. They aren't kept until the high watermark passes them, because the next leader may replace
+ *    them.
  * 7. A controller doesn't follow Kafka's voters: the two kinds can't form one quorum.
- * 8. The leader's known address is kept until a request to it fails, because the address in a response may be unreachable from here.
- *    Nothing replaces an address from controller.quorum.voters: heartbeats and forwarded requests go there too (peer/dial.h).
- * 9. One voter's failure is no problem while another serves, as in a rolling restart. So failures are logged only when no voter has
- *    served for WARN_AFTER_MS, and then once for each voter. */
+ * 8. The leader's known address is kept until a request to it fails, because the address in a response may be
+ *    unreachable from here. Nothing replaces an address from controller.quorum.voters: heartbeats and
+ *    forwarded requests go there too (peer/dial.h).
+ * 9. One voter's failure is no problem while another serves, as in a rolling restart. So failures are logged
+ *    only when no voter has served for WARN_AFTER_MS, and then once for each voter. */
 #include "broker/control/voters/metadata_fetch_client.h"
 #include "base/call.h"
 #include "base/check.h"
@@ -269,8 +273,9 @@ static void on_repeat(struct timer *timer)
     fetch_send(container_of(timer, struct metadata_fetch_client, repeat.timer));
 }
 
-/* Returns true if the short timeout would do for the next fetch, judging by the response that has just arrived. A response with records
- * may have come at once, and the next one may come only after the voter's wait. */
+/* Returns true if the short timeout would do for the next fetch, judging by the response that has just
+ * arrived. A response with records may have come at once, and the next one may come only after the voter's
+ * wait. */
 static bool was_response_quick(const struct metadata_fetch_client *f)
 {
     const struct log_fetch *q = &f->log_fetch;
@@ -279,8 +284,9 @@ static bool was_response_quick(const struct metadata_fetch_client *f)
     return took_ms + (q->result.batches.len > 0 ? METADATA_FETCH_WAIT_MS : 0) < METADATA_FETCH_CALL_MS;
 }
 
-/* Each of weir's voters serves fetches, so the timeout is short. Of Kafka's only the leader does, so it gets more time. So does a voter
- * whose program is still unknown after a failure, and any voter after two timeouts in a row: they may all be far away. */
+/* Each of weir's voters serves fetches, so the timeout is short. Of Kafka's only the leader does, so it gets
+ * more time. So does a voter whose program is still unknown after a failure, and any voter after two timeouts
+ * in a row: they may all be far away. */
 static int64_t fetch_timeout_ms(const struct metadata_fetch_client *f, const struct source *s)
 {
     bool is_weir = s->program == PROGRAM_WEIR || (s->program == PROGRAM_UNKNOWN && f->backoff.failures == 0);
@@ -312,7 +318,8 @@ static void fetch_send(struct metadata_fetch_client *f)
                                  .arena = &q->arena,
                                  .timeout_ms = fetch_timeout_ms(f, &f->sources[at]),
                                  .done = fetch_done};
-    /* A response always has one complete batch, even beyond max_bytes. A batch larger than BATCHES_MEMORY_MAX couldn't be replayed. */
+    /* A response always has one complete batch, even beyond max_bytes. A batch larger than BATCHES_MEMORY_MAX
+     * couldn't be replayed. */
     q->call.records_max =
         (size_t)config_int(f->node->config, C_controller_quorum_fetch_max_bytes) + BATCHES_MEMORY_MAX;
     channel_send(f->log_channel, &q->call);
@@ -460,7 +467,8 @@ static void start_log_fetch(struct msg *msg)
 {
     struct metadata_fetch_client *f = container_of(msg, struct metadata_fetch_client, log_fetch.msg);
 
-    /* The same offset is requested again, so the last voter's records were damaged: fetch from another one. */
+    /* The same offset is requested again, so the last voter's records were damaged: fetch from another
+     * one. */
     if (f->useful_offset == f->log_fetch.offset)
         source_skip(f);
     fetch_send(f);

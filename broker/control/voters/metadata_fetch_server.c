@@ -42,7 +42,8 @@ static struct known *observer_add(struct observers *f, const struct observer_fet
     return k;
 }
 
-/* Records the observer's progress. Returns true if the leader or epoch has changed since its last response. */
+/* Records the observer's progress. Returns true if the leader or epoch has changed since its last
+ * response. */
 static bool record_observer_progress(struct observers *f, const struct observer_fetch *x,
                                      const struct quorum_view *v)
 {
@@ -114,8 +115,8 @@ static void respond_to_fetch(struct observers *f, struct observer_fetch *x)
     loop_return(&x->msg); /* x may be freed from now on */
 }
 
-/* True if the result is a response; otherwise the fetch waits. Only the leader may respond that an offset lies
- * after the log's end. On another voter the records may just not have arrived yet. */
+/* True if the result is a response; otherwise the fetch waits. Only the leader may respond that an offset
+ * lies after the log's end. On another voter the records may just not have arrived yet. */
 static bool try_fill_response(const struct observers *f, struct observer_fetch *x)
 {
     const struct quorum_read *r = &x->read;

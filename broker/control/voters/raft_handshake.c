@@ -1,6 +1,7 @@
-/* Checks the new voter of an AddRaftVoter request before the quorum adds it. The active controller connects to
- * the address in the request. The response to ApiVersions shows whether the node there supports the quorum's
- * kraft.version. The response to RaftHello, sent with VoterId -1, gives its node id and directory id. */
+/* Checks the new voter of an AddRaftVoter request before the quorum adds it. The active controller connects
+ * to the address in the request. The response to ApiVersions shows whether the node there supports the
+ * quorum's kraft.version. The response to RaftHello, sent with VoterId -1, gives its node id and directory
+ * id. */
 #include "base/call.h"
 #include "base/text/text.h"
 #include "broker/control/voters/raft_transport_internal.h"
@@ -82,8 +83,8 @@ static void hello_done(struct node_call *call)
     loop_return(&v->msg);
 }
 
-/* A call with a node id may reach the node even if its name fails (net/client/client.h). That must not hide a mistyped address, so it is
- * only for one that controller.quorum.voters has too. */
+/* A call with a node id may reach the node even if its name fails (net/client/client.h). That must not hide a
+ * mistyped address, so it is only for one that controller.quorum.voters has too. */
 static struct target choose_target(const struct voter_check *v)
 {
     int n;

@@ -1,9 +1,9 @@
 /* The other controllers and their addresses.
  *
- * 1. An address from the settings is the only one used. Without one, the known addresses are tried in turn, the
- *    most trusted source first (enum address_source).
- * 2. An address that another controller reports is stored for voters only, so that the table can't be filled with
- *    nodes that don't exist.
+ * 1. An address from the settings is the only one used. Without one, the known addresses are tried in turn,
+ *    the most trusted source first (enum address_source).
+ * 2. An address that another controller reports is stored for voters only, so that the table can't be filled
+ *    with nodes that don't exist.
  * 3. If addresses are missing, this node asks a bootstrap server or a connected controller for them. One such
  *    request is in progress at a time, on a connection of its own, and after a back-off.
  *    Nothing is asked while every voter is connected or has an address in the settings. */
@@ -228,7 +228,8 @@ static bool needs_address_search(const struct raft_transport *l)
     return false;
 }
 
-/* The address of the next node to ask: the bootstrap servers, then each connected controller. NULL: there is none. */
+/* The address of the next node to ask: the bootstrap servers, then each connected controller. NULL: there is
+ * none. */
 static const char *next_address_to_ask(struct raft_transport *l)
 {
     struct config_list servers = config_list(l->node->config, C_controller_quorum_bootstrap_servers);

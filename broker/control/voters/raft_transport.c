@@ -176,7 +176,8 @@ static void hello_done(struct node_call *call)
     retry_in(p, RAFT_PROBE_MS);
 }
 
-/* A peer that doesn't vote may get no messages for a long time, so a periodic hello detects when its connection has ended. */
+/* A peer that doesn't vote may get no messages for a long time, so a periodic hello detects when its
+ * connection has ended. */
 static void probe_done(struct node_call *call)
 {
     struct transport_peer *p = container_of(call, struct transport_peer, call);

@@ -20,9 +20,10 @@ static bool may_repair_bring_batches(const struct partition *p)
            partition_repair_state(p) != REPAIR_IMPOSSIBLE;
 }
 
-/* A log that was loaded with damage doesn't know its producers' batches there, and would miss a duplicate or a gap. So a producer waits
- * for the repair, or for a better leader, unless it has a batch after the damage. A repair may take days if a broker is down. So a
- * producer's first batch waits only as long as it may be a retry. */
+/* A log that was loaded with damage doesn't know its producers' batches there, and would miss a duplicate or
+ * a gap. So a producer waits for the repair, or for a better leader, unless it has a batch after the damage.
+ * A repair may take days if a broker is down. So a producer's first batch waits only as long as it may be a
+ * retry. */
 static bool may_lack_sequence(const struct partitions *ps, const struct partition *p,
                               const struct log_append *a)
 {
@@ -38,8 +39,9 @@ static bool may_lack_sequence(const struct partitions *ps, const struct partitio
     return !known || producer_last_offset(known) < damage->v[damage->n - 1].first;
 }
 
-/* A log may know a producer's last batch, while an earlier one lies in its damage or in its missing past. A retry of that batch waits
- * too: after OUT_OF_ORDER_SEQUENCE_NUMBER, the producer would send the records again in a new epoch. */
+/* A log may know a producer's last batch, while an earlier one lies in its damage or in its missing past. A
+ * retry of that batch waits too: after OUT_OF_ORDER_SEQUENCE_NUMBER, the producer would send the records
+ * again in a new epoch. */
 static bool may_lack_original(const struct partition *p, const struct log_append *a)
 {
     const struct producer *known;
@@ -52,9 +54,10 @@ static bool may_lack_original(const struct partition *p, const struct log_append
            producer_sequence_sub(producer_last_sequence(known), v.base_sequence) < INT32_MAX / 2;
 }
 
-/* A broker that refuses a batch for now causes a gap before the producer's next batches, which are already on their way. If one of those got
- * OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would send all unacknowledged batches again in a new epoch, even those that are stored. So for
- * some seconds after a refusal, a gap gets a retriable error too. */
+/* A broker that refuses a batch for now causes a gap before the producer's next batches, which are already on
+ * their way. If one of those got OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would send all unacknowledged
+ * batches again in a new epoch, even those that are stored. So for some seconds after a refusal, a gap gets a
+ * retriable error too. */
 static void expect_gaps(struct partition *p)
 {
     enum { ON_THEIR_WAY_MS = 5000 };
@@ -62,7 +65,8 @@ static void expect_gaps(struct partition *p)
     p->commit.gaps_retriable_until_ms = partitions_now_ms(p->all) + ON_THEIR_WAY_MS;
 }
 
-/* A new leader may have refused batches before it led. So may a topic's first leader, if another broker knew of the topic sooner. */
+/* A new leader may have refused batches before it led. So may a topic's first leader, if another broker knew
+ * of the topic sooner. */
 static bool are_gaps_expected(struct partition *p)
 {
     if (p->commit.produce_epoch != p->rep.leader_epoch ||
@@ -72,8 +76,8 @@ static bool are_gaps_expected(struct partition *p)
     return partitions_now_ms(p->all) < p->commit.gaps_retriable_until_ms;
 }
 
-/* A partition accepts any sequence from a producer that it doesn't know, because it may have forgotten that producer. But if a second batch
- * overtook a refused first one, librdkafka would report both as delivered. */
+/* A partition accepts any sequence from a producer that it doesn't know, because it may have forgotten that
+ * producer. But if a second batch overtook a refused first one, librdkafka would report both as delivered. */
 static bool may_overtake_first_batch(struct partition *p, const struct log_append *a)
 {
     struct batch_view v;
@@ -140,7 +144,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
         return E_NOT_LEADER_OR_FOLLOWER;
     if (!err && (may_lack_sequence(ps, p, a) || local_tier_may_hide_duplicate(p, a->bytes)))
         err = E_KAFKA_STORAGE_ERROR;
-    /* Requests wait for descriptors in scatter.c, but a transaction's first batch is appended later. Its producer retries. */
+    /* Requests wait for descriptors in scatter.c, but a transaction's first batch is appended later. Its
+     * producer retries. */
     if (!err && a->origin == LOG_FROM_CLIENT && store_lacks_files(ps->store, p->open, 0))
         err = E_NOT_ENOUGH_REPLICAS;
     if (!err && may_overtake_first_batch(p, a))
@@ -172,7 +177,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     return E_OK;
 }
 
-/* A leader may have been replaced without knowing it, and its successor may have the batches that it misses. */
+/* A leader may have been replaced without knowing it, and its successor may have the batches that it
+ * misses. */
 static bool is_gap_certain(struct partition *p)
 {
     enum { CONFIRMATION_MS = 5000 };
@@ -232,7 +238,8 @@ static bool invariants_hold(const struct partition *p)
            !partition_awaits_first_flush(p);
 }
 
-/* A leader holds back the records that wait for a flush. If a setting has just made older records wait too, the high watermark stays. */
+/* A leader holds back the records that wait for a flush. If a setting has just made older records wait too,
+ * the high watermark stays. */
 void partition_advance_hw(struct partitions *ps, struct partition *p)
 {
     bool leads = p->rep.role == ROLE_LEADER;

@@ -4,9 +4,11 @@
 #include "broker/data/storage/throttle.h"
 
 enum {
-    /* A response has a whole batch even if the request asks for less, and max.message.bytes allows this much by default. */
+    /* A response has a whole batch even if the request asks for less, and max.message.bytes allows this much
+     * by default. */
     TURN_BYTES_MIN = 1 << 20,
-    /* While the response to one request arrives, the source already reads the records for the other request. */
+    /* While the response to one request arrives, the source already reads the records for the other
+     * request. */
     TURNS_PER_SHARE = 2
 };
 
@@ -24,7 +26,8 @@ struct source_turns {
     int64_t granted;
 };
 
-/* A turn, as the window knows it. The ticket travels to the window's loop, returns when it is granted, and goes there again to be freed. */
+/* A turn, as the window knows it. The ticket travels to the window's loop, returns when it is granted, and
+ * goes there again to be freed. */
 struct copy_ticket {
     struct msg call;
     const struct serving_loop *keeper; /* the window's loop */

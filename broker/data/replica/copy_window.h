@@ -1,7 +1,7 @@
 /* Limits the bytes that this broker has asked other brokers for, and hasn't received yet, to catch up or to
- * repair replicas. Without a limit, each serving loop would copy from each leader at once. So many connections
- * overflow the queue of a slow link, heartbeats get lost there, and healthy brokers are fenced. Replicas in
- * the ISR don't use the window.
+ * repair replicas. Without a limit, each serving loop would copy from each leader at once. So many
+ * connections overflow the queue of a slow link, heartbeats get lost there, and healthy brokers are fenced.
+ * Replicas in the ISR don't use the window.
  *
  * The "window" is that limit, for all serving loops together: num.replica.fetchers times
  * replica.fetch.response.max.bytes. The default of 10 MiB fills 25 Gbit/s at a round trip of 3 ms. Each

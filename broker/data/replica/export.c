@@ -117,8 +117,8 @@ static enum err choose_stretch(struct batch_export *e, struct log *log)
     return err == E_OFFSET_NOT_AVAILABLE ? refuse(e, err, "its log isn't scanned yet") : err;
 }
 
-/* The log's own scan notes just where the damage is. If all of that lies before its start, the segment is repaired only
- * if there is a replica to repair from. */
+/* The log's own scan notes just where the damage is. If all of that lies before its start, the segment is
+ * repaired only if there is a replica to repair from. */
 static enum err locate_damage(struct batch_export *e, const struct partition *p)
 {
     const struct log_limits limits = {.up_to = INT64_MAX,

@@ -214,8 +214,8 @@ static void place_partition(struct partitions *ps, struct partition *p, enum err
         resume_fetching(p);
 }
 
-/* The steady stream takes the partitions that are ready. One that the session is about to forget needs another response first, because
- * a request can't both forget a partition and add it. */
+/* The steady stream takes the partitions that are ready. One that the session is about to forget needs
+ * another response first, because a request can't both forget a partition and add it. */
 static void take_ready_partitions(struct fetch_stream *steady)
 {
     struct fetch_stream *fresh = &steady->leader->streams[STREAM_FRESH];
@@ -238,7 +238,8 @@ static void take_ready_partitions(struct fetch_stream *steady)
     }
 }
 
-/* Partitions leave the lagging or throttled stream when they have caught up, or when the settings have changed. */
+/* Partitions leave the lagging or throttled stream when they have caught up, or when the settings have
+ * changed. */
 static void release_caught_up(struct fetch_stream *s)
 {
     list_each_safe (it, &s->changed) {
@@ -289,7 +290,8 @@ static enum err apply_or_start_job(struct partitions *ps, struct partition *p,
     return E_OK;
 }
 
-/* Keeps invariant 2 of fetcher.h, whatever has left records unsynced: an error, a time as leader, a restart or a new setting. */
+/* Keeps invariant 2 of fetcher.h, whatever has left records unsynced: an error, a time as leader, a restart
+ * or a new setting. */
 static void start_due_jobs(struct fetch_stream *s)
 {
     struct partition *p;
@@ -483,7 +485,8 @@ static void fill_partition(struct fetch_stream *s, struct partition *p,
         s->batch_max = log_settings(p->log)->max_message_bytes;
 }
 
-/* Adjacent partitions of a topic share its entry. The order stays, because the leader serves the partitions in that order. */
+/* Adjacent partitions of a topic share its entry. The order stays, because the leader serves the partitions
+ * in that order. */
 static void add_changed_partitions(struct fetch_stream *s, struct FetchRequest *in)
 {
     struct FetchRequest_FetchPartition *slot;
@@ -533,7 +536,8 @@ static int32_t response_bytes_max(const struct fetch_stream *s)
     return fetch_pool_limit(s->buffer.pool, min(part, max));
 }
 
-/* A request that has a turn doesn't wait for records at the leader, because other streams wait for that turn. */
+/* A request that has a turn doesn't wait for records at the leader, because other streams wait for that
+ * turn. */
 static int32_t wait_ms(const struct fetch_stream *s)
 {
     if (s->kind == STREAM_FRESH)
@@ -635,8 +639,8 @@ static void ask_for_turn(struct fetch_stream *s)
                   bytes < response_max ? (int32_t)bytes : response_max, on_turn_granted);
 }
 
-/* Returns true if this broker's rate is used up, or if the leader withholds the records, as it does when its own rate is used up. A timer
- * continues the stream then. */
+/* Returns true if this broker's rate is used up, or if the leader withholds the records, as it does when its
+ * own rate is used up. A timer continues the stream then. */
 static bool wait_if_throttled(struct fetch_stream *s)
 {
     const struct serving_loop *owner = s->ps->owner;
@@ -663,7 +667,8 @@ static bool wait_for_jobs(struct fetch_stream *s)
     return !list_empty(&s->working);
 }
 
-/* Sends the stream's next request, unless it has to wait for something. Whatever ends that wait calls this again. */
+/* Sends the stream's next request, unless it has to wait for something. Whatever ends that wait calls this
+ * again. */
 static void stream_continue(struct fetch_stream *s)
 {
     if (s->busy || backoff_is_waiting(&s->backoff))

@@ -75,8 +75,8 @@ void fetchers_update(struct fetchers *f, struct partition *p);
 /* Puts the partition into the next Fetch request even if it has nothing new, so that the leader learns how
  * far this replica has synced its compacted log. */
 void fetchers_report_sync(struct partition *p);
-/* Returns true if the partition isn't fetched, if its leader is unreachable, or if the last attempt to fetch it
- * has failed. A request that this broker has cancelled itself isn't a failure. */
+/* Returns true if the partition isn't fetched, if its leader is unreachable, or if the last attempt to fetch
+ * it has failed. A request that this broker has cancelled itself isn't a failure. */
 bool fetchers_is_failing(const struct partition *p);
 /* Stops fetching a partition for good. Must be called before the partition is freed. */
 void fetchers_forget(struct partition *p);

@@ -1,5 +1,5 @@
-/* Applies a new metadata image to the partitions of one serving loop: deleted topics, replicas that were added
- * or moved away, leaders, ISRs, and settings. */
+/* Applies a new metadata image to the partitions of one serving loop: deleted topics, replicas that were
+ * added or moved away, leaders, ISRs, and settings. */
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/tier.h"
 #include "config/settings.h"
@@ -35,8 +35,9 @@ static void on_epochs_cut(struct msg *call)
     heap_free(cut->heap, cut);
 }
 
-/* A leader's log has no later epoch than its own: no follower could copy such batches, and the election hasn't counted them. Returns true
- * if the replica has to wait for their truncation. That needs space, so the lag timer repeats it (isr.c). */
+/* A leader's log has no later epoch than its own: no follower could copy such batches, and the election
+ * hasn't counted them. Returns true if the replica has to wait for their truncation. That needs space, so the
+ * lag timer repeats it (isr.c). */
 static bool cut_made_up_epochs(struct partitions *ps, struct partition *p, int32_t leader_epoch)
 {
     const int64_t end = log_end(p->log), from = log_made_up_from(p->log, leader_epoch);
@@ -138,7 +139,8 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
     local_tier_check(p);
 }
 
-/* A single replica is loaded when it is used. Others are loaded at once: a member of the ISR must know its end from memory. */
+/* A single replica is loaded when it is used. Others are loaded at once: a member of the ISR must know its
+ * end from memory. */
 static void apply_replica_change(struct partitions *ps, const struct image_topic *topic,
                                  const struct image_partition *ip, bool is_new)
 {
@@ -157,8 +159,8 @@ static void apply_replica_change(struct partitions *ps, const struct image_topic
         store_load_later(ps->store, topic, index);
 }
 
-/* `why` is the error for the requests that wait. Unless `is_certain`, the directory stays as a stray. After a possible restore of the
- * metadata it stays too, and without the note that lets strays/strays.h remove it. */
+/* `why` is the error for the requests that wait. Unless `is_certain`, the directory stays as a stray. After a
+ * possible restore of the metadata it stays too, and without the note that lets strays/strays.h remove it. */
 static void remove_replica(struct partitions *ps, const struct image_topic *topic, int32_t index,
                            enum err why, bool is_certain)
 {
@@ -182,10 +184,12 @@ static void delete_if_gone(void *arg, const struct image_topic *topic, const str
         remove_replica(arg, topic, partition_index(before), E_UNKNOWN_TOPIC_OR_PARTITION, true);
 }
 
-/* The directory of a replica that was reassigned to another broker is renamed to -stray, and deleted only on the word of the other
- * replicas (strays/stray_rules.h):
- *  - if this broker was down, as in Kafka. The metadata may be from a backup, and lack a later reassignment back to this broker;
- *  - if it wasn't active. The controller hasn't waited then until the other replicas are verified (metadata/decide/change.c). */
+/* The directory of a replica that was reassigned to another broker is renamed to -stray, and deleted only on
+ * the word of the other replicas (strays/stray_rules.h):
+ *  - if this broker was down, as in Kafka. The metadata may be from a backup, and lack a later reassignment
+ *    back to this broker;
+ *  - if it wasn't active. The controller hasn't waited then until the other replicas are verified
+ *    (metadata/decide/change.c). */
 static bool may_delete_reassigned(const struct partitions *ps)
 {
     return ps->follow_metadata.registered && ps->follow_metadata.has_stayed_active;
@@ -228,8 +232,9 @@ static void on_partition_changed(void *arg, const struct image_topic *topic,
         remove_reassigned(ps, topic, after);
 }
 
-/* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led here.
- * This process counts as in sync only once it has registered, and that needn't change its partitions. */
+/* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led
+ * here. This process counts as in sync only once it has registered, and that needn't change its
+ * partitions. */
 static void on_broker_changed(void *arg, const struct image_broker *before, const struct image_broker *after)
 {
     struct partitions *ps = arg;
@@ -310,7 +315,8 @@ static void apply_new_defaults(struct partitions *ps)
 
 /* ---- a new image ---- */
 
-/* Two images share a broker only if no record between them has changed it. So this is false if it was fenced and unfenced. */
+/* Two images share a broker only if no record between them has changed it. So this is false if it was fenced
+ * and unfenced. */
 static bool has_stayed_active(const struct image *old, const struct image *now, int32_t id)
 {
     const struct image_broker *b = image_broker(now, id);

@@ -1,14 +1,19 @@
-/* Of two logs that diverge, the one that has followed the later leader is elected (metadata/election/election.h). Batches can't tell which that is:
- * no checksum covers their epochs, and a leader also commits the records of earlier ones. In Raft each leader begins with an empty record.
- * Here that would use up an offset, so each replica stores an entry in the node's journal instead: where the leader's epoch begins, and
- * where the ones before it do.
+/* Of two logs that diverge, the one that has followed the later leader is elected
+ * (metadata/election/election.h). Batches can't tell which that is: no checksum covers their epochs, and a
+ * leader also commits the records of earlier ones. In Raft each leader begins with an empty record. Here that
+ * would use up an offset, so each replica stores an entry in the node's journal instead: where the leader's
+ * epoch begins, and where the ones before it do.
  *
- * 1. Until its entry is on disk, a replica owes the epoch: a follower acknowledges nothing, and a leader commits nothing (replication.h).
- * 2. A leader stores its entry at once. A follower does when the leader has found that its log agrees, and reaches the epoch's start.
- * 3. So an entry describes that leader's log, and stays true whatever happens to the replica's files. It confirms a log as far as both
- *    have the same epochs at the same offsets.
- * 4. It reaches back before all that a power cut or the next leader can take from the log. So it confirms what is left.
- * 5. A batch that the manifest vouches for proves its epoch as well. So the journal may be lost with the metadata, even on all nodes.
+ * 1. Until its entry is on disk, a replica owes the epoch: a follower acknowledges nothing, and a leader
+ *    commits nothing (replication.h).
+ * 2. A leader stores its entry at once. A follower does when the leader has found that its log agrees, and
+ *    reaches the epoch's start.
+ * 3. So an entry describes that leader's log, and stays true whatever happens to the replica's files. It
+ *    confirms a log as far as both have the same epochs at the same offsets.
+ * 4. It reaches back before all that a power cut or the next leader can take from the log. So it confirms
+ *    what is left.
+ * 5. A batch that the manifest vouches for proves its epoch as well. So the journal may be lost with the
+ *    metadata, even on all nodes.
  *
  * Epoch 0 begins at offset 0, and needs no entry. Nor does a single replica. */
 #include "base/cover.h"

@@ -30,7 +30,8 @@ static int64_t probe_offset(const struct partition *p)
     return max(first, p->follower.probed_below);
 }
 
-/* After the probe, that is the log's end, unless an empty log was restarted at a batch that begins before the leader's start. */
+/* After the probe, that is the log's end, unless an empty log was restarted at a batch that begins before the
+ * leader's start. */
 int64_t follower_fetch_offset(const struct partition *p)
 {
     if (probe_offset(p) >= 0)
@@ -62,7 +63,8 @@ bool follower_lags(const struct partition *p)
     return p->follower.lags;
 }
 
-/* Joining the ISR can end a reassignment, which deletes the old replica. So the joining replica syncs its copy first. */
+/* Joining the ISR can end a reassignment, which deletes the old replica. So the joining replica syncs its
+ * copy first. */
 bool follower_must_flush(const struct partition *p)
 {
     const int64_t end = log_end(p->log);
@@ -71,7 +73,8 @@ bool follower_must_flush(const struct partition *p)
            (move_is_joining(p) && end >= p->follower.leader_hw && log_synced(p->log) < end);
 }
 
-/* The controller keeps the old replica if the joining one isn't whole. So it must learn of that before this fetch. */
+/* The controller keeps the old replica if the joining one isn't whole. So it must learn of that before this
+ * fetch. */
 bool follower_must_report(const struct partition *p)
 {
     return move_is_joining(p) && log_end(p->log) >= p->follower.leader_hw && repair_has_pending_report(p);
@@ -174,8 +177,9 @@ static int64_t find_gaps_end(const struct log *log, struct slice batches, int64_
     return min(gaps_end, limit);
 }
 
-/* Rules 2 and 3 of log/clean/purges.h, before the append of `batches`. Without the leader's purge offset, any gap may be a purge.
- * weir 0.3.0 at least says MayBePurged. Kafka says nothing, so its follower only warns its own later followers. */
+/* Rules 2 and 3 of log/clean/purges.h, before the append of `batches`. Without the leader's purge offset, any
+ * gap may be a purge. weir 0.3.0 at least says MayBePurged. Kafka says nothing, so its follower only warns
+ * its own later followers. */
 static void note_purges(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct slice batches)
 {
@@ -233,7 +237,8 @@ static enum err append_records(struct partitions *ps, struct partition *p,
     return err;
 }
 
-/* Takes over a high watermark and a log start, as far as this log reaches. It writes nothing, so it works on a full disk. */
+/* Takes over a high watermark and a log start, as far as this log reaches. It writes nothing, so it works on
+ * a full disk. */
 static enum err follow_offsets(struct partitions *ps, struct partition *p, int64_t hw, int64_t start)
 {
     struct follow_step step;
@@ -244,14 +249,15 @@ static enum err follow_offsets(struct partitions *ps, struct partition *p, int64
     return step.action == FOLLOW_RAISE_START ? store_delete_records(ps->store, p->open, step.offset) : E_OK;
 }
 
-/* With log.durable the log reaches further after a flush, and a fetch session doesn't repeat the leader's offsets. */
+/* With log.durable the log reaches further after a flush, and a fetch session doesn't repeat the leader's
+ * offsets. */
 static enum err follow_leader_offsets(struct partitions *ps, struct partition *p)
 {
     return follow_offsets(ps, p, p->follower.leader_hw, p->follower.leader_start);
 }
 
-/* A truncation needs space for the records that it sets aside. The part of the log that stays takes over the leader's start meanwhile, as
- * it would afterwards. All offsets before a leader's start are committed. */
+/* A truncation needs space for the records that it sets aside. The part of the log that stays takes over the
+ * leader's start meanwhile, as it would afterwards. All offsets before a leader's start are committed. */
 static void free_space_for_truncation(struct partitions *ps, struct partition *p,
                                       const struct follower_work *work)
 {
@@ -288,8 +294,8 @@ static enum err apply_records(struct partitions *ps, struct partition *p,
     return follow_leader_offsets(ps, p);
 }
 
-/* This precedes the append, because the leader hasn't compared the epochs of the new batches yet. Kafka doesn't say where its
- * epoch begins, but its first batch does. */
+/* This precedes the append, because the leader hasn't compared the epochs of the new batches yet. Kafka
+ * doesn't say where its epoch begins, but its first batch does. */
 static bool must_store_epoch(const struct partition *p, const struct FetchResponse_PartitionData *in)
 {
     return partition_owes_epoch(p, p->rep.leader_epoch) &&

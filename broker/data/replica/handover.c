@@ -3,7 +3,8 @@
  * When the metadata names a new leader although the old leader still works, the replicas don't apply that
  * change at once. They first finish the old leader's epoch:
  *
- * 1. The old leader refuses further records. Its followers, the new leader among them, go on fetching from it.
+ * 1. The old leader refuses further records. Its followers, the new leader among them, go on fetching from
+ *    it.
  * 2. When the followers have all records, the old leader responds to the producers that wait. It then applies
  *    the metadata, and so refuses the followers' next fetches.
  * 3. A follower whose fetch is refused applies the metadata too. Meanwhile, the new leader briefly holds the
@@ -23,8 +24,8 @@ enum {
     /* How long a follower waits for the old leader. That leader may get the metadata a second later than the
      * follower, if its disk is slow. */
     FOLLOWER_WAIT_MS = 2 * LEADER_WAIT_MS,
-    /* How long the new leader holds producers. A held request delays the producer's other partitions too, so a
-     * longer wait would cost more than a refusal, after which producers back off for 100 ms. */
+    /* How long the new leader holds producers. A held request delays the producer's other partitions too, so
+     * a longer wait would cost more than a refusal, after which producers back off for 100 ms. */
     HOLD_PRODUCERS_MS = 100,
     /* A handover takes a few round trips, so a short timer can serve all events that end one. */
     CHECK_MS = 2
@@ -34,8 +35,9 @@ static void check_handovers(struct timer *timer);
 
 /* ---- whether a replica waits ---- */
 
-/* A controller that deposes a dead or unhealthy leader takes that leader out of the ISR. Nobody waits then. But an
- * unhealthy leader stays in the ISR if min.insync.replicas needs it. Its followers then wait only if they can reach it. */
+/* A controller that deposes a dead or unhealthy leader takes that leader out of the ISR. Nobody waits then.
+ * But an unhealthy leader stays in the ISR if min.insync.replicas needs it. Its followers then wait only if
+ * they can reach it. */
 static bool leaves_by_plan(const struct image *image, const struct image_partition *ip, int32_t old_leader)
 {
     const struct image_broker *broker = image_broker(image, old_leader);
@@ -68,7 +70,8 @@ static bool is_planned_change(const struct partitions *ps, const struct partitio
     return has_new_leader && leaves_by_plan(image, ip, p->rep.leader) && !has_replica_on_kafka(image, p);
 }
 
-/* A coordinator starts and stops with the metadata, and its clients can repeat their requests without harm. */
+/* A coordinator starts and stops with the metadata, and its clients can repeat their requests without
+ * harm. */
 static bool has_coordinator(const struct image_topic *topic)
 {
     return topic_is_internal(topic->name) || slice_eq(topic->name, SLICE(REGISTRY_TOPIC));

@@ -1,5 +1,5 @@
-/* A leader notes how far each follower has fetched, and proposes another ISR to the controller when one lags or has caught up.
- * replication.h has the rules. */
+/* A leader notes how far each follower has fetched, and proposes another ISR to the controller when one lags
+ * or has caught up. replication.h has the rules. */
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/node/reports.h"
@@ -39,8 +39,9 @@ static void release_witnesses(struct partitions *ps, struct partition *p, const 
     partition_advance_hw(ps, p);
 }
 
-/* A late copy of a refused proposal could still add a follower that has fallen behind since. So the high watermark goes on waiting for that
- * follower, and the leader sends its current ISR. That raises the partition epoch, which makes every copy invalid. */
+/* A late copy of a refused proposal could still add a follower that has fallen behind since. So the high
+ * watermark goes on waiting for that follower, and the leader sends its current ISR. That raises the
+ * partition epoch, which makes every copy invalid. */
 static void on_proposal_returned(struct msg *call)
 {
     struct isr_change *c = container_of(call, struct isr_change, report.call);
@@ -62,7 +63,8 @@ static void on_proposal_returned(struct msg *call)
     heap_free(ps->heap, c);
 }
 
-/* A broker that restarts joins the ISRs of thousands of partitions at once. One that is unhealthy is refused again and again. */
+/* A broker that restarts joins the ISRs of thousands of partitions at once. One that is unhealthy is refused
+ * again and again. */
 static void log_proposal(struct partitions *ps, const struct partition *p)
 {
     int old_size = replication_isr_size(&p->rep), size = 1, *count;
@@ -76,7 +78,8 @@ static void log_proposal(struct partitions *ps, const struct partition *p)
         TRACE(ps->io, isr_proposed_quietly, log_name(p->log), size, old_size);
 }
 
-/* Nobody can fetch from a leader that is offline. Its followers stay in the ISR, so that one of them can take over. */
+/* Nobody can fetch from a leader that is offline. Its followers stay in the ISR, so that one of them can take
+ * over. */
 static void propose_if_due(struct partitions *ps, struct partition *p)
 {
     p->rep.cannot_store_epoch = store_is_journal_blocked(ps->store);
@@ -134,8 +137,8 @@ static void release_all_witnesses(struct timer *t)
 /* If all disks are full, the replicas pass the leadership around. Each does so at most this often. */
 enum { LEADER_RESIGNS_EVERY_MS = 30000 };
 
-/* A leader needs one successor. A follower stays if the ISR would become too small: the high watermark would stand still, so the leader
- * would add it again at once. */
+/* A leader needs one successor. A follower stays if the ISR would become too small: the high watermark would
+ * stand still, so the leader would add it again at once. */
 void isr_resign(struct partitions *ps, struct partition *p)
 {
     const struct image_partition *ip = partition_in_image(ps, p);
@@ -216,7 +219,8 @@ enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p,
 
     if (!f || broker_epoch < f->image_epoch)
         return E_NOT_LEADER_OR_FOLLOWER;
-    /* A later fetch on another connection may have overtaken this one. Its session must then report its offset again. */
+    /* A later fetch on another connection may have overtaken this one. Its session must then report its
+     * offset again. */
     if (offset < f->end) {
         COVER(fetch_offset_goes_back);
         watchers_wake_followers(p);

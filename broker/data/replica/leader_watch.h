@@ -44,12 +44,13 @@ struct leader_watch { /* only leader_watch.c uses the fields */
 void leader_watch_init(struct leader_watch *w, struct serving_loop *owner, int32_t leader);
 /* Returns true while leader_watch_check() must be called even if nothing is fetched from the leader. */
 bool leader_watch_is_active(const struct leader_watch *w);
-/* Returns true if the last check has found the leader unreachable. The report of that problem lasts longer. */
+/* Returns true if the last check has found the leader unreachable. The report of that problem lasts
+ * longer. */
 bool leader_watch_is_unreachable(const struct leader_watch *w);
 /* Decides from `progress` whether the leader is reachable, and sends a probe (an ApiVersions request) to the
- * leader on the channel `probes` if needed. Call it every LEADER_CHECK_MS; `late_ms` says how overdue this call is. The channel must be `transient`
- * (channel.h), so that each probe uses a new connection. Returns true if the leader responds again after it
- * was unreachable. The caller should then close each connection that is still silent, because TCP may wait a
- * long time before it retransmits. */
+ * leader on the channel `probes` if needed. Call it every LEADER_CHECK_MS; `late_ms` says how overdue this
+ * call is. The channel must be `transient` (channel.h), so that each probe uses a new connection. Returns
+ * true if the leader responds again after it was unreachable. The caller should then close each connection
+ * that is still silent, because TCP may wait a long time before it retransmits. */
 bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, int64_t late_ms,
                         struct channel *probes);

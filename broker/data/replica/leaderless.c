@@ -1,8 +1,10 @@
-/* Reports the logs of partitions without a leader, so that the controller can compare them (metadata/election/election.h).
+/* Reports the logs of partitions without a leader, so that the controller can compare them
+ * (metadata/election/election.h).
  *
- * 1. A log is reported when it is loaded, and the replica has taken on the leader epoch without a leader. So its end can't change before
- *    the next epoch, in which the report no longer counts.
- * 2. Reports are repeated until there is a leader. That also brings the news of damage and repairs, and retries a load that has failed. */
+ * 1. A log is reported when it is loaded, and the replica has taken on the leader epoch without a leader. So
+ *    its end can't change before the next epoch, in which the report no longer counts.
+ * 2. Reports are repeated until there is a leader. That also brings the news of damage and repairs, and
+ *    retries a load that has failed. */
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/node/reports.h"
 #include "log/damage/gaps.h"
@@ -11,7 +13,8 @@
 
 enum { REPEAT_MS = 2000 };
 
-/* An unverified log may have its end from the name of an empty file. So the offsets after its last batch count as damaged. */
+/* An unverified log may have its end from the name of an empty file. So the offsets after its last batch
+ * count as damaged. */
 static void summarize_damage(const struct partitions *ps, const struct log *log, struct log_summary *out)
 {
     struct ranges damage = {0};

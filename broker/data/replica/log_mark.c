@@ -56,7 +56,8 @@ void partition_delay_compaction(struct partition *p, int64_t ms)
     store_hold_compaction(p->all->store, p->open, ms);
 }
 
-/* Each purge leaves a gap. The purge offset alone says too little: a log that has lost its manifest takes its end for that. */
+/* Each purge leaves a gap. The purge offset alone says too little: a log that has lost its manifest takes its
+ * end for that. */
 bool partition_may_have_purged_from(const struct partition *p, int64_t offset)
 {
     const struct log *log = p->log;

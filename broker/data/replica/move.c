@@ -1,8 +1,9 @@
 /* What a reassignment changes for the replicas of its partition, and what the balancer needs to know of them.
  *
- * balancer.bytes.per.second applies to the *backlog* of a move that the balancer has begun (metadata/balancing.h): the records that
- * existed when this broker learned of the move. Later ones are copied at full speed, or a busy partition's move would never end. Nothing
- * is backlog for a member of the ISR. */
+ * balancer.bytes.per.second applies to the *backlog* of a move that the balancer has begun
+ * (metadata/balancing.h): the records that existed when this broker learned of the move. Later ones are
+ * copied at full speed, or a busy partition's move would never end. Nothing is backlog for a member of the
+ * ISR. */
 #include "broker/data/replica/partitions_internal.h"
 #include "metadata/balancing.h"
 #include "metadata/election/witnesses.h"
@@ -31,9 +32,10 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
         move_note_leader_end(p, log_end(p->log));
 }
 
-/* A write needs no more replicas than the partition has. A new one counts only once it could be elected, or a topic with a single replica
- * would refuse writes while it is copied. The controller counts it from the start, as Kafka's does. Its ELR is right all the same: a write
- * that fewer than min.insync.replicas have is on every replica that could be elected. */
+/* A write needs no more replicas than the partition has. A new one counts only once it could be elected, or a
+ * topic with a single replica would refuse writes while it is copied. The controller counts it from the
+ * start, as Kafka's does. Its ELR is right all the same: a write that fewer than min.insync.replicas have is
+ * on every replica that could be elected. */
 int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_partition *ip, int32_t setting)
 {
     struct meta_record record;
@@ -73,7 +75,8 @@ bool move_is_joining(const struct partition *p)
     return p->move.is_joining;
 }
 
-/* A new replica begins at the tier's end. So the move would delete the leader's copy of tiered records without a replacement. */
+/* A new replica begins at the tier's end. So the move would delete the leader's copy of tiered records
+ * without a replacement. */
 void move_bar_new_replicas(struct partition *p)
 {
     const bool is_delayed = p->move.is_leaving && p->rep.role == ROLE_LEADER && local_tier_delays_move(p);

@@ -10,7 +10,8 @@
 
 /* ---- the table of loaded partitions ---- */
 
-/* A request may name thousands of partitions of one topic. So each topic has an array, and the last topic is remembered. */
+/* A request may name thousands of partitions of one topic. So each topic has an array, and the last topic is
+ * remembered. */
 struct loaded_topic {
     struct uuid id;
     int n_loaded;
@@ -93,8 +94,8 @@ void partition_configure(struct partitions *ps, struct partition *p, struct slic
     fetchers_report_sync(p);
 }
 
-/* Decides how far a log without a manifest is in doubt. Kafka notes its compaction only at the end of a pass, and a stop
- * interrupts the pass. So any closed segment from Kafka counts as compacted. */
+/* Decides how far a log without a manifest is in doubt. Kafka notes its compaction only at the end of a pass,
+ * and a stop interrupts the pass. So any closed segment from Kafka counts as compacted. */
 static void judge_unverified_log(struct partitions *ps, struct partition *p)
 {
     const bool is_from_kafka = partition_is_written_by_kafka(p);
@@ -168,7 +169,8 @@ static const struct image_topic *topic_of_replica(struct partitions *ps, const s
                                                                                                  : NULL;
 }
 
-/* Loads a partition that this broker leads, if that takes no job. The result is the error for the case that *out stays NULL. */
+/* Loads a partition that this broker leads, if that takes no job. The result is the error for the case that
+ * *out stays NULL. */
 static enum err find_unloaded(struct partitions *ps, const struct partition_id *id, struct partition **out)
 {
     const struct image_topic *topic = image_topic_by_id(ps->owner->image, id->topic_id);
@@ -433,7 +435,8 @@ int64_t partition_proven_hw(const struct partition *p)
     return is_from_start ? log_start(p->log) : p->rep.hw;
 }
 
-/* The log hasn't lost any record before this offset. A start that has changed since the load was set on purpose. */
+/* The log hasn't lost any record before this offset. A start that has changed since the load was set on
+ * purpose. */
 static int64_t explained_start(const struct partition *p)
 {
     const int64_t start = log_start(p->log);
@@ -459,7 +462,8 @@ bool partition_start_is_unconfirmed(const struct partition *p)
     return p->rep.n > 0 && explained_start(p) < log_start(p->log);
 }
 
-/* A member of the ISR is never kept waiting: it differs from its leader only in records that weren't committed. */
+/* A member of the ISR is never kept waiting: it differs from its leader only in records that weren't
+ * committed. */
 struct follow_answer partition_answer_follower(const struct partition *p, int32_t replica, int64_t offset,
                                                int32_t last_epoch)
 {

@@ -202,8 +202,8 @@ void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw
 /* Returns true if this leader may acknowledge records that no follower has yet, as acks=1 allows. That needs
  * the broker's lease (node/lease.h), and the metadata must name no successor. */
 bool partition_may_acknowledge_alone(const struct partition *p);
-/* Like partition_wait_for_hw(), but the wait also succeeds once partition_may_acknowledge_alone() is true. The
- * wait needs no deadline, because the broker soon goes on without a lease. */
+/* Like partition_wait_for_hw(), but the wait also succeeds once partition_may_acknowledge_alone() is true.
+ * The wait needs no deadline, because the broker soon goes on without a lease. */
 void partition_wait_for_lease(struct partitions *ps, struct partition *p, struct hw_wait *w);
 /* Calls w->done when all live replicas have deleted the records before w->last_offset. */
 void partition_wait_deleted(struct partitions *ps, struct partition *p, struct hw_wait *w);

@@ -16,7 +16,8 @@ static const struct record_source *const SOURCES[] = {
 };
 enum { N_SOURCES = sizeof(SOURCES) / sizeof(*SOURCES), LOCAL = N_SOURCES - 1 };
 
-/* Returns the last source that starts at or before the offset. Without one, the local log reports it as out of range. */
+/* Returns the last source that starts at or before the offset. Without one, the local log reports it as out
+ * of range. */
 static int source_of(const struct partition *p, int64_t offset)
 {
     for (int i = LOCAL; i >= 0; i--)
@@ -44,7 +45,8 @@ enum err partition_delete_records(struct partition *p, int64_t offset)
     return E_OK;
 }
 
-/* The ages of tiered records are in the bucket. But once retention has moved the start, the records span about the retention. */
+/* The ages of tiered records are in the bucket. But once retention has moved the start, the records span
+ * about the retention. */
 int partition_retention_used(const struct partition *p, int64_t offset, int64_t age_ms, int64_t now_ms)
 {
     const struct log_config *c = log_settings(p->log);
@@ -145,7 +147,8 @@ enum err records_await_partition(struct record_reader *r, const struct partition
 
 /* ---- finding records by offset ---- */
 
-/* A log that is lent can still be read at its end, so the creation of a partition's first files delays no fetch. */
+/* A log that is lent can still be read at its end, so the creation of a partition's first files delays no
+ * fetch. */
 bool records_are_ready(const struct partition *p, int64_t offset)
 {
     return !log_is_lent(p->log) || offset == log_end(p->log);

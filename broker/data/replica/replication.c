@@ -96,8 +96,8 @@ static bool is_on_probation(const struct replica *f, int64_t now_ms)
            now_ms - f->caught_up_ms >= (now_ms - f->probation_ms) / PROBATION_LAG_SHARE;
 }
 
-/* A follower that is about to join the ISR counts, too. Otherwise the high watermark of a busy leader would always be ahead
- * of it, and it could never join. */
+/* A follower that is about to join the ISR counts, too. Otherwise the high watermark of a busy leader would
+ * always be ahead of it, and it could never join. */
 static bool hw_waits_for(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
     return f->in_isr || f->proposed || is_witness_outside_isr(f) ||
@@ -149,8 +149,9 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
 
 /* ---- events ---- */
 
-/* Rule 6 counts from the end of the back-off, so that the high watermark waits only for a follower that can be proposed. The follower's
- * last fetch is forgotten, because an unhealthy follower may not fetch again for a long time. */
+/* Rule 6 counts from the end of the back-off, so that the high watermark waits only for a follower that can
+ * be proposed. The follower's last fetch is forgotten, because an unhealthy follower may not fetch again for
+ * a long time. */
 static void begin_probation(struct replica *f, int64_t from_ms)
 {
     f->probation_ms = from_ms;
@@ -187,8 +188,9 @@ static void update_follower(const struct replication *r, struct replica *f, cons
         f->proposed = now->in_isr;
 }
 
-/* Keeps the followers' state within a leader epoch. New followers that are in the ISR count as caught up, which gives them
- * replica.lag.time.max.ms to begin fetching. Who was in the ISR is kept beyond the epoch, so rule 6 covers a leader that gave way. */
+/* Keeps the followers' state within a leader epoch. New followers that are in the ISR count as caught up,
+ * which gives them replica.lag.time.max.ms to begin fetching. Who was in the ISR is kept beyond the epoch, so
+ * rule 6 covers a leader that gave way. */
 static void update_followers(struct replication *r, struct heap *h, const struct replication_state *s,
                              bool new_epoch, int64_t now_ms)
 {
@@ -326,8 +328,9 @@ bool replication_confirm_end(struct replication *r, int64_t offset, int64_t vali
 
 /* ---- the ISR ---- */
 
-/* The second half of rule 4. A follower that stands still holds the high watermark at its own end, so it has always reached the high
- * watermark. Without this rule it would join the ISR, and be dropped for its lag, over and over. */
+/* The second half of rule 4. A follower that stands still holds the high watermark at its own end, so it has
+ * always reached the high watermark. Without this rule it would join the ISR, and be dropped for its lag,
+ * over and over. */
 static bool stands_still(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
     return f->end == f->dropped_at && !is_caught_up(r, f, now_ms);
@@ -363,7 +366,8 @@ static bool awaits_stored_epoch(const struct replication *r, int64_t now_ms)
     return r->owes_epoch;
 }
 
-/* When a member of the ISR lags, the lagging followers outside the ISR count as dropped too. They would be no better in its place. */
+/* When a member of the ISR lags, the lagging followers outside the ISR count as dropped too. They would be no
+ * better in its place. */
 static void note_dropped_followers(struct replication *r, int64_t now_ms)
 {
     bool has_lagging_member = false;

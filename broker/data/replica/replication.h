@@ -212,8 +212,8 @@ int64_t replication_unacknowledged_offset(const struct replication *r, int64_t o
 /* Returns true if this broker leads, and a record that it appends now would be committed without any
  * follower. */
 bool replication_commits_alone(const struct replication *r, int64_t now_ms);
-/* Returns true if this broker has appended the record at `offset` as the leader of `leader_epoch`, and has seen
- * that record commit. The broker needn't lead any more. */
+/* Returns true if this broker has appended the record at `offset` as the leader of `leader_epoch`, and has
+ * seen that record commit. The broker needn't lead any more. */
 bool replication_has_committed(const struct replication *r, int32_t leader_epoch, int64_t offset);
 /* Returns true if this leader's followers have all records before `log_end`, and the high watermark has risen
  * as far as it can. A successor from the ISR then has every record that this leader has acknowledged. */

@@ -131,8 +131,8 @@ static struct msg *wait_new(struct shard *shard)
     return call_begin(shard->owner->loop, &w->call, on_wait_ended);
 }
 
-/* While a shard was in long_shards, a partition may have been lent to the pool again. It is awaited only once more, because its
- * preparation may fail each time. */
+/* While a shard was in long_shards, a partition may have been lent to the pool again. It is awaited only once
+ * more, because its preparation may fail each time. */
 static bool await_again(struct shard *shard, const struct scatter_item *item)
 {
     const struct scatter *s = shard->scatter;
@@ -218,8 +218,8 @@ static void hold_append(struct shard *shard)
     schedule_release(ps, HOLD_MS);
 }
 
-/* Resumes the held shards that may append now, one of each user in turn. It checks all of them, because they may wait for different
- * disks, and a partition may have a new leader. */
+/* Resumes the held shards that may append now, one of each user in turn. It checks all of them, because they
+ * may wait for different disks, and a partition may have a new leader. */
 static void release_held_shards(struct msg *call)
 {
     struct partitions *ps = container_of(call, struct partitions, scatter.next_release);

@@ -11,7 +11,8 @@
  *     each owner:          load the partitions ◄──────────────────┘                               │
  *                            └─► visit(item) for all items ─► pass(shard) ─► shard_return() ───────┘
  *
- * Loop:   call scatter_*() on the request's loop. visit(), pass() and shard_return() run on the shard's owner.
+ * Loop:   call scatter_*() on the request's loop. visit(), pass() and shard_return() run on the shard's
+ *         owner.
  * Steps:  a shard first waits until the thread pool has prepared all its partitions (partition_prepare()). A
  *         shard with many items is processed in several callbacks, so that its loop serves other work in
  *         between.

@@ -1,11 +1,12 @@
 #include "broker/data/replica/shared_probes.h"
 
 enum { ENTRIES = 256 };
-/* A response is looked for in this span only, so that one from 49 days ago hardly ever passes for a new one. */
+/* A response is looked for in this span only, so that one from 49 days ago hardly ever passes for a new
+ * one. */
 enum { ANSWER_SPAN_MS = 10000 };
 
-/* A broker's id and a time in one word, so that loops read and write both at once. The word has the low 32 bits
- * of the time, which repeat after 49 days. A word of 0 names no broker. */
+/* A broker's id and a time in one word, so that loops read and write both at once. The word has the low 32
+ * bits of the time, which repeat after 49 days. A word of 0 names no broker. */
 typedef uint64_t stamp;
 
 struct shared_probes {

@@ -190,8 +190,9 @@ void transaction_gate_on_checked(struct partitions *ps, const struct partition_i
     }
 }
 
-/* A marker that has raised the epoch has that of the producer's next transaction, whose batches keep waiting until their partition is
- * added. Any other marker may have ended their own transaction, because a client can mix the versions. Then they must come again. */
+/* A marker that has raised the epoch has that of the producer's next transaction, whose batches keep waiting
+ * until their partition is added. Any other marker may have ended their own transaction, because a client can
+ * mix the versions. Then they must come again. */
 static void apply_marker(struct gate_entry *v, const struct partition *p, int16_t epoch,
                          int8_t transaction_version)
 {

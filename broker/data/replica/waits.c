@@ -1,6 +1,7 @@
-/* The requests that wait for a partition's followers: until the high watermark has passed their records (acks=all, coordinators),
- * or until all replicas have deleted records (DeleteRecords). With acks=1, a request waits only while the broker may have been
- * replaced as the leader. One timer serves all partitions of the loop. */
+/* The requests that wait for a partition's followers: until the high watermark has passed their records
+ * (acks=all, coordinators), or until all replicas have deleted records (DeleteRecords). With acks=1, a
+ * request waits only while the broker may have been replaced as the leader. One timer serves all partitions
+ * of the loop. */
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
 
@@ -64,7 +65,8 @@ static void timeout_start(struct partitions *ps, struct hw_wait *w)
 void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw_wait *w)
 {
     ASSERT(p->rep.role == ROLE_LEADER);
-    /* The retry of an older batch goes to the end, too. Sorting would take long, because a request may have thousands. */
+    /* The retry of an older batch goes to the end, too. Sorting would take long, because a request may have
+     * thousands. */
     list_add(&p->waits.for_hw, &w->link);
     timeout_start(ps, w);
 }

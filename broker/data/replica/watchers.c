@@ -10,8 +10,8 @@ void watcher_init(struct watcher *w)
     w->waiting = NULL;
 }
 
-/* A fetch may name a partition thousands of times, which must not multiply the cost of an append. It adds those watches in a row, so a
- * duplicate is the last in the partition's list. */
+/* A fetch may name a partition thousands of times, which must not multiply the cost of an append. It adds
+ * those watches in a row, so a duplicate is the last in the partition's list. */
 void watcher_add(struct watcher *w, struct watch *watch, struct partition *p, enum watch_kind kind)
 {
     struct list *watches = &p->watchers.watches[kind];

@@ -48,8 +48,8 @@ static int64_t proven_bytes(const struct backlog *b, int64_t ms)
     return b->speed.bytes / SPEED_WINDOW_MS * ms;
 }
 
-/* The first BLOCK_BYTES of each log don't count against max_ms. Logs that grow at the same rate reach that size together, which would
- * make even a fast disk seem behind. */
+/* The first BLOCK_BYTES of each log don't count against max_ms. Logs that grow at the same rate reach that
+ * size together, which would make even a fast disk seem behind. */
 int64_t backlog_excess(const struct backlog *b)
 {
     const int64_t due_max = larger(proven_bytes(b, b->max_ms), DUE_BYTES_MIN);
@@ -91,8 +91,8 @@ bool backlog_needs_memory(const struct backlog *b)
     return b->bytes - b->due_bytes > b->max_bytes / 2;
 }
 
-/* Syncs, reads and the file system's journal queue behind a step, so it is short. A disk that is behind gets longer ones, which cost it
- * fewer seeks and idle moments. */
+/* Syncs, reads and the file system's journal queue behind a step, so it is short. A disk that is behind gets
+ * longer ones, which cost it fewer seeks and idle moments. */
 int64_t backlog_step_bytes(const struct backlog *b)
 {
     const int64_t if_behind =

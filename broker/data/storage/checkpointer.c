@@ -143,7 +143,8 @@ static void tell_loops(struct msg *call)
     visit_next_loop(d, tell_loops, on_loops_told);
 }
 
-/* If a checkpoint can't be written, the directory has failed. If the disk is only full, the next checkpoint tries again. */
+/* If a checkpoint can't be written, the directory has failed. If the disk is only full, the next checkpoint
+ * tries again. */
 static void on_files_written(struct msg *call)
 {
     struct dir_checkpoint *d = checkpoint_of(call);
@@ -163,7 +164,8 @@ static void write_files(struct pool_job *job)
 {
     struct dir_checkpoint *d = checkpoint_of(&job->call);
 
-    /* Open files go on working in a directory that was emptied or unmounted, so nothing else would notice that. */
+    /* Open files go on working in a directory that was emptied or unmounted, so nothing else would notice
+     * that. */
     if (d->dir != METADATA_DIR && log_meta_is_missing(d->all->node->io, d->path)) {
         d->err = E_NOENT;
     } else {
@@ -227,7 +229,8 @@ static void on_logs_synced(struct write_job *job, enum err err)
     sync_next_logs(&job->pool.call);
 }
 
-/* A log can't be truncated or deleted during its sync. So a log that takes long is the last one of its job. */
+/* A log can't be truncated or deleted during its sync. So a log that takes long is the last one of its
+ * job. */
 static void sync_next_logs(struct msg *call)
 {
     struct dir_checkpoint *d = checkpoint_of(call);

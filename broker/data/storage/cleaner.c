@@ -184,7 +184,8 @@ static void take_turn_back(struct msg *call)
 
 /* ---- choosing a log ---- */
 
-/* The copy of an unverified log may take days, or need a broker that is down. Compaction changes no live record, and the disk must not fill up. */
+/* The copy of an unverified log may take days, or need a broker that is down. Compaction changes no live
+ * record, and the disk must not fill up. */
 static void limit_wait_for_verification(const struct cleaner *c, struct cleaned *row, struct log *log)
 {
     const struct serving_loop *owner = c->store->owner;
@@ -237,8 +238,8 @@ static struct open_log *choose_log_to_clean(struct cleaner *c, struct clean_rang
 
 /* ---- limits of one compaction ---- */
 
-/* As in Kafka, each compaction reads into half of its share of the buffer. CLEAN_STEP_BYTES is the limit, so that a cancellation doesn't
- * wait long. */
+/* As in Kafka, each compaction reads into half of its share of the buffer. CLEAN_STEP_BYTES is the limit, so
+ * that a cancellation doesn't wait long. */
 static int64_t step_bytes(const struct cleaner *c)
 {
     int64_t bytes = config_int(c->store->owner->config, C_log_cleaner_io_buffer_size) / c->turns_max / 2;
@@ -376,8 +377,8 @@ static void on_compacted(struct store_task *t, enum err err)
     return_turn(c, !err);
 }
 
-/* Kafka 3.9 never finishes loading a partition of __transaction_state in which a segment ends with an empty batch. Any batch may end a
- * segment on the follower that copies it. */
+/* Kafka 3.9 never finishes loading a partition of __transaction_state in which a segment ends with an empty
+ * batch. Any batch may end a segment on the follower that copies it. */
 static bool may_be_loaded_by_kafka_3(const struct cleaner *c)
 {
     return slice_eq(c->busy->stored->topic, SLICE("__transaction_state")) &&

@@ -9,16 +9,19 @@
 
 enum {
     CHECK_MS = 500,
-    /* A follower reports its leader after 3 s of silence. The controller must know sooner that the leader is only busy. */
+    /* A follower reports its leader after 3 s of silence. The controller must know sooner that the leader is
+     * only busy. */
     BUSY_AFTER_MS = 1000,
-    /* The follower holds that report for a time that grows with each relapse (health_problem.h). The leader's excuse grows in the
-     * same way, and lasts this much longer. So after a single silence, a real cut counts before the leader has shrunk its ISRs. */
+    /* The follower holds that report for a time that grows with each relapse (health_problem.h). The leader's
+     * excuse grows in the same way, and lasts this much longer. So after a single silence, a real cut counts
+     * before the leader has shrunk its ISRs. */
     BUSY_MARGIN_MS = 10000,
     /* A loop that is silent for this many timeouts counts as blocked, even though the disks respond. */
     BUSY_TIMEOUTS_MAX = 10,
     /* A directory with less room at the start would refuse a batch of the default max.message.bytes. */
     START_MARGIN_BYTES = 1 << 20,
-    /* A full directory has room again with 1/32 of its disk, within these bounds. The lower one includes writing the reserve again. */
+    /* A full directory has room again with 1/32 of its disk, within these bounds. The lower one includes
+     * writing the reserve again. */
     MARGIN_SHARE = 32,
     MARGIN_BYTES_MIN = 2 * LOG_RESERVE_BYTES,
     MARGIN_BYTES_MAX = 256 << 20,
@@ -334,7 +337,8 @@ static void ping_loops(struct dir_watch *w)
     call_group_close(g);
 }
 
-/* A serving loop drives the writes of the journal. So while a serving loop is silent, a wait says nothing about the journal. */
+/* A serving loop drives the writes of the journal. So while a serving loop is silent, a wait says nothing
+ * about the journal. */
 static void check_journal(struct dir_watch *w, bool loop_stalled)
 {
     struct watched_journal *j = &w->journal;

@@ -17,8 +17,8 @@
  * Busy is not blocked. If a serving loop is silent while all disks respond, the loop has much work, such as a
  * change of thousands of partitions on a slow processor. Moving the partitions would give the loop as much
  * work again, and so would their return. So the broker only reports that it is *busy*, which keeps its
- * followers' complaints from moving anything (metadata/broker_health.h). Only a silence of ten timeouts counts
- * as blocked in any case.
+ * followers' complaints from moving anything (metadata/broker_health.h). Only a silence of ten timeouts
+ * counts as blocked in any case.
  *
  * If the cluster has a bucket, each check also notes the free space, to forecast how long the disks would
  * last without tiered storage. Waits are measured by counting checks and not by the clock, so a pause of the

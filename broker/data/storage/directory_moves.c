@@ -4,15 +4,19 @@
  *                                                          ▲           │                      │
  *                                                          └───────────┴── the disk is full, or the copy doesn't catch up
  *
- * In each phase from COPYING to RENAMED the copy first catches up with the replica. In RESERVED and RENAMED the move has reserved the
- * replica's log, which keeps syncs, truncation, retention and compaction away from it, but no append and no read.
+ * In each phase from COPYING to RENAMED the copy first catches up with the replica. In RESERVED and RENAMED
+ * the move has reserved the replica's log, which keeps syncs, truncation, retention and compaction away from
+ * it, but no append and no read.
  *
- * 1. A move does one thing at a time, and then calls end_step(). A cancellation and the stop take effect there.
- * 2. A piece is read by a job of the old directory, and appended by a job of the new one, to which the copy is lent.
+ * 1. A move does one thing at a time, and then calls end_step(). A cancellation and the stop take effect
+ *    there.
+ * 2. A piece is read by a job of the old directory, and appended by a job of the new one, to which the copy
+ *    is lent.
  * 3. The replica's log is never lent. A piece is discarded if a truncation may have run while it was read.
- * 4. A move waits while its replica is damaged or unverified. After damage it starts over: the repair may change what was copied.
- * 5. The new disk may be the bad one. So the copy is read back once it has caught up, and a copy that lacks anything starts over.
- *    So does one from an earlier run, unless its manifest confirms all of it. */
+ * 4. A move waits while its replica is damaged or unverified. After damage it starts over: the repair may
+ *    change what was copied.
+ * 5. The new disk may be the bad one. So the copy is read back once it has caught up, and a copy that lacks
+ *    anything starts over. So does one from an earlier run, unless its manifest confirms all of it. */
 #include "base/whole_file.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/data/storage/throttle.h"
@@ -328,7 +332,8 @@ static void on_placeholder_removed(struct write_job *job, enum err err)
     move_free(container_of(job, struct directory_move, write), err);
 }
 
-/* If the old directory has failed, the old log may come back. Then the replica's syncs wait until the placeholder is gone, too. */
+/* If the old directory has failed, the old log may come back. Then the replica's syncs wait until the
+ * placeholder is gone, too. */
 static void on_old_name_synced(struct directory_move *m, enum err err)
 {
     struct store *st = m->store;
@@ -433,7 +438,8 @@ static void copy_next_piece(struct directory_move *m)
 
 /* ---- the switch, on the loop ---- */
 
-/* Copies what was appended since the last piece. E_COLD: that isn't one piece in the page cache, so the pool has to go on. */
+/* Copies what was appended since the last piece. E_COLD: that isn't one piece in the page cache, so the pool
+ * has to go on. */
 static enum err copy_rest(struct directory_move *m)
 {
     struct log_append a = {.origin = LOG_FROM_LEADER, .now_ms = io_wall_ms(m->store->io)};
@@ -498,7 +504,8 @@ static void on_source_reserved(struct msg *call)
     enter_next_phase(m, E_OK);
 }
 
-/* Starts a job if the copy has to remove records. Until the replica is truncated, only their offsets need to be compared. */
+/* Starts a job if the copy has to remove records. Until the replica is truncated, only their offsets need to
+ * be compared. */
 static bool start_realigning(struct directory_move *m)
 {
     const struct log *log = m->source->log;
@@ -643,7 +650,8 @@ static void on_pause_ended(struct timer *timer)
     give_turn(t);
 }
 
-/* Deletes or closes the copy if the move is canceled or the broker stops. A stop waits for a move that has reserved its replica. */
+/* Deletes or closes the copy if the move is canceled or the broker stops. A stop waits for a move that has
+ * reserved its replica. */
 static void end_if_unwanted(struct directory_move *m)
 {
     if (m->busy || m->phase == SWITCHED || !(m->canceled || (m->target->all->stopped && !m->reserved)))
@@ -654,7 +662,8 @@ static void end_if_unwanted(struct directory_move *m)
     run_job(m, m->canceled ? delete_copy : close_copy, move_free);
 }
 
-/* If the disk is full or a batch is damaged, the move is tried again later. After any other error, the replica stays in its directory. */
+/* If the disk is full or a batch is damaged, the move is tried again later. After any other error, the
+ * replica stays in its directory. */
 static void end_step(struct directory_move *m, enum err err)
 {
     struct target *t = m->target;

@@ -173,8 +173,8 @@ void store_release(struct open_log *o)
 
 /* ---- a job that has a log to itself ---- */
 
-/* `done` may free the job, and its reservation with it. It counts as a job on the log, so the calls that it returns arrive before the next
- * reservation is granted, and don't find the log lent again. */
+/* `done` may free the job, and its reservation with it. It counts as a job on the log, so the calls that it
+ * returns arrive before the next reservation is granted, and don't find the log lent again. */
 static void end_job(struct exclusive_job *job, enum err err)
 {
     struct open_log *o = job->open;

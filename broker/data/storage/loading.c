@@ -3,10 +3,12 @@
  *     stored ── open_log_new() ─► opening ── its job has read the files ─► open ── store_prepare(FOR_APPENDING) ─► has a segment
  *                                    └────── it can't have files ─────────┘
  *
- * 1. Each store_prepare() is a job on the log. Jobs take turns, so all but the first find nothing to do, or retry what has failed.
- * 2. An opening log stays until its partition is deleted or the broker stops. Only this file and unloading.c see it.
- * 3. Loads that no request waits for stay in their directory's backlog, and only a few of them are in the pool at a time. A request takes
- *    its partition out of the backlog. */
+ * 1. Each store_prepare() is a job on the log. Jobs take turns, so all but the first find nothing to do, or
+ *    retry what has failed.
+ * 2. An opening log stays until its partition is deleted or the broker stops. Only this file and unloading.c
+ *    see it.
+ * 3. Loads that no request waits for stay in their directory's backlog, and only a few of them are in the
+ *    pool at a time. A request takes its partition out of the backlog. */
 #include "broker/data/storage/store_internal.h"
 #include "config/topic_config.h"
 
@@ -130,15 +132,15 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
     from.hw = s->hw;
     from.is_replicated = ip && ip->n_replicas > 1;
     from.tip = s->tip;
-    /* A power cut may undo the rename that has deleted a topic of this name, and lose a partition.metadata that was never synced.
-     * A log's first sync includes that file, so this sets no synced records aside. */
+    /* A power cut may undo the rename that has deleted a topic of this name, and lose a partition.metadata
+     * that was never synced. A log's first sync includes that file, so this sets no synced records aside. */
     from.needs_id =
         !from.past.clean && !from.past.same_boot && s->recovery_point == 0 && s->tip.generation == 0;
     return from;
 }
 
-/* A directory that is, or may be, that of another topic with the same name is renamed and left to the operator. This partition
- * begins empty. */
+/* A directory that is, or may be, that of another topic with the same name is renamed and left to the
+ * operator. This partition begins empty. */
 enum err store_read_files(struct io *io, struct log *log, struct log_start *from, bool *is_stray)
 {
     const char *dir = log_directory(log)->path;
@@ -157,8 +159,9 @@ enum err store_read_files(struct io *io, struct log *log, struct log_start *from
 
 static void start_backlog(struct store_dir *dir);
 
-/* A scan may find acknowledged records that are only in the page cache. With log.durable the high watermark can't pass them
- * before they are on disk. If they can't be synced, the partition isn't served, because consumers would miss these records. */
+/* A scan may find acknowledged records that are only in the page cache. With log.durable the high watermark
+ * can't pass them before they are on disk. If they can't be synced, the partition isn't served, because
+ * consumers would miss these records. */
 static bool must_sync(const struct log *log)
 {
     return log_settings(log)->durable && log_synced(log) < log_end(log);
@@ -199,8 +202,9 @@ static void count_loads(struct store *st, int more)
     vector_drop(st->heap, &st->await_loads);
 }
 
-/* After a crash the saved recovery point may lie beyond the log's end, and new records below it would count as synced. Returns true if it
- * was lowered. A directory that Kafka used last is left alone, because recovery of its other logs still needs Kafka's checkpoint files. */
+/* After a crash the saved recovery point may lie beyond the log's end, and new records below it would count
+ * as synced. Returns true if it was lowered. A directory that Kafka used last is left alone, because recovery
+ * of its other logs still needs Kafka's checkpoint files. */
 static bool lower_recovery_point(struct store *st, const struct open_log *o)
 {
     struct stored_partition *s = o->stored;
@@ -212,7 +216,8 @@ static bool lower_recovery_point(struct store *st, const struct open_log *o)
     return true;
 }
 
-/* Returns false if the job has to run again: to wait for a checkpoint, or because log.durable was set meanwhile. */
+/* Returns false if the job has to run again: to wait for a checkpoint, or because log.durable was set
+ * meanwhile. */
 static bool end_opening(struct store *st, struct open_log *o, enum err err)
 {
     const struct stored_partition *s = o->stored;

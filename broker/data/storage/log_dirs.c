@@ -51,7 +51,8 @@ static void ignore_tip(void *arg, struct uuid topic_id, int32_t index, const str
 {
 }
 
-/* Each clean stop writes this file. Without it, a replica whose folder is gone looks like one that never had a record. */
+/* Each clean stop writes this file. Without it, a replica whose folder is gone looks like one that never had
+ * a record. */
 static bool has_manifest_checkpoint(const struct log_dirs *all, const char *dir)
 {
     char *path = path_join(all->heap, dir, MANIFEST_CHECKPOINT);
@@ -125,7 +126,8 @@ static enum err check_ids_are_unique(struct log_dirs *all)
     return E_OK;
 }
 
-/* A disk failure only takes the directory offline. An error that the operator must correct (all->why) prevents the start. */
+/* A disk failure only takes the directory offline. An error that the operator must correct (all->why)
+ * prevents the start. */
 static enum err dir_open(struct log_dirs *all, struct locked_dir *d)
 {
     enum err err = lock_and_read_dir(all, d);
@@ -190,7 +192,8 @@ static enum err refuse_unwritable(struct log_dirs *all, enum err err, const char
     return err;
 }
 
-/* The first directory that is formatted stands in for the metadata directory, because formatting would take its cluster id. */
+/* The first directory that is formatted stands in for the metadata directory, because formatting would take
+ * its cluster id. */
 static enum err check_dir(struct log_dirs *all, const char *path, int32_t node_id, bool formats,
                           struct arena *a)
 {
@@ -484,9 +487,9 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
         add_misplaced(s, name, t, index, rows)->arriving = arriving;
 }
 
-/* Handles a partition in another directory than the metadata says: an operator moved it, or the last process couldn't report it. Its
- * directory is reported now. If the partition also exists in the expected directory, this one is an interrupted move or an old copy,
- * and is renamed so that it is never served. */
+/* Handles a partition in another directory than the metadata says: an operator moved it, or the last process
+ * couldn't report it. Its directory is reported now. If the partition also exists in the expected directory,
+ * this one is an interrupted move or an old copy, and is renamed so that it is never served. */
 static void adopt_misplaced(const struct search *s, const struct misplaced *e)
 {
     const struct locked_dir *dir = &s->log_dirs->dirs[e->dir];
@@ -525,8 +528,9 @@ static void checkpoints_open(struct search *s)
     }
 }
 
-/* A recovery point is at most the high watermark, which a follower learns late. So add_if_lost() may miss a replica that has acknowledged
- * records. After a clean stop that replica's empty log could win an election alone. */
+/* A recovery point is at most the high watermark, which a follower learns late. So add_if_lost() may miss a
+ * replica that has acknowledged records. After a clean stop that replica's empty log could win an election
+ * alone. */
 static void add_if_only_tip_is_left(const struct search *s, const struct image_topic *t, int32_t index,
                                     int64_t end)
 {
@@ -593,7 +597,8 @@ static void checkpoints_drop(struct search *s)
     heap_free(s->log_dirs->heap, s->rows);
 }
 
-/* The directory couldn't be listed completely, so partitions may be missing. It counts as one that can't be read. */
+/* The directory couldn't be listed completely, so partitions may be missing. It counts as one that can't be
+ * read. */
 static void mark_unreadable(struct search *s, enum err err)
 {
     s->log_dirs->dirs[s->dir].offline = true;
@@ -634,7 +639,8 @@ struct missing_dir {
 };
 enum { MISSING_MAX = 16 };
 
-/* True if the partition is offline because its directory isn't in log.dirs. If another broker leads it, it is copied from there. */
+/* True if the partition is offline because its directory isn't in log.dirs. If another broker leads it, it is
+ * copied from there. */
 static bool is_missing(const struct search *s, const struct image_topic *t, const struct image_partition *p)
 {
     const struct store *st = store_for_partition(s, t->name, partition_index(p));
@@ -659,8 +665,9 @@ static void count_missing_partition(struct missing_dir v[MISSING_MAX], int *n, s
     v[i].n++;
 }
 
-/* Adds a replica that has a recovery point in a checkpoint, and no directory anywhere. Its load takes the records for lost. After a crash the
- * row may be that of a deleted replica, which has been assigned to this broker again. That one isn't in sync yet. */
+/* Adds a replica that has a recovery point in a checkpoint, and no directory anywhere. Its load takes the
+ * records for lost. After a crash the row may be that of a deleted replica, which has been assigned to this
+ * broker again. That one isn't in sync yet. */
 static void add_if_lost(const struct search *s, const struct image_topic *t, const struct image_partition *p)
 {
     const int32_t self = s->node->id, index = partition_index(p);

@@ -163,9 +163,10 @@ static bool is_replica_assigned(const struct store *st, const struct found_copy 
     return ip && ids_has(partition_replicas(ip), st->owner->node->id);
 }
 
-/* After a clean stop, a copy continues. After a crash, the move starts over with a new copy, and only then is the old one removed. But a copy stays
- * while its replica is missing, offline or damaged, because it may have records that the replica's disk has lost. A replica is missing if
- * its log directory was already unreadable at the start, for example. */
+/* After a clean stop, a copy continues. After a crash, the move starts over with a new copy, and only then is
+ * the old one removed. But a copy stays while its replica is missing, offline or damaged, because it may have
+ * records that the replica's disk has lost. A replica is missing if its log directory was already unreadable
+ * at the start, for example. */
 static void resume_found_move(struct msg *call)
 {
     struct found_copy *f = container_of(call, struct found_copy, job.call);

@@ -1,4 +1,5 @@
-/* What a read leaves to the store (log/segment/cold.h): ranges that aren't in the page cache, and wrong indexes. */
+/* What a read leaves to the store (log/segment/cold.h): ranges that aren't in the page cache, and wrong
+ * indexes. */
 #include "broker/data/storage/store_internal.h"
 
 /* ---- cold ranges ---- */

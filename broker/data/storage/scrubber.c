@@ -176,7 +176,8 @@ void scrubber_load(struct scrubber *sc)
     heap_free(st->heap, path);
 }
 
-/* After an error the next process reads some logs again. A disk that is full or has failed is reported by the other checkpoints. */
+/* After an error the next process reads some logs again. A disk that is full or has failed is reported by the
+ * other checkpoints. */
 static void write_checkpoint(struct pool_job *job)
 {
     struct scrubber *sc = container_of(job, struct scrubber, job);
@@ -216,7 +217,8 @@ int64_t scrub_pause_ns(const struct scrub_pace *pace, int64_t bytes)
     return (int64_t)(max(in_time, at_least) * NS_PER_MS);
 }
 
-/* The time between two reviews, which is the most work that a restart loses. It is also the rest after a start. */
+/* The time between two reviews, which is the most work that a restart loses. It is also the rest after a
+ * start. */
 static int64_t review_ns(const struct pass *p)
 {
     enum { REVIEWS = 1000, MIN_MS = 1000, MAX_MS = 600000 };
@@ -521,7 +523,8 @@ void scrubber_check_log(struct scrubber *sc, struct stored_partition *s, bool af
     if (!list_empty(&s->to_scrub[SCRUB_URGENT]) ||
         (log_is_scanned(log) && !(after_crash && scrubs && log_size(log) > 0)))
         return;
-    /* The scan of all logs may take days, and compaction waits for it. The first log in the queue may be under way. */
+    /* The scan of all logs may take days, and compaction waits for it. The first log in the queue may be
+     * under way. */
     if (log_settings(log)->cleanup_compact && !log_is_scanned(log))
         before = before->next->next;
     list_add(before, &s->to_scrub[SCRUB_URGENT]);

@@ -226,8 +226,8 @@ static void choose_files(struct checked_dir *d)
     owner->node->set_aside_committed_bytes += committed - atomic_exchange(&d->committed_bytes, committed);
 }
 
-/* Only a start finds unknown partitions. If there seem to be more later, they are just being deleted or moved. A new topic of the same
- * name on other brokers doesn't make them known. */
+/* Only a start finds unknown partitions. If there seem to be more later, they are just being deleted or
+ * moved. A new topic of the same name on other brokers doesn't make them known. */
 static int count_unknown_live(const struct checked_dir *d)
 {
     const struct serving_loop *owner = owner_of(d);
@@ -242,7 +242,8 @@ static int count_unknown_live(const struct checked_dir *d)
     return n;
 }
 
-/* No broker serves the records of a stray whose topic id the metadata doesn't know, so it counts as unknown. */
+/* No broker serves the records of a stray whose topic id the metadata doesn't know, so it counts as
+ * unknown. */
 static void count_orphans(struct checked_dir *d)
 {
     const struct serving_loop *owner = owner_of(d);

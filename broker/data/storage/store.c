@@ -142,7 +142,8 @@ int store_dir_in_metadata(const struct store *st, const struct image_partition *
     return DIR_MISSING;
 }
 
-/* Lower is better. A cordoned directory is the last resort: an operator may still have assigned the partition to this broker. */
+/* Lower is better. A cordoned directory is the last resort: an operator may still have assigned the partition
+ * to this broker. */
 static int dir_rank(const struct store *st, int dir)
 {
     if (config_is_cordoned(st->owner->config, dir))
@@ -157,8 +158,9 @@ static bool is_better_dir(const struct store *st, int dir, int than)
     return difference ? difference < 0 : st->dirs[dir].n_partitions < st->dirs[than].n_partitions;
 }
 
-/* Of the online directories with the best rank, chooses the one that has the fewest partitions of this loop. Each loop begins its search at
- * another directory, so that the first partitions of all loops don't end up in the same one. */
+/* Of the online directories with the best rank, chooses the one that has the fewest partitions of this loop.
+ * Each loop begins its search at another directory, so that the first partitions of all loops don't end up in
+ * the same one. */
 static int dir_choose(const struct store *st)
 {
     int best = -1;
@@ -231,7 +233,8 @@ void store_forget(struct store *st, struct stored_partition *s)
     s->open = s->opening = NULL;
 }
 
-/* Registers a partition directory that was found at the start. Returns false if it is known already or its name is invalid. */
+/* Registers a partition directory that was found at the start. Returns false if it is known already or its
+ * name is invalid. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS])
 {
     struct stored_partition *s;
@@ -250,8 +253,9 @@ bool store_add_found(struct store *st, int dir, const char *name, const int64_t 
     return true;
 }
 
-/* For a replica whose log directory is gone, for example after a disk was replaced. If another broker leads the partition, the
- * replica can be copied from there. Without a leader it stays offline, because the missing directory may have the only copy. */
+/* For a replica whose log directory is gone, for example after a disk was replaced. If another broker leads
+ * the partition, the replica can be copied from there. Without a leader it stays offline, because the missing
+ * directory may have the only copy. */
 static bool is_led_elsewhere(const struct store *st, const struct image_partition *ip)
 {
     return ip && ip->leader >= 0 && ip->leader != st->owner->node->id;
@@ -301,7 +305,8 @@ void store_place_in(struct store *st, struct slice topic, int32_t index, int dir
     named_dirs_put(st, &st->requested_dirs, partition_dir_name(topic, index, name), dir);
 }
 
-/* Prefers the log directory in which an older topic has left this name. Loading renames that leftover to -stray, so the operator sees it. */
+/* Prefers the log directory in which an older topic has left this name. Loading renames that leftover to
+ * -stray, so the operator sees it. */
 static int dir_choose_for(const struct store *st, struct slice topic, int32_t index)
 {
     char name[PARTITION_NAME_SIZE];
@@ -311,7 +316,8 @@ static int dir_choose_for(const struct store *st, struct slice topic, int32_t in
                                                                                      : dir_choose(st);
 }
 
-/* The controller refuses such a topic, but it may be older than this broker. Its replica stays offline here. */
+/* The controller refuses such a topic, but it may be older than this broker. Its replica stays offline
+ * here. */
 static bool would_share_directory(struct store *st, const struct image_topic *topic, int32_t index)
 {
     const struct image_topic *other =
@@ -324,7 +330,8 @@ static bool would_share_directory(struct store *st, const struct image_topic *to
     return other != NULL;
 }
 
-/* is_new: the partition has just been created, so no directory can have its records. Nor can one if a directory was requested. */
+/* is_new: the partition has just been created, so no directory can have its records. Nor can one if a
+ * directory was requested. */
 static struct stored_partition *find_or_assign_dir(struct store *st, const struct image_topic *topic,
                                                    int32_t index, bool is_new)
 {
@@ -489,8 +496,8 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
     st->ops->log_replaced(o->user);
 }
 
-/* Returns the recovery point to checkpoint, which is at most the high watermark. Records above it may be truncated and replaced while
- * the file still has this row, so they must be scanned after a power cut. */
+/* Returns the recovery point to checkpoint, which is at most the high watermark. Records above it may be
+ * truncated and replaced while the file still has this row, so they must be scanned after a power cut. */
 static int64_t recovery_point_to_save(const struct store *st, const struct open_log *o)
 {
     int64_t recovered = log_recovery_point(o->log), hw = st->ops->high_watermark(o->user);

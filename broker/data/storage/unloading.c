@@ -2,17 +2,20 @@
  *
  *     reserve the log ─► wait in its directory's `unloading` ─► one job for many logs, which share its syncs ─► free the log
  *
- * 1. A partition that is removed leaves the store at once. Its struct lives on with the log, for the jobs that still use it.
- * 2. No job runs on a new log of that name before the removal is durable. So two logs never use one directory, and a power cut never
- *    brings the old directory back in place of the new one.
- * 3. A directory that outlives its partition, because of an error or a crash, is recognized by its topic id (loading.c). */
+ * 1. A partition that is removed leaves the store at once. Its struct lives on with the log, for the jobs
+ *    that still use it.
+ * 2. No job runs on a new log of that name before the removal is durable. So two logs never use one
+ *    directory, and a power cut never brings the old directory back in place of the new one.
+ * 3. A directory that outlives its partition, because of an error or a crash, is recognized by its topic id
+ *    (loading.c). */
 #include "broker/data/storage/store_internal.h"
 #include "log/dir/removals.h"
 
 enum {
     REMOVALS_PER_JOB = 1024,
     CLOSING_JOBS = 4, /* at a time, for each loop and directory */
-    /* Descriptors for each log that is being closed. It needs fewer, which leaves some for the logs that are still open. */
+    /* Descriptors for each log that is being closed. It needs fewer, which leaves some for the logs that are
+     * still open. */
     FILES_PER_CLOSING = 16,
 };
 
@@ -233,7 +236,8 @@ static void on_job_done(struct write_job *write, enum err closing_err)
     heap_free(st->heap, job);
 }
 
-/* A log is taken from its replica only now, because the jobs before this one may have loaded it or moved its high watermark. */
+/* A log is taken from its replica only now, because the jobs before this one may have loaded it or moved its
+ * high watermark. */
 static void take_for_closing(struct store *st, struct unload *u)
 {
     struct open_log *o = u->open;

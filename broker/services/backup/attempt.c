@@ -192,8 +192,8 @@ static void reset_call(struct attempt_leader *l, int16_t api_key, int64_t timeou
                                  .timeout_ms = timeout_ms};
 }
 
-/* Before the survey, the draft has only what is published. A renewal needs the tombstones too. Every broker hears of lost tiered
- * objects, because a follower may have the last copy of their records. */
+/* Before the survey, the draft has only what is published. A renewal needs the tombstones too. Every broker
+ * hears of lost tiered objects, because a follower may have the last copy of their records. */
 static void fill_survey(const struct attempt *a, struct attempt_leader *l, struct BackupCutRequest *in)
 {
     VECTOR(struct BackupCutRequest_Copy) copies = {0};
@@ -263,7 +263,8 @@ static const struct image_tier *find_tier(const struct attempt *a, const struct 
                             : NULL;
 }
 
-/* The image is older than the mark, so tiered storage has lost nothing that was there at the cut, and has nothing beyond it. */
+/* The image is older than the mark, so tiered storage has lost nothing that was there at the cut, and has
+ * nothing beyond it. */
 static const char *set_goal(struct attempt *a, struct draft_entry *e, const struct log_mark *mark)
 {
     struct series *s = &e->series;
@@ -402,7 +403,8 @@ static struct BackupCopyRequest_Range make_range(const struct series *s, bool is
 /* A series that has something to upload. */
 struct wanted_copy {
     const struct series *series;
-    /* A leader serves them in this order. So a large base holds up no other partition, and renewals get the time that is left. */
+    /* A leader serves them in this order. So a large base holds up no other partition, and renewals get the
+     * time that is left. */
     enum { COPY_USUAL, COPY_LARGE_BASE, COPY_RENEWAL } rank;
     enum lifetime lifetime;
     int entry;
@@ -424,7 +426,8 @@ static int compare_copies(const void *a, const void *b)
     return (int)x->lifetime - (int)y->lifetime ?: x->entry - y->entry;
 }
 
-/* The largest topics share no packs, so that `weir bucket free` can remove theirs. `copies` is still in the order of the topics. */
+/* The largest topics share no packs, so that `weir bucket free` can remove theirs. `copies` is still in the
+ * order of the topics. */
 static void choose_topics_with_own_packs(struct wanted_copies *copies, int64_t backlog_bytes)
 {
     for (int from = 0, to = 0; from < copies->n; from = to) {
@@ -579,8 +582,8 @@ static void take_copy(struct attempt *a, struct attempt_leader *l)
 
 /* ---- renewals ---- */
 
-/* Returns true if any renewal is under way. The search begins at a random partition, so that each partition gets its turn even if the
- * budget is too small for all. */
+/* Returns true if any renewal is under way. The search begins at a random partition, so that each partition
+ * gets its turn even if the budget is too small for all. */
 static bool begin_renewals(struct attempt *a)
 {
     const int64_t retention_ms = config_int(a->metadata->config, C_backup_retention_ms);

@@ -1,4 +1,5 @@
-/* A piece is the part of a range that goes into one pack. One piece is read at a time, while the other pack may be on its way.
+/* A piece is the part of a range that goes into one pack. One piece is read at a time, while the other pack
+ * may be on its way.
  *
  *     request's loop     advance() ─┬──────────────────────────────────────────────────► on_piece_read() ─► advance()
  *     partition's loop              ├► begin_piece() ─► export.h ─► on_exported() ───────┘                    ▲
@@ -93,7 +94,8 @@ static bool has_log_changed(const struct piece *x, const struct partition *p)
            may_miss_purge(x, p, x->rewrites);
 }
 
-/* A compaction would make a long base start over. The delay is shorter than the time between attempts that fail. */
+/* A compaction would make a long base start over. The delay is shorter than the time between attempts that
+ * fail. */
 static void protect_base(const struct piece *x, struct partition *p)
 {
     const int64_t ms = config_int(x->export.owner->config, C_backup_interval_ms) / 2;
@@ -203,7 +205,8 @@ static size_t throttled_piece_bytes(const struct copy *c)
     return bytes < PACK_BYTES ? (size_t)bytes + 1 : PACK_BYTES;
 }
 
-/* A single batch may take longer than MaxMs at a very low rate. The owner mustn't wait for ever, so the rate is then exceeded. */
+/* A single batch may take longer than MaxMs at a very low rate. The owner mustn't wait for ever, so the rate
+ * is then exceeded. */
 static void on_piece_read(struct msg *call)
 {
     struct copy *c = container_of(call, struct copy, piece.call);
@@ -328,7 +331,8 @@ static bool is_pack_finished(const struct copy *c)
     const struct BackupCopyRequest *in = c->request->in;
     const struct BackupCopyResponse *out = c->request->out;
 
-    /* A piece stops short of its range when the pack has no room for the next batch, or the throttle allows no more. */
+    /* A piece stops short of its range when the pack has no room for the next batch, or the throttle allows
+     * no more. */
     if (c->has_rest || pack_size(c->pack) >= PACK_FULL_BYTES || !has_more_to_read(c))
         return true;
     return in->ranges.v[out->results.n].begins_pack && pack_size(c->pack) >= BLOCK_BYTES;

@@ -156,7 +156,8 @@ static void heed_damage(struct draft *d, struct bucket_call *c, const struct bac
         *vector_add(d->heap, &d->lost_tiers) = tier;
 }
 
-/* No point can be published over a lost page, so the draft doesn't wait for the next sweep to say which series had runs there. */
+/* No point can be published over a lost page, so the draft doesn't wait for the next sweep to say which
+ * series had runs there. */
 static enum err give_up_lost_pages(struct draft *d, struct bucket_call *c, const struct restore_point *base,
                                    struct arena *a)
 {
@@ -217,7 +218,8 @@ static void continue_base(struct draft *d, const struct restore_point *base)
         *vector_add(d->heap, &d->pages) = base->pages.v[i];
 }
 
-/* The points after `readable` can't be read now. One may be the last complete point, which must not expire. Their receipts tell. */
+/* The points after `readable` can't be read now. One may be the last complete point, which must not expire.
+ * Their receipts tell. */
 static enum err heed_unreadable_points(struct draft *d, struct bucket_call *c, const struct point_ids *points,
                                        const struct object_id *readable)
 {
@@ -239,7 +241,8 @@ static enum err heed_unreadable_points(struct draft *d, struct bucket_call *c, c
     return E_OK;
 }
 
-/* A list has no checksum. If it has left out the newest point, partial points would name an older one as the last complete point. */
+/* A list has no checksum. If it has left out the newest point, partial points would name an older one as the
+ * last complete point. */
 static enum err check_listed(struct bucket_call *c, const struct point_ids *points)
 {
     struct object_id id = points->last_receipt;
@@ -275,7 +278,8 @@ static enum err find_base(struct draft *d, struct bucket_call *c, const struct i
         if ((err = read_newest(c, &d->newest, 1, a, &draft)))
             return err;
     }
-    /* A later point gets a higher number, even if the list has left a point out. Otherwise the later one would expire first. */
+    /* A later point gets a higher number, even if the list has left a point out. Otherwise the later one
+     * would expire first. */
     if (point_number(&points.last_receipt) > point_number(&d->newest))
         d->newest = points.last_receipt;
     const struct restore_point *base = draft.id.kind ? &draft : &point;
@@ -305,8 +309,8 @@ enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, 
     return err;
 }
 
-/* True if another cluster with this id has written the newest point, or this one before its metadata went back in time. A small cluster
- * may soon pass the stamp of the one before it, but it has other disks. */
+/* True if another cluster with this id has written the newest point, or this one before its metadata went
+ * back in time. A small cluster may soon pass the stamp of the one before it, but it has other disks. */
 static bool follows_a_fork(const struct draft *d, const struct image *image)
 {
     return d->newest_point.kind && (d->has_foreign_disks || !stamp_fits_image(d->newest_point.stamp, image));
@@ -338,8 +342,8 @@ static enum err write_snapshot(struct draft *d, struct bucket_call *c, const str
     return err;
 }
 
-/* A partition that wasn't marked may name a catalog that is gone. So one that lacks the cut's records gets the image's catalog, and one
- * in a draft gets none. */
+/* A partition that wasn't marked may name a catalog that is gone. So one that lacks the cut's records gets
+ * the image's catalog, and one in a draft gets none. */
 static struct point_partition save_entry(const struct draft_entry *e, const struct publication *p)
 {
     const struct image *image = p->metadata->image;

@@ -1,4 +1,5 @@
-/* Sends the controller an empty AlterTier request. The response has the committed offset of the metadata log. */
+/* Sends the controller an empty AlterTier request. The response has the committed offset of the metadata
+ * log. */
 #include "broker/services/backup/fresh_image.h"
 #include "base/call.h"
 

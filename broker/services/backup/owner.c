@@ -173,7 +173,8 @@ static void on_image_confirmed(struct msg *call)
 
     release_image(o);
     o->attempt.metadata = o->held = slot_hold(&o->serving->net->slot);
-    /* Another owner may have written points meanwhile, and a later cut must not get a lower number than theirs. */
+    /* Another owner may have written points meanwhile, and a later cut must not get a lower number than
+     * theirs. */
     if (o->was_deposed && !o->attempt.stage)
         draft_close(&o->draft);
     o->attempt.is_metadata_fresh = !o->fresh.err && !(o->was_deposed && o->attempt.stage);
@@ -255,8 +256,9 @@ struct backup_owner *backup_owner_new(struct serving_loop *serving)
     return o;
 }
 
-/* A broker that was paused or cut off may find in one image that it was fenced and is back. Its points must follow those that another
- * has written meanwhile, or a restore would take them for older. A broker that hasn't changed is shared by both images. */
+/* A broker that was paused or cut off may find in one image that it was fenced and is back. Its points must
+ * follow those that another has written meanwhile, or a restore would take them for older. A broker that
+ * hasn't changed is shared by both images. */
 static bool may_have_had_other_owner(const struct image *old, const struct image *now, int32_t self)
 {
     struct image_brokers it = image_brokers_all(now);

@@ -1,4 +1,5 @@
-/* A round has two steps, the survey and the conclusion. Each waits for a fresh image, and then runs in the pool. */
+/* A round has two steps, the survey and the conclusion. Each waits for a fresh image, and then runs in the
+ * pool. */
 #include "broker/services/backup/sweeper.h"
 #include "base/text/text.h"
 #include "broker/node/bucket_health.h"
@@ -102,7 +103,8 @@ static void notify_broker_after(struct sweeper *s, int32_t last, const struct Ba
     channel_send(s->channel, &s->notice);
 }
 
-/* Replicas upload lost tiered objects again when a survey names their partition. While the backup is off, no other survey comes. */
+/* Replicas upload lost tiered objects again when a survey names their partition. While the backup is off, no
+ * other survey comes. */
 static void announce_lost_tiers(struct sweeper *s)
 {
     const struct backup_damage *damage = &s->sweep.damage;
@@ -216,7 +218,8 @@ static void resign(struct sweeper *s)
         end_round(s);
 }
 
-/* A restore may copy an object again that this round has doomed. And the operator may have raised backup.retention.ms to save a point. */
+/* A restore may copy an object again that this round has doomed. And the operator may have raised
+ * backup.retention.ms to save a point. */
 static void cancel_if_outdated(void *arg, const struct image_config *before, const struct image_config *after)
 {
     const struct image_config *c = after ? after : before;

@@ -27,8 +27,8 @@ static void run_core(struct coordinator *c, struct coordinator_call *call, struc
         c->kind->decided(c, call);
 }
 
-/* Offset commits are refused while their log floods the disk, and the client retries. If a commit waited here instead, it could
- * overwrite a later one, and would delay the heartbeats on its connection. */
+/* Offset commits are refused while their log floods the disk, and the client retries. If a commit waited here
+ * instead, it could overwrite a later one, and would delay the heartbeats on its connection. */
 static bool yields_to_disk(const struct coordinator *c, int16_t api)
 {
     const struct partition_id id = {c->topic_id, c->partition};

@@ -24,8 +24,8 @@ static const struct coordinator_kind *const kinds[] = {&group_coordinator, &tran
                                                        &share_coordinator, &registry_coordinator};
 enum { KEY_TYPES = 3, KINDS = sizeof(kinds) / sizeof(kinds[0]) };
 
-/* The coordinators of one kind on one serving loop. Their partitions are loaded one at a time, in short steps, so that the loop's other
- * work runs in between. */
+/* The coordinators of one kind on one serving loop. Their partitions are loaded one at a time, in short
+ * steps, so that the loop's other work runs in between. */
 struct coordinator_set {
     struct serving_loop *owner;
     const struct coordinator_kind *kind;
@@ -137,8 +137,9 @@ static enum err to_coordinator_error(enum err err)
     }
 }
 
-/* Call it with an epoch in which this broker leads. Each leader has its own epoch, so no other broker can have written to the log between
- * two consecutive ones. For example, the epoch rises by one when a replica is removed. */
+/* Call it with an epoch in which this broker leads. Each leader has its own epoch, so no other broker can
+ * have written to the log between two consecutive ones. For example, the epoch rises by one when a replica is
+ * removed. */
 static bool has_led_without_a_break(const struct coordinator *c, int32_t leader_epoch)
 {
     return leader_epoch == c->leader_epoch ||
@@ -173,8 +174,8 @@ static enum err batch_append(struct coordinator *c, struct partition *p, struct 
     return E_OK;
 }
 
-/* max.message.bytes limits each record, and not the batch: a group with very many offsets or members must be deleted or changed as
- * a whole. */
+/* max.message.bytes limits each record, and not the batch: a group with very many offsets or members must be
+ * deleted or changed as a whole. */
 static bool has_oversized_record(const struct partition *p, const struct step_effects *fx)
 {
     size_t most = (size_t)partition_settings(p)->max_message_bytes;
@@ -354,7 +355,8 @@ void coordinator_finish_step(struct coordinator *c, struct step_time now)
     set_timer(c);
 }
 
-/* Runs only one step, so that the loop's other work isn't delayed. If more is due, the timer fires again at once. */
+/* Runs only one step, so that the loop's other work isn't delayed. If more is due, the timer fires again at
+ * once. */
 static void on_core_timer(struct timer *timer)
 {
     struct coordinator *c = container_of(timer, struct coordinator, timer);
@@ -457,7 +459,8 @@ static void pause_loading(struct coordinator *c, int64_t ms)
     c->not_before_ns = loop_now(c->owner->loop) + ms * NS_PER_MS;
 }
 
-/* Loading begins anew when the log is whole, because the repair of a compacted log may also change what lies before the damage. */
+/* Loading begins anew when the log is whole, because the repair of a compacted log may also change what lies
+ * before the damage. */
 static void wait_for_repair(struct coordinator *c)
 {
     pause_loading(c, LOAD_RETRY_MS);
@@ -529,7 +532,8 @@ static void on_reader_resumed(struct record_reader *reader)
     load_next_chunk(&container_of(reader, struct coordinator_set, reader)->load);
 }
 
-/* Reads the next chunk. The partition's end may lie after its last batch, because compaction removes batches. */
+/* Reads the next chunk. The partition's end may lie after its last batch, because compaction removes
+ * batches. */
 static enum err read_chunk(struct coordinator *c, struct partition *p)
 {
     struct coordinator_set *set = c->set;
@@ -548,7 +552,8 @@ static enum err read_chunk(struct coordinator *c, struct partition *p)
     return err;
 }
 
-/* Replays up to STEP_BYTES of batches from the buffer. One with a wrong CRC is read again, as the first of the next chunk. */
+/* Replays up to STEP_BYTES of batches from the buffer. One with a wrong CRC is read again, as the first of
+ * the next chunk. */
 static enum err replay_chunk(struct coordinator *c)
 {
     struct coordinator_set *set = c->set;
@@ -585,7 +590,8 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
     return err ? err : replay_chunk(c);
 }
 
-/* Loading waits if a better log is about to replace this one. If the log is corrected later, loading starts again. */
+/* Loading waits if a better log is about to replace this one. If the log is corrected later, loading starts
+ * again. */
 static void continue_loading(struct coordinator *c)
 {
     struct partition *p = NULL;
@@ -675,8 +681,9 @@ static void coordinator_end(struct coordinator *c)
     heap_free(c->owner->node->heap, c);
 }
 
-/* Returns the partition if this loop is to coordinate it, else NULL. Until this process has registered, the image shows the leaderships
- * of the previous process. They don't count, because after a power failure the log may lack records that the other replicas have. */
+/* Returns the partition if this loop is to coordinate it, else NULL. Until this process has registered, the
+ * image shows the leaderships of the previous process. They don't count, because after a power failure the
+ * log may lack records that the other replicas have. */
 static const struct image_partition *partition_if_led_here(const struct coordinator_set *set,
                                                            const struct image_topic *topic, int32_t index)
 {
@@ -696,7 +703,8 @@ static const struct image_topic *find_open_topic(const struct published *p, stru
     return topic_is_being_restored(p->config, p->image, name) ? NULL : image_topic_by_name(p->image, name);
 }
 
-/* Stops the coordinators of partitions that may have had another leader, and starts those of partitions that this broker now leads. */
+/* Stops the coordinators of partitions that may have had another leader, and starts those of partitions that
+ * this broker now leads. */
 static void follow_leaders(struct coordinator_set *set, const struct published *old,
                            const struct published *now)
 {

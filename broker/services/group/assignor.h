@@ -42,7 +42,8 @@ struct assignor_task {
     struct arena *arena;
 };
 
-/* Kafka's range assignor: each topic is split into ranges, one for each member, and the first members get the longer ones. */
+/* Kafka's range assignor: each topic is split into ranges, one for each member, and the first members get the
+ * longer ones. */
 void assign_range(struct assignor_task *t);
 /* Like Kafka's uniform assignor. Members keep as many of their partitions as possible. No member has two
  * partitions more than another member that could take one of them. */

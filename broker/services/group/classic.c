@@ -13,9 +13,9 @@
  *       └──────────────────┘      └──────────────────────────────┴────────────────────────────────────────┘
  *        nobody has joined          a member joins, leaves, changes its protocols, or is silent for too long
  *
- * prepare_rebalance() begins a rebalance. From then on, member.join holds the JoinGroup request of each member
- * that has joined. complete_join() responds to these requests. After that, member.sync holds each member's
- * SyncGroup request until the leader's assignments are in the log.
+ * prepare_rebalance() begins a rebalance. From then on, member.join holds the JoinGroup request of each
+ * member that has joined. complete_join() responds to these requests. After that, member.sync holds each
+ * member's SyncGroup request until the leader's assignments are in the log.
  *
  * Always: 1. a group is EMPTY only without members, and has a leader if it has members
  *         2. a group that is COMPLETING or STABLE has members and a protocol that each of them supports
@@ -32,7 +32,8 @@ enum {
 
 static void prepare_rebalance(struct step *s, struct group *g);
 
-/* Asserts the group's invariants from its counters only. Scanning all members on each heartbeat would be too slow. */
+/* Asserts the group's invariants from its counters only. Scanning all members on each heartbeat would be too
+ * slow. */
 static void assert_invariants(const struct group *g)
 {
     bool settled = g->classic.state == GROUP_COMPLETING_REBALANCE || g->classic.state == GROUP_STABLE;
@@ -126,8 +127,8 @@ static struct step_request *take_sync(struct member *m)
     return r;
 }
 
-/* Refuses the member's waiting JoinGroup and SyncGroup. A removed member gets UNKNOWN_MEMBER_ID, so that it rejoins if it is still
- * alive. */
+/* Refuses the member's waiting JoinGroup and SyncGroup. A removed member gets UNKNOWN_MEMBER_ID, so that it
+ * rejoins if it is still alive. */
 static void refuse_waiting(struct step *s, struct group *g, struct member *m, struct slice id, enum err err)
 {
     struct step_request *join = take_join(g, m), *sync = take_sync(m);
@@ -222,7 +223,8 @@ static bool elect_leader(struct group *g)
     return false;
 }
 
-/* Starts the next generation with the members that have rejoined, and with static members, which may still return. */
+/* Starts the next generation with the members that have rejoined, and with static members, which may still
+ * return. */
 static void complete_join(struct step *s, struct group *g)
 {
     g->classic.join_due = NEVER;
@@ -402,8 +404,8 @@ static void replace_static_member(struct step *s, struct group *g, struct member
     }
 }
 
-/* Responds to a first JoinGroup with a member id, which the client must send in its next one. If it became a member at once, a client
- * that lost the response and retried would be a member twice. */
+/* Responds to a first JoinGroup with a member id, which the client must send in its next one. If it became a
+ * member at once, a client that lost the response and retried would be a member twice. */
 static void issue_member_id(struct step *s, struct group *g, struct slice id, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
@@ -466,7 +468,8 @@ static void join_with_member_id(struct step *s, struct group *g, struct step_req
         classic_join_refuse(s, r, in->member_id, err);
         return;
     }
-    /* The leader rejoins to trigger a new assignment. Any other member whose protocols are unchanged has only missed a response. */
+    /* The leader rejoins to trigger a new assignment. Any other member whose protocols are unchanged has only
+     * missed a response. */
     if (g->classic.state == GROUP_PREPARING_REBALANCE ||
         (g->classic.state == GROUP_STABLE && m == g->classic.leader) ||
         !member_protocols_same(m->protocols, in->protocols.v, in->protocols.n)) {
@@ -477,7 +480,8 @@ static void join_with_member_id(struct step *s, struct group *g, struct step_req
     }
 }
 
-/* Checks group.max.size. During a rebalance, the members that rejoin first are admitted, even if the group was larger before. */
+/* Checks group.max.size. During a rebalance, the members that rejoin first are admitted, even if the group
+ * was larger before. */
 static bool has_capacity(const struct groups *gs, const struct group *g, struct slice id)
 {
     const struct member *m = map_get(&g->classic.members, id);
@@ -699,8 +703,8 @@ void classic_leave(struct step *s, struct group *g, struct step_request *r)
 
 /* ---- Time ---- */
 
-/* After a session has expired: starts a rebalance, or completes the one that waited only for that member. Unlike LeaveGroup, this also
- * ends the initial delay. */
+/* After a session has expired: starts a rebalance, or completes the one that waited only for that member.
+ * Unlike LeaveGroup, this also ends the initial delay. */
 static void after_session_expiry(struct step *s, struct group *g)
 {
     if (g->classic.state == GROUP_STABLE || g->classic.state == GROUP_COMPLETING_REBALANCE)

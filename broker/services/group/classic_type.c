@@ -166,7 +166,8 @@ size_t classic_record_limit(const struct groups *gs)
     return gs->config.record_max_bytes > RECORD_USUAL ? (size_t)gs->config.record_max_bytes : RECORD_USUAL;
 }
 
-/* All members of a group are in one record. A group that is far too large for it could never become stable. */
+/* All members of a group are in one record. A group that is far too large for it could never become
+ * stable. */
 static bool exceeds_record_limit(const struct groups *gs, const struct group *g, size_t bytes)
 {
     return bytes > 0 && (g ? heap_used(g->heap) - g->classic.reserve.len : 0) + bytes >

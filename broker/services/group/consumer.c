@@ -14,7 +14,8 @@
 
 /* ---- Target ---- */
 
-/* Returns 1 if the member requests the second of group.consumer.assignors, -1 if the first, and 0 if neither. */
+/* Returns 1 if the member requests the second of group.consumer.assignors, -1 if the first, and 0 if
+ * neither. */
 static int assignor_vote(const struct groups *gs, const struct modern_member *m)
 {
     const struct slice *have = gs->config.consumer_assignors;
@@ -22,8 +23,8 @@ static int assignor_vote(const struct groups *gs, const struct modern_member *m)
     return m && m->assignor.p ? slice_eq(m->assignor, have[1]) - slice_eq(m->assignor, have[0]) : 0;
 }
 
-/* Returns the assignor that most members request once `m` has replaced `old`, or else the first of group.consumer.assignors. The
- * group and both members may be NULL. */
+/* Returns the assignor that most members request once `m` has replaced `old`, or else the first of
+ * group.consumer.assignors. The group and both members may be NULL. */
 static struct slice choose_assignor(const struct groups *gs, const struct modern_group *mg,
                                     const struct modern_member *old, const struct modern_member *m)
 {
@@ -42,8 +43,9 @@ static bool changes_assignor(const struct groups *gs, const struct modern_group 
            !slice_eq(choose_assignor(gs, mg, NULL, NULL), choose_assignor(gs, mg, old, m));
 }
 
-/* Returns a copy of the member `it` that also subscribes to the topics in `matched`, as the member will once this step's records are
- * applied. `like` is the previous copy, or NULL. If it names the same topics, the two share one list. */
+/* Returns a copy of the member `it` that also subscribes to the topics in `matched`, as the member will once
+ * this step's records are applied. `like` is the previous copy, or NULL. If it names the same topics, the two
+ * share one list. */
 static struct modern_member *copy_with_matched_topics(struct arena *a, struct modern_member *it,
                                                       const struct names *matched,
                                                       const struct modern_member *like)
@@ -56,7 +58,8 @@ static struct modern_member *copy_with_matched_topics(struct arena *a, struct mo
     return copy;
 }
 
-/* Computes and records the epoch's target assignment, with `m` replacing `old` (NULL: m is new). Returns m's target. */
+/* Computes and records the epoch's target assignment, with `m` replacing `old` (NULL: m is new). Returns m's
+ * target. */
 static struct assignment compute_target_assignment(struct step *s, struct slice group,
                                                    const struct modern_group *mg,
                                                    const struct modern_member *old, struct modern_member *m,
@@ -170,7 +173,8 @@ static void put_assignment(struct step_request *r, struct assignment has)
 
 /* ---- Heartbeat ---- */
 
-/* Updates the member from the request, keeping fields that the request omits. Returns true if anything changed. */
+/* Updates the member from the request, keeping fields that the request omits. Returns true if anything
+ * changed. */
 static bool update_member_from_request(struct arena *a, const struct step_request *r, struct modern_member *m)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;

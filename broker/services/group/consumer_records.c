@@ -5,7 +5,8 @@
 #include "proto/records/ConsumerGroupPartitionMetadata.h"
 #include "proto/records/ConsumerGroupTargetAssignmentMember.h"
 
-/* The records of a consumer group (KIP-848): the five of membership.h, and one for each regular expression. */
+/* The records of a consumer group (KIP-848): the five of membership.h, and one for each regular
+ * expression. */
 
 /* ---- Writing ---- */
 

@@ -13,7 +13,8 @@ static struct slice protocol_type(const struct group *g)
 
 /* ---- Offsets ---- */
 
-/* A commit with an older member epoch is accepted if the member already owned the partitions in that epoch. */
+/* A commit with an older member epoch is accepted if the member already owned the partitions in that
+ * epoch. */
 enum err consumer_check_commit(struct step *s, struct group *g, struct step_request *r,
                                bool (*find_id)(const struct groups *gs, const struct group *g,
                                                struct slice topic, struct uuid *id))

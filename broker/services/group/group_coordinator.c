@@ -1,5 +1,6 @@
-/* The group coordinator's entry in the table of coordinator kinds. It wraps the pure core in broker/services/group/: it gives the core its
- * settings and the metadata image, and resolves regular expressions, which may take too long for one step. */
+/* The group coordinator's entry in the table of coordinator kinds. It wraps the pure core in
+ * broker/services/group/: it gives the core its settings and the metadata image, and resolves regular
+ * expressions, which may take too long for one step. */
 #include "base/call.h"
 #include "base/fairness/turns.h"
 #include "broker/request/net.h"
@@ -88,7 +89,8 @@ static void advance_next_search(struct timer *timer)
     advance_search(shared, take_first_search(shared));
 }
 
-/* Starts matching topics against a heartbeat's regular expression if that is due. Returns true if the search took over the call. */
+/* Starts matching topics against a heartbeat's regular expression if that is due. Returns true if the search
+ * took over the call. */
 static bool search_if_due(struct coordinator *c, struct coordinator_call *call)
 {
     struct group_shared *shared = c->shared;

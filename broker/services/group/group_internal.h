@@ -337,7 +337,8 @@ struct names {
     int32_t n;
 };
 
-/* The state of a consumer, share or streams group: see membership.h. As in Kafka, "modern" is the opposite of "classic". */
+/* The state of a consumer, share or streams group: see membership.h. As in Kafka, "modern" is the opposite of
+ * "classic". */
 struct modern_group {
     struct heap *heap; /* the heap of `group` */
     struct group *group;

@@ -61,8 +61,8 @@ static struct slice group_id_in_key(struct slice key)
 
 void group_record_add(struct step *s, int16_t type, const void *key, int value_version, const void *value)
 {
-    /* Once the allowance is exceeded, skip offset records, which alone can be much larger than their request. Other records are never
-     * skipped, because the step may read them again. */
+    /* Once the allowance is exceeded, skip offset records, which alone can be much larger than their request.
+     * Other records are never skipped, because the step may read them again. */
     if (type == OFFSET_COMMIT_RECORD && s->fx->records.n > 0 && allowance_exceeded(s->fx->allowance))
         return;
     step_add_record(s->fx, proto_record_find(SLICE(TOPIC), type), key, value_version, value, s->now.wall_ms);

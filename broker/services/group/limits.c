@@ -10,13 +10,13 @@
 #include "proto/schema/StreamsGroupHeartbeat.h"
 #include "proto/schema/SyncGroup.h"
 
-/* Refuses requests for which there is no memory (base/fairness/growth.h). The groups' heaps measure the memory in use. Only the growth by
- * one request is estimated, so errors of the estimates don't accumulate. */
+/* Refuses requests for which there is no memory (base/fairness/growth.h). The groups' heaps measure the
+ * memory in use. Only the growth by one request is estimated, so errors of the estimates don't accumulate. */
 
 enum { RECORDS_PER_MEMBER = 3 };
 
-/* Returns the memory that a group is charged for. Each record has the group id in its key, and one step builds the tombstones of all
- * members or offsets. So the id is charged once for each of them. */
+/* Returns the memory that a group is charged for. Each record has the group id in its key, and one step
+ * builds the tombstones of all members or offsets. So the id is charged once for each of them. */
 static size_t group_size(const struct group *g)
 {
     size_t offsets = heap_used(g->offsets_heap);
@@ -54,8 +54,9 @@ bool group_may_grow(const struct step *s, const struct group *g, size_t bytes)
     return growth_fits(growth, memory_used(s, g), s->gs->config.memory_max);
 }
 
-/* Rebalances and the offsets of transactions must go on when a user can't grow any more, but they take memory too. They may use half
- * of the room that the user leaves to others. If loaded state has left no room, there is none to protect. */
+/* Rebalances and the offsets of transactions must go on when a user can't grow any more, but they take memory
+ * too. They may use half of the room that the user leaves to others. If loaded state has left no room, there
+ * is none to protect. */
 static bool may_overdraw(const struct step *s, size_t bytes)
 {
     struct growth growth = {.bytes = bytes, .user = paying_user(s, NULL)};
@@ -69,7 +70,8 @@ static bool may_overdraw(const struct step *s, size_t bytes)
 
 /* ---- Estimates from the request, before it is decided ---- */
 
-/* The first pending offset of a partition with a committed offset counts in *overdraft instead, so that transactions can commit at the memory limit. */
+/* The first pending offset of a partition with a committed offset counts in *overdraft instead, so that
+ * transactions can commit at the memory limit. */
 static size_t commit_growth(const struct group *g, const struct step_request *r, size_t *overdraft)
 {
     const struct OffsetCommitRequest *in = r->in;
@@ -139,7 +141,8 @@ static bool fits_into_list(const struct step *s, struct slice id)
     return list_has_room(c->accounts, s->user, ACCOUNT_GROUP_LIST, group_listed_bytes(id), c->request_max);
 }
 
-/* Returns false after refusing the request, if the group would grow too much, or is new and has too long an id. */
+/* Returns false after refusing the request, if the group would grow too much, or is new and has too long an
+ * id. */
 bool limits_admit(struct step *s, struct step_request *r)
 {
     struct slice id = growing_group(r);
@@ -166,7 +169,8 @@ bool limits_admit(struct step *s, struct step_request *r)
 
 /* ---- Groups of the new protocol: their topics ---- */
 
-/* One step may compute a group's assignment or remove all its members. These limits keep it short, however much memory there is. */
+/* One step may compute a group's assignment or remove all its members. These limits keep it short, however
+ * much memory there is. */
 enum { LISTS_WEIGHT_MAX = 200000, SUBSCRIPTIONS_MAX = 5000000, NAME_BYTES_PER_WEIGHT = 128 };
 
 size_t topic_names_weight(const struct names *names)
@@ -196,9 +200,10 @@ bool limits_allow_subscription(struct step *s, const struct modern_group *mg, co
 
 /* ---- Estimates from the records, after a request is decided ---- */
 
-/* A step that writes a member's record may add a subscription, so the usual limits apply. Other steps mostly move partitions between
- * members, which must keep working in a large group and at the memory limit. Since they can also add a topic's new partitions, they are
- * refused at 1.5 times the total limit. A record counts in full even if it replaces an older one. */
+/* A step that writes a member's record may add a subscription, so the usual limits apply. Other steps mostly
+ * move partitions between members, which must keep working in a large group and at the memory limit. Since
+ * they can also add a topic's new partitions, they are refused at 1.5 times the total limit. A record counts
+ * in full even if it replaces an older one. */
 void limits_review(struct step *s, struct step_request *r)
 {
     struct slice id = growing_group(r);

@@ -86,8 +86,8 @@ bool group_supports_protocols(const struct group *g, struct slice protocol_type,
            votes_agree(&g->classic.votes, v, n);
 }
 
-/* Each member votes for the first of its protocols that all members support. Ties are broken as in Kafka, by the order of a Java
- * HashMap. */
+/* Each member votes for the first of its protocols that all members support. Ties are broken as in Kafka, by
+ * the order of a Java HashMap. */
 struct slice group_choose_protocol(struct group *g)
 {
     const struct protocol_votes *best = NULL;

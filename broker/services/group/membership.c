@@ -13,7 +13,8 @@ struct group_timing group_timing(const struct groups *gs, enum group_protocol pr
     return timing;
 }
 
-/* True if the assignment interval has passed. `since` is negative if the previous coordinator's clock was ahead. */
+/* True if the assignment interval has passed. `since` is negative if the previous coordinator's clock was
+ * ahead. */
 bool membership_may_assign(const struct step *s, const struct modern_group *mg, int32_t interval_ms)
 {
     int64_t since = mg ? s->now.wall_ms - mg->assignment_ms : 0;

@@ -5,9 +5,9 @@
 #include "proto/records/ConsumerGroupMetadata.h"
 #include "proto/records/ConsumerGroupTargetAssignmentMetadata.h"
 
-/* Keeps the members of consumer groups, share groups and streams groups, as their records say. The same code applies a record after an
- * append and when the log is loaded. Keys, and the record of the target's epoch, have the same fields in all three types. So the
- * structs of consumer groups stand for all. */
+/* Keeps the members of consumer groups, share groups and streams groups, as their records say. The same code
+ * applies a record after an append and when the log is loaded. Keys, and the record of the target's epoch,
+ * have the same fields in all three types. So the structs of consumer groups stand for all. */
 
 /* ---- Writing ---- */
 

@@ -2,7 +2,8 @@
 #include "proto/order.h"
 #include <stdlib.h>
 
-/* The topics that the members of a group subscribe to: notices when they change, and prepares them for an assignor. */
+/* The topics that the members of a group subscribe to: notices when they change, and prepares them for an
+ * assignor. */
 
 /* ---- Hashes ---- */
 
@@ -93,7 +94,8 @@ static int topic_order(const void *a, const void *b)
     return compare_uuids(&((const struct assignor_topic *)a)->id, &((const struct assignor_topic *)b)->id);
 }
 
-/* For each member, finds the index of the first member with the same list of topics, which may be the member itself. */
+/* For each member, finds the index of the first member with the same list of topics, which may be the member
+ * itself. */
 static int32_t *first_with_list(const struct step *s, struct modern_member *const *members, int32_t n)
 {
     int32_t *first = arena_array(&s->fx->arena, first[0], n);

@@ -1,13 +1,14 @@
-/* The hash of a group's topics, which is stored with its epoch. A coordinator that computes another hash begins a rebalance. So it is
- * Kafka's: XXH3 over these bytes, with all numbers in little endian.
+/* The hash of a group's topics, which is stored with its epoch. A coordinator that computes another hash
+ * begins a rebalance. So it is Kafka's: XXH3 over these bytes, with all numbers in little endian.
  *
  *     group       the hash of each topic (8), sorted by name. Without topics the hash is 0.
  *     topic       0 (1), the two halves of its id (8, 8), its name, the number of partitions (4), each partition
  *     partition   its number (4), then for the rack of each replica, sorted: the rack's length (4), the rack
  *     a string    its UTF-16 code units (2 each), their number (4)
  *
- * That takes time for each partition, and groups compare their hash after each change of the metadata. So a group computes it again only
- * when the topics' fingerprint has changed, which covers all that the assignors use: the ids, and the numbers of partitions. */
+ * That takes time for each partition, and groups compare their hash after each change of the metadata. So a
+ * group computes it again only when the topics' fingerprint has changed, which covers all that the assignors
+ * use: the ids, and the numbers of partitions. */
 #include "base/compression/codec.h"
 #include "broker/services/group/membership.h"
 #include "broker/services/step/java_hash.h"
@@ -86,7 +87,8 @@ static int64_t hash_group(const struct groups *gs, const struct image_topic **to
     return (int64_t)hash;
 }
 
-/* It must not change: weir 0.1.0 stored it as the hash, and a group keeps that hash through all upgrades until its topics change. */
+/* It must not change: weir 0.1.0 stored it as the hash, and a group keeps that hash through all upgrades
+ * until its topics change. */
 static int64_t fingerprint_topics(const struct image_topic **topics, int n)
 {
     uint64_t sum = 0;

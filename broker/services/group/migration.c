@@ -38,7 +38,8 @@ static bool read_subscription(struct arena *a, struct slice metadata,
                                      &used);
 }
 
-/* Parses a classic assignment. Returns false if it is malformed, or has user data of a custom assignor, which would be lost. */
+/* Parses a classic assignment. Returns false if it is malformed, or has user data of a custom assignor, which
+ * would be lost. */
 static bool read_assignment(const struct step *s, struct slice bytes, int32_t epoch, struct assignment *out)
 {
     struct arena *a = &s->fx->arena;
@@ -132,8 +133,9 @@ static bool to_consumer_member(struct step *s, const struct group *g, struct sli
     return read_assignment(s, m->assignment, g->classic.generation, &to->assigned);
 }
 
-/* Adds the records that convert a classic group. The members keep their partitions and their generation. Returns false if a subscription
- * or an assignment can't be read, or if there are too many topics for a consumer group. */
+/* Adds the records that convert a classic group. The members keep their partitions and their generation.
+ * Returns false if a subscription or an assignment can't be read, or if there are too many topics for a
+ * consumer group. */
 static bool record_upgrade(struct step *s, struct group *g)
 {
     struct slice protocol = group_choose_protocol(g);
@@ -166,7 +168,8 @@ static bool record_upgrade(struct step *s, struct group *g)
     return true;
 }
 
-/* A classic group's leader may give a partition to several members. Kafka can't load a consumer group like that. */
+/* A classic group's leader may give a partition to several members. Kafka can't load a consumer group like
+ * that. */
 static bool has_shared_partition(const struct modern_group *mg)
 {
     map_each (struct held_partition, h, &mg->held)
@@ -249,8 +252,9 @@ static struct member *to_classic_member(struct group *g, const struct modern_mem
     return m;
 }
 
-/* The classic group starts with a rebalance, because a member has left. Its record already has the next generation, without assignments.
- * So if the coordinator crashes meanwhile, all members must rejoin before any gets a partition. */
+/* The classic group starts with a rebalance, because a member has left. Its record already has the next
+ * generation, without assignments. So if the coordinator crashes meanwhile, all members must rejoin before
+ * any gets a partition. */
 bool migration_downgrade(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n)
 {
     struct modern_group *mg = g->modern;
@@ -317,7 +321,8 @@ void migration_finish_downgrade(struct step *s, enum err err)
 
 /* ---- Classic members in a consumer group ---- */
 
-/* True if all other classic members support one of the request's protocols. This keeps a later downgrade possible. */
+/* True if all other classic members support one of the request's protocols. This keeps a later downgrade
+ * possible. */
 static bool protocols_compatible(struct modern_group *mg, const struct JoinGroupRequest *in,
                                  const struct modern_member *old)
 {

@@ -8,8 +8,8 @@
 #include "proto/schema/OffsetDelete.h"
 #include "proto/schema/OffsetFetch.h"
 
-/* Decides OffsetCommit, OffsetFetch, OffsetDelete and DeleteGroups. Deletes offsets that have expired or whose
- * topic was deleted. Each change is written as a record; committed.c applies the records of offsets. */
+/* Decides OffsetCommit, OffsetFetch, OffsetDelete and DeleteGroups. Deletes offsets that have expired or
+ * whose topic was deleted. Each change is written as a record; committed.c applies the records of offsets. */
 
 enum { STEP_RECORDS = 1000 /* approximate limit on the tombstones of one step, so that it stays short */ };
 enum { STEP_BYTES = 1 << 20 /* limit on the total size of the groups that one step of expiry scans */ };
@@ -41,9 +41,10 @@ struct commit_order commit_order_unknown(const struct step *s)
     return (struct commit_order){.connected_ns = s->now.ms * NS_PER_MS, .unknown = true};
 }
 
-/* A client gives up a silent connection and commits on a new one, but its kernel goes on sending what the old one had queued. Such a
- * commit looks like that of a member that seeks backwards and uses several connections. Closing the connection tells them apart: only a
- * client that still wants the commit sends it again, on a new connection. An error wouldn't do, as the retry might use the old one. */
+/* A client gives up a silent connection and commits on a new one, but its kernel goes on sending what the old
+ * one had queued. Such a commit looks like that of a member that seeks backwards and uses several
+ * connections. Closing the connection tells them apart: only a client that still wants the commit sends it
+ * again, on a new connection. An error wouldn't do, as the retry might use the old one. */
 enum err offsets_check_order(const struct group *g, struct step_request *r, struct commit_order *order)
 {
     bool is_old = r->connected_ns < order->connected_ns;
@@ -141,7 +142,8 @@ void offsets_commit(struct step *s, struct step_request *r)
 
 typedef struct OffsetFetchResponse_OffsetFetchResponsePartitions fetched_partition;
 
-/* Fills in one partition of the response. c == NULL: nothing is committed. `stable`: pending offsets give an error. */
+/* Fills in one partition of the response. c == NULL: nothing is committed. `stable`: pending offsets give an
+ * error. */
 static void fill_fetched_partition(struct arena *a, const struct committed *c, bool stable,
                                    fetched_partition *to)
 {
@@ -162,8 +164,8 @@ static bool is_other_topic(struct uuid have, struct uuid requested)
     return !uuid_is_zero(have) && !uuid_is_zero(requested) && !uuid_eq(have, requested);
 }
 
-/* Returns the id of the topic that has this name now, or zero. Offsets of earlier topics with the name may still be stored, if this
- * partition had no leader when they were deleted. */
+/* Returns the id of the topic that has this name now, or zero. Offsets of earlier topics with the name may
+ * still be stored, if this partition had no leader when they were deleted. */
 static struct uuid topic_id_by_name(const struct groups *gs, struct slice name)
 {
     const struct image_topic *t = group_topic_by_name(gs, name);
@@ -224,9 +226,9 @@ static void fetch_requested_offsets(const struct groups *gs, struct arena *a, co
     }
 }
 
-/* Adds a no-op record, so that the response waits until it has committed. Only the current leader can commit it. So a broker that has
- * lost leadership without knowing it can't return stale offsets. The proof is that the followers fetch the record: without
- * followers it proves nothing, and isn't written. */
+/* Adds a no-op record, so that the response waits until it has committed. Only the current leader can commit
+ * it. So a broker that has lost leadership without knowing it can't return stale offsets. The proof is that
+ * the followers fetch the record: without followers it proves nothing, and isn't written. */
 static void prove_leadership(struct step *s, struct slice group)
 {
     struct OffsetCommitKey key = {.group = group, .topic = SLICE(""), .partition = -1};
@@ -284,7 +286,8 @@ static void subscription_drop(struct subscription *sub)
 
 enum { SUBSCRIPTION_COST = 10 }; /* one member's takes about as long as so many offsets */
 
-/* Returns the map's value at `place`, or the next one. Sets *same if the previous call returned that value, too. */
+/* Returns the map's value at `place`, or the next one. Sets *same if the previous call returned that value,
+ * too. */
 static void *value_at(const struct map *m, struct walk_place *place, bool *same)
 {
     uint32_t at = place->before;
@@ -462,7 +465,8 @@ static bool is_expired(const struct step *s, const struct subscription *sub, con
     return s->now.wall_ms - from >= s->gs->config.offsets_retention_ms;
 }
 
-/* Deletes a group's expired offsets, up to the limit of one step. Returns true if the group has no offsets left. */
+/* Deletes a group's expired offsets, up to the limit of one step. Returns true if the group has no offsets
+ * left. */
 static bool expire_group_offsets(struct step *s, const struct group *g)
 {
     struct subscription sub;

@@ -6,9 +6,9 @@
 #include "proto/schema/ConsumerGroupHeartbeat.h"
 #include <stdlib.h>
 
-/* Sets of topic names, and subscriptions by regular expression. A member's heartbeat finds the topics that match
- * its expression, among those that its client may describe. The result is stored in the group's records, and
- * counts for all members with the same expression. */
+/* Sets of topic names, and subscriptions by regular expression. A member's heartbeat finds the topics that
+ * match its expression, among those that its client may describe. The result is stored in the group's
+ * records, and counts for all members with the same expression. */
 
 enum { RESOLVE_AGAIN_MS = 10000 /* new topics are matched no more often than this */ };
 
@@ -189,7 +189,8 @@ struct slice groups_regex_due(const struct groups *gs, const struct step_request
                : SLICE_NULL;
 }
 
-/* Returns an upper bound on the topic lists of an expression's subscribers. Members that also name the same topics share a list. */
+/* Returns an upper bound on the topic lists of an expression's subscribers. Members that also name the same
+ * topics share a list. */
 static size_t count_subscriber_lists(const struct modern_group *mg, struct slice regex)
 {
     const struct subscribers *all = map_get(&mg->subscribers, regex);
@@ -206,7 +207,8 @@ static size_t count_subscriber_lists(const struct modern_group *mg, struct slice
     return n;
 }
 
-/* True if the group stays within its limits when `found` replaces the expression's old matches in p, which may be NULL. */
+/* True if the group stays within its limits when `found` replaces the expression's old matches in p, which
+ * may be NULL. */
 static bool has_capacity(const struct step *s, struct slice group, const struct modern_group *mg,
                          struct slice regex, const struct pattern *p, const struct names *found)
 {
@@ -294,7 +296,8 @@ void patterns_replay(struct groups *gs, struct modern_group *mg, struct slice re
         new->regex = slice_of(memcpy(new->text, regex.p, regex.len), regex.len);
         new->topics = topic_names_copy(mg->heap, v->topics.v, v->topics.n);
         new->resolved_ms = stored_time(v->timestamp);
-        /* A result from the log may predate the newest topic. Mark it as stale, so that a heartbeat resolves it again. */
+        /* A result from the log may predate the newest topic. Mark it as stale, so that a heartbeat resolves
+         * it again. */
         new->topic_sets = gs->topic_sets - (!gs->image || v->version != gs->image->offset);
         (void)map_put(&mg->patterns, new->regex, new);
         if (all)

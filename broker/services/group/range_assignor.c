@@ -1,4 +1,5 @@
-/* Kafka's range assignor (KIP-848): each member gets one range of partitions of each topic it subscribes to. */
+/* Kafka's range assignor (KIP-848): each member gets one range of partitions of each topic it subscribes
+ * to. */
 #include "broker/services/group/assignor.h"
 #include <stdlib.h>
 

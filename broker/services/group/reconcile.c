@@ -148,7 +148,8 @@ static bool is_subscribed(const struct reconcile *r, struct uuid topic)
     return !r->topics;
 }
 
-/* True if the member still owns one of these partitions. If the heartbeat omits its partitions, it is assumed to own them all. */
+/* True if the member still owns one of these partitions. If the heartbeat omits its partitions, it is assumed
+ * to own them all. */
 static bool still_owns(const struct reconcile *r, struct assignment some)
 {
     for (int32_t i = 0; i < r->owned.n; i++)

@@ -5,10 +5,12 @@
 /* Balances a group and moves few partitions:
  *  1. Members keep the partitions that they have.
  *  2. Each free partition goes to the subscribed member with the fewest.
- *  3. Partitions move one by one from members with many to members with few, until no move makes the group more even. */
+ *  3. Partitions move one by one from members with many to members with few, until no move makes the group
+ *     more even. */
 
 enum { NOBODY = -1 };
-/* Total budget for the searches of move_along_chain(). They only matter for members that can't take each other's partitions directly. */
+/* Total budget for the searches of move_along_chain(). They only matter for members that can't take each
+ * other's partitions directly. */
 enum { CHAIN_STEPS_MAX = 3000000 };
 
 struct topic {
@@ -35,7 +37,8 @@ struct work {
     int32_t *load; /* number of partitions of each member */
     int32_t *head; /* for each member, one of its partitions, if it has any */
     int32_t *by;   /* for move_along_chain(): two entries for each member */
-    /* The members that may still give a partition away, as a priority queue with the most loaded member first. */
+    /* The members that may still give a partition away, as a priority queue with the most loaded member
+     * first. */
     struct deadlines givers;
     struct deadline *giver_entries; /* each member's entry in `givers` */
     int64_t chain_steps;
@@ -99,8 +102,9 @@ static void keep_previous_partitions(struct work *w, int32_t m)
     }
 }
 
-/* Finds a subscriber that has no more partitions than the last result had, or else the least loaded one. The search resumes where the
- * last one ended, so one pass gives a partition to each of the least loaded subscribers. */
+/* Finds a subscriber that has no more partitions than the last result had, or else the least loaded one. The
+ * search resumes where the last one ended, so one pass gives a partition to each of the least loaded
+ * subscribers. */
 static int32_t least_loaded_subscriber(struct work *w, struct topic *topic)
 {
     int32_t least = 0;
@@ -165,9 +169,9 @@ static bool move_directly(struct work *w, int32_t m)
     return false;
 }
 
-/* If subscriptions differ, m may have to give a partition to a member that gives another one to a third. Finds the shortest such chain
- * from m to a member with at least two partitions fewer, and makes its moves. m is the most loaded giver, so if it has no chain, neither
- * has any member that the search reached. */
+/* If subscriptions differ, m may have to give a partition to a member that gives another one to a third.
+ * Finds the shortest such chain from m to a member with at least two partitions fewer, and makes its moves. m
+ * is the most loaded giver, so if it has no chain, neither has any member that the search reached. */
 static bool move_along_chain(struct work *w, int32_t m)
 {
     int32_t n = w->t->members_n, head = 0, tail = 0, to = NOBODY;

@@ -86,7 +86,8 @@ static bool is_host_allowed(struct http_request *r)
     return http_port_allows_host(r, OTHER_NAMES_PROGRAMS, (struct config_list){.v = &host, .n = 1});
 }
 
-/* Only an open port checks the host name. For a rebound name, a browser has no password, and refuses the node's certificate. */
+/* Only an open port checks the host name. For a rebound name, a browser has no password, and refuses the
+ * node's certificate. */
 static void admit(struct http_request *r)
 {
     const struct registry_port *p = port_of(r);

@@ -9,7 +9,8 @@ static inline uint32_t next_code_point(struct slice *rest)
     return *rest->p++;
 }
 
-/* Removes and hashes the ASCII at the start, four characters in a step. One request can have megabytes of ids. */
+/* Removes and hashes the ASCII at the start, four characters in a step. One request can have megabytes of
+ * ids. */
 static uint32_t hash_ascii_prefix(struct slice *rest)
 {
     const uint8_t *p = rest->p;

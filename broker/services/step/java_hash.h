@@ -11,6 +11,6 @@ void java_add_utf16(struct bytes *to, struct slice utf8); /* appends the text as
  * of their buckets. */
 int32_t java_bucket(struct slice utf8);
 
-/* Returns the partition of __consumer_offsets for a group id, or of __transaction_state for a transactional id. It is Kafka's
- * Utils.abs(id.hashCode()) % partitions, or 0 if the topic has no partitions. */
+/* Returns the partition of __consumer_offsets for a group id, or of __transaction_state for a transactional
+ * id. It is Kafka's Utils.abs(id.hashCode()) % partitions, or 0 if the topic has no partitions. */
 int32_t key_partition(struct slice id, int32_t partitions);

@@ -49,7 +49,8 @@ struct slice owner_of_log_record(const struct record *r)
     return SLICE_NULL;
 }
 
-/* One user gets less than half of the request, because this broker may take over all items of one that fails. */
+/* One user gets less than half of the request, because this broker may take over all items of one that
+ * fails. */
 bool list_has_room(const struct accounts *all, const struct account *user, enum account_kind list,
                    size_t bytes, size_t request_max)
 {

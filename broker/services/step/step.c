@@ -67,7 +67,8 @@ void *step_list_next(struct step_request *r, const struct map *items)
     return l->continues ? NULL : map_next(items, &l->at);
 }
 
-/* An arena keeps what an array outgrows. So the array grows in few steps, and not far beyond the number of items. */
+/* An arena keeps what an array outgrows. So the array grows in few steps, and not far beyond the number of
+ * items. */
 void *step_list_reserve(struct step_request *r, const struct map *items, void *v, int32_t n, size_t size)
 {
     size_t had = (size_t)n, most = max(items->count, had);

@@ -7,7 +7,8 @@
 #include <math.h>
 #include <stdio.h>
 
-/* The memory for protobuf-c, for each byte of the payload. The payloads of real clients need less than half of it. */
+/* The memory for protobuf-c, for each byte of the payload. The payloads of real clients need less than half
+ * of it. */
 enum { DECODED_PER_BYTE = 32, DECODED_MIN = 4096 };
 enum { TEMPORALITY_DELTA = 1 };
 

@@ -47,7 +47,8 @@ struct subscription subscription_none(struct uuid instance)
     return s;
 }
 
-/* True if `rules` has no pattern for `name`, or if `value` matches it. As in Kafka, the last pattern of a name counts. */
+/* True if `rules` has no pattern for `name`, or if `value` matches it. As in Kafka, the last pattern of a
+ * name counts. */
 static bool rule_matches(struct config_list rules, const char *name, struct slice value, struct heap *heap)
 {
     for (int i = rules.n - 1; i >= 0; i--) {

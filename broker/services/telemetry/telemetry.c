@@ -215,7 +215,8 @@ static enum err pace_push(struct pacing *p, const struct push *push, int32_t int
     return push->err;
 }
 
-/* A user takes memory only from users who have more. Its own clients keep theirs, or their counters would begin anew all the time. */
+/* A user takes memory only from users who have more. Its own clients keep theirs, or their counters would
+ * begin anew all the time. */
 static void store_samples(struct telemetry *t, struct client_instance *c, const struct samples *samples)
 {
     const struct limit *limit = &t->limits[BYTES];

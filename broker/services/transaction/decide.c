@@ -6,10 +6,11 @@
 #include "proto/schema/EndTxn.h"
 #include "proto/schema/InitProducerId.h"
 
-/* Decides the next state of a transaction: after a request, after a timeout, and when its markers are written.
- * The transaction in memory doesn't change here: the new state is a record.
+/* Decides the next state of a transaction: after a request, after a timeout, and when its markers are
+ * written. The transaction in memory doesn't change here: the new state is a record.
  *
- * Version 1 (EndTxn up to 4): a producer keeps its epoch when its transaction ends. InitProducerId and a timeout
+ * Version 1 (EndTxn up to 4): a producer keeps its epoch when its transaction ends. InitProducerId and a
+ * timeout
  *                             raise the epoch.
  * Version 2 (EndTxn from 5, KIP-890): the epoch also rises at the end of each transaction. So a late request
  *                             is recognised by its old epoch. */
@@ -31,8 +32,8 @@ static bool epochs_exhausted(const struct TransactionLogValue *v)
     return v->producer_epoch >= EPOCH_MAX;
 }
 
-/* Takes the unused producer id that came with the request. If there is none, returns NO_ID; the handler then gets one and resubmits the
- * request. */
+/* Takes the unused producer id that came with the request. If there is none, returns NO_ID; the handler then
+ * gets one and resubmits the request. */
 static int64_t take_producer_id(struct step *s, struct step_request *r)
 {
     int64_t id = r->new_producer_id;
@@ -101,8 +102,8 @@ static void set_complete(struct TransactionLogValue *v)
     v->next_producer_id = NO_ID;
 }
 
-/* Returns the record that commits or aborts a transaction. A transaction without partitions needs no markers, so it is complete at once.
- * `fence` raises the epoch, which fences the producer. */
+/* Returns the record that commits or aborts a transaction. A transaction without partitions needs no markers,
+ * so it is complete at once. `fence` raises the epoch, which fences the producer. */
 static struct TransactionLogValue build_end_record(const struct step *s, const struct transaction *t,
                                                    bool commit, int16_t version, bool fence,
                                                    int64_t next_producer_id)
@@ -131,7 +132,8 @@ void transaction_complete(struct step *s, struct transaction *t)
     transaction_add_record(s, t->id, &v);
 }
 
-/* Aborts a transaction that has timed out. The producer's next request fails. If its epochs are used up, it gets a new producer id then. */
+/* Aborts a transaction that has timed out. The producer's next request fails. If its epochs are used up, it
+ * gets a new producer id then. */
 void transaction_time_out(struct step *s, struct transaction *t)
 {
     struct TransactionLogValue v = build_end_record(s, t, false, s->ts->config.version, true, NO_ID);
@@ -265,8 +267,8 @@ static void add_partitions(struct step *s, struct step_request *r, const struct 
     transaction_respond(s, r, E_OK);
 }
 
-/* Waits only if the transaction began to end recently. A broker sends the requests of all its producers over one connection, and
- * responses keep their order, so a long wait would block the other producers. */
+/* Waits only if the transaction began to end recently. A broker sends the requests of all its producers over
+ * one connection, and responses keep their order, so a long wait would block the other producers. */
 static void wait_briefly(struct step *s, struct transaction *t, struct step_request *r)
 {
     if (s->now.wall_ms - t->state.transaction_last_update_timestamp_ms < s->ts->config.wait_ms)

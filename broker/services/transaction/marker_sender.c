@@ -252,7 +252,8 @@ static void on_no_leader(struct send_item *item, enum err why)
 
 /* ---- responses ---- */
 
-/* Returns the error for one marker. A transaction's markers follow each other, so the search resumes at *at. */
+/* Returns the error for one marker. A transaction's markers follow each other, so the search resumes at
+ * *at. */
 static enum err marker_error(const struct WriteTxnMarkersResponse *out, const struct ending_partition *m,
                              int32_t *at)
 {

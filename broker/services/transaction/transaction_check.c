@@ -275,7 +275,8 @@ static void send_check(struct msg *msg)
     sender_flush(sender);
 }
 
-/* Each check of the chain is a call that returns to its own serving loop. The first one takes all of them to its loop. */
+/* Each check of the chain is a call that returns to its own serving loop. The first one takes all of them to
+ * its loop. */
 void transaction_check_start(struct transaction_check *first)
 {
     ASSERT(first);

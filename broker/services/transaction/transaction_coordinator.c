@@ -1,5 +1,6 @@
-/* The transaction coordinator's entry in the table of coordinator kinds. It wraps the pure core in broker/services/transaction/ and gives it its
- * settings. When a transaction ends, it sends the markers to the leaders of its partitions (marker_sender.h). */
+/* The transaction coordinator's entry in the table of coordinator kinds. It wraps the pure core in
+ * broker/services/transaction/ and gives it its settings. When a transaction ends, it sends the markers to
+ * the leaders of its partitions (marker_sender.h). */
 #include "broker/request/net.h"
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/transaction/commit_hold.h"
@@ -17,7 +18,8 @@ struct transaction_shared {
     struct list held; /* coordinator_call.request.link */
 };
 
-/* A prepared transaction. Its markers are written once its PrepareCommit or PrepareAbort record has committed. */
+/* A prepared transaction. Its markers are written once its PrepareCommit or PrepareAbort record has
+ * committed. */
 struct prepared {
     struct list link;
     struct coordinator *coordinator; /* NULL: this broker doesn't coordinate it any more */

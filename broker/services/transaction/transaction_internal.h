@@ -45,7 +45,8 @@ struct transaction {
     struct slice id;
     struct account *owner; /* the account in which this id's memory counts (step/owner.h) */
     struct TransactionLogValue state;
-    /* Requests that wait for the transaction to end, in the order of their deadlines (struct step_request.link). */
+    /* Requests that wait for the transaction to end, in the order of their deadlines (struct
+     * step_request.link). */
     struct list waiting;
     bool marked; /* all markers are written, but the Complete record isn't yet */
     struct deadline due;

@@ -3,8 +3,8 @@
 #include "proto/records/TransactionLog.h"
 #include "proto/stored_record.h"
 
-/* All transactional ids of one partition of __transaction_state. This file hands each request to its function,
- * loads and applies records, and acts when a deadline has passed: timeouts, expiry, retries.
+/* All transactional ids of one partition of __transaction_state. This file hands each request to its
+ * function, loads and applies records, and acts when a deadline has passed: timeouts, expiry, retries.
  *
  * After each record that this coordinator has appended, for its transactional id (assert_transition_valid()):
  * 1. A transaction that is ending can only complete, and as it was prepared: by a commit or by an abort.
@@ -31,8 +31,9 @@ static bool is_fatal_to_producer(enum err err)
     return err == E_PRODUCER_FENCED || err == E_INVALID_TXN_STATE || err == E_INVALID_PRODUCER_ID_MAPPING;
 }
 
-/* A coordinator may have been replaced without knowing it, and its successor may have given the producer a new epoch. So a fatal error
- * waits for a record that only the true coordinator can commit: the deletion of the empty transactional id, which no producer can have. */
+/* A coordinator may have been replaced without knowing it, and its successor may have given the producer a
+ * new epoch. So a fatal error waits for a record that only the true coordinator can commit: the deletion of
+ * the empty transactional id, which no producer can have. */
 void transaction_respond(struct step *s, struct step_request *r, enum err err)
 {
     if (is_fatal_to_producer(err) && !r->commits_alone)
@@ -348,7 +349,8 @@ static void assert_transition_valid(const struct transaction *t, const struct Tr
                                                                             : TRANSACTION_COMPLETE_ABORT;
 
     ASSERT(!is_ending(was->transaction_status) || state->transaction_status == complete);
-    /* A producer whose epochs are used up gets a new id. That may equal its old id if a client has forged the stored record. */
+    /* A producer whose epochs are used up gets a new id. That may equal its old id if a client has forged the
+     * stored record. */
     ASSERT(state->producer_id != was->producer_id || state->producer_epoch >= was->producer_epoch ||
            was->producer_epoch >= INT16_MAX - 1);
     ASSERT(!is_idle(state->transaction_status) || state->transaction_partitions.n <= 0);

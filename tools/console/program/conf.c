@@ -6,7 +6,8 @@
 
 enum { FILE_MAX = 1 << 20 };
 
-/* Kafka's name, librdkafka's name, and a divisor for the value. If librdkafka's name is NULL, the setting is accepted but ignored. */
+/* Kafka's name, librdkafka's name, and a divisor for the value. If librdkafka's name is NULL, the setting is
+ * accepted but ignored. */
 static const struct {
     const char *kafka, *name;
     int divide;

@@ -1,8 +1,9 @@
 /* Creates librdkafka's client, waits for its first response, and says why it can't connect.
  *
- * librdkafka retries for ever, and tells only its log why a connection has failed. So this file reads that log, and gives its lines
- * the sentences of weir's other commands. Until the first response, a failure of all bootstrap servers ends the command. After that,
- * a wrong address or setting is a warning, because the operator may correct it while the command runs. */
+ * librdkafka retries for ever, and tells only its log why a connection has failed. So this file reads that
+ * log, and gives its lines the sentences of weir's other commands. Until the first response, a failure of all
+ * bootstrap servers ends the command. After that, a wrong address or setting is a warning, because the
+ * operator may correct it while the command runs. */
 #include "base/text/text.h"
 #include "tools/cli/connect_advice.h"
 #include "tools/cli/short_form.h"

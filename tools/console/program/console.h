@@ -1,4 +1,5 @@
-/* Shared by the commands of weir-console: librdkafka configured with Kafka's setting names, and error messages.
+/* Shared by the commands of weir-console: librdkafka configured with Kafka's setting names, and error
+ * messages.
  * Loop:   one thread; librdkafka has its own.
  * Memory: from c->arena, until the process ends.
  * Ends:   a command returns its exit code. */
@@ -65,7 +66,8 @@ const char *console_error_text(struct console *c, rd_kafka_resp_err_t err);
 /* Prints a line to stderr. Control characters are escaped, because the text may come from a broker. Any
  * thread may call this function. */
 void console_warn(const char *from, const char *text);
-/* Writes c->out. If the reader has closed the pipe, the command ends as after Ctrl-C, so that a consumer leaves its group. */
+/* Writes c->out. If the reader has closed the pipe, the command ends as after Ctrl-C, so that a consumer
+ * leaves its group. */
 void console_flush(struct console *c);
 void console_check_reader(struct console *c); /* notices a closed pipe even if there is nothing to write */
 bool console_is_interrupted(void);            /* true after Ctrl-C, SIGTERM or a closed pipe */

@@ -104,8 +104,8 @@ static bool find_part(struct bounded *b, const rd_kafka_message_t *m)
     return false;
 }
 
-/* True for a record before its partition's end. The last offset needn't have a record. Then a later record, or the end of the log, shows
- * that the partition is complete. */
+/* True for a record before its partition's end. The last offset needn't have a record. Then a later record,
+ * or the end of the log, shows that the partition is complete. */
 static bool bounded_accept(struct console *c, struct bounded *b, const rd_kafka_message_t *m)
 {
     const bool is_record = feed_is_record(c, m);
@@ -121,7 +121,8 @@ static bool bounded_accept(struct console *c, struct bounded *b, const rd_kafka_
 
 /* ---- from a start on ---- */
 
-/* Prints records until --max-messages, --timeout-ms, Ctrl-C or, unless `bounded` is NULL, its ends. Returns their number. */
+/* Prints records until --max-messages, --timeout-ms, Ctrl-C or, unless `bounded` is NULL, its ends. Returns
+ * their number. */
 static int64_t consume_and_print(struct console *c, struct feed *f, const struct record_format *format,
                                  struct bounded *bounded)
 {
@@ -155,7 +156,8 @@ struct range {
     int64_t *begins, *ends;
 };
 
-/* The ends are read first. A partition without a record of that time begins there, so it misses none that arrives meanwhile. */
+/* The ends are read first. A partition without a record of that time begins there, so it misses none that
+ * arrives meanwhile. */
 static bool range_find(struct console *c, const struct feed *f, int64_t since_ms, struct range *r)
 {
     if (!(r->ends = feed_find_offsets(c, f, RD_KAFKA_OFFSET_END)) ||
@@ -273,7 +275,8 @@ static const char *search_flag(const struct console *c)
                                              : NULL;
 }
 
-/* Checks --last, --since and --to-end, once the group is known. Without --since, *since_ms is RD_KAFKA_OFFSET_BEGINNING. */
+/* Checks --last, --since and --to-end, once the group is known. Without --since, *since_ms is
+ * RD_KAFKA_OFFSET_BEGINNING. */
 static bool search_prepare(struct console *c, int64_t *since_ms)
 {
     const char *flag = search_flag(c), *since = flag_text(&c->flags, "since");
@@ -301,7 +304,8 @@ static bool search_prepare(struct console *c, int64_t *since_ms)
     if (*since_ms < 0) /* no --since, or a date whose zone puts it before 1970 */
         *since_ms = RD_KAFKA_OFFSET_BEGINNING;
     c->topic_must_exist = true;
-    /* Retention may delete the first record at any time. A fetch that waits for new records would delay the next round of --last. */
+    /* Retention may delete the first record at any time. A fetch that waits for new records would delay the
+     * next round of --last. */
     return console_conf_set(c, "auto.offset.reset", "earliest") &&
            (!stops || (console_conf_set(c, "enable.partition.eof", "true") &&
                        console_conf_set(c, "fetch.max.wait.ms", "5")));

@@ -30,8 +30,8 @@ static void feed_allocate(struct console *c, struct feed *f, const struct rd_kaf
     f->parts = arena_array(&c->arena, *f->parts, n + 1);
 }
 
-/* True if the topic should be read. Invalid names from a broker are skipped: librdkafka can't create a handle for a long name, and
- * treats a name with '^' as a pattern. */
+/* True if the topic should be read. Invalid names from a broker are skipped: librdkafka can't create a handle
+ * for a long name, and treats a name with '^' as a pattern. */
 static bool is_included(struct console *c, const struct feed *f, const char *topic)
 {
     struct regex_matcher *m = regex_matcher_new(c->heap);

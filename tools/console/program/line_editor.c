@@ -204,7 +204,8 @@ static History *load_history(const char *path)
     return h;
 }
 
-/* Reads the file again under a lock, because other prompts add to it too. The prompt works without the file, so errors are ignored. */
+/* Reads the file again under a lock, because other prompts add to it too. The prompt works without the file,
+ * so errors are ignored. */
 static void save_history_entry(struct arena *a, const char *path, const char *entry)
 {
     HistEvent event;

@@ -1,4 +1,5 @@
-/* Reads lines from a terminal, with editing, history and completion (libedit). Prompts go to stdout, or to stderr if stdout is redirected. */
+/* Reads lines from a terminal, with editing, history and completion (libedit). Prompts go to stdout, or to
+ * stderr if stdout is redirected. */
 #pragma once
 #include "base/mem.h"
 

@@ -271,7 +271,8 @@ static void total_print(struct perf *p, struct latency *l, const char *which, in
         (double)l->all.max_us / 1000, ms[0], ms[1], ms[2], ms[3]);
 }
 
-/* Turns on transactions if --transactional-id or --transaction-duration-ms is given, or if transactional.id is set. */
+/* Turns on transactions if --transactional-id or --transaction-duration-ms is given, or if transactional.id
+ * is set. */
 static bool configure_transactions(struct console *c)
 {
     if (flag_given(&c->flags, "transaction-duration-ms") && !c->transactional &&

@@ -1,5 +1,6 @@
 /* `weir produce`: sends each line of standard input as a record. Kafka's reader properties (parse.key,
- * key.separator, …) say how a line is split into headers, key and value. If keys or values have a schema, they are read as JSON. */
+ * key.separator, …) say how a line is split into headers, key and value. If keys or values have a schema,
+ * they are read as JSON. */
 #include "tools/console/lines.h"
 #include "tools/console/program/console.h"
 #include "tools/schemas/versions.h"
@@ -80,7 +81,8 @@ static bool record_send(struct produce *p, const struct line_parts *parts)
     return !err;
 }
 
-/* Text among a topic's encoded records would stop its consumers. So a registry that doesn't respond is an error. */
+/* Text among a topic's encoded records would stop its consumers. So a registry that doesn't respond is an
+ * error. */
 static bool find_schema(struct console *c, struct encoder *e)
 {
     struct arena *a = &c->arena;

@@ -1,4 +1,5 @@
-/* The console's schema registry. librdkafka can't ask a broker where that is, so weir's own client does, in a `struct tool`. */
+/* The console's schema registry. librdkafka can't ask a broker where that is, so weir's own client does, in a
+ * `struct tool`. */
 #include "tools/console/program/tool.h"
 
 struct console_registry {

@@ -1,12 +1,13 @@
-/* Translates Kafka's settings of TLS and SASL into those of librdkafka, which knows neither trust stores nor login
- * modules. librdkafka gets certificates and keys as PEM text, whatever the format of the store. */
+/* Translates Kafka's settings of TLS and SASL into those of librdkafka, which knows neither trust stores nor
+ * login modules. librdkafka gets certificates and keys as PEM text, whatever the format of the store. */
 #include "base/text/text.h"
 #include "net/sasl/sasl.h"
 #include "net/tls.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>
 
-/* These settings depend on each other, so they are translated when all are known. Some have no effect here. */
+/* These settings depend on each other, so they are translated when all are known. Some have no effect
+ * here. */
 static const char *const kept[] = {"sasl.jaas.config",
                                    "ssl.truststore.location",
                                    "ssl.truststore.password",
@@ -94,7 +95,8 @@ static bool librdkafka_has_kerberos(const struct console *c)
     return strstr(features, "sasl_gssapi") != NULL;
 }
 
-/* Sets the Kerberos options. librdkafka runs kinit with the keytab, which is turned off here if the ticket cache is used. */
+/* Sets the Kerberos options. librdkafka runs kinit with the keytab, which is turned off here if the ticket
+ * cache is used. */
 static bool kerberos_set(struct console *c, const struct jaas *module)
 {
     const char *keytab = jaas_option(module, "keyTab"), *principal = jaas_option(module, "principal"),

@@ -46,7 +46,8 @@ const char *sql_state_path(struct arena *a, const char *name)
 
 /* ---- queries without a server ---- */
 
-/* False also if that is unknown. In a new cluster, the first request about a group only begins to set up its coordinator. */
+/* False also if that is unknown. In a new cluster, the first request about a group only begins to set up its
+ * coordinator. */
 static bool lacks_server(struct command *command)
 {
     struct sql_cluster *cluster = command->cluster;

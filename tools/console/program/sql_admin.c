@@ -1,4 +1,5 @@
-/* The calls of sql/common/cluster.h that use librdkafka's admin requests: for topics, and for the members of groups. */
+/* The calls of sql/common/cluster.h that use librdkafka's admin requests: for topics, and for the members of
+ * groups. */
 #include "tools/console/program/sql_cluster.h"
 
 enum {
@@ -51,7 +52,8 @@ static bool await_response(struct call *call, struct sql_error *e)
     return check_code(call, rd_kafka_event_error(call->response), NULL, e);
 }
 
-/* A client that is about to be destroyed must be idle, so its call has a short timeout, and isn't interrupted. */
+/* A client that is about to be destroyed must be idle, so its call has a short timeout, and isn't
+ * interrupted. */
 static void await_response_regardless(struct call *call)
 {
     while (!call->response)
@@ -243,8 +245,8 @@ void sql_close_group_client(struct sql_cluster *c)
     c->group_client = NULL;
 }
 
-/* librdkafka 2.0 goes on asking a broker that is no longer the group's coordinator. So this request has a client of its own, which is
- * replaced after an error. */
+/* librdkafka 2.0 goes on asking a broker that is no longer the group's coordinator. So this request has a
+ * client of its own, which is replaced after an error. */
 static bool describe_group(struct sql_cluster *c, const char *group, struct arena *a, struct sql_members *out,
                            struct sql_error *e)
 {

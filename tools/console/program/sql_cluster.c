@@ -1,5 +1,5 @@
-/* The calls of sql/common/cluster.h for topics and offsets. They use the console's client, which never fetches, so that no request waits
- * behind a long poll. */
+/* The calls of sql/common/cluster.h for topics and offsets. They use the console's client, which never
+ * fetches, so that no request waits behind a long poll. */
 #include "tools/console/program/sql_cluster.h"
 #include "base/check.h"
 #include "base/libc.h"
@@ -201,7 +201,8 @@ bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fm
     return false;
 }
 
-/* Ctrl-C can't end a request of librdkafka, so attempts are short. They grow, so that a slow broker gets enough time. */
+/* Ctrl-C can't end a request of librdkafka, so attempts are short. They grow, so that a slow broker gets
+ * enough time. */
 int sql_attempt_ms(int64_t began_us)
 {
     return FIRST_ATTEMPT_MS + (int)((console_now_us() - began_us) / 1000 / 8);
@@ -235,7 +236,8 @@ static void note_brokers(struct sql_cluster *c, const struct rd_kafka_metadata *
         c->brokers.p[c->brokers.len - 1] = 0;
 }
 
-/* name NULL: all topics. Else the result has one topic, without partitions if it doesn't exist. The caller destroys the result. */
+/* name NULL: all topics. Else the result has one topic, without partitions if it doesn't exist. The caller
+ * destroys the result. */
 static const struct rd_kafka_metadata *fetch_metadata(struct sql_cluster *c, const char *name,
                                                       int64_t began_us, struct sql_error *e)
 {
@@ -293,8 +295,8 @@ bool sql_cluster_list_topics(struct sql_cluster *c, struct arena *a, struct sql_
     return true;
 }
 
-/* librdkafka keeps about 2.5 KB for each topic that it was ever asked about by name. A server runs for a year,
- * so it asks through weir's own client, and through librdkafka only if that fails. */
+/* librdkafka keeps about 2.5 KB for each topic that it was ever asked about by name. A server runs for a
+ * year, so it asks through weir's own client, and through librdkafka only if that fails. */
 static bool count_for_server(struct sql_cluster *c, const char *topic, int32_t *partitions)
 {
     const struct rd_kafka_metadata *m;

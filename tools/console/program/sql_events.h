@@ -1,5 +1,5 @@
-/* `weir sql --events`, which `weir ui` runs: everything that the engine reports becomes a line of JSON on stdout. tools/ui/README.md
- * describes the lines. */
+/* `weir sql --events`, which `weir ui` runs: everything that the engine reports becomes a line of JSON on
+ * stdout. tools/ui/README.md describes the lines. */
 #pragma once
 #include "tools/console/program/sql_shell.h"
 

@@ -1,5 +1,6 @@
-/* Asks for what librdkafka doesn't tell SQL: the ids of topics (before 2.3), and which offsets a log has. weir's own client sends these requests.
- * All threads share one client, and each waits only for its own request. */
+/* Asks for what librdkafka doesn't tell SQL: the ids of topics (before 2.3), and which offsets a log has.
+ * weir's own client sends these requests. All threads share one client, and each waits only for its own
+ * request. */
 #include "base/check.h"
 #include "base/system/threads.h"
 #include "base/text/text.h"
@@ -78,7 +79,8 @@ static void send_on_loop(struct msg *msg)
 
 /* ---- the thread of a handle ---- */
 
-/* Waits for the response to r->call. False: weir's client can't be used, although librdkafka may still be able to log in. */
+/* Waits for the response to r->call. False: weir's client can't be used, although librdkafka may still be
+ * able to log in. */
 static bool send_request(struct sql_cluster *c, struct request *r, struct slice address, int64_t began_us)
 {
     struct tool *t = get_client(c->console);
@@ -155,7 +157,8 @@ static struct sql_topic_id read_id(const struct MetadataResponse_MetadataRespons
     return id;
 }
 
-/* Returns false if the broker doesn't respond. If it refuses our login, the id is zero (unknown) and the query continues. */
+/* Returns false if the broker doesn't respond. If it refuses our login, the id is zero (unknown) and the
+ * query continues. */
 static bool ask_broker(struct sql_cluster *c, struct arena *a, struct slice address, const char *topic,
                        int64_t began_us, struct sql_topic_id *id)
 {
@@ -221,7 +224,8 @@ bool sql_cluster_find_topic_id(struct sql_cluster *c, const char *topic, enum sq
 
 /* ---- offsets ---- */
 
-/* Moves range->start past the batches that one fetch returns, or clears *has_all. False: this broker has returned none. */
+/* Moves range->start past the batches that one fetch returns, or clears *has_all. False: this broker has
+ * returned none. */
 static bool pass_batches(struct sql_cluster *c, struct arena *a, struct slice address, const char *topic,
                          struct sql_range *range, int64_t began_us, bool *has_all)
 {

@@ -1,4 +1,5 @@
-/* For whom a handle of sql/common/cluster.h works, and how long each such user must wait before it writes again (metadata/payer.h).
+/* For whom a handle of sql/common/cluster.h works, and how long each such user must wait before it writes
+ * again (metadata/payer.h).
  *
  * Memory: a user is remembered only while it must wait. */
 #include "base/containers/map.h"

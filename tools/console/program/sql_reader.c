@@ -1,10 +1,12 @@
-/* The readers of sql/common/cluster.h. Each has a consumer of its own, without a group: one consumer can't read a partition twice, and
- * the long poll of one reader would delay the others. librdkafka follows leader changes, and hides markers and aborted records.
+/* The readers of sql/common/cluster.h. Each has a consumer of its own, without a group: one consumer can't
+ * read a partition twice, and the long poll of one reader would delay the others. librdkafka follows leader
+ * changes, and hides markers and aborted records.
  *
- * Always: 1. A cursor is started from sql_reader_open() until its range has been read. `n_started` counts these cursors.
+ * Always: 1. A cursor is started from sql_reader_open() until its range has been read. `n_started` counts
+ *         these cursors.
  *         2. All records of a cursor before `next` have been returned.
- * Memory: all cursors share one queue. Fetching pauses while that is full, so a reader holds at most the queue and one decompressed
- *         response from each broker, however many partitions there are. */
+ * Memory: all cursors share one queue. Fetching pauses while that is full, so a reader holds at most the
+ *         queue and one decompressed response from each broker, however many partitions there are. */
 #include "base/text/text.h"
 #include "sql/common/report.h"
 #include "tools/console/program/sql_cluster.h"
@@ -48,8 +50,9 @@ static const char *get_setting(struct sql_reader *r, const char *name)
     return value;
 }
 
-/* A thread of librdkafka that finds the queue full sleeps for a second, and a scan would spend nearly all its time waiting for it.
- * fetch.queue.backoff.ms exists only since 2.2. Setting the same credentials again wakes all threads, and has no other effect. */
+/* A thread of librdkafka that finds the queue full sleeps for a second, and a scan would spend nearly all its
+ * time waiting for it. fetch.queue.backoff.ms exists only since 2.2. Setting the same credentials again wakes
+ * all threads, and has no other effect. */
 static void resume_fetching(struct sql_reader *r)
 {
     rd_kafka_error_destroy(rd_kafka_sasl_set_credentials(r->consumer, r->username, r->password));
@@ -65,7 +68,8 @@ static bool create_consumer(struct sql_reader *r, struct sql_error *e)
     const uint64_t one = 1;
     char why[512];
 
-    /* A dead bootstrap server shouldn't delay every scan. An endless reader keeps them, because it may outlive all present brokers. */
+    /* A dead bootstrap server shouldn't delay every scan. An endless reader keeps them, because it may
+     * outlive all present brokers. */
     if (!r->is_endless && r->cluster->brokers.len > 0)
         sql_conf_set(conf, "bootstrap.servers", (const char *)r->cluster->brokers.p);
     sql_conf_set(conf, "check.crcs", "true");
@@ -178,7 +182,8 @@ static bool check_message(const struct sql_reader *r, const rd_kafka_message_t *
 {
     struct sql_error failure;
 
-    /* librdkafka reports a record as too large whenever a response has no record for it, as in a compacted batch. */
+    /* librdkafka reports a record as too large whenever a response has no record for it, as in a compacted
+     * batch. */
     if (!m->err || m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF ||
         m->err == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE)
         return true;

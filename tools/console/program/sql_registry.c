@@ -1,9 +1,10 @@
-/* sql/common/registry.h on the console's client for the registry. All handles share that client, and take turns with it. Each has
- * a cache of its own, so records with known schemas need no lock.
+/* sql/common/registry.h on the console's client for the registry. All handles share that client, and take
+ * turns with it. Each has a cache of its own, so records with known schemas need no lock.
  *
  * Memory: a cache is emptied when it has grown beyond 32 MiB.
  * Always: 1. after a failure, requests for schemas by their ids take at most half of a handle's time
- *         2. of all handles with one payer, only one waits for the client at a time. So one user's backlog doesn't delay another user */
+ *         2. of all handles with one payer, only one waits for the client at a time. So one user's backlog
+ *            doesn't delay another user */
 #include "base/containers/map.h"
 #include "sql/common/registry.h"
 #include "tools/console/program/sql_cluster.h"

@@ -1,11 +1,13 @@
-/* The writers of sql/common/cluster.h. An open writer has a producer of its own, so that the records of one statement can't fail or delay
- * those of another.
+/* The writers of sql/common/cluster.h. An open writer has a producer of its own, so that the records of one
+ * statement can't fail or delay those of another.
  *
- * Each producer leaves its id in the partitions that it writes to, for a day. So a writer without transactions is kept after it is closed,
- * if it has no error and no record under way, and the next sql_writer_open() for the same payer takes it again, on any thread.
+ * Each producer leaves its id in the partitions that it writes to, for a day. So a writer without
+ * transactions is kept after it is closed, if it has no error and no record under way, and the next
+ * sql_writer_open() for the same payer takes it again, on any thread.
  *
- * But an idle producer is expensive: with three brokers and TLS it has five threads, 11 descriptors and 450 KiB. So an idle writer is freed
- * after IDLE_MS. That is long enough for a job that inserts once a minute to keep its producer id. */
+ * But an idle producer is expensive: with three brokers and TLS it has five threads, 11 descriptors and 450
+ * KiB. So an idle writer is freed after IDLE_MS. That is long enough for a job that inserts once a minute to
+ * keep its producer id. */
 #include "base/containers/list.h"
 #include "base/text/text.h"
 #include "tools/console/program/sql_cluster.h"
@@ -84,7 +86,8 @@ bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *ac
     return false;
 }
 
-/* librdkafka doesn't pass the broker's reason on, and fails the whole batch. So this names the topic's rules that a record can have broken. */
+/* librdkafka doesn't pass the broker's reason on, and fails the whole batch. So this names the topic's rules
+ * that a record can have broken. */
 static const char *explain_refusal(struct sql_writer *w, struct arena *a, const char *topic)
 {
     struct properties settings;

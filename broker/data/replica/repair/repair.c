@@ -11,7 +11,8 @@
 enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
-    /* A leader that blocks a follower is elected again if it may have the last copy of later records. It then stays for this long. */
+    /* A leader that blocks a follower is elected again if it may have the last copy of later records. It then
+     * stays for this long. */
     REELECTED_MS = 30000,
     /* After a costly round, the back-off may grow to this multiple of the round's duration. */
     COSTLY_ROUND_FACTOR = 10
@@ -45,7 +46,8 @@ struct damaged_replica {
     bool has_given_way;        /* once is enough: if it leads again, the controller knows no better leader */
 };
 
-/* Each runs one round at a time. A repair or a copy may take hours, and must not delay the decisions for which readers wait. */
+/* Each runs one round at a time. A repair or a copy may take hours, and must not delay the decisions for
+ * which readers wait. */
 enum queue_kind { QUEUE_REPAIRS, QUEUE_DECISIONS, QUEUE_COPIES, QUEUES };
 
 struct round_queue {
@@ -115,7 +117,8 @@ static void note_scanned_end(struct damaged_replica *d)
 
 /* ---- rounds ---- */
 
-/* The time runs only while rounds could succeed, and change nothing. It begins again when another replica stops answering. */
+/* The time runs only while rounds could succeed, and change nothing. It begins again when another replica
+ * stops answering. */
 static void note_waiting(struct damaged_replica *d, const struct round_result *result)
 {
     if (!d->is_waiting || result->n_silent > d->next.n_silent)
@@ -314,8 +317,8 @@ void repair_forget(struct partitions *ps, struct partition *p)
     p->damaged = NULL;
 }
 
-/* The copy of a compacted log may take hours, and its readers would wait for it. So its leader reports damage, and the controller
- * elects a verified replica. */
+/* The copy of a compacted log may take hours, and its readers would wait for it. So its leader reports
+ * damage, and the controller elects a verified replica. */
 static bool gives_way(const struct damaged_replica *d)
 {
     const struct partition *p = d->partition;

@@ -127,7 +127,8 @@ static void on_pass_done(struct store_task *t, enum err err)
     end_pass(r);
 }
 
-/* If the source was compacted between two pieces, the first may have had a value, and the second no longer its tombstone. */
+/* If the source was compacted between two pieces, the first may have had a value, and the second no longer
+ * its tombstone. */
 bool round_accept_source(struct repair_round *r)
 {
     const bool was_rewritten = r->generation >= 0 && r->reader.generation != r->generation;
@@ -175,7 +176,8 @@ static int64_t pause_pass(struct store_task *t)
     return INT64_MAX;
 }
 
-/* What is skipped without the operator's word is set aside: after a power cut, it may have the last copy of a record. */
+/* What is skipped without the operator's word is set aside: after a power cut, it may have the last copy of a
+ * record. */
 static enum err prepare_log(struct exclusive_job *job, struct log *log)
 {
     const struct repair_round *r = container_of(job, struct repair_round, job);
@@ -188,7 +190,8 @@ static enum err prepare_log(struct exclusive_job *job, struct log *log)
     return log_set_aside(log, r->order.skip, 0, r->set_aside_room);
 }
 
-/* The job's reservation has ended any other task. If another has begun already, the next round tries again. */
+/* The job's reservation has ended any other task. If another has begun already, the next round tries
+ * again. */
 static void on_log_prepared(struct exclusive_job *job, enum err err)
 {
     struct repair_round *r = container_of(job, struct repair_round, job);
@@ -204,7 +207,8 @@ static void on_log_prepared(struct exclusive_job *job, enum err err)
     r->supplier = p->rep.self;
     r->generation = -1;
     r->throttled_bytes = 0;
-    /* A compacted log is copied in one pass, which may take longer than the time between two expired segments. */
+    /* A compacted log is copied in one pass, which may take longer than the time between two expired
+     * segments. */
     round_start_task(
         r, (struct store_task){.task = repair_task(r->pass),
                                .pause_ns = pause_pass,
@@ -254,8 +258,9 @@ static void on_epoch_probed(struct replica_reader *reader)
     ask_next_replica(r);
 }
 
-/* Returns the offset at which the leader checks a diverged follower's epoch, or -1 if it needn't. That is the first offset whose epoch
- * the leader knows. If both have the same epoch there, the follower can supply the earlier offsets. */
+/* Returns the offset at which the leader checks a diverged follower's epoch, or -1 if it needn't. That is the
+ * first offset whose epoch the leader knows. If both have the same epoch there, the follower can supply the
+ * earlier offsets. */
 static int64_t find_probe_offset(const struct repair_round *r, const struct partition *p,
                                  const struct replica_facts *other)
 {

@@ -29,7 +29,8 @@ int64_t repair_find_deleted_end(const struct repair_case *c)
     int64_t end = c->n_others > 0 ? c->hw : 0;
 
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
-        /* It may have another history. But no follower truncates for an unverified leader, so that one can't wait. */
+        /* It may have another history. But no follower truncates for an unverified leader, so that one can't
+         * wait. */
         if (!replica_is_verified(other) || (!other->agrees && replica_is_verified(&c->own)))
             return 0;
         end = min(other->start, end);
@@ -49,7 +50,8 @@ bool repair_may_use_source(const struct repair_order *order, const struct replic
            (order->accepts_gaps ? !source->is_damaged : !source->may_be_compacted);
 }
 
-/* Lists the replicas that qualify, from number `first` on. Returns true if one of them has the first offset that is wanted. */
+/* Lists the replicas that qualify, from number `first` on. Returns true if one of them has the first offset
+ * that is wanted. */
 static bool list_sources(const struct repair_case *c, int first, struct repair_order *order, int32_t *sources)
 {
     bool has_offset = false;
@@ -93,7 +95,8 @@ static int64_t find_furthest_source(const struct repair_case *c, bool agrees)
     return end;
 }
 
-/* A follower that has to truncate can't agree with an unverified leader (log/follow.h), but may have the only copy of its damaged offsets. */
+/* A follower that has to truncate can't agree with an unverified leader (log/follow.h), but may have the only
+ * copy of its damaged offsets. */
 static bool needs_diverged_sources(const struct repair_case *c)
 {
     const int64_t agreed_end = find_furthest_source(c, true), diverged_end = find_furthest_source(c, false);
@@ -164,8 +167,9 @@ static bool choose_copy(const struct repair_case *c, struct repair_attempts *a, 
     return false;
 }
 
-/* Returns the recovered offsets that no other replica has reached. Had recovery seen their damage, the log would have ended before it.
- * A hole could break a producer's sequence. So if batches follow, the leader rather gives way, and truncates. */
+/* Returns the recovered offsets that no other replica has reached. Had recovery seen their damage, the log
+ * would have ended before it. A hole could break a producer's sequence. So if batches follow, the leader
+ * rather gives way, and truncates. */
 static struct offset_range find_unreplicated(const struct repair_case *c)
 {
     struct offset_range rest = {c->hw, c->damage_end};
@@ -234,8 +238,8 @@ void repair_note_failure(struct repair_attempts *a, enum repair_outcome outcome)
     a->was_interrupted |= outcome == OUTCOME_INTERRUPTED || outcome == OUTCOME_NO_SPACE;
 }
 
-/* A replica that has all our committed damage may yet be verified, catch up, or become the leader. The rest may be truncated then,
- * unless an election has just refused that. */
+/* A replica that has all our committed damage may yet be verified, catch up, or become the leader. The rest
+ * may be truncated then, unless an election has just refused that. */
 bool repair_may_succeed_later(const struct repair_case *c, const struct repair_attempts *a)
 {
     const int64_t needed_end = c->damage_end < c->hw || c->is_reelected ? c->damage_end : c->hw;

@@ -18,9 +18,9 @@
  * 2. The other methods need both logs to be a part of the leader's log. The two logs then have the same
  *    batches, committed or not. Only an unverified leader that has no other source relies on equal leader
  *    epochs instead.
- * 3. Only a verified replica is copied. If all other replicas run Kafka, one of them is copied instead, unless
- *    the manifest has shown that its batches are wrong. The manifest can't show that for a compacted log, or
- *    for a segment whose deleted records no replica can supply.
+ * 3. Only a verified replica is copied. If all other replicas run Kafka, one of them is copied instead,
+ *    unless the manifest has shown that its batches are wrong. The manifest can't show that for a compacted
+ *    log, or for a segment whose deleted records no replica can supply.
  * 4. If either log may have been compacted, the whole log is copied, from a replica without damage. A mixture
  *    of two logs could bring a deleted key back: one replica may have the key's value, and the other may have
  *    removed the key's tombstone. Only the operator may accept that risk.

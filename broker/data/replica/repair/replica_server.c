@@ -74,7 +74,8 @@ static void on_batches_described(struct record_reader *reader)
     end_read(read, err);
 }
 
-/* Returns the offset up to which the log lacks everything from `offset` on; `offset` itself if it doesn't lack that. */
+/* Returns the offset up to which the log lacks everything from `offset` on; `offset` itself if it doesn't
+ * lack that. */
 static int64_t lacking_until(const struct log *log, int64_t offset)
 {
     struct offset_range damage = ranges_next(log_damage(log), offset);

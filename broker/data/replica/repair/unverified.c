@@ -45,7 +45,8 @@ static void copy_segment(struct repair_round *r, const struct partition *p, bool
 
 static void on_headers(struct replica_reader *reader);
 
-/* Only the copy itself holds the source's compaction. These requests are repeated for as long as the disk has no room for the copy. */
+/* Only the copy itself holds the source's compaction. These requests are repeated for as long as the disk has
+ * no room for the copy. */
 static void ask_for_headers(struct timer *pause)
 {
     struct repair_round *r = container_of(pause, struct repair_round, unverified.pause);
@@ -98,7 +99,8 @@ static void on_headers(struct replica_reader *reader)
     }
 }
 
-/* The log has the source's batches before `offset`. In a compacted log that counts only if all the later ones are equal too. */
+/* The log has the source's batches before `offset`. In a compacted log that counts only if all the later ones
+ * are equal too. */
 static void check_segment(struct repair_round *r, struct partition *p, int64_t offset)
 {
     struct unverified_round *u = &r->unverified;
@@ -163,7 +165,8 @@ static void on_marked_missing(struct exclusive_job *job, enum err err)
     round_postpone(r);
 }
 
-/* A tiered source may only have offloaded the earlier records. Then the bucket replaces this log's copy of them. */
+/* A tiered source may only have offloaded the earlier records. Then the bucket replaces this log's copy of
+ * them. */
 static void raise_start(struct repair_round *r, struct partition *p, int64_t start)
 {
     if (partition_tier(p))

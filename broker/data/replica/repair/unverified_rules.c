@@ -29,7 +29,8 @@ static bool is_any_replica_awaited(const struct unverified_case *c)
     return false;
 }
 
-/* Each replica applies retention by itself, so their starts differ. Kafka tells its start only with an offset that it has. */
+/* Each replica applies retention by itself, so their starts differ. Kafka tells its start only with an offset
+ * that it has. */
 static bool explains_start(const struct unverified_case *c, const struct replica_facts *other)
 {
     const int64_t start = c->replicas->own.start;
@@ -45,7 +46,8 @@ static bool has_records_before_start(const struct unverified_case *c, const stru
            (other->end >= c->replicas->own.start || !c->starts_within_segment);
 }
 
-/* The start falls only to the highest start of the others, so that it undoes no DeleteRecords which one of them knows of. */
+/* The start falls only to the highest start of the others, so that it undoes no DeleteRecords which one of
+ * them knows of. */
 static struct unverified_step decide_start(const struct unverified_case *c)
 {
     struct offset_range missing = {-1, c->replicas->own.start};
@@ -77,7 +79,8 @@ static struct unverified_step decide_gap(const struct unverified_case *c)
     return has_source || !is_any_replica_awaited(c) ? mark_missing(c->gap) : WAIT;
 }
 
-/* Followers advance only by batches. So none can get past a gap at the end of its leader's log, even if compaction has left that gap. */
+/* Followers advance only by batches. So none can get past a gap at the end of its leader's log, even if
+ * compaction has left that gap. */
 static bool is_end_out_of_reach(const struct unverified_case *c)
 {
     const struct repair_case *r = c->replicas;
@@ -90,7 +93,8 @@ static bool is_end_out_of_reach(const struct unverified_case *c)
 
 /* ---- rules 3 to 5 ---- */
 
-/* A replica whose repair is stuck isn't awaited: that repair may need our log as its source, so both would wait for ever. */
+/* A replica whose repair is stuck isn't awaited: that repair may need our log as its source, so both would
+ * wait for ever. */
 static bool is_usable(const struct replica_facts *other)
 {
     return other->has_answered && (!other->is_damaged || other->is_repairing);
@@ -175,8 +179,8 @@ struct unverified_step unverified_decide(const struct unverified_case *c)
     return believe_or_copy(c);
 }
 
-/* `better` has a better log. A log with an unexplained gap doesn't wait until that log is verified: a follower that runs weir 0.4.0
- * would in turn wait for its leader. */
+/* `better` has a better log. A log with an unexplained gap doesn't wait until that log is verified: a
+ * follower that runs weir 0.4.0 would in turn wait for its leader. */
 static bool should_lead_instead(const struct unverified_case *c, const struct replica_facts *better)
 {
     const bool has_unexplained_gap = c->replicas->own.doubt == DOUBT_UNEXPLAINED_GAP;

@@ -20,7 +20,8 @@ static enum err walk_log(const struct partition *p, const struct log_range *rang
     return err;
 }
 
-/* True if the record that was looked for may be among the damaged ones: they come just before the one that was found, or end the range. */
+/* True if the record that was looked for may be among the damaged ones: they come just before the one that
+ * was found, or end the range. */
 static bool may_have_missed(const struct log *log, const struct log_search *s)
 {
     return ranges_contain(log_damage(log),

@@ -1,5 +1,6 @@
-/* The bucket, as a source of the records below the local start. It finds batches in the blocks of the cache (tier/cache.h).
- * A range never spans two runs: after a restore, a transaction may go on in the next run under another producer id. */
+/* The bucket, as a source of the records below the local start. It finds batches in the blocks of the cache
+ * (tier/cache.h). A range never spans two runs: after a restore, a transaction may go on in the next run
+ * under another producer id. */
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/cache.h"
 #include "broker/data/replica/tier/cache_file.h"

@@ -52,7 +52,8 @@ static bool leader_covers(const struct replica_answer *leader, const struct batc
             (theirs->count == 0 && theirs->max_timestamp < 0) || may_be_compacted_copies(theirs, shared));
 }
 
-/* Rule 6. A leader that is still in the stray's last epoch has truncated nothing, so it must have all of the stray's batches. */
+/* Rule 6. A leader that is still in the stray's last epoch has truncated nothing, so it must have all of the
+ * stray's batches. */
 static bool may_set_tail_aside(const struct stray_case *c)
 {
     const bool has_batches = c->shared.batch.last_offset < c->end.batch.last_offset;

@@ -113,7 +113,8 @@ static void forget(struct strays *all, struct stray *s)
     heap_free(all->heap, s);
 }
 
-/* A listing may be older than a rename. The next listing corrects that, or the read of a stray that is gone. */
+/* A listing may be older than a rename. The next listing corrects that, or the read of a stray that is
+ * gone. */
 static void on_strays_listed(void *arg, int dir, const char *const *names, int n)
 {
     struct strays *all = arg;
@@ -168,7 +169,8 @@ static void end_examination(struct strays *all)
     x->stray = NULL;
 }
 
-/* Ends a step that has waited for a job or a call. `failure` says why the stray has to wait; NULL: the examination goes on. */
+/* Ends a step that has waited for a job or a call. `failure` says why the stray has to wait; NULL: the
+ * examination goes on. */
 static void end_step(struct strays *all, const char *failure)
 {
     if (all->is_stopping || failure) {
@@ -205,7 +207,8 @@ static void read_files(struct pool_job *job)
         x->err = stray_find_cut(io, x->dir, name, INT64_MAX, &x->files.end);
 }
 
-/* It reads the stray even if the shared batch is the last one, so that a removal rests on the files as they are now. */
+/* It reads the stray even if the shared batch is the last one, so that a removal rests on the files as they
+ * are now. */
 static void find_shared_batch(struct pool_job *job)
 {
     struct examination *x = &strays_of_job(job)->current;
@@ -326,8 +329,8 @@ static bool is_asked(const struct image_partition *ip, int32_t id)
     return id == ip->leader || !ids_has(partition_adding(ip), id);
 }
 
-/* Returns the replica that sends its batch; -1: there is none. A broker's call to itself can't carry records, so a follower stands in if
- * this broker leads. */
+/* Returns the replica that sends its batch; -1: there is none. A broker's call to itself can't carry records,
+ * so a follower stands in if this broker leads. */
 static int32_t find_sender(const struct image_partition *ip, int32_t self)
 {
     const struct ids replicas = partition_replicas(ip);

@@ -517,7 +517,8 @@ static enum err obtain(struct place *at, const struct read_terms *terms)
     return E_OK;
 }
 
-/* A long sequence would fill the cache, push recent records out of the page cache, and be written to the disk, mostly for nobody. */
+/* A long sequence would fill the cache, push recent records out of the page cache, and be written to the
+ * disk, mostly for nobody. */
 static void leave_behind(struct tier_cache *c, const struct item *block)
 {
     struct item *const *v = block->partition->items[SPAN_BLOCK].v;
@@ -573,8 +574,8 @@ static void read_ahead(const struct partition *p, struct item *block)
     }
 }
 
-/* A reader has found no batch from `asked` up to `next`, which is in the item. The next block takes over that gap, because a small cache
- * may not have room for the blocks on both sides of it. */
+/* A reader has found no batch from `asked` up to `next`, which is in the item. The next block takes over that
+ * gap, because a small cache may not have room for the blocks on both sides of it. */
 static void note_reader(struct item *it, int64_t asked, int64_t next)
 {
     if (it->content.span.kind == SPAN_BLOCK) {

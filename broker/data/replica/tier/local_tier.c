@@ -15,12 +15,14 @@ enum {
     PATIENCE_MAX_MS = 5000,
     RESTARTS_AT_ONCE = 4,
     SEGMENTS_PER_CHECK = 16,
-    /* Retention follows its check at once, unless the backup holds removals. That takes two minutes at most. */
+    /* Retention follows its check at once, unless the backup holds removals. That takes two minutes at
+     * most. */
     CHECK_VALID_MS = 180000,
     RECHECKS_PER_GRACE = 8 /* twice as many as sweeps */
 };
 
-/* Why a replica needs the bucket: rules 2, 4 and 3. A later one goes first. Each has its own queue, because a repair may take hours. */
+/* Why a replica needs the bucket: rules 2, 4 and 3. A later one goes first. Each has its own queue, because a
+ * repair may take hours. */
 enum need { NEED_NOTHING, NEED_CHECK, NEED_REPAIR, NEED_RESTART, NEEDS };
 
 struct local_tiers {
@@ -82,8 +84,8 @@ static bool has_records(const struct image_tier *tier)
     return tier && tier->start < tier->end;
 }
 
-/* One leader wrote each epoch, so the epoch of the tier's last record decides. But a log may have only guessed the epoch of a batch that it
- * lacks, and a wrong verdict would cost committed records. */
+/* One leader wrote each epoch, so the epoch of the tier's last record decides. But a log may have only
+ * guessed the epoch of a batch that it lacks, and a wrong verdict would cost committed records. */
 static bool has_forked(const struct partition *p, const struct image_tier *tier)
 {
     const struct log *log = p->log;
@@ -292,7 +294,8 @@ static void report_loss(struct local_tier *t, const struct copy_check *check, st
     report_problem(t, text);
 }
 
-/* What no replica can put back, the leader uploads under new names. It begins with a loss that its own log covers, if there is one. */
+/* What no replica can put back, the leader uploads under new names. It begins with a loss that its own log
+ * covers, if there is one. */
 static void note_loss(struct local_tier *t, const struct catalog_job *job)
 {
     struct partition *p = t->partition;
@@ -322,7 +325,8 @@ static void allow_retention(struct local_tier *t, const struct catalog_job *job)
     store_check_retention(p->open);
 }
 
-/* The objects of an older catalog may have been removed for good reasons, so only a failure with the current one is reported. */
+/* The objects of an older catalog may have been removed for good reasons, so only a failure with the current
+ * one is reported. */
 static void note_check(struct local_tier *t, const struct catalog_job *job)
 {
     struct partition *p = t->partition;
@@ -578,7 +582,8 @@ static void request_full_check(struct local_tier *t)
     local_tier_check_soon(t->partition);
 }
 
-/* A sweep that finds a new loss comes after the pause. The calls in between are about a loss that this replica has already looked for. */
+/* A sweep that finds a new loss comes after the pause. The calls in between are about a loss that this
+ * replica has already looked for. */
 void partition_recheck_tier(struct partition *p)
 {
     const struct serving_loop *owner = p->all->owner;

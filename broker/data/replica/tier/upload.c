@@ -247,7 +247,8 @@ static void read_step(struct upload *u)
         export_start(&u->export);
 }
 
-/* Returns 0 if the turn has no further run. One that heals needs no budget, and lets small segments share their runs. */
+/* Returns 0 if the turn has no further run. One that heals needs no budget, and lets small segments share
+ * their runs. */
 static int64_t choose_run_end(struct upload *u, const struct partition *p)
 {
     const int64_t from = u->draft.catalog.end;
@@ -376,7 +377,8 @@ static void on_sweep_held(struct msg *m)
     end_turn(u, NULL);
 }
 
-/* If all replicas have offloaded these records, the metadata has lost a newer catalog, whose objects must stay. */
+/* If all replicas have offloaded these records, the metadata has lost a newer catalog, whose objects must
+ * stay. */
 static void report_hole(struct upload *u, const struct partition *p)
 {
     note_failure(u,

@@ -108,7 +108,8 @@ static enum err rewind_to_previous(struct tier_draft *d, struct bucket_call *c,
     return err ? err : continue_catalog(d, c);
 }
 
-/* Makes the page with `offset` the tail, and leaves out all that follows. If that page is lost, the tail is empty. */
+/* Makes the page with `offset` the tail, and leaves out all that follows. If that page is lost, the tail is
+ * empty. */
 static enum err cut_after_page(struct tier_draft *d, struct bucket_call *c, int64_t offset)
 {
     struct tier_catalog *x = &d->catalog;

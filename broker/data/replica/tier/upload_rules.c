@@ -10,13 +10,15 @@ bool tier_has_expired(const struct log_config *settings, int64_t now_ms, int64_t
            (is_too_old || (settings->retention_bytes >= 0 && later_bytes >= settings->retention_bytes));
 }
 
-/* A segment that is partly in the bucket doesn't count. And sizes that are in doubt must not push records out of the bucket. */
+/* A segment that is partly in the bucket doesn't count. And sizes that are in doubt must not push records out
+ * of the bucket. */
 static int64_t trusted_bytes(const struct tier_facts *f, const struct extent *s)
 {
     return s->base >= f->tier->end && s->end <= f->trusted_end ? s->size : 0;
 }
 
-/* The start rises here only when all of the catalog has expired. So retention goes on while the bucket is down, or uploads are off. */
+/* The start rises here only when all of the catalog has expired. So retention goes on while the bucket is
+ * down, or uploads are off. */
 static int64_t find_retained_start(const struct tier_facts *f, int64_t later_bytes)
 {
     const struct image_tier *t = f->tier;
@@ -85,7 +87,8 @@ struct tier_plan tier_plan(const struct tier_facts *f)
     return plan;
 }
 
-/* A run expires with its newest record. So sharing one keeps no record longer than an eighth of retention.ms more. */
+/* A run expires with its newest record. So sharing one keeps no record longer than an eighth of retention.ms
+ * more. */
 static bool may_share_run(const struct log_config *settings, const struct extent *first,
                           const struct extent *next)
 {

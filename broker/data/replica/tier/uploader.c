@@ -9,7 +9,8 @@
 enum {
     FAILURES_REPORTED = 2,
     INTERVAL_MAX_MS = INT32_MAX,
-    /* Users are told apart by a hash of their names. Two with the same hash share their turns and their budget. */
+    /* Users are told apart by a hash of their names. Two with the same hash share their turns and their
+     * budget. */
     USER_SLOTS = 1024,
     /* A user's budget for each look. The loops divide it, but each has at least the second number. */
     SMALL_PACKS_PER_NODE = 32,

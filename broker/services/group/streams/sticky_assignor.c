@@ -2,9 +2,12 @@
 #include "broker/services/group/streams/streams_topology.h"
 #include <stdlib.h>
 
-/* Assigns the tasks of a streams group. It places the active tasks and then the standby tasks, both in two passes:
- *  1. A member that has a task's state claims the task, and gets it unless that exceeds the member's fair share.
- *  2. Each remaining task goes to the member with the fewest tasks, among the processes that have no copy of it.
+/* Assigns the tasks of a streams group. It places the active tasks and then the standby tasks, both in two
+ * passes:
+ *  1. A member that has a task's state claims the task, and gets it unless that exceeds the member's fair
+ *     share.
+ *  2. Each remaining task goes to the member with the fewest tasks, among the processes that have no copy of
+ *     it.
  * A struct deadlines serves as the priority queue, with a load in place of the time. */
 
 enum {
@@ -135,7 +138,8 @@ static void add_claim(struct sticky *s, int32_t subtopology, int32_t partition, 
     *vector_add(s->arena, &s->claims) = claim;
 }
 
-/* Partitions come before subtopologies, so a member that must give up tasks loses some of each subtopology. */
+/* Partitions come before subtopologies, so a member that must give up tasks loses some of each
+ * subtopology. */
 static int claim_order(const void *a, const void *b)
 {
     const struct claim *x = a, *y = b;

@@ -6,12 +6,14 @@
 #include "proto/schema/StreamsGroupHeartbeat.h"
 #include <stdlib.h>
 
-/* StreamsGroupHeartbeat (KIP-1071). The first member brings the application's topology. Each heartbeat then has the three steps of
- * consumer.c:
+/* StreamsGroupHeartbeat (KIP-1071). The first member brings the application's topology. Each heartbeat then
+ * has the three steps of consumer.c:
  *  1. If a member, a topic of the topology or the number of standbys has changed, the group gets a new epoch.
- *  2. If the group's epoch has no target assignment yet, one is computed. It is empty while the topology isn't ready.
+ *  2. If the group's epoch has no target assignment yet, one is computed. It is empty while the topology
+ *     isn't ready.
  *  3. The member moves towards its target (reconcile.c).
- * These steps only add records. remember_heartbeat() keeps what isn't stored, once the records are applied. */
+ * These steps only add records. remember_heartbeat() keeps what isn't stored, once the records are
+ * applied. */
 
 enum {
     TASK_OFFSET_INTERVAL_MS = 60000, /* Kafka has only internal settings for these two */
@@ -349,8 +351,8 @@ static bool has_task_as(struct assignment tasks, const struct assigned *task, en
     return assignment_find(tasks, task_as(task, role).topic_id, task->partition);
 }
 
-/* Returns the member's new tasks that it must wait for: those that are still active elsewhere, and those that another member of its
- * process has in any role. */
+/* Returns the member's new tasks that it must wait for: those that are still active elsewhere, and those that
+ * another member of its process has in any role. */
 static struct assignment unreleased_tasks(struct streams_beat *b)
 {
     struct assignment wanted = assignment_alloc(b->arena, b->m.target.n);
@@ -380,9 +382,9 @@ static struct assignment unreleased_tasks(struct streams_beat *b)
     return assignment_normalize((struct assignment){all.v, all.n});
 }
 
-/* A task that changes its role on a member stays open there, so that it needn't restore its state. reconcile() doesn't know that two
- * roles are one task. So it doesn't see a standby that will be promoted. Afterwards, the member gets the standby of each task that is
- * changing its role and isn't active. */
+/* A task that changes its role on a member stays open there, so that it needn't restore its state.
+ * reconcile() doesn't know that two roles are one task. So it doesn't see a standby that will be promoted.
+ * Afterwards, the member gets the standby of each task that is changing its role and isn't active. */
 static void reconcile_tasks(struct streams_beat *b)
 {
     struct modern_member *m = &b->m;
@@ -473,7 +475,8 @@ static bool has_endpoint_changed(const struct streams_beat *b)
     return was && now ? !slice_eq(was->host, now->host) || was->port != now->port : was != now;
 }
 
-/* A lost response may have had new tasks without a new epoch. The member then reports the tasks that it had before. */
+/* A lost response may have had new tasks without a new epoch. The member then reports the tasks that it had
+ * before. */
 static bool may_have_missed_tasks(const struct streams_beat *b)
 {
     return b->owned.n >= 0 && (b->owned.n != b->m.assigned.n ||

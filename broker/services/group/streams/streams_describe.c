@@ -9,7 +9,8 @@
 
 typedef struct StreamsGroupHeartbeatResponse_TopicPartition served_topic;
 
-/* Returns the partitions that these tasks read. A subtopology's smaller inputs have none for its last tasks. */
+/* Returns the partitions that these tasks read. A subtopology's smaller inputs have none for its last
+ * tasks. */
 static served_topic *list_input_partitions(const struct topology *t, struct assignment tasks, struct arena *a,
                                            int32_t *n)
 {

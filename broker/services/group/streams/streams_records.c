@@ -6,8 +6,8 @@
 #include "proto/records/StreamsGroupTargetAssignmentMember.h"
 #include "proto/records/StreamsGroupTopology.h"
 
-/* The records of a streams group: the five of membership.h, and its topology. The topology is written once, before all others. So
- * even in a compacted log it precedes the records that name its tasks. */
+/* The records of a streams group: the five of membership.h, and its topology. The topology is written once,
+ * before all others. So even in a compacted log it precedes the records that name its tasks. */
 
 static const char STANDBYS_KEY[] = "num.standby.replicas";
 enum { STORED_STATE_OFFSET = 1 }; /* Kafka numbers these members' states from 1 */

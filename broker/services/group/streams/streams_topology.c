@@ -123,7 +123,8 @@ static int mention_order(const void *a, const void *b)
     return slice_cmp(((const struct topic_mention *)a)->name, ((const struct topic_mention *)b)->name);
 }
 
-/* Returns a list for the topics with these names, followed by these internal topics. link_mentions() fills it. */
+/* Returns a list for the topics with these names, followed by these internal topics. link_mentions() fills
+ * it. */
 static struct topology_topics mention_topics(struct arena *a, topic_mentions *all, const struct slice *names,
                                              int32_t names_n, const internal_topic *internal,
                                              int32_t internal_n)
@@ -180,7 +181,8 @@ static const char *collect_topics(struct arena *a, struct topology *t)
     return why;
 }
 
-/* Returns what is wrong, or NULL. As in Kafka Streams, a topic has one reader. So a group has no more tasks than partitions. */
+/* Returns what is wrong, or NULL. As in Kafka Streams, a topic has one reader. So a group has no more tasks
+ * than partitions. */
 static const char *set_topic_roles(struct topology *t, int32_t index)
 {
     const struct subtopology *sub = &t->subtopologies[index];
@@ -258,7 +260,8 @@ static bool check_topics_exist(struct topology *t, enum streams_status status)
     return missing == 0;
 }
 
-/* Gives each undecided sink as many partitions as the largest input that is known so far. Returns true if it has decided one. */
+/* Gives each undecided sink as many partitions as the largest input that is known so far. Returns true if it
+ * has decided one. */
 static bool size_sinks(const struct subtopology *sub)
 {
     bool decided = false;
@@ -306,8 +309,8 @@ static bool has_fixed_size(const struct topology_topic *topic)
     return topic->is_source || topic->internal->partitions > 0;
 }
 
-/* The topics of a join need equal numbers of partitions. Those whose size is fixed must agree, and the others follow them. If none is
- * fixed, all follow the largest. */
+/* The topics of a join need equal numbers of partitions. Those whose size is fixed must agree, and the others
+ * follow them. If none is fixed, all follow the largest. */
 static bool copartition(struct topology *t, const struct subtopology *sub, const copartition_group *g)
 {
     int32_t n = g->source_topics.n + g->repartition_source_topics.n, most = 0;
@@ -346,7 +349,8 @@ static bool copartition_all(struct topology *t)
     return true;
 }
 
-/* A subtopology has a task for each partition of its largest input, and a changelog has a partition for each task. */
+/* A subtopology has a task for each partition of its largest input, and a changelog has a partition for each
+ * task. */
 static bool count_tasks(struct topology *t)
 {
     int64_t tasks = 0, inputs = 0;

@@ -47,7 +47,8 @@ static void read_subscription(const struct group *g, struct subscription *out)
     out->may_expire = true;
 }
 
-/* The endpoints' epoch isn't stored. If it began at 0 again, a member could mistake it for the epoch of its own, older list. */
+/* The endpoints' epoch isn't stored. If it began at 0 again, a member could mistake it for the epoch of its
+ * own, older list. */
 static void on_loaded(struct step *s, struct group *g)
 {
     g->modern->streams->endpoints_epoch = (int32_t)(s->now.wall_ms % (INT32_MAX / 2));

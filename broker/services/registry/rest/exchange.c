@@ -1,4 +1,5 @@
-/* Takes a request of the REST API from its admission to its response: its rights, its calls to the coordinator, and its work in the pool. */
+/* Takes a request of the REST API from its admission to its response: its rights, its calls to the
+ * coordinator, and its work in the pool. */
 #include "base/fairness/account.h"
 #include "base/libc.h"
 #include "base/text/ip.h"
@@ -321,7 +322,8 @@ static bool read_path(struct exchange *x)
                          "Schema not found: a GUID has 32 hexadecimal digits, in five groups");
 }
 
-/* Any web page can have a browser post a form here. For JSON the browser would ask first, and get no permission. */
+/* Any web page can have a browser post a form here. For JSON the browser would ask first, and get no
+ * permission. */
 static bool is_no_form(struct exchange *x)
 {
     const struct slice type = http_header(x->http, "Content-Type");
@@ -339,7 +341,8 @@ static bool has_no_context(struct exchange *x)
            exchange_fail(x, SR_INVALID_SUBJECT, "weir has no contexts");
 }
 
-/* Reads the header of metadata/payer.h. A service doesn't wait for its payer's quota, because it has other users to serve. */
+/* Reads the header of metadata/payer.h. A service doesn't wait for its payer's quota, because it has other
+ * users to serve. */
 static bool read_payer(struct exchange *x)
 {
     struct arena *a = &x->http->arena;

@@ -1,7 +1,9 @@
-/* The parameters of a request's query. One rule holds for all routes: a parameter takes effect, or the request is refused.
+/* The parameters of a request's query. One rule holds for all routes: a parameter takes effect, or the
+ * request is refused.
  *
- * A route's row names the parameters that it reads. Any other parameter is accepted only with a value that asks for nothing, which is
- * false or empty: clients send many in that way, such as Java's fetchMaxId=false. */
+ * A route's row names the parameters that it reads. Any other parameter is accepted only with a value that
+ * asks for nothing, which is false or empty: clients send many in that way, such as Java's
+ * fetchMaxId=false. */
 #include "broker/services/registry/rest/rest_internal.h"
 
 static const struct {

@@ -39,7 +39,8 @@ static void write_guid(struct exchange *x, const registry_entry *e)
         json_str(&x->json, "guid", text);
 }
 
-/* A serializer that gets a schema back uses that one in place of its own. That is how it learns of inherited rules. */
+/* A serializer that gets a schema back uses that one in place of its own. That is how it learns of inherited
+ * rules. */
 static void write_registered(struct exchange *x, const registry_entry *e)
 {
     json_open(&x->json, NULL, '{');
@@ -397,8 +398,8 @@ static void serve_contexts(struct exchange *x)
     exchange_respond(x);
 }
 
-/* Serializers ask this before their first record. After a 404, Confluent's client for JavaScript would try its other addresses, and fail
- * if the last one is down. */
+/* Serializers ask this before their first record. After a 404, Confluent's client for JavaScript would try
+ * its other addresses, and fail if the last one is down. */
 static void serve_associations(struct exchange *x)
 {
     bytes_printf(&x->body, "[]");
@@ -418,8 +419,9 @@ static void serve_associations(struct exchange *x)
 #define P(name) (1u << P_##name)
 #define PAGE    (P(OFFSET) | P(LIMIT))
 
-/* Some parameters hold without any code. `subject` beside an id chooses the context, and weir has one. An id finds deleted schemas anyway.
- * There are no aliases to list, and no associations to filter. franz-go repeats a registration's `normalize` when it fetches the result. */
+/* Some parameters hold without any code. `subject` beside an id chooses the context, and weir has one. An id
+ * finds deleted schemas anyway. There are no aliases to list, and no associations to filter. franz-go repeats
+ * a registration's `normalize` when it fetches the result. */
 /* clang-format off */
 const struct http_route registry_routes[] = {
     ROUTE("GET", "/schemas/ids/{id}", 0, OP_DESCRIBE, REGISTRY_GET_ID, serve_id, write_schema,

@@ -126,7 +126,8 @@ static void write_result(struct exchange *x)
 
 void respond_with_result(struct exchange *x)
 {
-    /* Each format is for one type of schema. A leader that runs weir 0.3.0 returns no text from a registration. */
+    /* Each format is for one type of schema. A leader that runs weir 0.3.0 returns no text from a
+     * registration. */
     const struct slice format = x->parameters[P_FORMAT];
 
     if (x->result.text.len > 0 &&
@@ -176,7 +177,8 @@ static bool read_contract(struct parser *p, const struct doc *body)
     return true;
 }
 
-/* An import names the id, and may name the GUID. The version -1 stands for the next one, unless the schema is the latest already. */
+/* An import names the id, and may name the GUID. The version -1 stands for the next one, unless the schema is
+ * the latest already. */
 static bool read_place(struct parser *p, const struct doc *body)
 {
     const struct slice guid = doc_string(doc_get(body, "guid"));
@@ -322,8 +324,8 @@ static bool has_entry(const struct exchange *x, enum entry_role role)
     return false;
 }
 
-/* This has limits of its own, and ends without an error when it reaches one. Otherwise a subject with many large versions could never
- * get another version. */
+/* This has limits of its own, and ends without an error when it reaches one. Otherwise a subject with many
+ * large versions could never get another version. */
 static void find_same_version(struct exchange *x)
 {
     struct parser p;
@@ -414,7 +416,8 @@ static void ask_coordinator(struct exchange *x)
     exchange_call(x, on_coordinator_response);
 }
 
-/* A refusal may quote any import, so the client must be allowed to see them all. The results say which version was the latest. */
+/* A refusal may quote any import, so the client must be allowed to see them all. The results say which
+ * version was the latest. */
 static void on_imports_found(struct exchange *x)
 {
     for (int i = 0, n = 0; i < x->call.out.entries.n && !x->status; i++) {

@@ -1,8 +1,10 @@
-/* What the metadata and the rules of a schema (schema/contract.h) mean for its identity, its GUID and the next version.
+/* What the metadata and the rules of a schema (schema/contract.h) mean for its identity, its GUID and the
+ * next version.
  *
- * A new version gets, with later ones counting more: the defaults of the settings, the request's own part, and the overrides of the
- * settings. If the request lacks the metadata or the rule set, that part of the latest version takes its place. An import gets only what
- * it names. A request means an existing version if that has what the request names, or what a new version would get. */
+ * A new version gets, with later ones counting more: the defaults of the settings, the request's own part,
+ * and the overrides of the settings. If the request lacks the metadata or the rule set, that part of the
+ * latest version takes its place. An import gets only what it names. A request means an existing version if
+ * that has what the request names, or what a new version would get. */
 #include "base/crypto/crypto_md5.h"
 #include "base/text/text.h"
 #include "broker/services/registry/state/registry_internal.h"
@@ -58,7 +60,8 @@ bool contract_digest_includes(const struct contract_digest *d, const struct cont
     return d->has_metadata;
 }
 
-/* The registry writes the number, so a request without one means any. Otherwise each repetition of a request would add a version. */
+/* The registry writes the number, so a request without one means any. Otherwise each repetition of a request
+ * would add a version. */
 static bool digest_means(const struct contract_digest *d, const struct subject_version *v)
 {
     const struct contract_digest *stored = &v->schema->contract;

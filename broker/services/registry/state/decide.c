@@ -1,4 +1,5 @@
-/* Decides the registry's requests: registrations, deletions and changes of settings here, and the others in reads.c. */
+/* Decides the registry's requests: registrations, deletions and changes of settings here, and the others in
+ * reads.c. */
 #include "base/text/utf8.h"
 #include "broker/services/registry/state/registry_internal.h"
 #include "proto/schema/Registry.h"
@@ -87,7 +88,8 @@ static bool may_be_meant(const struct registry_step *s, const struct subject_ver
     return step_match_contract(s, v) == match && (!wants_latest || v == s->contract.latest);
 }
 
-/* Returns the newest version with that text, and prefers a live one. An import names the version or the id that it means. */
+/* Returns the newest version with that text, and prefers a live one. An import names the version or the id
+ * that it means. */
 static const struct subject_version *find_text(const struct registry_step *s, bool is_normalized,
                                                enum contract_match match)
 {
@@ -108,7 +110,8 @@ static const struct subject_version *find_text(const struct registry_step *s, bo
     return s->in->with_deleted ? deleted : NULL;
 }
 
-/* A shortcut for the usual case, in which a producer posts the very text that is stored. Otherwise the broker asks schema_is_same(). */
+/* A shortcut for the usual case, in which a producer posts the very text that is stored. Otherwise the broker
+ * asks schema_is_same(). */
 static const struct subject_version *find_same_schema(const struct registry_step *s,
                                                       enum contract_match match)
 {
@@ -117,7 +120,8 @@ static const struct subject_version *find_same_schema(const struct registry_step
     return v || !normalizes(s) ? v : find_text(s, true, match);
 }
 
-/* The broker has to parse each of these, so only the newest ones of a huge subject are sent. An import means its text exactly. */
+/* The broker has to parse each of these, so only the newest ones of a huge subject are sent. An import means
+ * its text exactly. */
 static bool may_equal_request(const struct registry_step *s, struct schema_summary posted,
                               const struct subject_version *v, enum contract_match match)
 {
@@ -128,8 +132,9 @@ static bool may_equal_request(const struct registry_step *s, struct schema_summa
            schema_may_be_same(posted, v->schema->summary);
 }
 
-/* Adds all that a broker needs to compare the request's schema, the newest version first. The broker takes the first equal version, so
- * those with inherited rules come last: a client that names no rules may not run them either. */
+/* Adds all that a broker needs to compare the request's schema, the newest version first. The broker takes
+ * the first equal version, so those with inherited rules come last: a client that names no rules may not run
+ * them either. */
 static bool add_versions_to_compare(struct registry_step *s, enum compatibility level)
 {
     int n_to_check = level == COMPAT_NONE ? 0 : level >= COMPAT_BACKWARD_TRANSITIVE ? INT32_MAX : 1;
@@ -213,7 +218,8 @@ static int64_t fingerprint(const struct registry_step *s)
     return (int64_t)(hash | 1);
 }
 
-/* Rule 5. A GUID is the MD5 of texts without separators, so different schemas can have the same one, by chance or on purpose. */
+/* Rule 5. A GUID is the MD5 of texts without separators, so different schemas can have the same one, by
+ * chance or on purpose. */
 static bool choose_guid(struct registry_step *s, registry_entry *e, struct content_hash hash)
 {
     struct schema_work w = schema_work_begin(&s->fx->arena, s->reg->seed);
@@ -285,7 +291,8 @@ static bool choose_version(struct registry_step *s, registry_entry *e)
     return true;
 }
 
-/* Of the versions that were to be compared, only the imports stay: the broker may have to parse the result. */
+/* Of the versions that were to be compared, only the imports stay: the broker may have to parse the
+ * result. */
 static void respond_with_new_version(struct registry_step *s, registry_entry e)
 {
     int n = 0;
@@ -316,8 +323,8 @@ static void register_schema(struct registry_step *s)
 
 /* ---- deleting ---- */
 
-/* Rule 2. A soft-deleted schema can still be read by its id, so it needs its references until it is deleted permanently.
- * number 0: all versions of the subject go, so they may refer to each other. */
+/* Rule 2. A soft-deleted schema can still be read by its id, so it needs its references until it is deleted
+ * permanently. number 0: all versions of the subject go, so they may refer to each other. */
 static bool is_unreferenced(struct registry_step *s, int32_t number)
 {
     list_each (it, &s->reg->referring) {

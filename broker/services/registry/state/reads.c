@@ -112,7 +112,8 @@ struct subject_version *step_need_version(struct registry_step *s, bool with_del
     return v;
 }
 
-/* Clients ask for deleted versions in order to resolve references. As the latest version they want a live one, if there is any. */
+/* Clients ask for deleted versions in order to resolve references. As the latest version they want a live
+ * one, if there is any. */
 void get_subject_version(struct registry_step *s)
 {
     const struct subject_version *v = version_find(s->subject, s->in->version, false);
@@ -128,7 +129,8 @@ void find_version_by_metadata(struct registry_step *s)
 
     if (!step_need_subject(s, s->in->with_deleted))
         return;
-    /* A flaw is a property that no version can have, such as one with a NUL in its name. `wanted` lacks that property. */
+    /* A flaw is a property that no version can have, such as one with a NUL in its name. `wanted` lacks that
+     * property. */
     for (int i = s->subject->versions.n - 1; i >= 0 && !wanted.flaw; i--) {
         const struct subject_version *v = s->subject->versions.v[i];
 
@@ -269,7 +271,8 @@ static void add_versions_of_schema(struct registry_step *s, const struct stored_
     list_each (it, &schema->versions) {
         const struct subject_version *v = container_of(it, struct subject_version, of_schema);
 
-        /* As a rule the first page is enough. Later ones are long, because each walks the list from its start. */
+        /* As a rule the first page is enough. Later ones are long, because each walks the list from its
+         * start. */
         if (*n_added == (s->in->skip > 0 ? LATER_ID_PAGE_ENTRIES : ID_PAGE_ENTRIES)) {
             end_page(s, SLICE_NULL, *n_passed);
             return;

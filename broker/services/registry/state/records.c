@@ -1,4 +1,5 @@
-/* The records of _schemas, in Confluent's format. Keys and values are JSON. Compaction compares keys as bytes, so their order is fixed:
+/* The records of _schemas, in Confluent's format. Keys and values are JSON. Compaction compares keys as
+ * bytes, so their order is fixed:
  *
  *     {"keytype":"SCHEMA","subject":S,"version":N,"magic":1}   {"subject","version","id","schemaType","references","metadata",
  *                                                               "ruleSet","schema","md5","deleted"}
@@ -8,12 +9,13 @@
  *     {"keytype":"MODE","subject":S,"magic":0}                 {"subject","mode"}
  *     {"keytype":"NOOP","subject":"weir","magic":0}            {"format":1,"lastId","lastDeletedId","lastInheritedId"}
  *
- * A null subject is the whole registry, and a null value deletes the key. The last kind is weir's own, and ends each of its batches. So
- * the topic is weir's exactly if that is its last record, and no compaction makes the registry forget that an id was used. Subjects of
- * other contexts have ids of their own, and are skipped.
+ * A null subject is the whole registry, and a null value deletes the key. The last kind is weir's own, and
+ * ends each of its batches. So the topic is weir's exactly if that is its last record, and no compaction
+ * makes the registry forget that an id was used. Subjects of other contexts have ids of their own, and are
+ * skipped.
  *
- * "md5" is the schema's GUID in base64. It is left out if the GUID follows from the other members, as it does unless an import has named
- * another one. */
+ * "md5" is the schema's GUID in base64. It is left out if the GUID follows from the other members, as it does
+ * unless an import has named another one. */
 #include "base/crypto/crypto.h"
 #include "base/text/text.h"
 #include "broker/services/registry/state/registry_internal.h"

@@ -31,7 +31,8 @@ static void *open_registry(struct coordinator *c, uint64_t seed)
     return registry_new(node->heap, seed, node->accounts, state_memory_max(node->io, STATE_SCHEMAS));
 }
 
-/* Clients don't retry when they hear that an id doesn't exist: a consumer may skip the record, and a producer gives it up. */
+/* Clients don't retry when they hear that an id doesn't exist: a consumer may skip the record, and a producer
+ * gives it up. */
 static bool denies_ids(const struct registry *reg, const struct RegistryRequest *in)
 {
     return in->operation == REGISTRY_LIST_IDS ||

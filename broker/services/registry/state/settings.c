@@ -1,10 +1,12 @@
-/* The settings of /config besides the level and `normalize`. A setting is accepted only if it has the effect that it has in Confluent's
- * registry. They are kept, and sent between brokers, as the text of a JSON object, which is empty if none is set. */
+/* The settings of /config besides the level and `normalize`. A setting is accepted only if it has the effect
+ * that it has in Confluent's registry. They are kept, and sent between brokers, as the text of a JSON object,
+ * which is empty if none is set. */
 #include "base/text/text.h"
 #include "broker/services/registry/state/registry_internal.h"
 
-/* weir 0.3.0 knows none of these settings. But it registers nothing, and changes no setting, where it finds a rule set. So a record without
- * a rule set gets one that has only this member, and a leader that runs 0.3.0 refuses what would otherwise drop a setting. */
+/* weir 0.3.0 knows none of these settings. But it registers nothing, and changes no setting, where it finds a
+ * rule set. So a record without a rule set gets one that has only this member, and a leader that runs 0.3.0
+ * refuses what would otherwise drop a setting. */
 #define GUARD "needsWeir"
 
 static const struct {
@@ -124,7 +126,8 @@ void settings_write_record(struct json *j, const struct further_settings *all)
         json_raw(j, SETTINGS[SETTING_OVERRIDE_RULES].name, SLICE("{\"" GUARD "\":\"0.4.0\"}"));
 }
 
-/* As in Confluent's registry, a subject with any setting of its own gets no metadata and no rules from the registry's settings. */
+/* As in Confluent's registry, a subject with any setting of its own gets no metadata and no rules from the
+ * registry's settings. */
 struct further_settings step_settings(const struct registry_step *s)
 {
     struct further_settings all = settings_parse(&s->fx->arena, s->reg->global.config.further);

@@ -144,7 +144,8 @@ static void ask_registry(struct cached_subject *s)
     registry_call(net, &s->call);
 }
 
-/* A call that is under way won't do for these uses: the registry may have decided it before their schema was registered. */
+/* A call that is under way won't do for these uses: the registry may have decided it before their schema was
+ * registered. */
 static void plan_next_call(struct cached_subject *s)
 {
     struct loop *loop = s->cache->net->loop;

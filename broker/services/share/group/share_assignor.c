@@ -1,9 +1,10 @@
 #include "broker/services/group/group_internal.h"
 #include <stdlib.h>
 
-/* The assignor `simple` of share groups. Topics with the same subscribers form a pool. If a pool has more members than partitions, each
- * partition goes to several members: to as few as leave no member idle.
- * Always, within a pool: every partition has a member, every member has a partition, and no member has two more than another. */
+/* The assignor `simple` of share groups. Topics with the same subscribers form a pool. If a pool has more
+ * members than partitions, each partition goes to several members: to as few as leave no member idle.
+ * Always, within a pool: every partition has a member, every member has a partition, and no member has two
+ * more than another. */
 
 struct shared_partition {
     const struct assigned *id;
@@ -64,8 +65,8 @@ static void keep_partitions(struct assignor_pool *pool, int32_t quota, int32_t b
     }
 }
 
-/* Fills each member up to `quota` while partitions lack members. Where partitions are shared, the quota is at most 2. So `last` is
- * enough to keep a member from getting one twice. */
+/* Fills each member up to `quota` while partitions lack members. Where partitions are shared, the quota is at
+ * most 2. So `last` is enough to keep a member from getting one twice. */
 static void fill_members(struct assignor_pool *pool, int32_t quota)
 {
     int32_t first_open = 0;

@@ -2,9 +2,9 @@
 #include "proto/schema/ShareGroupDescribe.h"
 #include "proto/schema/ShareGroupHeartbeat.h"
 
-/* ShareGroupHeartbeat and ShareGroupDescribe. Epochs and target assignments work as in consumer.c. But members may share a partition, so
- * nothing is revoked: a member gets its whole target with its next heartbeat. Only initialized partitions are assigned
- * (share_progress.c). */
+/* ShareGroupHeartbeat and ShareGroupDescribe. Epochs and target assignments work as in consumer.c. But
+ * members may share a partition, so nothing is revoked: a member gets its whole target with its next
+ * heartbeat. Only initialized partitions are assigned (share_progress.c). */
 
 /* ---- Checks ---- */
 
@@ -42,7 +42,8 @@ static struct refusal admit_member(const struct groups *gs, const struct group *
 
 /* ---- Heartbeat ---- */
 
-/* Updates the member from the request, keeping fields that the request omits. Returns true if anything changed. */
+/* Updates the member from the request, keeping fields that the request omits. Returns true if anything
+ * changed. */
 static bool update_member_from_request(struct arena *a, const struct step_request *r, struct modern_member *m)
 {
     const struct ShareGroupHeartbeatRequest *in = r->in;
@@ -143,7 +144,8 @@ static void decide_heartbeat(struct step *s, struct group *g, struct modern_memb
     membership_start_session(s, in->group_id, m.id);
     out->member_epoch = m.epoch;
     out->heartbeat_interval_ms = group_timing(s->gs, PROTOCOL_SHARE, in->group_id).heartbeat_interval_ms;
-    /* A client repeats its subscription after any failure, so it gets an assignment again whose response was lost. */
+    /* A client repeats its subscription after any failure, so it gets an assignment again whose response was
+     * lost. */
     if (!old || in->subscribed_topic_names.n >= 0 || !assignment_same(old->assigned, m.assigned)) {
         out->assignment = proto_new(&ShareGroupHeartbeatResponse_Assignment_type, r->arena, 1);
         ASSIGNMENT_TO_TOPICS(r->arena, m.assigned, ShareGroupHeartbeatResponse_TopicPartitions,

@@ -4,8 +4,9 @@
 #include "proto/schema/DeleteShareGroupOffsets.h"
 #include "proto/schema/DescribeShareGroupOffsets.h"
 
-/* An admin's requests about the offsets of a share group, and its deletion. The share coordinator has the offsets, so a request that
- * changes them waits for a task (share_progress.c). The group must be empty, and admits no member meanwhile. */
+/* An admin's requests about the offsets of a share group, and its deletion. The share coordinator has the
+ * offsets, so a request that changes them waits for a task (share_progress.c). The group must be empty, and
+ * admits no member meanwhile. */
 
 /* While another task runs, the request gets an error after which every admin client retries. */
 static enum err check_group(const struct group *g)

@@ -9,10 +9,13 @@
  *        └──────────────────────── deleting ◄───────┴──────────────────────────────────────┘
  *          the task has succeeded               DeleteShareGroupOffsets, DeleteGroups
  *
- * Always: 1. A task begins only when its record has committed. So the next coordinator knows of all state that may exist.
- *         2. Only AlterShareGroupOffsets gives an initialized partition a new state epoch, because that forgets its acknowledgements.
+ * Always: 1. A task begins only when its record has committed. So the next coordinator knows of all state
+ *         that may exist.
+ *         2. Only AlterShareGroupOffsets gives an initialized partition a new state epoch, because that
+ *            forgets its acknowledgements.
  * A deletion is repeated until it succeeds; an initialization, as long as a member subscribes to the topic.
- * The share coordinator itself drops the state of a deleted topic. Here, such a topic is left out of the next record. */
+ * The share coordinator itself drops the state of a deleted topic. Here, such a topic is left out of the next
+ * record. */
 
 enum { RETRY_MS = 1000, RETRY_MS_MAX = 30000, RESTORE_INTERVAL_MS = 300000 };
 
@@ -171,8 +174,8 @@ bool share_may_initialize(struct step *s, struct slice group, struct assignment 
     return false;
 }
 
-/* A partition that was added to a topic of the group starts at offset 0. With share.auto.offset.reset=latest, its first records
- * would be skipped otherwise. */
+/* A partition that was added to a topic of the group starts at offset 0. With share.auto.offset.reset=latest,
+ * its first records would be skipped otherwise. */
 static void initialize_missing(struct step *s, const struct group *g, struct assignment missing)
 {
     const struct modern_group *mg = g->modern;
@@ -186,8 +189,9 @@ static void initialize_missing(struct step *s, const struct group *g, struct ass
             task->start_offsets[i] = 0;
 }
 
-/* A power cut or a late DeleteShareGroupState can take a state from the share coordinator, and nobody could fetch from its partition any
- * more. An initialization with state epoch 0 creates such a state again, and changes none that exists. */
+/* A power cut or a late DeleteShareGroupState can take a state from the share coordinator, and nobody could
+ * fetch from its partition any more. An initialization with state epoch 0 creates such a state again, and
+ * changes none that exists. */
 static void restore_states_if_due(struct step *s, const struct group *g, struct assignment subscribed)
 {
     struct share_group *sg = g->modern->share;
@@ -229,14 +233,16 @@ void share_check(struct step *s, struct group *g)
 
 /* ---- The end of a task ---- */
 
-/* Returns the partitions that the task has finished. If one has failed, its whole topic is tried again, or a later
- * initialize_missing() would take it for an added partition. Only the offsets of an admin count one by one. */
+/* Returns the partitions that the task has finished. If one has failed, its whole topic is tried again, or a
+ * later initialize_missing() would take it for an added partition. Only the offsets of an admin count one by
+ * one. */
 static struct assignment finished_partitions(struct arena *a, const struct share_task *task)
 {
     struct assignment failed = assignment_alloc(a, task->partitions.n);
     bool whole_topics = task->deletes || !task->request;
 
-    /* A state with a later epoch comes from a late call for a deleted group of the same name. It serves as well as a new one. */
+    /* A state with a later epoch comes from a late call for a deleted group of the same name. It serves as
+     * well as a new one. */
     for (int32_t i = 0; i < task->partitions.n; i++)
         if (task->results[i] && task->results[i] != E_FENCED_STATE_EPOCH)
             failed.v[failed.n++] = task->partitions.v[i];

@@ -78,7 +78,8 @@ static void on_calls_done(struct share_state_series *s)
     coordinator_finish_step(c, now);
 }
 
-/* This may run inside the step that began the task. So after an error, an empty series ends the task in a step of its own. */
+/* This may run inside the step that began the task. So after an error, an empty series ends the task in a
+ * step of its own. */
 static void on_intent_committed(struct coordinator_wait *w, enum err err)
 {
     struct running_task *t = container_of(w, struct running_task, wait);

@@ -5,7 +5,8 @@
 #include "proto/records/ShareGroupStatePartitionMetadata.h"
 #include "proto/records/ShareGroupTargetAssignmentMember.h"
 
-/* The share group type (see group_type.h) and its records: the five of membership.h, and one with the progress of its partitions. */
+/* The share group type (see group_type.h) and its records: the five of membership.h, and one with the
+ * progress of its partitions. */
 
 /* ---- Writing records ---- */
 

@@ -27,7 +27,8 @@ static void close_batch(struct original_reader *r)
     r->is_open = false;
 }
 
-/* Advances to the record at `offset`. E_EOF: it is after all batches. E_NOENT: it is gone, or can't be decoded. */
+/* Advances to the record at `offset`. E_EOF: it is after all batches. E_NOENT: it is gone, or can't be
+ * decoded. */
 static enum err seek_original(struct original_reader *r, int64_t offset)
 {
     while (r->batch.last_offset < offset) {

@@ -293,7 +293,8 @@ static void on_stopped(struct send_item *item, enum err why)
     write_free(container_of(item, struct letter_write, item));
 }
 
-/* A write keeps its broker, and isn't retried: after a failure, its source checks the topic and the rights again. */
+/* A write keeps its broker, and isn't retried: after a failure, its source checks the topic and the rights
+ * again. */
 static const struct sender_kind LETTERS = {.purpose = "dead-letters",
                                            .weight_max = WRITES_MAX,
                                            .find_broker = find_broker,
@@ -396,7 +397,8 @@ static bool has_lost_write(const struct letter_write *w)
            !authorizer_allows(owner->node->authorizer, owner->image, &q);
 }
 
-/* The broker writes with its own permissions, so these rules keep a group from writing to any topic that it likes. */
+/* The broker writes with its own permissions, so these rules keep a group from writing to any topic that it
+ * likes. */
 static void check_topic_and_write(struct letter_write *w)
 {
     const struct serving_loop *owner = w->all->owner;

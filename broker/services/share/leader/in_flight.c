@@ -189,8 +189,9 @@ int64_t in_flight_next_available(const struct in_flight *f, int64_t from)
                                                                                              : INT64_MAX;
 }
 
-/* A record that crashes its consumers must not take its neighbours to the delivery limit. So from half the limit on, each attempt has half
- * as many records as the one before, and the last attempt has one. Such records aren't added to a fetch that has others. */
+/* A record that crashes its consumers must not take its neighbours to the delivery limit. So from half the
+ * limit on, each attempt has half as many records as the one before, and the last attempt has one. Such
+ * records aren't added to a fetch that has others. */
 static void isolate_suspects(const struct in_flight *f, struct acquisition *a, const struct record_range *r)
 {
     int limit = f->rules->delivery_limit;
@@ -360,7 +361,8 @@ static void apply_ack(struct in_flight *f, struct record_range *r, const struct 
     }
 }
 
-/* It builds the ranges anew in one pass. Splitting them in place would take quadratic time if each record has another type. */
+/* It builds the ranges anew in one pass. Splitting them in place would take quadratic time if each record has
+ * another type. */
 enum err in_flight_acknowledge(struct in_flight *f, uint64_t holder, const struct acks *acks, int64_t now_ms,
                                const char **why)
 {

@@ -1,8 +1,10 @@
-/* The shell around in_flight.h: one partition that this broker leads, as one share group sees it. It loads the state from the share
- * coordinator, stores the changes there, and offers records to the fetches that wait.
+/* The shell around in_flight.h: one partition that this broker leads, as one share group sees it. It loads
+ * the state from the share coordinator, stores the changes there, and offers records to the fetches that
+ * wait.
  *
- * Every event ends in share_partition_advance(), which decides the next step from the present state alone. Nothing is ever rolled back: if
- * a call to the coordinator fails, or the leader epoch changes, the share partition is unloaded, and the next request loads it again. */
+ * Every event ends in share_partition_advance(), which decides the next step from the present state alone.
+ * Nothing is ever rolled back: if a call to the coordinator fails, or the leader epoch changes, the share
+ * partition is unloaded, and the next request loads it again. */
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/replica/restoring.h"
 #include "broker/services/share/leader/shares_internal.h"
@@ -140,7 +142,8 @@ static enum err apply_response(struct share_partition *sp, const struct share_st
 {
     if (sp->phase == SHARE_LOADING)
         return load_state(sp, c);
-    /* A group that was deleted and created again may have the same state epoch, so the start offset is compared too. */
+    /* A group that was deleted and created again may have the same state epoch, so the start offset is
+     * compared too. */
     if (c->type == SHARE_STATE_READ)
         return c->state_epoch == sp->state_epoch && c->start_offset == sp->stored_start
                    ? E_OK
@@ -295,8 +298,8 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
     }
 }
 
-/* Archived records may make room for new ones. Letters that wait keep the share partition loaded, so it has to notice by itself if its
- * group is deleted. */
+/* Archived records may make room for new ones. Letters that wait keep the share partition loaded, so it has
+ * to notice by itself if its group is deleted. */
 static void on_letters_attempted(struct dead_letter_source *letters)
 {
     struct share_partition *sp = container_of(letters, struct share_partition, letters);

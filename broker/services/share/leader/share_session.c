@@ -2,7 +2,8 @@
 #include "broker/services/share/leader/shares_internal.h"
 #include <stdlib.h>
 
-/* A session may have partitions that don't exist, because this broker's metadata may lag. But it can't fill the memory with them. */
+/* A session may have partitions that don't exist, because this broker's metadata may lag. But it can't fill
+ * the memory with them. */
 enum { UNKNOWN_PARTITIONS_MAX = 1000 };
 enum { FEW_SESSIONS = 32 };
 
@@ -141,7 +142,8 @@ static const struct conn_binding *bind_connection(struct request *r)
 
 /* ---- using ---- */
 
-/* A user with few sessions may take any free one. One with many leaves a third of its number free, so it can't lock the others out. */
+/* A user with few sessions may take any free one. One with many leaves a third of its number free, so it
+ * can't lock the others out. */
 static bool has_room(const struct share_session_call *c, int other_sessions)
 {
     int64_t max = config_int(c->home->owner->config, C_group_share_max_share_sessions);
@@ -170,7 +172,8 @@ static int count_unknown_partitions(const struct share_session_call *c)
     return n;
 }
 
-/* Merges the call's changes into the session's partitions, and lists them. Returns false if they are too many. */
+/* Merges the call's changes into the session's partitions, and lists them. Returns false if they are too
+ * many. */
 static bool update_partitions(struct share_session *s, struct share_session_call *c)
 {
     const struct partition_ids *old = &s->partitions, *added = &c->added;
@@ -253,8 +256,9 @@ static void use_session(struct msg *call)
     loop_return(call);
 }
 
-/* The key begins with the group id. It includes the user, because member ids are no secret: a user who may not read a topic could
- * otherwise close the sessions of others until their records reach the delivery limit. */
+/* The key begins with the group id. It includes the user, because member ids are no secret: a user who may
+ * not read a topic could otherwise close the sessions of others until their records reach the delivery
+ * limit. */
 static struct slice make_key(struct request *r, const struct share_session_call *c)
 {
     const uint64_t tail[] = {c->member_id.len, map_hash(0, r->principal->name)};

@@ -28,7 +28,8 @@ static int32_t batch_progress(const struct share_batch *b)
     return stage << 24 | b->delivery_count << 8 | b->delivery_state;
 }
 
-/* Drops the batches that end before `offset`, and returns the rest of the next one. It begins at INT64_MAX if there is none. */
+/* Drops the batches that end before `offset`, and returns the rest of the next one. It begins at INT64_MAX if
+ * there is none. */
 static struct share_batch first_batch_from(struct share_batches *rest, int64_t offset)
 {
     struct share_batch b = {.first_offset = INT64_MAX};

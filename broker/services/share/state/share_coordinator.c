@@ -1,5 +1,5 @@
-/* The share coordinator's entry in the table of coordinator kinds. It wraps the pure core in broker/services/share/state/, gives it its settings
- * and the image, and prunes its log. */
+/* The share coordinator's entry in the table of coordinator kinds. It wraps the pure core in
+ * broker/services/share/state/, gives it its settings and the image, and prunes its log. */
 #include "broker/data/replica/records.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/share/state/share_states.h"

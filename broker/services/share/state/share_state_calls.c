@@ -215,7 +215,8 @@ static void on_call_failed(struct send_item *item, enum err why)
 
 /* ---- requests ---- */
 
-/* Estimates the memory that the coordinator needs for a call, counted in batches. Each record repeats the group id. */
+/* Estimates the memory that the coordinator needs for a call, counted in batches. Each record repeats the
+ * group id. */
 static int64_t call_weight(const struct share_state_call *c)
 {
     enum { PER_CALL = 10, PER_READ = 100 };
@@ -261,7 +262,8 @@ static struct share_entry make_entry(const struct share_state_call *c, struct sl
         .batches = {(void *)arena_copy(a, slice_of(c->batches, (size_t)n * sizeof(*c->batches))).p, n}};
 }
 
-/* Sends the first of the n calls, and those after it that can share its request. Returns how many it has sent. */
+/* Sends the first of the n calls, and those after it that can share its request. Returns how many it has
+ * sent. */
 static int send_request(struct send_queue *q, struct pending_state_call **calls, int n)
 {
     struct send_request *r = sender_new_request(q);

@@ -31,7 +31,8 @@ struct share_states {
     const struct image *image;
     struct map by_key;
     struct arena scratch;
-    /* A sweep visits all states. It deletes those of deleted topics, and writes the snapshots that the checkpoint still lacks. */
+    /* A sweep visits all states. It deletes those of deleted topics, and writes the snapshots that the
+     * checkpoint still lacks. */
     int64_t sweep_ms;
     uint32_t sweep_at;
     int64_t prune_ms;
@@ -291,7 +292,8 @@ static enum err store_change(const struct decision *d, struct share_entry next)
     return E_OK;
 }
 
-/* Kafka's group coordinator sets a group's offsets without raising the state epoch. Such a request looks like a retry. */
+/* Kafka's group coordinator sets a group's offsets without raising the state epoch. Such a request looks like
+ * a retry. */
 static bool may_be_reset_by_kafka(const struct decision *d)
 {
     struct image_brokers all = image_brokers_all(d->ss->image);
@@ -302,7 +304,8 @@ static bool may_be_reset_by_kafka(const struct decision *d)
     return false;
 }
 
-/* A group that has members regularly initializes its states with epoch 0, in case one was lost. So they learn of a new owner. */
+/* A group that has members regularly initializes its states with epoch 0, in case one was lost. So they learn
+ * of a new owner. */
 static void follow_group_owner(const struct decision *d, struct slice owner)
 {
     struct share_entry next = d->stored->entry;
@@ -374,7 +377,8 @@ static enum err write_state(const struct decision *d)
 
     if (in->leader_epoch < next.leader_epoch)
         return E_FENCED_LEADER_EPOCH;
-    /* A group that was deleted and created again may have any state epoch. A leader that hasn't read this state still has the old one. */
+    /* A group that was deleted and created again may have any state epoch. A leader that hasn't read this
+     * state still has the old one. */
     if (in->state_epoch != next.state_epoch || next.leader_epoch == NO_LEADER)
         return E_FENCED_STATE_EPOCH;
     if (in->batches.n == 1 && share_batch_is_truncation(in->batches.v))

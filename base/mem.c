@@ -456,20 +456,26 @@ void bytes_add(struct bytes *b, const void *p, size_t len)
         memcpy(bytes_more(b, len), p, len);
 }
 
-void bytes_printf(struct bytes *b, const char *fmt, ...)
+void bytes_vprintf(struct bytes *b, const char *fmt, va_list arguments)
 {
-    va_list ap;
+    va_list for_length;
 
     ASSERT(fmt != NULL);
-    va_start(ap, fmt);
-    int len = vsnprintf(NULL, 0, fmt, ap);
-    va_end(ap);
+    va_copy(for_length, arguments);
+    const int len = vsnprintf(NULL, 0, fmt, for_length);
+    va_end(for_length);
     ASSERT(len >= 0);
-    char *to = (char *)bytes_more(b, (size_t)len + 1);
-    va_start(ap, fmt);
-    vsnprintf(to, (size_t)len + 1, fmt, ap);
-    va_end(ap);
-    b->len--; /* the NUL doesn't count */
+    vsnprintf((char *)bytes_more(b, (size_t)len + 1), (size_t)len + 1, fmt, arguments);
+    b->len--; /* The NUL stays behind the text, but isn't counted. */
+}
+
+void bytes_printf(struct bytes *b, const char *fmt, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, fmt);
+    bytes_vprintf(b, fmt, arguments);
+    va_end(arguments);
 }
 
 void bytes_add_line(struct bytes *b, struct slice line, size_t keep)

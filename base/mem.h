@@ -8,6 +8,7 @@
  *   Kafka's protocol. A slice with len == 0 and p != NULL is empty, but not null. */
 #pragma once
 #include "base/words.h"
+#include <stdarg.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -158,6 +159,7 @@ void bytes_init(struct bytes *b, struct heap *h);
 uint8_t *bytes_more(struct bytes *b, size_t len);
 void bytes_add(struct bytes *b, const void *p, size_t len);
 void bytes_printf(struct bytes *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void bytes_vprintf(struct bytes *b, const char *fmt, va_list arguments) __attribute__((format(printf, 2, 0)));
 /* Appends a line and a newline to a buffer of recent lines. When the buffer exceeds `keep` bytes by an
  * eighth, its oldest lines are dropped, but at least the newest `keep` bytes stay. */
 void bytes_add_line(struct bytes *b, struct slice line, size_t keep);

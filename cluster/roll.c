@@ -1,6 +1,6 @@
 #include "cluster/roll.h"
 #include "base/check.h"
-#include <stdio.h>
+#include "base/reason.h"
 
 enum {
     USUAL_WAIT_MS = 5000,
@@ -97,16 +97,15 @@ static bool quorum_allows_restart(const struct roll *r, const struct view *v, in
     if (voters == 1 || (voters == 2 && r->allows_unavailable) || current > voters / 2)
         return true;
     if (voters == 2)
-        snprintf(out->why, sizeof(out->why),
-                 "the quorum has only two voters, and no majority without node %d (--allow-unavailable "
-                 "accepts that)",
-                 id);
-    else
-        snprintf(
+        return fail_because(
             out->why, sizeof(out->why),
-            "only %d of the %d other controllers have all metadata, and the quorum needs %d without node %d",
-            current, voters - 1, voters / 2 + 1, id);
-    return false;
+            "the quorum has only two voters, and no majority without node %d (--allow-unavailable "
+            "accepts that)",
+            id);
+    return fail_because(
+        out->why, sizeof(out->why),
+        "only %d of the %d other controllers have all metadata, and the quorum needs %d without node %d",
+        current, voters - 1, voters / 2 + 1, id);
 }
 
 static bool partitions_allow_restart(const struct view *v, int32_t id, struct roll_step *out)
@@ -118,10 +117,9 @@ static bool partitions_allow_restart(const struct view *v, int32_t id, struct ro
 
         if (!own || is_being_copied(own) || roll_makes_unavailable(p, id) || others >= effective_min_isr(p))
             continue;
-        snprintf(out->why, sizeof(out->why),
-                 "partition %.*s-%d has %d in-sync replicas without node %d, and needs %d", STR(p->topic),
-                 p->id, others, id, effective_min_isr(p));
-        return false;
+        return fail_because(out->why, sizeof(out->why),
+                            "partition %.*s-%d has %d in-sync replicas without node %d, and needs %d",
+                            STR(p->topic), p->id, others, id, effective_min_isr(p));
     }
     return true;
 }
@@ -139,9 +137,9 @@ static bool replaced_brokers_allow_restart(const struct roll *r, const struct vi
 
             if (!b || b->id == id || b->program != (other->in_sync ? PROGRAM_UNKNOWN : r->program))
                 continue;
-            snprintf(out->why, sizeof(out->why), "node %d, which has a replica of %.*s-%d too, %s", b->id,
-                     STR(p->topic), p->id, other->in_sync ? "doesn't respond" : "isn't in its ISR yet");
-            return false;
+            return fail_because(out->why, sizeof(out->why), "node %d, which has a replica of %.*s-%d too, %s",
+                                b->id, STR(p->topic), p->id,
+                                other->in_sync ? "doesn't respond" : "isn't in its ISR yet");
         }
     }
     return true;
@@ -155,19 +153,17 @@ static bool has_new_process(const struct roll *r, const struct view_broker *b, s
 
     if (r->program && b->program != r->program) {
         if (b->program)
-            snprintf(out->why, sizeof(out->why), "node %d still runs %s, although --exec has ended", b->id,
-                     node_program_name(b->program));
-        else
-            snprintf(out->why, sizeof(out->why), "node %d hasn't come back as %s", b->id,
-                     node_program_name(r->program));
-        return false;
+            return fail_because(out->why, sizeof(out->why),
+                                "node %d still runs %s, although --exec has ended", b->id,
+                                node_program_name(b->program));
+        return fail_because(out->why, sizeof(out->why), "node %d hasn't come back as %s", b->id,
+                            node_program_name(r->program));
     }
     if (has_epochs && !r->program ? b->epoch != r->epoch : r->from_new_process)
         return true;
-    snprintf(out->why, sizeof(out->why), "node %d hasn't registered again%s", b->id,
-             !r->program && !b->fenced && (has_epochs || b->program) ? ", and its old process still runs"
-                                                                     : "");
-    return false;
+    return fail_because(
+        out->why, sizeof(out->why), "node %d hasn't registered again%s", b->id,
+        !r->program && !b->fenced && (has_epochs || b->program) ? ", and its old process still runs" : "");
 }
 
 static bool is_restarted_node_ready(const struct roll *r, const struct view *v, struct roll_step *out)
@@ -178,27 +174,23 @@ static bool is_restarted_node_ready(const struct roll *r, const struct view *v, 
 
     if (r->is_broker && !has_new_process(r, b ? b : &unlisted, out))
         return false;
-    if (r->is_voter && !voter) {
-        snprintf(out->why, sizeof(out->why), "node %d hasn't become a voter again", r->restarting);
-        return false;
-    }
-    if (voter ? voter->caught_up_ms < r->since_ms : !b) {
-        snprintf(out->why, sizeof(out->why), "node %d hasn't caught up with the metadata", r->restarting);
-        return false;
-    }
-    if (b && b->fenced) {
-        snprintf(out->why, sizeof(out->why), "node %d has registered, but is fenced", r->restarting);
-        return false;
-    }
+    if (r->is_voter && !voter)
+        return fail_because(out->why, sizeof(out->why), "node %d hasn't become a voter again", r->restarting);
+    if (voter ? voter->caught_up_ms < r->since_ms : !b)
+        return fail_because(out->why, sizeof(out->why), "node %d hasn't caught up with the metadata",
+                            r->restarting);
+    if (b && b->fenced)
+        return fail_because(out->why, sizeof(out->why), "node %d has registered, but is fenced",
+                            r->restarting);
     for (int i = 0; i < v->n_partitions; i++) {
         const struct view_partition *p = &v->partitions[i];
         const struct view_replica *own = view_replica(p, r->restarting);
 
         if (!own || own->in_sync || is_being_copied(own))
             continue;
-        snprintf(out->why, sizeof(out->why), "the replica of %.*s-%d on node %d isn't in the ISR yet",
-                 STR(p->topic), p->id, r->restarting);
-        return false;
+        return fail_because(out->why, sizeof(out->why),
+                            "the replica of %.*s-%d on node %d isn't in the ISR yet", STR(p->topic), p->id,
+                            r->restarting);
     }
     return true;
 }

@@ -1,4 +1,5 @@
 /* Checks of changes to dynamic settings, with Kafka's rules and error codes. */
+#include "base/reason.h"
 #include "config/rows.h"
 #include "config/topic_config.h"
 #include "metadata/controller.h"
@@ -6,21 +7,6 @@
 #include "metadata/topic_name.h"
 #include "proto/restore_codes.h"
 #include <limits.h>
-#include <stdarg.h>
-#include <stdio.h>
-
-static enum err fail_with_reason(enum err err, char *why, size_t why_size, const char *fmt, ...)
-    __attribute__((format(printf, 4, 5)));
-/* Formats the reason into `why` and returns `err`. */
-static enum err fail_with_reason(enum err err, char *why, size_t why_size, const char *fmt, ...)
-{
-    va_list ap;
-
-    va_start(ap, fmt);
-    vsnprintf(why, why_size, fmt, ap);
-    va_end(ap);
-    return err;
-}
 
 static const char *resource_type_name(enum config_resource type)
 {
@@ -39,24 +25,24 @@ enum err config_check_resource(enum config_resource type, struct slice resource,
         return E_OK;
     case CONFIG_BROKER:
         if (resource.len > 0 && !slice_int(resource, 0, INT_MAX, &id))
-            return fail_with_reason(E_INVALID_REQUEST, why, why_size,
-                                    "A broker's name must be its number, or empty for all brokers");
+            return error_because(E_INVALID_REQUEST, why, why_size,
+                                 "A broker's name must be its number, or empty for all brokers");
         return E_OK;
     case CONFIG_CLIENT_METRICS:
         if (resource.len == 0)
-            return fail_with_reason(E_INVALID_REQUEST, why, why_size,
-                                    "A client metrics subscription must have a name");
+            return error_because(E_INVALID_REQUEST, why, why_size,
+                                 "A client metrics subscription must have a name");
         return E_OK;
     case CONFIG_GROUP:
         if (resource.len == 0)
-            return fail_with_reason(E_INVALID_REQUEST, why, why_size, "The group's name is missing");
+            return error_because(E_INVALID_REQUEST, why, why_size, "The group's name is missing");
         return E_OK;
     case CONFIG_BROKER_LOGGER:
     case CONFIG_UNKNOWN:
         break;
     }
-    return fail_with_reason(E_INVALID_REQUEST, why, why_size,
-                            "The controller has no settings of resource type %d", type);
+    return error_because(E_INVALID_REQUEST, why, why_size,
+                         "The controller has no settings of resource type %d", type);
 }
 
 /* As in Kafka, the number of threads may at most double or halve in one step. */
@@ -91,13 +77,12 @@ static enum err check_listener_setting(const struct config *c, struct slice reso
     struct config_verdict verdict = config_judge_override(name, value, a);
 
     if (config_classify_override(name, &listener) == OWN_SECURITY && resource.len == 0)
-        return fail_with_reason(E_INVALID_REQUEST, why, why_size,
-                                "%.*s can be changed for single brokers only", STR(name));
+        return error_because(E_INVALID_REQUEST, why, why_size, "%.*s can be changed for single brokers only",
+                             STR(name));
     if (!is_accepted(verdict))
-        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: %s", STR(name), verdict.why);
+        return error_because(E_INVALID_REQUEST, why, why_size, "%.*s: %s", STR(name), verdict.why);
     if (!config_uses_listener(c, listener))
-        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener",
-                                STR(name));
+        return error_because(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener", STR(name));
     return E_OK;
 }
 
@@ -120,7 +105,7 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
     int64_t n;
 
     if (id == C_config_providers || config_has_reference(value))
-        return fail_with_reason(
+        return error_because(
             E_INVALID_REQUEST, why, why_size,
             "%.*s: config providers and ${…} work only in the settings file, so that clients "
             "can't read the broker's files or environment",
@@ -131,18 +116,18 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
         return E_OK; /* unknown settings are kept, as in Kafka */
     row = config_row(id);
     if (!config_is_dynamic(id))
-        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can't be changed while the broker runs",
-                                row->name);
+        return error_because(E_INVALID_REQUEST, why, why_size, "%s can't be changed while the broker runs",
+                             row->name);
     if (is_store_setting(id))
-        return fail_with_reason(E_INVALID_REQUEST, why, why_size,
-                                "%s can be changed for single listeners only: use listener.name.LISTENER.%s",
-                                row->name, row->name);
+        return error_because(E_INVALID_REQUEST, why, why_size,
+                             "%s can be changed for single listeners only: use listener.name.LISTENER.%s",
+                             row->name, row->name);
     if (row->update == CONFIG_PER_BROKER && resource.len == 0 && !config_is_throttle_rate(id))
-        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only",
-                                row->name);
+        return error_because(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only",
+                             row->name);
     if (resource.len > 0 && slice_starts_with(name, "balancer.") && id != C_balancer_bytes_per_second)
-        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can be changed for all brokers only",
-                                row->name);
+        return error_because(E_INVALID_REQUEST, why, why_size, "%s can be changed for all brokers only",
+                             row->name);
     verdict = config_judge_change(row, value, a);
     if (!is_accepted(verdict))
         fault = verdict.why;
@@ -150,9 +135,9 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
         fault = thread_count_error(c, id, n);
     if (!fault)
         return E_OK;
-    return fail_with_reason(E_INVALID_REQUEST, why, why_size, "Invalid value %s for %s: %s",
-                            config_is_sensitive(CONFIG_BROKER, name) ? "[hidden]" : arena_str(a, value),
-                            row->name, fault);
+    return error_because(E_INVALID_REQUEST, why, why_size, "Invalid value %s for %s: %s",
+                         config_is_sensitive(CONFIG_BROKER, name) ? "[hidden]" : arena_str(a, value),
+                         row->name, fault);
 }
 
 /* A topic's settings are parsed for each partition, and a group's for each heartbeat. Only padding makes a
@@ -171,19 +156,19 @@ static enum err check_non_broker_setting(enum config_resource type, struct slice
     int64_t n;
 
     if (id == CONFIG_COUNT)
-        return fail_with_reason(bad, why, why_size, "There is no %s setting %s", resource_type_name(type),
-                                arena_str(a, name));
+        return error_because(bad, why, why_size, "There is no %s setting %s", resource_type_name(type),
+                             arena_str(a, name));
     if (!value.p)
         return E_OK;
     if (type != CONFIG_CLIENT_METRICS && !(config_row(id)->rules & THROTTLED) && value.len > (size_t)longest)
-        return fail_with_reason(bad, why, why_size, "The value of %s is longer than %d bytes",
-                                config_row(id)->name, longest);
+        return error_because(bad, why, why_size, "The value of %s is longer than %d bytes",
+                             config_row(id)->name, longest);
     if (id == G_errors_deadletterqueue_topic_name && slice_is(slice_head(slice_trim(value), 2), "__"))
-        return fail_with_reason(bad, why, why_size, "The name of a dead-letter topic must not begin with __");
+        return error_because(bad, why, why_size, "The name of a dead-letter topic must not begin with __");
     verdict = config_judge_change(config_row(id), value, a);
     if (is_accepted(verdict))
         return E_OK;
-    return fail_with_reason(
+    return error_because(
         id == M_interval_ms && slice_int(slice_trim(value), INT_MIN, INT_MAX, &n) ? bad : E_INVALID_CONFIG,
         why, why_size, "Invalid value %s for %s: %s", arena_str(a, value), config_row(id)->name, verdict.why);
 }
@@ -263,16 +248,16 @@ static enum err check_group(struct settings now, char *why, size_t why_size)
         int64_t v = setting_int(now, group_bounds[i].id);
         const char *name = config_row(group_bounds[i].id)->name;
         if (min != CONFIG_COUNT && v < config_int(c, min))
-            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at least %s, which is %lld",
-                                    name, config_row(min)->name, (long long)config_int(c, min));
+            return error_because(E_INVALID_CONFIG, why, why_size, "%s must be at least %s, which is %lld",
+                                 name, config_row(min)->name, (long long)config_int(c, min));
         if (v > config_int(c, max))
-            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at most %s, which is %lld",
-                                    name, config_row(max)->name, (long long)config_int(c, max));
+            return error_because(E_INVALID_CONFIG, why, why_size, "%s must be at most %s, which is %lld",
+                                 name, config_row(max)->name, (long long)config_int(c, max));
     }
     for (size_t i = 0; i < sizeof(beats) / sizeof(beats[0]); i++)
         if (setting_int(now, beats[i][0]) <= setting_int(now, beats[i][1]))
-            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be larger than %s",
-                                    config_row(beats[i][0])->name, config_row(beats[i][1])->name);
+            return error_because(E_INVALID_CONFIG, why, why_size, "%s must be larger than %s",
+                                 config_row(beats[i][0])->name, config_row(beats[i][1])->name);
     return E_OK;
 }
 
@@ -283,22 +268,22 @@ static enum err check_tier_limits(const char *unit, long long total, long long l
                                   bool copy_disabled, char *why, size_t why_size)
 {
     if (total >= 0 && local == -1)
-        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
-                                "Invalid value -1 for configuration local.retention.%s: Value must not be -1 "
-                                "as retention.%s value is set as %lld.",
-                                unit, unit, total);
+        return error_because(E_INVALID_CONFIG, why, why_size,
+                             "Invalid value -1 for configuration local.retention.%s: Value must not be -1 "
+                             "as retention.%s value is set as %lld.",
+                             unit, unit, total);
     if (total >= 0 && local > total)
-        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
-                                "Invalid value %lld for configuration local.retention.%s: Value must not be "
-                                "more than retention.%s property value: %lld",
-                                local, unit, unit, total);
+        return error_because(E_INVALID_CONFIG, why, why_size,
+                             "Invalid value %lld for configuration local.retention.%s: Value must not be "
+                             "more than retention.%s property value: %lld",
+                             local, unit, unit, total);
     if (local >= 0 && lag > local)
-        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
-                                "Invalid value %lld for configuration remote.copy.lag.%s: Value must not "
-                                "exceed local.retention.%s (effective value: %lld)",
-                                lag, unit, unit, local);
+        return error_because(E_INVALID_CONFIG, why, why_size,
+                             "Invalid value %lld for configuration remote.copy.lag.%s: Value must not "
+                             "exceed local.retention.%s (effective value: %lld)",
+                             lag, unit, unit, local);
     if (copy_disabled && local != total)
-        return fail_with_reason(
+        return error_because(
             E_INVALID_CONFIG, why, why_size,
             "When `remote.log.copy.disable` is set to true, the `local.retention.%s` and `retention.%s` must "
             "be set to the identical value because there will be no more logs copied to the remote storage.",
@@ -312,15 +297,14 @@ static enum err check_tiered_topic(const struct config *c, struct slice topic, c
     enum err err;
 
     if (!config_has_bucket(c))
-        return fail_with_reason(
+        return error_because(
             E_INVALID_CONFIG, why, why_size,
             "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote "
             "log storage. Set bucket.url on all nodes, also on the controllers.");
     if (topic_is_internal(topic) || slice_is(topic, REGISTRY_TOPIC))
-        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
-                                "An internal topic can't have tiered storage.");
+        return error_because(E_INVALID_CONFIG, why, why_size, "An internal topic can't have tiered storage.");
     if (s->cleanup_compact)
-        return fail_with_reason(E_INVALID_CONFIG, why, why_size, TIERED_POLICY_TEXT);
+        return error_because(E_INVALID_CONFIG, why, why_size, TIERED_POLICY_TEXT);
     err = check_tier_limits("bytes", s->retention_bytes, s->local_retention_bytes, s->copy_lag_bytes,
                             s->copy_disabled, why, why_size);
     return err ? err
@@ -337,9 +321,9 @@ static enum err check_topic(struct settings now, struct slice topic, char *why, 
     struct log_config settings;
 
     if (min > max)
-        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
-                                "min.compaction.lag.ms (%lld) must not be above max.compaction.lag.ms (%lld)",
-                                (long long)min, (long long)max);
+        return error_because(E_INVALID_CONFIG, why, why_size,
+                             "min.compaction.lag.ms (%lld) must not be above max.compaction.lag.ms (%lld)",
+                             (long long)min, (long long)max);
     if (!setting_bool(now, T_remote_storage_enable))
         return E_OK;
     config_fill_log_config(now, &settings);

@@ -1,8 +1,8 @@
 /* The directories that the settings name. Requests and other settings refer to a directory by its path, so
  * each gets one spelling. */
+#include "base/reason.h"
 #include "config/rows.h"
 #include <limits.h>
-#include <stdio.h>
 
 /* ".." stays, because the name before it may be a symbolic link. */
 static const char *normalize_path(const struct config *c, struct slice path, struct arena *a)
@@ -79,11 +79,10 @@ bool config_check_cordoned_dirs(const struct config *c, struct slice value, char
         return true;
     for (struct slice rest = value, one; slice_cut(&rest, ',', &one);) {
         one = slice_trim(one);
-        if (config_find_log_dir(c, one) < 0) {
-            snprintf(why, why_size, "cordoned.log.dirs: %.*s isn't in log.dirs; use * alone for all of them",
-                     STR(one));
-            return false;
-        }
+        if (config_find_log_dir(c, one) < 0)
+            return fail_because(why, why_size,
+                                "cordoned.log.dirs: %.*s isn't in log.dirs; use * alone for all of them",
+                                STR(one));
     }
     return true;
 }

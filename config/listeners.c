@@ -1,23 +1,10 @@
 /* Parses listeners, and checks the rules between settings. */
+#include "base/reason.h"
 #include "config/rows.h"
 #include "config/topic_config.h"
 #include <ctype.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <strings.h>
-
-static bool fail_with_reason(char *why, size_t why_size, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
-/* Formats the reason into `why` and returns false. */
-static bool fail_with_reason(char *why, size_t why_size, const char *fmt, ...)
-{
-    va_list ap;
-
-    va_start(ap, fmt);
-    vsnprintf(why, why_size, fmt, ap);
-    va_end(ap);
-    return false;
-}
 
 /* Names of listeners are case-insensitive. */
 static const char *to_upper_case(struct arena *a, struct slice s)
@@ -85,7 +72,7 @@ static bool read_listeners(struct config *c, char *why, size_t why_size)
     for (int i = 0; i < texts.n; i++) {
         struct config_listener *l = &c->listeners[i];
         if (!config_parse_endpoint(SLICE(texts.v[i]), &ep))
-            return fail_with_reason(why, why_size, "listeners: %s must be name://host:port", texts.v[i]);
+            return fail_because(why, why_size, "listeners: %s must be name://host:port", texts.v[i]);
         *l = (struct config_listener){.name = to_upper_case(a, ep.name),
                                       .host = arena_str(a, ep.host),
                                       .port = ep.port,
@@ -93,17 +80,17 @@ static bool read_listeners(struct config *c, char *why, size_t why_size)
         l->controller = is_controller_listener(c, l->name);
         l->protocol = listener_protocol(c, l->name, a);
         if (!l->protocol)
-            return fail_with_reason(
+            return fail_because(
                 why, why_size, "listeners: listener.security.protocol.map names no protocol for %s", l->name);
         if (!is_protocol(l->protocol))
-            return fail_with_reason(
+            return fail_because(
                 why, why_size, "listeners: %s uses %s; it must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
                 l->name, l->protocol);
         for (int j = 0; j < i; j++) {
             if (strcmp(c->listeners[j].name, l->name) == 0)
-                return fail_with_reason(why, why_size, "listeners: the name %s is used twice", l->name);
+                return fail_because(why, why_size, "listeners: the name %s is used twice", l->name);
             if (ports_conflict(&c->listeners[j], l))
-                return fail_with_reason(why, why_size, "listeners: the port %u is used twice", l->port);
+                return fail_because(why, why_size, "listeners: the port %u is used twice", l->port);
         }
         c->n_listeners++;
     }
@@ -116,10 +103,10 @@ static bool add_advertised_address(struct config *c, const char *text, char *why
     const char *name;
 
     if (!config_parse_endpoint(SLICE(text), &ep))
-        return fail_with_reason(why, why_size, "advertised.listeners: %s must be name://host:port", text);
+        return fail_because(why, why_size, "advertised.listeners: %s must be name://host:port", text);
     name = to_upper_case(&c->arena, ep.name);
     if (slice_is(ep.host, "0.0.0.0"))
-        return fail_with_reason(
+        return fail_because(
             why, why_size,
             "advertised.listeners: clients can't connect to 0.0.0.0; use an address that they can reach");
     for (int i = 0; i < c->n_listeners; i++) {
@@ -134,7 +121,7 @@ static bool add_advertised_address(struct config *c, const char *text, char *why
     /* As in Kafka, a node may advertise the listeners of a role that it doesn't have. */
     if (is_controller_listener(c, name) || !config_is_broker(c))
         return true;
-    return fail_with_reason(why, why_size, "advertised.listeners: %s isn't in listeners", name);
+    return fail_because(why, why_size, "advertised.listeners: %s isn't in listeners", name);
 }
 
 #define OWN_PREFIX "listener.name."
@@ -373,8 +360,8 @@ static bool read_voters(struct config *c, char *why, size_t why_size)
     struct config_list texts = config_list(c, C_controller_quorum_voters);
 
     if (texts.n > CONFIG_VOTERS_MAX)
-        return fail_with_reason(why, why_size, "controller.quorum.voters: there can be at most %d voters",
-                                CONFIG_VOTERS_MAX);
+        return fail_because(why, why_size, "controller.quorum.voters: there can be at most %d voters",
+                            CONFIG_VOTERS_MAX);
     c->voters = arena_array(&c->arena, *c->voters, texts.n);
     c->n_voters = 0;
     for (int i = 0; i < texts.n; i++) {
@@ -384,17 +371,17 @@ static bool read_voters(struct config *c, char *why, size_t why_size)
 
         if (!slice_cut(&rest, '@', &id) || !slice_int(id, 0, INT32_MAX, &n) ||
             !config_parse_host_port(rest, &host, &v->port))
-            return fail_with_reason(why, why_size, "controller.quorum.voters: %s must be id@host:port",
-                                    texts.v[i]);
+            return fail_because(why, why_size, "controller.quorum.voters: %s must be id@host:port",
+                                texts.v[i]);
         if (texts.n > 1 && (host.len == 0 || v->port == 0))
-            return fail_with_reason(why, why_size, "controller.quorum.voters: %s isn't a valid address",
-                                    texts.v[i]);
+            return fail_because(why, why_size, "controller.quorum.voters: %s isn't a valid address",
+                                texts.v[i]);
         v->id = (int32_t)n;
         v->host = arena_str(&c->arena, host);
         for (int j = 0; j < i; j++)
             if (c->voters[j].id == v->id)
-                return fail_with_reason(why, why_size, "controller.quorum.voters: node %d is listed twice",
-                                        v->id);
+                return fail_because(why, why_size, "controller.quorum.voters: node %d is listed twice",
+                                    v->id);
         c->n_voters++;
     }
     return true;
@@ -415,7 +402,7 @@ static bool choose_peer_listeners(struct config *c, char *why, size_t why_size)
     c->controllers =
         (struct config_peers){.protocol = "PLAINTEXT", .mechanism = C_sasl_mechanism_controller_protocol};
     if (name && by_protocol)
-        return fail_with_reason(
+        return fail_because(
             why, why_size,
             "only one of inter.broker.listener.name and security.inter.broker.protocol can be set");
     for (int i = 0; i < c->n_listeners && !c->brokers.listener; i++)
@@ -430,9 +417,9 @@ static bool choose_peer_listeners(struct config *c, char *why, size_t why_size)
     if (name && !config_is_broker(c) && listener_protocol(c, c->brokers.listener, &c->arena))
         c->brokers.protocol = listener_protocol(c, c->brokers.listener, &c->arena);
     if (!c->brokers.listener && config_is_broker(c))
-        return fail_with_reason(why, why_size,
-                                "security.inter.broker.protocol: no advertised listener has the name %s",
-                                protocol);
+        return fail_because(why, why_size,
+                            "security.inter.broker.protocol: no advertised listener has the name %s",
+                            protocol);
     if (controllers.n > 0) {
         c->controllers.listener = to_upper_case(&c->arena, SLICE(controllers.v[0]));
         protocol = listener_protocol(c, c->controllers.listener, &c->arena);
@@ -442,12 +429,11 @@ static bool choose_peer_listeners(struct config *c, char *why, size_t why_size)
      * metadata. */
     if (c->n_voters > 1 && config_is_controller(c) && strncmp(c->controllers.protocol, "SASL", 4) == 0 &&
         strncmp(config_str(c, c->controllers.mechanism), "SCRAM", 5) == 0)
-        return fail_with_reason(
-            why, why_size,
-            "sasl.mechanism.controller.protocol=%s: the passwords are in the metadata, which "
-            "controllers can't "
-            "read before they have logged in to each other; use PLAIN between them",
-            config_str(c, c->controllers.mechanism));
+        return fail_because(why, why_size,
+                            "sasl.mechanism.controller.protocol=%s: the passwords are in the metadata, which "
+                            "controllers can't "
+                            "read before they have logged in to each other; use PLAIN between them",
+                            config_str(c, c->controllers.mechanism));
     return true;
 }
 
@@ -466,7 +452,7 @@ bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
         struct config_listener *l = &c->listeners[i];
         if (config_is_null(c, C_advertised_listeners) && !l->controller) {
             if (strcmp(l->host, "0.0.0.0") == 0)
-                return fail_with_reason(
+                return fail_because(
                     why, why_size,
                     "listeners: clients can't connect to 0.0.0.0; set advertised.listeners for %s", l->name);
             l->advertised = true;
@@ -476,7 +462,7 @@ bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
         n_advertised += l->advertised;
     }
     if (n_advertised == 0 && config_is_broker(c))
-        return fail_with_reason(
+        return fail_because(
             why, why_size,
             "listeners: no listener is for clients; all are in controller.listener.names or not advertised");
     return choose_peer_listeners(c, why, why_size);
@@ -516,13 +502,12 @@ static bool check_voter_role(const struct config *c, char *why, size_t why_size)
         votes |= c->voters[i].id == self;
     if (c->n_voters == 0 || votes == config_is_controller(c))
         return true;
-    return votes ? fail_with_reason(
+    return votes ? fail_because(
                        why, why_size,
                        "controller.quorum.voters: this node (%lld) is a voter, but process.roles lacks "
                        "controller",
                        self)
-                 : fail_with_reason(why, why_size, "controller.quorum.voters: this node (%lld) is missing",
-                                    self);
+                 : fail_because(why, why_size, "controller.quorum.voters: this node (%lld) is missing", self);
 }
 
 /* Each role needs its listeners. */
@@ -534,13 +519,13 @@ static bool check_role_listeners(const struct config *c, char *why, size_t why_s
     for (int i = 0; i < c->n_listeners; i++)
         of_controllers += c->listeners[i].controller;
     if (controls && of_controllers == 0)
-        return fail_with_reason(why, why_size, "controller.listener.names must name one of listeners");
+        return fail_because(why, why_size, "controller.listener.names must name one of listeners");
     if (!controls && of_controllers > 0)
-        return fail_with_reason(
+        return fail_because(
             why, why_size,
             "controller.listener.names: it names one of listeners, but process.roles lacks controller");
     if (!serves && of_controllers < c->n_listeners)
-        return fail_with_reason(
+        return fail_because(
             why, why_size,
             "listeners: if process.roles is controller, all must be in controller.listener.names");
     return true;
@@ -552,15 +537,15 @@ static bool check_quorum_settings(const struct config *c, char *why, size_t why_
     struct config_list servers = config_list(c, C_controller_quorum_bootstrap_servers);
 
     if (config_is_null(c, C_process_roles) || config_is_null(c, C_node_id))
-        return fail_with_reason(why, why_size, "process.roles and node.id must be given");
+        return fail_because(why, why_size, "process.roles and node.id must be given");
     if (config_int(c, C_broker_id) != -1 && config_int(c, C_broker_id) != config_int(c, C_node_id))
-        return fail_with_reason(why, why_size, "broker.id and node.id must be the same");
+        return fail_because(why, why_size, "broker.id and node.id must be the same");
     if (config_is_null(c, C_controller_listener_names))
-        return fail_with_reason(why, why_size, "controller.listener.names must be given");
+        return fail_because(why, why_size, "controller.listener.names must be given");
     if (!check_role_listeners(c, why, why_size))
         return false;
     if (voters.n == 0 && servers.n == 0)
-        return fail_with_reason(
+        return fail_because(
             why, why_size,
             "If using process.roles, either controller.quorum.bootstrap.servers must contain the set of "
             "bootstrap controllers or controller.quorum.voters must contain a parseable set of "
@@ -571,12 +556,12 @@ static bool check_quorum_settings(const struct config *c, char *why, size_t why_
 static bool check_log_times(const struct config *c, char *why, size_t why_size)
 {
     if (c->value[T_retention_ms].i == 0)
-        return fail_with_reason(
-            why, why_size, "log.retention.ms (or minutes, hours) must be at least 1, or -1 for no limit");
+        return fail_because(why, why_size,
+                            "log.retention.ms (or minutes, hours) must be at least 1, or -1 for no limit");
     if (c->value[T_segment_ms].i < 1)
-        return fail_with_reason(why, why_size, "log.roll.ms must be at least 1");
+        return fail_because(why, why_size, "log.roll.ms must be at least 1");
     if (c->value[T_segment_jitter_ms].i < 0)
-        return fail_with_reason(why, why_size, "log.roll.jitter.ms must be at least 0");
+        return fail_because(why, why_size, "log.roll.jitter.ms must be at least 0");
     return true;
 }
 
@@ -606,7 +591,7 @@ static bool check_oauth_claims(const struct config *c, const struct config_liste
     for (int i = 0; i < 2; i++)
         if (!*token_setting(c, l->name, "expected", claims[i]) &&
             strcmp(token_setting(c, l->name, "allow.unverified", claims[i]), "true") != 0)
-            return fail_with_reason(
+            return fail_because(
                 why, why_size,
                 "listener %s: OAUTHBEARER needs sasl.oauthbearer.expected.%s, or else a token for "
                 "another service "
@@ -626,7 +611,7 @@ static bool check_http_login(const struct config *c, enum http_listener which, c
     if (!strstr(l.protocol, "SASL") ||
         (mechanisms && (strstr(mechanisms, "PLAIN") || strstr(mechanisms, "SCRAM"))))
         return true;
-    return fail_with_reason(
+    return fail_because(
         why, why_size,
         "%s: a login needs %sPLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 in %s.sasl.enabled.mechanisms",
         config_http_protocol_name(which), which == HTTP_REGISTRY ? "OAUTHBEARER, " : "",
@@ -651,7 +636,7 @@ static bool check_registry_protocol(const struct config *c, char *why, size_t wh
         return true;
     for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
         if (!l->controller && has_login(c, l))
-            return fail_with_reason(
+            return fail_because(
                 why, why_size,
                 "schema.registry.security.protocol must be set, because the listener %s has a login: "
                 "to %s for a login at the schema registry too, or to PLAINTEXT for none",
@@ -675,22 +660,22 @@ bool config_check_consistency(const struct config *c, char *why, size_t why_size
     for (int i = 0; i < c->n_listeners && !found; i++)
         found = strcasecmp(c->listeners[i].name, between) == 0 && c->listeners[i].advertised;
     if (!found)
-        return fail_with_reason(why, why_size, "inter.broker.listener.name: %s isn't an advertised listener",
-                                between);
+        return fail_because(why, why_size, "inter.broker.listener.name: %s isn't an advertised listener",
+                            between);
     if (bytes > 0 && bytes < config_int(c, C_socket_request_max_bytes))
-        return fail_with_reason(why, why_size,
-                                "queued.max.request.bytes must be at least socket.request.max.bytes");
+        return fail_because(why, why_size,
+                            "queued.max.request.bytes must be at least socket.request.max.bytes");
     if (config_bool(c, C_remote_log_storage_system_enable) && !config_has_bucket(c))
-        return fail_with_reason(
+        return fail_because(
             why, why_size,
             "remote.log.storage.system.enable: tiered storage needs bucket.url. weir can't read what Kafka's "
             "plug-ins have stored, so those records would be lost");
     if (config_int(c, C_max_connections_per_ip) == 0 && !*config_str(c, C_max_connections_per_ip_overrides))
-        return fail_with_reason(
+        return fail_because(
             why, why_size,
             "max.connections.per.ip can be 0 only where max.connections.per.ip.overrides is set");
     if (config_int(c, C_log_cleaner_dedupe_buffer_size) / (threads > 0 ? threads : 1) < 1024 * 1024)
-        return fail_with_reason(
+        return fail_because(
             why, why_size,
             "log.cleaner.dedupe.buffer.size must be at least 1 MiB for each of log.cleaner.threads");
     return true;

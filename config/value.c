@@ -1,4 +1,5 @@
 /* Parses, checks and formats the values of settings. The setting's row in config.def has the rules. */
+#include "base/reason.h"
 #include "base/text/duration.h"
 #include "base/text/regex.h"
 #include "config/offset_reset.h"
@@ -285,16 +286,12 @@ static bool parse_number(const struct config_row *row, struct slice s, struct ar
     double d;
 
     if (row->type == CONFIG_DOUBLE) {
-        if (!parse_double(s, a, &out->d)) {
-            snprintf(why, why_size, "it must be a number");
-            return false;
-        }
+        if (!parse_double(s, a, &out->d))
+            return fail_because(why, why_size, "it must be a number");
         d = out->d;
     } else {
-        if (!slice_int(s, kinds[row->type].min, kinds[row->type].max, &out->i)) {
-            snprintf(why, why_size, "it must be %s", kinds[row->type].name);
-            return false;
-        }
+        if (!slice_int(s, kinds[row->type].min, kinds[row->type].max, &out->i))
+            return fail_because(why, why_size, "it must be %s", kinds[row->type].name);
         d = (double)out->i;
     }
     if (d >= min && d <= row->max && (!(row->rules & GZIP_LEVEL) || d == -1 || (d >= 1 && d <= 9)))

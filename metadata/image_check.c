@@ -1,12 +1,12 @@
 #include "metadata/image_check.h"
 #include "base/check.h"
+#include "base/reason.h"
 #include "metadata/decide/change.h"
 #include "metadata/election/witnesses.h"
 #include "metadata/invariant.h"
 #include "metadata/kinds/kinds.h"
 #include "metadata/topic_name.h"
 #include <inttypes.h>
-#include <stdio.h>
 
 /* ---- does a record fit the image? ---- */
 
@@ -32,9 +32,9 @@ enum err image_replay_checked(struct image *draft, struct free_list *fl, const s
         image_replay(draft, fl, r);
         return E_OK;
     }
-    (void)snprintf(why, REFUSAL_TEXT_MAX, "the %s record at offset %" PRId64 " is invalid: %s",
-                   record_name(r->type), offset, reason);
-    return E_MALFORMED;
+    return error_because(E_MALFORMED, why, REFUSAL_TEXT_MAX,
+                         "the %s record at offset %" PRId64 " is invalid: %s", record_name(r->type), offset,
+                         reason);
 }
 
 enum err image_check_complete(const struct image *i, struct arena *a, char why[REFUSAL_TEXT_MAX])
@@ -42,8 +42,8 @@ enum err image_check_complete(const struct image *i, struct arena *a, char why[R
     const char *gap = image_find_partition_gap(i, a);
 
     if (gap)
-        (void)snprintf(why, REFUSAL_TEXT_MAX, "%s", gap);
-    return gap ? E_MALFORMED : E_OK;
+        return error_because(E_MALFORMED, why, REFUSAL_TEXT_MAX, "%s", gap);
+    return E_OK;
 }
 
 enum err image_replay_batch_with(struct image *draft, struct free_list *fl, struct slice batch,
@@ -54,12 +54,10 @@ enum err image_replay_batch_with(struct image *draft, struct free_list *fl, stru
     size_t used;
     enum err err = batches_read(batch, a, &c, &used);
 
-    if (err) {
-        (void)snprintf(why, REFUSAL_TEXT_MAX, "the batch after offset %" PRId64 " can't be read%s",
-                       draft->offset,
-                       err == E_UNSUPPORTED_VERSION ? "; a newer version may have written it" : "");
-        return err;
-    }
+    if (err)
+        return error_because(err, why, REFUSAL_TEXT_MAX, "the batch after offset %" PRId64 " can't be read%s",
+                             draft->offset,
+                             err == E_UNSUPPORTED_VERSION ? "; a newer version may have written it" : "");
     if (c.epoch != draft->epoch)
         draft->opening = (struct epoch_opening){c.epoch, c.base_offset, c.append_ms};
     draft->epoch = c.epoch;

@@ -1,4 +1,5 @@
 #include "net/jaas.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include <stdio.h>
 
@@ -286,23 +287,17 @@ bool jaas_file_find(const struct jaas_file *file, const char *listener, const ch
     *out = (struct jaas){0};
     if (!file->path)
         return true;
-    if (!file->text) {
-        (void)snprintf(why, why_size, "the JAAS file %s, which KAFKA_OPTS names, can't be read: %s",
-                       file->path, err_text(file->err));
-        return false;
-    }
+    if (!file->text)
+        return fail_because(why, why_size, "the JAAS file %s, which KAFKA_OPTS names, can't be read: %s",
+                            file->path, err_text(file->err));
     read_sections(&r, listener, class, out);
-    if (r.fault) {
-        (void)snprintf(why, why_size, "%s:%d: %s", file->path, line_number(file->text, r.at), r.fault);
-        return false;
-    }
+    if (r.fault)
+        return fail_because(why, why_size, "%s:%d: %s", file->path, line_number(file->text, r.at), r.fault);
     for (int i = 0; i < out->n; i++)
-        if (!expand_properties(file->java_options, a, &out->v[i].value)) {
-            (void)snprintf(why, why_size,
-                           "%s: the option %s has a ${NAME}, but KAFKA_OPTS has no -DNAME=VALUE for it",
-                           file->path, out->v[i].name);
-            return false;
-        }
+        if (!expand_properties(file->java_options, a, &out->v[i].value))
+            return fail_because(why, why_size,
+                                "%s: the option %s has a ${NAME}, but KAFKA_OPTS has no -DNAME=VALUE for it",
+                                file->path, out->v[i].name);
     return true;
 }
 

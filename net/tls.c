@@ -2,6 +2,7 @@
  * reads from and writes to our buffers through a BIO of our own, so it never sees a socket. */
 #include "base/check.h"
 #include "base/http_client.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "base/trace.h"
 #include "net/key_file.h"
@@ -95,8 +96,7 @@ static const char *nonempty_setting(const struct loading *l, const char *name)
 
 static enum err reject_setting(const struct loading *l, const char *name, const char *reason)
 {
-    (void)snprintf(l->why, l->why_size, "%s: %s", name, reason);
-    return E_INVALID_CONFIG;
+    return error_because(E_INVALID_CONFIG, l->why, l->why_size, "%s: %s", name, reason);
 }
 
 /* The content of the file that a setting names. */

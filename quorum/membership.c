@@ -1,4 +1,5 @@
 #include "quorum/membership.h"
+#include "base/reason.h"
 #include <stdio.h>
 
 enum { HAND_OVER_AGAIN_MS = 30000, REPLACE_AGAIN_MS = 5000 };
@@ -153,20 +154,21 @@ const struct core_event *membership_hand_over(struct membership *m, bool fails)
 
 /* ---- changes that clients request ---- */
 
-#define REFUSE(c, err, ...) (snprintf((c)->why, sizeof((c)->why), __VA_ARGS__), err)
-
 static enum err check_add_voter(const struct voters *voters, struct quorum_change *c)
 {
     int32_t server = voter_added_server_id(&c->directory_id);
 
     if (c->node < 0 || uuid_is_zero(c->directory_id))
-        return REFUSE(c, E_INVALID_REQUEST, "a voter needs a node id and a directory id");
+        return error_because(E_INVALID_REQUEST, c->why, sizeof(c->why),
+                             "a voter needs a node id and a directory id");
     for (const struct voter *v = voters->v; v < voters->v + voters->n; v++)
         if (v->node == c->node || uuid_eq(v->directory_id, c->directory_id) || v->server_id == server)
-            return REFUSE(c, E_DUPLICATE_VOTER, "node %d is a voter%s", v->node,
-                          v->node == c->node ? " already" : ", and its directory id collides with this one");
+            return error_because(E_DUPLICATE_VOTER, c->why, sizeof(c->why), "node %d is a voter%s", v->node,
+                                 v->node == c->node ? " already"
+                                                    : ", and its directory id collides with this one");
     if (voters->n == VOTERS_MAX)
-        return REFUSE(c, E_INVALID_REQUEST, "there can't be more than %d voters", VOTERS_MAX);
+        return error_because(E_INVALID_REQUEST, c->why, sizeof(c->why), "there can't be more than %d voters",
+                             VOTERS_MAX);
     return E_OK;
 }
 
@@ -177,11 +179,12 @@ static enum err check_remove_voter(const struct membership *m, struct quorum_cha
     if (at < 0)
         return E_VOTER_NOT_FOUND;
     if (left == 0)
-        return REFUSE(c, E_INVALID_REQUEST, "node %d is the only voter", c->node);
+        return error_because(E_INVALID_REQUEST, c->why, sizeof(c->why), "node %d is the only voter", c->node);
     if (responsive <= left / 2)
-        return REFUSE(c, E_INVALID_REQUEST,
-                      "without node %d the majority would be lost: %d of the %d remaining voters respond",
-                      c->node, responsive, left);
+        return error_because(
+            E_INVALID_REQUEST, c->why, sizeof(c->why),
+            "without node %d the majority would be lost: %d of the %d remaining voters respond", c->node,
+            responsive, left);
     return E_OK;
 }
 
@@ -194,9 +197,11 @@ static enum err check_change(const struct membership *m, struct quorum_change *c
     if (!m->delivery->leads)
         return E_NOT_CONTROLLER;
     if (!(busy && raise) && raise != (v->kraft_version == 0))
-        return REFUSE(c, E_UNSUPPORTED_VERSION, "kraft.version is %d", v->kraft_version);
+        return error_because(E_UNSUPPORTED_VERSION, c->why, sizeof(c->why), "kraft.version is %d",
+                             v->kraft_version);
     if (busy)
-        return REFUSE(c, E_REQUEST_TIMED_OUT, "another change of the voters is under way");
+        return error_because(E_REQUEST_TIMED_OUT, c->why, sizeof(c->why),
+                             "another change of the voters is under way");
     return c->kind == QUORUM_ADD ? check_add_voter(v, c) : raise ? E_OK : check_remove_voter(m, c, at);
 }
 

@@ -1,6 +1,5 @@
 #include "schema/work.h"
-#include <stdarg.h>
-#include <stdio.h>
+#include "base/reason.h"
 
 enum { STEPS_PER_JSON_VALUE = 8, JSON_BYTES_PER_STEP = 4 };
 
@@ -42,13 +41,10 @@ void schema_leave(struct schema_work *w)
 bool schema_fail(struct schema_work *w, const char *fmt, ...)
 {
     char text[SCHEMA_PROBLEM_LEN_MAX];
-    va_list args;
 
     if (w->problems.n >= SCHEMA_PROBLEMS_MAX || w->exceeded)
         return false;
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     *vector_add(w->arena, &w->problems) = arena_str(w->arena, SLICE(text));
     return false;
 }

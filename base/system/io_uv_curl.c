@@ -2,6 +2,7 @@
  * the package nor its memory. */
 #include "base/http_client.h"
 #include "base/libc.h"
+#include "base/reason.h"
 #include "base/system/io_uv_internal.h"
 #include <curl/curl.h>
 #include <dlfcn.h>
@@ -29,8 +30,7 @@ static struct {
 
 static bool fail(char why[HTTP_WHY_MAX], const char *reason)
 {
-    (void)snprintf(why, HTTP_WHY_MAX, "%s", reason);
-    return false;
+    return fail_because(why, HTTP_WHY_MAX, "%s", reason);
 }
 
 static void load_library(void)

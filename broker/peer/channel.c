@@ -1,10 +1,9 @@
 #include "broker/peer/channel.h"
 #include "base/call.h"
 #include "base/check.h"
+#include "base/reason.h"
 #include "base/version.h"
 #include "broker/request/request.h"
-#include <stdarg.h>
-#include <stdio.h>
 
 struct channel {
     struct channel_options o;
@@ -196,14 +195,11 @@ struct channel *channel_new(const struct channel_options *options, const char *f
 {
     struct heap *heap = options->net->node->heap;
     struct channel *ch = heap_alloc(heap, sizeof(*ch));
-    va_list args;
 
     ch->o = *options;
     ch->heap = heap;
     list_init(&ch->link);
-    va_start(args, format);
-    (void)vsnprintf(ch->client_id, sizeof(ch->client_id), format, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(ch->client_id, format);
     return ch;
 }
 

@@ -1,5 +1,6 @@
 #include "broker/peer/dial.h"
 #include "base/check.h"
+#include "base/reason.h"
 #include "base/trace.h"
 #include "broker/request/listener_security.h"
 #include "net/client/client_security.h"
@@ -19,9 +20,9 @@ enum err dial_read_credentials(const struct node *node, const struct config *c, 
     if (strstr(peers->protocol, "SASL")) /* the default mechanism, GSSAPI, surprises many operators */
         (void)snprintf(choice, sizeof(choice), " (%s=%s)", config_row(peers->mechanism)->name, mechanism);
     if (err)
-        (void)snprintf(why, why_size, "connections to listener %s of other nodes%s: %s", own.listener, choice,
-                       reason);
-    return err;
+        return error_because(err, why, why_size, "connections to listener %s of other nodes%s: %s",
+                             own.listener, choice, reason);
+    return E_OK;
 }
 
 const struct config_peers *dial_peer_settings(const struct node *node, enum dial_to to)

@@ -1,4 +1,5 @@
 #include "broker/peer/security_trial.h"
+#include "base/reason.h"
 #include "broker/request/listener_security.h"
 #include "net/client/client_security.h"
 #include <stdio.h>
@@ -46,13 +47,12 @@ static bool can_connect(struct trial *t, const struct ends *from, const struct e
 {
     const struct sasl_login *login = client_security_login(from->client);
 
-    if (login && !sasl_is_enabled(to->server->sasl, login->mechanism)) {
-        snprintf(t->reason, sizeof(t->reason),
-                 "nodes log in to each other with %s, so sasl.enabled.mechanisms must have it before and "
-                 "after the change",
-                 sasl_name(login->mechanism));
-        return false;
-    }
+    if (login && !sasl_is_enabled(to->server->sasl, login->mechanism))
+        return fail_because(
+            t->reason, sizeof(t->reason),
+            "nodes log in to each other with %s, so sasl.enabled.mechanisms must have it before and "
+            "after the change",
+            sasl_name(login->mechanism));
     return !to->server->tls || handshake_succeeds(t, client_security_tls(from->client), to->server->tls);
 }
 
@@ -65,10 +65,10 @@ static bool accepts_own_password(struct trial *t, const struct ends *e)
     if (!login || login->mechanism != SASL_PLAIN ||
         sasl_is_plain_password(e->server->sasl, SLICE(login->user), SLICE(login->password)))
         return true;
-    snprintf(t->reason, sizeof(t->reason),
-             "nodes could no longer log in to each other: sasl.jaas.config must have a user_NAME for its own "
-             "username and password");
-    return false;
+    return fail_because(
+        t->reason, sizeof(t->reason),
+        "nodes could no longer log in to each other: sasl.jaas.config must have a user_NAME for its own "
+        "username and password");
 }
 
 static bool ends_match(struct trial *t, const struct ends *e)
@@ -164,13 +164,10 @@ bool security_trial_passes(const struct node *node, const struct config *before,
         const struct config_listener l =
             i < n ? all[i] : config_http_listener(after, (enum http_listener)(i - n));
 
-        if (!try_listener(&t, &l)) {
-            snprintf(why, why_size, "Listener %s can't use these settings: %s", l.name, t.reason);
-            return false;
-        }
+        if (!try_listener(&t, &l))
+            return fail_because(why, why_size, "Listener %s can't use these settings: %s", l.name, t.reason);
     }
     if (try_connections(&t, DIAL_BROKERS) && try_connections(&t, DIAL_CONTROLLERS))
         return true;
-    snprintf(why, why_size, "These settings can't be used: %s", t.reason);
-    return false;
+    return fail_because(why, why_size, "These settings can't be used: %s", t.reason);
 }

@@ -1,7 +1,7 @@
 #include "broker/request/http_port.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "broker/request/internal.h"
-#include <stdio.h>
 
 /* ---- host names ---- */
 
@@ -46,8 +46,9 @@ enum err http_port_read_security(struct io *io, const struct config *c, enum htt
     const enum err err = listener_security_new(io, c, &l, reason, sizeof(reason), out);
 
     if (err)
-        (void)snprintf(why, why_size, "%s=%s: %s", config_http_protocol_name(which), l.protocol, reason);
-    return err;
+        return error_because(err, why, why_size, "%s=%s: %s", config_http_protocol_name(which), l.protocol,
+                             reason);
+    return E_OK;
 }
 
 static void use_security(struct http_port *p)

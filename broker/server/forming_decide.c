@@ -1,8 +1,8 @@
 #include "base/check.h"
+#include "base/reason.h"
 #include "base/text/ip.h"
 #include "broker/server/forming.h"
 #include "config/rows.h"
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,12 +10,8 @@ static void set_decision(struct forming_decision *out, enum forming_action actio
     __attribute__((format(printf, 3, 4)));
 static void set_decision(struct forming_decision *out, enum forming_action action, const char *fmt, ...)
 {
-    va_list args;
-
     out->action = action;
-    va_start(args, fmt);
-    (void)vsnprintf(out->why, sizeof(out->why), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(out->why, fmt);
 }
 
 /* `member` belongs to a cluster. This node joins it, unless

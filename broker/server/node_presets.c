@@ -1,5 +1,6 @@
 #include "broker/server/node_presets.h"
 #include "base/check.h"
+#include "base/reason.h"
 #include "base/text/ip.h"
 #include "base/text/properties.h"
 #include "base/whole_file.h"
@@ -8,7 +9,6 @@
 #include "config/rows.h"
 #include "log/dir/dir.h"
 #include "net/own_address.h"
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -35,11 +35,8 @@ static void set_error(struct presets_builder *f, const char *fmt, ...) __attribu
 static void set_error(struct presets_builder *f, const char *fmt, ...)
 {
     char text[4096];
-    va_list args;
 
-    va_start(args, fmt);
-    (void)vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     f->out->error.text = arena_str(f->arena, SLICE(text));
 }
 
@@ -126,12 +123,9 @@ static void add_preset(struct presets_builder *f, const char *fmt, ...) __attrib
 static void add_preset(struct presets_builder *f, const char *fmt, ...)
 {
     char text[2048];
-    va_list args;
 
     ASSERT(f->out->n < (int)(sizeof(f->out->v) / sizeof(f->out->v[0])));
-    va_start(args, fmt);
-    (void)vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     f->out->v[f->out->n++] = arena_str(f->arena, SLICE(text));
 }
 

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/compression/unpacker.h"
 #include "base/pool.h"
+#include "base/reason.h"
 #include "base/text/ip.h"
 #include "base/version.h"
 #include "broker/api/handlers.h"
@@ -43,12 +44,12 @@ static bool check_file_limit(struct server *s)
     int needs = FILES_OF_NODE + FILES_OF_LOOP * (1 + serving_loop_count(&s->node));
 
     if (has < needs)
-        snprintf(s->log_dirs.why, sizeof(s->log_dirs.why),
-                 "this node needs %d open files at least, and may have %d: raise the limit (ulimit -n, or "
-                 "LimitNOFILE= of "
-                 "its service), or lower num.serving.threads",
-                 needs, has);
-    return has >= needs;
+        return fail_because(
+            s->log_dirs.why, sizeof(s->log_dirs.why),
+            "this node needs %d open files at least, and may have %d: raise the limit (ulimit -n, or "
+            "LimitNOFILE= of its service), or lower num.serving.threads",
+            needs, has);
+    return true;
 }
 
 static void serving_loops_start(struct server *s)
@@ -110,14 +111,13 @@ enum err listener_prepare(struct io *io, const struct config *c, const struct co
     if (l->host[0])
         err = addr_resolve(io, l->host, l->port, &out->at, 1, &found);
     out->at.port = l->port;
-    if (err || !found) {
-        snprintf(why, why_size, "listener %s: no address for %s", l->name, l->host);
-        return err ? err : E_NOENT;
-    }
+    if (err || !found)
+        return error_because(err ? err : E_NOENT, why, why_size, "listener %s: no address for %s", l->name,
+                             l->host);
     err = listener_security_new(io, c, l, reason, sizeof(reason), &out->security);
     if (err)
-        snprintf(why, why_size, "listener %s: %s", l->name, reason);
-    return err;
+        return error_because(err, why, why_size, "listener %s: %s", l->name, reason);
+    return E_OK;
 }
 
 /* If metrics.listener can't be opened, the node starts without it and logs an error. */
@@ -159,9 +159,9 @@ static enum err registry_listener_resolve(struct server *s)
         resolve_setting(&s->node, C_schema_registry_listener, &s->arena, &s->registry_host, &s->registry_at);
 
     if (err)
-        snprintf(s->log_dirs.why, sizeof(s->log_dirs.why), "schema.registry.listener: no address for %s",
-                 s->registry_host);
-    return err;
+        return error_because(err, s->log_dirs.why, sizeof(s->log_dirs.why),
+                             "schema.registry.listener: no address for %s", s->registry_host);
+    return E_OK;
 }
 
 /* Logs a warning if a listener serves plain text on a public address without ACLs. It logs only one, because
@@ -187,11 +187,9 @@ static enum err listeners_resolve(struct server *s)
     int n;
     const struct config_listener *v = config_listeners(s->options.config, &n);
 
-    if (n > LISTENERS_MAX) {
-        snprintf(s->log_dirs.why, sizeof(s->log_dirs.why), "listeners: a node can have at most %d",
-                 LISTENERS_MAX);
-        return E_INVALID_CONFIG;
-    }
+    if (n > LISTENERS_MAX)
+        return error_because(E_INVALID_CONFIG, s->log_dirs.why, sizeof(s->log_dirs.why),
+                             "listeners: a node can have at most %d", LISTENERS_MAX);
     for (int i = 0; i < n; i++) {
         enum err err = listener_prepare(s->node.io, s->options.config, &v[i], s->log_dirs.why,
                                         sizeof(s->log_dirs.why), &s->listeners[s->n_listeners]);

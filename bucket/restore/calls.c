@@ -1,8 +1,7 @@
 /* A restore's errors and progress, and its requests with their retries. */
+#include "base/reason.h"
 #include "bucket/restore/internal.h"
 #include "proto/schema/RestoreMetadata.h"
-#include <stdarg.h>
-#include <stdio.h>
 
 enum {
     SENTENCE_MAX = 1024,
@@ -12,25 +11,15 @@ enum {
     NAMES_SHOWN = 5
 };
 
-__attribute__((format(printf, 2, 0))) static const char *format_sentence(struct restore *r,
-                                                                         const char *format, va_list args)
-{
-    char text[SENTENCE_MAX];
-
-    vsnprintf(text, sizeof(text), format, args);
-    return arena_str(&r->arena, SLICE(text));
-}
-
 bool restore_fail(struct restore *r, enum err err, const char *format, ...)
 {
-    va_list args;
+    char text[SENTENCE_MAX];
 
     if (r->err)
         return false;
     r->err = err;
-    va_start(args, format);
-    r->why = format_sentence(r, format, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, format);
+    r->why = arena_str(&r->arena, SLICE(text));
     return false;
 }
 
@@ -49,11 +38,10 @@ bool restore_check_bucket(struct restore *r, const struct bucket_call *c, enum e
 
 bool restore_fail_topic(struct restore *r, struct restored_topic *t, enum err err, const char *format, ...)
 {
-    va_list args;
+    char text[SENTENCE_MAX];
 
-    va_start(args, format);
-    const char *why = format_sentence(r, format, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, format);
+    const char *why = arena_str(&r->arena, SLICE(text));
     if (!t)
         return restore_fail(r, err, "%s", why);
     if (!t->failure) {
@@ -72,11 +60,10 @@ bool restore_check_read(struct restore *r, struct restored_topic *t, const struc
 
 void restore_note(struct restore *r, const char *format, ...)
 {
-    va_list args;
+    char text[SENTENCE_MAX];
 
-    va_start(args, format);
-    *vector_add(&r->arena, &r->plan.notes) = format_sentence(r, format, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, format);
+    *vector_add(&r->arena, &r->plan.notes) = arena_str(&r->arena, SLICE(text));
 }
 
 const char *restore_list_names(struct restore *r, const struct topic_list *topics)

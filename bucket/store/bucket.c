@@ -1,10 +1,10 @@
 /* What both kinds of bucket have in common: names, cancellation, counts, and the check. */
 #include "base/check.h"
 #include "base/compression/codec.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "bucket/store/internal.h"
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./"
@@ -12,16 +12,8 @@ enum { WAIT_STEP_MS = 50, COPY_MAX = 1 << 30 };
 
 enum err bucket_fail(struct bucket_call *c, enum err err, const char *format, ...)
 {
-    char why[BUCKET_WHY_MAX] = ""; /* c->why may be an argument */
-    va_list arguments;
-
-    va_start(arguments, format);
-    vsnprintf(why, sizeof(why), format, arguments);
-    va_end(arguments);
-    for (char *it = why; *it; it++) /* a server's words reach logs and terminals */
-        if (*it < ' ' || *it > '~')
-            *it = '?';
-    memcpy(c->why, why, sizeof(why));
+    FORMAT_ARGUMENTS(c->why, format);
+    reason_make_printable(c->why); /* The reason may quote a server. */
     return err;
 }
 

@@ -3,11 +3,11 @@
  * quorum: the decision only writes a record that asks for the new level. The leader of the quorum then raises
  * it (quorum_upgrade_kraft_version()). */
 #include "base/containers/map.h"
+#include "base/reason.h"
 #include "metadata/decide/change.h"
 #include "proto/records/ConfigRecord.h"
 #include "proto/records/FeatureLevelRecord.h"
 #include "proto/schema/UpdateFeatures.h"
-#include <stdarg.h>
 #include <stdio.h>
 
 enum { UPGRADE = 1, SAFE_DOWNGRADE = 2, UNSAFE_DOWNGRADE = 3 };
@@ -107,11 +107,8 @@ static void add_loss(struct losses *l, const char *fmt, ...) __attribute__((form
 static void add_loss(struct losses *l, const char *fmt, ...)
 {
     char one[400];
-    va_list args;
 
-    va_start(args, fmt);
-    (void)vsnprintf(one, sizeof(one), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(one, fmt);
     if (l->n++ < LOST_LISTED_MAX)
         bytes_printf(&l->text, "%s%s", l->n > 1 ? ", " : "", one);
 }

@@ -1,5 +1,6 @@
 #include "net/client/client_security.h"
 #include "base/check.h"
+#include "base/reason.h"
 #include "net/jaas_file.h"
 #include "net/key_file.h"
 #include <stdatomic.h>
@@ -90,12 +91,10 @@ enum err client_security_new(struct io *io, const struct security_settings *sett
     if (strcmp(protocol, "PLAINTEXT") == 0)
         return E_OK;
     if (strcmp(protocol, "SSL") != 0 && strcmp(protocol, "SASL_PLAINTEXT") != 0 &&
-        strcmp(protocol, "SASL_SSL") != 0) {
-        (void)snprintf(why, why_size,
-                       "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, not %s",
-                       protocol);
-        return E_INVALID_CONFIG;
-    }
+        strcmp(protocol, "SASL_SSL") != 0)
+        return error_because(E_INVALID_CONFIG, why, why_size,
+                             "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, not %s",
+                             protocol);
     s = heap_alloc(io_heap(io), sizeof(*s));
     s->heap = io_heap(io);
     s->refs = 1;

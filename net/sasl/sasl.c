@@ -1,6 +1,7 @@
 /* Reads the SASL settings of listeners and clients, and implements both sides of each mechanism. */
 #include "net/sasl/sasl.h"
 #include "base/check.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "net/jaas.h"
 #include "net/sasl/jwt.h"
@@ -77,16 +78,14 @@ enum err sasl_module_read(const struct security_settings *settings, enum sasl_me
         if (out->module || !text)
             return E_OK;
     }
-    if (!jaas_parse(text, a, out, reason, sizeof(reason))) {
-        (void)snprintf(why, why_size, "sasl.jaas.config for %s: %s", mechanisms[m].name, reason);
-        return E_INVALID_CONFIG;
-    }
+    if (!jaas_parse(text, a, out, reason, sizeof(reason)))
+        return error_because(E_INVALID_CONFIG, why, why_size, "sasl.jaas.config for %s: %s",
+                             mechanisms[m].name, reason);
     if (jaas_is_module(out, mechanisms[m].module) ||
         m == SASL_OAUTHBEARER) /* which needs only options of TLS */
         return E_OK;
-    (void)snprintf(why, why_size, "sasl.jaas.config for %s names %s, not %s", mechanisms[m].name, out->module,
-                   mechanisms[m].module);
-    return E_INVALID_CONFIG;
+    return error_because(E_INVALID_CONFIG, why, why_size, "sasl.jaas.config for %s names %s, not %s",
+                         mechanisms[m].name, out->module, mechanisms[m].module);
 }
 
 /* Adds to the message about a missing login module that the JAAS file doesn't have it either. */
@@ -156,11 +155,9 @@ static enum err kerberos_enable(struct sasl_rules *r, const struct security_sett
 
     if (err)
         return err;
-    if (!r->kerberos.principal) {
-        (void)snprintf(why, why_size, "sasl.jaas.config for GSSAPI names no principal; it must be: %s",
-                       kerberos_form);
-        return E_INVALID_CONFIG;
-    }
+    if (!r->kerberos.principal)
+        return error_because(E_INVALID_CONFIG, why, why_size,
+                             "sasl.jaas.config for GSSAPI names no principal; it must be: %s", kerberos_form);
     return kerberos_rules_new(r->arena.heap,
                               sasl_setting(settings, SASL_GSSAPI, "sasl.kerberos.principal.to.local.rules"),
                               why, why_size, &r->principals);
@@ -173,10 +170,9 @@ static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
     enum sasl_mechanism m;
     enum err err;
 
-    if (!sasl_find(name, &m)) {
-        (void)snprintf(why, why_size, "sasl.enabled.mechanisms: %.*s isn't supported", STR(name));
-        return E_INVALID_CONFIG;
-    }
+    if (!sasl_find(name, &m))
+        return error_because(E_INVALID_CONFIG, why, why_size, "sasl.enabled.mechanisms: %.*s isn't supported",
+                             STR(name));
     r->enabled[m] = true;
     if (m == SASL_OAUTHBEARER)
         return jwt_rules_new(r->arena.heap, key_set,
@@ -281,25 +277,24 @@ enum err sasl_login_read(const struct security_settings *settings, const char *m
     enum err err;
 
     *out = (struct sasl_login){0};
-    if (!sasl_find(SLICE(mechanism), &out->mechanism)) {
-        (void)snprintf(why, why_size, "sasl.mechanism: %s isn't supported", mechanism);
-        return E_INVALID_CONFIG;
-    }
+    if (!sasl_find(SLICE(mechanism), &out->mechanism))
+        return error_because(E_INVALID_CONFIG, why, why_size, "sasl.mechanism: %s isn't supported",
+                             mechanism);
     if (out->mechanism == SASL_OAUTHBEARER) {
         out->token = token.len ? arena_str(a, token) : NULL;
         if (out->token)
             return E_OK;
-        (void)snprintf(why, why_size,
-                       "sasl.oauthbearer.token.endpoint.url must name a file with a token, as file:/path");
-        return E_INVALID_CONFIG;
+        return error_because(
+            E_INVALID_CONFIG, why, why_size,
+            "sasl.oauthbearer.token.endpoint.url must name a file with a token, as file:/path");
     }
     if (out->mechanism == SASL_GSSAPI) {
         err = kerberos_read(settings, a, &out->kerberos, &out->service, why, why_size);
         if (err || out->kerberos.has_tickets || (out->kerberos.keytab && out->kerberos.principal))
             return err;
-        (void)snprintf(why, why_size, "sasl.jaas.config for GSSAPI must be: %s Or with useTicketCache=true",
-                       kerberos_form);
-        return E_INVALID_CONFIG;
+        return error_because(E_INVALID_CONFIG, why, why_size,
+                             "sasl.jaas.config for GSSAPI must be: %s Or with useTicketCache=true",
+                             kerberos_form);
     }
     err = sasl_module_read(settings, out->mechanism, a, &module, why, why_size);
     if (err)

@@ -1,8 +1,7 @@
 #include "schema/avro/avro.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "proto/varint.h"
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 enum { PATH_NAMES_MAX = 6, PROBLEM_STEPS = 30 };
@@ -66,13 +65,10 @@ bool avro_fail(struct schema_work *w, const struct avro_path *at, const char *fm
 {
     char text[SCHEMA_PROBLEM_LEN_MAX];
     const char *path = "";
-    va_list args;
 
     if (w->problems.n >= SCHEMA_PROBLEMS_MAX || !schema_step(w, PROBLEM_STEPS))
         return false;
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     for (int n = 0; at && n < PATH_NAMES_MAX; at = at->outer, n++)
         path = arena_printf(w->arena, "%s%s%s", at->name, n > 0 ? "." : ": ", path);
     return schema_fail(w, "%s%s%s%s", *path ? "field " : "", at ? "..." : "", path, text);

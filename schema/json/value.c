@@ -1,8 +1,7 @@
 #include "schema/json/value.h"
 #include "base/check.h"
+#include "base/reason.h"
 #include "base/text/text.h"
-#include <stdarg.h>
-#include <stdio.h>
 
 enum {
     BYTES_PER_STEP = 16,
@@ -191,7 +190,6 @@ bool js_report(struct schema_work *w, const struct js_path *path, const char *fm
 {
     char reason[SCHEMA_PROBLEM_LEN_MAX];
     const char *place = "";
-    va_list args;
 
     for (; path->parent && strlen(place) < PATH_LEN_MAX; path = path->parent) {
         if (path->name.p)
@@ -201,8 +199,6 @@ bool js_report(struct schema_work *w, const struct js_path *path, const char *fm
         else
             place = arena_printf(w->arena, "[*]%s", place);
     }
-    va_start(args, fmt);
-    vsnprintf(reason, sizeof(reason), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(reason, fmt);
     return schema_fail(w, "$%s%s: %s", path->parent ? ".." : "", place, reason);
 }

@@ -1,6 +1,6 @@
 #include "schema/protobuf/model.h"
+#include "base/reason.h"
 #include <ctype.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -220,10 +220,7 @@ char *pb_entry_name(struct schema_work *w, const char *field_name)
 bool pb_fail(struct schema_work *w, const struct pb_node *node, const char *fmt, ...)
 {
     char text[SCHEMA_PROBLEM_LEN_MAX];
-    va_list args;
 
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     return schema_fail(w, "%.200s %s", node->kind == NODE_FILE ? "the file" : node->full_name + 1, text);
 }

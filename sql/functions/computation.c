@@ -1,21 +1,17 @@
 /* Builds the result of a function within the limits on size, or its error. */
 #include "base/crypto/siphash.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "base/text/utf8.h"
 #include "sql/functions/builtin.h"
-#include <stdarg.h>
-#include <stdio.h>
 
 struct sql_value sql_give_error(struct sql_computation *c, const char *fmt, ...)
 {
     char reason[sizeof(c->error->message)];
-    va_list ap;
 
     if (c->failed)
         return SQL_NULL_VALUE;
-    va_start(ap, fmt);
-    vsnprintf(reason, sizeof(reason), fmt, ap);
-    va_end(ap);
+    FORMAT_ARGUMENTS(reason, fmt);
     c->failed = true;
     sql_fail_at(c->error, c->call->place, "%s: %s", c->call->function->name, reason);
     return SQL_NULL_VALUE;

@@ -9,12 +9,12 @@
 #include "sql/running/store.h"
 #include "base/check.h"
 #include "base/containers/list.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "sql/common/state_dir.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -50,11 +50,7 @@ static struct checkpoint format_checkpoint(uint64_t checksum)
 
 bool sql_store_fail_for_good(const struct sql_store *s, struct sql_error *e, const char *fmt, ...)
 {
-    va_list args;
-
-    va_start(args, fmt);
-    vsnprintf(e->message, sizeof(e->message), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(e->message, fmt);
     return sql_fail(e, "%s. %s", e->message, s->advice);
 }
 

@@ -1,7 +1,7 @@
 /* The thread of one query. */
 #include "sql/service/worker.h"
+#include "base/reason.h"
 #include "base/system/threads.h"
-#include <stdarg.h>
 #include <stdio.h>
 
 enum { RIGHTS_INTERVAL_MS = 10000, RIGHTS_RETRY_MS = 1000 };
@@ -9,11 +9,8 @@ enum { RIGHTS_INTERVAL_MS = 10000, RIGHTS_RETRY_MS = 1000 };
 void sql_workplace_notice(const struct sql_workplace *place, const char *fmt, ...)
 {
     char text[2048];
-    va_list args;
 
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     if (place->options.notice)
         place->options.notice(place->options.user, text);
 }

@@ -304,18 +304,6 @@ void row_ids(struct rows *r, const char *key, const int32_t *v, int n)
         row_text(r, key, slice_of(r->scratch.p + 1, r->scratch.len - 2));
 }
 
-static void append_formatted(struct bytes *out, const char *fmt, va_list args)
-{
-    va_list again;
-
-    va_copy(again, args);
-    int len = vsnprintf(NULL, 0, fmt, again);
-    va_end(again);
-    ASSERT(len >= 0);
-    vsnprintf((char *)bytes_more(out, (size_t)len + 1), (size_t)len + 1, fmt, args);
-    out->len--;
-}
-
 void row_label(struct rows *r, const char *key, const char *fmt, ...)
 {
     va_list args;
@@ -323,7 +311,7 @@ void row_label(struct rows *r, const char *key, const char *fmt, ...)
     if (r->format == ROWS_JSON)
         return;
     va_start(args, fmt);
-    append_formatted(field_begin(r, key, false), fmt, args);
+    bytes_vprintf(field_begin(r, key, false), fmt, args);
     va_end(args);
 }
 
@@ -358,6 +346,6 @@ void rows_printf(struct rows *r, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    append_formatted(rows_text_buffer(r), fmt, args);
+    bytes_vprintf(rows_text_buffer(r), fmt, args);
     va_end(args);
 }

@@ -1,8 +1,8 @@
 #include "tools/cli/screen.h"
+#include "base/reason.h"
 #include "base/text/utf8.h"
 #include <inttypes.h>
 #include <limits.h>
-#include <stdarg.h>
 
 static int terminal_width(const struct tool *t)
 {
@@ -78,11 +78,8 @@ bool screen_confirm(struct tool *t, enum confirm confirm, const char *fmt, ...)
 {
     char text[1024];
     bool agreed = false;
-    va_list args;
 
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     if (flag_is_present(&t->flags, "dry-run")) {
         row_begin(&t->rows, NULL);
         row_bool(&t->rows, "dryRun", true);
@@ -104,13 +101,10 @@ bool screen_confirm(struct tool *t, enum confirm confirm, const char *fmt, ...)
 void screen_progress(struct tool *t, const char *fmt, ...)
 {
     char text[512];
-    va_list args;
 
     if (!screen_is_terminal(t))
         return;
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     /* Turns off line wrapping, so that a long line is truncated instead of leaving stale text on the
      * screen. */
     tool_write_terminal_codes(t, SLICE("\r\033[?7l"));

@@ -1,5 +1,6 @@
 #include "tools/cli/tool.h"
 #include "base/check.h"
+#include "base/reason.h"
 #include "base/text/regex.h"
 #include "base/text/text.h"
 #include "base/text/utf8.h"
@@ -11,7 +12,6 @@
 #include "tools/cli/connect_advice.h"
 #include "tools/cli/settings.h"
 #include <fcntl.h>
-#include <stdarg.h>
 #include <stdlib.h>
 
 enum { TIMEOUT_MS = 60000, SETUP_MS = 10000, SETUP_MAX_MS = 30000 };
@@ -37,13 +37,12 @@ static void write_escaped(struct tool *t, int fd, struct slice text)
     bytes_drop(&safe);
 }
 
-static void write_to_stderr(struct tool *t, const char *before, const char *fmt, va_list args)
-{
-    char text[4096];
-    struct bytes line;
-    int len = vsnprintf(text, sizeof(text), fmt, args);
+enum { MESSAGE_BYTES_MAX = 4096 };
 
-    ASSERT(len >= 0);
+static void write_to_stderr(struct tool *t, const char *before, const char *text)
+{
+    struct bytes line;
+
     tool_flush(t); /* keeps stdout and stderr in order */
     bytes_init(&line, t->heap);
     bytes_printf(&line, "%s%s\n", before, text);
@@ -53,33 +52,30 @@ static void write_to_stderr(struct tool *t, const char *before, const char *fmt,
 
 void tool_fail(struct tool *t, const char *fmt, ...)
 {
-    va_list args;
+    char text[MESSAGE_BYTES_MAX];
 
-    va_start(args, fmt);
-    write_to_stderr(t, "weir: ", fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
+    write_to_stderr(t, "weir: ", text);
     t->exit = EXIT_FAILED;
     t->ended = true;
 }
 
 void tool_usage(struct tool *t, const char *fmt, ...)
 {
-    va_list args;
+    char text[MESSAGE_BYTES_MAX];
 
-    va_start(args, fmt);
-    write_to_stderr(t, "weir: ", fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
+    write_to_stderr(t, "weir: ", text);
     t->exit = EXIT_USAGE;
     t->ended = true;
 }
 
 void tool_warn(struct tool *t, const char *fmt, ...)
 {
-    va_list args;
+    char text[MESSAGE_BYTES_MAX];
 
-    va_start(args, fmt);
-    write_to_stderr(t, "", fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
+    write_to_stderr(t, "", text);
 }
 
 void tool_flush(struct tool *t)

@@ -1,9 +1,9 @@
 /* `weir dump` prints the files of a log as text. This file checks the flags and passes each file to its
  * reader (dump.h). */
+#include "base/reason.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/dump/dump.h"
-#include <stdarg.h>
 
 #define NO_JAVA "weir can't run Java classes; use --print-data-log"
 
@@ -34,11 +34,8 @@ enum { READ_AHEAD = 1 << 18 };
 void dump_report_fault(struct dump *d, const char *fmt, ...)
 {
     char text[1024];
-    va_list args;
 
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     tool_warn(d->t, "%s", text);
     d->faults++;
 }

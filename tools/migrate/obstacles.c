@@ -1,4 +1,5 @@
 #include "tools/migrate/obstacles.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "cluster/roll.h"
 #include "config/rows.h"
@@ -7,8 +8,6 @@
 #include "net/jaas.h"
 #include "proto/schema/ApiVersions.h"
 #include <ctype.h>
-#include <stdarg.h>
-#include <stdio.h>
 
 enum {
     FETCH_OF_KAFKA_3_9 = 17, /* nodes of weir need this version from each other */
@@ -39,11 +38,8 @@ void obstacle_add(struct obstacles *o, enum obstacle_level level, struct subject
 {
     struct obstacle *same = NULL;
     char text[2048];
-    va_list args;
 
-    va_start(args, what);
-    vsnprintf(text, sizeof(text), what, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, what);
     for (int i = o->n - 1; !same && i >= 0 && i >= o->n - RECENT_MAX; i--)
         if (strcmp(o->v[i].what, text) == 0 && strcmp(o->v[i].next, next) == 0)
             same = &o->v[i];

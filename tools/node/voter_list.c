@@ -1,19 +1,6 @@
 #include "tools/node/voter_list.h"
+#include "base/reason.h"
 #include "base/text/text.h"
-#include <stdarg.h>
-#include <stdio.h>
-
-static bool reject(char *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Writes the reason to `why`, and returns false. */
-static bool reject(char *why, const char *fmt, ...)
-{
-    va_list args;
-
-    va_start(args, fmt);
-    (void)vsnprintf(why, VOTER_LIST_WHY_MAX, fmt, args);
-    va_end(args);
-    return false;
-}
 
 /* Parses a number from 0 to max, which may have only digits. */
 static bool number_parse(struct slice s, int64_t max, int64_t *out)
@@ -43,15 +30,17 @@ static bool host_parse(struct slice *rest, struct formatted_voter *v, char *why)
     if (rest->len && rest->p[0] == '[') {
         *rest = slice_of(rest->p + 1, rest->len - 1);
         if (!split_at(rest, ']', &host))
-            return reject(why, "Hostname began with left bracket, but no right bracket was found.");
+            return fail_because(why, VOTER_LIST_WHY_MAX,
+                                "Hostname began with left bracket, but no right bracket was found.");
         if (rest->len == 0 || rest->p[0] != ':')
-            return reject(why, "Port section must start with a colon.");
+            return fail_because(why, VOTER_LIST_WHY_MAX, "Port section must start with a colon.");
         *rest = slice_of(rest->p + 1, rest->len - 1);
     } else if (!split_at(rest, ':', &host)) {
-        return reject(why, "No colon following hostname could be found.");
+        return fail_because(why, VOTER_LIST_WHY_MAX, "No colon following hostname could be found.");
     }
     if (host.len == 0 || host.len > FORMATTED_HOST_MAX)
-        return reject(why, "node %d needs a host of 1 to %d characters", v->node, FORMATTED_HOST_MAX);
+        return fail_because(why, VOTER_LIST_WHY_MAX, "node %d needs a host of 1 to %d characters", v->node,
+                            FORMATTED_HOST_MAX);
     memcpy(v->host, host.p, host.len);
     return true;
 }
@@ -63,21 +52,21 @@ static bool voter_parse(struct slice s, struct formatted_voter *v, char *why)
 
     *v = (struct formatted_voter){.node = -1};
     if (!split_at(&rest, '@', &part))
-        return reject(why, "No @ found in dynamic voter string.");
+        return fail_because(why, VOTER_LIST_WHY_MAX, "No @ found in dynamic voter string.");
     if (!number_parse(part, INT32_MAX - 1, &n))
-        return reject(why, "Failed to parse node id in dynamic voter string.");
+        return fail_because(why, VOTER_LIST_WHY_MAX, "Failed to parse node id in dynamic voter string.");
     v->node = (int32_t)n;
     if (!host_parse(&rest, v, why))
         return false;
     if (!split_at(&rest, ':', &part))
-        return reject(why, "No colon following port could be found.");
+        return fail_because(why, VOTER_LIST_WHY_MAX, "No colon following port could be found.");
     if (!number_parse(part, INT32_MAX, &n))
-        return reject(why, "Failed to parse port in dynamic voter string.");
+        return fail_because(why, VOTER_LIST_WHY_MAX, "Failed to parse port in dynamic voter string.");
     if (n == 0 || n > UINT16_MAX)
-        return reject(why, "Invalid port %d in dynamic voter string.", (int)n);
+        return fail_because(why, VOTER_LIST_WHY_MAX, "Invalid port %d in dynamic voter string.", (int)n);
     v->port = (uint16_t)n;
     if (!uuid_parse(rest, &v->directory_id) || uuid_is_zero(v->directory_id))
-        return reject(why, "Failed to parse directory ID in dynamic voter string.");
+        return fail_because(why, VOTER_LIST_WHY_MAX, "Failed to parse directory ID in dynamic voter string.");
     return true;
 }
 
@@ -85,11 +74,13 @@ static bool check_voter_can_be_added(const struct formatted *f, const struct for
 {
     for (int i = 0; i < f->n; i++) {
         if (f->v[i].node == v->node)
-            return reject(why, "Node id %d was specified more than once.", v->node);
+            return fail_because(why, VOTER_LIST_WHY_MAX, "Node id %d was specified more than once.", v->node);
         if (uuid_eq(f->v[i].directory_id, v->directory_id))
-            return reject(why, "nodes %d and %d have the same directory id", f->v[i].node, v->node);
+            return fail_because(why, VOTER_LIST_WHY_MAX, "nodes %d and %d have the same directory id",
+                                f->v[i].node, v->node);
     }
-    return f->n < VOTERS_MAX || reject(why, "there can't be more than %d voters", VOTERS_MAX);
+    return f->n < VOTERS_MAX ||
+           fail_because(why, VOTER_LIST_WHY_MAX, "there can't be more than %d voters", VOTERS_MAX);
 }
 
 bool voter_list_parse(const char *text, struct formatted *out, char why[VOTER_LIST_WHY_MAX])
@@ -106,5 +97,5 @@ bool voter_list_parse(const char *text, struct formatted *out, char why[VOTER_LI
             return false;
         out->v[out->n++] = v;
     }
-    return out->n > 0 || reject(why, "No voters given.");
+    return out->n > 0 || fail_because(why, VOTER_LIST_WHY_MAX, "No voters given.");
 }

@@ -1,9 +1,9 @@
 #include "tools/schemas/registry_client.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "net/client/client_security.h"
 #include "tools/client/session.h"
 #include <ctype.h>
-#include <stdarg.h>
 
 #define PREFIX     "schema.registry."
 #define MEDIA_TYPE "application/vnd.schemaregistry.v1+json"
@@ -12,13 +12,7 @@ enum { RESPONSE_MAX = 32 << 20, RESPONSE_TREE_MAX = 512 << 20 /* a list of a mil
 
 bool registry_fail(struct registry_client *r, int status, const char *fmt, ...)
 {
-    char why[sizeof(r->why)]; /* an argument may be r->why */
-    va_list args;
-
-    va_start(args, fmt);
-    vsnprintf(why, sizeof(why), fmt, args);
-    va_end(args);
-    strcpy(r->why, why);
+    FORMAT_ARGUMENTS(r->why, fmt);
     r->status = status;
     return false;
 }

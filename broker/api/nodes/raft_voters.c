@@ -16,6 +16,7 @@
  * UpdateRaftVoter only sends the leader a voter's new address. Addresses go to voters/raft_transport.h,
  * because the quorum doesn't know them. */
 #include "base/check.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
@@ -155,8 +156,7 @@ static struct voter_change *start_voter_change(struct control_call *call, enum q
 
 static enum err invalid_request_error(struct voter_call *v, const char *why)
 {
-    snprintf(v->why, sizeof(v->why), "%s", why);
-    return E_INVALID_REQUEST;
+    return error_because(E_INVALID_REQUEST, v->why, sizeof(v->why), "%s", why);
 }
 
 static bool is_valid_voter_key(int32_t node, const struct uuid *directory_id)

@@ -1,5 +1,6 @@
 #include "broker/control/controller/decision_events.h"
 #include "base/fairness/account.h"
+#include "base/reason.h"
 #include "base/text/ip.h"
 #include "broker/events/events.h"
 #include "broker/request/client_log.h"
@@ -61,11 +62,8 @@ __attribute__((format(printf, 3, 4))) static struct line *find_line(const struct
 {
     struct told_decision *d = current(t);
     char text[KEY_MAX];
-    va_list ap;
 
-    va_start(ap, format);
-    (void)vsnprintf(text, sizeof(text), format, ap);
-    va_end(ap);
+    FORMAT_ARGUMENTS(text, format);
     for (int i = d->lines.n - 1; i >= 0 && i >= d->lines.n - LINES_SEARCHED; i--)
         if (strcmp(d->lines.v[i].key, text) == 0)
             return &d->lines.v[i];

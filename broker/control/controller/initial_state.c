@@ -1,7 +1,7 @@
 #include "broker/control/controller/initial_state.h"
+#include "base/reason.h"
 #include "metadata/topic_name.h"
 #include "quorum/initial_features.h"
-#include <stdio.h>
 
 static bool is_damage(enum err err)
 {
@@ -25,6 +25,7 @@ enum err initial_state_read(struct io *io, const char *dir, struct arena *a, str
         err = bootstrap_read(io, dir, a, &out->features, &out->users);
     }
     if (err)
-        snprintf(why, why_size, "%s: %s %s", dir, file, is_damage(err) ? "is damaged" : "can't be read");
-    return err;
+        return error_because(err, why, why_size, "%s: %s %s", dir, file,
+                             is_damage(err) ? "is damaged" : "can't be read");
+    return E_OK;
 }

@@ -3,6 +3,7 @@
  * quorum's kraft.version. The response to RaftHello, sent with VoterId -1, gives its node id and directory
  * id. */
 #include "base/call.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "broker/control/voters/raft_transport_internal.h"
 #include "metadata/features.h"
@@ -23,8 +24,7 @@ static bool supports_kraft_version(const struct ApiVersionsResponse *has, int ve
 /* `why` completes the sentence "the node at ADDRESS …". */
 static enum err refuse_voter(struct voter_check *v, const char *why)
 {
-    snprintf(v->why, sizeof(v->why), "the node at %.60s %.80s", v->at, why);
-    return E_INVALID_REQUEST;
+    return error_because(E_INVALID_REQUEST, v->why, sizeof(v->why), "the node at %.60s %.80s", v->at, why);
 }
 
 static enum err response_check(struct voter_check *v, const struct RaftHelloResponse *out)
@@ -52,9 +52,8 @@ static enum err response_check(struct voter_check *v, const struct RaftHelloResp
 
 static enum err refuse_address(struct voter_check *v)
 {
-    snprintf(v->why, sizeof(v->why), "invalid address: %.*s", (int)v->host.len,
-             v->host.len ? (const char *)v->host.p : "");
-    return E_INVALID_REQUEST;
+    return error_because(E_INVALID_REQUEST, v->why, sizeof(v->why), "invalid address: %.*s", (int)v->host.len,
+                         v->host.len ? (const char *)v->host.p : "");
 }
 
 static enum err check_hello_result(struct voter_check *v)
@@ -69,9 +68,8 @@ static enum err check_hello_result(struct voter_check *v)
     case E_INVALID_REQUEST:
         return refuse_address(v);
     default:
-        snprintf(v->why, sizeof(v->why), "node %d can't be reached at %.60s: %s", v->node, v->at,
-                 err_text(v->call.err));
-        return E_REQUEST_TIMED_OUT;
+        return error_because(E_REQUEST_TIMED_OUT, v->why, sizeof(v->why),
+                             "node %d can't be reached at %.60s: %s", v->node, v->at, err_text(v->call.err));
     }
 }
 

@@ -1,8 +1,8 @@
+#include "base/reason.h"
 #include "broker/data/storage/store_internal.h"
 #include "log/dir/epoch_journal.h"
 #include "metadata/election/witnesses.h"
 #include "net/backoff.h"
-#include <stdio.h>
 
 enum { RETRY_MAX_MS = 1000 };
 
@@ -232,11 +232,9 @@ enum err epoch_writer_new(struct node *node, struct log_dirs *dirs, const struct
     struct epoch_writer *w;
     enum err err = open_journal(node, dirs->metadata.path, image, &journal);
 
-    if (err) {
-        snprintf(dirs->why, sizeof(dirs->why), "%s/" EPOCH_JOURNAL_FILE ".*: %s", dirs->metadata.path,
-                 err_text(err));
-        return err;
-    }
+    if (err)
+        return error_because(err, dirs->why, sizeof(dirs->why), "%s/" EPOCH_JOURNAL_FILE ".*: %s",
+                             dirs->metadata.path, err_text(err));
     *out = w = heap_alloc(node->heap, sizeof(*w));
     *w = (struct epoch_writer){.node = node, .dirs = dirs, .journal = journal, .timer.fire = begin_job};
     pool_queue_init(&w->queue, node->pool, 1);

@@ -1,5 +1,6 @@
 #include "broker/data/storage/log_dirs.h"
 #include "base/containers/vector.h"
+#include "base/reason.h"
 #include "base/whole_file.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/reports.h"
@@ -15,8 +16,7 @@
 
 static enum err refuse(struct log_dirs *all, enum err err, const char *path, const char *text)
 {
-    snprintf(all->why, sizeof(all->why), "%s: %s", path, text);
-    return err;
+    return error_because(err, all->why, sizeof(all->why), "%s: %s", path, text);
 }
 
 struct old_formats {
@@ -41,10 +41,9 @@ static enum err refuse_old_formats(struct log_dirs *all, const char *path)
 
     if (found.n == 0)
         return err;
-    snprintf(all->why, sizeof(all->why),
-             "%s: %s has messages in format %d (partitions with old formats: %d). %s", path, found.first,
-             found.format, found.n, OLD_FORMAT_ADVICE);
-    return E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
+    return error_because(E_UNSUPPORTED_FOR_MESSAGE_FORMAT, all->why, sizeof(all->why),
+                         "%s: %s has messages in format %d (partitions with old formats: %d). %s", path,
+                         found.first, found.format, found.n, OLD_FORMAT_ADVICE);
 }
 
 static void ignore_tip(void *arg, struct uuid topic_id, int32_t index, const struct manifest_tip *tip)
@@ -95,19 +94,17 @@ static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
 
 static enum err check_dir_identity(struct log_dirs *all, const struct locked_dir *d, int32_t node_id)
 {
-    if (d->meta.node_id != node_id) {
-        snprintf(all->why, sizeof(all->why),
-                 "%s: meta.properties says node.id=%d, the settings say %d. Correct the one that is wrong",
-                 d->path, d->meta.node_id, node_id);
-        return E_INVALID_CONFIG;
-    }
-    if (strcmp(d->meta.cluster_id, all->metadata.meta.cluster_id) != 0) {
-        snprintf(all->why, sizeof(all->why),
-                 "%s: belongs to cluster %s, %s to cluster %s. Mount the right disk, or correct its "
-                 "meta.properties",
-                 d->path, d->meta.cluster_id, all->metadata.path, all->metadata.meta.cluster_id);
-        return E_INCONSISTENT_CLUSTER_ID;
-    }
+    if (d->meta.node_id != node_id)
+        return error_because(
+            E_INVALID_CONFIG, all->why, sizeof(all->why),
+            "%s: meta.properties says node.id=%d, the settings say %d. Correct the one that is wrong",
+            d->path, d->meta.node_id, node_id);
+    if (strcmp(d->meta.cluster_id, all->metadata.meta.cluster_id) != 0)
+        return error_because(
+            E_INCONSISTENT_CLUSTER_ID, all->why, sizeof(all->why),
+            "%s: belongs to cluster %s, %s to cluster %s. Mount the right disk, or correct its "
+            "meta.properties",
+            d->path, d->meta.cluster_id, all->metadata.path, all->metadata.meta.cluster_id);
     return E_OK;
 }
 
@@ -116,13 +113,12 @@ static enum err check_ids_are_unique(struct log_dirs *all)
 {
     for (const struct locked_dir *a = all->dirs; a < all->dirs + all->n; a++)
         for (const struct locked_dir *b = all->dirs; b < a; b++)
-            if (!a->offline && !b->offline && uuid_eq(a->meta.directory_id, b->meta.directory_id)) {
-                snprintf(all->why, sizeof(all->why),
-                         "%s and %s have the same directory.id. Remove the meta.properties that is a copy, "
-                         "and run `weir format --ignore-formatted`",
-                         b->path, a->path);
-                return E_INVALID_CONFIG;
-            }
+            if (!a->offline && !b->offline && uuid_eq(a->meta.directory_id, b->meta.directory_id))
+                return error_because(
+                    E_INVALID_CONFIG, all->why, sizeof(all->why),
+                    "%s and %s have the same directory.id. Remove the meta.properties that is a copy, "
+                    "and run `weir format --ignore-formatted`",
+                    b->path, a->path);
     return E_OK;
 }
 
@@ -186,10 +182,9 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
 
 static enum err refuse_unwritable(struct log_dirs *all, enum err err, const char *path, const char *obstacle)
 {
-    snprintf(all->why, sizeof(all->why), "%s: this user can't write to %s: %s", path,
-             strcmp(path, obstacle) == 0 ? "it" : obstacle,
-             err == E_EXISTS ? "it isn't a directory" : err_text(err));
-    return err;
+    return error_because(err, all->why, sizeof(all->why), "%s: this user can't write to %s: %s", path,
+                         strcmp(path, obstacle) == 0 ? "it" : obstacle,
+                         err == E_EXISTS ? "it isn't a directory" : err_text(err));
 }
 
 /* The first directory that is formatted stands in for the metadata directory, because formatting would take
@@ -762,11 +757,11 @@ enum err log_dirs_match_metadata(struct log_dirs *all, const struct image *image
         if (all->dirs[i].offline || log_dir_list(all->io, all->dirs[i].path, record_first_partition, first) ||
             !first[0])
             continue;
-        snprintf(all->why, sizeof(all->why),
-                 "%s holds partitions (%s), but the metadata log in %s is new: put its __cluster_metadata-0 "
-                 "back, or, to begin without these partitions, move them away",
-                 all->dirs[i].path, first, all->metadata.path);
-        return E_INCONSISTENT_CLUSTER_ID;
+        return error_because(
+            E_INCONSISTENT_CLUSTER_ID, all->why, sizeof(all->why),
+            "%s holds partitions (%s), but the metadata log in %s is new: put its __cluster_metadata-0 "
+            "back, or, to begin without these partitions, move them away",
+            all->dirs[i].path, first, all->metadata.path);
     }
     return E_OK;
 }

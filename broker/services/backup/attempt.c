@@ -1,11 +1,11 @@
 #include "broker/services/backup/attempt.h"
+#include "base/reason.h"
 #include "base/trace.h"
 #include "broker/services/backup/copy.h"
 #include "config/topic_config.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/schema/BackupCopy.h"
 #include "proto/schema/BackupCut.h"
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -51,15 +51,10 @@ static int64_t grace_ms(const struct attempt *a)
 
 __attribute__((format(printf, 2, 3))) static void fail(struct attempt *a, const char *format, ...)
 {
-    va_list args;
-
     if (a->problem[0])
         return;
-    va_start(args, format);
-    vsnprintf(a->problem, sizeof(a->problem), format, args);
-    va_end(args);
-    for (char *c = a->problem; *c; c++) /* a client has chosen the id of a transaction */
-        *c = *c >= ' ' && *c <= '~' ? *c : '?';
+    FORMAT_ARGUMENTS(a->problem, format);
+    reason_make_printable(a->problem); /* The reason may quote a transactional id, which a client chose. */
 }
 
 static struct slice topic_name(const struct attempt *a, struct uuid id)

@@ -2,6 +2,7 @@
  * `weir metadata shell`. `weir` starts it, with the command's name as the first argument. */
 #include "base/check.h"
 #include "base/libc.h"
+#include "base/reason.h"
 #include "base/text/utf8.h"
 #include "base/time.h"
 #include "tools/cli/short_form.h"
@@ -12,7 +13,6 @@
 #include <locale.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <sys/ioctl.h>
 #include <time.h>
 #include <unistd.h>
@@ -83,33 +83,30 @@ void console_warn(const char *from, const char *text)
     heap_drop(heap);
 }
 
-static void report_failure(struct console *c, const char *fmt, va_list args)
-{
-    char text[4096];
+enum { MESSAGE_BYTES_MAX = 4096 };
 
+static void report_failure(struct console *c, const char *text)
+{
     console_flush(c);
-    vsnprintf(text, sizeof(text), fmt, args);
     console_warn("weir", text);
     c->failed = true;
 }
 
 void console_fail(struct console *c, const char *fmt, ...)
 {
-    va_list args;
+    char text[MESSAGE_BYTES_MAX];
 
-    va_start(args, fmt);
-    report_failure(c, fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
+    report_failure(c, text);
     c->exit = EXIT_FAILED;
 }
 
 void console_usage(struct console *c, const char *fmt, ...)
 {
-    va_list args;
+    char text[MESSAGE_BYTES_MAX];
 
-    va_start(args, fmt);
-    report_failure(c, fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
+    report_failure(c, text);
     c->exit = EXIT_USAGE;
 }
 
@@ -192,7 +189,8 @@ static int command_run(struct console *c, int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    /* libedit and wcwidth() need UTF-8. The user's own locale could change what tolower() does to keywords. */
+    /* libedit and wcwidth() need UTF-8. The user's own locale could change what tolower() does to
+     * keywords. */
     (void)setlocale(LC_CTYPE, UTF8_LOCALE);
     if (argc > 1 && strcmp(argv[1], "metadata-shell") == 0)
         return console_metadata_shell(argc - 2, argv + 2);

@@ -3,11 +3,11 @@
 #include "tools/console/program/sql_cluster.h"
 #include "base/check.h"
 #include "base/libc.h"
+#include "base/reason.h"
 #include "metadata/topic_name.h"
 #include "sql/running/store.h"
 #include <errno.h>
 #include <poll.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -189,11 +189,8 @@ bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fm
 {
     const char *advice = console_acl_advice(err);
     char text[sizeof(e->message)];
-    va_list args;
 
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     sql_fail(e, "%s: %s%s", text, advice ? advice : rd_kafka_err2str(err),
              is_retriable(err) ? "; `weir status` shows what is down" : "");
     e->retriable = is_retriable(err);

@@ -1,4 +1,5 @@
 #include "broker/services/group/streams/streams_topology.h"
+#include "base/reason.h"
 #include "broker/services/group/membership.h"
 #include "metadata/topic_name.h"
 #include <stdio.h>
@@ -324,10 +325,10 @@ static bool copartition(struct topology *t, const struct subtopology *sub, const
             continue;
         if (fixed && partitions_of(fixed) != partitions_of(topic)) {
             t->status = STREAMS_INCORRECTLY_PARTITIONED;
-            (void)snprintf(t->detail, sizeof(t->detail),
-                           "Topics %.*s and %.*s must be co-partitioned, but have %d and %d partitions",
-                           STR(fixed->name), STR(topic->name), partitions_of(fixed), partitions_of(topic));
-            return false;
+            return fail_because(t->detail, sizeof(t->detail),
+                                "Topics %.*s and %.*s must be co-partitioned, but have %d and %d partitions",
+                                STR(fixed->name), STR(topic->name), partitions_of(fixed),
+                                partitions_of(topic));
         }
         fixed = topic;
     }
@@ -379,10 +380,9 @@ static bool check_internal_sizes(struct topology *t)
 
         if (topic->internal && topic->existing && topic->existing != topic->required) {
             t->status = STREAMS_INCORRECTLY_PARTITIONED;
-            (void)snprintf(t->detail, sizeof(t->detail),
-                           "Internal topic %.*s has %d partitions, but the topology needs %d",
-                           STR(topic->name), topic->existing, topic->required);
-            return false;
+            return fail_because(t->detail, sizeof(t->detail),
+                                "Internal topic %.*s has %d partitions, but the topology needs %d",
+                                STR(topic->name), topic->existing, topic->required);
         }
     }
     return true;

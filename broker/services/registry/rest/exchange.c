@@ -2,13 +2,12 @@
  * coordinator, and its work in the pool. */
 #include "base/fairness/account.h"
 #include "base/libc.h"
+#include "base/reason.h"
 #include "base/text/ip.h"
 #include "broker/services/registry/rest/rest_internal.h"
 #include "metadata/acl.h"
 #include "metadata/payer.h"
 #include "proto/schema/Registry.h"
-#include <stdarg.h>
-#include <stdio.h>
 
 #define MEDIA_TYPE "application/vnd.schemaregistry.v1+json"
 
@@ -40,13 +39,10 @@ void registry_rest_refuse(struct http_request *r, int code, struct slice message
 bool exchange_fail(struct exchange *x, enum registry_status status, const char *fmt, ...)
 {
     char text[MESSAGE_MAX];
-    va_list args;
 
     if (x->status)
         return false;
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     x->status = status;
     x->message = arena_str(&x->http->arena, SLICE(text));
     return false;

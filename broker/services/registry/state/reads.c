@@ -1,9 +1,8 @@
 /* Builds the registry's responses, and decides the operations that only read. */
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "broker/services/registry/state/registry_internal.h"
 #include "proto/schema_id.h"
-#include <stdarg.h>
-#include <stdio.h>
 
 enum {
     PAGE_BYTES = 512 << 10,
@@ -16,11 +15,8 @@ enum {
 bool step_refuse(struct registry_step *s, enum registry_status status, const char *fmt, ...)
 {
     char text[4 * SUBJECT_LEN_MAX];
-    va_list args;
 
-    va_start(args, fmt);
-    vsnprintf(text, sizeof(text), fmt, args);
-    va_end(args);
+    FORMAT_ARGUMENTS(text, fmt);
     s->out->status = status;
     s->out->message = arena_copy(s->arena, SLICE(text));
     return false;

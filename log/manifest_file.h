@@ -14,7 +14,7 @@
  *     version 2 (0); then for each partition: topic id 16, partition 4, the CRC of its manifest 4, a tip
  *
  *     flags:  1 unverified, 2 compacted, 4 PAST_KEPT, 8 PAST_MISSING (past.h). Together with 1, a reason may
- *             be given: 16 written by Kafka, or 32 may have wrong records. weir 0.3.0 ignores the reason
+ *             be given: 16 written by Kafka, or 32 may have wrong records
  *     a tip:  log id 4, generation 8, has producers 1, snapshot offset 8, snapshot CRC 4, the active
  *             segment's row, the last batch (length 4, CRC 4), the recovered tail (first 8, end 8)
  *     a row:  base 8, end 8, size 8, max timestamp 8, headers CRC 4, entries in .txnindex 4, CRC of

@@ -7,7 +7,7 @@
  * Loop:   the loop on which the channel is called.
  * Memory: from the arena.
  * Order:  done() runs once, and never inside a function of this header.
- * Always: if a leader doesn't respond, or runs Kafka or weir 0.3.0, only the ages in that leader's partitions
+ * Always: if a leader doesn't respond, or runs Kafka, only the ages in that leader's partitions
  *         are unknown. */
 #pragma once
 #include "base/containers/vector.h"

@@ -112,7 +112,10 @@ static bool find_undated_segment(const struct log *log, uint32_t *i)
     return false;
 }
 
-int64_t clean_known_offset(const struct log *log, int64_t checkpoint)
+/* Returns the offset below which the log is known to be compacted. That is `checkpoint`, the offset from
+ * cleaner-offset-checkpoint, unless a repair has put batches back before it. Then it is the first repaired
+ * offset. */
+static int64_t clean_known_offset(const struct log *log, int64_t checkpoint)
 {
     int64_t repaired = log_damage_state(log)->compact_from;
 

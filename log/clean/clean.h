@@ -31,10 +31,6 @@ struct clean_progress {
     uint32_t segments_after;
 };
 
-/* Returns the offset below which the log is known to be compacted. That is `checkpoint`, the offset from
- * cleaner-offset-checkpoint, unless a repair has put batches back before it. Then it is the first repaired
- * offset. */
-int64_t clean_known_offset(const struct log *log, int64_t checkpoint);
 /* Finds the offsets that a compaction of this log would cover now, without reading a file. `checkpoint` is
  * the log's offset in cleaner-offset-checkpoint, or -1 if it has none. `stable_end` is the high watermark, or
  * the first offset of an open transaction.

@@ -10,8 +10,8 @@
  *
  * A producer has one row for each of its last five batches, oldest first, or one row with the offset -1 if it
  * has no batch. So a log that is loaded from a snapshot recognizes the same retries as the log that wrote it.
- * Kafka and weir 0.3.0 write only a producer's last row. When they read a file, a later row replaces an
- * earlier one with the same id, so they get that row too.
+ * Kafka writes only a producer's last row. When Kafka reads a file, a later row replaces an earlier one with
+ * the same id, so Kafka gets that row too.
  *
  * A snapshot is written when a segment is rolled and at a clean shutdown. At a start the newest snapshot is
  * read, and the log is scanned from its offset on. A damaged snapshot is deleted. Then an older one is read,

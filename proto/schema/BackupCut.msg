@@ -14,7 +14,7 @@ request
     LostTiers []LostTier 0+  tag=1
         TopicId    uuid   0+
         Index      int32  0+
-    # The newest restore point that is known to be complete, as struct complete_point in broker/node/bucket_health.h. 0.3.0 sends none.
+    # The newest restore point that is known to be complete, as struct complete_point in broker/node/bucket_health.h.
     PointState  int8   0+  tag=2 default=-1
     PointAgeMs  int64  0+  tag=3
 

@@ -50,8 +50,7 @@ request
         Damage             []Range  0+
             FirstOffset    int64    0+
             EndOffset      int64    0+
-    # Only weir 0.3.0 sends this list. It is ignored.
-    Retired                []Replica  0+  tag=0x7007
+    # The tag 0x7007 is retired. Don't reuse it.
     # The broker has recently had so much work that it answered no fetches for a while.
     Busy                   bool     0+  tag=0x7008
     struct Replica

@@ -65,14 +65,10 @@ response
             Records               records?                  0+
             # weir's own, after OwesEpoch: the follower has all records of earlier epochs, and may store this one.
             HasReachedEpoch       bool                      12+   tag=0x7000
-            # Only weir 0.3.0 sends these two. They are ignored.
-            Retired1              int64                     12+   tag=0x7001 ignorable
-            Retired2              bytes?                    12+   tag=0x7002 default=null ignorable
-            # weir's own: tombstones or markers may have been purged from Records (log/clean/purges.h).
-            MayBePurged           bool                      12+   tag=0x7003 ignorable
+            # The tags 0x7001 to 0x7003 are retired. Don't reuse them: weir 0.4.0 still sends 0x7003.
             # weir's own, after SyncedOffset: all replicas and the backup have the records before this offset.
             CopiedBelow           int64                     12+   tag=0x7004 default=-1 ignorable
-            # weir's own, with CopiedBelow and Records: the leader's purge offset. It replaces MayBePurged, which 0.3.0 needs.
+            # weir's own, with CopiedBelow and Records: the leader's purge offset (log/clean/purges.h).
             PurgedBelow           int64                     12+   tag=0x7005 ignorable
     NodeEndpoints                 []NodeEndpoint            16+   tag=0
         NodeId                    int32                     16+   key entity=brokerId

@@ -6,7 +6,6 @@
 # FollowsKafka is true if the last active controller that the node knew is Apache Kafka.
 # CommittedSetAside names the partitions of which a log directory has committed records that a replica has truncated (log/set_aside.h).
 # UnconfirmedSetAside is true while it has such records that aren't known to be committed.
-# Only weir 0.3.0 uses ReplicasDiffer.
 api NodeStatus key=28674 versions=0 flexible=0+ listeners=broker,controller
 
 request
@@ -63,7 +62,7 @@ response
         EndOffset       int64           0+
     UnverifiedReplicas  int32           0+  tag=16
     UnconfirmedSetAside bool            0+  tag=17
-    ReplicasDiffer      bool            0+  tag=18
+    # The tag 18 is retired. Don't reuse it.
     # Partitions whose log has failed in a directory that works.
     OfflineReplicas     []string        0+  tag=19
     # As struct state_use in broker/node/state_users.h. Only Brief names the user, because the status page has no password.
@@ -102,7 +101,7 @@ response
     PurgesAwaitingBackup    int32       0+  tag=29
     PurgesAwaitingFollowers int32       0+  tag=30
     AwaitedFollower         int32       0+  tag=31 entity=brokerId
-    # This node has no bucket.url. 0.3.0 doesn't say.
+    # This node has no bucket.url.
     LacksBucket             bool        0+  tag=32
     # Groups that keep rebalancing, or are about to lose records to retention. An empty reason and 0 mean that they don't.
     # RetentionUsed is in thousandths, or RETENTION_EXCEEDED of proto/lag_codes.h.

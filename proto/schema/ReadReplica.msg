@@ -1,6 +1,6 @@
 # A broker whose replica is damaged or unverified reads batches from another replica, leader or follower: see broker/data/replica/repair/repair.h.
 # The response describes the offsets from Offset to EndOffset. broker/api/records/read_replica.c has the meaning of the fields.
-# HighWatermark isn't used. AcceptsUncommitted must be true. CompactedBelow and MissedPurgesBelow serve only weir 0.3.0.
+# HighWatermark and CompactedBelow aren't used. Set AcceptsUncommitted: weir 0.4.0 refuses a request without it.
 api ReadReplica key=28676 versions=0 flexible=0+ listeners=broker
 
 request
@@ -29,10 +29,7 @@ response
     IsDamaged         bool   0+  tag=4
     MayBeCompacted    bool   0+  tag=5
     HeadersCrc        int64  0+  tag=6 default=-1
-    # Only weir 0.3.0 sends these two. They are ignored.
-    Retired1          int64  0+  tag=7
-    Retired2          int64  0+  tag=8
-    MissedPurgesBelow int64  0+  tag=9
+    # The tags 7 to 9 are retired. Don't reuse them: weir 0.4.0 still sends 9.
     IsRepairing       bool   0+  tag=10
     Doubt             int8   0+  tag=11
     NewestTimestamp   int64  0+  tag=12 default=9223372036854775807

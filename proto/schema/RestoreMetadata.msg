@@ -3,7 +3,7 @@
 # Action applies to Topics: they are created by Name, and otherwise found by TopicId. Owner is the account of new topics.
 # Records are metadata records of ACLs, users, quotas, and settings of groups or client metrics. What the cluster has already stays as it is.
 # The response describes the cluster after the change. An unknown topic has a zero TopicId, and Refusal says why it wasn't created.
-# LeaderEpoch is that of its first partition. Version 0 was that of weir 0.3.0, whose stages had other numbers.
+# LeaderEpoch is that of its first partition. Version 0 is retired.
 api RestoreMetadata key=28689 versions=1 flexible=0+ listeners=broker,controller
 
 request

@@ -1,7 +1,7 @@
 """Brokers of a release before 0.3.0 are refused. The tests imitate 0.2.0 by the levels of weir.version that a broker supports."""
 from harness import wire
 from harness.cluster import Cluster
-from harness.node import BROKER, CLUSTER_ID, CONTROLLER, Node
+from harness.node import BROKER, CLUSTER_ID, CONTROLLER
 from harness.wait import until
 from real.messages import errors, frame, response
 from releases.test_going_back import EXIT_CONFIG, rewrite_first
@@ -32,8 +32,3 @@ def test_a_node_does_not_start_beside_an_old_broker(tmp_path):
         rewrite_first(controller, SUPPORTS_LEVEL_2, SUPPORTS_LEVEL_1)
     assert controller.start(wait=False).wait() == EXIT_CONFIG
     assert f"broker {broker.id} runs weir 0.1.0 or 0.2.0. Upgrade all nodes to 0.3.0 first" in controller.output()
-
-
-def test_a_broker_that_expects_only_committed_batches_cannot_read_a_replica(tmp_path):
-    """weir 0.1.0 doesn't send AcceptsUncommitted."""
-    assert errors_of_call(Node(tmp_path).start().bootstrap, "ReadReplica", 0, {}) == {UNSUPPORTED_VERSION}

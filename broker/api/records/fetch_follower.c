@@ -138,7 +138,7 @@ static int64_t max_bytes_to_send(const struct fetch_read *read)
     return may_be_kafka && segment_bytes < read->part->max_bytes ? segment_bytes : read->part->max_bytes;
 }
 
-/* Kafka and weir 0.3.0 don't say what they have synced, so their fetch offset has to do. */
+/* A follower that runs Kafka doesn't say what it has synced, so its fetch offset has to do. */
 static void exchange_copied_offsets(const struct fetch_read *read, struct replica *follower)
 {
     struct fetch_part *part = read->part;
@@ -195,8 +195,6 @@ static enum err follower_read(const struct fetch_read *read)
         part->records->purged_below = part->synced >= 0 ? partition_purged_below_for_followers(p) : 0;
         part->records->is_throttled = is_throttled;
         part->records->is_backlog = is_backlog;
-        part->records->may_be_purged =
-            reader->runs_weir && part->offset < partition_purged_below_for_followers(p);
         withhold_during_repair(read, follower);
     }
     return err;

@@ -14,9 +14,6 @@ struct fetch_records {
     struct held_files *held_in;
     /* The aborted transactions in the range, for a consumer with read_committed. */
     struct aborted_list aborted;
-    /* For a follower: true if compaction may have removed tombstones or markers from the range
-     * (log/clean/purges.h). */
-    bool may_be_purged;
     /* For a follower: compaction may have removed tombstones and transaction markers from the leader's log
      * below this offset, but has removed none from this offset on. */
     int64_t purged_below;

@@ -186,7 +186,6 @@ static void fill_records(struct response *x, struct fetch_part *part, struct Fet
 
     out->purged_below = records->purged_below;
     out->records = request_attach_range(r, &range);
-    out->may_be_purged = records->may_be_purged;
     if (records->aborted.n > 0)
         fill_aborted_transactions(r, &records->aborted, out);
     net_counts_add_read(net_counts(r->net->net), r->net->image, &part->id.topic_id, records->len,

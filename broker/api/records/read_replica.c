@@ -35,8 +35,6 @@ void read_replica(struct request *r)
 
     if (!is_check_of_restore(r, topic) && !authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
         err = E_CLUSTER_AUTHORIZATION_FAILED;
-    else if (!in->accepts_uncommitted) /* weir 0.1.0 would take all batches for committed */
-        err = E_UNSUPPORTED_VERSION;
     else if (in->offset < 0 || in->offset == INT64_MAX || in->max_bytes < 0 || in->leader_epoch < -1)
         err = E_INVALID_REQUEST;
     else if (!topic || in->partition < 0 || !image_partition(topic, in->partition))

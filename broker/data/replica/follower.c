@@ -177,9 +177,8 @@ static int64_t find_gaps_end(const struct log *log, struct slice batches, int64_
     return min(gaps_end, limit);
 }
 
-/* Rules 2 and 3 of log/clean/purges.h, before the append of `batches`. Without the leader's purge offset, any
- * gap may be a purge. weir 0.3.0 at least says MayBePurged. Kafka says nothing, so its follower only warns
- * its own later followers. */
+/* Rules 2 and 3 of log/clean/purges.h, before the append of `batches`. A leader that runs Kafka sends no
+ * purge offset, so any gap may be a purge. The follower then only warns its own later followers. */
 static void note_purges(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct slice batches)
 {
@@ -199,8 +198,7 @@ static void note_purges(struct partitions *ps, struct partition *p,
     }
     gaps_end = find_gaps_end(p->log, batches, has_purge_offset ? in->purged_below : INT64_MAX);
     log_note_purges(p->log, gaps_end);
-    if (gaps_end <= log_end(p->log) || !(has_purge_offset || in->may_be_purged) ||
-        log_start(p->log) == log_end(p->log))
+    if (gaps_end <= log_end(p->log) || !has_purge_offset || log_start(p->log) == log_end(p->log))
         return;
     COVER(follower_may_have_missed_a_purge);
     log_note_missed_purges(p->log, gaps_end);

@@ -48,7 +48,7 @@ int64_t follower_start(const struct partition *p);
 struct follow_replica follower_describe(const struct partitions *ps, const struct partition *p);
 /* Returns the offset up to which all replicas and the backup have copied this compacted log, as the leader
  * has reported it (partition_copied_below()). Compaction delays the removal of tombstones from that offset
- * on. Returns INT64_MAX if the leader runs Kafka or weir 0.3.0, whose compaction doesn't wait for copies. */
+ * on. Returns INT64_MAX if the leader runs Kafka, whose compaction doesn't wait for copies. */
 int64_t follower_copied_below(const struct partition *p);
 /* Returns false if the leader's last response showed that this replica has all committed records. */
 bool follower_lags(const struct partition *p);

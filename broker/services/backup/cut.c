@@ -287,8 +287,8 @@ static void respond(struct scatter *scatter)
     request_respond(r);
 }
 
-/* An owner that runs 0.3.0 tells of no point, and reports the age itself. A broker that owns the backup by
- * now knows better. */
+/* Notes the newest complete restore point, as the backup's owner reports it. A broker that owns the backup by
+ * now knows better, and ignores the report. */
 static void note_complete_point(struct node *node, const struct BackupCutRequest *in)
 {
     const int64_t now_ms = io_wall_ms(node->io);

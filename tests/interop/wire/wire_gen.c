@@ -84,7 +84,7 @@ static void without_ours(const struct proto_type *t, void *msg)
         r->heartbeat_interval_ms = 0;
         r->busy = false;
         r->full_log_dirs.n = r->hanging_log_dirs.n = r->damaged_replicas.n = r->unreachable_leaders.n = 0;
-        r->unverified_replicas.n = r->retired.n = r->logs.n = 0;
+        r->unverified_replicas.n = r->logs.n = 0;
     }
     if (t == &DescribeClusterResponse_type) {
         struct DescribeClusterResponse *r = msg;
@@ -110,9 +110,6 @@ static void without_ours(const struct proto_type *t, void *msg)
                 r->responses.v[i].partitions.v[k].copied_below = -1;
                 r->responses.v[i].partitions.v[k].purged_below = 0;
                 r->responses.v[i].partitions.v[k].has_reached_epoch = false;
-                r->responses.v[i].partitions.v[k].retired1 = 0;
-                r->responses.v[i].partitions.v[k].retired2 = SLICE_NULL;
-                r->responses.v[i].partitions.v[k].may_be_purged = false;
             }
     }
     if (t == &DescribeClusterResponse_type)

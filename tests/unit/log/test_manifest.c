@@ -470,7 +470,7 @@ static const struct {
 } doubts[] = {
     {DOUBT_NONE, 0x00}, {DOUBT_FROM_KAFKA, 0x11}, {DOUBT_WRONG_RECORDS, 0x21}, {DOUBT_NO_MANIFEST, 0x01}};
 
-/* The file keeps why a log is unverified. weir 0.3.0 reads and writes only the lowest bit, which alone means the most serious doubt. */
+/* The file keeps why a log is unverified. The lowest bit alone means the most serious doubt. */
 TEST_EACH(manifest, the_flags_keep_the_doubt, doubts)
 {
     enum { FLAGS_AT = 22 };

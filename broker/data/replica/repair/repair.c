@@ -542,11 +542,6 @@ struct replica_facts partition_facts(const struct partitions *ps, const struct p
                                   .end = log_end(log)};
 }
 
-int64_t partition_compacted_below(const struct partitions *ps, const struct partition *p)
-{
-    return clean_known_offset(p->log, store_compacted_below(ps->store, p->open));
-}
-
 void partition_hold_compaction(struct partitions *ps, struct partition *p)
 {
     store_hold_compaction(ps->store, p->open, RETRY_MAX_MS + REPLICA_READ_TIMEOUT_MS);

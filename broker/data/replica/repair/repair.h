@@ -91,7 +91,6 @@ int64_t partition_purged_below_for_followers(const struct partition *p);
  * the follower's log reaches. */
 bool partition_agrees_with_leader(const struct partition *p);
 struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p);
-int64_t partition_compacted_below(const struct partitions *ps, const struct partition *p);
 /* Keeps compaction of the log from beginning for longer than a repair's back-off, so that another replica can
  * copy the log. */
 void partition_hold_compaction(struct partitions *ps, struct partition *p);

@@ -93,13 +93,11 @@ static void fetch_from_kafka(struct replica_reader *r)
 
 /* ---- weir ---- */
 
-/* weir 0.3.0 doesn't send Doubt. */
+/* A reason that this release doesn't know counts as a missing manifest. */
 static enum log_doubt read_doubt(const struct ReadReplicaResponse *out)
 {
     if (out->is_verified)
         return DOUBT_NONE;
-    if (out->doubt == DOUBT_NONE && out->missed_purges_below > 0)
-        return DOUBT_WRONG_RECORDS;
     if (out->doubt <= DOUBT_NONE || out->doubt > DOUBT_UNEXPLAINED_GAP)
         return DOUBT_NO_MANIFEST;
     return (enum log_doubt)out->doubt;
@@ -131,7 +129,6 @@ static void on_response(struct node_call *call)
         fetch_from_kafka(r);
         return;
     }
-    /* A response without LogStartOffset comes from weir 0.1.0, and counts as none. */
     if (!call->err && !out->error_code && out->log_start_offset >= 0 && out->end_offset > r->in->offset)
         take_response(r, out);
     end_read(r);

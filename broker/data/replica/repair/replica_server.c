@@ -25,8 +25,6 @@ static void describe_replica(struct served_read *read, struct partition *p)
     read->out->newest_timestamp = log_newest_timestamp(partition_log(p), read->in->offset);
     read->out->is_damaged = facts.is_damaged;
     read->out->may_be_compacted = facts.may_be_compacted;
-    read->out->missed_purges_below = log_missed_purges_below(partition_log(p));
-    read->out->compacted_below = partition_compacted_below(owner->partitions, p);
     read->out->generation =
         (int64_t)((uint64_t)(self ? self->reg.epoch : 0) << 24) ^ log_rewrites(partition_log(p));
     if (read->in->hold_compaction)

@@ -5,8 +5,8 @@
  *   fields are written, and with which levels of the other features a new cluster begins.
  * - weir.version is weir's own. It turns on formats that Kafka or an older weir can't read. Level 0 isn't
  *   written to the metadata log. Kafka stops when it reads any other level, even a level that was lowered
- *   again later, so there is no way back to 0. Level 1 adds nothing, but release 0.3.0 can need it to create
- *   delegation tokens, so a cluster may have it. Level 2 allows topics with tiered storage (kinds/tiers.h).
+ *   again later, so there is no way back to 0. Level 1 adds nothing, but a cluster may have it.
+ *   Level 2 allows topics with tiered storage (kinds/tiers.h).
  * - kraft.version says whether voters can be added and removed (KIP-853). The level is stored in the quorum's
  *   own control records (metadata/voters.h), and ctl_rules passes it to the controller's decisions. A FEATURE
  *   record only asks for a higher level, and the leader of the quorum then raises the level.

@@ -28,6 +28,7 @@ enum node_program program_of_node(const struct image *image, int32_t node);
 enum node_program program_of_peer(const struct ApiVersionsResponse *versions);
 
 /* Returns true if the broker runs a release of weir before 0.3.0. The active controller refuses to register
- * such a broker, and a node doesn't start while such a broker is unfenced. */
+ * such a broker, and a node doesn't start while such a broker is unfenced. 0.3.0 isn't supported either, but
+ * its registration can't be told from that of 0.4.0. */
 bool broker_is_too_old(const struct image_broker *b);
 bool registration_is_too_old(const struct BrokerRegistrationRequest *req);

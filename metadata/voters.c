@@ -109,7 +109,6 @@ static struct control_record version_record(const struct voters *voters, struct 
     proto_defaults(&KRaftVersionRecord_type, &r);
     r.kraft_version = voters->kraft_version;
     r.awaited_node_id = voters->awaited - 1;
-    r.from_kafka = voters->from_kafka;
     PROTO_ARRAY_NEW(a, KRaftVersionRecord_Server, r.servers, voters->written_by_kafka ? 0 : voters->n);
     for (int i = 0; i < r.servers.n; i++) {
         const struct voter *from = &voters->v[i];
@@ -228,8 +227,7 @@ enum err voters_read(const struct batch_content *c, struct arena *a, struct vote
         return E_UNSUPPORTED_VERSION;
     if (r.awaited_node_id < -1 || r.awaited_node_id == INT32_MAX)
         return E_MALFORMED;
-    *out = (struct voters){
-        .kraft_version = r.kraft_version, .from_kafka = r.from_kafka, .awaited = r.awaited_node_id + 1};
+    *out = (struct voters){.kraft_version = r.kraft_version, .awaited = r.awaited_node_id + 1};
     if (c->n != voters_record_count(out) || (c->n > 1 && c->control[1].type != CONTROL_KRAFT_VOTERS))
         return E_MALFORMED;
     for (int i = 0; i < r.servers.n && !err; i++)

@@ -68,9 +68,6 @@ struct voters {
     /* True if Kafka's list has more than VOTERS_MAX voters, so that `v` has only the first ones. Those are
      * enough for a broker to find the leader. */
     bool is_partial;
-    /* True if this configuration, or an earlier one, completed the takeover of the quorum from Kafka's
-     * controllers. Only release 0.3.0 uses this flag, to allow delegation tokens. */
-    bool from_kafka;
     struct voter v[VOTERS_MAX];
     /* Used only with fixed voters (kraft.version 0), while a voter's disk is being replaced: the voter's old
      * directory was removed from this list, and its new directory isn't added yet. The value is that voter's

@@ -158,7 +158,7 @@ static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, in
 
 static struct voters single_voter_configuration(const struct quorum_files *d)
 {
-    struct voters v = {.n = 1, .kraft_version = 1, .from_kafka = d->voters.from_kafka};
+    struct voters v = {.n = 1, .kraft_version = 1};
     int before = voters_index_by_node(&d->voters, d->settings->node_id);
     struct uuid random;
     int32_t server;

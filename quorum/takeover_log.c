@@ -238,7 +238,6 @@ enum err takeover_log_write_snapshot(struct takeover_log *l)
     enum err err = log_sync(&d->log, 1, LOG_SYNC_ALL);
     bool more = true;
 
-    l->voters.from_kafka = true;
     l->voters.index = l->voters.configuration_index = id.offset;
     image_seal(l->draft);
     metadata_snapshot_start(&writer, d->io, d->path, d->settings->cluster_id, id, l->draft, &l->voters);

@@ -3,7 +3,6 @@
 # Role           0: it votes; 1 and 2: it doesn't vote yet
 # Port           0: the endpoint isn't recorded
 # AwaitedNodeId  a fixed voter whose old directory was removed, and whose new directory hasn't been added yet; -1: none
-# FromKafka      weir's controllers have taken this cluster over from Kafka's
 data KRaftVersionRecord versions=0 flexible=0+
 
     Version          int16     0+
@@ -17,4 +16,4 @@ data KRaftVersionRecord versions=0 flexible=0+
         Host         string    0+
         Port         uint16    0+
     AwaitedNodeId    int32     0+  tag=0x7001 default=-1 ignorable
-    FromKafka        bool      0+  tag=0x7002 ignorable
+    # The tag 0x7002 is retired. Don't reuse it: records that weir 0.4.0 has written may have it.

@@ -1,4 +1,4 @@
-"""Brokers of a release before 0.3.0 are refused. The tests imitate 0.2.0 by the levels of weir.version that a broker supports."""
+"""Brokers of 0.1.0 and 0.2.0 are refused. The tests imitate 0.2.0 by the levels of weir.version that a broker supports."""
 from harness import wire
 from harness.cluster import Cluster
 from harness.node import BROKER, CLUSTER_ID, CONTROLLER
@@ -22,7 +22,7 @@ def test_the_controller_does_not_register_an_old_broker(tmp_path):
     request = dict(BrokerId=7, ClusterId=CLUSTER_ID, LogDirs=[b"a directory's id"],
                    Features=[dict(Name=name, MaxSupportedVersion=level) for name, level in FEATURES_OF_0_2_0.items()])
     assert errors_of_call(controller.controller_address, "BrokerRegistration", 3, request) == {UNSUPPORTED_VERSION}
-    until("the log says what to do", lambda: "Upgrade that broker to 0.3.0 first" in controller.output())
+    until("the log says what to do", lambda: "Upgrade that broker release by release to 0.4.0 first" in controller.output())
 
 
 def test_a_node_does_not_start_beside_an_old_broker(tmp_path):
@@ -31,4 +31,4 @@ def test_a_node_does_not_start_beside_an_old_broker(tmp_path):
     for _registration in controller, broker:
         rewrite_first(controller, SUPPORTS_LEVEL_2, SUPPORTS_LEVEL_1)
     assert controller.start(wait=False).wait() == EXIT_CONFIG
-    assert f"broker {broker.id} runs weir 0.1.0 or 0.2.0. Upgrade all nodes to 0.3.0 first" in controller.output()
+    assert f"broker {broker.id} runs weir 0.1.0 or 0.2.0. Upgrade all nodes release by release to 0.4.0 first" in controller.output()

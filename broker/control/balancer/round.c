@@ -170,13 +170,9 @@ static const char *pause_for_other_program(const struct planning *x)
 {
     struct image_brokers brokers = image_brokers_all(x->in->image);
 
-    for (const struct image_broker *b; (b = image_brokers_next(&brokers));) {
-        const bool runs_kafka = program_of_node(x->in->image, b->reg.id) == PROGRAM_KAFKA;
-
-        if (!b->reg.fenced && (runs_kafka || broker_is_too_old(b)))
-            return arena_printf(x->result, "broker %d runs %s", b->reg.id,
-                                runs_kafka ? "Kafka" : "a weir before 0.3.0");
-    }
+    for (const struct image_broker *b; (b = image_brokers_next(&brokers));)
+        if (!b->reg.fenced && program_of_node(x->in->image, b->reg.id) == PROGRAM_KAFKA)
+            return arena_printf(x->result, "broker %d runs Kafka", b->reg.id);
     return NULL;
 }
 

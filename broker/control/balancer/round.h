@@ -15,7 +15,7 @@
  * 2. Only the balancer's own moves are cancelled. A move is cancelled if its target is gone, is leaving the
  *    cluster, or can't write. A move that isn't urgent is also cancelled when another replica of its
  *    partition has to be replaced.
- * 3. No step begins while a broker runs that wouldn't throttle the move: Kafka, or weir before 0.3.0.
+ * 3. No step begins while a broker runs Kafka, which wouldn't throttle the move.
  * 4. If the limit moves_max holds up a step, a move whose target is down is cancelled to make room. If the
  *    step helps to empty a broker, a move that isn't urgent is cancelled for it too.
  * 5. Tiered topics aren't changed while any broker can't use the bucket. If that broker became their leader,

@@ -257,7 +257,8 @@ static void check_broker_releases(struct registration *r, const struct image *im
     if (!b)
         return;
     (void)snprintf(what, sizeof(what),
-                   "broker %d runs weir 0.1.0 or 0.2.0. Upgrade all nodes to 0.3.0 first, this one too",
+                   "broker %d runs weir 0.1.0 or 0.2.0. Upgrade all nodes release by release to 0.4.0 first, "
+                   "this one too",
                    b->reg.id);
     r->ops.failed(r->ops.arg, E_INVALID_CONFIG, what);
 }

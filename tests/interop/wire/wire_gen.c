@@ -46,7 +46,6 @@ static void without_ours_in_record(const struct proto_type *t, void *msg)
 
         r->servers.n = 0;
         r->awaited_node_id = -1;
-        r->from_kafka = false;
     }
     if (t == &SnapshotHeaderRecord_type) {
         struct SnapshotHeaderRecord *r = msg;

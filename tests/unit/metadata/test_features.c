@@ -451,7 +451,7 @@ TEST(features, release_determines_the_feature_levels)
     CHECK(initial_features_of(METADATA_VERSION).weir == 0);
 }
 
-/* weir 0.1.0 and 0.2.0 are too old. 0.3.0 isn't, and nor are Kafka 4.3 and 4.0, whose features are nearly those of 0.1.0. */
+/* weir 0.1.0 and 0.2.0 are too old. 0.4.0 isn't, and nor are Kafka 4.3 and 4.0, whose features are nearly those of 0.1.0. */
 TEST(features, releases_before_0_3_0_are_too_old)
 {
     struct BrokerRegistrationRequest_Feature v[] = {{SLICE(FEATURE_METADATA), 7, 30},

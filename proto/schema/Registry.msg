@@ -3,8 +3,8 @@
 # ErrorCode is that of a coordinator. MayHaveWritten says that the operation may take effect despite it.
 # Status is 0, or an error_code of the REST API. References is JSON, and Extras are the members metadata and
 # ruleSet of a JSON object. Settings is a JSON object, or empty.
-# Version 1 came with weir 0.4.0. No field of its request is ignorable, so an older leader gets no request that it would misread.
-api Registry key=28685 versions=0-1 flexible=0+ listeners=broker
+# Version 0 is retired. No field of the request is ignorable, so an older leader gets no request that it would misread.
+api Registry key=28685 versions=1 flexible=0+ listeners=broker
 
 request
     Operation       int8    0+
@@ -29,9 +29,9 @@ request
     Level           int8    0+
     Mode            int8    0+
     Normalize       int8    0+
-    Extras          bytes   1+
-    Settings        bytes   1+
-    Guid            uuid    1+
+    Extras          bytes   0+
+    Settings        bytes   0+
+    Guid            uuid    0+
 
 response
     ErrorCode       int16      0+
@@ -46,10 +46,10 @@ response
     NextSubject     bytes?     0+  default=null
     NextSkip        int32      0+
     Ids             []int32    0+
-    Guids           []uuid     1+  ignorable
-    LastId          int32      1+  ignorable
-    Settings        bytes      1+  ignorable
-    AcceptsFlaws    bool       1+  ignorable
+    Guids           []uuid     0+
+    LastId          int32      0+
+    Settings        bytes      0+
+    AcceptsFlaws    bool       0+
     Entries         []Entry    0+
         Roles       int8       0+
         Subject     bytes      0+
@@ -60,4 +60,4 @@ response
         Text        bytes      0+
         References  bytes      0+
         Extras      bytes      0+
-        Guid        uuid       1+  ignorable
+        Guid        uuid       0+

@@ -207,8 +207,8 @@ class World:
 
     def make_schemas(self):
         self.create_topic("_schemas", 1, ("cleanup.policy", "compact"))
-        fingerprint = self.do("Registry", 0, **SCHEMA)["Fingerprint"]
-        assert self.do("Registry", 0, **SCHEMA, Fingerprint=fingerprint)["Entries"][0]["Id"] == 1
+        fingerprint = self.do("Registry", 1, **SCHEMA)["Fingerprint"]
+        assert self.do("Registry", 1, **SCHEMA, Fingerprint=fingerprint)["Entries"][0]["Id"] == 1
 
     def make_groups(self):
         self.classic, self.consumer, self.share, self.idle_share, self.own_group, *idle = self.coordinated("group", 0, GROUPS)

@@ -87,7 +87,7 @@ def test_a_registration_without_a_schema_keeps_the_indexes_of_the_messages(api):
 
 
 def test_a_null_member_doesnt_make_a_setting_vanish(api):
-    """The member needsWeir marks the empty rule set that the registry writes for weir 0.3.0."""
+    """The member needsWeir marks the empty rule set that weir 0.4.0 adds to some settings."""
     api.put("/config", overrideRuleSet=rules(rule("r")) | {"needsWeir": None})
     api.register("s", ONE)
     assert contract(api, "/schemas/ids/1") == {"ruleSet": rules(rule("r"))}

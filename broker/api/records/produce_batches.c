@@ -80,7 +80,7 @@ static enum err refuse_batch(struct request *r, struct produce_batch *batch,
         }
 
         const char *problem = subject_use_problem(
-            batch->subjects->uses[f->what == FAULT_KEY_SCHEMA ? RECORD_KEY : RECORD_VALUE], f->schema);
+            batch->subjects->uses[f->what == FAULT_KEY_SCHEMA ? RECORD_KEY : RECORD_VALUE]);
 
         if (problem) {
             const char *text = arena_printf(&r->arena, "The schema id %s can't be checked now. %s",

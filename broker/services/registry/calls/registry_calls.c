@@ -106,13 +106,6 @@ static void on_not_sent(struct send_item *item, enum err why)
                   why == E_CANCELED ? "this broker stops" : REGISTRY_TOPIC " has no leader");
 }
 
-/* Version 0 has these fields, but a leader that runs weir 0.3.0 would ignore them here. */
-static bool needs_version_1(const struct RegistryRequest *in)
-{
-    return (in->operation == REGISTRY_LIST_REFERRERS && in->with_deleted) ||
-           (in->operation == REGISTRY_REGISTER && in->latest_only);
-}
-
 static void send_call(struct send_queue *q)
 {
     struct send_item *item = sender_take(q);
@@ -130,7 +123,6 @@ static void send_call(struct send_queue *q)
     call->request = r;
     r->state = call;
     r->call = (struct node_call){.api_key = API_Registry,
-                                 .version_min = needs_version_1(in) ? 1 : 0,
                                  .only_to_weir = true,
                                  .as_broker = true,
                                  .in = in,

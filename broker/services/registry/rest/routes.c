@@ -29,7 +29,7 @@ static void write_id(struct exchange *x, const registry_entry *e)
     json_int(&x->json, NULL, e->id);
 }
 
-/* A leader that runs weir 0.3.0 knows none. */
+/* A schema has no GUID if MD5 isn't available. */
 static void write_guid(struct exchange *x, const registry_entry *e)
 {
     char text[GUID_TEXT_LEN + 1];
@@ -213,9 +213,7 @@ static void on_subjects_of_id(struct exchange *x)
 {
     const struct RegistryResponse *out = &x->call.out;
 
-    if (!out->last_id && exchange_flag(x, P_FETCH_MAX_ID))
-        exchange_fail(x, SR_NO_LEADER, "fetchMaxId needs weir 0.4.0 on the leader of " REGISTRY_TOPIC);
-    for (const registry_entry *e = out->entries.v; e < out->entries.v + out->entries.n && !x->status; e++)
+    for (const registry_entry *e = out->entries.v; e < out->entries.v + out->entries.n; e++)
         if (e->roles & ENTRY_RESULT && exchange_may_see(x, e->subject)) {
             on_found(x);
             return;

@@ -126,8 +126,7 @@ static void write_result(struct exchange *x)
 
 void respond_with_result(struct exchange *x)
 {
-    /* Each format is for one type of schema. A leader that runs weir 0.3.0 returns no text from a
-     * registration. */
+    /* Each format is for one type of schema. */
     const struct slice format = x->parameters[P_FORMAT];
 
     if (x->result.text.len > 0 &&

@@ -262,7 +262,7 @@ static bool choose_id(struct registry_step *s, registry_entry *e)
         return step_refuse(s, SR_STORE_FAILED, "All ids are used up");
     if (!known && !choose_guid(s, e, hash))
         return false;
-    if (known) { /* for weir 0.3.0, another spelling of the rules would be another schema */
+    if (known) { /* all records of one id spell its metadata and rules alike */
         e->extras = arena_copy(s->arena, known->extras);
         e->guid = known->guid;
     }
@@ -482,7 +482,6 @@ static void take_over(struct registry_step *s)
     map_each (struct stray_record, stray, &s->reg->strays)
         if (!version_find(subject_find(s->reg, stray->subject), stray->number, true))
             record_tombstone(s, stray->key);
-    s->last_ids.inherited = s->last_ids.used;
 }
 
 /* ---- a request ---- */

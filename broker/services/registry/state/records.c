@@ -146,7 +146,7 @@ void record_config(struct registry_step *s, struct subject_config config)
         json_str(&j, "compatibilityLevel", compatibility_name(config.level));
     if (config.normalize)
         json_bool(&j, "normalize", config.normalize == NORMALIZE_YES);
-    settings_write_record(&j, &further);
+    settings_write_members(&j, &further);
     add_subject_record(s, "CONFIG", config.level || config.normalize || config.further.len > 0 ? &j : NULL);
 }
 
@@ -165,7 +165,6 @@ void record_ownership(struct registry_step *s)
     json_int(&j, "format", OWN_FORMAT);
     json_int(&j, "lastId", s->last_ids.used);
     json_int(&j, "lastDeletedId", s->last_ids.deleted);
-    json_int(&j, "lastInheritedId", s->last_ids.inherited);
     add_record(s, (struct record_key){.type = "NOOP", .subject = SLICE(OWN_SUBJECT)}, &j, NULL);
 }
 
@@ -336,7 +335,6 @@ static bool replay_ownership(struct replay *r)
 
     raise_to(&last->used, number_or_zero(r->value, "lastId"));
     raise_to(&last->deleted, number_or_zero(r->value, "lastDeletedId"));
-    raise_to(&last->inherited, number_or_zero(r->value, "lastInheritedId"));
     if (number_or_zero(r->value, "format") == OWN_FORMAT)
         r->reg->owner = OWNED_BY_WEIR;
     return true;

@@ -124,9 +124,6 @@ struct stray_record {
 struct last_ids {
     int32_t used;
     int32_t deleted; /* the highest id that was deleted permanently */
-    /* The highest schema id when weir took the topic over from another registry. Only release 0.3.0 needs
-     * this id, after a downgrade. */
-    int32_t inherited;
 };
 
 enum topic_owner { OWNED_BY_NOBODY, OWNED_BY_WEIR, OWNED_BY_OTHER };
@@ -213,7 +210,7 @@ struct further_settings settings_parse(struct arena *a, struct slice text);
  * does a value that weir doesn't support. */
 void settings_apply(struct arena *a, struct further_settings *all, const struct doc *changes);
 struct slice settings_text(struct arena *a, const struct further_settings *all);
-void settings_write_record(struct json *j, const struct further_settings *all);
+void settings_write_members(struct json *j, const struct further_settings *all);
 /* Returns the settings of the request's subject, combined with those of the whole registry. */
 struct further_settings step_settings(const struct registry_step *s);
 

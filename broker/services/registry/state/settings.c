@@ -4,9 +4,8 @@
 #include "base/text/text.h"
 #include "broker/services/registry/state/registry_internal.h"
 
-/* weir 0.3.0 knows none of these settings. But it registers nothing, and changes no setting, where it finds a
- * rule set. So a record without a rule set gets one that has only this member, and a leader that runs 0.3.0
- * refuses what would otherwise drop a setting. */
+/* weir 0.4.0 adds a rule set with this member to some records of settings. Such a rule set is no setting, and
+ * is skipped. */
 #define GUARD "needsWeir"
 
 static const struct {
@@ -95,7 +94,7 @@ struct further_settings settings_parse(struct arena *a, struct slice text)
     return all;
 }
 
-static void write_members(struct json *j, const struct further_settings *all)
+void settings_write_members(struct json *j, const struct further_settings *all)
 {
     for (int i = 0; i < FURTHER_SETTINGS; i++)
         if (all->v[i])
@@ -108,22 +107,11 @@ struct slice settings_text(struct arena *a, const struct further_settings *all)
     struct json j = {.out = &text};
 
     json_open(&j, NULL, '{');
-    write_members(&j, all);
+    settings_write_members(&j, all);
     json_close(&j, '}');
     const struct slice copy = text.len > strlen("{}") ? arena_copy(a, bytes_slice(&text)) : SLICE("");
     bytes_drop(&text);
     return copy;
-}
-
-void settings_write_record(struct json *j, const struct further_settings *all)
-{
-    bool needs_guard = false;
-
-    write_members(j, all);
-    for (int i = 0; i < FURTHER_SETTINGS; i++)
-        needs_guard |= all->v[i] && !SETTINGS[i].only;
-    if (needs_guard && !all->v[SETTING_DEFAULT_RULES] && !all->v[SETTING_OVERRIDE_RULES])
-        json_raw(j, SETTINGS[SETTING_OVERRIDE_RULES].name, SLICE("{\"" GUARD "\":\"0.4.0\"}"));
 }
 
 /* As in Confluent's registry, a subject with any setting of its own gets no metadata and no rules from the

@@ -15,7 +15,7 @@ enum {
 /* It never changes, because the pool may be reading it. */
 struct id_list {
     int refs;
-    struct uuid *guids; /* they follow `v`. NULL: the registry's leader runs weir 0.3.0, which has none */
+    struct uuid *guids; /* they follow `v`. NULL: the response didn't have a GUID for each id */
     int32_t n, v[];
 };
 
@@ -251,10 +251,8 @@ void subject_refresh(struct subject_use *use, struct msg *call)
     plan_next_call(use->subject);
 }
 
-const char *subject_use_problem(const struct subject_use *use, struct schema_id id)
+const char *subject_use_problem(const struct subject_use *use)
 {
-    if (!use->problem && !id.number && use->ids.n > 0 && !use->ids.guids)
-        return "The leader of " REGISTRY_TOPIC " runs an older weir, which knows no GUIDs";
     return use->problem;
 }
 

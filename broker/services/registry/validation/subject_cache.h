@@ -45,7 +45,7 @@ void subject_refresh(struct subject_use *use, struct msg *call);
 /* Says whether a schema id that use->ids lacks is known to be wrong. Returns NULL if the registry has said
  * that the subject doesn't have the id. Otherwise returns the reason why that is unknown, for example because
  * the registry couldn't be reached. Call it after subject_refresh() has finished. */
-const char *subject_use_problem(const struct subject_use *use, struct schema_id id);
+const char *subject_use_problem(const struct subject_use *use);
 /* Ends the request's access to the subject. Must not be called while subject_refresh() is in progress. */
 void subject_use_end(struct subject_use *use);
 

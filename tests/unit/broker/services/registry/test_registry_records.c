@@ -13,7 +13,7 @@
 #define OF_A(type)                          "{'keytype':'" type "','subject':'a','magic':0}"
 #define OWN(last, deleted)                                                                                   \
     "{'keytype':'NOOP','subject':'weir','magic':0}",                                                         \
-        "{'format':1,'lastId':" #last ",'lastDeletedId':" #deleted ",'lastInheritedId':0}"
+        "{'format':1,'lastId':" #last ",'lastDeletedId':" #deleted "}"
 #define REFERENCE "[{'name':'n','subject':'a','version':1}]"
 #define RULES     "'metadata':{'tags':{'f':['PII']}},'ruleSet':{'domainRules':[{'type':'ENCRYPT'}]}"
 
@@ -198,7 +198,7 @@ TEST(registry_records, rules_are_kept)
 
 #define JSON(text) registry_world_json(&w, text)
 
-/* These bytes are Confluent's, but for the guard: weir 0.3.0 refuses to register or to change settings where it finds a rule set. */
+/* These bytes are Confluent's. */
 TEST(registry_records, contracts_have_confluents_format)
 {
     struct registry_world w = {0};
@@ -207,8 +207,7 @@ TEST(registry_records, contracts_have_confluents_format)
     CHECK_EQ(REQUEST(&w, SET_CONFIG, .subject = SLICE("a"),
                      .settings = JSON("{'defaultMetadata':{'sensitive':['p']}}")),
              0);
-    expect(&w, OF_A("CONFIG"),
-           "{'subject':'a','defaultMetadata':{'sensitive':['p']},'overrideRuleSet':{'needsWeir':'0.4.0'}}");
+    expect(&w, OF_A("CONFIG"), "{'subject':'a','defaultMetadata':{'sensitive':['p']}}");
     expect(&w, OWN(0, 0));
     CHECK_EQ(REGISTER(&w, "a", "x", .extras = JSON("'ruleSet':{'domainRules':[{'name':'r','type':'T'}]}")),
              0);
@@ -224,7 +223,22 @@ TEST(registry_records, contracts_have_confluents_format)
     registry_world_drop(&w);
 }
 
-/* weir 0.3.0 compares the text of the rules, and would take another spelling for another schema with the same id. */
+/* The rule set that weir 0.4.0 adds to a record of settings reaches no schema, and no later record. */
+TEST(registry_records, the_guard_of_0_4_0_is_no_setting)
+{
+    struct registry_world w = {0};
+
+    registry_world_init(&w);
+    CHECK_OK(append(&w, OF_A("CONFIG"),
+                    "{'subject':'a','compatibilityGroup':'g','overrideRuleSet':{'needsWeir':'0.4.0'}}"));
+    CHECK_EQ(REQUEST(&w, TAKE_OVER), 0);
+    w.log.n = 0;
+    CHECK_EQ(REGISTER(&w, "a", "x"), 0);
+    expect(&w, VERSION("a", 1, 1, LIVE("x")));
+    registry_world_drop(&w);
+}
+
+/* All records of one id have the same text of its metadata and rules. */
 TEST(registry_records, an_id_keeps_the_spelling_of_its_rules)
 {
     struct registry_world w = {0};

@@ -6,8 +6,7 @@
  *   field   a type, with "name" and "keeps_case"
  *   type    {"type":"DECIMAL", "precision", "scale", "holds_times", "units_per_ms", "key":type, "element":type, "fields":[field…]}
  *
- * The enums among the attributes are stored as their numbers. Unknown members are ignored. 0.3.0 doesn't know
- * "from_subject", "reader_ids" and "units_per_ms", and reads such a source as it reads its own. */
+ * The enums among the attributes are stored as their numbers. Unknown members are ignored. */
 #include "sql/formats/format.h"
 
 enum { VERSION = 1 };

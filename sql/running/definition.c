@@ -5,9 +5,7 @@
  *   "inputs":[source], "sink":source,
  *    "settings":{name:value}, "starts":[[input, partition, offset]], "acceptedGap":…, "wideTypes":true}
  *
- * "acceptedGap" may be missing. weir 0.3.0 ignores it, and so stops at that gap. A query that 0.3.0 has
- * created lacks "wideTypes". 0.3.0 ignores that member: it computes in narrow types, which fit the wide
- * columns. */
+ * "acceptedGap" may be missing. So may "wideTypes": see sql_definition.has_narrow_types. */
 #include "sql/running/definition.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"

@@ -1,9 +1,9 @@
 /* The rows of the store. Numbers are in decimal, and I is the number of an input that is a table.
  *
  *   #gaps          the text of sql_gap_check.accepted. It is missing until the query accepts a gap
- *   #results       the id of the results' topic, in base64url. 0.3.0 doesn't write it
+ *   #results       the id of the results' topic, in base64url. An older state may lack it
  *   #lost          how many results went to earlier topics of that name; missing: none
- *   #complete I    the wall time at which the query last had all of the table's records, or else began to read them. 0.3.0 doesn't write it
+ *   #complete I    the wall time at which the query last had all of the table's records, or else began to read them. An older state may lack it
  *   #accepted I P  the offset of partition P before which tombstones may be missing, because such a gap was accepted */
 #include "sql/running/gap.h"
 #include "base/check.h"

@@ -3,9 +3,9 @@
  *   #first        the definition of its first run. It has a transaction of its own, so that it is the first row of the topic
  *   #current      the definition of its last run, if it has ever changed
  *   #layout       the plan's state_layout. While the flow has unfinished work, a line follows with the version of its format. So a weir
- *                 that would overlook that work, such as 0.3.0, refuses the state
+ *                 that would overlook that work refuses the state
  *   #partitions   how many the topic of the results had at first. A table keeps to these, so that no key moves
- *   #counts       struct sql_counts, in decimal, with blanks between the numbers. 0.3.0 writes and reads only the first five
+ *   #counts       struct sql_counts, in decimal, with blanks between the numbers. An older state may have only the first five
  *
  * Each record counts exactly once because one transaction has its results, its changes of the state, and its
  * position. So before each commit of a running query, assert_may_commit() checks these invariants:

@@ -3,10 +3,8 @@
  *   {"version":1, "members":[id], "queries":[[query, id, home]]} */
 #include "sql/service/assignment.h"
 #include "base/check.h"
-#include "base/compression/codec.h"
 #include "base/text/json_doc.h"
 #include "base/text/text.h"
-#include "sql/service/members.h"
 #include <stdlib.h>
 
 enum { VERSION = 1 };
@@ -36,35 +34,6 @@ static void place_query(struct plan *p, int query, struct seat *seat)
     seat->load++;
     p->owners[query] = seat;
     placement->member = seat->server->id;
-}
-
-/* ---- the rule of weir 0.3.0 ---- */
-
-/* Rendezvous hashing. */
-static bool prefers(const char *query, const struct sql_server *x, const struct sql_server *y)
-{
-    const uint64_t seed = xxh3_64(SLICE(query));
-    const uint64_t of_x = map_hash(seed, SLICE(x->name)), of_y = map_hash(seed, SLICE(y->name));
-
-    return of_x != of_y ? of_x > of_y : strcmp(x->id, y->id) > 0;
-}
-
-static void assign_by_hash(struct plan *p)
-{
-    const int share = p->n / p->seats.n;
-    int extras = p->n % p->seats.n; /* so many members get one more */
-
-    for (int i = 0; i < p->n; i++) {
-        struct seat *best = NULL;
-
-        for (struct seat *s = p->seats.v; s < p->seats.v + p->seats.n; s++)
-            if (s->load < share + (extras > 0) &&
-                (!best || prefers(p->placements[i].query, s->server, best->server)))
-                best = s;
-        ASSERT(best); /* the shares and the extras add up to the number of queries */
-        place_query(p, i, best);
-        extras -= best->load > share;
-    }
 }
 
 /* ---- the sticky rule ---- */
@@ -178,22 +147,16 @@ struct sql_assignment sql_assign_queries(struct arena *a, const struct sql_assig
     struct plan p = {
         .placements = arena_array(a, *p.placements, n), .owners = arena_array(a, *p.owners, n), .n = n};
     struct sql_assignment next = {0};
-    bool is_sticky = true;
 
     if (members->n == 0)
         return next;
     add_seats(&p, a, last, members);
     qsort(p.seats.v, p.seats.n, sizeof(*p.seats.v), compare_seats);
-    each (seat, p.seats) {
+    each (seat, p.seats)
         *vector_add(a, &next.members) = seat->server->id;
-        is_sticky &= sql_member_is_sticky(seat->server->id);
-    }
     for (int i = 0; i < n; i++)
         p.placements[i].query = queries[i];
-    if (is_sticky)
-        assign_sticky(&p, a->heap, last);
-    else
-        assign_by_hash(&p);
+    assign_sticky(&p, a->heap, last);
     for (int i = 0; i < n; i++) {
         ASSERT(p.placements[i].member && p.placements[i].home);
         *vector_add(a, &next.placements) = p.placements[i];

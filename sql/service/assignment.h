@@ -11,9 +11,7 @@
  * 3. A member that has just joined takes queries from others, until no other member has two more queries than
  *    it has. It first takes the queries whose home it is. So after a restart, a server gets back the queries
  *    for which it has the files.
- * 4. Prompts get no queries while any server is alive.
- * 5. weir 0.3.0 doesn't use the last assignment. While a member of that release could get queries, all
- *    members use that release's rule in place of rules 1 to 3. */
+ * 4. Prompts get no queries while any server is alive. */
 #pragma once
 #include "sql/service/status.h"
 

@@ -1,8 +1,6 @@
-/* The record's value is as in assignment.c. It is no report, so readers of reports skip it, also those of
- * weir 0.3.0. */
+/* The record's value is as in assignment.c. It is no report, so readers of reports skip it. */
 #include "sql/service/board.h"
 #include "base/text/text.h"
-#include "sql/service/members.h"
 
 enum { WAIT_MS = 100, FIRST_READ_MS = 30000 };
 
@@ -104,12 +102,10 @@ bool sql_board_read(struct sql_board *b, struct arena *a, struct sql_assignment 
     return false;
 }
 
+/* The first member writes the assignment for all. */
 static bool is_writer(const struct sql_assignment *assignment, const char *member_id)
 {
-    each_value (member, assignment->members)
-        if (sql_member_is_sticky(member))
-            return strcmp(member, member_id) == 0;
-    return false;
+    return assignment->members.n > 0 && strcmp(assignment->members.v[0], member_id) == 0;
 }
 
 void sql_board_post(struct sql_board *b, const char *member_id, const struct sql_assignment *next)

@@ -1,20 +1,15 @@
 /* A member's client id is "server" or "prompt", its id and its name, with slashes between them. Members of
- * different releases must agree on that. An id has 16 random hex digits. Since weir 0.4.0 it goes on with
- * STICKY_MARK, which 0.3.0 takes as a part of the id. */
+ * different releases must agree on that. An id has 16 random hex digits, and then STICKY_SUFFIX. Without that
+ * suffix, a server of weir 0.4.0 would divide the queries by another rule than the other members. */
 #include "sql/service/members.h"
 #include "base/text/text.h"
 #include <inttypes.h>
 
-#define STICKY_MARK "-sticky"
+#define STICKY_SUFFIX "-sticky"
 
 const char *sql_member_new_id(struct arena *a, uint64_t random)
 {
-    return arena_printf(a, "%016" PRIx64 STICKY_MARK, random);
-}
-
-bool sql_member_is_sticky(const char *id)
-{
-    return strstr(id, STICKY_MARK);
+    return arena_printf(a, "%016" PRIx64 STICKY_SUFFIX, random);
 }
 
 const char *sql_members_group(struct arena *a, const char *service_id)

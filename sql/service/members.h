@@ -12,5 +12,3 @@ bool sql_members_list(struct sql_cluster *c, struct arena *a, const char *group,
 bool sql_members_have(const struct sql_servers *members, struct slice id);
 
 const char *sql_member_new_id(struct arena *a, uint64_t random);
-/* Returns false if the member runs an old release of weir, which ignores the last assignment of queries. */
-bool sql_member_is_sticky(const char *id);

@@ -1,5 +1,6 @@
 /* Which server runs which query. */
 #include "sql/service/assignment.h"
+#include "sql/service/members.h"
 #include "tests/check.h"
 
 enum { QUERIES_MAX = 26 };
@@ -20,7 +21,7 @@ static void end(void)
     heap_drop(heap);
 }
 
-/* Each character is a member or a query. A and a are two processes of one server, p is a prompt, and o a server of 0.3.0.
+/* Each character is a member or a query. A and a are two processes of one server, and p is a prompt.
  * Returns the member of each query. The assignment passes through its stored form, and must stay when it is derived again. */
 static const char *assign(const char *members, const char *queries)
 {
@@ -31,9 +32,8 @@ static const char *assign(const char *members, const char *queries)
     char *owners = arena_alloc(&arena, n + 1);
 
     for (const char *m = members; *m; m++)
-        *vector_add(&arena, &servers) =
-            (struct sql_server){arena_printf(&arena, "%c", *m | 0x20),
-                                arena_printf(&arena, "%c%s", *m, *m == 'o' ? "" : "-sticky"), *m == 'p'};
+        *vector_add(&arena, &servers) = (struct sql_server){arena_printf(&arena, "%c", *m | 0x20),
+                                                            arena_printf(&arena, "%c", *m), *m == 'p'};
     for (int i = 0; i < n; i++)
         names[i] = arena_printf(&arena, "%c", queries[i]);
     for (int k = 0; k < 2; k++) {
@@ -105,39 +105,19 @@ TEST(sql_assignment, queries_move_only_with_members)
     end();
 }
 
-/* weir 0.3.0 derives these owners, in whichever order the group lists the members. Later releases must read this record. */
-TEST(sql_assignment, agrees_with_servers_of_0_3_0)
+/* Servers of different releases must read each other's record, and weir 0.4.0 needs the suffix of the ids. */
+TEST(sql_assignment, agrees_with_servers_of_0_4_0)
 {
-    static const char *const queries[] = {"1", "2", "3", "4", "5", "6", "7"};
-    struct sql_server servers[] = {
-        {"a", "1", false}, {"p", "2", true}, {"b", "3-sticky", false}, {"c", "4", false}, {"a", "1", false}};
+    struct bytes saved = {0};
 
     begin();
-    for (int first = 0; first < 2; first++) {
-        struct bytes saved = {.heap = arena.heap};
-
-        assign("cb", "1234567");
-        last = sql_assign_queries(&arena, &last, &(struct sql_servers){.v = servers + first, .n = 4}, queries,
-                                  7);
-        sql_assignment_save(&saved, &last);
-        CHECK_STR(arena_str(&arena, bytes_slice(&saved)),
-                  "{\"version\":1,\"members\":[\"1\",\"3-sticky\",\"4\"],\"queries\":[[\"1\",\"4\",\"c\"],["
-                  "\"2\",\"1\",\"a\"],"
-                  "[\"3\",\"1\",\"a\"],[\"4\",\"4\",\"c\"],[\"5\",\"4\",\"c\"],[\"6\",\"3-sticky\",\"b\"],["
-                  "\"7\",\"3-sticky\",\"b\"]]}");
-        bytes_drop(&saved);
-    }
-    end();
-}
-
-/* The upgrade of the last old server moves only its own queries. */
-TEST(sql_assignment, stays_when_the_last_old_server_leaves)
-{
-    begin();
-
-    const char *before = assign("abo", "123456789"), *after = assign("ab", "123456789");
-
-    for (int i = 0; before[i]; i++)
-        CHECK(after[i] == before[i] || before[i] == 'o');
+    saved.heap = arena.heap;
+    assign("ba", "12");
+    sql_assignment_save(&saved, &last);
+    CHECK_STR(
+        arena_str(&arena, bytes_slice(&saved)),
+        "{\"version\":1,\"members\":[\"a\",\"b\"],\"queries\":[[\"1\",\"a\",\"a\"],[\"2\",\"b\",\"b\"]]}");
+    CHECK_STR(sql_member_new_id(&arena, 1), "0000000000000001-sticky");
+    bytes_drop(&saved);
     end();
 }

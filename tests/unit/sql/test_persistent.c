@@ -248,7 +248,7 @@ TEST(sql_persistent, unfinished_record_keeps_its_definition)
     world_drop(w);
 }
 
-/* weir 0.3.0 would overlook unfinished work, but it refuses a layout that it doesn't know. */
+/* Unfinished work changes the stored layout, so that a release that would overlook the work refuses the state. */
 TEST(sql_persistent, layout_differs_only_while_work_is_unfinished)
 {
     static const char layout[] =

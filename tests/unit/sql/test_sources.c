@@ -309,7 +309,7 @@ TEST(sql_sources, only_formats_are_inherited)
     CHECK(!derive(declare("(v INT) WITH (wrap_single_value=false)"), "")->value.is_unwrapped);
 }
 
-/* The members that 0.3.0 doesn't know come back as they were stored. */
+/* The members that may be missing come back as they were stored. */
 TEST(sql_sources, readers_and_units_are_stored)
 {
     const char *golden = "{'version':1,'name':'T','topic':'T','key':{'format':'KAFKA','unwrapped':true},'"

@@ -11,8 +11,7 @@ enum scrub_action {
      * OPERATION_NOT_ATTEMPTED if a repair is running. */
     SCRUB_SKIP,
     /* Starts a quick check, which only looks for logs whose first segments are missing. The check has
-     * finished when the response's StartsLeft is 0. weir 0.3.0 lacks this action, and responds with
-     * INVALID_REQUEST. */
+     * finished when the response's StartsLeft is 0. */
     SCRUB_CHECK_STARTS,
 };
 

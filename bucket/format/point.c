@@ -10,9 +10,8 @@
  *     lineage 4, list of the bytes of why it is partial, id of the last complete point, list of the positions 4 of the stale
  *     partitions, list of the refs of the snapshot's further parts
  *
- * A point has version 2 only if it needs that. So release 0.3.0 can restore and continue the usual point. It
- * refuses a point that it would misread, and its sweeper removes nothing while such a point hasn't
- * expired. */
+ * A point has version 2 only if it needs that. A release refuses a point whose version it doesn't know, and
+ * its sweeper removes nothing while such a point hasn't expired. */
 #include "bucket/format/point.h"
 #include "base/check.h"
 #include "bucket/format/encoding.h"

@@ -246,7 +246,7 @@ enum err point_read_summary(struct bucket_call *c, const struct object_id *point
     for (int i = 0; i < READ_ATTEMPTS && !out->is_known; i++) {
         if ((err = bucket_get(c, receipt_name(point, name), 0, HEAD_BYTES, &b)))
             break;
-        if (b.len < HEAD_BYTES) /* 0.3.0 has written it, or the response was cut short */
+        if (b.len < HEAD_BYTES) /* the receipt is empty, or the response was cut short */
             continue;
         struct decoder d = {.rest = slice_of(b.p + SUMMARY_AT, SUMMARY_BYTES + SEAL_BYTES)};
         const struct point_summary s = decode_summary(&d);

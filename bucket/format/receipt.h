@@ -6,8 +6,8 @@
  * - Which point was the last to have this topic? The receipt's list of topic names tells.
  * - Which of the point's 2,000 pages can list this topic's runs? The receipt's page scopes tell (catalog.h).
  *
- * All of that content is only a hint: without it, the same answers just take longer. The receipts of release
- * 0.3.0 are empty.
+ * All of that content is only a hint: without it, the same answers just take longer. The receipt of an old
+ * point may be empty.
  *
  * Memory: results are allocated from the arena that the caller passes. */
 #pragma once

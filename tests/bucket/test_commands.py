@@ -12,7 +12,7 @@ from harness import clients
 from harness.node import weir
 from harness.wait import LIMIT, until
 
-PACKS = 18  # more than a restore of release 0.3.0 had under way
+PACKS = 18  # many, so that a restore has several under way
 
 
 def listed(bucket):
@@ -112,7 +112,7 @@ def test_verify_advises_by_the_kind_of_loss(server, many_packs):
 
 
 def test_a_deleted_topic_is_found_with_a_few_requests(start_cluster, server):
-    """So is the absence of a mistyped one. Without the receipts' contents, as in release 0.3.0, the answers are the same."""
+    """So is the absence of a mistyped one. Without the receipts' contents, the answers are the same."""
     def plan(topic, code=0):
         server.requests.clear()
         return cluster.weir("restore --dry-run", "--topic", topic, *server.flags, code=code)

@@ -25,8 +25,7 @@ static const char *failure_text(struct tool *t, const struct client_call *call)
     const struct StraysResponse *out = call->out;
 
     if (call->err == E_UNSUPPORTED_VERSION)
-        return "it runs Apache Kafka or an older weir; look for directories that end in -stray on its "
-               "machine";
+        return "it runs Apache Kafka; look for directories that end in -stray on its machine";
     if (call->err)
         return tool_call_error_text(t, call);
     return out->error_code ? tool_error_text(t, out->error_code, out->error_message) : NULL;

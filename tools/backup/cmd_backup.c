@@ -52,7 +52,7 @@ static enum err read_summary(struct bucket_call *c, void *state, int i)
     return point_read_summary(c, &s->points[i], &s->v[i]);
 }
 
-/* The points of release 0.3.0 have no summary. */
+/* A point has no summary if its receipt is empty or damaged. */
 static void add_point_row(struct tool *t, const struct object_id *id, uint32_t lineage,
                           const struct point_summary *s)
 {

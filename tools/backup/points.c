@@ -148,7 +148,7 @@ bool backup_topic_lives_on(struct backup_source *s, const char *topic, const str
     return !uuid_is_zero(after) && (uuid_is_zero(before) || uuid_eq(before, after));
 }
 
-/* The receipts of release 0.3.0 name no topics, so the snapshots of its points are read, the newest first. */
+/* An empty or damaged receipt names no topics, so the points' snapshots are read, the newest first. */
 struct snapshot_search {
     struct tool *t;
     const struct object_id *points;

@@ -16,7 +16,7 @@ bool missing_nodes_check(struct tool *t, struct missing_nodes *m, int32_t node,
     if (err == E_CLUSTER_AUTHORIZATION_FAILED && !t->ended)
         tool_fail(t, "%s", tool_error_text(t, code, message));
     else if (err == E_UNSUPPORTED_VERSION)
-        add(t, m, node, "it runs Apache Kafka, or a weir before 0.4.0");
+        add(t, m, node, "it runs Apache Kafka");
     else if (err)
         add(t, m, node, message.len > 0 ? arena_str(session_arena(t), message) : err_text(err));
     return !err;

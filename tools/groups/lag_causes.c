@@ -177,10 +177,9 @@ static const char *lag_text(struct arena *a, const struct group *g, const char *
     const char *text = arena_printf(a, "Group %s", arena_str(a, g->id));
 
     if (v->age_ms < 0)
-        return arena_printf(a, "%s: %s.", text,
-                            cause
-                                ?: "its lag in time is unknown, because a leader doesn't respond, or runs "
-                                   "Kafka or weir 0.3.0");
+        return arena_printf(
+            a, "%s: %s.", text,
+            cause ?: "its lag in time is unknown, because a leader doesn't respond, or runs Kafka");
     if (!cause)
         return arena_printf(a, "%s keeps up: it is %s behind.", text, text_of_duration(a, v->age_ms / 1000));
     return arena_printf(a, "%s is %s behind%s%s: %s.", text, text_of_duration(a, v->age_ms / 1000),

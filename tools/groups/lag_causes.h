@@ -1,5 +1,5 @@
 /* Tells how far consumer groups are behind in time, and why. The groups' coordinators have measured that
- * within the last 15 s (broker/monitor/lag_verdict.h). Kafka's brokers, and those of weir 0.3.0, don't
+ * within the last 15 s (broker/monitor/lag_verdict.h). Kafka's brokers don't
  * provide this information.
  *
  * Loop: the main thread, in a session with the cluster. Memory: from session_arena(). */

@@ -171,8 +171,6 @@ static void read_leader_damage(struct run *run, struct target *p)
         leave_for_error(run, p, err);
     else if (((const struct ScrubResponse *)p->call->out)->findings.n > 0)
         p->stage = DAMAGED;
-    else if (p->check_err == E_INVALID_REQUEST)
-        leave(p, "its leader runs an older weir, where only `weir scrub` looks for removed segments");
     else if (p->check_err)
         leave_for_error(run, p, p->check_err);
     else if (!is_checking(p->call))

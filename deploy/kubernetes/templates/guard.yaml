@@ -5,7 +5,7 @@
 {{- /* The brokers know the password with which they have started, and this upgrade may name another Secret. */}}
 {{- $adminSecret := include "weir.adminSecret" . }}
 {{- range dig "spec" "template" "spec" "volumes" list (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "weir.name" .)) }}
-  {{- if has .name (list "issuer" "config") }}{{/* the chart 0.3.0 has the password in config */}}
+  {{- if eq .name "issuer" }}
     {{- range .projected.sources }}
       {{- if has (dict "key" "password" "path" "password") (.secret).items }}{{ $adminSecret = .secret.name }}{{ end }}
     {{- end }}

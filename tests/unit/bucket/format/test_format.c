@@ -125,7 +125,7 @@ BUCKET_TEST(bucket_format, writes_golden_bytes_of_version_2)
               GOLDEN_DAMAGE);
 }
 
-/* The empty receipt of 0.3.0, and a damaged one, cost only the hints. */
+/* An empty receipt, and a damaged one, cost only the hints. */
 BUCKET_TEST(bucket_format, does_without_the_content_of_a_receipt)
 {
     struct restore_point point = sample_objects().point;

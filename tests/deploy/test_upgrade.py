@@ -137,6 +137,7 @@ def test_last_release_is_upgraded_and_can_be_brought_back(old_package, old_libra
     cluster.change_to(package)
     new_features.use(machines)
     cluster.change_to(old_package)
+    new_features.check_kept(machines)
     cluster.change_to(package)
     new_features.check_kept(machines)
     assert cluster.level() == 0

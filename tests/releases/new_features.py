@@ -1,7 +1,5 @@
-"""What tests/deploy/test_upgrade.py does with the newest features. Those of 0.4.0 are a schema's rules and the registry's defaults.
-The others are those of 0.3.0."""
-import json
-
+"""What tests/deploy/test_upgrade.py does after the upgrade from 0.4.0, and expects to find after going back and upgrading again.
+0.5.0 stores nothing new. But its registry's records lack members that 0.4.0 writes, so the old release has to serve those records."""
 from deploy.machines import SHARED
 from harness import clients
 from harness.wait import until
@@ -12,6 +10,7 @@ WEIR_VERSION = 2
 BUCKET = f"{SHARED}/weir"
 SCHEMA = {"schema": '"string"'}
 RULES = {"domainRules": [{"name": "short", "kind": "CONDITION", "mode": "WRITE", "type": "CEL", "disabled": False}]}
+OWNED = {"defaultMetadata": {"properties": {"owner": "billing"}}}
 
 
 def configure(machines):
@@ -35,25 +34,18 @@ def verify_a_new_point(machines):
     machines[0].sh("weir backup verify")
 
 
-def set_balancer(machines, mode):
-    machines.weir("configs", "--alter", "--broker-defaults", "--add-config", f"balancer.mode={mode}")
-
-
 def use(machines):
-    """Uses what needs no new feature level, and then prepares for going back as the changelog says."""
+    """Uses what needs no new feature level."""
     assert registry_of(machines).register("names-value", SCHEMA) == 1
     assert registry_of(machines).call("PUT", "/config/ruled-value", {"defaultRuleSet": RULES})[0] == 200
     assert registry_of(machines).register("ruled-value", SCHEMA) == 2
+    assert registry_of(machines).call("PUT", "/config/owned-value", OWNED)[0] == 200
     clients.create_topic(machines, "names", config={"confluent.value.schema.validation": "true"}, assignment=[[1, 2, 3]] * 3)
     verify_a_new_point(machines)
-    assert json.loads(machines.weir("status", "--json", code=None))["balancer"]["mode"] == "off"
-    machines.weir("configs", "--alter", "--broker-defaults", "--add-config", "balancer.interval.ms=1000")
-    set_balancer(machines, "on")
-    until("the balancer has spread the leaders", lambda: {p.leader for p in clients.partitions(machines, "names").values()} == {1, 2, 3})
-    set_balancer(machines, "off")
 
 
 def check_kept(machines):
+    assert registry_of(machines).get("/config/owned-value")[1]["defaultMetadata"] == OWNED["defaultMetadata"]
     assert registry_of(machines).get("/schemas/ids/2")[1]["ruleSet"] == RULES
     assert registry_of(machines).get("/subjects/names-value/versions/1")[1]["schema"] == SCHEMA["schema"]
     assert "confluent.value.schema.validation=true" in machines.weir("configs", "--describe", "--topic", "names")

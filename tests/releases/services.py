@@ -46,7 +46,7 @@ def history_of_changes(node):
 
 
 def observe(node):
-    """An older release's archive lacks what that release didn't have, such as `guids`."""
+    """An older release's archive lacks what that release didn't have."""
     registry = Registry(node.registry)
     until("the registry has loaded its schemas", lambda: registry.code(path="/subjects") == 200)
     seen = {path: registry.get(path)[1] for path in ("/subjects", "/schemas?deleted=true", "/config/orders-value")}

@@ -43,8 +43,7 @@ def test_schemas_tiered_records_and_queries_of_a_release_go_on(tmp_path, archive
         (old / "data").rename(node.data)
         (old / "sql").rename(node.dir / "sql")
         node.start()
-        if (old / "events.txt").exists():  # 0.3.0 kept no history
-            assert set((old / "events.txt").read_text().splitlines()) <= set(services.history_of_changes(node))
+        assert set((old / "events.txt").read_text().splitlines()) <= set(services.history_of_changes(node))
     else:
         node.start().weir(services.ALLOW_TIERING)
         node.weir("restore --yes", "--bucket", f"file://{old}/bucket")

@@ -1,5 +1,5 @@
-"""The present version continues a registry of 0.3.0. `0.3.0-schemas.txt` has the records that this release wrote to _schemas, as key, tab
-and value, when it got the requests of KEPT and then REWRITTEN. The archive of 0.3.0 has no such schemas, and is never written again."""
+"""The present version continues a registry with schemas that 0.4.0 has taken over from its predecessor: no upgrade rewrites a stored schema.
+`old-schemas.txt` has the records of _schemas, as key, tab and value, after the requests of KEPT and then REWRITTEN."""
 import json
 
 import pytest
@@ -20,8 +20,8 @@ KEPT = [("price", "?normalize=true", {"schema": PRICE}),
         ("limit", "", {"schemaType": "PROTOBUF", "schema": "message Limit { optional float max = 1 [default = 1e10]; }"}),
         ("tags", "", {"schemaType": "PROTOBUF", "schema": java.ORDER[:java.ORDER.index("  message Paid")] + "}"}),
         ("normalized", "?normalize=true", {"schemaType": "PROTOBUF", "schema": java.ORDER.replace("shop", "store")})]
-REWRITTEN = {"schemaType": "PROTOBUF", "schema": java.ORDER}  # in the subject orders-value; 0.3.0 printed the entry of its map away
-RECORDS = HERE / "0.3.0-schemas.txt"
+REWRITTEN = {"schemaType": "PROTOBUF", "schema": java.ORDER}  # in the subject orders-value; the stored text lacks the entry of its map
+RECORDS = HERE / "old-schemas.txt"
 
 
 def test_ids_and_texts_stay_and_a_rewritten_schema_gets_a_new_version(tmp_path):

@@ -8,7 +8,10 @@
 #include <stdio.h>
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./"
-enum { WAIT_STEP_MS = 50, COPY_MAX = 1 << 30 };
+enum {
+    WAIT_STEP_MS = 50,  /* how often a wait checks whether it is canceled */
+    COPY_MAX = 1 << 30, /* the largest object that a copy passes through this process */
+};
 
 enum err bucket_fail(struct bucket_call *c, enum err err, const char *format, ...)
 {
@@ -17,9 +20,16 @@ enum err bucket_fail(struct bucket_call *c, enum err err, const char *format, ..
     return err;
 }
 
+static bool is_canceled(const struct bucket_call *c)
+{
+    if (c->bucket->canceled)
+        return true;
+    return c->canceled && *c->canceled;
+}
+
 enum err bucket_wait(struct bucket_call *c, int64_t ms)
 {
-    for (; !c->bucket->canceled && !(c->canceled && *c->canceled); ms -= WAIT_STEP_MS) {
+    for (; !is_canceled(c); ms -= WAIT_STEP_MS) {
         if (ms <= 0)
             return E_OK;
         io_sleep(c->bucket->io, min(ms, WAIT_STEP_MS) * NS_PER_MS);
@@ -27,17 +37,24 @@ enum err bucket_wait(struct bucket_call *c, int64_t ms)
     return bucket_fail(c, E_CANCELED, "the work with the bucket was stopped");
 }
 
+/* These rules keep a name from leaving its folder, as "../x" would in a directory, and from needing URL
+ * encoding. */
 bool bucket_name_is_valid(const char *name)
 {
     const size_t len = strspn(name, NAME_CHARACTERS);
+    const bool has_other_characters = name[len] != 0;
 
-    return len > 0 && len < BUCKET_NAME_MAX && !name[len] && name[0] != '.' && name[0] != '/' &&
-           name[len - 1] != '/' && !strstr(name, "/.") && !strstr(name, "//");
+    if (len == 0 || len >= BUCKET_NAME_MAX || has_other_characters)
+        return false;
+    const bool has_empty_part = name[0] == '/' || name[len - 1] == '/' || strstr(name, "//");
+    const bool has_hidden_part = name[0] == '.' || strstr(name, "/.");
+    return !has_empty_part && !has_hidden_part;
 }
 
 /* ---- opening ---- */
 
-/* No message repeats a URL that is refused, because it may contain a password. */
+/* Chooses the kind of bucket by the scheme of bucket.url, and lets that kind open the folder. No error
+ * message repeats a URL that is refused, because the URL may contain a password. */
 static enum err open_folder(struct bucket_call *c, const struct config *settings, const char *folder)
 {
     struct bucket *b = c->bucket;
@@ -53,8 +70,12 @@ static enum err open_folder(struct bucket_call *c, const struct config *settings
         return bucket_fail(c, E_INVALID_CONFIG, "the cluster id %s can't name a folder of a bucket", folder);
 
     const char *base = arena_str(&b->arena, url);
-    b->url = *folder ? arena_printf(&b->arena, "%s/%s", base, folder) : base;
-    b->folder = *folder ? arena_printf(&b->arena, "%s/", folder) : "";
+    b->url = base;
+    b->folder = "";
+    if (*folder) {
+        b->url = arena_printf(&b->arena, "%s/%s", base, folder);
+        b->folder = arena_printf(&b->arena, "%s/", folder);
+    }
     return b->kind->open(c, settings, base + strlen(b->kind->scheme));
 }
 
@@ -105,9 +126,12 @@ const char *bucket_url(const struct bucket *b)
 
 /* ---- calls ---- */
 
+/* Returns an error if the name is invalid, or if the call is canceled. */
 static enum err begin_call(struct bucket_call *c, const char *name)
 {
-    return bucket_name_is_valid(name) ? bucket_wait(c, 0) : bucket_fail(c, E_IO, "the name is invalid");
+    if (!bucket_name_is_valid(name))
+        return bucket_fail(c, E_IO, "the name is invalid");
+    return bucket_wait(c, 0);
 }
 
 static enum err begin_change(struct bucket_call *c, const char *name)
@@ -116,7 +140,8 @@ static enum err begin_change(struct bucket_call *c, const char *name)
     return begin_call(c, name);
 }
 
-/* Completes the message of a call, and notes whether the bucket works. */
+/* Ends every call. Adds the verb and the object's URL to the explanation of an error, and records for
+ * bucket_count() whether the bucket works. Returns the error as bucket.h defines it. */
 static enum err end_call(struct bucket_call *c, enum bucket_direction direction, const char *verb,
                          const char *name, enum err err)
 {
@@ -129,10 +154,13 @@ static enum err end_call(struct bucket_call *c, enum bucket_direction direction,
         return err;
     if (err)
         err = bucket_fail(c, err, "can't %s %s/%s: %s", verb, b->url, name, c->why);
-    if (err == E_FULL) /* the way out comes first, because a long message loses its end */
+    if (err == E_FULL) /* The advice comes first, because a long message loses its end. */
         err = bucket_fail(c, E_IO, "the bucket is full: " WAY_OUT_OF_FULL_BUCKET " (%s)", c->why);
+
+    /* A bucket that reports a missing or an archived object still works. */
+    const bool has_bucket_failed = err && err != E_NOENT && err != E_CORRUPT_MESSAGE;
     io_lock(b->io);
-    if (err && err != E_NOENT && err != E_CORRUPT_MESSAGE) {
+    if (has_bucket_failed) {
         b->failures++;
         failure->since_ms = failure->since_ms ?: now_ms;
         failure->last_ms = now_ms;
@@ -146,8 +174,10 @@ static enum err end_call(struct bucket_call *c, enum bucket_direction direction,
 
 enum err bucket_put(struct bucket_call *c, const char *name, struct slice content)
 {
-    const enum err err = begin_change(c, name) ?: c->bucket->kind->put(c, name, content);
+    enum err err = begin_change(c, name);
 
+    if (!err)
+        err = c->bucket->kind->put(c, name, content);
     if (!err)
         c->bucket->bytes_written += content.len;
     return end_call(c, BUCKET_WRITING, "write", name, err);
@@ -155,13 +185,18 @@ enum err bucket_put(struct bucket_call *c, const char *name, struct slice conten
 
 enum err bucket_get(struct bucket_call *c, const char *name, int64_t at, size_t len, struct bytes *to)
 {
-    enum err err = at < 0 ? bucket_fail(c, E_IO, "the position is invalid") : begin_call(c, name);
+    enum err err;
 
+    if (at < 0)
+        err = bucket_fail(c, E_IO, "the position is invalid");
+    else
+        err = begin_call(c, name);
     to->len = 0;
-    if (!err && len > (uint64_t)(INT64_MAX - at))
-        len = (size_t)(INT64_MAX - at);
-    if (!err)
-        err = c->bucket->kind->get(c, name, at, len ?: 1, to); /* HTTP has no empty range */
+    if (!err) {
+        len = min(len, (size_t)(INT64_MAX - at)); /* so that the end of the range can't overflow */
+        /* HTTP has no empty range. So a read of 0 bytes asks for one byte, which is dropped below. */
+        err = c->bucket->kind->get(c, name, at, len ?: 1, to);
+    }
     if (err || len == 0)
         to->len = 0;
     c->bucket->bytes_read += to->len;
@@ -170,12 +205,15 @@ enum err bucket_get(struct bucket_call *c, const char *name, int64_t at, size_t 
 
 enum err bucket_remove(struct bucket_call *c, const char *name)
 {
-    const enum err err = begin_change(c, name) ?: c->bucket->kind->remove(c, name);
+    enum err err = begin_change(c, name);
 
+    if (!err)
+        err = c->bucket->kind->remove(c, name);
     return end_call(c, BUCKET_WRITING, "remove", name, err == E_NOENT ? E_OK : err);
 }
 
-/* It reads twice, because damage on the way would be in the copy for good. */
+/* Copies an object by downloading and uploading it. The object is downloaded twice and compared, because
+ * bytes that were damaged on the way would stay in the copy for good. */
 static enum err copy_through_memory(struct bucket_call *c, struct bucket *from, const char *name)
 {
     struct bucket_call source = {.bucket = from, .heap = c->heap, .canceled = c->canceled};
@@ -200,18 +238,25 @@ static enum err copy_through_memory(struct bucket_call *c, struct bucket *from, 
 enum err bucket_copy(struct bucket_call *c, struct bucket *from, const char *name)
 {
     const struct bucket_kind *kind = c->bucket->kind;
-    enum err err = begin_change(c, name);
+    const enum err err = begin_change(c, name);
 
-    if (!err)
-        err = kind->copy && from->kind == kind ? kind->copy(c, from, name) : E_ACCESS;
-    return err == E_ACCESS ? copy_through_memory(c, from, name)
-                           : end_call(c, BUCKET_WRITING, "copy to", name, err);
+    if (err)
+        return end_call(c, BUCKET_WRITING, "copy to", name, err);
+    if (kind->copy && from->kind == kind) {
+        const enum err copy_err = kind->copy(c, from, name);
+
+        if (copy_err != E_ACCESS) /* E_ACCESS says that the server can't make this copy. */
+            return end_call(c, BUCKET_WRITING, "copy to", name, copy_err);
+    }
+    return copy_through_memory(c, from, name);
 }
 
 enum err bucket_list(struct bucket_call *c, const char *prefix, bucket_list_fn visit, void *arg)
 {
-    const enum err err = bucket_wait(c, 0) ?: c->bucket->kind->list(c, prefix, visit, arg);
+    enum err err = bucket_wait(c, 0);
 
+    if (!err)
+        err = c->bucket->kind->list(c, prefix, visit, arg);
     return end_call(c, BUCKET_READING, "list", prefix ?: "", err);
 }
 
@@ -230,7 +275,8 @@ void bucket_count(struct bucket *b, struct bucket_counts *out)
                                   .bytes_written = b->bytes_written,
                                   .bytes_read = b->bytes_read};
     io_lock(b->io);
-    const struct bucket_failure *write = &b->failing[BUCKET_WRITING], *read = &b->failing[BUCKET_READING];
+    const struct bucket_failure *write = &b->failing[BUCKET_WRITING];
+    const struct bucket_failure *read = &b->failing[BUCKET_READING];
     const struct bucket_failure *newest = write->last_ms >= read->last_ms ? write : read;
     out->failing_since_ms = newest->since_ms;
     out->last_failure_ms = newest->last_ms;
@@ -246,7 +292,8 @@ static bool note_listed(void *is_listed, const char *name, int64_t size)
     return false;
 }
 
-/* The object's content is its name. */
+/* Checks that the test object, whose content is its own name, can be read and listed. The read leaves out the
+ * first and the last byte, so that a server that ignores ranges fails the check. */
 static enum err read_and_list(struct bucket_call *c, const char *name)
 {
     const struct slice middle = slice_of(name + 1, strlen(name) - 2);
@@ -266,7 +313,8 @@ static enum err read_and_list(struct bucket_call *c, const char *name)
 
 enum err bucket_check(struct bucket_call *c)
 {
-    struct bucket_call cleanup = *c;
+    struct bucket_call cleanup =
+        *c; /* a failed removal must not overwrite the explanation of an earlier error */
     char name[BUCKET_NAME_MAX];
     uint64_t random;
 

@@ -41,7 +41,7 @@ struct bucket {
     atomic_bool canceled;
     _Atomic uint64_t puts, gets, lists, removals, failures, bytes_written, bytes_read;
     struct bucket_failure {
-        /* The times of the first and of the latest call in the current series of failures; 0 if the last call
+        /* The times of the first and of the latest of the calls that have failed in a row; 0 if the last call
          * has succeeded. */
         int64_t since_ms, last_ms;
         char why[BUCKET_WHY_MAX];

@@ -1,6 +1,7 @@
-/* A bucket on a server that speaks S3. It needs five requests: PutObject, GetObject, DeleteObject, CopyObject
- * and ListObjectsV2. Each can be repeated without harm, so every failure is retried, except for a lost
- * object, a full bucket and a refused key. Valid names need no encoding in a path. */
+/* A bucket on a server that speaks S3. weir needs five requests: PutObject, GetObject, DeleteObject,
+ * CopyObject and ListObjectsV2. Each request can be repeated without harm. So every failure is retried,
+ * unless the object is missing or archived, the bucket is full, or the server refuses the access key. Valid
+ * names of objects need no encoding in a URL's path. */
 #include "base/crypto/crypto.h"
 #include "base/crypto/crypto_md5.h"
 #include "base/text/text.h"
@@ -12,34 +13,41 @@
 #include "net/backoff.h"
 
 enum {
-    ATTEMPTS = 4,
+    ATTEMPTS = 4,               /* for each request, unless bucket_set_patience() allows more */
     BACKOFFS_PER_TIMEOUT = 100, /* the first back-off is this fraction of bucket.timeout.ms */
-    TIMEOUTS_PER_REQUEST = 60,  /* ends a response that trickles */
+    TIMEOUTS_PER_REQUEST = 60,  /* a response that trickles in fails after this many timeouts */
     ANNOUNCE_EVERY_S = 30,
     DOCUMENT_MAX = 4 << 20,
-    EMPTY_PAGES_MAX = 10000, /* in a row. A bucket with versions sends some where objects were removed */
+    /* A listing fails after this many pages in a row without an object. A bucket with versioning sends empty
+     * pages where many objects were removed. */
+    EMPTY_PAGES_MAX = 10000,
 };
 
 struct s3 {
-    const char *endpoint; /* "": Amazon */
+    const char *endpoint; /* "" for Amazon's own servers */
     const char *region, *bucket_name;
     const char *origin;    /* SCHEME://HOST */
-    const char *path;      /* of the bucket; "": the host names it */
-    const char *prefix;    /* of all keys; empty, or it ends with a slash */
-    const char *kms_key;   /* "": the bucket's default encryption applies */
+    const char *path;      /* the bucket's path in a URL; "" if the host names the bucket */
+    const char *prefix;    /* all keys begin with this; it is empty, or ends with a slash */
+    const char *kms_key;   /* "" if the bucket's default encryption applies */
     struct http_call http; /* what all requests have in common */
     struct credentials credentials;
-    atomic_bool is_confirmed;         /* the endpoint has responded as S3 does */
-    _Atomic int64_t announce_wait_at; /* io_clock() */
+    atomic_bool is_confirmed; /* the endpoint has responded as S3 does */
+    /* The io_clock() time from which the operator may be told again of an outage. */
+    _Atomic int64_t announce_wait_at;
 };
 
 /* ---- opening ---- */
 
-/* The setting, or else one of two variables. "": none is set. */
-static char *choose(struct bucket *b, const char *setting, const char *variable, const char *other_variable)
+/* Returns a copy of the first value that is set: the setting's, or that of one of two environment variables.
+ * Returns "" if none is set. */
+static char *setting_or_environment(struct bucket *b, const char *setting, const char *variable,
+                                    const char *other_variable)
 {
-    const char *value = setting && *setting ? setting : io_env(b->io, variable);
+    const char *value = setting;
 
+    if (!value || !*value)
+        value = io_env(b->io, variable);
     if (!value)
         value = io_env(b->io, other_variable) ?: "";
     return arena_str(&b->arena, SLICE(value));
@@ -50,6 +58,9 @@ static const char *host_of(const struct s3 *s)
     return strstr(s->origin, "://") + strlen("://");
 }
 
+/* Works out the origin, the path and the prefix of all requests. `location` is BUCKET/PREFIX. A URL names the
+ * bucket either in its host (https://BUCKET.HOST/KEY), which S3 calls a virtual host, or in its path
+ * (https://HOST/BUCKET/KEY). */
 static enum err locate(struct bucket_call *c, const char *location, char *endpoint, bool has_virtual_hosts)
 {
     struct s3 *s = c->bucket->s3;
@@ -63,18 +74,21 @@ static enum err locate(struct bucket_call *c, const char *location, char *endpoi
         return bucket_fail(c, E_INVALID_CONFIG, "bucket.region must be a name such as eu-west-1");
     if (*endpoint && endpoint[strlen(endpoint) - 1] == '/')
         endpoint[strlen(endpoint) - 1] = 0;
-    s->origin = s->endpoint = endpoint;
+    s->endpoint = endpoint;
+    s->origin = endpoint;
     s->bucket_name = arena_str(a, slice_of(location, strcspn(location, "/")));
     s->prefix = strchr(arena_printf(a, "%s/%s", location, c->bucket->folder), '/') + 1;
     s->path = arena_printf(a, "/%s", s->bucket_name);
-    if (!*endpoint && strchr(s->bucket_name, '.')) { /* Amazon's certificate wouldn't match it as a host */
+    if (!*endpoint && strchr(s->bucket_name, '.')) {
+        /* Amazon's certificate wouldn't match a virtual host whose bucket has a dot in its name. */
         s->origin = arena_printf(a, "https://s3.%s.amazonaws.com", s->region);
     } else if (!*endpoint) {
         s->origin = arena_printf(a, "https://%s.s3.%s.amazonaws.com", s->bucket_name, s->region);
         s->path = "";
     } else if (has_virtual_hosts && http_check_url(endpoint, why)) {
-        s->origin =
-            arena_printf(a, "%.*s%s.%s", (int)(host_of(s) - endpoint), endpoint, s->bucket_name, host_of(s));
+        const int scheme_len = (int)(host_of(s) - endpoint);
+
+        s->origin = arena_printf(a, "%.*s%s.%s", scheme_len, endpoint, s->bucket_name, host_of(s));
         s->path = "";
     }
     if (!http_check_url(s->origin, why))
@@ -86,6 +100,7 @@ static enum err locate(struct bucket_call *c, const char *location, char *endpoi
     return E_OK;
 }
 
+/* Reads the certificates of bucket.ca.location, by which TLS checks the server. */
 static enum err read_authorities(struct bucket_call *c, const char *path)
 {
     struct bucket *b = c->bucket;
@@ -103,13 +118,15 @@ static enum err read_authorities(struct bucket_call *c, const char *path)
 static enum err s3_open(struct bucket_call *c, const struct config *settings, const char *location)
 {
     struct bucket *b = c->bucket;
-    struct s3 *s = b->s3 = arena_alloc(&b->arena, sizeof(*s));
-    const char *region = choose(b, config_str(settings, C_bucket_region), "AWS_REGION", "AWS_DEFAULT_REGION");
-    char *endpoint =
-        choose(b, config_str(settings, C_bucket_endpoint), "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
+    struct s3 *s = arena_alloc(&b->arena, sizeof(*s));
+    const char *region =
+        setting_or_environment(b, config_str(settings, C_bucket_region), "AWS_REGION", "AWS_DEFAULT_REGION");
+    char *endpoint = setting_or_environment(b, config_str(settings, C_bucket_endpoint), "AWS_ENDPOINT_URL_S3",
+                                            "AWS_ENDPOINT_URL");
     const char *authorities = config_str(settings, C_bucket_ca_location);
     const int timeout_ms = (int)config_int(settings, C_bucket_timeout_ms);
 
+    b->s3 = s;
     s->region = *region ? region : "us-east-1";
     s->http = (struct http_call){
         .session = http_session_new(b->io),
@@ -118,9 +135,12 @@ static enum err s3_open(struct bucket_call *c, const struct config *settings, co
         .total_ms = timeout_ms < INT32_MAX / TIMEOUTS_PER_REQUEST ? timeout_ms * TIMEOUTS_PER_REQUEST : 0,
         .body_max = DOCUMENT_MAX};
     s->kms_key = arena_str(&b->arena, SLICE(config_str(settings, C_bucket_kms_key) ?: ""));
-    const enum err err = credentials_init(c, &s->credentials, settings, s->region)
-                             ?: locate(c, location, endpoint, config_bool(settings, C_bucket_virtual_hosts));
-    return !err && authorities && *authorities ? read_authorities(c, authorities) : err;
+    enum err err = credentials_init(c, &s->credentials, settings, s->region);
+    if (!err)
+        err = locate(c, location, endpoint, config_bool(settings, C_bucket_virtual_hosts));
+    if (!err && authorities && *authorities)
+        err = read_authorities(c, authorities);
+    return err;
 }
 
 bool bucket_servers_differ(const struct bucket *a, const struct bucket *b)
@@ -138,17 +158,18 @@ static void s3_close(struct bucket *b)
 
 /* ---- one request ---- */
 
+/* One request to S3, which may take several attempts. */
 struct request {
     const char *method;
-    const char *name;  /* NULL: it is for the bucket */
-    const char *query; /* may be NULL */
-    const struct slice *content;
-    const struct s3 *copy_from;
+    const char *name;            /* the object; NULL if the request is for the whole bucket */
+    const char *query;           /* may be NULL */
+    const struct slice *content; /* only for PutObject */
+    const struct s3 *copy_from;  /* only for CopyObject */
     struct http_range range;
-    const char *root;   /* the response must be such a document; NULL: any */
-    struct bytes *body; /* NULL: the caller doesn't need it */
-    _Atomic uint64_t *count;
-    int status; /* of the last attempt; 0: it had no response */
+    const char *root;   /* the response must be an XML document with this root; NULL allows any response */
+    struct bytes *body; /* gets the response's body; NULL if the caller doesn't need the body */
+    _Atomic uint64_t *count; /* the statistic that counts each attempt */
+    int status;              /* the HTTP status of the last attempt; 0 if that attempt had no response */
 };
 
 static bool is_put(const struct request *r)
@@ -156,6 +177,7 @@ static bool is_put(const struct request *r)
     return r->content || r->copy_from;
 }
 
+/* The error codes of S3 for which the operator gets advice. */
 static const struct refusal {
     const char *code;
     enum err err;
@@ -175,18 +197,19 @@ static const struct refusal {
     {"AccessDenied", E_ACCESS, "a node needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket"},
 };
 
-/* Servers share no code for a full bucket. MinIO and Ceph send 507 for full disks, and
- * XMinioAdminBucketQuotaExceeded or QuotaExceeded for a quota. Garage sends AccessDenied with "size quota is
- * reached". SeaweedFS sends only InternalError. */
+/* Returns true if a refusal says that the bucket is full. Servers share no code for that. MinIO and Ceph send
+ * 507 for full disks, and XMinioAdminBucketQuotaExceeded or QuotaExceeded for a quota. Garage sends
+ * AccessDenied with "size quota is reached". SeaweedFS sends only InternalError. */
 static bool says_full(int status, const char *refusal)
 {
-    const bool limits_requests = status == 429 || status == 503;
-
-    return status == 507 ||
-           (!limits_requests && (strstr(refusal, "QuotaExceeded") || strstr(refusal, "quota is reached")));
+    if (status == 507)
+        return true;
+    if (status == 429 || status == 503) /* a quota of requests, not of space */
+        return false;
+    return strstr(refusal, "QuotaExceeded") || strstr(refusal, "quota is reached");
 }
 
-/* A 404 alone doesn't prove that an object is missing: a proxy may have sent it. */
+/* Turns a response that reports no success into an error of the bucket, with advice for the operator. */
 static enum err explain_refusal(struct bucket_call *c, struct arena *a, const struct request *r)
 {
     const int status = r->status;
@@ -201,7 +224,9 @@ static enum err explain_refusal(struct bucket_call *c, struct arena *a, const st
         return bucket_fail(c, E_FULL, "%s", what);
     if (is_put(r) && strcmp(code, "InternalError") == 0)
         return bucket_fail(c, E_IO, "%s; if the bucket is full, " WAY_OUT_OF_FULL_BUCKET, what);
-    if (r->name && !r->content && status == 404 && strcmp(code, "NoSuchKey") == 0)
+    /* A 404 alone doesn't prove that an object is missing, because a proxy may have sent the 404. */
+    const bool needs_existing_object = r->name && !r->content;
+    if (needs_existing_object && status == 404 && strcmp(code, "NoSuchKey") == 0)
         return bucket_fail(c, E_NOENT, "there is no such object");
     for (size_t i = 0; i < sizeof(REFUSALS) / sizeof(REFUSALS[0]); i++)
         if (strcmp(code, REFUSALS[i].code) == 0)
@@ -211,7 +236,8 @@ static enum err explain_refusal(struct bucket_call *c, struct arena *a, const st
     return bucket_fail(c, status == 403 ? E_ACCESS : E_IO, "%s", what);
 }
 
-/* All servers check Content-MD5, and buckets with locked objects demand it. SHA-256 serves where the system
+/* Adds a checksum of the request's content, so that the server refuses bytes that were damaged on the way.
+ * All servers check Content-MD5, and buckets with locked objects demand it. SHA-256 serves where the system
  * forbids MD5. */
 static void add_payload_hash(struct arena *a, const struct slice *content, struct signed_request *to)
 {
@@ -229,6 +255,7 @@ static void add_payload_hash(struct arena *a, const struct slice *content, struc
     bytes_drop(&header);
 }
 
+/* Returns the path and the headers that all attempts of the request share. Each attempt signs a copy. */
 static struct signed_request make_head(struct arena *a, const struct s3 *s, const struct request *r)
 {
     struct signed_request head = {
@@ -251,6 +278,15 @@ static struct signed_request make_head(struct arena *a, const struct s3 *s, cons
     return head;
 }
 
+/* Returns true if the last attempt has a status of 2xx, and the XML document that the request expects. */
+static bool is_success(const struct request *r)
+{
+    if (r->status / 100 != 2)
+        return false;
+    return !r->root || xml_root(bytes_slice(r->body), r->root).p;
+}
+
+/* Signs the request with the current access key, sends it once, and judges the response. */
 static enum err attempt(struct bucket_call *c, struct arena *a, struct request *r, struct signed_request head)
 {
     struct bucket *b = c->bucket;
@@ -273,20 +309,23 @@ static enum err attempt(struct bucket_call *c, struct arena *a, struct request *
     r->body->len = 0;
     r->status = 0;
     ++*r->count;
-    if (!http_call(b->io, &http, r->body))
-        return bucket_fail(c, E_IO, "%s: %s%s", b->s3->origin, http.why,
-                           strstr(http.why, "certificate") ? "; check bucket.endpoint and bucket.ca.location"
-                                                           : "");
+    if (!http_call(b->io, &http, r->body)) {
+        const char *advice =
+            strstr(http.why, "certificate") ? "; check bucket.endpoint and bucket.ca.location" : "";
+
+        return bucket_fail(c, E_IO, "%s: %s%s", b->s3->origin, http.why, advice);
+    }
     r->status = http.status;
     if (r->range.len && http.status == 416) /* the object ends before the range */
         r->body->len = 0;
-    else if (http.status / 100 != 2 || (r->root && !xml_root(bytes_slice(r->body), r->root).p))
+    else if (!is_success(r))
         return explain_refusal(c, a, r);
     b->s3->is_confirmed = true;
     return E_OK;
 }
 
-/* The delay is random, so that the nodes of a cluster don't all come back at once. */
+/* Waits before the next attempt. The delay is random, so that the nodes of a cluster don't all come back at
+ * once. */
 static enum err back_off(struct bucket_call *c, int failures)
 {
     const int timeout_ms = c->bucket->s3->http.timeout_ms;
@@ -297,22 +336,27 @@ static enum err back_off(struct bucket_call *c, int failures)
     return bucket_wait(c, ms / 2 + random % ms);
 }
 
-/* True if time may mend the failure: no response, a response that broke off after its status 200, a timeout,
- * or an overloaded server. */
-static bool may_pass(int status)
+/* Returns true if time may mend a failure with this HTTP status. */
+static bool is_transient(int status)
 {
-    return status < 300 || status == 408 || status == 429 || (status >= 500 && status != 501);
+    const bool is_incomplete = status < 300; /* there was no response, or it broke off after its status 200 */
+    const bool is_timeout_or_throttle = status == 408 || status == 429;
+    const bool is_server_error = status >= 500 && status != 501; /* 501 is "not implemented" */
+
+    return is_incomplete || is_timeout_or_throttle || is_server_error;
 }
 
-/* Decides what follows the usual attempts. Many threads may wait at once, and only one of them says so. */
+/* Returns true if a request whose usual attempts have all failed is still retried (see struct
+ * bucket_patience). Many threads may wait at once, and only one of them tells the operator. */
 static bool keeps_waiting(struct bucket_call *c, struct arena *a, const struct request *r, int64_t began)
 {
     const struct bucket_patience *patience = &c->bucket->patience;
     struct s3 *s = c->bucket->s3;
-    const int64_t now = io_clock(c->bucket->io), left_ms = patience->ms - (now - began) / NS_PER_MS;
+    const int64_t now = io_clock(c->bucket->io);
+    const int64_t left_ms = patience->ms - (now - began) / NS_PER_MS;
     int64_t announce_at = s->announce_wait_at;
 
-    if (left_ms <= 0 || !s->is_confirmed || !may_pass(r->status))
+    if (left_ms <= 0 || !s->is_confirmed || !is_transient(r->status))
         return false;
     if (now >= announce_at &&
         atomic_compare_exchange_strong(&s->announce_wait_at, &announce_at, now + ANNOUNCE_EVERY_S * NS_PER_S))
@@ -321,6 +365,7 @@ static bool keeps_waiting(struct bucket_call *c, struct arena *a, const struct r
     return true;
 }
 
+/* Sends the request, and retries it with a back-off while it fails with E_IO. */
 static enum err send_request(struct bucket_call *c, struct request *r)
 {
     struct bucket *b = c->bucket;
@@ -332,20 +377,26 @@ static enum err send_request(struct bucket_call *c, struct request *r)
     r->body = r->body ?: &unneeded;
     const struct signed_request head = make_head(&a, b->s3, r);
     enum err err = attempt(c, &a, r, head);
+    /* A temporary access key may have expired. Then a renewed key gets one more attempt. */
     if (err == E_ACCESS && credentials_expire(b->io, &b->s3->credentials))
         err = attempt(c, &a, r, head);
     for (int attempts = 1; err == E_IO && !c->never_repeats; attempts++) {
-        if (r->copy_from && !may_pass(r->status))
-            break;
+        if (r->copy_from && !is_transient(r->status))
+            break; /* a refused copy is made by a download instead: see s3_copy() */
         if (attempts >= ATTEMPTS && !keeps_waiting(c, &a, r, began))
             break;
-        err = back_off(c, attempts - 1) ?: attempt(c, &a, r, head);
+        err = back_off(c, attempts - 1);
+        if (!err)
+            err = attempt(c, &a, r, head);
     }
     if (r->body == &unneeded)
         r->body = NULL;
     bytes_drop(&unneeded);
     arena_drop(&a);
-    return err && bucket_wait(c, 0) ? E_CANCELED : err;
+    /* A cancellation breaks off the HTTP call, which must not count as a failure of the bucket. */
+    if (err && bucket_wait(c, 0))
+        return E_CANCELED;
+    return err;
 }
 
 /* ---- objects ---- */
@@ -366,9 +417,8 @@ static enum err s3_remove(struct bucket_call *c, const char *name)
     return send_request(c, &(struct request){"DELETE", name, .count = &c->bucket->removals});
 }
 
-/* The server sends the status 200 before it has copied. Only the document tells whether it has succeeded. A
- * server that refuses may not let this key read the source, may keep its tenants apart, or may be unable to
- * copy. */
+/* Lets the server copy the object. The server sends the status 200 before it has copied, so only the
+ * response's document tells whether the copy has succeeded. */
 static enum err s3_copy(struct bucket_call *c, const struct bucket *from, const char *name)
 {
     struct request r = {"PUT", name, .copy_from = from->s3, .root = "CopyObjectResult",
@@ -377,23 +427,28 @@ static enum err s3_copy(struct bucket_call *c, const struct bucket *from, const 
     if (bucket_servers_differ(from, c->bucket))
         return E_ACCESS;
     const enum err err = send_request(c, &r);
-    return (err == E_IO || err == E_NOENT) && !may_pass(r.status) ? E_ACCESS : err;
+    /* A server may refuse because this key can't read the source, because it keeps its tenants apart, or
+     * because it can't copy at all. E_ACCESS makes the caller download the object instead. */
+    const bool has_failed = err == E_IO || err == E_NOENT;
+    return has_failed && !is_transient(r.status) ? E_ACCESS : err;
 }
 
 /* ---- lists ---- */
 
+/* The state of a listing, which the server sends in pages. */
 struct listing {
     struct bucket_call *call;
     bool of_folders;
-    const char *prefix; /* of the keys */
+    const char *prefix; /* of the listed keys: the folder's prefix, and then the caller's */
     bucket_list_fn visit;
     void *arg;
-    char *token; /* asks for the next page; NULL: for the first */
-    int empty_pages;
+    char *token;     /* asks for the next page; NULL for the first page */
+    int empty_pages; /* the pages since the last valid name */
     bool is_done;
 };
 
-/* Other classes, such as GLACIER_IR, can be read at once. */
+/* Returns true if the listed object can't be read. Other storage classes, even GLACIER_IR, can be read at
+ * once. */
 static bool is_archived(struct slice entry)
 {
     const struct slice storage_class = xml_child(entry, "StorageClass");
@@ -401,6 +456,7 @@ static bool is_archived(struct slice entry)
     return slice_is(storage_class, "GLACIER") || slice_is(storage_class, "DEEP_ARCHIVE");
 }
 
+/* Passes one entry of a page to the caller of the listing. Returns false if the entry is malformed. */
 static bool read_entry(struct listing *l, struct arena *a, struct slice entry)
 {
     const char *key = xml_text(a, entry, l->of_folders ? "Prefix" : "Key");
@@ -420,21 +476,30 @@ static bool read_entry(struct listing *l, struct arena *a, struct slice entry)
     return true;
 }
 
-/* A list that ends too early would make objects look unused. So the last page must say that it is the
- * last. */
+/* Passes a page's entries to the caller of the listing, and keeps the token of the next page. Returns false
+ * if the page is malformed. A listing that ends too early would make objects look unused, so the last page
+ * must say that it is the last. */
 static bool read_page(struct listing *l, struct arena *a, struct slice page)
 {
     const char *token = xml_text(a, page, "NextContinuationToken");
-    struct slice rest = page, entry;
+    const char *entry_name = l->of_folders ? "CommonPrefixes" : "Contents";
+    struct slice rest = page;
 
     l->empty_pages++;
-    while (!l->is_done && (entry = xml_next(&rest, l->of_folders ? "CommonPrefixes" : "Contents")).p)
+    while (!l->is_done) {
+        const struct slice entry = xml_next(&rest, entry_name);
+
+        if (!entry.p)
+            break;
         if (!read_entry(l, a, entry))
             return false;
+    }
     l->is_done |= slice_is(xml_child(page, "IsTruncated"), "false");
     if (l->is_done)
         return true;
-    if (!*token || (l->token && strcmp(token, l->token) == 0) || l->empty_pages > EMPTY_PAGES_MAX)
+    /* A faulty server must not make the listing go on forever. */
+    const bool repeats_token = l->token && strcmp(token, l->token) == 0;
+    if (!*token || repeats_token || l->empty_pages > EMPTY_PAGES_MAX)
         return false;
     heap_free(l->call->heap, l->token);
     l->token = heap_str(l->call->heap, SLICE(token));
@@ -468,7 +533,9 @@ static enum err s3_list(struct bucket_call *c, const char *prefix, bucket_list_f
 
         arena_init(&a, c->heap, SIZE_MAX);
         l.prefix = arena_printf(&a, "%s%s", c->bucket->s3->prefix, prefix ?: "");
-        err = bucket_wait(c, 0) ?: list_page(&l, &a);
+        err = bucket_wait(c, 0);
+        if (!err)
+            err = list_page(&l, &a);
         arena_drop(&a);
     }
     heap_free(c->heap, l.token);

@@ -34,10 +34,15 @@ const char *sha256_hex(struct arena *a, struct slice bytes)
 
 const char *query_encode(struct arena *a, const char *value)
 {
-    char *text = arena_alloc(a, 3 * strlen(value) + 1), *end = text;
+    char *text = arena_alloc(a, 3 * strlen(value) + 1);
+    char *end = text;
 
-    for (; *value; value++)
-        end += snprintf(end, sizeof("%FF"), strchr(UNRESERVED, *value) ? "%c" : "%%%02X", (uint8_t)*value);
+    for (; *value; value++) {
+        if (strchr(UNRESERVED, *value))
+            *end++ = *value;
+        else
+            end += snprintf(end, sizeof("%FF"), "%%%02X", (uint8_t)*value);
+    }
     return text;
 }
 
@@ -60,11 +65,14 @@ static int compare_headers(const void *a, const void *b)
     return slice_cmp(name_of(*(const char *const *)a), name_of(*(const char *const *)b));
 }
 
-/* Each part of the scope derives a key from the one before. The last key signs the text. */
+/* Returns the signature of `text`. Each part of the scope (the date, the region, the service and a constant)
+ * derives a key from the key before, beginning with the secret. The last key signs the text. */
 static const char *sign(struct arena *a, const char *secret, const char *scope, const char *text)
 {
     const char *first_key = arena_printf(a, "AWS4%s", secret);
-    struct slice key = SLICE(first_key), rest = SLICE(scope), part;
+    struct slice key = SLICE(first_key);
+    struct slice rest = SLICE(scope);
+    struct slice part;
     uint8_t digest[SHA256_LEN];
 
     while (slice_cut(&rest, '/', &part)) {
@@ -78,20 +86,24 @@ static const char *sign(struct arena *a, const char *secret, const char *scope, 
 void signature_add(struct arena *a, struct signed_request *r, const struct access_key *key,
                    const char *region, int64_t now_ms)
 {
-    const char *time = timestamp_of(a, now_ms), *names = "", *lines = "";
+    const char *time = timestamp_of(a, now_ms);
 
     ASSERT(r->n_headers + 4 <= SIGNED_HEADERS_MAX);
     r->headers[r->n_headers++] = arena_printf(a, "x-amz-date:%s", time);
     r->headers[r->n_headers++] = arena_printf(a, "x-amz-content-sha256:%s", r->payload_hash);
     if (*key->token)
         r->headers[r->n_headers++] = arena_printf(a, "x-amz-security-token:%s", key->token);
+
+    /* The signature covers all headers, sorted by name: their lines, and a list of their names. */
     qsort(r->headers, (size_t)r->n_headers, sizeof(*r->headers), compare_headers);
+    const char *names = "";
+    const char *lines = "";
     for (int i = 0; i < r->n_headers; i++) {
-        names =
-            arena_printf(a, "%s%s%.*s", names, i ? ";" : "", (int)name_of(r->headers[i]).len, r->headers[i]);
+        names = arena_printf(a, "%s%s%.*s", names, i ? ";" : "", STR(name_of(r->headers[i])));
         lines = arena_printf(a, "%s%s\n", lines, r->headers[i]);
     }
 
+    /* The reference calls `request` the canonical request, and `text` the string to sign. */
     const char *request = arena_printf(a, "%s\n%s\n%s\n%s\n%s\n%s", r->method, r->path, r->query, lines,
                                        names, r->payload_hash);
     const char *scope = arena_printf(a, "%.8s/%s/s3/aws4_request", time, region);

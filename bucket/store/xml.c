@@ -2,19 +2,23 @@
 #include "bucket/store/xml.h"
 #include "base/text/text.h"
 
-enum { DEPTH_MAX = 8 };
+enum { DEPTH_MAX = 8 }; /* limits the recursion that a hostile document can cause */
 
 static void skip(struct slice *s, size_t len)
 {
     *s = slice_of(s->p + len, s->len - len);
 }
 
-/* Moves behind the next tag. `tag` is what stands between its brackets, and never empty. */
+/* Advances *rest past the next tag, and sets *tag to the text between that tag's brackets. Returns false if
+ * there is no further tag, or if the tag is empty or malformed. */
 static bool read_tag(struct slice *rest, struct slice *tag)
 {
-    const uint8_t *open = rest->len ? memchr(rest->p, '<', rest->len) : NULL;
-    const uint8_t *close = open ? memchr(open, '>', rest->len - (size_t)(open - rest->p)) : NULL;
-
+    if (rest->len == 0)
+        return false;
+    const uint8_t *open = memchr(rest->p, '<', rest->len);
+    if (!open)
+        return false;
+    const uint8_t *close = memchr(open, '>', rest->len - (size_t)(open - rest->p));
     if (!close)
         return false;
     *tag = slice_of(open + 1, (size_t)(close - open - 1));
@@ -22,6 +26,7 @@ static bool read_tag(struct slice *rest, struct slice *tag)
     return tag->len > 0 && !memchr(tag->p, '<', tag->len);
 }
 
+/* Returns the element's name in a start tag. The name is empty for an end tag, a comment or a declaration. */
 static struct slice name_of(struct slice tag)
 {
     size_t len = 0;
@@ -31,7 +36,8 @@ static struct slice name_of(struct slice tag)
     return slice_head(tag, len);
 }
 
-/* Moves behind the element whose start tag has just been read. Null: it is malformed. */
+/* Returns the content of the element whose start tag has just been read, and advances *rest past the
+ * element's end tag. Returns a null slice if the element is malformed. */
 static struct slice read_content(struct slice *rest, struct slice start, int depth)
 {
     const struct slice name = name_of(start);
@@ -40,7 +46,7 @@ static struct slice read_content(struct slice *rest, struct slice start, int dep
 
     if (name.len == 0 || depth > DEPTH_MAX)
         return SLICE_NULL;
-    if (start.p[start.len - 1] == '/')
+    if (start.p[start.len - 1] == '/') /* <name/> */
         return slice_of(begin, 0);
     while (read_tag(rest, &tag)) {
         if (tag.p[0] == '/' && slice_eq(slice_of(tag.p + 1, tag.len - 1), name))
@@ -55,10 +61,14 @@ struct slice xml_root(struct slice document, const char *name)
 {
     struct slice tag;
 
-    if (!read_tag(&document, &tag) || (tag.p[0] == '?' && !read_tag(&document, &tag)))
+    if (!read_tag(&document, &tag))
+        return SLICE_NULL;
+    const bool is_declaration = tag.p[0] == '?';
+    if (is_declaration && !read_tag(&document, &tag))
         return SLICE_NULL;
     const struct slice content = read_content(&document, tag, 0);
-    return slice_is(name_of(tag), name) && slice_trim(document).len == 0 ? content : SLICE_NULL;
+    const bool is_whole_document = slice_trim(document).len == 0;
+    return slice_is(name_of(tag), name) && is_whole_document ? content : SLICE_NULL;
 }
 
 struct slice xml_next(struct slice *rest, const char *name)
@@ -79,7 +89,8 @@ struct slice xml_child(struct slice parent, const char *name)
     return xml_next(&parent, name);
 }
 
-/* Other entities stay as they are. No name of an object needs one. */
+/* Returns the next character of *text, and advances *text. Entities that the table lacks stay as they are,
+ * because no object's name needs one. A NUL byte, which would end the C string, becomes '?'. */
 static char read_character(struct slice *text)
 {
     static const struct {

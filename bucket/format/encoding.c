@@ -1,4 +1,5 @@
-/* Numbers, references and documents as bytes. encoding.h has the layouts. */
+/* Encodes and decodes numbers, references and documents, and writes and checks seals. encoding.h has the
+ * layouts. */
 #include "bucket/format/encoding.h"
 #include "base/compression/codec.h"
 
@@ -38,6 +39,7 @@ void encode_ref(struct bytes *to, const struct object_ref *ref)
     object_ref_encode(ref, bytes_more(to, OBJECT_REF_BYTES));
 }
 
+/* Consumes the next `len` bytes. Returns a null slice if the decoder has failed, or fails now. */
 static struct slice take(struct decoder *d, size_t len)
 {
     const struct slice head = slice_of(d->rest.p, len);
@@ -147,20 +149,27 @@ void document_encode(int version, struct slice fields, struct bytes *to)
     codec_cache_drop(cache);
 }
 
-static bool decompress(struct slice in, size_t max, struct bytes *to)
+/* Returns false if `in` is damaged, or decompresses to more than `max_bytes`. */
+static bool decompress(struct slice in, size_t max_bytes, struct bytes *to)
 {
     struct codec_cache *cache = codec_cache_new(to->heap);
     struct codec_stream *stream = codec_open(cache, CODEC_ZSTD, in);
+    bool is_complete = false;
     struct slice piece;
-    enum err err;
 
-    while (!(err = codec_next(stream, &piece)) && piece.len > 0 && to->len + piece.len <= max)
+    while (codec_next(stream, &piece) == E_OK) {
+        is_complete = piece.len == 0;
+        if (is_complete || to->len + piece.len > max_bytes)
+            break;
         bytes_add(to, piece.p, piece.len);
+    }
     codec_close(stream);
     codec_cache_drop(cache);
-    return !err && piece.len == 0;
+    return is_complete;
 }
 
+/* Returns the highest version of a document that this release can read in the object `name`. Only points,
+ * drafts and receipts have a version 2. */
 static int newest_version(const char *name)
 {
     struct object_id id;
@@ -185,7 +194,9 @@ enum err document_decode(struct bucket_call *c, const char *name, struct decoder
     }
     decode(&d, out);
     bytes_drop(&plain);
-    return decode_is_complete(&d) ? E_OK : fail_damaged(c, name, "its content is invalid");
+    if (!decode_is_complete(&d))
+        return fail_damaged(c, name, "its content is invalid");
+    return E_OK;
 }
 
 enum err document_write(struct bucket_call *c, enum object_kind kind, struct object_stamp stamp,
@@ -202,11 +213,12 @@ enum err document_write(struct bucket_call *c, enum object_kind kind, struct obj
 enum err document_read(struct bucket_call *c, const struct object_ref *ref, struct arena *a, decode_fn decode,
                        void *out)
 {
+    if (ref->len > DOCUMENT_BYTES_MAX)
+        return object_fail_damaged(c, &ref->id, "it is too large");
+
     struct bytes b = {.heap = c->heap};
     char name[BUCKET_NAME_MAX];
-    enum err err = ref->len > DOCUMENT_BYTES_MAX ? object_fail_damaged(c, &ref->id, "it is too large")
-                                                 : object_read(c, ref, &b);
-
+    enum err err = object_read(c, ref, &b);
     if (!err)
         err = document_decode(c, object_name(&ref->id, name),
                               (struct decoder){.rest = bytes_slice(&b), .arena = a}, decode, out);
@@ -256,19 +268,28 @@ enum err sealed_write(struct bucket_call *c, const char *name, int kind, struct 
     return err;
 }
 
+static bool has_valid_seal(const char *name, const struct bytes *object)
+{
+    if (object->len < OBJECT_HEADER_BYTES + SEAL_BYTES)
+        return false;
+    const size_t seal_at = object->len - SEAL_BYTES;
+    return get_be64(object->p + seal_at) == seal_of(name, slice_of(object->p, seal_at));
+}
+
+/* Downloads a whole object into `b`, and checks its seal. A wrong seal gets a second attempt, because the
+ * bytes may have been damaged on the way. */
 static enum err get_sealed(struct bucket_call *c, const char *name, struct bytes *b)
 {
     for (int i = 0; i < READ_ATTEMPTS; i++) {
         const enum err err = bucket_get(c, name, 0, OBJECT_BYTES_MAX, b);
 
-        if (err ||
-            (b->len >= OBJECT_HEADER_BYTES + SEAL_BYTES &&
-             get_be64(b->p + b->len - SEAL_BYTES) == seal_of(name, slice_of(b->p, b->len - SEAL_BYTES))))
+        if (err || has_valid_seal(name, b))
             return err;
     }
     return fail_damaged(c, name, "its checksum is wrong");
 }
 
+/* Returns the bytes between the header and the seal of an object that get_sealed() has checked. */
 static struct slice content_of(const struct bytes *b)
 {
     return slice_of(b->p + OBJECT_HEADER_BYTES, b->len - OBJECT_HEADER_BYTES - SEAL_BYTES);

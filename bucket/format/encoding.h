@@ -65,7 +65,11 @@ static inline uint64_t decode_int(struct decoder *d, int size)
     if (d->failed)
         return 0;
     d->rest = slice_of(d->rest.p + size, d->rest.len - (size_t)size);
-    return size == 8 ? get_be64(p) : size == 4 ? get_be32(p) : *p;
+    if (size == 8)
+        return get_be64(p);
+    if (size == 4)
+        return get_be32(p);
+    return *p;
 }
 /* Like decode_int(), but the decoder fails if the value would be negative as a signed integer of `size`
  * bytes. */

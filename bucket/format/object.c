@@ -1,7 +1,7 @@
-/* Names, and checked reads. A name ends with the id (encoding.h) and its CRC32C in hex, so a damaged list
- * invents no object:
+/* The names of objects, and reads that check a reference. A name ends with the object's id (encoding.h) and
+ * that id's CRC32C, in hex. So a listing that was damaged on the way can't invent an object.
  *
- *     packs/5f/01000001a6…                                  5f ends the random part; likewise all kinds but points
+ *     packs/5f/01000001a6…                                  all kinds but points; 5f is the id's last byte
  *     points/0000000042-2027-01-01T17-24-05Z-05000001a6…    the point's number, and its time in UTC */
 #include "base/check.h"
 #include "base/compression/codec.h"
@@ -12,8 +12,10 @@
 #include "proto/bigend.h"
 #include <stdio.h>
 
-enum { NAMED_BYTES = OBJECT_ID_BYTES + 4 };
+enum { NAMED_BYTES = OBJECT_ID_BYTES + 4 }; /* the id and its CRC32C */
 
+/* Two epochs with the same number have hardly begun in the same millisecond, so that time tells them
+ * apart. */
 uint32_t epoch_mark_of(const struct image *image)
 {
     return image->opening.epoch == image->epoch ? (uint32_t)image->opening.ms : 0;
@@ -25,7 +27,7 @@ struct object_stamp object_stamp_now(struct io *io, const char *cluster_id, cons
                                  .metadata_offset = committed->offset,
                                  .metadata_epoch = committed->epoch,
                                  .epoch_mark = epoch_mark_of(committed),
-                                 .cluster = (uint32_t)xxh3_64(SLICE(cluster_id)) | 1};
+                                 .cluster = (uint32_t)xxh3_64(SLICE(cluster_id)) | 1}; /* never 0 */
 }
 
 struct object_id object_id_new(struct io *io, enum object_kind kind, struct object_stamp stamp)
@@ -34,7 +36,7 @@ struct object_id object_id_new(struct io *io, enum object_kind kind, struct obje
 
     io_random(io, &id.random, sizeof(id.random));
     if (kind == OBJECT_POINT)
-        id.random &= UINT32_MAX; /* the rest is for its number */
+        id.random &= UINT32_MAX; /* point_id_after() puts the point's number into the upper half */
     return id;
 }
 
@@ -75,6 +77,7 @@ const char *object_folder(enum object_kind kind)
     return FOLDERS[kind];
 }
 
+/* Prints the part of a point's name that is meant for people, and returns its length. */
 static int print_point_prefix(const struct object_id *id, char name[BUCKET_NAME_MAX])
 {
     const int second = (int)(id->stamp.ms / 1000 % 86400);
@@ -89,10 +92,12 @@ const char *object_name(const struct object_id *id, char name[BUCKET_NAME_MAX])
 {
     static const char DIGITS[] = "0123456789abcdef";
     uint8_t bytes[NAMED_BYTES];
-    int len = id->kind == OBJECT_POINT
-                  ? print_point_prefix(id, name)
-                  : snprintf(name, BUCKET_NAME_MAX, "%s%02x/", object_folder(id->kind), (uint8_t)id->random);
+    int len;
 
+    if (id->kind == OBJECT_POINT)
+        len = print_point_prefix(id, name);
+    else
+        len = snprintf(name, BUCKET_NAME_MAX, "%s%02x/", object_folder(id->kind), (uint8_t)id->random);
     put_id(id, bytes);
     put_be32(bytes + OBJECT_ID_BYTES, crc32c(0, bytes, OBJECT_ID_BYTES));
     for (int i = 0; i < NAMED_BYTES; i++) {
@@ -115,6 +120,7 @@ bool object_name_parse(const char *name, struct object_id *out)
     for (int i = 0; i < OBJECT_ID_BYTES; i++)
         bytes[i] = (uint8_t)(hex_digit(hex[2 * i]) * 16 + hex_digit(hex[2 * i + 1]));
     *out = decode_id(&(struct decoder){.rest = slice_of(bytes, sizeof(bytes))});
+    /* Printing the name again checks all the rest: the folder, the prefix, the digits and the CRC. */
     return out->kind && strcmp(name, object_name(out, expected)) == 0;
 }
 
@@ -141,8 +147,10 @@ enum err object_read(struct bucket_call *c, const struct object_ref *ref, struct
     for (int i = 0; i < READ_ATTEMPTS; i++) {
         const enum err err = bucket_get(c, object_name(&ref->id, name), ref->at, ref->len, to);
 
-        if (err || (to->len == ref->len && xxh3_64(bytes_slice(to)) == ref->checksum))
+        if (err)
             return err;
+        if (to->len == ref->len && xxh3_64(bytes_slice(to)) == ref->checksum)
+            return E_OK;
     }
     return object_fail_damaged(c, &ref->id, to->len < ref->len ? "it is too short" : "its checksum is wrong");
 }

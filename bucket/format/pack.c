@@ -1,4 +1,4 @@
-/* Packs and runs, in the terms of encoding.h:
+/* Writes and reads packs and runs. These are their layouts, in the notation of encoding.h:
  *
  *     pack     an object with, for each run, its batches and then its index
  *     index    a document: topic id 16, partition 4, first offset 8, list of blocks, list of aborted
@@ -7,9 +7,11 @@
  *     run      first 8, end 8, max timestamp 8, bytes 4, series 8, ref of the index
  *
  * A writer's invariants, which assert_writer() checks:
- *  1. At most one run is open. Batches go only into an open run, and a pack is uploaded only without one.
- *  2. A run's batches lie directly behind the index of the run before, and directly before its own index.
- *     Readers rely on that: a run has no position of its batches, only their size.
+ *  1. At most one run is open. Batches go only into an open run, and a pack is uploaded only while no run is
+ *     open.
+ *  2. A run's batches lie directly behind the index of the previous run, and directly before the run's own
+ *     index. Readers rely on that, because struct run has only the size of the batches, and not their
+ *     position.
  * The batches come from a disk or a bucket. So offsets that are out of order are no bug, but an error of
  * pack_upload(). */
 #include "base/check.h"
@@ -42,8 +44,9 @@ void decode_runs(struct decoder *d, struct runs *out)
         r->bytes = (uint32_t)decode_int(d, 4);
         r->series = decode_int(d, 8);
         r->index = decode_ref(d);
-        decode_require(d, r->first <= r->end && r->index.id.kind == OBJECT_PACK && r->bytes <= r->index.at &&
-                              r->index.len > 0);
+        decode_require(d, r->first <= r->end);
+        decode_require(d, r->index.id.kind == OBJECT_PACK && r->index.len > 0);
+        decode_require(d, r->bytes <= r->index.at); /* the batches lie before the index */
     }
 }
 
@@ -62,40 +65,47 @@ bool runs_decode(struct slice bytes, struct arena *a, struct runs *out)
 
 #define BAD_RECORDS "its records don't match their checksum or their index"
 
+/* The argument of decode_index(): the run that the index must match, and where the decoded index goes. */
 struct index_read {
     const struct run *run;
     struct run_index *index;
 };
 
-static void decode_blocks(struct decoder *d, const struct run *run, struct run_index *x)
+/* Decodes the blocks of a run's index. Only each block's end offset and length are stored, because a block
+ * begins where the previous block ends. */
+static void decode_blocks(struct decoder *d, const struct run *run, struct run_index *index)
 {
-    int64_t offset = decode_natural(d, 8), at = (int64_t)run->index.at - run->bytes;
+    int64_t offset = decode_natural(d, 8);
+    int64_t at = (int64_t)run->index.at - run->bytes;
 
     decode_require(d, offset == run->first);
-    decode_vector(d, &x->blocks, BLOCK_ROW_BYTES);
-    each (b, x->blocks) {
+    decode_vector(d, &index->blocks, BLOCK_ROW_BYTES);
+    each (b, index->blocks) {
         *b = (struct run_block){.first = offset, .ref = {.id = run->index.id, .at = (uint32_t)at}};
-        b->end = offset = decode_natural(d, 8);
+        b->end = decode_natural(d, 8);
         b->max_timestamp = (int64_t)decode_int(d, 8);
         b->ref.len = (uint32_t)decode_int(d, 4);
         b->ref.checksum = decode_int(d, 8);
         decode_require(d, b->first < b->end && b->ref.len >= BATCH_HEAD &&
                               b->max_timestamp <= run->max_timestamp);
+        offset = b->end;
         at += b->ref.len;
     }
-    decode_require(d, at == run->index.at && (x->blocks.n == 0 || offset == run->end));
+    /* The blocks must cover all bytes of the run, and all its offsets unless the run has no batch. */
+    decode_require(d, at == run->index.at);
+    decode_require(d, index->blocks.n == 0 || offset == run->end);
 }
 
 static void decode_index(struct decoder *d, void *out)
 {
     const struct index_read *read = out;
-    struct run_index *x = read->index;
+    struct run_index *index = read->index;
 
-    x->topic = decode_uuid(d);
-    x->partition = (int32_t)decode_natural(d, 4);
-    decode_blocks(d, read->run, x);
-    decode_vector(d, &x->aborted, ABORTED_ROW_BYTES);
-    each (a, x->aborted) {
+    index->topic = decode_uuid(d);
+    index->partition = (int32_t)decode_natural(d, 4);
+    decode_blocks(d, read->run, index);
+    decode_vector(d, &index->aborted, ABORTED_ROW_BYTES);
+    each (a, index->aborted) {
         a->producer_id = (int64_t)decode_int(d, 8);
         a->first = decode_natural(d, 8);
         a->last = decode_natural(d, 8);
@@ -113,16 +123,24 @@ enum err run_read_index(struct bucket_call *c, const struct run *run, struct are
     return err;
 }
 
+/* Returns true if the bytes `rest` match the block's checksum, and are valid batches whose offsets rise
+ * within the block's offsets. The batches are checked too, because hostile bytes may come with a valid
+ * checksum. */
 static bool block_is_intact(const struct run_block *block, struct slice rest)
 {
-    struct batch_view batch;
-
     if (xxh3_64(rest) != block->ref.checksum)
         return false;
-    for (int64_t next = block->first; rest.len > 0; next = batch.last_offset + 1)
-        if (batch_next(&rest, &batch) || !batch_crc_ok(&batch) || batch.base_offset < next ||
-            batch.last_offset >= block->end)
+
+    int64_t next_offset = block->first;
+    while (rest.len > 0) {
+        struct batch_view batch;
+
+        if (batch_next(&rest, &batch) != E_OK || !batch_crc_ok(&batch))
             return false;
+        if (batch.base_offset < next_offset || batch.last_offset >= block->end)
+            return false;
+        next_offset = batch.last_offset + 1;
+    }
     return true;
 }
 
@@ -133,8 +151,9 @@ enum err run_read_blocks(struct bucket_call *c, const struct run_block *v, int n
     to->len = 0;
     if (n == 0)
         return E_OK;
-    const size_t at = v[0].ref.at, len = v[n - 1].ref.at + v[n - 1].ref.len - at;
-    bytes_more(to, min(len, PACK_BYTES)); /* so that it needn't grow while the bytes arrive */
+    const size_t at = v[0].ref.at;
+    const size_t len = v[n - 1].ref.at + v[n - 1].ref.len - at;
+    bytes_more(to, min(len, PACK_BYTES)); /* so that the buffer needn't grow while the bytes arrive */
     for (int attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
         const enum err err = bucket_get(c, object_name(&v[0].ref.id, name), (int64_t)at, len, to);
         bool intact = !err && to->len == len;
@@ -148,7 +167,8 @@ enum err run_read_blocks(struct bucket_call *c, const struct run_block *v, int n
     return object_fail_damaged(c, &v[0].ref.id, BAD_RECORDS);
 }
 
-/* `p` has its batches and its index. */
+/* Checks a downloaded run against its checksums. `p` points to the run's batches, which the run's index
+ * follows. */
 static enum err check_run(struct bucket_call *c, const char *name, const struct run *run, const uint8_t *p)
 {
     const struct slice document = slice_of(p + run->bytes, run->index.len);
@@ -160,33 +180,52 @@ static enum err check_run(struct bucket_call *c, const char *name, const struct 
     arena_init(&a, c->heap, SIZE_MAX);
     enum err err = document_decode(c, name, (struct decoder){.rest = document, .arena = &a}, decode_index,
                                    &(struct index_read){run, &index});
-    for (int i = 0; !err && i < index.blocks.n; p += index.blocks.v[i++].ref.len)
-        if (!block_is_intact(&index.blocks.v[i], slice_of(p, index.blocks.v[i].ref.len)))
+    for (int i = 0; !err && i < index.blocks.n; i++) {
+        const struct run_block *block = &index.blocks.v[i];
+
+        if (!block_is_intact(block, slice_of(p, block->ref.len)))
             err = object_fail_damaged(c, &run->index.id, BAD_RECORDS);
+        p += block->ref.len;
+    }
     arena_drop(&a);
+    return err;
+}
+
+/* One attempt of runs_read(). The bytes from `at` to `end` of the pack contain all `n` runs. */
+static enum err read_runs_once(struct bucket_call *c, const struct run *v, int n, uint32_t at, uint32_t end,
+                               struct bytes *to, struct slice *batches)
+{
+    char name[BUCKET_NAME_MAX];
+    enum err err = bucket_get(c, object_name(&v[0].index.id, name), at, end - at, to);
+
+    if (!err && to->len != end - at)
+        err = object_fail_damaged(c, &v[0].index.id, "it is too short");
+    for (int i = 0; i < n && !err; i++) {
+        const uint32_t batches_at = v[i].index.at - v[i].bytes;
+
+        batches[i] = slice_of(to->p + (batches_at - at), v[i].bytes);
+        err = check_run(c, name, &v[i], batches[i].p);
+    }
     return err;
 }
 
 enum err runs_read(struct bucket_call *c, const struct run *v, int n, struct bytes *to, struct slice *batches)
 {
-    enum err err = n > 0 ? E_CORRUPT_MESSAGE : E_OK;
-    uint32_t at = UINT32_MAX, end = 0;
-    char name[BUCKET_NAME_MAX];
+    uint32_t at = UINT32_MAX;
+    uint32_t end = 0;
 
+    if (n <= 0)
+        return E_OK;
     for (int i = 0; i < n; i++) {
         at = min(at, v[i].index.at - v[i].bytes);
         end = max(end, v[i].index.at + v[i].index.len);
     }
-    for (int attempt = 0; attempt < READ_ATTEMPTS && err == E_CORRUPT_MESSAGE; attempt++) {
-        err = bucket_get(c, object_name(&v[0].index.id, name), at, end - at, to);
-        if (!err && to->len != end - at)
-            err = object_fail_damaged(c, &v[0].index.id, "it is too short");
-        for (int i = 0; i < n && !err; i++) {
-            batches[i] = slice_of(to->p + (v[i].index.at - v[i].bytes - at), v[i].bytes);
-            err = check_run(c, name, &v[i], batches[i].p);
-        }
+    for (int attempt = 1;; attempt++) {
+        const enum err err = read_runs_once(c, v, n, at, end, to, batches);
+
+        if (err != E_CORRUPT_MESSAGE || attempt == READ_ATTEMPTS)
+            return err;
     }
-    return err;
 }
 
 /* ---- writing ---- */
@@ -194,20 +233,23 @@ enum err runs_read(struct bucket_call *c, const struct run *v, int n, struct byt
 struct pack_writer {
     struct heap *heap;
     struct bytes content;
-    struct runs ended; /* without the pack's id */
-    bool invalid;      /* no reader would take one of them */
+    struct runs ended; /* the finished runs; their references lack the pack's id until pack_upload() */
+    bool invalid;      /* a reader would refuse one of the finished runs */
     bool has_open_run;
-    struct run run; /* the open one */
+    /* The fields from here on describe the open run. */
+    struct run run;
     struct run_index index;
-    bool disordered; /* its batches */
+    bool disordered; /* the run's batches are out of order, or one of them is incomplete */
 };
 
+/* Checks the two invariants at the top of this file. */
 static void assert_writer(const struct pack_writer *w, bool has_open_run)
 {
-    const struct object_ref *before = w->ended.n > 0 ? &w->ended.v[w->ended.n - 1].index : NULL;
-    const uint32_t run_at = before ? before->at + before->len : OBJECT_HEADER_BYTES;
+    const struct object_ref *previous_index = w->ended.n > 0 ? &w->ended.v[w->ended.n - 1].index : NULL;
+    const uint32_t run_at = previous_index ? previous_index->at + previous_index->len : OBJECT_HEADER_BYTES;
 
-    ASSERT(w->has_open_run == has_open_run && (has_open_run || w->run.bytes == 0));   /* 1 */
+    ASSERT(w->has_open_run == has_open_run);                                          /* 1 */
+    ASSERT(has_open_run || w->run.bytes == 0);                                        /* 1 */
     ASSERT(w->content.len == 0 || (uint32_t)w->content.len == run_at + w->run.bytes); /* 2 */
 }
 
@@ -255,18 +297,22 @@ void pack_begin_run(struct pack_writer *w, struct uuid topic, int32_t partition,
     w->disordered = false;
 }
 
+/* Appends a batch to the open run. The batch begins a new block if it doesn't fit into the last block. */
 static void add_batch(struct pack_writer *w, const struct batch_view *batch)
 {
     struct run_block *block = w->index.blocks.n ? &w->index.blocks.v[w->index.blocks.n - 1] : NULL;
 
-    if (!block)
-        w->run.first = w->run.end = min(w->run.first, batch->base_offset);
+    if (!block) { /* The run's first batch may begin before the offset that pack_begin_run() has got. */
+        w->run.first = min(w->run.first, batch->base_offset);
+        w->run.end = w->run.first;
+    }
     w->disordered |= batch->base_offset < w->run.end;
     if (!block || block->ref.len + batch->len > BLOCK_BYTES) {
         block = vector_add(w->heap, &w->index.blocks);
         *block = (struct run_block){.max_timestamp = -1, .ref.at = (uint32_t)w->content.len};
     }
-    block->end = w->run.end = batch->last_offset + 1;
+    w->run.end = batch->last_offset + 1;
+    block->end = w->run.end;
     block->max_timestamp = max(block->max_timestamp, batch->max_timestamp);
     block->ref.len += (uint32_t)batch->len;
     w->run.max_timestamp = max(w->run.max_timestamp, batch->max_timestamp);
@@ -279,46 +325,50 @@ void pack_add_batches(struct pack_writer *w, struct slice batches)
     struct batch_view batch;
 
     assert_writer(w, true);
-    while (!batch_next(&batches, &batch))
+    while (batch_next(&batches, &batch) == E_OK)
         add_batch(w, &batch);
     w->disordered |= batches.len > 0;
 }
 
-/* The rows are kept in the order of their markers, in which most of them come. */
+/* The aborted transactions are sorted by the offsets of their markers. Most transactions arrive in that
+ * order, so the search for the place begins at the end. */
 void pack_add_aborted(struct pack_writer *w, const struct aborted *a)
 {
     int at = w->index.aborted.n;
 
     assert_writer(w, true);
-    for (; at > 0 && w->index.aborted.v[at - 1].last >= a->last; at--)
-        if (w->index.aborted.v[at - 1].producer_id == a->producer_id &&
-            w->index.aborted.v[at - 1].first == a->first)
+    for (; at > 0 && w->index.aborted.v[at - 1].last >= a->last; at--) {
+        const struct aborted *known = &w->index.aborted.v[at - 1];
+
+        if (known->producer_id == a->producer_id && known->first == a->first)
             return;
+    }
     *vector_insert(w->heap, &w->index.aborted, at) = *a;
 }
 
 static void encode_index(const struct pack_writer *w, struct bytes *to)
 {
-    const struct run_index *x = &w->index;
+    const struct run_index *index = &w->index;
 
-    bytes_add(to, x->topic.b, sizeof(x->topic.b));
-    encode_int(to, 4, x->partition);
+    bytes_add(to, index->topic.b, sizeof(index->topic.b));
+    encode_int(to, 4, index->partition);
     encode_int(to, 8, w->run.first);
-    encode_int(to, 4, x->blocks.n);
-    for (int i = 0; i < x->blocks.n; i++) {
-        const struct run_block *b = &x->blocks.v[i];
+    encode_int(to, 4, index->blocks.n);
+    for (int i = 0; i < index->blocks.n; i++) {
+        const struct run_block *b = &index->blocks.v[i];
 
-        encode_int(to, 8, i == x->blocks.n - 1 ? w->run.end : b->end);
+        /* The last block reaches to the run's end, even if compaction has left no batch there. */
+        encode_int(to, 8, i == index->blocks.n - 1 ? w->run.end : b->end);
         encode_int(to, 8, b->max_timestamp);
         encode_int(to, 4, b->ref.len);
         encode_int(to, 8, xxh3_64(slice_of(w->content.p + b->ref.at, b->ref.len)));
     }
-    encode_int(to, 4, x->aborted.n);
-    for (int i = 0; i < x->aborted.n; i++) {
-        encode_int(to, 8, x->aborted.v[i].producer_id);
-        encode_int(to, 8, x->aborted.v[i].first);
-        encode_int(to, 8, x->aborted.v[i].last);
-        encode_int(to, 8, x->aborted.v[i].stable);
+    encode_int(to, 4, index->aborted.n);
+    each (aborted, index->aborted) {
+        encode_int(to, 8, aborted->producer_id);
+        encode_int(to, 8, aborted->first);
+        encode_int(to, 8, aborted->last);
+        encode_int(to, 8, aborted->stable);
     }
 }
 
@@ -333,8 +383,9 @@ void pack_end_run(struct pack_writer *w, int64_t end)
     w->run.end = end;
     ref->at = (uint32_t)w->content.len;
     encode_index(w, &fields);
-    if (document_check(&(struct bucket_call){.heap = w->heap}, FORMAT_VERSION, bytes_slice(&fields),
-                       decode_index, &check))
+    /* This function can't return an error, so pack_upload() reports an index that a reader would refuse. */
+    struct bucket_call no_bucket = {.heap = w->heap};
+    if (document_check(&no_bucket, FORMAT_VERSION, bytes_slice(&fields), decode_index, &check) != E_OK)
         w->invalid = true;
     document_encode(FORMAT_VERSION, bytes_slice(&fields), &w->content);
     bytes_drop(&fields);
@@ -374,14 +425,14 @@ enum err pack_upload(struct bucket_call *c, struct pack_writer *w, struct object
     return err;
 }
 
-/* The index has the checksums of the blocks, so its own checksum covers the whole run. */
+/* A run's index has the checksums of the run's blocks, so the checksum of the index covers the whole run. */
 bool pack_is_copy_of(const struct pack_writer *w, const struct run *run)
 {
-    const struct object_ref *own = w->ended.n == 1 ? &w->ended.v[0].index : NULL;
-
     assert_writer(w, false);
-    return own && own->at == run->index.at && own->len == run->index.len &&
-           own->checksum == run->index.checksum;
+    if (w->ended.n != 1)
+        return false;
+    const struct object_ref *own = &w->ended.v[0].index;
+    return own->at == run->index.at && own->len == run->index.len && own->checksum == run->index.checksum;
 }
 
 enum err pack_put_back(struct bucket_call *c, const struct pack_writer *w, const struct run *run)

@@ -25,7 +25,8 @@ struct object_id point_id_after(struct io *io, struct object_stamp stamp, const 
     const uint64_t last = newest ? point_number(newest) : 0;
     struct object_id id = object_id_new(io, OBJECT_POINT, stamp);
 
-    id.random |= (last + (last < UINT32_MAX)) << 32;
+    const uint64_t number = min(last + 1, (uint64_t)UINT32_MAX);
+    id.random |= number << 32;
     return id;
 }
 
@@ -76,116 +77,127 @@ static void decode_partition(struct decoder *d, struct point_partition *p)
     p->n_runs = (int32_t)decode_natural(d, 4);
     p->last_digest = (uint32_t)decode_int(d, 4);
     decode_require(d, p->start <= p->runs_from && p->runs_from <= p->end);
-    decode_require(d, p->catalog.id.kind ? p->catalog.id.kind == OBJECT_CATALOG : p->runs_from == p->start);
+    if (p->catalog.id.kind)
+        decode_require(d, p->catalog.id.kind == OBJECT_CATALOG);
+    else
+        decode_require(d, p->runs_from == p->start); /* the partition has no tiered records */
 }
 
-static void encode_version_2(struct bytes *to, const struct restore_point *x)
+/* Appends the fields that version 2 adds. */
+static void encode_version_2(struct bytes *to, const struct restore_point *point)
 {
     int n_stale = 0;
 
-    encode_int(to, 4, x->lineage);
-    encode_slice(to, x->partial_why);
-    encode_id(to, &x->last_complete);
-    each (partition, x->partitions)
+    encode_int(to, 4, point->lineage);
+    encode_slice(to, point->partial_why);
+    encode_id(to, &point->last_complete);
+    each (partition, point->partitions)
         n_stale += partition->is_stale;
     encode_int(to, 4, n_stale);
-    for (int i = 0; i < x->partitions.n; i++)
-        if (x->partitions.v[i].is_stale)
+    for (int i = 0; i < point->partitions.n; i++)
+        if (point->partitions.v[i].is_stale)
             encode_int(to, 4, i);
-    encode_int(to, 4, x->snapshot.n > 0 ? x->snapshot.n - 1 : 0);
-    for (int i = 1; i < x->snapshot.n; i++)
-        encode_ref(to, &x->snapshot.v[i]);
+    encode_int(to, 4, max(point->snapshot.n - 1, 0)); /* the snapshot's first part is a field of version 1 */
+    for (int i = 1; i < point->snapshot.n; i++)
+        encode_ref(to, &point->snapshot.v[i]);
 }
 
-static void decode_version_2(struct decoder *d, struct restore_point *x)
+/* Decodes the fields that version 2 adds. The point's partitions are already decoded. */
+static void decode_version_2(struct decoder *d, struct restore_point *point)
 {
-    x->lineage = (uint32_t)decode_int(d, 4);
-    decode_require(d, x->lineage <= point_number(&x->id));
-    x->partial_why = decode_slice(d);
-    for (size_t i = 0; i < x->partial_why.len; i++)
-        decode_require(d, x->partial_why.p[i] >= ' ' && x->partial_why.p[i] <= '~');
-    x->last_complete = decode_id(d);
-    decode_require(d, !x->last_complete.kind || x->last_complete.kind == OBJECT_POINT);
+    point->lineage = (uint32_t)decode_int(d, 4);
+    decode_require(d, point->lineage <= point_number(&point->id));
+    point->partial_why = decode_slice(d);
+    /* The reason reaches the operator's terminal, so it must be printable. */
+    for (size_t i = 0; i < point->partial_why.len; i++)
+        decode_require(d, point->partial_why.p[i] >= ' ' && point->partial_why.p[i] <= '~');
+    point->last_complete = decode_id(d);
+    decode_require(d, !point->last_complete.kind || point->last_complete.kind == OBJECT_POINT);
     for (int left = decode_count(d, 4); left > 0 && !d->failed; left--) {
         const int64_t at = decode_natural(d, 4);
 
-        decode_require(d, at < x->partitions.n && point_is_partial(x));
+        decode_require(d, at < point->partitions.n && point_is_partial(point));
         if (!d->failed)
-            x->partitions.v[at].is_stale = true;
+            point->partitions.v[at].is_stale = true;
     }
     for (int left = decode_count(d, OBJECT_REF_BYTES); left > 0 && !d->failed; left--)
-        *vector_add(d->arena, &x->snapshot) = decode_ref(d);
+        *vector_add(d->arena, &point->snapshot) = decode_ref(d);
 }
 
 static void decode_point(struct decoder *d, void *out)
 {
-    struct restore_point *x = out;
+    struct restore_point *point = out;
     int64_t bytes = 0;
 
-    x->previous = decode_id(d);
-    x->cluster_id = decode_slice(d);
-    x->topic_defaults = decode_slice(d);
-    x->generation = (int32_t)decode_natural(d, 4);
+    point->previous = decode_id(d);
+    point->cluster_id = decode_slice(d);
+    point->topic_defaults = decode_slice(d);
+    point->generation = (int32_t)decode_natural(d, 4);
     const struct object_ref snapshot = decode_ref(d);
-    if (snapshot.id.kind || x->id.kind != OBJECT_DRAFT)
-        *vector_add(d->arena, &x->snapshot) = snapshot;
-    decode_vector(d, &x->partitions, PARTITION_BYTES);
-    for (int i = 0; i < x->partitions.n; i++) {
-        struct point_partition *p = &x->partitions.v[i];
+    if (snapshot.id.kind || point->id.kind != OBJECT_DRAFT) /* only a draft may lack the snapshot */
+        *vector_add(d->arena, &point->snapshot) = snapshot;
+    decode_vector(d, &point->partitions, PARTITION_BYTES);
+    for (int i = 0; i < point->partitions.n; i++) {
+        struct point_partition *p = &point->partitions.v[i];
 
         decode_partition(d, p);
-        decode_require(d, i == 0 || compare_partitions(p - 1, p) < 0);
-        decode_require(d, !__builtin_add_overflow(bytes, p->bytes, &bytes));
+        decode_require(d, i == 0 || compare_partitions(p - 1, p) < 0);       /* for point_find_partition() */
+        decode_require(d, !__builtin_add_overflow(bytes, p->bytes, &bytes)); /* readers add these up */
     }
-    decode_vector(d, &x->pages, PAGE_SUMMARY_BYTES);
-    each (page, x->pages)
+    decode_vector(d, &point->pages, PAGE_SUMMARY_BYTES);
+    each (page, point->pages)
         *page = decode_page_summary(d);
     if (d->version > FORMAT_VERSION)
-        decode_version_2(d, x);
-    for (int i = 0; i < x->snapshot.n; i++)
-        decode_require(d, x->snapshot.v[i].id.kind == OBJECT_SNAPSHOT);
+        decode_version_2(d, point);
+    each (part, point->snapshot)
+        decode_require(d, part->id.kind == OBJECT_SNAPSHOT);
 }
 
-/* Invariants 2 and 3 of encoding.h. No name has a time before 1970. */
+/* Asserts that a listing will show the point under this id (invariants 2 and 3 of encoding.h). A time before
+ * 1970 has no valid name, but it comes from a wrong clock and not from a bug, so it is exempt. */
 static void assert_listable(const struct object_id *id)
 {
     char name[BUCKET_NAME_MAX];
     struct object_id listed;
 
     ASSERT(id->kind == OBJECT_POINT || id->kind == OBJECT_DRAFT);
-    ASSERT(id->stamp.ms < 0 ||
-           (object_name_parse(object_name(id, name), &listed) && object_id_eq(id, &listed)));
+    if (id->stamp.ms >= 0)
+        ASSERT(object_name_parse(object_name(id, name), &listed) && object_id_eq(id, &listed));
 }
 
+/* Encodes the point, and uploads it with a single request that is never retried. */
 static enum err write_once(struct bucket_call *c, const struct restore_point *point)
 {
-    struct bytes b = {.heap = c->heap}, object = {.heap = c->heap};
+    struct bytes fields = {.heap = c->heap};
+    struct bytes object = {.heap = c->heap};
     char name[BUCKET_NAME_MAX];
     int version = FORMAT_VERSION;
 
-    encode_id(&b, &point->previous);
-    encode_slice(&b, point->cluster_id);
-    encode_slice(&b, point->topic_defaults);
-    encode_int(&b, 4, point->generation);
-    encode_ref(&b, point->snapshot.n > 0 ? point->snapshot.v : &(struct object_ref){0});
-    encode_int(&b, 4, point->partitions.n);
+    encode_id(&fields, &point->previous);
+    encode_slice(&fields, point->cluster_id);
+    encode_slice(&fields, point->topic_defaults);
+    encode_int(&fields, 4, point->generation);
+    encode_ref(&fields, point->snapshot.n > 0 ? point->snapshot.v : &(struct object_ref){0});
+    encode_int(&fields, 4, point->partitions.n);
     each (partition, point->partitions)
-        encode_partition(&b, partition);
-    encode_pages(&b, point->pages.v, point->pages.n);
-    if (point->lineage || point_is_partial(point) || point->snapshot.n > 1 || b.len > DOCUMENT_BYTES_MAX) {
+        encode_partition(&fields, partition);
+    encode_pages(&fields, point->pages.v, point->pages.n);
+    const bool has_fields_of_version_2 = point->lineage || point_is_partial(point) || point->snapshot.n > 1;
+    if (has_fields_of_version_2 || fields.len > DOCUMENT_BYTES_MAX) {
         version = 2;
-        encode_version_2(&b, point);
+        encode_version_2(&fields, point);
     }
-    enum err err =
-        document_check(c, version, bytes_slice(&b), decode_point, &(struct restore_point){.id = point->id});
+    enum err err = document_check(c, version, bytes_slice(&fields), decode_point,
+                                  &(struct restore_point){.id = point->id});
     encode_header(&object, point->id.kind);
-    document_encode(version, bytes_slice(&b), &object);
-    c->never_repeats = true; /* a late copy would bring an expired point back */
+    document_encode(version, bytes_slice(&fields), &object);
+    /* After a retry, the first request could still arrive at any time, and bring an expired point back. */
+    c->never_repeats = true;
     if (!err)
         err = put_sealed(c, object_name(&point->id, name), &object);
     c->never_repeats = false;
     bytes_drop(&object);
-    bytes_drop(&b);
+    bytes_drop(&fields);
     return err;
 }
 
@@ -198,23 +210,27 @@ static enum err check_deadline(struct bucket_call *c, int64_t deadline)
 
 enum err point_write(struct bucket_call *c, const struct restore_point *point, int64_t deadline)
 {
-    enum err err;
-
     assert_listable(&point->id);
-    if ((err = check_deadline(c, deadline)) || (err = write_once(c, point)) ||
-        (err = check_deadline(c, deadline)))
-        return err;
-    return receipt_write(c, point);
+    enum err err = check_deadline(c, deadline);
+    if (!err)
+        err = write_once(c, point);
+    /* A point that has arrived after the deadline gets no receipt, because the sweep may already have removed
+     * objects that the point needs. */
+    if (!err)
+        err = check_deadline(c, deadline);
+    if (!err)
+        err = receipt_write(c, point);
+    return err;
 }
 
 enum err point_read(struct bucket_call *c, const struct object_id *id, struct arena *a,
                     struct restore_point *out)
 {
-    struct restore_point x = {.id = *id};
+    struct restore_point point = {.id = *id};
     char name[BUCKET_NAME_MAX];
-    const enum err err = sealed_read(c, object_name(id, name), a, decode_point, &x);
+    const enum err err = sealed_read(c, object_name(id, name), a, decode_point, &point);
 
-    *out = err ? (struct restore_point){0} : x;
+    *out = err ? (struct restore_point){0} : point;
     return err;
 }
 
@@ -237,6 +253,8 @@ static bool add_listed(void *arg, const char *name, int64_t size)
     return l->ids.n < POINTS_MAX;
 }
 
+/* The upper half of `random` is the point's number. Points with the same number are ordered by their
+ * times. */
 int point_ids_compare(const void *a, const void *b)
 {
     const struct object_id *x = a, *y = b;
@@ -246,6 +264,7 @@ int point_ids_compare(const void *a, const void *b)
     return COMPARE(x->random, y->random);
 }
 
+/* Lists the ids of all objects of one kind, sorted, the oldest first. */
 static enum err list_kind(struct bucket_call *c, enum object_kind kind, struct arena *a,
                           struct point_ids *out)
 {
@@ -258,14 +277,17 @@ static enum err list_kind(struct bucket_call *c, enum object_kind kind, struct a
     if (l.ids.n >= POINTS_MAX)
         return bucket_fail(c, E_IO, "the folder %s has %d objects or more", object_folder(kind), POINTS_MAX);
     qsort(l.ids.v, (size_t)l.ids.n, sizeof(*l.ids.v), point_ids_compare);
+    /* A listing may repeat a name. `out` shares the listing's array, so the duplicates are dropped in
+     * place. */
     for (int i = 0; i < l.ids.n; i++)
         if (i == 0 || !object_id_eq(&l.ids.v[i], &out->v[out->n - 1]))
             out->v[out->n++] = l.ids.v[i];
     return E_OK;
 }
 
-/* Moves the ids without a receipt to `unconfirmed`. A list may leave out a receipt, so the others are asked
- * for. */
+/* Moves the ids that have no receipt from `ids` to ids->unconfirmed. `listed` has the receipts that a listing
+ * has shown. A listing may leave out an object, so every other receipt is looked up with a request of its
+ * own. */
 static enum err sort_out_unconfirmed(struct bucket_call *c, const struct point_ids *listed, struct arena *a,
                                      struct point_ids *ids)
 {
@@ -275,11 +297,13 @@ static enum err sort_out_unconfirmed(struct bucket_call *c, const struct point_i
         const struct object_id receipt = point_receipt(id);
         const bool is_listed = listed->n > 0 && bsearch(&receipt, listed->v, (size_t)listed->n,
                                                         sizeof(receipt), point_ids_compare);
-        const enum err err = is_listed ? E_OK : object_check_exists(c, &receipt);
+        enum err err = E_OK;
 
+        if (!is_listed)
+            err = object_check_exists(c, &receipt);
         if (err == E_NOENT)
             *vector_add(a, &ids->unconfirmed) = *id;
-        else if (err && !object_is_lost(err)) /* an archived receipt is one */
+        else if (err && !object_is_lost(err)) /* an archived receipt can't be read, but still counts */
             return err;
         else
             ids->v[n++] = *id;
@@ -293,14 +317,21 @@ static enum err sort_out_unconfirmed(struct bucket_call *c, const struct point_i
 enum err points_list(struct bucket_call *c, struct arena *a, struct point_ids *out)
 {
     struct point_ids receipts;
-    enum err err;
+    enum err err = list_kind(c, OBJECT_POINT, a, out);
 
-    if ((err = list_kind(c, OBJECT_POINT, a, out)) || (err = list_kind(c, OBJECT_RECEIPT, a, &receipts)))
-        return err;
-    return sort_out_unconfirmed(c, &receipts, a, out);
+    if (!err)
+        err = list_kind(c, OBJECT_RECEIPT, a, &receipts);
+    if (!err)
+        err = sort_out_unconfirmed(c, &receipts, a, out);
+    return err;
 }
 
 enum err drafts_list(struct bucket_call *c, struct arena *a, struct point_ids *out)
 {
-    return list_kind(c, OBJECT_DRAFT, a, out) ?: sort_out_unconfirmed(c, &(struct point_ids){0}, a, out);
+    const enum err err = list_kind(c, OBJECT_DRAFT, a, out);
+
+    if (err)
+        return err;
+    /* Drafts are few, so looking up each draft's receipt costs less than listing all receipts. */
+    return sort_out_unconfirmed(c, &(struct point_ids){0}, a, out);
 }

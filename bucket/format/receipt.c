@@ -32,14 +32,20 @@ struct topic_name topic_name_of(struct slice name, struct uuid id, uint32_t poin
 
 static int compare_newest_first(const void *a, const void *b)
 {
-    return COMPARE(((const struct topic_name *)b)->last_point, ((const struct topic_name *)a)->last_point);
+    const struct topic_name *x = a, *y = b;
+
+    return COMPARE(y->last_point, x->last_point);
 }
 
 static int compare_names(const void *a, const void *b)
 {
     const struct topic_name *x = a, *y = b;
 
-    return COMPARE(x->name_hash, y->name_hash) ?: COMPARE(x->id_hash, y->id_hash) ?: compare_newest_first(a, b);
+    if (x->name_hash != y->name_hash)
+        return COMPARE(x->name_hash, y->name_hash);
+    if (x->id_hash != y->id_hash)
+        return COMPARE(x->id_hash, y->id_hash);
+    return compare_newest_first(a, b);
 }
 
 static void sort_names(struct topic_names *names, int (*compare)(const void *, const void *))
@@ -48,20 +54,32 @@ static void sort_names(struct topic_names *names, int (*compare)(const void *, c
         qsort(names->v, (size_t)names->n, sizeof(*names->v), compare);
 }
 
+static bool is_same_topic(const struct topic_name *a, const struct topic_name *b)
+{
+    return a->name_hash == b->name_hash && a->id_hash == b->id_hash;
+}
+
 void topic_names_settle(struct topic_names *names, uint32_t point)
 {
-    int n = 0, n_present = 0;
+    int n = 0;
+    int n_present = 0; /* the topics that this point has; all others are deleted */
 
     names->known_from = names->known_from ?: point;
+
+    /* A topic's entry with the newest point sorts first, and is the one that stays. */
     sort_names(names, compare_names);
-    for (const struct topic_name *it = names->v; it < names->v + names->n; it++)
-        if (n == 0 || it->name_hash != names->v[n - 1].name_hash || it->id_hash != names->v[n - 1].id_hash) {
-            n_present += it->last_point == point;
-            names->v[n++] = *it;
-        }
+    each (name, *names) {
+        if (n > 0 && is_same_topic(name, &names->v[n - 1]))
+            continue;
+        n_present += name->last_point == point;
+        names->v[n++] = *name;
+    }
     names->n = n;
     if (n <= n_present + DELETED_NAMES_MAX)
         return;
+
+    /* Topics with the same last point are forgotten together, so that the list stays complete for all later
+     * points. */
     sort_names(names, compare_newest_first);
     const uint32_t last_forgotten = names->v[n_present + DELETED_NAMES_MAX].last_point;
     while (names->n > 0 && names->v[names->n - 1].last_point <= last_forgotten)
@@ -94,14 +112,18 @@ bool disks_are_foreign(const struct disk_hashes *disks, const struct image *imag
 {
     const struct disk_hashes own = disk_hashes_of(image, a);
 
-    for (int i = 0; i < disks->n && own.n > 0; i++)
-        if (bsearch(&disks->v[i], own.v, (size_t)own.n, sizeof(*own.v), compare_hashes))
+    if (disks->n == 0 || own.n == 0)
+        return false;
+    each (disk, *disks)
+        if (bsearch(disk, own.v, (size_t)own.n, sizeof(*own.v), compare_hashes))
             return false;
-    return disks->n > 0 && own.n > 0;
+    return true;
 }
 
 /* ---- writing ---- */
 
+/* Appends the point's summary. The summary has a seal of its own, so that point_read_summary() can check it
+ * without downloading the rest of the receipt. */
 static void encode_summary(struct bytes *to, const char *name, const struct restore_point *point)
 {
     const size_t at = to->len;
@@ -124,7 +146,7 @@ static void encode_summary(struct bytes *to, const char *name, const struct rest
 
 enum err receipt_write(struct bucket_call *c, const struct restore_point *point)
 {
-    const struct receipt *r = &point->receipt;
+    const struct receipt *receipt = &point->receipt;
     struct bytes b = {.heap = c->heap};
     char name[BUCKET_NAME_MAX];
 
@@ -132,22 +154,22 @@ enum err receipt_write(struct bucket_call *c, const struct restore_point *point)
     encode_int(&b, 1, RECEIPT_VERSION);
     encode_int(&b, 1, CODEC_NONE);
     encode_summary(&b, receipt_name(&point->id, name), point);
-    encode_int(&b, 1, r->is_broken);
-    encode_int(&b, 8, r->renewal_credit);
+    encode_int(&b, 1, receipt->is_broken);
+    encode_int(&b, 8, receipt->renewal_credit);
     encode_int(&b, 4, point->pages.n);
     each (page, point->pages) {
         encode_int(&b, 1, page->scope.bits);
         encode_int(&b, 1, page->scope.prefix);
     }
-    encode_int(&b, 4, r->names.known_from);
-    encode_int(&b, 4, r->names.n);
-    for (int i = 0; i < r->names.n; i++) {
-        encode_int(&b, 8, r->names.v[i].name_hash);
-        encode_int(&b, 4, r->names.v[i].id_hash);
-        encode_int(&b, 4, r->names.v[i].last_point);
+    encode_int(&b, 4, receipt->names.known_from);
+    encode_int(&b, 4, receipt->names.n);
+    each (topic, receipt->names) {
+        encode_int(&b, 8, topic->name_hash);
+        encode_int(&b, 4, topic->id_hash);
+        encode_int(&b, 4, topic->last_point);
     }
-    encode_int(&b, 4, r->disks.n);
-    each_value (disk, r->disks)
+    encode_int(&b, 4, receipt->disks.n);
+    each_value (disk, receipt->disks)
         encode_int(&b, 4, disk);
     const enum err err = put_sealed(c, name, &b);
     bytes_drop(&b);
@@ -156,6 +178,7 @@ enum err receipt_write(struct bucket_call *c, const struct restore_point *point)
 
 /* ---- reading ---- */
 
+/* A decoded receipt. The scopes belong into the point's pages, so struct receipt has no field for them. */
 struct read_receipt {
     struct receipt receipt;
     VECTOR(struct page_scope) scopes;
@@ -176,35 +199,37 @@ static struct point_summary decode_summary(struct decoder *d)
 
 static void decode_receipt(struct decoder *d, void *out)
 {
-    struct read_receipt *x = out;
-    struct receipt *r = &x->receipt;
+    struct read_receipt *decoded = out;
+    struct receipt *receipt = &decoded->receipt;
 
     if (d->version < RECEIPT_VERSION)
         return;
-    r->summary = decode_summary(d);
-    (void)decode_int(d, SEAL_BYTES);
-    r->is_broken = decode_int(d, 1);
-    r->renewal_credit = (int64_t)decode_int(d, 8);
-    decode_require(d, r->renewal_credit > INT64_MIN / 2 && r->renewal_credit < INT64_MAX / 2);
-    decode_vector(d, &x->scopes, SCOPE_BYTES);
-    each (s, x->scopes) {
-        s->bits = (uint8_t)decode_int(d, 1);
-        s->prefix = (uint8_t)decode_int(d, 1);
-        decode_require(d, s->bits <= PAGE_SCOPE_BITS_MAX && s->prefix >> s->bits == 0);
+    receipt->summary = decode_summary(d);
+    (void)decode_int(d, SEAL_BYTES); /* the summary's seal; the whole object's seal is already checked */
+    receipt->is_broken = decode_int(d, 1);
+    receipt->renewal_credit = (int64_t)decode_int(d, 8);
+    /* The next writer adds to the credit, which must not overflow then. */
+    decode_require(d, receipt->renewal_credit > INT64_MIN / 2 && receipt->renewal_credit < INT64_MAX / 2);
+    decode_vector(d, &decoded->scopes, SCOPE_BYTES);
+    each (scope, decoded->scopes) {
+        scope->bits = (uint8_t)decode_int(d, 1);
+        scope->prefix = (uint8_t)decode_int(d, 1);
+        decode_require(d, scope->bits <= PAGE_SCOPE_BITS_MAX && scope->prefix >> scope->bits == 0);
     }
-    r->names.known_from = (uint32_t)decode_int(d, 4);
-    decode_vector(d, &r->names, NAME_BYTES);
-    each (name, r->names) {
+    receipt->names.known_from = (uint32_t)decode_int(d, 4);
+    decode_vector(d, &receipt->names, NAME_BYTES);
+    each (name, receipt->names) {
         name->name_hash = decode_int(d, 8);
         name->id_hash = (uint32_t)decode_int(d, 4);
         name->last_point = (uint32_t)decode_int(d, 4);
     }
-    decode_vector(d, &r->disks, 4);
-    each (disk, r->disks)
+    decode_vector(d, &receipt->disks, 4);
+    each (disk, receipt->disks)
         *disk = (uint32_t)decode_int(d, 4);
 }
 
-/* A reader does without hints that it can't use. */
+/* Returns E_OK for a receipt that is missing, damaged or of a newer version. A receipt's content is only a
+ * hint, so a reader can do without it. */
 static enum err unless_unusable(enum err err)
 {
     return object_is_lost(err) || err == E_UNSUPPORTED_VERSION ? E_OK : err;
@@ -224,14 +249,14 @@ static enum err read_receipt(struct bucket_call *c, const struct object_id *poin
 
 enum err point_read_receipt(struct bucket_call *c, struct arena *a, struct restore_point *point)
 {
-    struct read_receipt x;
-    const enum err err = read_receipt(c, &point->id, a, &x);
+    struct read_receipt decoded;
+    const enum err err = read_receipt(c, &point->id, a, &decoded);
 
-    if (!x.receipt.summary.is_known || x.scopes.n != point->pages.n)
+    if (!decoded.receipt.summary.is_known || decoded.scopes.n != point->pages.n)
         return err;
-    point->receipt = x.receipt;
-    for (int i = 0; i < x.scopes.n; i++)
-        point->pages.v[i].scope = x.scopes.v[i];
+    point->receipt = decoded.receipt;
+    for (int i = 0; i < decoded.scopes.n; i++)
+        point->pages.v[i].scope = decoded.scopes.v[i];
     return E_OK;
 }
 
@@ -244,16 +269,17 @@ enum err point_read_summary(struct bucket_call *c, const struct object_id *point
 
     *out = (struct point_summary){0};
     for (int i = 0; i < READ_ATTEMPTS && !out->is_known; i++) {
-        if ((err = bucket_get(c, receipt_name(point, name), 0, HEAD_BYTES, &b)))
+        err = bucket_get(c, receipt_name(point, name), 0, HEAD_BYTES, &b);
+        if (err)
             break;
         if (b.len < HEAD_BYTES) /* the receipt is empty, or the response was cut short */
             continue;
         struct decoder d = {.rest = slice_of(b.p + SUMMARY_AT, SUMMARY_BYTES + SEAL_BYTES)};
-        const struct point_summary s = decode_summary(&d);
+        const struct point_summary summary = decode_summary(&d);
+        const uint64_t seal = decode_int(&d, SEAL_BYTES);
 
-        if (decode_int(&d, SEAL_BYTES) == seal_of(name, slice_of(b.p + SUMMARY_AT, SUMMARY_BYTES)) &&
-            !d.failed)
-            *out = s;
+        if (!d.failed && seal == seal_of(name, slice_of(b.p + SUMMARY_AT, SUMMARY_BYTES)))
+            *out = summary;
     }
     bytes_drop(&b);
     return unless_unusable(err);
@@ -261,8 +287,8 @@ enum err point_read_summary(struct bucket_call *c, const struct object_id *point
 
 /* ---- the search for a topic ---- */
 
-/* Returns the index of the newest point whose number is at most `number`, or -1. It looks from `at`
- * backwards. */
+/* Returns the index of the newest point whose number is at most `number`, or -1. The search goes backwards
+ * from the index `at`. */
 static int find_point(const struct point_ids *points, int at, int64_t number)
 {
     while (at >= 0 && point_number(&points->v[at]) > number)
@@ -270,19 +296,23 @@ static int find_point(const struct point_ids *points, int at, int64_t number)
     return at;
 }
 
-/* `names` are those of the point `at`. They are sorted by the age of their last points here. */
+/* Continues the search of points_find_topic() in `names`, which come from the receipt of the point with the
+ * index `at`. The first topic with the wanted name sets out->newest and *newest_id. The next topic with that
+ * name and another id sets out->namesake. */
 static void search_names(const struct point_ids *points, int at, struct topic_names *names,
                          uint64_t name_hash, uint32_t *newest_id, struct topic_search *out)
 {
     sort_names(names, compare_newest_first);
-    for (const struct topic_name *it = names->v; it < names->v + names->n && out->namesake < 0; it++) {
-        if (it->name_hash != name_hash)
+    each (name, *names) {
+        if (out->namesake >= 0)
+            break;
+        if (name->name_hash != name_hash)
             continue;
-        at = find_point(points, at, it->last_point);
+        at = find_point(points, at, name->last_point);
         if (out->newest < 0) {
             out->newest = at;
-            *newest_id = it->id_hash;
-        } else if (it->id_hash != *newest_id) {
+            *newest_id = name->id_hash;
+        } else if (name->id_hash != *newest_id) {
             out->namesake = at;
         }
     }
@@ -292,19 +322,25 @@ enum err points_find_topic(struct bucket_call *c, const struct point_ids *points
                            struct topic_search *out)
 {
     uint32_t newest_id = 0;
-    struct read_receipt x;
     enum err err = E_OK;
     struct arena a;
 
     *out = (struct topic_search){.newest = -1, .namesake = -1};
     arena_init(&a, c->heap, SIZE_MAX);
-    for (int at = points->n - 1; at >= 0 && out->namesake < 0; arena_reset(&a)) {
-        if ((err = read_receipt(c, &points->v[at], &a, &x)) || !x.receipt.names.known_from) {
+    int at = points->n - 1;
+    while (at >= 0 && out->namesake < 0) {
+        struct read_receipt decoded;
+        struct topic_names *names = &decoded.receipt.names;
+
+        err = read_receipt(c, &points->v[at], &a, &decoded);
+        if (err || !names->known_from) {
             out->n_unknown = at + 1;
             break;
         }
-        search_names(points, at, &x.receipt.names, xxh3_64(name), &newest_id, out);
-        at = find_point(points, at - 1, (int64_t)x.receipt.names.known_from - 1);
+        search_names(points, at, names, xxh3_64(name), &newest_id, out);
+        /* This receipt has covered all points back to `known_from`, so the search goes on before them. */
+        at = find_point(points, at - 1, (int64_t)names->known_from - 1);
+        arena_reset(&a);
     }
     arena_drop(&a);
     return err;

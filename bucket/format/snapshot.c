@@ -3,7 +3,7 @@
 #include "bucket/format/encoding.h"
 #include "metadata/snapshot.h"
 
-enum { IMAGE_LIMIT_MIN = 1 << 30 };
+enum { IMAGE_LIMIT_MIN = 1 << 30 }; /* an image may take this much memory even on a small machine */
 
 enum err bucket_snapshot_write(struct bucket_call *c, struct object_stamp stamp, const struct image *image,
                                struct arena *a, struct snapshot_parts *out)
@@ -14,7 +14,9 @@ enum err bucket_snapshot_write(struct bucket_call *c, struct object_stamp stamp,
 
     *out = (struct snapshot_parts){0};
     snapshot_start(&w, c->heap, image, NULL);
-    for (bool has_more = true; has_more && !err; b.len = 0) {
+    bool has_more = true;
+    while (has_more && !err) {
+        b.len = 0;
         while (has_more && b.len < SNAPSHOT_PART_BYTES)
             has_more = snapshot_write_batch(&w, SNAPSHOT_BATCH_MAX, &b);
         err = object_write(c, OBJECT_SNAPSHOT, stamp, bytes_slice(&b), vector_add(a, out));
@@ -24,7 +26,8 @@ enum err bucket_snapshot_write(struct bucket_call *c, struct object_stamp stamp,
     return err;
 }
 
-/* A small snapshot may decompress to any size, so the heap may grow only up to `limit`. */
+/* Replays one object of a snapshot into the image that `r` builds. A small snapshot may decompress to any
+ * size, so the replay stops when the heap has grown beyond `limit` bytes. */
 static enum err replay_part(struct bucket_call *c, const struct object_id *id, struct slice part,
                             size_t limit, struct snapshot_reader *r)
 {
@@ -39,7 +42,9 @@ static enum err replay_part(struct bucket_call *c, const struct object_id *id, s
     }
     if (err == E_UNSUPPORTED_VERSION)
         return bucket_fail(c, err, "a newer version of weir has written the metadata of this restore point");
-    return err ? object_fail_damaged(c, id, r->why[0] ? r->why : "it is no valid snapshot") : E_OK;
+    if (err)
+        return object_fail_damaged(c, id, r->why[0] ? r->why : "it is no valid snapshot");
+    return E_OK;
 }
 
 enum err bucket_snapshot_read(struct bucket_call *c, const struct snapshot_parts *parts, struct free_list *fl,
@@ -50,14 +55,21 @@ enum err bucket_snapshot_read(struct bucket_call *c, const struct snapshot_parts
     const struct object_id *first = parts->n > 0 ? &parts->v[0].id : &(struct object_id){0};
     struct bytes b = {.heap = c->heap};
     struct snapshot_reader r;
-    struct image *image;
     enum err err = E_OK;
 
     snapshot_read_start(&r, fl);
-    for (int i = 0; i < parts->n && !err; i++)
-        err = object_read(c, &parts->v[i], &b) ?: replay_part(c, &parts->v[i].id, bytes_slice(&b), limit, &r);
+    each (part, *parts) {
+        err = object_read(c, part, &b);
+        if (!err)
+            err = replay_part(c, &part->id, bytes_slice(&b), limit, &r);
+        if (err)
+            break;
+    }
     bytes_drop(&b);
-    const bool is_complete = !snapshot_read_end(&r, 0, first->stamp.metadata_epoch, &image);
+
+    /* snapshot_read_end() also frees the reader, so it runs after an error too. */
+    struct image *image;
+    const bool is_complete = snapshot_read_end(&r, 0, first->stamp.metadata_epoch, &image) == E_OK;
     if (is_complete && !err) {
         image->offset = first->stamp.metadata_offset;
         *out = image;
@@ -66,5 +78,7 @@ enum err bucket_snapshot_read(struct bucket_call *c, const struct snapshot_parts
     if (is_complete)
         image_unref(image, fl);
     free_list_drain(fl);
-    return err ?: object_fail_damaged(c, first, "it is no valid snapshot");
+    if (err)
+        return err;
+    return object_fail_damaged(c, first, "it is no valid snapshot");
 }

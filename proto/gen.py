@@ -25,6 +25,8 @@ A line is: name, type, versions, then any of
     ignorable       left out where the version lacks it     flexible=none     as in Kafka's schema
     key             documentation only                      entity=topicName  what it names; tests/real/hostile/sweep.py fills it in
 
+The line `retired 7 8` among a struct's fields names the tags of removed fields. They are skipped when read, and no field may reuse them.
+
 Types: bool int8 int16 uint16 int32 uint32 int64 float64 uuid string bytes records, or a struct. A struct that is used twice is declared
 once, as `struct Name`, at the end of the file. `data Name versions= flexible=` is a message by itself; with `metadata=KEY` it is a
 record of Kafka's metadata log. `record Name type= topic=` has a `key` and a `value`. Indentation is four spaces.
@@ -140,6 +142,7 @@ class Struct:
     def __init__(self, c_name, message):
         self.c_name, self.message = c_name, message
         self.fields = []
+        self.retired_tags = []
 
 
 class Message(Struct):
@@ -163,11 +166,11 @@ class Message(Struct):
                     raise SchemaError(f'{f.name}: a struct may be null in all of its versions or in none')
                 if f.tagged != NEVER and f.kind == 'records':
                     raise SchemaError(f'{f.name}: records cannot be tagged')
-            tags = sorted(f.tag for f in s.fields if f.tagged != NEVER)
+            tags = sorted([f.tag for f in s.fields if f.tagged != NEVER] + s.retired_tags)
             kafkas = [t for t in tags if t < OWN_TAG_FIRST]
             ours = [t - OWN_TAG_FIRST for t in tags if t >= OWN_TAG_FIRST]
             if kafkas != list(range(len(kafkas))) or ours != list(range(len(ours))):
-                raise SchemaError(f'{s.c_name}: tags are numbered without gaps, Kafka\'s from 0, ours from {OWN_TAG_FIRST:#x}')
+                raise SchemaError(f'{s.c_name}: tags are numbered without gaps or reuse, Kafka\'s from 0, ours from {OWN_TAG_FIRST:#x}')
 
     def sorted_structs(self):
         """Returns the structs in dependency order: each after the structs that it contains, and the message last."""
@@ -273,6 +276,9 @@ class Schema:
             return
         if stack[-1] is None:
             raise SchemaError('only a struct has fields of its own')
+        if words[0] == 'retired':
+            stack[-1].retired_tags.extend(int(tag, 0) for tag in words[1:])
+            return
         field = Field(words)
         stack[-1].fields.append(field)
         # Lines indented under a field of a struct type declare that struct. Without them, it must be declared separately.
@@ -290,6 +296,12 @@ class NestedStruct:
         if not self.struct:
             self.struct = self.message.struct(self.field.kind)
         return self.struct.fields
+
+    @property
+    def retired_tags(self):
+        if not self.struct:
+            raise SchemaError('a struct begins with a field')
+        return self.struct.retired_tags
 
 
 def c_member(s, f):

@@ -50,7 +50,7 @@ request
         Damage             []Range  0+
             FirstOffset    int64    0+
             EndOffset      int64    0+
-    # The tag 0x7007 is retired. Don't reuse it.
+    retired 0x7007
     # The broker has recently had so much work that it answered no fetches for a while.
     Busy                   bool     0+  tag=0x7008
     struct Replica

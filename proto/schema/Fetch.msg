@@ -65,7 +65,7 @@ response
             Records               records?                  0+
             # weir's own, after OwesEpoch: the follower has all records of earlier epochs, and may store this one.
             HasReachedEpoch       bool                      12+   tag=0x7000
-            # The tags 0x7001 to 0x7003 are retired. Don't reuse them: weir 0.4.0 still sends 0x7003.
+            retired 0x7001 0x7002 0x7003  # weir 0.4.0 still sends 0x7003
             # weir's own, after SyncedOffset: all replicas and the backup have the records before this offset.
             CopiedBelow           int64                     12+   tag=0x7004 default=-1 ignorable
             # weir's own, with CopiedBelow and Records: the leader's purge offset (log/clean/purges.h).

@@ -16,4 +16,4 @@ data KRaftVersionRecord versions=0 flexible=0+
         Host         string    0+
         Port         uint16    0+
     AwaitedNodeId    int32     0+  tag=0x7001 default=-1 ignorable
-    # The tag 0x7002 is retired. Don't reuse it: records that weir 0.4.0 has written may have it.
+    retired 0x7002  # records that weir 0.4.0 has written may have it

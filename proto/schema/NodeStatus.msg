@@ -62,7 +62,7 @@ response
         EndOffset       int64           0+
     UnverifiedReplicas  int32           0+  tag=16
     UnconfirmedSetAside bool            0+  tag=17
-    # The tag 18 is retired. Don't reuse it.
+    retired 18
     # Partitions whose log has failed in a directory that works.
     OfflineReplicas     []string        0+  tag=19
     # As struct state_use in broker/node/state_users.h. Only Brief names the user, because the status page has no password.

@@ -29,7 +29,7 @@ response
     IsDamaged         bool   0+  tag=4
     MayBeCompacted    bool   0+  tag=5
     HeadersCrc        int64  0+  tag=6 default=-1
-    # The tags 7 to 9 are retired. Don't reuse them: weir 0.4.0 still sends 9.
+    retired 7 8 9  # weir 0.4.0 still sends 9
     IsRepairing       bool   0+  tag=10
     Doubt             int8   0+  tag=11
     NewestTimestamp   int64  0+  tag=12 default=9223372036854775807

@@ -61,7 +61,7 @@ struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t 
 
 struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n)
 {
-    struct names to = {.v = arena_array(a, v[0], n), .n = n};
+    struct names to = {.v = arena_array(a, struct slice, n), .n = n};
 
     for (int32_t i = 0; i < n; i++) /* v may be NULL if n is 0 */
         to.v[i] = v[i];

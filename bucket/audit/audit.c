@@ -3,14 +3,16 @@
 #include <stdio.h>
 
 enum {
-    PACK_LISTS = 16, /* one for each first digit of their folders */
-    USUAL_OBJECTS = 4 << 20,
+    PACK_LISTS = 16,         /* the packs are listed in parts, by the first hex digit of their folders */
+    USUAL_OBJECTS = 4 << 20, /* the first listing's filter is sized for this many objects */
     FILTER_BYTES_PER_OBJECT = 4,
-    LOSSES_CONFIRMED_MAX = 64 /* after so many, the list is believed */
+    /* After this many objects were asked for and found missing, the listing is believed without asking. */
+    LOSSES_CONFIRMED_MAX = 64
 };
 
 /* ---- the list ---- */
 
+/* The state that the jobs of one listing share. io_lock() guards `filter` and `n_objects`. */
 struct listing {
     struct io *io;
     struct object_filter *filter;
@@ -32,7 +34,8 @@ static bool add_listed(void *arg, const char *name, int64_t size)
     return true;
 }
 
-/* One request can't begin before the one before has ended, so the packs are listed in several parts. */
+/* Lists part `i` of the objects: a sixteenth of the packs, or the snapshots. The requests of one listing run
+ * one after the other, so several listings in parallel are faster than one. */
 static enum err list_part(struct bucket_call *c, void *listing, int i)
 {
     char prefix[BUCKET_NAME_MAX];
@@ -58,186 +61,223 @@ enum err audit_list_objects(struct bucket_call *c, struct object_filter *out)
 
     if (err || l.n_objects <= 2 * USUAL_OBJECTS)
         return err;
-    object_filter_drop(out); /* it is too full to show what is missing */
+    /* The filter is too full to show what is missing, so the listing is repeated with a larger filter. */
+    object_filter_drop(out);
     return list_objects(c, &l, l.n_objects);
 }
 
 /* ---- a point ---- */
 
+/* The state that the jobs of audit_point() share. */
 struct auditor {
     const struct object_filter *listed;
     struct point_choice choice;
     struct io *io;
-    _Atomic uint64_t *n_offsets; /* that the readable pages list of each partition */
-    /* Under io_lock(). */
+    /* For each partition of the point, how many of its offsets the readable pages list. */
+    _Atomic uint64_t *n_offsets;
+    /* io_lock() guards the fields from here on. */
     struct audit *result;
     struct arena *arena;
-    struct object_id confirmed[LOSSES_CONFIRMED_MAX];
+    struct object_id confirmed[LOSSES_CONFIRMED_MAX]; /* objects that a request has found missing */
     int n_confirmed;
 };
 
-static bool is_known_to_be_lost(struct auditor *x, const struct object_id *id)
+/* Returns true if no request is needed to confirm that the unlisted object `id` is lost. */
+static bool is_known_to_be_lost(struct auditor *auditor, const struct object_id *id)
 {
-    io_lock(x->io);
-    bool is_lost = x->n_confirmed == LOSSES_CONFIRMED_MAX;
-    for (int i = 0; i < x->n_confirmed && !is_lost; i++)
-        is_lost = object_id_eq(id, &x->confirmed[i]);
-    io_unlock(x->io);
+    io_lock(auditor->io);
+    bool is_lost = auditor->n_confirmed == LOSSES_CONFIRMED_MAX;
+    for (int i = 0; i < auditor->n_confirmed && !is_lost; i++)
+        is_lost = object_id_eq(id, &auditor->confirmed[i]);
+    io_unlock(auditor->io);
     return is_lost;
 }
 
-/* Under io_lock(). */
-static void note_cause(struct auditor *x, const struct bucket_call *c)
+/* Keeps the explanation of the first loss, for the operator. The caller holds io_lock(). */
+static void note_cause(struct auditor *auditor, const struct bucket_call *c)
 {
-    if (!x->result->why[0])
-        memcpy(x->result->why, c->why, sizeof(x->result->why));
+    if (!auditor->result->why[0])
+        memcpy(auditor->result->why, c->why, sizeof(auditor->result->why));
 }
 
-/* A list has no checksum, and may leave out an object that exists. So the bucket is asked for an object that
- * wasn't listed. */
-static enum err check_object(struct auditor *x, struct bucket_call *c, const struct object_id *id)
+/* Returns an error for which object_is_lost() is true if the bucket lacks the object. A listing has no
+ * checksum, and may leave out an object that exists. So an object that wasn't listed gets a request of its
+ * own. */
+static enum err check_object(struct auditor *auditor, struct bucket_call *c, const struct object_id *id)
 {
-    if (!x->listed || object_filter_may_have(x->listed, object_key(id)))
+    if (!auditor->listed || object_filter_may_have(auditor->listed, object_key(id)))
         return E_OK;
-    if (is_known_to_be_lost(x, id))
+    if (is_known_to_be_lost(auditor, id))
         return E_NOENT;
     const enum err err = object_check_exists(c, id);
-    io_lock(x->io);
+    io_lock(auditor->io);
     if (object_is_lost(err))
-        note_cause(x, c);
-    if (object_is_lost(err) && x->n_confirmed < LOSSES_CONFIRMED_MAX)
-        x->confirmed[x->n_confirmed++] = *id;
-    io_unlock(x->io);
+        note_cause(auditor, c);
+    if (object_is_lost(err) && auditor->n_confirmed < LOSSES_CONFIRMED_MAX)
+        auditor->confirmed[auditor->n_confirmed++] = *id;
+    io_unlock(auditor->io);
     return err;
 }
 
-/* Adds `loss` to the range if `err` says that an object is lost. Returns any other error. */
-static enum err note_if_lost(struct auditor *x, const struct bucket_call *c, enum err err,
+/* If `err` says that an object is lost, widens *range so that it includes `loss`, and returns E_OK. Any other
+ * `err` is returned as it is. */
+static enum err note_if_lost(struct auditor *auditor, const struct bucket_call *c, enum err err,
                              struct lost_offsets *range, struct lost_offsets loss)
 {
     if (!object_is_lost(err))
         return err;
-    io_lock(x->io);
-    note_cause(x, c);
+    io_lock(auditor->io);
+    note_cause(auditor, c);
     if (range_is_lost(range))
         loss = (struct lost_offsets){min(range->first, loss.first), max(range->end, loss.end), range->object};
     *range = loss;
-    io_unlock(x->io);
+    io_unlock(auditor->io);
     return E_OK;
 }
 
-static int index_of(const struct auditor *x, const struct point_partition *p)
+static int index_of(const struct auditor *auditor, const struct point_partition *p)
 {
-    return (int)(p - x->choice.point->partitions.v);
+    return (int)(p - auditor->choice.point->partitions.v);
 }
 
+/* Checks page number `i` of the point, and the packs that the chosen partitions need from that page. */
 static enum err audit_page(struct bucket_call *c, void *state, int i)
 {
-    struct auditor *x = state;
-    const struct run_page *page = x->choice.pages.v[i];
+    struct auditor *auditor = state;
+    const struct run_page *page = auditor->choice.pages.v[i];
     struct runs runs = {0};
     struct arena a;
 
     arena_init(&a, c->heap, SIZE_MAX);
     enum err err = page_read(c, page, &a, &runs);
     if (object_is_lost(err)) {
-        io_lock(x->io);
-        note_cause(x, c);
-        *vector_add(x->arena, &x->result->lost_pages) = page->ref.id;
-        io_unlock(x->io);
+        io_lock(auditor->io);
+        note_cause(auditor, c);
+        *vector_add(auditor->arena, &auditor->result->lost_pages) = page->ref.id;
+        io_unlock(auditor->io);
         err = E_OK;
     }
-    for (const struct run *run = runs.v; run < runs.v + runs.n && !err; run++) {
-        const struct point_partition *p = point_choice_find(&x->choice, run);
+    for (int k = 0; k < runs.n && !err; k++) {
+        const struct run *run = &runs.v[k];
+        const struct point_partition *p = point_choice_find(&auditor->choice, run);
 
         if (!p)
             continue;
-        const int64_t first = max(run->first, p->runs_from);
-        x->n_offsets[index_of(x, p)] += (uint64_t)(run->end - first);
-        err = note_if_lost(x, c, check_object(x, c, &run->index.id),
-                           &x->result->partitions[index_of(x, p)].runs,
-                           (struct lost_offsets){first, run->end, run->index.id});
+        const int partition = index_of(auditor, p);
+        const struct lost_offsets offsets = {max(run->first, p->runs_from), run->end, run->index.id};
+
+        auditor->n_offsets[partition] += (uint64_t)(offsets.end - offsets.first);
+        err = check_object(auditor, c, &run->index.id);
+        err = note_if_lost(auditor, c, err, &auditor->result->partitions[partition].runs, offsets);
     }
     arena_drop(&a);
     return err;
 }
 
-/* Tiered offsets outside the partition's don't count. */
-static enum err note_if_tier_lost(struct auditor *x, const struct bucket_call *c, enum err err,
+/* Like note_if_lost(), for the partition's tiered records. A catalog may list more offsets than the point
+ * takes from tiered storage, and those further offsets don't count. */
+static enum err note_if_tier_lost(struct auditor *auditor, const struct bucket_call *c, enum err err,
                                   const struct point_partition *p, struct lost_offsets loss)
 {
     loss.first = max(loss.first, p->start);
     loss.end = min(loss.end, p->runs_from);
-    return note_if_lost(x, c, err, &x->result->partitions[index_of(x, p)].tiered, loss);
+    return note_if_lost(auditor, c, err, &auditor->result->partitions[index_of(auditor, p)].tiered, loss);
 }
 
+/* Returns true if the point takes some of the offsets from `first` to `end` from tiered storage. */
 static bool tier_needs(const struct point_partition *p, int64_t first, int64_t end)
 {
     return end > p->start && first < p->runs_from;
 }
 
-static enum err audit_tiered_runs(struct auditor *x, struct bucket_call *c, const struct point_partition *p,
-                                  const struct runs *runs)
+static enum err audit_tiered_runs(struct auditor *auditor, struct bucket_call *c,
+                                  const struct point_partition *p, const struct runs *runs)
 {
-    enum err err = E_OK;
-
-    for (const struct run *run = runs->v; run < runs->v + runs->n && !err; run++)
-        if (tier_needs(p, run->first, run->end))
-            err = note_if_tier_lost(x, c, check_object(x, c, &run->index.id), p,
-                                    (struct lost_offsets){run->first, run->end, run->index.id});
-    return err;
+    each (run, *runs) {
+        if (!tier_needs(p, run->first, run->end))
+            continue;
+        enum err err = check_object(auditor, c, &run->index.id);
+        err =
+            note_if_tier_lost(auditor, c, err, p, (struct lost_offsets){run->first, run->end, run->index.id});
+        if (err)
+            return err;
+    }
+    return E_OK;
 }
 
-static enum err audit_catalog(struct bucket_call *c, void *state, int i)
+/* Checks the pages of a partition's catalog, and the packs that those pages list. */
+static enum err audit_tiered_pages(struct auditor *auditor, struct bucket_call *c,
+                                   const struct point_partition *p, const struct tier_catalog *catalog)
 {
-    struct auditor *x = state;
-    const struct point_partition *p = point_choice_at(&x->choice, i);
-    struct tier_catalog catalog;
-    struct arena a, of_page;
-    struct runs runs;
+    enum err err = E_OK;
+    struct arena a;
 
-    if (p->start == p->runs_from)
-        return E_OK;
     arena_init(&a, c->heap, SIZE_MAX);
-    arena_init(&of_page, c->heap, SIZE_MAX);
-    enum err err = note_if_tier_lost(x, c, tier_catalog_read(c, &p->catalog, &a, &catalog), p,
-                                     (struct lost_offsets){p->start, p->runs_from, p->catalog.id});
-    for (const struct run_page *page = catalog.pages.v; page < catalog.pages.v + catalog.pages.n && !err;
-         page++) {
-        arena_reset(&of_page);
-        if (tier_needs(p, page->first, page->end))
-            err = note_if_tier_lost(x, c, tier_page_read(c, page, &of_page, &runs), p,
-                                    (struct lost_offsets){page->first, page->end, page->ref.id})
-                      ?: audit_tiered_runs(x, c, p, &runs);
+    for (int i = 0; i < catalog->pages.n && !err; i++) {
+        const struct run_page *page = &catalog->pages.v[i];
+        struct runs runs; /* empty if the page is lost */
+
+        arena_reset(&a);
+        if (!tier_needs(p, page->first, page->end))
+            continue;
+        err = tier_page_read(c, page, &a, &runs);
+        err = note_if_tier_lost(auditor, c, err, p,
+                                (struct lost_offsets){page->first, page->end, page->ref.id});
+        if (!err)
+            err = audit_tiered_runs(auditor, c, p, &runs);
     }
-    err = err ?: audit_tiered_runs(x, c, p, &catalog.tail);
-    arena_drop(&of_page);
     arena_drop(&a);
     return err;
 }
 
-static enum err audit_snapshot(struct auditor *x, struct bucket_call *c, const struct restore_point *point)
+/* Checks all objects with the tiered records of the chosen partition number `i`. */
+static enum err audit_catalog(struct bucket_call *c, void *state, int i)
+{
+    struct auditor *auditor = state;
+    const struct point_partition *p = point_choice_at(&auditor->choice, i);
+    struct tier_catalog catalog; /* empty if the catalog is lost */
+    struct arena a;
+
+    if (p->start == p->runs_from)
+        return E_OK;
+    arena_init(&a, c->heap, SIZE_MAX);
+    enum err err = tier_catalog_read(c, &p->catalog, &a, &catalog);
+    err = note_if_tier_lost(auditor, c, err, p, (struct lost_offsets){p->start, p->runs_from, p->catalog.id});
+    if (!err)
+        err = audit_tiered_pages(auditor, c, p, &catalog);
+    if (!err)
+        err = audit_tiered_runs(auditor, c, p, &catalog.tail);
+    arena_drop(&a);
+    return err;
+}
+
+static enum err audit_snapshot(struct auditor *auditor, struct bucket_call *c,
+                               const struct restore_point *point)
 {
     enum err err = E_OK;
 
     for (int i = 0; i < point->snapshot.n && !err; i++)
-        err = check_object(x, c, &point->snapshot.v[i].id);
-    x->result->is_snapshot_lost = object_is_lost(err);
+        err = check_object(auditor, c, &point->snapshot.v[i].id);
+    auditor->result->is_snapshot_lost = object_is_lost(err);
     return object_is_lost(err) ? E_OK : err;
 }
 
-/* Only the pages say which offsets a page had. So a partition whose listed offsets are too few may have lost
- * any of them. */
-static void find_gaps(struct auditor *x, struct bucket_call *c)
+/* Finds the partitions that have lost runs together with a page, and counts the damaged partitions. Nothing
+ * says which runs a lost page had. So if the readable pages list too few offsets of a partition, all its
+ * backed-up offsets count as lost. */
+static void find_gaps(struct auditor *auditor, struct bucket_call *c)
 {
-    for (int i = 0; i < x->choice.n; i++) {
-        const struct point_partition *p = point_choice_at(&x->choice, i);
-        struct partition_losses *losses = &x->result->partitions[index_of(x, p)];
+    for (int i = 0; i < auditor->choice.n; i++) {
+        const struct point_partition *p = point_choice_at(&auditor->choice, i);
+        struct partition_losses *losses = &auditor->result->partitions[index_of(auditor, p)];
 
-        if (x->n_offsets[index_of(x, p)] < (uint64_t)(p->end - p->runs_from))
-            (void)note_if_lost(x, c, bucket_fail(c, E_NOENT, "the offsets of a partition have a gap"),
-                               &losses->runs, (struct lost_offsets){.first = p->runs_from, .end = p->end});
-        x->result->n_damaged += range_is_lost(&losses->runs) || range_is_lost(&losses->tiered);
+        if (auditor->n_offsets[index_of(auditor, p)] < (uint64_t)(p->end - p->runs_from)) {
+            const enum err gap = bucket_fail(c, E_NOENT, "the offsets of a partition have a gap");
+
+            (void)note_if_lost(auditor, c, gap, &losses->runs,
+                               (struct lost_offsets){.first = p->runs_from, .end = p->end});
+        }
+        auditor->result->n_damaged += range_is_lost(&losses->runs) || range_is_lost(&losses->tiered);
     }
 }
 
@@ -246,19 +286,21 @@ enum err audit_point(struct bucket_call *c, const struct object_filter *listed,
                      struct audit *out)
 {
     const size_t n_partitions = (size_t)point->partitions.n;
-    struct auditor x = {.listed = listed,
-                        .io = bucket_io(c->bucket),
-                        .n_offsets = arena_array(a, *x.n_offsets, n_partitions),
-                        .result = out,
-                        .arena = a};
-    enum err err;
+    struct auditor auditor = {.listed = listed,
+                              .io = bucket_io(c->bucket),
+                              .n_offsets = arena_array(a, *auditor.n_offsets, n_partitions),
+                              .result = out,
+                              .arena = a};
 
     *out = (struct audit){.partitions = arena_array(a, *out->partitions, n_partitions)};
-    point_choice_init(&x.choice, c, point, chosen, n);
-    if (!(err = audit_snapshot(&x, c, point)) &&
-        !(err = bucket_for_each(c, x.choice.pages.n, audit_page, &x)) &&
-        !(err = bucket_for_each(c, x.choice.n, audit_catalog, &x)))
-        find_gaps(&x, c);
-    point_choice_drop(&x.choice);
+    point_choice_init(&auditor.choice, c, point, chosen, n);
+    enum err err = audit_snapshot(&auditor, c, point);
+    if (!err)
+        err = bucket_for_each(c, auditor.choice.pages.n, audit_page, &auditor);
+    if (!err)
+        err = bucket_for_each(c, auditor.choice.n, audit_catalog, &auditor);
+    if (!err)
+        find_gaps(&auditor, c);
+    point_choice_drop(&auditor.choice);
     return err;
 }

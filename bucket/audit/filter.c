@@ -8,7 +8,9 @@ void object_filter_init(struct object_filter *f, struct bucket_call *c, int64_t 
 {
     const uint64_t objects = (uint64_t)max(expected_objects, OBJECTS_MIN);
     const size_t bytes = min(objects, bytes_max / BYTES_PER_OBJECT) * BYTES_PER_OBJECT;
-    const uint64_t best_probes = bytes * 8 / objects * 2 / 3; /* they set half of all bits */
+    /* A Bloom filter is most exact when half of its bits are set. That takes ln 2, or about 2/3, probes for
+     * each bit that the filter has per object. */
+    const uint64_t best_probes = bytes * 8 / objects * 2 / 3;
 
     *f = (struct object_filter){.heap = c->heap,
                                 .bits = heap_alloc(c->heap, bytes),
@@ -23,7 +25,9 @@ void object_filter_drop(struct object_filter *f)
     f->bits = NULL;
 }
 
-/* Returns the next bit of the key whose hash *state began as. */
+/* Returns the position of a key's next bit in the filter. *state begins as the key's hash, and advances as a
+ * linear congruential generator does. Multiplying by n_bits and keeping the upper half scales *state to the
+ * filter's size without a division. */
 static uint64_t next_bit(const struct object_filter *f, uint64_t *state)
 {
     *state = *state * UINT64_C(6364136223846793005) + 1;

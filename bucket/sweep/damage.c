@@ -1,4 +1,4 @@
-/* The damage is an object with one document (format/encoding.h):
+/* Reads and writes the report of the damage, which is an object with one document (format/encoding.h):
  *
  *     damage  cluster 4, number of the point 4, list of series 8, list of ids, list of tiers, list of the bytes of the reason
  *     tier    topic id 16, partition 4, end offset 8 */
@@ -39,11 +39,12 @@ bool damage_has_series(const struct backup_damage *d, uint64_t series)
 bool damage_has_object(const struct backup_damage *d, const struct object_id *id)
 {
     each (object, d->objects)
-        if (object->random == id->random && object_id_eq(object, id))
+        if (object->random == id->random && object_id_eq(object, id)) /* the first test is only for speed */
             return true;
     return false;
 }
 
+/* The argument of decode_damage(): the cluster that the report must belong to, and the decoded report. */
 struct read_damage {
     uint32_t cluster;
     struct backup_damage damage;
@@ -52,26 +53,26 @@ struct read_damage {
 static void decode_damage(struct decoder *d, void *out)
 {
     struct read_damage *read = out;
-    struct backup_damage *x = &read->damage;
+    struct backup_damage *damage = &read->damage;
 
     decode_require(d, decode_int(d, 4) == read->cluster);
-    x->point = (uint32_t)decode_int(d, 4);
-    decode_vector(d, &x->series, 8);
-    for (int i = 0; i < x->series.n; i++) {
-        x->series.v[i] = decode_int(d, 8);
-        decode_require(d, i == 0 || x->series.v[i - 1] <= x->series.v[i]);
+    damage->point = (uint32_t)decode_int(d, 4);
+    decode_vector(d, &damage->series, 8);
+    for (int i = 0; i < damage->series.n; i++) {
+        damage->series.v[i] = decode_int(d, 8);
+        decode_require(d, i == 0 || damage->series.v[i - 1] <= damage->series.v[i]);
     }
-    decode_vector(d, &x->objects, OBJECT_ID_BYTES);
-    each (object, x->objects)
+    decode_vector(d, &damage->objects, OBJECT_ID_BYTES);
+    each (object, damage->objects)
         *object = decode_id(d);
-    decode_vector(d, &x->tiers, TIER_BYTES);
-    for (int i = 0; i < x->tiers.n; i++) {
-        x->tiers.v[i].topic = decode_uuid(d);
-        x->tiers.v[i].index = (int32_t)decode_natural(d, 4);
-        x->tiers.v[i].end = decode_natural(d, 8);
+    decode_vector(d, &damage->tiers, TIER_BYTES);
+    each (tier, damage->tiers) {
+        tier->topic = decode_uuid(d);
+        tier->index = (int32_t)decode_natural(d, 4);
+        tier->end = decode_natural(d, 8);
     }
-    x->why = decode_slice(d);
-    decode_require(d, x->why.len > 0 && x->why.len < BUCKET_WHY_MAX);
+    damage->why = decode_slice(d);
+    decode_require(d, damage->why.len > 0 && damage->why.len < BUCKET_WHY_MAX);
 }
 
 enum err damage_read(struct bucket_call *c, uint32_t cluster, struct arena *a, struct backup_damage *out)
@@ -90,8 +91,8 @@ enum err damage_write(struct bucket_call *c, uint32_t cluster, const struct back
     encode_int(&b, 4, cluster);
     encode_int(&b, 4, d->point);
     encode_int(&b, 4, d->series.n);
-    for (int i = 0; i < d->series.n; i++)
-        encode_int(&b, 8, d->series.v[i]);
+    each_value (series, d->series)
+        encode_int(&b, 8, series);
     encode_int(&b, 4, d->objects.n);
     each (object, d->objects)
         encode_id(&b, object);
@@ -102,9 +103,10 @@ enum err damage_write(struct bucket_call *c, uint32_t cluster, const struct back
         encode_int(&b, 8, tier->end);
     }
     encode_slice(&b, d->why);
-    const enum err err = document_check(c, FORMAT_VERSION, bytes_slice(&b), decode_damage,
-                                        &(struct read_damage){.cluster = cluster})
-                             ?: sealed_write(c, DAMAGE_NAME, 0, bytes_slice(&b));
+    enum err err = document_check(c, FORMAT_VERSION, bytes_slice(&b), decode_damage,
+                                  &(struct read_damage){.cluster = cluster});
+    if (!err)
+        err = sealed_write(c, DAMAGE_NAME, 0, bytes_slice(&b));
     bytes_drop(&b);
     return err;
 }

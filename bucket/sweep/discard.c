@@ -1,25 +1,31 @@
+/* The plan has three steps. count_roots() adds up how many bytes of each pack belong to the topic.
+ * spare_tiers() exempts the packs that a tiered partition still uses. A listing of the packs then tells their
+ * sizes, and judge_pack() chooses those that the topic fills completely. */
 #include "bucket/sweep/discard.h"
 #include "bucket/format/encoding.h"
 #include "bucket/store/jobs.h"
 #include "metadata/kinds/tiers.h"
 
-enum { POINTS_SAMPLED = 16 };
+enum { POINTS_SAMPLED = 16 }; /* the plan reads at most this many restore points */
 
+/* How much of one pack belongs to the topic. Several roots may list the same run, so each root has its own
+ * sum, and the sums of different roots are never added. */
 struct pack_use {
-    uint64_t key;
-    int root;           /* the last one that has added to `bytes` */
-    int64_t bytes;      /* of the topic's runs and their indexes, by that root */
-    int64_t most_bytes; /* by any one root */
+    uint64_t key;       /* the pack's object_key() */
+    int root;           /* the number of the last root that has added to `bytes` */
+    int64_t bytes;      /* the topic's runs and their indexes, as that root lists them */
+    int64_t most_bytes; /* the highest `bytes` of any root */
     bool is_spared;
 };
 
+/* The state of discard_plan(). */
 struct planner {
     struct bucket_call *call;
     const struct image *image;
     struct slice name;
     struct arena *arena;
-    struct map packs; /* struct pack_use, by key */
-    int root;         /* counts the points, drafts and catalogs that were read */
+    struct map packs; /* from an object_key() to a struct pack_use */
+    int root;         /* the number of the point, draft or catalog that is being read */
     struct discard *result;
 };
 
@@ -30,6 +36,7 @@ static struct pack_use *find_pack(const struct planner *p, const struct object_i
     return map_get(&p->packs, slice_of(&key, sizeof(key)));
 }
 
+/* Adds a run of the topic to the sum of the run's pack. */
 static bool count_run(void *planner, const struct run *run)
 {
     struct planner *p = planner;
@@ -40,7 +47,9 @@ static bool count_run(void *planner, const struct run *run)
         use->key = object_key(&run->index.id);
         map_put(&p->packs, slice_of(&use->key, sizeof(use->key)), use);
     }
-    use->bytes = (use->root == p->root ? use->bytes : 0) + run->bytes + run->index.len;
+    if (use->root != p->root)
+        use->bytes = 0;
+    use->bytes += (int64_t)run->bytes + run->index.len;
     use->root = p->root;
     use->most_bytes = max(use->most_bytes, use->bytes);
     return true;
@@ -55,6 +64,7 @@ static bool spare_run(void *planner, const struct run *run)
     return true;
 }
 
+/* Calls visit() for all runs of a catalog, which counts as a root of its own. */
 static enum err walk_catalog(struct planner *p, const struct object_ref *ref, run_fn visit)
 {
     struct tier_catalog catalog;
@@ -62,8 +72,9 @@ static enum err walk_catalog(struct planner *p, const struct object_ref *ref, ru
 
     p->root++;
     arena_init(&a, p->call->heap, SIZE_MAX);
-    const enum err err =
-        tier_catalog_read(p->call, ref, &a, &catalog) ?: tier_catalog_walk(p->call, &catalog, 0, visit, p);
+    enum err err = tier_catalog_read(p->call, ref, &a, &catalog);
+    if (!err)
+        err = tier_catalog_walk(p->call, &catalog, 0, visit, p);
     arena_drop(&a);
     return err;
 }
@@ -73,6 +84,8 @@ static enum err unless_lost(enum err err)
     return object_is_lost(err) ? E_OK : err;
 }
 
+/* Counts the backed-up and the tiered runs of the chosen partitions of a point or a draft. A lost page or
+ * catalog is skipped, which only means that fewer packs are removed. */
 static enum err count_partitions(struct planner *p, const struct restore_point *root, const int *chosen,
                                  int n)
 {
@@ -84,35 +97,43 @@ static enum err count_partitions(struct planner *p, const struct restore_point *
     p->root++;
     arena_init(&a, p->call->heap, SIZE_MAX);
     point_choice_init(&choice, p->call, root, chosen, n);
-    for (int i = 0; i < choice.pages.n && !err; i++, runs.n = 0) {
+    for (int i = 0; i < choice.pages.n && !err; i++) {
+        runs.n = 0;
         err = unless_lost(page_read(p->call, choice.pages.v[i], &a, &runs));
         each (run, runs)
             if (point_choice_find(&choice, run))
                 count_run(p, run);
     }
-    for (int i = 0; i < n && !err; i++)
-        if (root->partitions.v[chosen[i]].catalog.id.kind)
-            err = unless_lost(walk_catalog(p, &root->partitions.v[chosen[i]].catalog, count_run));
+    for (int i = 0; i < n && !err; i++) {
+        const struct object_ref *catalog = &root->partitions.v[chosen[i]].catalog;
+
+        if (catalog->id.kind)
+            err = unless_lost(walk_catalog(p, catalog, count_run));
+    }
     point_choice_drop(&choice);
     arena_drop(&a);
     return err;
 }
 
-/* `names` is the metadata of a point. A deleted topic that it doesn't know is only in a draft, from which
- * nobody can restore it. */
-static bool is_discarded(const struct planner *p, const struct image *names, struct uuid topic)
+/* Returns true if the records of the topic with this id are to be discarded. `names` is the metadata of a
+ * restore point, or NULL, and gives the name of a topic that is deleted by now. A deleted topic that `names`
+ * lacks too exists only in a draft. Nobody can restore such a topic, so it is discarded whatever its name
+ * was. */
+static bool is_discarded(const struct planner *p, const struct image *names, struct uuid id)
 {
-    const struct image_topic *now = image_topic_by_id(p->image, topic);
-    const struct image_topic *t = now ?: names ? image_topic_by_id(names, topic) : NULL;
+    const struct image_topic *topic = image_topic_by_id(p->image, id);
 
-    return !t || slice_eq(t->name, p->name);
+    if (!topic && names)
+        topic = image_topic_by_id(names, id);
+    return !topic || slice_eq(topic->name, p->name);
 }
 
-/* For a draft, `point_id` is the newest point, or NULL. The draft must be newer than that point: an older
- * draft may have a topic that the newest point lacks, and that the points in between can restore. */
+/* Counts the topic's runs in the point or draft `id`. The topics' names come from the snapshot of the point
+ * `point_id`. For a point, that is the point itself. For a draft, it is the newest point, or NULL if there is
+ * none. */
 static enum err count_root(struct planner *p, const struct object_id *id, const struct object_id *point_id)
 {
-    struct restore_point root, point;
+    struct restore_point root;
     struct image *names = NULL;
     VECTOR(int) chosen = {0};
     struct free_list fl;
@@ -120,10 +141,16 @@ static enum err count_root(struct planner *p, const struct object_id *id, const 
 
     arena_init(&a, p->call->heap, SIZE_MAX);
     free_list_init(&fl, p->call->heap);
-    enum err err = point_read(p->call, id, &a, &root) ?: point_read_receipt(p->call, &a, &root);
-    if (!err && point_id)
-        err = point_read(p->call, point_id, &a, &point)
-                  ?: bucket_snapshot_read(p->call, &point.snapshot, &fl, &names);
+    enum err err = point_read(p->call, id, &a, &root);
+    if (!err)
+        err = point_read_receipt(p->call, &a, &root);
+    if (!err && point_id) {
+        struct restore_point point;
+
+        err = point_read(p->call, point_id, &a, &point);
+        if (!err)
+            err = bucket_snapshot_read(p->call, &point.snapshot, &fl, &names);
+    }
     for (int i = 0; i < root.partitions.n && !err; i++)
         if (is_discarded(p, names, root.partitions.v[i].topic))
             *vector_add(&a, &chosen) = i;
@@ -136,25 +163,44 @@ static enum err count_root(struct planner *p, const struct object_id *id, const 
     return unless_lost(err);
 }
 
+/* Counts the topic's runs in the newest draft, and in some restore points that are evenly spread up to the
+ * last point that has the topic. */
 static enum err count_roots(struct planner *p)
 {
-    struct point_ids points, drafts;
+    struct point_ids drafts;
+    struct point_ids points;
     struct topic_search found;
-    enum err err;
+    enum err err = drafts_list(p->call, p->arena, &drafts);
 
-    if ((err = drafts_list(p->call, p->arena, &drafts)) || (err = points_list(p->call, p->arena, &points)) ||
-        (err = points_find_topic(p->call, &points, p->name, &found)))
+    if (err)
         return err;
-    const struct object_id *newest = points.n > 0 ? &points.v[points.n - 1] : NULL;
-    if (drafts.n > 0 && (!newest || point_ids_compare(&drafts.v[drafts.n - 1], newest) > 0))
-        err = count_root(p, &drafts.v[drafts.n - 1], newest);
+    err = points_list(p->call, p->arena, &points);
+    if (err)
+        return err;
+    err = points_find_topic(p->call, &points, p->name, &found);
+    if (err)
+        return err;
+
+    /* The draft counts only if it is newer than all points. An older draft may have a topic that the newest
+     * point lacks, but that the points in between can restore. is_discarded() would discard that topic
+     * too. */
+    if (drafts.n > 0) {
+        const struct object_id *draft = &drafts.v[drafts.n - 1];
+        const struct object_id *newest = points.n > 0 ? &points.v[points.n - 1] : NULL;
+
+        if (!newest || point_ids_compare(draft, newest) > 0)
+            err = count_root(p, draft, newest);
+    }
+
     const int last = found.newest >= 0 ? found.newest : found.n_unknown - 1;
-    for (int at = last; at >= 0 && !err; at -= last / POINTS_SAMPLED + 1)
+    const int stride = last / POINTS_SAMPLED + 1;
+    for (int at = last; at >= 0 && !err; at -= stride)
         err = count_root(p, &points.v[at], &points.v[at]);
     return err;
 }
 
-/* Any error ends the plan, because a catalog that can't be read may need one of the packs. */
+/* Exempts the packs that the cluster's tiered partitions use. Here even a lost object ends the plan, because
+ * a catalog that can't be read may need one of the packs. */
 static enum err spare_tiers(struct planner *p)
 {
     struct image_tiers all = image_tiers_all(p->image);
@@ -167,15 +213,18 @@ static enum err spare_tiers(struct planner *p)
     return err;
 }
 
+/* Chooses a listed pack for removal if the topic's runs and the header make up the pack's whole size. */
 static bool judge_pack(void *planner, const char *name, int64_t size)
 {
     struct planner *p = planner;
     struct object_id id;
-    struct pack_use *use = object_name_parse(name, &id) ? find_pack(p, &id) : NULL;
 
+    if (!object_name_parse(name, &id))
+        return true;
+    struct pack_use *use = find_pack(p, &id);
     if (!use || use->is_spared)
         return true;
-    use->is_spared = true; /* a name may come twice */
+    use->is_spared = true; /* a listing may repeat a name, and the pack must count only once */
     if (OBJECT_HEADER_BYTES + use->most_bytes == size) {
         *vector_add(p->arena, &p->result->packs) = id;
         p->result->bytes += size;
@@ -194,7 +243,11 @@ enum err discard_plan(struct bucket_call *c, const struct image *image, struct s
     *out = (struct discard){0};
     io_random(bucket_io(c->bucket), &seed, sizeof(seed));
     map_init(&p.packs, c->heap, seed);
-    const enum err err = count_roots(&p) ?: spare_tiers(&p) ?: bucket_list(c, object_folder(OBJECT_PACK), judge_pack, &p);
+    enum err err = count_roots(&p);
+    if (!err)
+        err = spare_tiers(&p);
+    if (!err)
+        err = bucket_list(c, object_folder(OBJECT_PACK), judge_pack, &p);
     map_drop(&p.packs);
     return err;
 }

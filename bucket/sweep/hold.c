@@ -1,5 +1,5 @@
-/* A hold is an object with one document (format/encoding.h): the list of the bytes of its reason. A damaged
- * one holds too. */
+/* A hold is an object with one document (format/encoding.h), whose only field is the reason's text. A damaged
+ * hold still stops the sweeper, and the explanation of the damage is then its reason. */
 #include "bucket/sweep/hold.h"
 #include "bucket/format/encoding.h"
 #include <stdio.h>
@@ -21,7 +21,7 @@ static void decode_hold(struct decoder *d, void *out)
     struct slice *text = out;
 
     *text = decode_slice(d);
-    decode_require(d, text->len > 0 && text->p[0] != '\0');
+    decode_require(d, text->len > 0 && text->p[0] != '\0'); /* an empty reason would read as "no hold" */
 }
 
 enum err sweep_read_hold(struct bucket_call *c, char reason[BUCKET_WHY_MAX])

@@ -1,8 +1,10 @@
 #include "bucket/sweep/inspection.h"
 #include "metadata/kinds/tiers.h"
 
-static enum err inspect_point(const struct inspection *x, const struct object_id *id, struct arena *a,
-                              struct backup_damage *out)
+/* Audits one restore point or draft, and adds what it has lost to `out`. The point's own object may be what
+ * is lost. */
+static enum err inspect_point(const struct inspection *inspection, const struct object_id *id,
+                              struct arena *a, struct backup_damage *out)
 {
     struct restore_point point;
     struct arena scratch;
@@ -10,25 +12,26 @@ static enum err inspect_point(const struct inspection *x, const struct object_id
 
     if (!id->kind)
         return E_OK;
-    arena_init(&scratch, x->call->heap, SIZE_MAX);
-    enum err err = point_read(x->call, id, &scratch, &point);
+    arena_init(&scratch, inspection->call->heap, SIZE_MAX);
+    enum err err = point_read(inspection->call, id, &scratch, &point);
     if (object_is_lost(err))
-        memcpy(audit.why, x->call->why, sizeof(audit.why));
+        memcpy(audit.why, inspection->call->why, sizeof(audit.why));
     else if (!err)
-        err = audit_point(x->call, x->listed, &point, NULL, 0, &scratch, &audit);
+        err = audit_point(inspection->call, inspection->listed, &point, NULL, 0, &scratch, &audit);
     if (audit.why[0]) {
         damage_add_point(out, a, &point, &audit);
-        if (object_id_eq(id, &x->last_complete))
+        if (object_id_eq(id, &inspection->last_complete))
             out->point = point_number(id);
     }
     arena_drop(&scratch);
     return object_is_lost(err) ? E_OK : err;
 }
 
-/* The tiers are audited as a point that has nothing else. */
-static enum err inspect_tiers(const struct inspection *x, struct arena *a, struct backup_damage *out)
+/* Audits the tiered partitions that the metadata names. They are put into a made-up restore point that has
+ * only tiered records, so that audit_point() can do the work. */
+static enum err inspect_tiers(const struct inspection *inspection, struct arena *a, struct backup_damage *out)
 {
-    struct image_tiers all = image_tiers_all(x->image);
+    struct image_tiers all = image_tiers_all(inspection->image);
     struct restore_point tiers = {0};
     struct object_ref catalog;
     struct audit audit;
@@ -41,21 +44,32 @@ static enum err inspect_tiers(const struct inspection *x, struct arena *a, struc
                                                                          .runs_from = t->end,
                                                                          .end = t->end,
                                                                          .catalog = catalog};
-    const enum err err = audit_point(x->call, x->listed, &tiers, NULL, 0, a, &audit);
-    for (int i = 0; i < tiers.partitions.n && !err; i++)
-        if (range_is_lost(&audit.partitions[i].tiered))
-            *vector_add(a, &out->tiers) = (struct lost_tier){
-                tiers.partitions.v[i].topic, tiers.partitions.v[i].index, audit.partitions[i].tiered.end};
-    if (!err && audit.why[0])
+    const enum err err = audit_point(inspection->call, inspection->listed, &tiers, NULL, 0, a, &audit);
+    if (err)
+        return err;
+    for (int i = 0; i < tiers.partitions.n; i++) {
+        const struct point_partition *p = &tiers.partitions.v[i];
+        const struct lost_offsets *lost = &audit.partitions[i].tiered;
+
+        if (range_is_lost(lost))
+            *vector_add(a, &out->tiers) = (struct lost_tier){p->topic, p->index, lost->end};
+    }
+    if (audit.why[0])
         out->why = arena_copy(a, SLICE(audit.why));
-    return err;
+    return E_OK;
 }
 
-enum err inspect_roots(const struct inspection *x, struct arena *a, struct backup_damage *out)
+enum err inspect_roots(const struct inspection *inspection, struct arena *a, struct backup_damage *out)
 {
-    enum err err = inspect_tiers(x, a, out) ?: inspect_point(x, &x->last_complete, a, out);
+    enum err err = inspect_tiers(inspection, a, out);
 
-    if (!err && !object_id_eq(&x->newest, &x->last_complete))
-        err = inspect_point(x, &x->newest, a, out);
-    return err ?: inspect_point(x, &x->without_receipt, a, out) ?: inspect_point(x, &x->draft, a, out);
+    if (!err)
+        err = inspect_point(inspection, &inspection->last_complete, a, out);
+    if (!err && !object_id_eq(&inspection->newest, &inspection->last_complete))
+        err = inspect_point(inspection, &inspection->newest, a, out);
+    if (!err)
+        err = inspect_point(inspection, &inspection->without_receipt, a, out);
+    if (!err)
+        err = inspect_point(inspection, &inspection->draft, a, out);
+    return err;
 }

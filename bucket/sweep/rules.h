@@ -46,6 +46,8 @@ bool candidates_count(struct candidates *c, struct heap *heap, uint64_t key, boo
 /* Ends a sweep (garbage collection). Only the objects that candidates_count() has counted in this sweep
  * remain candidates for removal. */
 void candidates_end_sweep(struct candidates *c);
+/* Forgets all candidates for removal, so that the count of sweeps begins anew for every object. */
+void candidates_clear(struct candidates *c);
 /* candidates_are_valid() is true if the candidates for removal are sorted, distinct, and not in the middle of
  * being counted. candidates_have_doomed() is true if enough sweeps (garbage collections) have found the
  * object `key` unneeded, so that it may be removed. Call both only between sweeps. */

@@ -1,4 +1,4 @@
-/* The state is an object with one document (format/encoding.h):
+/* Reads and writes the sweeper's state, which is an object with one document (format/encoding.h):
  *
  *     state  version 8, cluster 4, waited 8, idle 8, objects 8, id of the newest point, list of spans, list of accepted spans,
  *            list of candidates 8
@@ -13,16 +13,16 @@ enum { SPAN_BYTES = 24 };
 static void encode_history(struct bytes *to, const struct history *h)
 {
     encode_int(to, 4, h->n);
-    for (int i = 0; i < h->n; i++) {
-        encode_int(to, 4, h->v[i].epoch);
-        encode_int(to, 4, h->v[i].mark);
-        encode_int(to, 8, h->v[i].first);
-        encode_int(to, 8, h->v[i].last);
+    each (span, *h) {
+        encode_int(to, 4, span->epoch);
+        encode_int(to, 4, span->mark);
+        encode_int(to, 8, span->first);
+        encode_int(to, 8, span->last);
     }
 }
 
-/* A state that the next sweeper refuses would count as lost, without a message, and nothing would ever be
- * removed. */
+/* Asserts that decode_state() will accept the state. A state that the next sweeper refuses would silently
+ * count as lost, and nothing would ever be removed. */
 static void assert_readable(const struct sweep_state *state)
 {
     ASSERT(state->history.n <= HISTORY_SPANS_MAX && state->accepted.n <= HISTORY_SPANS_MAX);
@@ -68,22 +68,23 @@ static void decode_history(struct decoder *d, struct history *h)
 
 static void decode_state(struct decoder *d, void *out)
 {
-    struct sweep_state *s = out;
+    struct sweep_state *state = out;
 
-    s->version = decode_int(d, 8);
-    decode_require(d, decode_int(d, 4) == s->cluster);
-    s->waited_ms = decode_natural(d, 8);
-    s->idle_ms = decode_natural(d, 8);
-    s->n_objects = decode_natural(d, 8);
-    decode_require(d, s->waited_ms < INT64_MAX / 2 && s->idle_ms < INT64_MAX / 2);
-    s->newest_point = decode_id(d);
-    decode_history(d, &s->history);
-    decode_history(d, &s->accepted);
-    s->candidates.n_sorted = decode_count(d, 8);
-    decode_require(d, s->candidates.n_sorted <= CANDIDATES_MAX);
-    for (int i = 0; i < s->candidates.n_sorted && !d->failed; i++)
-        *vector_add(d->arena->heap, &s->candidates) = decode_int(d, 8);
-    decode_require(d, candidates_are_valid(&s->candidates));
+    state->version = decode_int(d, 8);
+    decode_require(d, decode_int(d, 4) == state->cluster);
+    state->waited_ms = decode_natural(d, 8);
+    state->idle_ms = decode_natural(d, 8);
+    state->n_objects = decode_natural(d, 8);
+    /* The sweeper adds to these times, which must not overflow then. */
+    decode_require(d, state->waited_ms < INT64_MAX / 2 && state->idle_ms < INT64_MAX / 2);
+    state->newest_point = decode_id(d);
+    decode_history(d, &state->history);
+    decode_history(d, &state->accepted);
+    state->candidates.n_sorted = decode_count(d, 8);
+    decode_require(d, state->candidates.n_sorted <= CANDIDATES_MAX);
+    for (int i = 0; i < state->candidates.n_sorted && !d->failed; i++)
+        *vector_add(d->arena->heap, &state->candidates) = decode_int(d, 8);
+    decode_require(d, candidates_are_valid(&state->candidates));
 }
 
 enum err sweep_state_read(struct bucket_call *c, uint32_t cluster, struct arena *a, struct sweep_state *out)

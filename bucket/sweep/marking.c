@@ -1,25 +1,26 @@
-/* Follows the arrows of format/object.h. It reads no pack and no snapshot. */
-#include "bucket/sweep/marks.h"
+/* Marks the needed objects, by following the references that format/object.h shows. Packs and snapshots are
+ * marked without being read. */
+#include "bucket/sweep/marking.h"
 #include "base/containers/map.h"
 #include "metadata/kinds/tiers.h"
 
 /* A sweep marks each run of each point, so the filter must be fast rather than exact. */
 enum { FILTER_PROBES = 2, SLOTS_MIN = 256, SLOTS_MAX = 2 << 20 };
 
-void marks_init(struct marks *m, struct bucket_call *c, struct candidates *candidates,
-                int64_t expected_objects)
+void marking_init(struct marking *m, struct bucket_call *c, struct candidates *candidates,
+                  int64_t expected_objects)
 {
-    *m = (struct marks){.call = c, .candidates = candidates};
+    *m = (struct marking){.call = c, .candidates = candidates};
     object_filter_init(&m->needed, c, expected_objects, SWEEP_FILTER_BYTES_MAX, FILTER_PROBES);
 }
 
-void marks_drop(struct marks *m)
+void marking_drop(struct marking *m)
 {
     object_filter_drop(&m->needed);
     heap_free(m->call->heap, m->visited.slots);
 }
 
-static void mark_object(struct marks *m, const struct object_id *id)
+static void mark_object(struct marking *m, const struct object_id *id)
 {
     const uint64_t key = object_key(id);
 
@@ -27,7 +28,7 @@ static void mark_object(struct marks *m, const struct object_id *id)
     candidates_spare(m->candidates, key);
 }
 
-/* Returns false if it was there. */
+/* Returns false if the set already had the key. The set must have a free slot. */
 static bool key_set_add(struct key_set *s, uint64_t key)
 {
     size_t at = key % s->capacity;
@@ -40,7 +41,8 @@ static bool key_set_add(struct key_set *s, uint64_t key)
     return true;
 }
 
-/* At its limit the set begins anew, which only costs reads. */
+/* Doubles the set's capacity. At SLOTS_MAX, the set is emptied instead. That does no harm, except that some
+ * pages and catalogs are read again. */
 static void key_set_make_room(struct key_set *s, struct heap *heap)
 {
     const struct key_set old = *s;
@@ -58,9 +60,10 @@ static void key_set_make_room(struct key_set *s, struct heap *heap)
     heap_free(heap, old.slots);
 }
 
-/* Returns false if it was visited before. Each sweep has another seed, so two references never collide in
- * seven sweeps. */
-static bool visit(struct marks *m, const struct object_ref *ref)
+/* Marks a page or a catalog as needed. Returns true if the caller must read that object, and false if this
+ * sweep has visited it before. If two references have the same hash, the second one's objects look unneeded
+ * in this sweep. But each sweep has another seed, so that doesn't happen in seven sweeps in a row. */
+static bool visit(struct marking *m, const struct object_ref *ref)
 {
     uint8_t bytes[OBJECT_REF_BYTES];
 
@@ -73,27 +76,32 @@ static bool visit(struct marks *m, const struct object_ref *ref)
     return true;
 }
 
-static void mark_runs(struct marks *m, const struct runs *runs)
+static void mark_runs(struct marking *m, const struct runs *runs)
 {
     each (run, *runs)
         mark_object(m, &run->index.id);
 }
 
-static enum err mark_pages(struct marks *m, const struct run_page *v, int n)
+static enum err mark_pages(struct marking *m, const struct run_page *v, int n)
 {
     struct runs runs = {0};
     enum err err = E_OK;
     struct arena a;
 
     arena_init(&a, m->call->heap, SIZE_MAX);
-    for (int i = 0; i < n && !err; i++, runs.n = 0)
-        if (visit(m, &v[i].ref) && !(err = page_read(m->call, &v[i], &a, &runs)))
+    for (int i = 0; i < n && !err; i++) {
+        if (!visit(m, &v[i].ref))
+            continue;
+        runs.n = 0;
+        err = page_read(m->call, &v[i], &a, &runs);
+        if (!err)
             mark_runs(m, &runs);
+    }
     arena_drop(&a);
     return err;
 }
 
-static enum err mark_catalog(struct marks *m, const struct object_ref *ref)
+static enum err mark_catalog(struct marking *m, const struct object_ref *ref)
 {
     struct tier_catalog catalog;
     struct arena a;
@@ -110,21 +118,26 @@ static enum err mark_catalog(struct marks *m, const struct object_ref *ref)
     return err;
 }
 
-enum err mark_tiers(struct marks *m, const struct image *image)
+static enum err mark_tier(struct marking *m, const struct image_tier *tier)
+{
+    struct object_ref ref;
+
+    if (!object_ref_decode(tier->catalog, &ref) || !ref.id.kind)
+        return bucket_fail(m->call, E_CORRUPT_MESSAGE, "the metadata names no valid object");
+    return mark_catalog(m, &ref);
+}
+
+enum err mark_tiers(struct marking *m, const struct image *image)
 {
     struct image_tiers all = image_tiers_all(image);
-    char cause[BUCKET_WHY_MAX];
-    struct object_ref ref;
 
     for (const struct image_tier *t; (t = image_tiers_next(&all));) {
         if (t->catalog.len == 0)
             continue;
-        const enum err err =
-            object_ref_decode(t->catalog, &ref) && ref.id.kind
-                ? mark_catalog(m, &ref)
-                : bucket_fail(m->call, E_CORRUPT_MESSAGE, "the metadata names no valid object");
+        const enum err err = mark_tier(m, t);
         if (err) {
             const struct slice name = image_topic_by_id(image, t->topic)->name;
+            char cause[BUCKET_WHY_MAX];
 
             memcpy(cause, m->call->why, sizeof(cause));
             return bucket_fail(m->call, err, "the catalog of %.*s-%d can't be read: %s", STR(name), t->index,
@@ -134,7 +147,7 @@ enum err mark_tiers(struct marks *m, const struct image *image)
     return E_OK;
 }
 
-enum err mark_point(struct marks *m, const struct object_id *id, struct object_id *previous)
+enum err mark_point(struct marking *m, const struct object_id *id, struct object_id *previous)
 {
     const struct object_id receipt = point_receipt(id);
     struct restore_point point;
@@ -145,8 +158,8 @@ enum err mark_point(struct marks *m, const struct object_id *id, struct object_i
     if (!err) {
         *previous = point.previous;
         mark_object(m, &receipt);
-        for (int i = 0; i < point.snapshot.n; i++)
-            mark_object(m, &point.snapshot.v[i].id);
+        each (part, point.snapshot)
+            mark_object(m, &part->id);
         err = mark_pages(m, point.pages.v, point.pages.n);
     }
     for (int i = 0; !err && i < point.partitions.n; i++)

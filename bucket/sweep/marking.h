@@ -1,4 +1,4 @@
-/* The mark phase of a sweep: it finds the objects that are still needed, in bounded memory, by following all
+/* The marking in a sweep: it finds the objects that are still needed, in bounded memory, by following all
  * references from the restore points and the tiered partitions.
  *
  * A "candidate" is an object that earlier sweeps have found unneeded (rules.h). A candidate that is needed
@@ -15,7 +15,7 @@
 
 enum { SWEEP_FILTER_BYTES_MAX = 16 << 20 };
 
-struct marks {
+struct marking {
     struct bucket_call *call;
     struct candidates *candidates;
     struct object_filter needed;
@@ -24,11 +24,12 @@ struct marks {
         size_t n, capacity;
     } visited;
 };
-void marks_init(struct marks *m, struct bucket_call *c, struct candidates *candidates,
-                int64_t expected_objects);
-void marks_drop(struct marks *m);
+void marking_init(struct marking *m, struct bucket_call *c, struct candidates *candidates,
+                  int64_t expected_objects);
+void marking_drop(struct marking *m);
 
-enum err mark_tiers(struct marks *m, const struct image *image);
+/* Marks all objects of the tiered partitions in `image` as needed. */
+enum err mark_tiers(struct marking *m, const struct image *image);
 /* Marks all objects that the restore point or draft `id` refers to as needed, so that the garbage collection
  * keeps them. Sets *previous to the id of the earlier restore point that `id` continues. */
-enum err mark_point(struct marks *m, const struct object_id *id, struct object_id *previous);
+enum err mark_point(struct marking *m, const struct object_id *id, struct object_id *previous);

@@ -51,13 +51,21 @@
 enum {
     IN_FLIGHT_MAX = 1 << 20, /* entries sent to a follower without a response */
     INSTALL_ELECTIONS = 4,   /* election timeouts after which a leader offers its snapshot again */
-    DOUBLINGS_MAX =
-        3, /* of a timeout after failed attempts; for elections, from 400 ms to 3.2 s by default */
-    CATCH_UP_MS = 5000,  /* a new voter's time for one round of copying, in the first attempt */
-    CATCH_UP_ROUNDS = 10 /* its rounds to reach the end of a growing log, in the first attempt */
+    /* How often a timeout is doubled after failed attempts. By default, the election timeout grows from 400
+     * ms to 3.2 s. */
+    DOUBLINGS_MAX = 3,
+    /* A new voter catches up in turns. In each turn, it copies what the leader's log had when that turn
+     * began. At first, a turn may take CATCH_UP_MS, and the voter must reach the end of the growing log
+     * within CATCH_UP_TURNS. */
+    CATCH_UP_MS = 5000,
+    CATCH_UP_TURNS = 10
 };
 
-/* ---- memory: the library has one allocator for the whole process, so this server's heap is set before each call ---- */
+/* ---- the library's memory ---- */
+
+/* The library has one allocator for the whole process, but a simulated cluster has many servers in one
+ * process. So each function that lets the library allocate first sets this server's heap, with
+ * raft_heap_set(). */
 
 static void *heap_malloc(void *data, size_t size)
 {
@@ -149,7 +157,9 @@ uint64_t core_match(const struct core *c, int32_t server)
 
 bool core_vote_affects_others(const struct core *c)
 {
-    return core_leads(c) ? c->voters.now.n > 1 : core_voted(c) > 0 && core_voted(c) != c->server_id;
+    if (core_leads(c))
+        return c->voters.now.n > 1;
+    return core_voted(c) > 0 && core_voted(c) != c->server_id;
 }
 
 bool core_is_transferring(const struct core *c)
@@ -170,9 +180,13 @@ struct snapshot_id core_position_after(const struct core *c, uint64_t index)
 
     if (e)
         return (struct snapshot_id){e->last_offset + 1, e->epoch};
-    return index > 0 && index == c->snapshot_index ? c->snapshot : (struct snapshot_id){-1, 0};
+    if (index > 0 && index == c->snapshot_index)
+        return c->snapshot;
+    return (struct snapshot_id){-1, 0};
 }
 
+/* Returns true if the newest configuration gives this server a vote. A server that is being added has none
+ * yet. */
 static bool is_voting_member(const struct core *c)
 {
     int at = voters_index_by_server(&c->voters.now, c->server_id);
@@ -182,13 +196,17 @@ static bool is_voting_member(const struct core *c)
 
 bool core_may_configure(const struct core *c)
 {
-    uint64_t barrier = core_barrier(c), committed = core_committed(c);
+    const uint64_t barrier = core_barrier(c);
+    const uint64_t committed = core_committed(c);
+    const bool has_barrier_committed = barrier > 0 && barrier <= committed;
 
-    return barrier > 0 && barrier <= committed && c->voters.index <= committed && !core_is_transferring(c);
+    return has_barrier_committed && c->voters.index <= committed && !core_is_transferring(c);
 }
 
 /* ---- configurations ---- */
 
+/* Converts a list of voters to the library's form. The library demands a distinct address for each server,
+ * but sends nothing itself, so the server id serves as the address. The caller owns the result. */
 static struct raft_configuration make_raft_configuration(const struct core *c, const struct voters *v)
 {
     static const int roles[] = {
@@ -196,14 +214,13 @@ static struct raft_configuration make_raft_configuration(const struct core *c, c
     struct raft_configuration out;
 
     raft_configuration_init(&out);
-    for (int i = 0; i < v->n; i++) {
-        int32_t server = v->v[i].server_id;
+    each (voter, *v) {
+        const int role = voter->server_id == c->server_id ? RAFT_VOTER : roles[voter->role]; /* rule 8 */
         char address[16];
-        int rv;
 
-        snprintf(address, sizeof(address), "%d", server);
-        rv = raft_configuration_add(&out, (raft_id)server, address,
-                                    server == c->server_id ? RAFT_VOTER : roles[v->v[i].role]); /* rule 8 */
+        snprintf(address, sizeof(address), "%d", voter->server_id);
+        const int rv = raft_configuration_add(&out, (raft_id)voter->server_id, address, role);
+
         ASSERT(rv == 0);
     }
     return out;
@@ -211,6 +228,8 @@ static struct raft_configuration make_raft_configuration(const struct core *c, c
 
 /* ---- control batches that the leader adds to the log ---- */
 
+/* Builds the entry that would come next in the log: a configuration with the voters `next`, or this leader's
+ * barrier if `next` is NULL. The caller owns the entry's batch. */
 static struct entry make_control_entry(struct core *c, const struct voters *next)
 {
     struct batch_place at = {
@@ -237,25 +256,30 @@ static struct entry make_control_entry(struct core *c, const struct voters *next
 
 /* ---- one call of the library ---- */
 
+/* The argument of one raft_step(), which is `event`, and the memory to which that event points. */
 struct call {
     struct raft_event event;
     struct raft_message message;
     struct raft_snapshot_metadata metadata;
-    struct raft_entry *v; /* the entries as the library gets them: only epochs and configurations */
-    struct entry *entries;
-    struct entry own; /* the entry that this leader submits */
-    unsigned n;
-    uint64_t first; /* index of the first one */
-    bool old;       /* the append is from an older epoch (rule 1) */
+    struct raft_entry *v;   /* the entries as the library gets them: only epochs and configurations */
+    struct entry *entries;  /* the same entries with their batches, or NULL */
+    struct entry own;       /* the entry that this leader submits */
+    unsigned n;             /* the number of entries */
+    uint64_t first;         /* the index of the first entry */
+    bool is_from_old_epoch; /* the message is an append from an older epoch (rule 1) */
 };
 
+/* Describes `n` entries, of which the first has the index `first`, in the library's form. The library decides
+ * only by epochs and configurations, so it doesn't get the batches. */
 static void attach_entries_to_call(struct core *c, struct call *call, struct entry *entries, unsigned n,
                                    uint64_t first)
 {
-    void *batch =
-        n > 0
-            ? raft_malloc(1)
-            : NULL; /* the library needs an allocation here, and frees it unless it sets RAFT_UPDATE_ENTRIES */
+    /* The library needs an allocation that stands for the batches, and frees it unless it sets
+     * RAFT_UPDATE_ENTRIES. */
+    void *batch = NULL;
+
+    if (n > 0)
+        batch = raft_malloc(1);
 
     call->v = heap_array(c->heap, call->v[0], n + 1);
     call->entries = entries;
@@ -315,21 +339,22 @@ static bool prepare_submit_batch_call(struct core *c, struct call *call, struct 
                                                .batch = heap_copy(c->heap, batch)});
 }
 
-/* Call this before the configuration changes. A new voter with a slow disk needs many seconds to reopen its
- * files, and would be dropped again and again. So each time that one was too late, the next gets twice as
- * long, until one has caught up. */
+/* Sets how long the next new voter may take to catch up. Call this before the configuration changes. A new
+ * voter with a slow disk needs many seconds to reopen its files, and would be dropped again and again. So
+ * each time that a new voter was too late, the next one gets twice as long, until a new voter has caught
+ * up. */
 static void adapt_catch_up_limits(struct core *c)
 {
-    each (v, c->voters.now) {
-        if (v->role == VOTER_VOTES)
+    each (voter, c->voters.now) {
+        if (voter->role == VOTER_VOTES)
             continue;
-        if (core_catch_up_status(c, v->server_id) != RAFT_CATCH_UP_ABORTED)
+        if (core_catch_up_status(c, voter->server_id) != RAFT_CATCH_UP_ABORTED)
             c->late_voters = 0;
         else if (c->late_voters < DOUBLINGS_MAX)
             c->late_voters++;
     }
     raft_set_max_catch_up_round_duration(&c->raft, (unsigned)CATCH_UP_MS << c->late_voters);
-    raft_set_max_catch_up_rounds(&c->raft, (unsigned)CATCH_UP_ROUNDS << c->late_voters);
+    raft_set_max_catch_up_rounds(&c->raft, (unsigned)CATCH_UP_TURNS << c->late_voters);
 }
 
 /* Fills `call` so that the Raft library appends a new set of voters. Always returns true: there is a call to
@@ -369,14 +394,15 @@ static void fill_snapshot_metadata(struct core *c, const struct core_snapshot *s
                                            .configuration = make_raft_configuration(c, &s->voters)};
 }
 
+/* Remembers where the snapshot ends, so that core_position_after() knows that position without the entry. */
 static void record_newest_snapshot(struct core *c, const struct core_snapshot *s)
 {
     c->snapshot = s->id;
     c->snapshot_index = (uint64_t)s->voters.index;
 }
 
-/* Fills `call` to report a new snapshot, and frees the entries that it replaces. Returns false if it isn't
- * newer than the last one. */
+/* Fills `call` to report a new snapshot, and frees the entries that the snapshot replaces, except the
+ * trailing ones. Returns false if the snapshot isn't newer than the last one. */
 static bool prepare_snapshot_call(struct core *c, struct call *call, const struct core_event *e)
 {
     uint64_t index = (uint64_t)e->snapshot->voters.index;
@@ -415,6 +441,8 @@ static void ask_for_pre_votes(struct core *c, struct core_effects *out)
     e->ask_again_ms = c->now.ms + random_timeout_ms;
 }
 
+/* Returns true if the pending event is the election timeout of a candidate. The library doesn't get that
+ * event (rule 13). */
 static bool should_ask_for_pre_votes(const struct core *c)
 {
     const bool is_timeout = c->event && c->event->type == CORE_TIMEOUT && !c->begun;
@@ -440,9 +468,12 @@ static bool count_pre_vote(struct core *c, int32_t server)
     int granted = 0;
 
     for (int i = 0; i < voters->n; i++) {
-        c->election.has_granted[i] |=
-            voters->v[i].server_id == server || voters->v[i].server_id == c->server_id;
-        granted += c->election.has_granted[i] && voters->v[i].role == VOTER_VOTES;
+        const struct voter *voter = &voters->v[i];
+
+        if (voter->server_id == server || voter->server_id == c->server_id)
+            c->election.has_granted[i] = true;
+        if (c->election.has_granted[i] && voter->role == VOTER_VOTES)
+            granted++;
     }
     return granted > voters_count_voting(voters) / 2;
 }
@@ -455,17 +486,21 @@ static void track_election(struct core *c, const struct core_effects *fx)
     for (unsigned i = 0; i < fx->n_messages; i++)
         if (fx->messages[i].type == RAFT_REQUEST_VOTE)
             e->request = fx->messages[i].request_vote;
-    if (fx->vote && core_voted(c) != 0 && e->vote_epoch != core_epoch(c)) {
-        e->votes += e->votes <= DOUBLINGS_MAX;
+    const bool has_voted_in_new_epoch = fx->vote && core_voted(c) != 0 && e->vote_epoch != core_epoch(c);
+
+    if (has_voted_in_new_epoch) {
+        if (e->votes <= DOUBLINGS_MAX)
+            e->votes++;
         e->vote_epoch = core_epoch(c);
         e->voted_ms = c->now.ms;
         e->ask_again_ms = 0;
         memset(e->has_granted, 0, sizeof(e->has_granted));
     }
+    /* Once an entry of the current epoch has committed, the election has succeeded. */
     if (core_position_after(c, c->commit).epoch == core_epoch(c))
         e->votes = 0;
-    const int64_t grown_ms = (int64_t)e->base_ms << (e->votes > 0 ? e->votes - 1 : 0);
-    const int32_t timeout_ms = grown_ms < INT32_MAX ? (int32_t)grown_ms : INT32_MAX;
+    const int doublings = max(e->votes - 1, 0);
+    const int32_t timeout_ms = (int32_t)min((int64_t)e->base_ms << doublings, INT32_MAX);
 
     if (timeout_ms != e->timeout_ms)
         raft_set_election_timeout(&c->raft, (unsigned)timeout_ms);
@@ -474,36 +509,47 @@ static void track_election(struct core *c, const struct core_effects *fx)
 
 /* ---- messages that arrive ---- */
 
+/* Returns true if this server's entry `index` has this epoch. Every log has "entry 0", which is its
+ * beginning. */
 static bool has_entry(const struct core *c, uint64_t index, int32_t epoch)
 {
     return index == 0 || core_position_after(c, index).epoch == epoch;
 }
 
-/* Gives the library the next part of an append (rule 6b). The first part ends before the first configuration
- * and may be empty. Each further part begins with a configuration. If a part doesn't fit the log, the rest of
- * the append is ignored. */
-static bool prepare_append_call(struct core *c, struct call *call, bool first)
+/* Returns true if the library has accepted the parts of an append that precede the part `a`. */
+static bool has_accepted_earlier_parts(const struct core *c, const struct raft_append_entries *a)
+{
+    return (int32_t)a->term == core_epoch(c) && has_entry(c, a->prev_log_index, (int32_t)a->prev_log_term);
+}
+
+/* Fills `call` with the next part of a received append, which begins at the append's entry c->at (rule 6b).
+ * The first part ends before the first configuration, and may be empty. Each further part begins with a
+ * configuration. Returns false if no part is left, or if the previous part didn't fit the log. */
+static bool prepare_append_call(struct core *c, struct call *call, bool is_first_part)
 {
     struct raft_append_entries *a = &call->message.append_entries;
     struct entry *v = c->event->entries;
-    unsigned all = a->n_entries, n = !first;
-    bool covered = first && (int32_t)a->term >= core_epoch(c) && a->prev_log_index < c->snapshot_index;
+    const unsigned all = a->n_entries;
+    const bool begins_in_snapshot =
+        is_first_part && (int32_t)a->term >= core_epoch(c) && a->prev_log_index < c->snapshot_index;
 
-    if (covered) { /* rule 2 */
-        uint64_t skip = c->snapshot_index - a->prev_log_index;
+    if (begins_in_snapshot) /* rule 2 */
+        c->at = (unsigned)min(c->snapshot_index - a->prev_log_index, all);
 
-        c->at = skip < all ? (unsigned)skip : all;
-    }
+    /* Each part must look like a whole append, which names the entry before its first entry. */
     a->prev_log_index += c->at;
     if (c->at > 0)
         a->prev_log_term = (raft_term)v[c->at - 1].epoch;
-    if (covered && c->at == all) {
+    if (begins_in_snapshot && c->at == all) {
         a->prev_log_index = c->snapshot_index;
         a->prev_log_term = (raft_term)c->snapshot.epoch;
     }
-    if (!first && (c->at == all || (int32_t)a->term != core_epoch(c) ||
-                   !has_entry(c, a->prev_log_index, (int32_t)a->prev_log_term)))
-        return false;
+    if (!is_first_part) {
+        if (c->at == all || !has_accepted_earlier_parts(c, a))
+            return false;
+    }
+    unsigned n = is_first_part ? 0 : 1;
+
     while (c->at + n < all && v[c->at + n].kind != ENTRY_VOTERS) /* rule 6b */
         n++;
     attach_entries_to_call(c, call, v + c->at, n, a->prev_log_index + 1);
@@ -513,7 +559,8 @@ static bool prepare_append_call(struct core *c, struct call *call, bool first)
     return true;
 }
 
-/* Returns false if the response rejects an entry that the follower has already confirmed (rule 4). */
+/* Returns false if the response `r` to an append rejects an entry that the follower has already confirmed
+ * (rule 4). For the same reason, the function raises a refusal's last index to the confirmed index. */
 static bool accept_append_result(const struct core *c, const struct raft_message *m,
                                  struct raft_append_entries_result *r)
 {
@@ -526,9 +573,9 @@ static bool accept_append_result(const struct core *c, const struct raft_message
     return r->rejected > match;
 }
 
-/* Fills `call` with the received message, or with its next part unless `first`. Returns false if there is
- * nothing to pass on. */
-static bool prepare_receive_call(struct core *c, struct call *call, bool first)
+/* Fills `call` with the received message. Only an append can need further calls, for which `is_first_call` is
+ * false. Returns false if the library must not get the message, or has got all of it. */
+static bool prepare_receive_call(struct core *c, struct call *call, bool is_first_call)
 {
     struct raft_message *m = &call->message;
 
@@ -539,21 +586,26 @@ static bool prepare_receive_call(struct core *c, struct call *call, bool first)
     if (m->type == RAFT_APPEND_ENTRIES) {
         if (core_leads(c) && (int32_t)m->append_entries.term == core_epoch(c)) /* rule 12 */
             return false;
-        call->old = (int32_t)m->append_entries.term < core_epoch(c);
-        return prepare_append_call(c, call, first);
+        call->is_from_old_epoch = (int32_t)m->append_entries.term < core_epoch(c);
+        return prepare_append_call(c, call, is_first_call);
     }
+    if (!is_first_call)
+        return false;
     if (m->type == RAFT_APPEND_ENTRIES_RESULT)
-        return first && accept_append_result(c, m, &m->append_entries_result);
-    if (first && grants_own_pre_vote(c, m)) { /* after its timeout, the library begins the next epoch */
+        return accept_append_result(c, m, &m->append_entries_result);
+    /* Rule 13: when a majority has granted the pre-vote, the library gets the timeout that was withheld, and
+     * begins the next epoch. */
+    if (grants_own_pre_vote(c, m)) {
         call->event.type = RAFT_TIMEOUT;
         return count_pre_vote(c, (int32_t)m->server_id);
     }
-    return first &&
-           (m->type != RAFT_REQUEST_VOTE_RESULT || current_raft_state(c) == RAFT_CANDIDATE); /* rule 7 */
+    if (m->type == RAFT_REQUEST_VOTE_RESULT)
+        return current_raft_state(c) == RAFT_CANDIDATE; /* rule 7 */
+    return true;
 }
 
-/* The library has no calls to step down or to stand for election, so it gets a message that makes it do
- * so. */
+/* Fills `call` for CORE_STEP_DOWN or CORE_STAND. The library has no such calls, so it gets a made-up message
+ * that has the same effect. Returns false if this server can't step down, or can't stand. */
 static bool synthesize_message(struct core *c, struct call *call)
 {
     struct raft_message *m = &call->message;
@@ -579,22 +631,22 @@ static bool synthesize_message(struct core *c, struct call *call)
 
 /* ---- steps ---- */
 
-/* Fills `call` with the next call of the Raft library that the pending event needs. Returns false if it needs
- * no more. */
+/* Fills `call` with the next call of the Raft library that the pending event needs. Returns false if the
+ * event needs no more calls. */
 static bool prepare_call_for_event(struct core *c, struct call *call)
 {
     const struct core_event *e = c->event;
-    bool first = !c->begun;
+    bool is_first_call = !c->begun;
 
     c->begun = true;
-    if (!first && e->type != CORE_MESSAGE)
+    if (!is_first_call && e->type != CORE_MESSAGE)
         return false;
     switch (e->type) {
     case CORE_TIMEOUT:
         call->event.type = RAFT_TIMEOUT;
         return true;
     case CORE_MESSAGE:
-        return prepare_receive_call(c, call, first);
+        return prepare_receive_call(c, call, is_first_call);
     case CORE_SUBMIT:
         return prepare_submit_batch_call(c, call, e->batch);
     case CORE_CONFIGURE:
@@ -618,7 +670,9 @@ static bool prepare_call_for_event(struct core *c, struct call *call)
     return false;
 }
 
-/* Finds the next call of the library. Returns false if there is nothing left to do. */
+/* Fills `call` with the next call of the library, which is the first of these that is due: the report that a
+ * configuration has committed, a call for the pending event, or a new leader's barrier. Returns false if
+ * there is nothing left to do. */
 static bool prepare_next_raft_call(struct core *c, struct call *call)
 {
     if (c->voters.index <= c->commit && c->voters.index > c->settled) {
@@ -639,24 +693,33 @@ static bool prepare_next_raft_call(struct core *c, struct call *call)
     return false;
 }
 
-/* Returns true if the new entries begin at the right offset. Those of a faulty server may not. */
+/* Returns true if the call's entry with the index `first` begins at the offset where this log's previous
+ * entry ends. The entries of a faulty server may not. */
 static bool offsets_match(const struct core *c, const struct call *call, uint64_t first)
 {
     struct batch_view v;
 
-    return !call->entries || (!batch_view(call->entries[first - call->first].batch, &v) &&
-                              v.base_offset == entries_offset(&c->log, first));
+    if (!call->entries) /* the library's own barrier, which has no batch yet */
+        return true;
+    return !batch_view(call->entries[first - call->first].batch, &v) &&
+           v.base_offset == entries_offset(&c->log, first);
 }
 
+/* Makes c->log agree with the library's log, to which the step has added entries, perhaps in place of others.
+ * The new entries take their batches from `call`, and form one write that the caller must store. */
 static void add_accepted_entries_to_log(struct core *c, const struct call *call, const struct raft_update *u,
                                         struct core_effects *out)
 {
-    uint64_t first = u->entries.index;
+    const uint64_t first = u->entries.index;
 
     out->first = first;
     out->n = u->entries.n;
     out->cut = first <= core_last_index(c);
-    if (!offsets_match(c, call, first) || (out->cut && !voters_log_truncate(&c->voters, first))) {
+    if (!offsets_match(c, call, first)) {
+        out->failed = true;
+        return;
+    }
+    if (out->cut && !voters_log_truncate(&c->voters, first)) {
         out->failed = true;
         return;
     }
@@ -670,8 +733,10 @@ static void add_accepted_entries_to_log(struct core *c, const struct call *call,
         if (!call->entries) { /* the library's own barrier */
             e = make_control_entry(c, NULL);
         } else {
-            e = call->entries[first - call->first + i];
-            call->entries[first - call->first + i].batch = SLICE_NULL;
+            struct entry *source = &call->entries[first - call->first + i];
+
+            e = *source;
+            source->batch = SLICE_NULL; /* the log owns the batch now */
         }
         e.write = c->writes;
         entries_add(&c->log, &e);
@@ -685,7 +750,7 @@ static void add_accepted_entries_to_log(struct core *c, const struct call *call,
             c->barrier = first + i;
         }
     }
-    raft_free(u->entries.batch[0].batch);
+    raft_free(u->entries.batch[0].batch); /* see attach_entries_to_call() */
 }
 
 /* Takes over the messages that the library wants to send, corrected according to the rules. */
@@ -698,7 +763,7 @@ static void collect_outgoing_messages(const struct core *c, const struct call *c
 
         if (m->type == RAFT_REQUEST_VOTE && !is_voting_member(c)) /* rule 8 */
             m->request_vote.last_log_index = m->request_vote.last_log_term = 0;
-        if (m->type == RAFT_APPEND_ENTRIES_RESULT && call->old)
+        if (m->type == RAFT_APPEND_ENTRIES_RESULT && call->is_from_old_epoch)
             m->append_entries_result.last_log_index = 0; /* rule 1 */
         if (m->type == RAFT_REQUEST_VOTE_RESULT && v->pre_vote && !v->vote_granted)
             v->term = raft_current_term(&c->raft); /* rule 3 */
@@ -713,7 +778,6 @@ bool core_step(struct core *c, struct core_effects *out)
 {
     struct call call = {.event.time = (raft_time)c->now.ms};
     struct raft_update u = {0};
-    int rv;
 
     *out = (struct core_effects){0};
     raft_heap_set(&c->raft_heap);
@@ -724,7 +788,10 @@ bool core_step(struct core *c, struct core_effects *out)
     }
     if (!prepare_next_raft_call(c, &call))
         return false;
-    rv = raft_step(&c->raft, &call.event, &u);
+    const int rv = raft_step(&c->raft, &call.event, &u);
+
+    /* Only a peer's message may contradict the log. A refused transfer is harmless: membership.c notices
+     * it. */
     ASSERT(rv == 0 || call.event.type == RAFT_RECEIVE || call.event.type == RAFT_TRANSFER);
     out->failed = rv != 0 && call.event.type == RAFT_RECEIVE;
     if (rv == 0) {
@@ -766,8 +833,8 @@ void core_start(struct core *c, const struct core_settings *s, const struct core
     const struct core_snapshot *from = &disk->snapshot;
     struct raft_update u = {0};
     char address[16];
-    int rv;
 
+    ASSERT(!c->observes && !c->heap);
     c->heap = c->log.heap;
     c->cluster_id = s->cluster_id;
     c->raft_heap = (struct raft_heap){.data = c->heap,
@@ -777,7 +844,8 @@ void core_start(struct core *c, const struct core_settings *s, const struct core
                                       .realloc = heap_realloc};
     raft_heap_set(&c->raft_heap);
     snprintf(address, sizeof(address), "%d", c->server_id);
-    rv = raft_init(&c->raft, NULL, NULL, (raft_id)c->server_id, address);
+    int rv = raft_init(&c->raft, NULL, NULL, (raft_id)c->server_id, address);
+
     ASSERT(rv == 0);
     c->raft.tracer = NULL; /* otherwise every step formats a trace line */
     raft_seed(&c->raft, s->seed);
@@ -787,6 +855,9 @@ void core_start(struct core *c, const struct core_settings *s, const struct core
     raft_set_install_snapshot_timeout(&c->raft, INSTALL_ELECTIONS * (unsigned)s->election_ms);
     raft_set_max_inflight_entries(&c->raft, IN_FLIGHT_MAX);
     raft_set_pre_vote(&c->raft, true);
+
+    /* The library starts from what is on the disk: the snapshot, the entries after it, the epoch and the
+     * vote. */
     if (from->id.offset > 0) {
         record_newest_snapshot(c, from);
         fill_snapshot_metadata(c, from, &call.metadata);
@@ -802,7 +873,7 @@ void core_start(struct core *c, const struct core_settings *s, const struct core
     rv = raft_step(&c->raft, &call.event, &u);
     ASSERT(rv == 0 && !(u.flags & (RAFT_UPDATE_ENTRIES | RAFT_UPDATE_SNAPSHOT)));
     if (call.n > 0)
-        raft_free(call.v[0].batch);
+        raft_free(call.v[0].batch); /* see attach_entries_to_call() */
     call_free(c, &call);
     c->commit = raft_commit_index(&c->raft);
 }

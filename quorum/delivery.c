@@ -26,6 +26,7 @@ void delivery_await_entry(struct delivery *d, struct quorum_entry *e)
     d->submitted_end = &e->msg.next;
 }
 
+/* Ends the entry that has waited longest for its commit. Entries commit in the order of their submission. */
 static void complete_oldest_submission(struct delivery *d, enum err err)
 {
     struct quorum_entry *e = container_of(d->submitted, struct quorum_entry, msg);
@@ -48,17 +49,19 @@ void delivery_await_confirm(struct delivery *d, struct quorum_confirm *c)
     list_add(&d->confirms, &c->link);
 }
 
-void delivery_end_confirms(struct delivery *d, int64_t last_round, enum err err)
+void delivery_end_confirms(struct delivery *d, int64_t last_inquiry, enum err err)
 {
-    struct list over; /* a separate list, because `done` may add a new request */
+    struct list ended; /* a separate list, because `done` may add a new request */
     struct quorum_confirm *c;
 
-    list_init(&over);
-    while ((c = list_first(&d->confirms, struct quorum_confirm, link)) && c->round <= last_round) {
+    list_init(&ended);
+    while ((c = list_first(&d->confirms, struct quorum_confirm, link))) {
+        if (c->inquiry > last_inquiry)
+            break;
         list_remove(&c->link);
-        list_add(&over, &c->link);
+        list_add(&ended, &c->link);
     }
-    while ((c = list_first(&over, struct quorum_confirm, link))) {
+    while ((c = list_first(&ended, struct quorum_confirm, link))) {
         list_remove(&c->link);
         c->done(c, err); /* may free `c` */
     }
@@ -70,26 +73,26 @@ static enum err replay_into_draft(struct delivery *d, struct slice batch, image_
                                   char why[REFUSAL_TEXT_MAX])
 {
     struct arena a;
-    enum err err;
 
     arena_init(&a, d->env->heap, SIZE_MAX);
-    err = image_replay_batch_with(d->draft, d->env->free_list, batch, &a, deleted, d->env->ops.arg, why);
+    const enum err err =
+        image_replay_batch_with(d->draft, d->env->free_list, batch, &a, deleted, d->env->ops.arg, why);
+
     arena_drop(&a);
     return err;
 }
 
-/* A voter hasn't delivered the entries after its own snapshot, because it doesn't know that they have
- * committed. */
 void delivery_keep_replaced(struct delivery *d, const struct entries *log, int64_t snapshot_offset)
 {
     char why[REFUSAL_TEXT_MAX];
-    const struct entry *e;
     enum err err = E_OK;
 
     if (!d->draft || d->replaced || snapshot_offset <= entries_end(log))
         return;
-    for (uint64_t index = d->index + 1; !err && (e = entries_at(log, index)); index++)
-        err = replay_into_draft(d, e->batch, NULL, why);
+    /* A voter hasn't delivered the entries after its own snapshot, because it doesn't know that they have
+     * committed. But the topics in those entries belong to this node's copy too. */
+    for (uint64_t index = d->index + 1; !err && entries_at(log, index); index++)
+        err = replay_into_draft(d, entries_at(log, index)->batch, NULL, why);
     if (err)
         image_unref(d->draft, d->env->free_list);
     else
@@ -97,6 +100,7 @@ void delivery_keep_replaced(struct delivery *d, const struct entries *log, int64
     d->draft = NULL;
 }
 
+/* Returns true if both images have a registration of the same process of the controller. */
 static bool is_same_process(const struct image *before, const struct image *after, int32_t controller)
 {
     const struct image_controller *a = image_controller(before, controller);
@@ -105,8 +109,9 @@ static bool is_same_process(const struct image *before, const struct image *afte
     return a && b && uuid_eq(a->reg.incarnation, b->reg.incarnation);
 }
 
-/* Rule 4. This node has restarted, but isn't registered again yet: if it leads, its registration proves
- * nothing. */
+/* Reports the topics that this node's own copy had, and that the leader's snapshot lacks, if their deletion
+ * is certain (rule 4). If this node is the leader, the registrations prove nothing: this node has restarted,
+ * but isn't registered again yet. */
 static void report_topics_deleted_in_snapshot(struct delivery *d, int32_t leader)
 {
     struct image_topics walk = image_topics_from(d->replaced, SLICE_NULL);
@@ -124,8 +129,11 @@ static void report_topics_deleted_in_snapshot(struct delivery *d, int32_t leader
 
 void delivery_resume(struct delivery *d, const struct entries *log, struct image *image, int32_t epoch)
 {
+    const bool has_metadata = d->loaded || d->draft;
+
     d->index = log->first - 1;
-    if ((d->loaded || d->draft) && log->base <= d->reached.offset) {
+    /* If the delivery has already passed the snapshot, it continues at the same offset. */
+    if (has_metadata && log->base <= d->reached.offset) {
         image_unref(image, d->env->free_list);
         while (entries_offset(log, d->index + 1) < d->reached.offset)
             d->index++;
@@ -186,9 +194,11 @@ void delivery_stop_leading(struct delivery *d)
 
 void delivery_report_leader(struct delivery *d, int32_t leader, int32_t epoch, int64_t next_offset)
 {
-    bool led = d->leads, leads = next_offset >= 0;
+    const bool led = d->leads;
+    const bool leads = next_offset >= 0;
+    const bool is_unchanged = leader == d->leader && epoch == d->epoch && leads == led;
 
-    if (!d->loaded || (leader == d->leader && epoch == d->epoch && leads == led))
+    if (!d->loaded || is_unchanged)
         return;
     ASSERT(!(led && leads)); /* nobody leads until the barrier of the new epoch has committed */
     d->leader = leader;
@@ -199,6 +209,6 @@ void delivery_report_leader(struct delivery *d, int32_t leader, int32_t epoch, i
     if (led)
         delivery_stop_leading(d);
     d->env->ops.leader(d->env->ops.arg, leader, epoch, leads, next_offset);
-    if (led)
+    if (led) /* only now, by rule 2 */
         delivery_end_entries(d, E_NOT_CONTROLLER);
 }

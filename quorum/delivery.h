@@ -74,4 +74,4 @@ void delivery_stop_leading(struct delivery *d);
 void delivery_await_entry(struct delivery *d, struct quorum_entry *e);
 void delivery_end_entries(struct delivery *d, enum err err);
 void delivery_await_confirm(struct delivery *d, struct quorum_confirm *c);
-void delivery_end_confirms(struct delivery *d, int64_t last_round, enum err err);
+void delivery_end_confirms(struct delivery *d, int64_t last_inquiry, enum err err);

@@ -27,21 +27,31 @@ void entries_add(struct entries *b, const struct entry *e)
     *vector_add(b->heap, b) = *e;
 }
 
+/* Finds out what a control batch means to Raft, and checks that the voters in it can be read, so that later
+ * code needn't check. A list of voters that Kafka has written is no configuration for weir's Raft, and counts
+ * as data. */
 static enum err read_control_entry_kind(struct slice batch, struct heap *h, enum entry_kind *kind)
 {
     struct batch_content c;
     struct voters voters;
     struct arena a;
     size_t used;
-    enum err err;
 
     arena_init(&a, h, SIZE_MAX);
-    err = batches_read(batch, &a, &c, &used);
+    enum err err = batches_read(batch, &a, &c, &used);
+
     if (!err) {
-        *kind = is_barrier_batch(&c)            ? ENTRY_BARRIER
-                : is_kafka_voters_batch(&c, &a) ? ENTRY_DATA
-                                                : ENTRY_VOTERS;
-        err = *kind == ENTRY_VOTERS ? voters_read(&c, &a, &voters) : voters_read_kafka(&c, &a, &voters);
+        if (is_barrier_batch(&c))
+            *kind = ENTRY_BARRIER;
+        else if (is_kafka_voters_batch(&c, &a))
+            *kind = ENTRY_DATA;
+        else
+            *kind = ENTRY_VOTERS;
+
+        if (*kind == ENTRY_VOTERS)
+            err = voters_read(&c, &a, &voters);
+        else
+            err = voters_read_kafka(&c, &a, &voters); /* E_NOENT if the batch lists no voters */
     }
     arena_drop(&a);
     return err == E_NOENT ? E_OK : err;
@@ -56,7 +66,9 @@ enum err entries_read(struct entries *b, struct slice batches, int32_t epoch)
         struct entry e = {
             .last_offset = v.last_offset, .epoch = v.leader_epoch, .batch = slice_of(v.p, v.len)};
 
-        if (!batch_crc_ok(&v) || v.base_offset != entries_end(b) || e.epoch < epoch || e.epoch < 1)
+        const bool is_epoch_in_order = e.epoch >= epoch && e.epoch >= 1;
+
+        if (!batch_crc_ok(&v) || v.base_offset != entries_end(b) || !is_epoch_in_order)
             return E_CORRUPT_MESSAGE;
         if (v.attributes & BATCH_CONTROL)
             err = read_control_entry_kind(e.batch, b->heap, &e.kind);
@@ -128,12 +140,12 @@ bool entry_kafka_voters(const struct entry *e, struct heap *h, struct voters *ou
     struct batch_view v;
     struct arena a;
     size_t used;
-    bool found;
 
     if (batch_view(e->batch, &v) || !(v.attributes & BATCH_CONTROL))
         return false;
     arena_init(&a, h, SIZE_MAX);
-    found = !batches_read(e->batch, &a, &c, &used) && !voters_read_kafka(&c, &a, out);
+    const bool found = !batches_read(e->batch, &a, &c, &used) && !voters_read_kafka(&c, &a, out);
+
     arena_drop(&a);
     return found;
 }
@@ -141,8 +153,12 @@ bool entry_kafka_voters(const struct entry *e, struct heap *h, struct voters *ou
 void voters_log_add(struct voters_log *l, const struct voters *v, uint64_t index)
 {
     ASSERT(index > l->index);
-    l->before = l->index > 0 ? l->now : *v;
-    l->before_index = l->index > 0 ? l->index : index;
+    if (l->index == 0) { /* the log's first configuration has no predecessor */
+        voters_log_restart(l, v, index);
+        return;
+    }
+    l->before = l->now;
+    l->before_index = l->index;
     l->now = *v;
     l->index = index;
 }

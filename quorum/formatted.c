@@ -7,18 +7,20 @@
 #include "proto/schema/VotersRecord.h"
 #include "quorum/metadata_snapshot.h"
 
-enum { BYTES_MAX = 1 << 20 };
+enum { BYTES_MAX = 1 << 20 }; /* a larger file counts as damaged */
 
 bool formatted_has_voter(const struct formatted *f, int32_t node, const struct uuid *directory_id)
 {
-    for (int i = 0; i < f->n; i++)
-        if (f->v[i].node == node && uuid_eq(f->v[i].directory_id, *directory_id))
+    each (voter, *f)
+        if (voter->node == node && uuid_eq(voter->directory_id, *directory_id))
             return true;
     return false;
 }
 
 /* ---- writing ---- */
 
+/* Appends the file's three batches to `out`: the header at offset 0, the two records of the voters at offset
+ * 1, and the footer at offset 3. */
 static void encode_voters_snapshot(int64_t now_ms, const char *listener, const struct formatted *f,
                                    struct arena *a, struct bytes *out)
 {
@@ -69,7 +71,8 @@ enum err formatted_write(struct io *io, const char *dir, const char *listener, c
 {
     struct arena a;
     struct bytes out;
-    char *path = log_path(io, dir), name[SNAPSHOT_NAME_LEN + 1];
+    char name[SNAPSHOT_NAME_LEN + 1];
+    char *path = log_path(io, dir);
     enum err err = dir_make(io, path);
 
     ASSERT(f->n > 0 && f->n <= VOTERS_MAX);
@@ -91,46 +94,61 @@ enum err formatted_write(struct io *io, const char *dir, const char *listener, c
 
 /* ---- reading ---- */
 
+/* Returns true if the host fits into struct formatted_voter as a C string. */
+static bool is_valid_host(struct slice host)
+{
+    return host.len > 0 && host.len <= FORMATTED_HOST_MAX && !memchr(host.p, 0, host.len);
+}
+
+/* Checks one voter, and adds it to `out` with its first endpoint. */
 static enum err parse_voter(const struct VotersRecord_Voter *r, struct formatted *out)
 {
     struct formatted_voter *to = &out->v[out->n];
-    const struct VotersRecord_Endpoint *at = r->endpoints.v;
+    const struct VotersRecord_Endpoint *endpoint = r->endpoints.v;
 
-    if (r->voter_id < 0 || uuid_is_zero(r->voter_directory_id) || r->endpoints.n < 1 || at->host.len == 0 ||
-        at->host.len > FORMATTED_HOST_MAX || memchr(at->host.p, 0, at->host.len))
+    if (r->voter_id < 0 || uuid_is_zero(r->voter_directory_id))
         return E_MALFORMED;
-    for (int i = 0; i < out->n; i++)
-        if (out->v[i].node == r->voter_id || uuid_eq(out->v[i].directory_id, r->voter_directory_id))
+    if (r->endpoints.n < 1 || !is_valid_host(endpoint->host))
+        return E_MALFORMED;
+    each (earlier, *out)
+        if (earlier->node == r->voter_id || uuid_eq(earlier->directory_id, r->voter_directory_id))
             return E_MALFORMED;
     *to = (struct formatted_voter){
-        .node = r->voter_id, .directory_id = r->voter_directory_id, .port = at->port};
-    memcpy(to->host, at->host.p, at->host.len);
+        .node = r->voter_id, .directory_id = r->voter_directory_id, .port = endpoint->port};
+    memcpy(to->host, endpoint->host.p, endpoint->host.len);
     out->n++;
     return E_OK;
 }
 
-/* With --no-initial-controllers, Kafka 4.4 writes kraft.version alone. */
+/* Parses the batch that has kraft.version and the voters. With --no-initial-controllers, Kafka 4.4 writes
+ * kraft.version alone. */
 static enum err parse_voters(const struct batch_content *c, struct arena *a, struct formatted *out)
 {
     struct KRaftVersionRecord version;
     struct VotersRecord r = {0};
     const bool has_voters = c->n > 1;
-    enum err err;
 
-    if (c->n > 2 || c->control[0].type != CONTROL_KRAFT_VERSION ||
-        (has_voters && c->control[1].type != CONTROL_KRAFT_VOTERS))
+    if (c->n > 2 || c->control[0].type != CONTROL_KRAFT_VERSION)
         return E_MALFORMED;
-    err = proto_decode(&KRaftVersionRecord_type, 0, c->control[0].value, a, &version);
+    if (has_voters && c->control[1].type != CONTROL_KRAFT_VOTERS)
+        return E_MALFORMED;
+    enum err err = proto_decode(&KRaftVersionRecord_type, 0, c->control[0].value, a, &version);
+
     if (!err && has_voters)
         err = proto_decode(&VotersRecord_type, 0, c->control[1].value, a, &r);
     if (err)
         return err;
-    if (version.version != 0 || version.kraft_version != KRAFT_VERSION || r.version != 0 ||
-        r.voters.n > VOTERS_MAX)
+    const bool has_known_versions =
+        version.version == 0 && version.kraft_version == KRAFT_VERSION && r.version == 0;
+
+    if (!has_known_versions || r.voters.n > VOTERS_MAX)
         return E_UNSUPPORTED_VERSION;
-    for (int i = 0; i < r.voters.n && !err; i++)
-        err = parse_voter(&r.voters.v[i], out);
-    return !err && has_voters && out->n == 0 ? E_MALFORMED : err;
+    each (voter, r.voters) {
+        err = parse_voter(voter, out);
+        if (err)
+            return err;
+    }
+    return has_voters && out->n == 0 ? E_MALFORMED : E_OK;
 }
 
 /* Parses the file, which may have any number of batches. kraft.version and the voters must be in the same
@@ -138,40 +156,46 @@ static enum err parse_voters(const struct batch_content *c, struct arena *a, str
  * name. */
 static enum err parse_file(struct slice in, struct arena *a, struct formatted *out)
 {
-    struct batch_content c;
-    bool footer = false;
-    size_t used;
-    enum err err = E_OK;
+    bool has_seen_footer = false;
 
     out->n = 0;
-    for (; in.len > 0 && !err; in = slice_of(in.p + used, in.len - used)) {
-        used = 0;
-        err = batches_read(in, a, &c, &used);
-        if (!err && (c.n < 1 || footer))
-            err = E_MALFORMED;
-        if (err || !c.is_control)
+    while (in.len > 0) {
+        struct batch_content c;
+        size_t used = 0;
+        enum err err = batches_read(in, a, &c, &used);
+
+        if (err)
+            return err;
+        if (c.n < 1 || has_seen_footer)
+            return E_MALFORMED;
+        in = slice_of(in.p + used, in.len - used);
+        if (!c.is_control)
             continue;
-        footer = c.control[0].type == CONTROL_SNAPSHOT_FOOTER;
+        has_seen_footer = c.control[0].type == CONTROL_SNAPSHOT_FOOTER;
         c = snapshot_skip_header(&c);
         if (is_voters_batch(&c))
             err = parse_voters(&c, a, out);
+        if (err)
+            return err;
     }
-    return !err && !footer ? E_TRUNCATED : err;
+    return has_seen_footer ? E_OK : E_TRUNCATED;
 }
 
 enum err formatted_read(struct io *io, const char *dir, struct formatted *out)
 {
-    char *log = log_path(io, dir), name[SNAPSHOT_NAME_LEN + 1], *path;
+    char *log = log_path(io, dir);
+    char name[SNAPSHOT_NAME_LEN + 1];
     struct bytes in;
     struct arena a;
-    enum err err;
 
     *out = (struct formatted){.n = 0};
     metadata_snapshot_name((struct snapshot_id){0}, name);
-    path = path_join(io_heap(io), log, name);
+    char *path = path_join(io_heap(io), log, name);
+
     bytes_init(&in, io_heap(io));
-    arena_init(&a, io_heap(io), BYTES_MAX * 4);
-    err = whole_file_read(io, path, BYTES_MAX, &in);
+    arena_init(&a, io_heap(io), BYTES_MAX * 4); /* limits what a damaged file can make the decoder allocate */
+    enum err err = whole_file_read(io, path, BYTES_MAX, &in);
+
     if (!err)
         err = parse_file(bytes_slice(&in), &a, out);
     else if (err == E_NOENT)

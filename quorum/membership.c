@@ -2,11 +2,16 @@
 #include "base/reason.h"
 #include <stdio.h>
 
-enum { HAND_OVER_AGAIN_MS = 30000, REPLACE_AGAIN_MS = 5000 };
+enum {
+    /* After a handover, a leader that only uses its reserve doesn't hand over again for this long. */
+    HAND_OVER_AGAIN_MS = 30000,
+    REPLACE_AGAIN_MS = 5000 /* the pause before a replaced disk that was too slow is added again */
+};
 
 /* ---- the state of the voters ---- */
 
-/* True if this node leads, the broker knows it, and no configuration is uncommitted or undelivered. */
+/* Returns true if this node leads, the broker knows that, and the newest configuration has committed and was
+ * delivered. Only then may the next configuration be written. */
 static bool is_configuration_settled(const struct membership *m)
 {
     return m->delivery->leads && core_may_configure(m->core) && m->core->voters.index <= m->delivery->index;
@@ -39,22 +44,28 @@ static int count_responsive(const struct membership *m, int without)
     int n = 0;
 
     for (int i = 0; i < m->core->voters.now.n; i++)
-        n += i != without && peers_is_responsive(m->peers, i);
+        if (i != without && peers_is_responsive(m->peers, i))
+            n++;
     return n;
 }
 
-/* Another node's report that this one was removed is ignored
- * if this node leads, or has a later configuration that has committed or whose epoch isn't older. */
 bool membership_accepts_removal(const struct membership *m, int32_t epoch, uint64_t index)
 {
     const uint64_t ours = m->core->voters.index;
 
-    return !core_leads(m->core) &&
-           (ours <= index || (ours > m->delivery->index && core_position_after(m->core, ours).epoch < epoch));
+    if (core_leads(m->core))
+        return false;
+    if (ours <= index)
+        return true;
+    /* This node has a later configuration than the other node. That configuration counts for nothing if it
+     * isn't known to have committed, and an entry of a later epoch has committed since. */
+    return ours > m->delivery->index && core_position_after(m->core, ours).epoch < epoch;
 }
 
 /* ---- decisions ---- */
 
+/* Returns a decision that needs no new list of voters. A transfer of the leadership counts as begun from here
+ * on. */
 static const struct core_event *make_core_event(struct membership *m, enum core_event_type type,
                                                 int32_t server)
 {
@@ -63,23 +74,27 @@ static const struct core_event *make_core_event(struct membership *m, enum core_
     return &m->decision;
 }
 
-/* Gives each voter the endpoint with which it has registered. Returns true if `v` has changed. */
+/* Gives each voter in `v` the endpoint with which that voter has registered. Returns true if `v` has
+ * changed. */
 static bool update_endpoints(const struct membership *m, struct voters *v)
 {
     const struct quorum_ops *ops = &m->env->ops;
     bool changed = false;
 
-    for (int i = 0; i < v->n && v->kraft_version > 0 && ops->endpoint; i++) {
-        struct voter_endpoint now = ops->endpoint(ops->arg, v->v[i].node);
+    if (v->kraft_version <= 0 || !ops->endpoint) /* the log has no endpoints of fixed voters */
+        return false;
+    each (voter, *v) {
+        const struct voter_endpoint registered = ops->endpoint(ops->arg, voter->node);
 
-        if (now.port > 0 && memcmp(&now, &v->v[i].endpoint, sizeof(now)) != 0) {
-            v->v[i].endpoint = now;
+        if (registered.port > 0 && memcmp(&registered, &voter->endpoint, sizeof(registered)) != 0) {
+            voter->endpoint = registered;
             changed = true;
         }
     }
     return changed;
 }
 
+/* Returns the decision to append a configuration with the voters `next`, and with their current endpoints. */
 static const struct core_event *propose_voters(struct membership *m, struct voters next)
 {
     m->next = next;
@@ -89,6 +104,7 @@ static const struct core_event *propose_voters(struct membership *m, struct vote
     return &m->decision;
 }
 
+/* Proposes a configuration with a new voter, which has no vote until it has caught up. */
 static const struct core_event *add_voter(struct membership *m, int32_t node, const struct uuid *directory_id)
 {
     struct voters next = m->core->voters.now;
@@ -101,50 +117,62 @@ static const struct core_event *add_voter(struct membership *m, int32_t node, co
     return propose_voters(m, next);
 }
 
+/* Proposes a configuration without the voter at index `at`. A fixed voter leaves only because its disk is
+ * being replaced, so the configuration records that this voter is awaited. */
 static const struct core_event *remove_voter(struct membership *m, int at)
 {
     struct voters next = m->core->voters.now;
 
     next.awaited = next.kraft_version == 0 ? next.v[at].node + 1 : 0;
-    memmove(next.v + at, next.v + at + 1, (size_t)(--next.n - at) * sizeof(next.v[0]));
+    next.n--;
+    memmove(next.v + at, next.v + at + 1, (size_t)(next.n - at) * sizeof(next.v[0]));
     return propose_voters(m, next);
 }
 
 /* ---- handing over ---- */
 
-/* Chooses the next leader: the responsive voter with the longest log, which must reach entry `least`. Returns
- * its server id, or -1. */
-static int32_t choose_successor(const struct membership *m, uint64_t least, bool with_space)
+/* Chooses the next leader: the responsive voter with the longest log, which must reach entry `least_index`.
+ * With `needs_space`, a voter that uses its reserve is left out. Returns the chosen voter's server id, or
+ * -1. */
+static int32_t choose_successor(const struct membership *m, uint64_t least_index, bool needs_space)
 {
     const struct voters *v = &m->core->voters.now;
     int32_t best = -1;
 
     for (int i = 0; i < v->n; i++) {
-        int32_t server = v->v[i].server_id;
-        uint64_t match = core_match(m->core, server);
+        const int32_t server = v->v[i].server_id;
+        const uint64_t match = core_match(m->core, server);
+        const bool is_other_voter = v->v[i].role == VOTER_VOTES && server != m->core->server_id;
+        const bool lacks_space = needs_space && m->peers->v[i].on_reserve;
 
-        if (v->v[i].role == VOTER_VOTES && server != m->core->server_id && peers_is_responsive(m->peers, i) &&
-            match >= least && !(with_space && m->peers->v[i].on_reserve) &&
-            (best < 0 || match > core_match(m->core, best)))
+        if (!is_other_voter || !peers_is_responsive(m->peers, i))
+            continue;
+        if (match < least_index || lacks_space)
+            continue;
+        if (best < 0 || match > core_match(m->core, best))
             best = server;
     }
     return best;
 }
 
-/* A leader commits only what is on its own disk. So if its disk is full or hangs, it transfers leadership to
- * a voter that has stored more. If there is none, the other disks are no better. While the leader only uses
- * its reserve, it transfers to a voter with free space. It doesn't repeat that soon, because two nearly full
- * disks could pass the leadership back and forth. */
 const struct core_event *membership_hand_over(struct membership *m, bool fails)
 {
-    int64_t now = loop_now(m->env->control);
-    bool too_soon =
+    const int64_t now = loop_now(m->env->control);
+    const bool has_handed_over_recently =
         m->handed_over_ns > 0 && now - m->handed_over_ns < (int64_t)HAND_OVER_AGAIN_MS * NS_PER_MS;
-    int32_t to;
+    int32_t to = -1;
 
-    if (!core_leads(m->core) || m->transfers || (!fails && too_soon))
+    if (!core_leads(m->core) || m->transfers)
         return NULL;
-    to = choose_successor(m, fails ? m->core->stored + 1 : core_committed(m->core), !fails);
+    if (fails) {
+        /* A leader commits only what is on its own disk, so a voter that has stored more takes over. If there
+         * is no such voter, the other disks are no better. */
+        to = choose_successor(m, m->core->stored + 1, false);
+    } else if (!has_handed_over_recently) {
+        /* The leader only uses its reserve, so a voter with free space takes over. That isn't repeated soon,
+         * because two nearly full disks could pass the leadership back and forth. */
+        to = choose_successor(m, core_committed(m->core), true);
+    }
     if (to < 0)
         return NULL;
     m->handed_over_ns = now;
@@ -161,7 +189,7 @@ static enum err check_add_voter(const struct voters *voters, struct quorum_chang
     if (c->node < 0 || uuid_is_zero(c->directory_id))
         return error_because(E_INVALID_REQUEST, c->why, sizeof(c->why),
                              "a voter needs a node id and a directory id");
-    for (const struct voter *v = voters->v; v < voters->v + voters->n; v++)
+    each (v, *voters)
         if (v->node == c->node || uuid_eq(v->directory_id, c->directory_id) || v->server_id == server)
             return error_because(E_DUPLICATE_VOTER, c->why, sizeof(c->why), "node %d is a voter%s", v->node,
                                  v->node == c->node ? " already"
@@ -172,9 +200,12 @@ static enum err check_add_voter(const struct voters *voters, struct quorum_chang
     return E_OK;
 }
 
+/* Checks that a majority of the remaining voters responds. `at` is the index of the voter to remove, or -1 if
+ * there is no such voter. */
 static enum err check_remove_voter(const struct membership *m, struct quorum_change *c, int at)
 {
-    int left = voters_count_voting(&m->core->voters.now) - 1, responsive = count_responsive(m, at);
+    const int left = voters_count_voting(&m->core->voters.now) - 1;
+    const int responsive = count_responsive(m, at);
 
     if (at < 0)
         return E_VOTER_NOT_FOUND;
@@ -188,26 +219,35 @@ static enum err check_remove_voter(const struct membership *m, struct quorum_cha
     return E_OK;
 }
 
+/* Returns the error with which the change is refused now, or E_OK. `at` is the index of the voter that the
+ * change names, or -1. */
 static enum err check_change(const struct membership *m, struct quorum_change *c, int at)
 {
     const struct voters *v = &m->core->voters.now;
-    bool busy = is_changing(m) || !is_configuration_settled(m);
-    bool raise = c->kind == QUORUM_UPGRADE;
+    const bool busy = is_changing(m) || !is_configuration_settled(m);
+    const bool is_upgrade = c->kind == QUORUM_UPGRADE;
+    const bool changes_fixed_voters = !is_upgrade && v->kraft_version == 0;
+    /* While a change is under way, the configuration with kraft.version 1 may not have committed yet. */
+    const bool repeats_upgrade = is_upgrade && v->kraft_version != 0 && !busy;
 
     if (!m->delivery->leads)
         return E_NOT_CONTROLLER;
-    if (!(busy && raise) && raise != (v->kraft_version == 0))
+    if (changes_fixed_voters || repeats_upgrade)
         return error_because(E_UNSUPPORTED_VERSION, c->why, sizeof(c->why), "kraft.version is %d",
                              v->kraft_version);
     if (busy)
         return error_because(E_REQUEST_TIMED_OUT, c->why, sizeof(c->why),
                              "another change of the voters is under way");
-    return c->kind == QUORUM_ADD ? check_add_voter(v, c) : raise ? E_OK : check_remove_voter(m, c, at);
+    if (is_upgrade)
+        return E_OK;
+    if (c->kind == QUORUM_ADD)
+        return check_add_voter(v, c);
+    return check_remove_voter(m, c, at);
 }
 
-/* True if the reason for `err` ends by itself within a round trip, so the change waits. That is common under
- * a new leader: it records the voters' endpoints and directories, and may be asked to remove its predecessor
- * before any voter has responded. */
+/* Returns true if the reason for the refusal `err` ends by itself within a round trip, so that the change
+ * should wait. That is common under a new leader, which records the voters' endpoints and directories, and
+ * may be asked to remove its predecessor before any voter has responded. */
 static bool is_too_early(const struct membership *m, const struct quorum_change *c, enum err err)
 {
     if (err == E_REQUEST_TIMED_OUT)
@@ -239,9 +279,8 @@ const struct core_event *membership_change(struct membership *m, struct quorum_c
     }
     if (m->core->voters.now.v[at].server_id != m->core->server_id)
         return remove_voter(m, at);
-    return make_core_event(
-        m, CORE_TRANSFER,
-        choose_successor(m, 0, false)); /* a successor exists, because a majority responds */
+    /* A leader can't remove itself, so it hands over. A successor exists, because a majority responds. */
+    return make_core_event(m, CORE_TRANSFER, choose_successor(m, 0, false));
 }
 
 void membership_raise_version(struct membership *m)
@@ -266,24 +305,31 @@ void membership_end_change(struct membership *m, enum err err)
 
 /* ---- replaced disks ---- */
 
+/* Puts off the replacement of disks (rule 3 of continue_disk_replacement()). If the node is a voter with a
+ * new disk, also tells the operator, and warns if too many disks are lost for a majority. */
 void membership_directory_reported(struct membership *m, int32_t node)
 {
     const struct voters *v = &m->core->voters.now;
-    int voter = voters_index_by_node(v, node), lost = v->awaited > 0;
+    const int voter = voters_index_by_node(v, node);
 
     m->disk_replace_ns = loop_now(m->env->control) + 2 * peers_timeout_ns(m->peers);
     if (voter < 0 || !peers_directory_differs(m->peers, voter))
         return;
     TRACE(m->env->io, quorum_other_disk, node);
+    const int all = count_all_voters(v);
+    int lost = v->awaited > 0 ? 1 : 0;
+
     for (int i = 0; i < v->n; i++)
-        lost += v->v[i].role != VOTER_VOTES || peers_directory_differs(m->peers, i);
-    if (v->kraft_version == 0 && count_all_voters(v) - lost <= count_all_voters(v) / 2)
-        TRACE(m->env->io, voter_disks_lost, lost, count_all_voters(v));
+        if (v->v[i].role != VOTER_VOTES || peers_directory_differs(m->peers, i))
+            lost++;
+    if (v->kraft_version == 0 && all - lost <= all / 2)
+        TRACE(m->env->io, voter_disks_lost, lost, all);
 }
 
-/* A fixed voter (kraft.version 0) that has come back with another directory, because its disk was emptied or
- * replaced, is a new server for Raft. The leader removes the old server. From then on the voter is `awaited`,
- * and the leader adds the new one, again and again if it is too slow.
+/* Returns the next step in replacing a voter's disk, or NULL. A fixed voter (kraft.version 0) that has come
+ * back with another directory, because its disk was emptied or replaced, is a new server for Raft. The leader
+ * removes the old server. From then on the voter is `awaited`, and the leader adds the new server, again and
+ * again if that server is too slow.
  *
  *  1. One voter is replaced at a time: while one is awaited, no other is removed.
  *  2. A voter is removed or added only while a majority of all voters responds, because a configuration that
@@ -293,24 +339,30 @@ void membership_directory_reported(struct membership *m, int32_t node)
 static const struct core_event *continue_disk_replacement(struct membership *m)
 {
     const struct voters *v = &m->core->voters.now;
-    char was[UUID_TEXT_LEN + 1], is[UUID_TEXT_LEN + 1];
-    int at = 0;
 
     if (v->kraft_version > 0 || loop_now(m->env->control) < m->disk_replace_ns ||
         count_responsive(m, -1) <= count_all_voters(v) / 2)
         return NULL;
     if (v->awaited > 0) {
-        struct uuid directory = peers_directory(m->peers, v->awaited - 1); /* zero: it hasn't come back yet */
+        const int32_t node = v->awaited - 1;
+        const struct uuid directory = peers_directory(m->peers, node);
 
-        return uuid_is_zero(directory) ? NULL : add_voter(m, v->awaited - 1, &directory);
+        if (uuid_is_zero(directory)) /* the node hasn't come back yet */
+            return NULL;
+        return add_voter(m, node, &directory);
     }
+    int at = 0;
+
     while (at < v->n && !peers_directory_differs(m->peers, at))
         at++;
     if (at == v->n)
         return NULL;
-    uuid_text(v->v[at].directory_id, was);
-    uuid_text(peers_directory(m->peers, v->v[at].node), is);
-    TRACE(m->env->io, voter_disk_removed, v->v[at].node, is, was);
+    char old_directory[UUID_TEXT_LEN + 1];
+    char new_directory[UUID_TEXT_LEN + 1];
+
+    uuid_text(v->v[at].directory_id, old_directory);
+    uuid_text(peers_directory(m->peers, v->v[at].node), new_directory);
+    TRACE(m->env->io, voter_disk_removed, v->v[at].node, new_directory, old_directory);
     return remove_voter(m, at);
 }
 
@@ -322,7 +374,9 @@ const struct core_event *membership_record_endpoints(struct membership *m)
 
     if (!is_configuration_settled(m) || is_changing(m))
         return NULL;
-    return update_endpoints(m, &next) ? propose_voters(m, next) : NULL;
+    if (!update_endpoints(m, &next))
+        return NULL;
+    return propose_voters(m, next);
 }
 
 /* Returns true if a voter has reported a directory id that isn't recorded yet, or kraft.version is to be
@@ -331,12 +385,13 @@ static bool is_configuration_outdated(const struct membership *m)
 {
     const struct voters *v = &m->core->voters.now;
 
-    for (int i = 0; i < v->n; i++)
-        if (uuid_is_zero(v->v[i].directory_id) && !uuid_is_zero(peers_directory(m->peers, v->v[i].node)))
+    each (voter, *v)
+        if (uuid_is_zero(voter->directory_id) && !uuid_is_zero(peers_directory(m->peers, voter->node)))
             return true;
     return m->raises_version && v->kraft_version == 0;
 }
 
+/* Proposes the configuration that mends what is_configuration_outdated() has found. */
 static const struct core_event *update_configuration(struct membership *m)
 {
     struct voters next = m->core->voters.now;
@@ -345,13 +400,14 @@ static const struct core_event *update_configuration(struct membership *m)
         next.kraft_version = 1;
         next.awaited = 0;
     }
-    for (int i = 0; i < next.n; i++)
-        if (uuid_is_zero(next.v[i].directory_id))
-            next.v[i].directory_id = peers_directory(m->peers, next.v[i].node);
+    each (voter, next)
+        if (uuid_is_zero(voter->directory_id))
+            voter->directory_id = peers_directory(m->peers, voter->node);
     return propose_voters(m, next);
 }
 
-/* Lets the new voter catch up, and then promotes it. Removes it if it is too slow. */
+/* Lets the new voter at index `at` catch up, and then gives it its vote. Removes the voter if it is too slow.
+ * Returns NULL while the voter catches up. */
 static const struct core_event *promote_or_drop_new_voter(struct membership *m, struct voters next, int at)
 {
     const struct voter *v = &next.v[at];
@@ -359,7 +415,8 @@ static const struct core_event *promote_or_drop_new_voter(struct membership *m, 
 
     if (state == RAFT_CATCH_UP_RUNNING)
         return NULL;
-    /* It may have caught up while another node led. The library would then wait for the next entry. */
+    /* The voter may have caught up while another node led. CORE_CATCH_UP is skipped then, because the library
+     * would wait for the next entry. */
     if (state == RAFT_CATCH_UP_NONE && core_match(m->core, v->server_id) < core_last_index(m->core))
         return make_core_event(m, CORE_CATCH_UP, v->server_id);
     if (state == RAFT_CATCH_UP_ABORTED) {
@@ -382,7 +439,9 @@ const struct core_event *membership_continue(struct membership *m)
 
     if (!core_leads(m->core))
         membership_end_change(m, E_NOT_CONTROLLER);
-    if (m->transfers && !core_is_transferring(m->core)) /* refused, or the successor wasn't elected in time */
+    /* The transfer was refused, or the successor wasn't elected in time. This node has already told the
+     * broker that it doesn't lead, so its epoch must end. */
+    if (m->transfers && !core_is_transferring(m->core))
         return make_core_event(m, CORE_STEP_DOWN, 0);
     if (!is_configuration_settled(m))
         return NULL;
@@ -393,13 +452,16 @@ const struct core_event *membership_continue(struct membership *m)
         m->change = NULL;
         return membership_change(m, postponed);
     }
-    if (find_joining_voter(v) >= 0)
-        return promote_or_drop_new_voter(m, *v, find_joining_voter(v));
+    const int joining = find_joining_voter(v);
+
+    if (joining >= 0)
+        return promote_or_drop_new_voter(m, *v, joining);
     if (is_configuration_outdated(m))
         return update_configuration(m);
-    if (c && c->kind == QUORUM_ADD && voters_index_by_directory(v, c->node, &c->directory_id) < 0)
-        membership_end_change(m, E_REQUEST_TIMED_OUT);
-    else
-        membership_end_change(m, E_OK);
+    /* No step is left, so the client's change has ended. An added voter that isn't listed was too slow. */
+    const bool was_dropped =
+        c && c->kind == QUORUM_ADD && voters_index_by_directory(v, c->node, &c->directory_id) < 0;
+
+    membership_end_change(m, was_dropped ? E_REQUEST_TIMED_OUT : E_OK);
     return continue_disk_replacement(m);
 }

@@ -5,8 +5,10 @@
 
 enum {
     LIBRARY_VERSION = 2, /* of the library's messages: the one that has pre-votes */
+    /* A message may raise this node's epoch by at most this much, so that one faulty message can't use up the
+     * epochs. */
     EPOCH_JUMP_MAX = 1 << 20,
-    RESEND_ENTRIES_MAX = 256 /* in response to one refusal */
+    RESEND_ENTRIES_MAX = 256 /* the most lost entries that are sent again in response to one refusal */
 };
 
 /* ---- sending ---- */
@@ -21,17 +23,17 @@ struct envelope {
 bool message_send(const struct quorum_env *env, int32_t node, int32_t epoch, Quorum__Message out)
 {
     struct bytes bytes;
-    bool sent;
 
     out.epoch = epoch;
     bytes_init(&bytes, env->heap);
     protobuf_encode(&out.base, &bytes);
-    sent = env->ops.send(env->ops.arg, node, bytes_slice(&bytes));
+    const bool sent = env->ops.send(env->ops.arg, node, bytes_slice(&bytes));
+
     bytes_drop(&bytes);
     return sent;
 }
 
-/* Returns false if the message was dropped. */
+/* Sets the server ids in the message, and sends it. Returns false if the message was dropped. */
 static bool send_message(struct messages *m, struct envelope to, Quorum__Message out)
 {
     out.sender = m->core->server_id;
@@ -39,32 +41,34 @@ static bool send_message(struct messages *m, struct envelope to, Quorum__Message
     return to.node >= 0 && message_send(m->env, to.node, to.epoch, out);
 }
 
-/* Sends the entries that an append of the library names, in several messages if they are too many for one.
- * They are encoded straight from the log. */
+/* Sends the entries that an append of the library names, in several messages if they are too many for one
+ * message. The entries are encoded straight from the log. An append without entries is a heartbeat. */
 static void send_append(struct messages *m, struct envelope to, const struct raft_append_entries *append)
 {
     const int voter = voters_index_by_server(&m->core->voters.now, to.server);
-    uint64_t at = append->prev_log_index + 1, end = at + append->n_entries;
+    uint64_t at = append->prev_log_index + 1; /* the next entry to send */
+    uint64_t end = at + append->n_entries;
     ProtobufCBinaryData entries[APPEND_ENTRIES_MAX];
     const Quorum__Message out = MESSAGE_APPEND(.previous_epoch = (int32_t)append->prev_log_term,
                                                .commit_index = (int64_t)append->leader_commit,
-                                               .round = m->peers->round, .entries = entries);
+                                               .round = m->peers->inquiry, .entries = entries);
 
     if (at < end && voter >= 0)
         end = peers_limit_append(m->peers, voter, at, end);
     if (at < end && voter >= 0 && peers_take_heartbeat_turn(m->peers, voter)) {
         out.append->previous_index = (int64_t)at - 1;
-        send_message(m, to, out);
+        send_message(m, to, out); /* a heartbeat, because `out` has no entries yet */
     }
     for (;;) {
-        size_t n = 0, len = 0;
+        size_t n = 0;
+        size_t len = 0;
 
         out.append->previous_index = (int64_t)at - 1;
         for (; at < end && n < APPEND_ENTRIES_MAX; at++) {
             struct slice batch = entries_at(&m->core->log, at)->batch;
 
             len += batch.len;
-            if (n > 0 && len > APPEND_BYTES_MAX)
+            if (n > 0 && len > APPEND_BYTES_MAX) /* a single larger entry is sent alone */
                 break;
             entries[n++] = (ProtobufCBinaryData){.len = batch.len, .data = batch.p};
         }
@@ -75,17 +79,21 @@ static void send_append(struct messages *m, struct envelope to, const struct raf
     }
 }
 
+/* Responds to an append. The response repeats the number of the leader's newest inquiry
+ * (peers_begin_inquiry()), but only within that leader's epoch. */
 static void send_append_result(struct messages *m, struct envelope to,
                                const struct raft_append_entries_result *r)
 {
-    const int64_t round = m->peers->leader.epoch == core_epoch(m->core) ? m->peers->leader.round : 0;
+    const int64_t inquiry = m->peers->leader.epoch == core_epoch(m->core) ? m->peers->leader.inquiry : 0;
 
     send_message(m, to,
                  MESSAGE_APPEND_RESULT(.last_index = (int64_t)r->last_log_index,
-                                       .rejected_index = (int64_t)r->rejected, .round = round,
+                                       .rejected_index = (int64_t)r->rejected, .round = inquiry,
                                        .on_reserve = m->storage->space.on_reserve));
 }
 
+/* Offers the snapshot that ends with entry `last_index`. The receiver fetches the file itself
+ * (snapshots.h). */
 static void send_install_snapshot(struct messages *m, struct envelope to, uint64_t last_index)
 {
     const struct core_snapshot *newest = &m->storage->newest;
@@ -133,24 +141,23 @@ void messages_send(struct messages *m, const struct raft_message *r)
     }
 }
 
+/* Sends an append without entries, whose previous entry is `at`. The commit index doesn't go beyond that
+ * entry, because the follower's later entries may differ from this log. */
 static void send_heartbeat(struct messages *m, const struct voter *to, uint64_t at)
 {
     const struct core *c = m->core;
 
-    send_message(m, (struct envelope){to->node, to->server_id, core_epoch(c)},
-                 MESSAGE_APPEND(.previous_index = (int64_t)at,
-                                .previous_epoch = core_position_after(c, at).epoch,
-                                .commit_index = (int64_t)(core_committed(c) < at ? core_committed(c) : at),
-                                .round = m->peers->round));
+    send_message(
+        m, (struct envelope){to->node, to->server_id, core_epoch(c)},
+        MESSAGE_APPEND(.previous_index = (int64_t)at, .previous_epoch = core_position_after(c, at).epoch,
+                       .commit_index = (int64_t)min(core_committed(c), at), .round = m->peers->inquiry));
 }
 
 void messages_send_heartbeats(struct messages *m, uint64_t at)
 {
-    const struct voters *voters = &m->core->voters.now;
-
-    for (int i = 0; i < voters->n; i++)
-        if (voters->v[i].server_id != m->core->server_id)
-            send_heartbeat(m, &voters->v[i], at);
+    each (voter, m->core->voters.now)
+        if (voter->server_id != m->core->server_id)
+            send_heartbeat(m, voter, at);
 }
 
 void messages_send_commit(struct messages *m)
@@ -176,7 +183,7 @@ void messages_ask_if_removed(struct messages *m)
 {
     const struct core *c = m->core;
 
-    for (const struct voter *v = c->voters.now.v; v < c->voters.now.v + c->voters.now.n; v++)
+    each (v, c->voters.now)
         send_message(m, (struct envelope){v->node, v->server_id, core_epoch(c)},
                      MESSAGE_VOTE(.pre_vote = true));
 }
@@ -189,13 +196,32 @@ static bool is_possible_entry(const Quorum__Message *in, int64_t index, int32_t 
     return index >= 0 && epoch >= 0 && epoch <= in->epoch;
 }
 
-static bool is_valid_snapshot_piece(const Quorum__Message *in, const Quorum__TakeoverSnapshot *m)
+/* Returns true if a snapshot with this end offset and last epoch can be the sender's. */
+static bool is_possible_snapshot(const Quorum__Message *in, int64_t end_offset, int32_t epoch)
 {
-    return m->end_offset > 0 && m->end_offset <= INT64_MAX / 2 && m->last_epoch > 0 &&
-           m->last_epoch <= in->epoch && m->position >= 0 && m->position < m->size && m->piece.len > 0 &&
-           (int64_t)m->piece.len <= m->size - m->position;
+    return end_offset > 0 && epoch > 0 && epoch <= in->epoch;
 }
 
+static bool is_valid_snapshot_piece(const Quorum__Message *in, const Quorum__TakeoverSnapshot *m)
+{
+    /* After a higher end offset, the log's offsets could overflow. */
+    if (!is_possible_snapshot(in, m->end_offset, m->last_epoch) || m->end_offset > INT64_MAX / 2)
+        return false;
+    if (m->position < 0 || m->position >= m->size)
+        return false;
+    return m->piece.len > 0 && (int64_t)m->piece.len <= m->size - m->position;
+}
+
+static bool is_valid_append(const Quorum__Message *in, const Quorum__Append *m)
+{
+    if (!is_possible_entry(in, m->previous_index, m->previous_epoch))
+        return false;
+    if ((m->previous_index == 0) != (m->previous_epoch == 0)) /* only the log's beginning has the epoch 0 */
+        return false;
+    return m->commit_index >= 0 && m->round >= 0 && m->n_entries <= APPEND_ENTRIES_MAX;
+}
+
+/* Returns true if all numbers in the message are in their ranges, so that no later code has to check them. */
 static bool is_valid_message(const Quorum__Message *in, int64_t our_epoch)
 {
     if (in->kind_case == QUORUM__MESSAGE__KIND__NOT_SET) /* a newer kind looks like an unknown field */
@@ -204,18 +230,15 @@ static bool is_valid_message(const Quorum__Message *in, int64_t our_epoch)
         return false;
     switch (in->kind_case) {
     case QUORUM__MESSAGE__KIND_APPEND:
-        return is_possible_entry(in, in->append->previous_index, in->append->previous_epoch) &&
-               (in->append->previous_index == 0) == (in->append->previous_epoch == 0) &&
-               in->append->commit_index >= 0 && in->append->round >= 0 &&
-               in->append->n_entries <= APPEND_ENTRIES_MAX;
+        return is_valid_append(in, in->append);
     case QUORUM__MESSAGE__KIND_APPEND_RESULT:
         return in->append_result->last_index >= 0 && in->append_result->rejected_index >= 0 &&
                in->append_result->round >= 0;
     case QUORUM__MESSAGE__KIND_VOTE:
         return is_possible_entry(in, in->vote->last_index, in->vote->last_epoch);
     case QUORUM__MESSAGE__KIND_INSTALL_SNAPSHOT:
-        return in->install_snapshot->last_index > 0 && in->install_snapshot->last_epoch > 0 &&
-               in->install_snapshot->last_epoch <= in->epoch && in->install_snapshot->end_offset > 0;
+        return in->install_snapshot->last_index > 0 &&
+               is_possible_snapshot(in, in->install_snapshot->end_offset, in->install_snapshot->last_epoch);
     case QUORUM__MESSAGE__KIND_TIMEOUT_NOW:
         return is_possible_entry(in, in->timeout_now->last_index, in->timeout_now->last_epoch);
     case QUORUM__MESSAGE__KIND_REMOVED:
@@ -235,10 +258,10 @@ static bool is_valid_message(const Quorum__Message *in, int64_t our_epoch)
 
 const Quorum__Message *message_decode(struct slice bytes, int32_t our_epoch, struct arena *a)
 {
-    const size_t max = arena_limit(a, bytes.len + MESSAGE_OVERHEAD_MAX);
+    const size_t old_max = arena_limit(a, bytes.len + MESSAGE_OVERHEAD_MAX);
     const Quorum__Message *in = protobuf_decode(&quorum__message__descriptor, bytes, a);
 
-    a->max = max;
+    a->max = old_max;
     return in && is_valid_message(in, our_epoch) ? in : NULL;
 }
 
@@ -251,7 +274,9 @@ bool message_read_entries(const Quorum__Message *in, struct entries *out)
         const struct slice batch = slice_of(append->entries[i].data, append->entries[i].len);
         struct batch_view v;
 
-        if (batch_view(batch, &v) || v.len != batch.len || v.base_offset < 0 || v.leader_epoch > in->epoch)
+        if (batch_view(batch, &v) || v.len != batch.len) /* not exactly one batch */
+            return false;
+        if (v.base_offset < 0 || v.leader_epoch > in->epoch)
             return false;
         if (i == 0)
             entries_restart(out, (uint64_t)append->previous_index + 1, v.base_offset);
@@ -264,19 +289,22 @@ bool message_read_entries(const Quorum__Message *in, struct entries *out)
 
 /* ---- receiving ---- */
 
-/* Notifies a candidate that it was removed, if the newest committed configuration doesn't have it. */
+/* Tells a candidate that it was removed, if the newest committed configuration doesn't list that candidate
+ * (rule 3 of membership.h). */
 static void notify_if_removed(struct messages *m, int32_t node, int32_t server)
 {
-    uint64_t at;
-    const struct voters *v = voters_log_at(&m->core->voters, m->delivery->index, &at);
+    uint64_t voters_index;
+    const struct voters *v = voters_log_at(&m->core->voters, m->delivery->index, &voters_index);
     const struct envelope to = {node, server, m->delivery->barrier_epoch};
+    const bool knows_committed_voters = to.epoch > 0 && voters_index > 0 && v->n > 0;
 
-    if (to.epoch > 0 && at > 0 && v->n > 0 && voters_index_by_server(v, server) < 0)
-        send_message(m, to, MESSAGE_REMOVED(.voters_index = (int64_t)at));
+    if (knows_committed_voters && voters_index_by_server(v, server) < 0)
+        send_message(m, to, MESSAGE_REMOVED(.voters_index = (int64_t)voters_index));
 }
 
 /* Returns true if the message is of a known kind, for this server, and from a server that may send it. An
- * observer accepts only EmptyDisk and TakeoverStatus. */
+ * observer accepts only EmptyDisk and TakeoverStatus. A removed server that asks for a vote is also told of
+ * its removal here, because every node must do that, even one that ignores the request. */
 static bool should_accept_message(struct messages *m, int32_t node, const Quorum__Message *in)
 {
     if (in->kind_case == QUORUM__MESSAGE__KIND_TAKEOVER_STATUS) /* its sender has no server id yet */
@@ -291,8 +319,9 @@ static bool should_accept_message(struct messages *m, int32_t node, const Quorum
         notify_if_removed(m, node, in->sender);
     if (in->receiver != m->core->server_id)
         return false;
-    return in->kind_case == QUORUM__MESSAGE__KIND_EMPTY_DISK ||
-           (!m->core->observes && peers_is_trusted(m->peers, in->sender));
+    if (in->kind_case == QUORUM__MESSAGE__KIND_EMPTY_DISK)
+        return true;
+    return !m->core->observes && peers_is_trusted(m->peers, in->sender);
 }
 
 /* Checks that the append's entries begin at the offset where the preceding entry ends, if this node has that
@@ -305,14 +334,31 @@ static bool continues_log(const struct core *c, const Quorum__Append *append, co
         return true;
     if (append->previous_index == 0 && entries->base != 0)
         return false;
-    return previous.offset < 0 || previous.epoch != append->previous_epoch ||
-           entries->base == previous.offset;
+    /* If this node lacks the preceding entry, the core refuses the append as usual. */
+    const bool has_previous = previous.offset >= 0 && previous.epoch == append->previous_epoch;
+
+    return !has_previous || entries->base == previous.offset;
 }
 
-/* A follower refuses an append, and its log ends before what it has confirmed: its disk is back at an earlier
- * state. The library never sends those entries again (rule 4 of core.c), so this does. The follower refuses
- * each heartbeat until it has them all. A new epoch would reset the library too. But in that election, the
- * follower could vote for a log that lacks committed entries. */
+/* Reads the entries of an append into `out`. Returns false unless they are intact, continue this node's log,
+ * and have the right stamps. With a wrong stamp in its log, this node wouldn't start again. */
+static bool read_and_check_entries(struct messages *m, const Quorum__Message *in, struct entries *out)
+{
+    if (!message_read_entries(in, out) || !continues_log(m->core, in->append, out))
+        return false;
+    each (entry, *out)
+        if (!stamps_fit_log(entry->batch, m->env->settings.cluster_id))
+            return false;
+    return true;
+}
+
+/* Handles a follower's refusal of an append, in which the follower says that its log ends with entry `last`.
+ * If the follower has confirmed more than that, its disk is back at an earlier state. The library never sends
+ * confirmed entries again (rule 4 of core.c), so this function does. The follower refuses each heartbeat
+ * until it has all of those entries.
+ *
+ * A new epoch would reset the library too. But in that election, the follower could vote for a log that lacks
+ * committed entries. */
 static void resend_lost_entries(struct messages *m, struct envelope to, uint64_t last)
 {
     const struct core *c = m->core;
@@ -323,17 +369,19 @@ static void resend_lost_entries(struct messages *m, struct envelope to, uint64_t
         return;
     COVER(voter_gets_lost_entries_again);
     TRACE(m->env->io, voter_lost_entries, to.node);
-    if (last + 1 < c->log.first || (last > 0 && previous.offset < 0)) {
+    const bool lacks_next_entry = last + 1 < c->log.first;
+    const bool lacks_previous_entry = last > 0 && previous.offset < 0;
+
+    if (lacks_next_entry || lacks_previous_entry) { /* only the snapshot has them now */
         send_install_snapshot(m, to, (uint64_t)m->storage->newest.voters.index);
         return;
     }
     send_append(m, to,
-                &(struct raft_append_entries){.prev_log_index = last,
-                                              .prev_log_term = (raft_term)previous.epoch,
-                                              .leader_commit = core_committed(c),
-                                              .n_entries = confirmed - last < RESEND_ENTRIES_MAX
-                                                               ? (unsigned)(confirmed - last)
-                                                               : RESEND_ENTRIES_MAX});
+                &(struct raft_append_entries){
+                    .prev_log_index = last,
+                    .prev_log_term = (raft_term)previous.epoch,
+                    .leader_commit = core_committed(c),
+                    .n_entries = (unsigned)min(confirmed - last, (uint64_t)RESEND_ENTRIES_MAX)});
 }
 
 /* Converts a message to the library's form, the reverse of messages_send(). Also updates what is known about
@@ -397,25 +445,23 @@ static bool report_invalid(struct messages *m, int32_t node)
 bool messages_receive(struct messages *m, int32_t node, struct slice bytes, struct received *out)
 {
     const int32_t our_epoch = m->core->observes ? m->delivery->barrier_epoch : core_epoch(m->core);
-    const Quorum__Message *in;
 
     *out = (struct received){0};
     entries_init(&out->entries, m->env->heap);
     arena_init(&out->arena, m->env->heap, SIZE_MAX);
-    in = message_decode(bytes, our_epoch, &out->arena);
+    const Quorum__Message *in = message_decode(bytes, our_epoch, &out->arena);
+
     if (!in || node == m->env->settings.node_id)
         return report_invalid(m, node);
     if (!should_accept_message(m, node, in))
         return true;
-    if (in->kind_case == QUORUM__MESSAGE__KIND_APPEND &&
-        !(message_read_entries(in, &out->entries) && continues_log(m->core, in->append, &out->entries)))
+    if (in->kind_case == QUORUM__MESSAGE__KIND_APPEND && !read_and_check_entries(m, in, &out->entries))
         return report_invalid(m, node);
-    each (entry, out->entries) /* with a wrong stamp in its log, this node wouldn't start again */
-        if (!stamps_fit_log(entry->batch, m->env->settings.cluster_id))
-            return report_invalid(m, node);
     convert_to_raft_message(m, node, in, &out->raft);
-    if (in->kind_case == QUORUM__MESSAGE__KIND_APPEND_RESULT && in->append_result->rejected_index > 0 &&
-        core_leads(m->core) && in->epoch == our_epoch)
+    const bool is_refusal =
+        in->kind_case == QUORUM__MESSAGE__KIND_APPEND_RESULT && in->append_result->rejected_index > 0;
+
+    if (is_refusal && core_leads(m->core) && in->epoch == our_epoch)
         resend_lost_entries(m, (struct envelope){node, in->sender, our_epoch},
                             (uint64_t)in->append_result->last_index);
     out->message = in;

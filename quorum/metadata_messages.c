@@ -6,7 +6,6 @@ struct FetchRequest *metadata_fetch_request(struct arena *a, const struct metada
                                             int64_t offset, int32_t epoch, int32_t max_bytes)
 {
     struct FetchRequest *in = proto_new(&FetchRequest_type, a, 1);
-    struct FetchRequest_FetchPartition *p;
     const struct uuid id = METADATA_TOPIC_ID;
 
     in->cluster_id = reader->cluster_id;
@@ -15,7 +14,8 @@ struct FetchRequest *metadata_fetch_request(struct arena *a, const struct metada
     PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
     in->topics.v[0].topic_id = id;
     PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    p = &in->topics.v[0].partitions.v[0];
+    struct FetchRequest_FetchPartition *p = &in->topics.v[0].partitions.v[0];
+
     p->fetch_offset = offset;
     p->last_fetched_epoch = offset == 0 ? 0 : epoch; /* Kafka refuses -1 */
     p->partition_max_bytes = max_bytes;
@@ -49,7 +49,6 @@ struct FetchSnapshotRequest *snapshot_fetch_request(struct arena *a, const struc
                                                     struct snapshot_id id, int64_t at, int32_t max_bytes)
 {
     struct FetchSnapshotRequest *in = proto_new(&FetchSnapshotRequest_type, a, 1);
-    struct FetchSnapshotRequest_PartitionSnapshot *p;
 
     in->cluster_id = reader->cluster_id;
     in->replica_id = reader->node;
@@ -57,7 +56,8 @@ struct FetchSnapshotRequest *snapshot_fetch_request(struct arena *a, const struc
     PROTO_ARRAY_NEW(a, FetchSnapshotRequest_TopicSnapshot, in->topics, 1);
     in->topics.v[0].name = SLICE(METADATA_TOPIC);
     PROTO_ARRAY_NEW(a, FetchSnapshotRequest_PartitionSnapshot, in->topics.v[0].partitions, 1);
-    p = &in->topics.v[0].partitions.v[0];
+    struct FetchSnapshotRequest_PartitionSnapshot *p = &in->topics.v[0].partitions.v[0];
+
     p->current_leader_epoch = -1;
     p->snapshot_id.end_offset = id.offset;
     p->snapshot_id.epoch = id.epoch;
@@ -69,13 +69,12 @@ struct FetchSnapshotRequest *snapshot_fetch_request(struct arena *a, const struc
 enum err snapshot_piece_read(const struct FetchSnapshotResponse *out, struct snapshot_id id, int64_t at,
                              int64_t *size, struct slice *piece)
 {
-    const struct FetchSnapshotResponse_PartitionSnapshot *p;
-
     if (out->error_code)
         return err_of_wire(out->error_code);
     if (out->topics.n != 1 || out->topics.v[0].partitions.n != 1)
         return E_MALFORMED;
-    p = &out->topics.v[0].partitions.v[0];
+    const struct FetchSnapshotResponse_PartitionSnapshot *p = &out->topics.v[0].partitions.v[0];
+
     if (p->error_code)
         return err_of_wire(p->error_code);
     if (p->snapshot_id.end_offset != id.offset || p->snapshot_id.epoch != id.epoch || p->position != at)

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PART ".fetched.tmp"
+#define PART ".fetched.tmp" /* the suffix of the file into which a snapshot is fetched */
 enum { READ_AHEAD = 1 << 18, OFFSET_DIGITS = 20, EPOCH_DIGITS = 10 };
 
 /* ---- names ---- */
@@ -32,15 +32,18 @@ bool metadata_snapshot_parse(const char *name, struct snapshot_id *out)
     out->epoch = (int32_t)strtoll(name + OFFSET_DIGITS + 1, NULL, 10);
     if (out->epoch < 0)
         return false;
-    metadata_snapshot_name(*out, again);
+    metadata_snapshot_name(*out, again); /* the comparison checks the dash, the suffix, and overflows */
     return strcmp(again, name) == 0;
 }
 
+/* Returns the path of a snapshot's file, which the caller must free. All fetched snapshots have the same
+ * path, so that abandoned fetches leave at most one file. */
 static char *metadata_snapshot_path(struct heap *h, const char *dir, struct snapshot_id id,
                                     const char *suffix)
 {
-    size_t len = strlen(dir) + 1 + SNAPSHOT_NAME_LEN + strlen(suffix) + 1;
-    char *path = heap_alloc(h, len), name[SNAPSHOT_NAME_LEN + 1];
+    const size_t len = strlen(dir) + 1 + SNAPSHOT_NAME_LEN + strlen(suffix) + 1;
+    char *path = heap_alloc(h, len);
+    char name[SNAPSHOT_NAME_LEN + 1];
 
     metadata_snapshot_name(strcmp(suffix, PART) == 0 ? (struct snapshot_id){0} : id, name);
     (void)snprintf(path, len, "%s/%s%s", dir, name, suffix);
@@ -59,7 +62,8 @@ static enum err open_with_suffix(struct io *io, const char *dir, struct snapshot
 
 /* ---- the files ---- */
 
-/* Adds a snapshot to the list. Names arrive oldest first. If the list is full, the oldest one is dropped. */
+/* Adds a directory's entry to the front of the list, if it is a snapshot. Names arrive oldest first, so a
+ * full list drops its oldest snapshot. */
 static void list_add_snapshot(void *arg, const char *name, bool is_dir)
 {
     struct metadata_snapshot_list *l = arg;
@@ -84,6 +88,7 @@ enum err metadata_snapshot_prune(struct io *io, const char *dir, int keep, int64
     struct metadata_snapshot_list l;
     enum err err = metadata_snapshot_list_read(io, dir, &l);
 
+    ASSERT(keep > 0);
     *oldest = -1;
     for (int i = keep; i < l.n && !err; i++) {
         char *path = metadata_snapshot_path(io_heap(io), dir, l.v[i], "");
@@ -98,31 +103,35 @@ enum err metadata_snapshot_prune(struct io *io, const char *dir, int keep, int64
 
 /* ---- reading ---- */
 
+/* Feeds the file's batches to the reader, and checks their stamps. The file is read in parts. A batch that a
+ * part cuts off is read again with the next part. */
 static enum err load_batches(struct snapshot_reader *s, struct file *file, const char *cluster_id,
                              struct snapshot_id id)
 {
-    size_t want = READ_AHEAD, used;
-    int64_t at = 0, size;
+    size_t part_bytes = READ_AHEAD;
+    int64_t at = 0;
+    int64_t size;
     struct bytes buf;
     enum err err = file_size(file, &size);
 
     bytes_init(&buf, s->free_list->heap);
     while (!err && at < size) {
-        struct slice rest;
-
         buf.len = 0;
-        err = file_read(file, at, bytes_more(&buf, want), want, &buf.len);
-        rest = bytes_slice(&buf);
+        err = file_read(file, at, bytes_more(&buf, part_bytes), part_bytes, &buf.len);
+        struct slice rest = bytes_slice(&buf);
+
         while (!err && rest.len > 0) {
+            size_t used;
+
             err = snapshot_read_batch(s, rest, &used);
             if (!err)
                 rest = slice_of(rest.p + used, rest.len - used);
         }
-        if (err == E_TRUNCATED && rest.len < buf.len) /* some batches were complete */
+        if (err == E_TRUNCATED && rest.len < buf.len) { /* some batches were complete */
             err = E_OK;
-        else if (err == E_TRUNCATED && buf.len == want) { /* a long batch */
+        } else if (err == E_TRUNCATED && buf.len == part_bytes) { /* one batch is longer than a part */
             err = E_OK;
-            want *= 2;
+            part_bytes *= 2;
         }
         if (!err && !stamps_fit_snapshot(bytes_slice(&buf), cluster_id, id, at))
             err = E_INCONSISTENT_CLUSTER_ID;
@@ -137,7 +146,7 @@ enum err metadata_snapshot_load(struct io *io, const char *dir, const char *clus
 {
     struct snapshot_reader s;
     struct file *file;
-    enum err err = open_with_suffix(io, dir, id, part ? PART : "", 0, &file), end;
+    enum err err = open_with_suffix(io, dir, id, part ? PART : "", 0, &file);
 
     *image = NULL;
     if (err)
@@ -147,13 +156,14 @@ enum err metadata_snapshot_load(struct io *io, const char *dir, const char *clus
     if (s.why[0])
         TRACE(io, metadata_snapshot_refused, (long long)id.offset, s.why);
     *voters = s.voters;
-    end = snapshot_read_end(&s, id.offset, id.epoch, image);
-    if (!end && err)
+    const enum err end_err = snapshot_read_end(&s, id.offset, id.epoch, image); /* also frees the reader */
+
+    if (!end_err && err)
         image_unref(*image, g);
-    if (err || end)
+    if (err || end_err)
         *image = NULL;
     file_unref(file);
-    return err ? err : end;
+    return err ? err : end_err;
 }
 
 enum err metadata_snapshot_open(struct io *io, const char *dir, struct snapshot_id id, struct file **out)
@@ -165,23 +175,34 @@ enum err metadata_snapshot_open(struct io *io, const char *dir, struct snapshot_
 
 /* ---- from another voter ---- */
 
+/* Returns false if the disk is known to have less than `size` bytes free. */
+static bool may_fit_on_disk(struct io *io, const char *dir, int64_t size)
+{
+    int64_t bytes_free;
+    int64_t bytes_total;
+
+    return path_space(io, dir, &bytes_free, &bytes_total) || size <= bytes_free;
+}
+
 enum err metadata_snapshot_part_write(struct io *io, const char *dir, struct snapshot_id id, int64_t at,
                                       int64_t size, struct slice bytes)
 {
     struct file *file;
-    int64_t written, bytes_free, bytes_total;
+    int64_t written;
     enum err err = open_with_suffix(io, dir, id, PART, FILE_WRITE | FILE_CREATE, &file);
 
     if (err)
         return err;
     if (at == 0)
         err = file_resize(file, 0);
-    if (!err && at == 0 && !path_space(io, dir, &bytes_free, &bytes_total) && size > bytes_free)
+    if (!err && at == 0 && !may_fit_on_disk(io, dir, size))
         err = E_FULL;
     if (!err)
         err = file_size(file, &written);
+    if (!err && written != at) /* the earlier pieces are gone */
+        err = E_OFFSET_OUT_OF_RANGE;
     if (!err)
-        err = written == at ? file_write(file, at, &bytes, 1) : E_OFFSET_OUT_OF_RANGE;
+        err = file_write(file, at, &bytes, 1);
     file_unref(file);
     return err;
 }
@@ -190,7 +211,8 @@ enum err metadata_snapshot_rename(struct io *io, const char *dir, struct snapsho
                                   const char *now)
 {
     struct heap *h = io_heap(io);
-    char *from = metadata_snapshot_path(h, dir, id, was), *to = metadata_snapshot_path(h, dir, id, now);
+    char *from = metadata_snapshot_path(h, dir, id, was);
+    char *to = metadata_snapshot_path(h, dir, id, now);
     enum err err = path_move(io, from, to);
 
     if (!err)
@@ -209,7 +231,9 @@ enum err metadata_snapshot_part_finish(struct io *io, const char *dir, struct sn
         return err;
     err = file_sync(&file, 1);
     file_unref(file);
-    return err ? err : metadata_snapshot_rename(io, dir, id, PART, "");
+    if (err)
+        return err;
+    return metadata_snapshot_rename(io, dir, id, PART, "");
 }
 
 /* ---- writing ---- */
@@ -227,7 +251,6 @@ void metadata_snapshot_start(struct metadata_snapshot_writer *w, struct io *io, 
 enum err metadata_snapshot_write_next(struct metadata_snapshot_writer *w, bool *more)
 {
     enum err err = E_OK;
-    struct slice s;
 
     if (!w->file) {
         err = open_with_suffix(w->io, w->dir, w->id, ".tmp", FILE_WRITE | FILE_CREATE, &w->file);
@@ -238,10 +261,11 @@ enum err metadata_snapshot_write_next(struct metadata_snapshot_writer *w, bool *
         return err;
     w->out.len = 0;
     *more = snapshot_write_batch(&w->records, SNAPSHOT_BATCH_MAX, &w->out);
-    s = bytes_slice(&w->out);
-    stamp_snapshot_batches(s, w->cluster_id, w->id, w->at);
-    err = file_write(w->file, w->at, &s, 1);
-    w->at += (int64_t)s.len;
+    const struct slice batch = bytes_slice(&w->out);
+
+    stamp_snapshot_batches(batch, w->cluster_id, w->id, w->at);
+    err = file_write(w->file, w->at, &batch, 1);
+    w->at += (int64_t)batch.len;
     if (err || *more)
         return err;
     err = file_sync(&w->file, 1);

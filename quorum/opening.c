@@ -29,15 +29,16 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
     }
     d->voters = o->disk.voters.now;
     o->last = entries_next(log) - 1;
-    o->epoch = log->n > 0 ? log->v[log->n - 1].epoch : d->newest.epoch;
-    if (o->epoch < o->state.epoch)
-        o->epoch = o->state.epoch;
+    const int32_t log_epoch = log->n > 0 ? log->v[log->n - 1].epoch : d->newest.epoch;
+
+    o->epoch = max(log_epoch, o->state.epoch);
     o->log_start = quorum_files_log_start(d);
     return E_OK;
 }
 
-/* A disk can put valid batches of another log here. A voter must notice that before it stands for election:
- * as the leader it would commit them, and then no node could read the log. */
+/* Checks that the records of all entries can be decoded. A bad disk can put valid batches of another log
+ * here. A voter must notice that before it stands for election: as the leader it would commit those batches,
+ * and then no node could read the log. */
 static enum err check_records(struct quorum_files *d, const struct entries *log)
 {
     struct arena a;
@@ -69,23 +70,27 @@ void opened_drop(struct opened *o, struct free_list *g)
 
 /* ---- whether this node is a voter ---- */
 
-/* The index in `v` of the voter with this node's directory; -1: there is none. If the directory of a fixed
- * voter isn't recorded yet, the voter counts only if this disk began the log or has been a voter's, because
- * the disk may have been emptied since. */
+/* Returns the index in `v` of the voter with this node's directory, or -1 if there is none. If the directory
+ * of a fixed voter isn't recorded yet, the voter counts only if this disk began the log or has been a
+ * voter's, because the disk may have been emptied since. */
 static int find_own_voter(const struct quorum_settings *s, const struct quorum_state *state,
                           const struct voters *v)
 {
-    int at = voters_index_by_directory(v, s->node_id, &s->directory_id);
-    bool has_voted = state->founder || (state->epoch > 0 && state->removed_index == 0);
-    bool any = s->fixed || s->joins || v->kraft_version == 0;
+    const int at = voters_index_by_directory(v, s->node_id, &s->directory_id);
 
-    if (at >= 0 && any && v->n > 1 && uuid_is_zero(v->v[at].directory_id) && !has_voted)
+    if (at < 0 || v->n <= 1 || !uuid_is_zero(v->v[at].directory_id))
+        return at;
+    const bool has_been_voter = state->epoch > 0 && state->removed_index == 0;
+    /* Otherwise `weir format` has named this very directory as one of the first voters. */
+    const bool may_be_new_disk = s->fixed || s->joins || v->kraft_version == 0;
+
+    if (may_be_new_disk && !state->founder && !has_been_voter)
         return -1;
     return at;
 }
 
-/* The configuration that has removed this server may name its directory with another server id, if it comes
- * from a takeover. */
+/* A configuration from before this server's removal doesn't count. The configuration that has removed this
+ * server does count: if it comes from a takeover, it may name this directory with another server id. */
 bool opening_names_this_node(const struct quorum_settings *s, const struct quorum_state *state,
                              const struct voters_log *l)
 {
@@ -98,8 +103,8 @@ static enum err fail_inconsistent_voters(struct quorum_files *d, const char *wha
     return quorum_files_record_error(d, E_INCONSISTENT_VOTER_SET, what);
 }
 
-/* With kraft.version 0, controller.quorum.voters must have exactly the voters of the log, and the one whose
- * disk is being replaced. */
+/* Returns false if controller.quorum.voters contradicts the log. With kraft.version 0, the setting must have
+ * exactly the voters of the log, and the voter whose disk is being replaced. */
 static bool setting_matches_log(const struct quorum_settings *s, const struct voters *v)
 {
     if (v->kraft_version > 0)
@@ -110,64 +115,84 @@ static bool setting_matches_log(const struct quorum_settings *s, const struct vo
     return v->n + (v->awaited > 0) == s->n_voters;
 }
 
-/* Returns true if this node is one of several fixed voters that don't know each
- * other's directories. They begin a log only when all agree (initial_voters.h). */
+/* Returns true if this node is one of several fixed voters that don't know each other's directories. Such
+ * voters begin a log only when all of them agree (initial_voters.h). */
 static bool must_wait_for_all_voters(const struct quorum_settings *s)
 {
-    bool named = false, known = false;
+    const bool has_several_fixed_voters = s->fixed && s->n_voters > 1;
+    bool is_listed = false;
+    bool knows_directories = false;
 
+    if (!has_several_fixed_voters || s->observes || s->joins)
+        return false;
     for (int i = 0; i < s->n_voters; i++) {
-        named |= s->voters[i] == s->node_id;
-        known |= !uuid_is_zero(s->voter_directories[i]);
+        is_listed |= s->voters[i] == s->node_id;
+        knows_directories |= !uuid_is_zero(s->voter_directories[i]);
     }
-    return s->fixed && s->n_voters > 1 && !s->observes && !s->joins && named && !known;
+    return is_listed && !knows_directories;
 }
 
-/* Finds out whether this node votes or observes. It may observe only if its whole log has committed. That is
- * so if weir-quorum-state is missing, because a voter writes that file before it takes uncommitted entries.
- * It is also so after a removal, which truncates them. */
-static enum err determine_role(struct quorum_files *d, bool fetches, struct opened *o)
+/* Finds out whether this node votes or observes, and with which server id. Fails if the files, the settings
+ * and `can_observe` allow neither role. */
+static enum err determine_role(struct quorum_files *d, bool can_observe, struct opened *o)
 {
     const struct quorum_settings *s = d->settings;
     const struct voters *v = &o->disk.voters.now;
-    int at = find_own_voter(s, &o->state, v);
-    bool clean = o->state.epoch == 0 || o->state.removed_index > 0;
-    bool named = opening_names_this_node(s, &o->state, &o->disk.voters);
-    bool elsewhere = at < 0 && voters_index_by_node(v, s->node_id) >= 0;
+    const int at = find_own_voter(s, &o->state, v);
+    /* A node may observe only if its whole log has committed. That is so if weir-quorum-state is missing,
+     * because a voter writes that file before it takes uncommitted entries. It is also so after a removal,
+     * which truncates those entries. */
+    const bool has_all_committed = o->state.epoch == 0 || o->state.removed_index > 0;
+    const bool is_named = opening_names_this_node(s, &o->state, &o->disk.voters);
+    const bool is_voter_with_other_disk = at < 0 && voters_index_by_node(v, s->node_id) >= 0;
+    /* weir begins a log with its voters, and a voter stores an epoch before the batches of that epoch. So
+     * either of the following means that Kafka has written the log. */
+    const bool has_log_without_voters = o->last > 0 && v->n == 0;
+    const bool has_unstored_epoch = !has_all_committed && o->epoch > o->state.epoch;
+    const bool is_log_from_kafka = has_log_without_voters || has_unstored_epoch;
+    const bool waits_to_be_added = has_all_committed && !is_named;
 
-    /* weir begins a log with its voters, and a voter stores an epoch before the batches of that epoch. */
-    if (!s->observes && ((o->last > 0 && v->n == 0) || (!clean && o->epoch > o->state.epoch)))
+    if (!s->observes && is_log_from_kafka)
         return quorum_files_record_error(d, E_UNSUPPORTED_VERSION, KAFKA_STATE_MISSING);
-    o->disk.observes = s->observes || (clean && !named);
-    if (s->observes && !clean)
+    o->disk.observes = s->observes || waits_to_be_added;
+    if (s->observes && !has_all_committed)
         return fail_inconsistent_voters(
             d, "following the log as a broker alone: this node votes, and must be removed first");
-    if (o->disk.observes ? !fetches : elsewhere)
+    const bool is_role_possible = o->disk.observes ? can_observe : !is_voter_with_other_disk;
+
+    if (!is_role_possible)
         return fail_inconsistent_voters(d, "looking for this node's directory among the voters");
-    if (elsewhere)
+    if (is_voter_with_other_disk)
         TRACE(d->io, quorum_other_disk, s->node_id);
     if (!o->disk.observes && !setting_matches_log(s, v))
         return fail_inconsistent_voters(d, "looking for the voters of the configuration");
-    o->empty = o->disk.observes && o->state.epoch == 0 && must_wait_for_all_voters(s) && o->last <= 1 &&
-               d->newest.offset == 0;
-    /* If this node isn't among the voters, it was removed, or the batch that added it was truncated. A leader
-     * will resolve that. */
-    o->disk.server_id = at >= 0 ? v->v[at].server_id : voter_added_server_id(&s->directory_id);
+    const bool is_disk_unused = o->state.epoch == 0 && o->last <= 1 && d->newest.offset == 0;
+
+    o->empty = o->disk.observes && is_disk_unused && must_wait_for_all_voters(s);
     if (o->empty)
         o->disk.server_id = voter_initial_server_id(s->node_id);
+    else if (at >= 0)
+        o->disk.server_id = v->v[at].server_id;
+    else /* This node was removed, or the batch that added it was truncated. A leader will resolve that. */
+        o->disk.server_id = voter_added_server_id(&s->directory_id);
     return E_OK;
 }
 
-/* Nothing covers the epoch of a batch without a stamp, and a raised one would win any election. But a leader
- * begins with a control batch. */
+/* Returns true if a bad disk has raised the epoch of a batch. `epoch` is the epoch before the log's first
+ * entry. No checksum covers the epoch of a batch without a stamp, and a raised epoch would win any election.
+ * But a real leader begins its epoch with a control batch. */
 static bool has_made_up_epoch(const struct entries *log, int32_t epoch)
 {
-    struct batch_view v;
+    each (entry, *log) {
+        const bool begins_epoch = entry->epoch > epoch;
+        struct batch_view v;
 
-    for (int i = 0; i < log->n; epoch = log->v[i++].epoch)
-        if (log->v[i].epoch > epoch && !batch_view(log->v[i].batch, &v) && !has_stamp(&v) &&
-            !(v.attributes & BATCH_CONTROL))
+        epoch = entry->epoch;
+        if (!begins_epoch || batch_view(entry->batch, &v))
+            continue;
+        if (!has_stamp(&v) && !(v.attributes & BATCH_CONTROL))
             return true;
+    }
     return false;
 }
 
@@ -183,7 +208,7 @@ static enum err write_initial_voter_state(struct quorum_files *d, struct opened 
                                      .voted_id = o->disk.server_id,
                                      .founder = now->founder};
     else if (now->epoch > 0 && now->removed_index == 0)
-        return E_OK;
+        return E_OK; /* this node was a voter already */
     else if (has_made_up_epoch(&o->disk.log, d->newest.epoch))
         return quorum_files_record_error(d, E_CORRUPT_MESSAGE, "checking the epochs of the metadata log");
     else if (now->epoch < o->epoch)
@@ -206,11 +231,14 @@ static void insert_voter_sorted(struct voters *first, const struct voter *v)
     first->v[n] = *v;
 }
 
-/* Finds the voters of a new log. If there are none, this node is an observer. */
+/* Finds the voters with which a new log would begin. `first` stays empty if this node may not begin a log,
+ * and so is an observer. `begins` is true if the fixed voters have agreed to begin. */
 static void choose_initial_voters(const struct quorum_settings *s, bool begins, struct voters *first)
 {
+    const bool awaits_agreement = must_wait_for_all_voters(s) && !begins;
+
     *first = (struct voters){.kraft_version = s->fixed ? 0 : 1};
-    if (s->observes || s->joins || (must_wait_for_all_voters(s) && !begins))
+    if (s->observes || s->joins || awaits_agreement)
         return;
     for (int i = 0; i < s->n_voters; i++)
         insert_voter_sorted(first, &(struct voter){.server_id = voter_initial_server_id(s->voters[i]),
@@ -223,8 +251,8 @@ static void choose_initial_voters(const struct quorum_settings *s, bool begins, 
         first->n = 0;
 }
 
-/* Finds out whether `weir migrate take-over` has run. If so, quorum-state is written again, because its epoch
- * may be only in the page cache. */
+/* Sets o->takes_over if `weir migrate take-over` has run. In that case, quorum-state is written again,
+ * because the epoch in that file may be only in the page cache. */
 static enum err find_permission(struct quorum_files *d, struct opened *o)
 {
     struct takeover_permission permission;
@@ -232,7 +260,9 @@ static enum err find_permission(struct quorum_files *d, struct opened *o)
     enum err err = kafka_state_owner(d->io, d->path, &owner);
 
     *o = (struct opened){.takes_over = !err && owner == KAFKA_STATE_TAKEOVER};
-    if (o->takes_over && !(err = kafka_state_read(d->io, d->path, &o->epoch, &permission)))
+    if (o->takes_over)
+        err = kafka_state_read(d->io, d->path, &o->epoch, &permission);
+    if (o->takes_over && !err)
         err = kafka_state_permit(d->io, d->path, o->epoch, &permission);
     return quorum_files_record_error(d, err, "looking for Kafka's " KAFKA_STATE_FILE);
 }
@@ -240,12 +270,14 @@ static enum err find_permission(struct quorum_files *d, struct opened *o)
 enum err opening_load_and_choose_role(struct quorum_files *d, bool fetches, bool begins, struct opened *o)
 {
     struct voters first;
-    enum err err;
 
-    if (!d->settings->observes && (find_permission(d, o) || o->takes_over))
-        return d->err;
+    if (!d->settings->observes) { /* a broker alone leaves Kafka's files as they are */
+        if (find_permission(d, o) || o->takes_over)
+            return d->err;
+    }
     choose_initial_voters(d->settings, begins, &first);
-    err = opening_read(d, &first, o);
+    enum err err = opening_read(d, &first, o);
+
     if (!err)
         err = check_records(d, &o->disk.log);
     if (!err && begins) {
@@ -262,7 +294,7 @@ enum err opening_load_and_choose_role(struct quorum_files *d, bool fetches, bool
     o->disk.voted = max(o->state.voted_id, 0);
     if (err)
         opened_drop(o, &d->free_list);
-    if (!err && !o->image) {
+    if (!err && !o->image) { /* without a snapshot, the log is replayed into an empty image */
         o->image = image_new(&d->free_list);
         image_seal(o->image);
     }

@@ -19,8 +19,8 @@ struct peer {
     /* When the peer last responded; 0 if it hasn't responded to this leader yet. */
     int64_t responded_ns;
     int64_t prompted_ns; /* when peers_take_heartbeat_turn() last returned true for the peer */
-    /* The number of the last round in which the peer confirmed that this node still leads. A round is one
-     * such question to all voters (peers_begin_round()). */
+    /* The number of the last inquiry in which the peer confirmed that this node still leads. An inquiry is
+     * one such question to all voters (peers_begin_inquiry()). */
     int64_t confirmed;
     bool on_reserve; /* the peer's disk is full, so the peer uses its reserved space */
     /* The commit index that messages_send_commit() has last sent to the peer. */
@@ -36,12 +36,12 @@ struct peers {
     const struct quorum_env *env;
     const struct core *core;
     struct peer v[VOTERS_MAX];
-    int64_t round; /* how often this node has asked the voters whether it still leads */
+    int64_t inquiry; /* how often this node has asked the voters whether it still leads */
     struct {
         int32_t node, epoch;
         uint64_t first_commit; /* the commit index in this leader's first append */
-        /* The number of this leader's newest request to confirm its leadership (peers_begin_round()). */
-        int64_t round;
+        /* The number of this leader's newest request to confirm its leadership (peers_begin_inquiry()). */
+        int64_t inquiry;
     } leader; /* the last leader that sent an append */
 
     /* ---- peers.c's own ---- */
@@ -91,7 +91,7 @@ bool peers_check_sender(struct peers *p, int32_t node, int32_t server);
 bool peers_is_trusted(const struct peers *p, int32_t server);
 
 /* ---- while this node follows ---- */
-void peers_note_append(struct peers *p, int32_t node, int32_t epoch, uint64_t commit, int64_t round);
+void peers_note_append(struct peers *p, int32_t node, int32_t epoch, uint64_t commit, int64_t inquiry);
 /* Returns the node id of the leader that this node follows, or -1 if it follows none. */
 int32_t peers_leader(const struct peers *p);
 /* Returns true if this node doesn't lead, and has received no append for peers_timeout_ns(). */
@@ -108,7 +108,7 @@ bool peers_should_replace_candidate(const struct peers *p, const struct raft_req
 
 /* ---- while this node leads ---- */
 void peers_note_response(struct peers *p, int voter, const struct raft_append_entries_result *r,
-                         bool on_reserve, int64_t round);
+                         bool on_reserve, int64_t inquiry);
 /* Limits how many entries the leader sends to a voter while it doesn't know where that voter's log ends, or
  * when it repeats an append. The raft library wants to send the entries from index `first` up to, but not
  * including, `end`. Returns `end`, or a lower index if fewer entries should be sent. */
@@ -122,10 +122,10 @@ bool peers_take_heartbeat_turn(struct peers *p, int voter);
  * leader hasn't told the voter of that commit yet. Until it is told, the voter's node has old metadata. */
 bool peers_awaits_commit(const struct peers *p, int voter);
 bool peers_any_awaits_commit(const struct peers *p);
-/* Begins a round in which the voters confirm that this node still leads. Each append carries the number of
- * the newest round, and each response repeats that number. With its response, a voter confirms that it knew
- * of no later epoch when that round began. */
-void peers_begin_round(struct peers *p);
-/* Returns the number of the last round in which a majority of the voters has confirmed that this node still
- * leads. A round is one such question to all voters (peers_begin_round()). */
-int64_t peers_confirmed_round(const struct peers *p);
+/* Begins an *inquiry*, in which the voters confirm that this node still leads. Each append carries the number
+ * of the newest inquiry (in the field "round" of quorum.proto), and each response repeats that number. With
+ * its response, a voter confirms that it knew of no later epoch when that inquiry began. */
+void peers_begin_inquiry(struct peers *p);
+/* Returns the number of the last inquiry in which a majority of the voters has confirmed that this node still
+ * leads. An inquiry is one such question to all voters (peers_begin_inquiry()). */
+int64_t peers_confirmed_inquiry(const struct peers *p);

@@ -225,10 +225,10 @@ void quorum_node_returned(struct quorum *q, int32_t node);
 
 /* A request for quorum_confirm(), which asks the voters whether this node still leads. `done` gets E_OK when
  * a majority has answered that it knows of no later epoch, and E_NOT_CONTROLLER when this node no longer
- * leads. All requests from one turn of the loop share one round of messages. */
+ * leads. All requests from one turn of the loop share one inquiry, which is one message to each voter. */
 struct quorum_confirm {
     struct list link;
-    int64_t round;
+    int64_t inquiry; /* private to the quorum: the number of the inquiry that answers this request */
     void (*done)(struct quorum_confirm *c, enum err err);
 };
 void quorum_confirm(struct quorum *q, struct quorum_confirm *c);

@@ -1,4 +1,5 @@
 #include "quorum/quorum_state.h"
+#include "base/check.h"
 #include "base/compression/codec.h"
 #include "base/text/text.h"
 #include "base/whole_file.h"
@@ -7,34 +8,38 @@
 #define FIELDS             "{\"version\":1,\"epoch\":%d,\"votedServerId\":%d,\"removedIndex\":%lld,\"founder\":%d"
 #define QUORUM_STATE_SPARE QUORUM_STATE_FILE ".next"
 #define KAFKA_STATE_SPARE  "weir-kafka-state.next"
-enum { STATE_MAX = 512 };
+enum { STATE_MAX = 512 }; /* the most bytes in either file */
 
 /* ---- both files ---- */
 
-/* The caller drops *text, even after an error. */
+/* Reads a whole file into `text`. The caller must drop `text`, even after an error. */
 static enum err read_state_file(struct io *io, const char *dir, const char *name, struct bytes *text)
 {
     char *path = path_join(io_heap(io), dir, name);
-    enum err err;
 
     bytes_init(text, io_heap(io));
-    err = whole_file_read(io, path, STATE_MAX, text);
+    const enum err err = whole_file_read(io, path, STATE_MAX, text);
+
     heap_free(io_heap(io), path);
     return err;
 }
 
-/* A spare file holds one block of the disk. Nobody reads it. */
+/* Creates a spare file, if possible. That file holds one block of the disk for the next write, and nobody
+ * reads it. */
 static void make_spare_file(struct io *io, const char *dir, const char *spare)
 {
-    char *path = path_join(io_heap(io), dir, spare), blanks[STATE_MAX];
+    char *path = path_join(io_heap(io), dir, spare);
+    char blanks[STATE_MAX];
 
     memset(blanks, ' ', sizeof(blanks));
     (void)!whole_file_write(io, path, slice_of(blanks, sizeof(blanks)), false);
     heap_free(io_heap(io), path);
 }
 
+/* A file that gets a new text. The text is written into the spare file, which is then renamed. */
 struct replacement {
-    const char *name, *spare;
+    const char *name;
+    const char *spare;
     struct slice text;
 };
 enum { REPLACEMENTS_MAX = 2 };
@@ -46,14 +51,16 @@ static enum err fill_spare_files(struct io *io, const char *dir, const struct re
     int opened = 0;
     enum err err = E_OK;
 
+    ASSERT(n <= REPLACEMENTS_MAX);
     for (int i = 0; i < n && !err; i++) {
         char *path = path_join(io_heap(io), dir, v[i].spare);
 
         err = file_open(io, path, FILE_WRITE | FILE_CREATE, &files[i]);
         heap_free(io_heap(io), path);
-        opened += !err;
-        if (!err)
-            err = file_write(files[i], 0, &v[i].text, 1);
+        if (err)
+            break;
+        opened++;
+        err = file_write(files[i], 0, &v[i].text, 1);
         if (!err)
             err = file_resize(files[i], (int64_t)v[i].text.len);
     }
@@ -72,7 +79,8 @@ static enum err replace_state_files(struct io *io, const char *dir, const struct
     enum err err = fill_spare_files(io, dir, v, n);
 
     for (int i = 0; i < n && !err; i++) {
-        char *from = path_join(io_heap(io), dir, v[i].spare), *to = path_join(io_heap(io), dir, v[i].name);
+        char *from = path_join(io_heap(io), dir, v[i].spare);
+        char *to = path_join(io_heap(io), dir, v[i].name);
 
         err = path_move(io, from, to);
         heap_free(io_heap(io), from);
@@ -134,17 +142,18 @@ enum err quorum_state_read(struct io *io, const char *dir, struct quorum_state *
     if (!err)
         err = quorum_state_decode(bytes_slice(&text), out);
     bytes_drop(&text);
-    return err == E_MALFORMED ? E_CORRUPT_MESSAGE : err;
+    return err == E_MALFORMED ? E_CORRUPT_MESSAGE : err; /* E_MALFORMED: the file is too long */
 }
 
 enum err quorum_state_write(struct io *io, const char *dir, const struct quorum_state *s)
 {
     struct bytes text;
-    enum err err;
 
     bytes_init(&text, io_heap(io));
     quorum_state_encode(s, &text);
-    err = replace_state_file(io, dir, QUORUM_STATE_FILE, QUORUM_STATE_SPARE, bytes_slice(&text));
+    const enum err err =
+        replace_state_file(io, dir, QUORUM_STATE_FILE, QUORUM_STATE_SPARE, bytes_slice(&text));
+
     bytes_drop(&text);
     return err;
 }
@@ -172,10 +181,12 @@ enum err kafka_state_owner(struct io *io, const char *dir, enum kafka_state_owne
     if (!err && begins_with(bytes_slice(&text), TAKE_OVER))
         *out = KAFKA_STATE_TAKEOVER;
     bytes_drop(&text);
+    /* E_MALFORMED means that the file is longer than weir ever writes it, so the file is Kafka's. */
     return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
 }
 
-/* Adds all fields but the first. */
+/* Appends Kafka's own fields, which follow weir's first field. `epoch` is the last epoch in which Kafka must
+ * not vote, so leaderEpoch is one higher. */
 static void add_kafka_fields(struct bytes *text, int32_t epoch)
 {
     bytes_printf(text,
@@ -184,14 +195,13 @@ static void add_kafka_fields(struct bytes *text, int32_t epoch)
                  epoch < INT32_MAX ? epoch + 1 : epoch);
 }
 
-/* `text` has the first field. It is dropped here. */
+/* Completes `text`, which has the first field, and writes it to quorum-state. Then drops `text`. */
 static enum err write_kafka_state(struct io *io, const char *dir, struct bytes *text, int32_t epoch)
 {
-    enum err err;
-
     add_kafka_fields(text, epoch);
-    err = replace_state_file(io, dir, KAFKA_STATE_FILE, KAFKA_STATE_SPARE, bytes_slice(text));
-    if (err == E_FULL) /* the previous write has used up the spare file */
+    enum err err = replace_state_file(io, dir, KAFKA_STATE_FILE, KAFKA_STATE_SPARE, bytes_slice(text));
+
+    if (err == E_FULL) /* the previous write has used up the spare file, so this one takes the other spare */
         err = replace_state_file(io, dir, KAFKA_STATE_FILE, QUORUM_STATE_SPARE, bytes_slice(text));
     bytes_drop(text);
     return err;
@@ -210,7 +220,8 @@ enum err kafka_state_write(struct io *io, const char *dir, int32_t epoch)
  * vote yet. */
 enum err quorum_state_write_with_kafka_state(struct io *io, const char *dir, const struct quorum_state *s)
 {
-    struct bytes kafka, own;
+    struct bytes kafka;
+    struct bytes own;
 
     bytes_init(&kafka, io_heap(io));
     bytes_init(&own, io_heap(io));
@@ -248,14 +259,17 @@ static bool parse_number(const char **at, int32_t *out)
     const size_t digits = strspn(*at, "0123456789");
     int64_t number;
 
-    if (!(*at)[digits] || !slice_int(slice_of(*at, digits), 0, INT32_MAX, &number))
+    if (!(*at)[digits]) /* the text ends here, so the number may be cut off */
+        return false;
+    if (!slice_int(slice_of(*at, digits), 0, INT32_MAX, &number))
         return false;
     *at += digits + ((*at)[digits] == ',');
     *out = (int32_t)number;
     return true;
 }
 
-/* Kafka writes one line without blanks. */
+/* Parses the text of quorum-state, for kafka_state_read(). Kafka writes one line without blanks, so searching
+ * for the fields' names is enough. Returns false if the text is malformed. */
 static bool parse_kafka_state(const char *text, int32_t *epoch, struct takeover_permission *permission)
 {
     const char *at = strstr(text, LEADER_EPOCH);
@@ -265,7 +279,7 @@ static bool parse_kafka_state(const char *text, int32_t *epoch, struct takeover_
     at += strlen(LEADER_EPOCH);
     if (!parse_number(&at, epoch))
         return false;
-    for (at = text; (at = strstr(at, VOTER_ID));) {
+    for (at = strstr(text, VOTER_ID); at; at = strstr(at, VOTER_ID)) {
         at += strlen(VOTER_ID);
         if (permission->n_voters == VOTERS_MAX ||
             !parse_number(&at, &permission->voters[permission->n_voters++]))
@@ -277,7 +291,8 @@ static bool parse_kafka_state(const char *text, int32_t *epoch, struct takeover_
         if (permission->n_without == VOTERS_MAX ||
             !parse_number(&at, &permission->without[permission->n_without++]))
             return false;
-    return --*epoch >= 0;
+    --*epoch; /* weir has written this file, and add_kafka_fields() has added one */
+    return *epoch >= 0;
 }
 
 enum err kafka_state_read(struct io *io, const char *dir, int32_t *epoch,

@@ -7,13 +7,15 @@
 #include "quorum/takeover_log.h"
 
 enum {
-    BATCH_RECORDS = 100,
+    BATCH_RECORDS = 100, /* the most records in one appended batch */
+    /* How often one partition is assumed to have changed in the lost part of the metadata, at least and at
+     * most. */
     LOST_CHANGES_MIN = 100000,
     LOST_CHANGES_MAX = 100000000,
-    PRODUCER_IDS_PER_CHANGE = 1000000
+    PRODUCER_IDS_PER_CHANGE = 1000000 /* the producer ids are raised this many times as far as the epochs */
 };
 
-/* Reads every batch, as a start does. */
+/* Reads every batch, as a start does, and describes the log and its voters in `out`. */
 static enum err inspect_metadata_log(struct quorum_files *d, struct opened *o, struct recovery *out)
 {
     static const struct voters no_voters;
@@ -36,38 +38,38 @@ static enum err inspect_metadata_log(struct quorum_files *d, struct opened *o, s
 
 /* ---- rule 4: leader epochs, partition epochs and producer ids ---- */
 
-/* The records of the next batch. */
+/* Collects records, and appends them to the log in batches. */
 struct appender {
     struct quorum_files *files;
     int32_t epoch;
-    struct bytes values;
-    size_t ends[BATCH_RECORDS];
+    struct bytes values;        /* the encoded records of the next batch */
+    size_t ends[BATCH_RECORDS]; /* where each of those records ends in `values` */
     int n;
 };
 
-static void append_batch(struct appender *x)
+static void append_batch(struct appender *appender)
 {
-    struct quorum_files *d = x->files;
-    const struct batch_place at = {log_end(d->log), x->epoch, io_wall_ms(d->io)};
+    struct quorum_files *d = appender->files;
+    const struct batch_place at = {log_end(d->log), appender->epoch, io_wall_ms(d->io)};
     struct bytes batch;
     struct arena a;
 
     bytes_init(&batch, io_heap(d->io));
     arena_init(&a, io_heap(d->io), SIZE_MAX);
-    batches_write_data(&at, bytes_slice(&x->values), x->ends, x->n, &a, &batch);
+    batches_write_data(&at, bytes_slice(&appender->values), appender->ends, appender->n, &a, &batch);
     stamp_log_batches(bytes_slice(&batch), d->settings->cluster_id);
     (void)!quorum_files_record_error(d, quorum_files_append(d, bytes_slice(&batch)), "raising the epochs");
     arena_drop(&a);
     bytes_drop(&batch);
-    x->values.len = x->n = 0;
+    appender->values.len = appender->n = 0;
 }
 
-static void add_record(struct appender *x, const struct meta_record *r)
+static void add_record(struct appender *appender, const struct meta_record *r)
 {
-    if (x->n == BATCH_RECORDS)
-        append_batch(x);
-    record_encode(r, &x->values);
-    x->ends[x->n++] = x->values.len;
+    if (appender->n == BATCH_RECORDS)
+        append_batch(appender);
+    record_encode(r, &appender->values);
+    appender->ends[appender->n++] = appender->values.len;
 }
 
 /* Returns how far to raise the epochs: more than a partition can have changed since the log's last append.
@@ -85,8 +87,10 @@ static int32_t raised_epoch(int32_t epoch, int32_t by)
     return epoch < PARTITION_EPOCH_MAX - by ? epoch + by : PARTITION_EPOCH_MAX;
 }
 
-/* A transaction that is still open is aborted first. Otherwise the next leader would abort these records with
- * it. */
+/* Appends a record for each partition of `newest` with raised epochs, and a record that raises the next
+ * producer id (rule 4). The partitions also give up the replicas on the `lost` nodes (rule 7). A transaction
+ * that is still open is aborted first. Otherwise the next leader would abort these records with that
+ * transaction. */
 static void append_raised_numbers(struct quorum_files *d, struct image *newest, int32_t epoch,
                                   struct ids lost)
 {
@@ -94,15 +98,15 @@ static void append_raised_numbers(struct quorum_files *d, struct image *newest, 
     const int32_t changes = count_lost_changes(newest->append_ms, io_wall_ms(d->io));
     const int64_t ids = (int64_t)changes * PRODUCER_IDS_PER_CHANGE;
     struct image_records walk = image_records(image);
-    struct appender x = {.files = d, .epoch = epoch};
+    struct appender appender = {.files = d, .epoch = epoch};
     struct meta_record r = {.type = RECORD_ABORT_TRANSACTION,
                             .abort_transaction.reason = SLICE("the quorum was recovered")};
     struct arena lists;
 
     arena_init(&lists, io_heap(d->io), SIZE_MAX);
-    bytes_init(&x.values, io_heap(d->io));
-    if (newest->before)
-        add_record(&x, &r);
+    bytes_init(&appender.values, io_heap(d->io));
+    if (newest->before) /* a transaction is open */
+        add_record(&appender, &r);
     while (image_records_next(&walk, &r)) {
         if (r.type != RECORD_PARTITION)
             continue;
@@ -111,43 +115,54 @@ static void append_raised_numbers(struct quorum_files *d, struct image *newest, 
         r.partition.leader_epoch = raised_epoch(r.partition.leader_epoch, changes);
         r.partition.unclean_epoch = r.partition.leader_epoch; /* the ISR may be an old one, too */
         r.partition.partition_epoch = raised_epoch(r.partition.partition_epoch, changes);
-        add_record(&x, &r);
+        add_record(&appender, &r);
     }
     r = (struct meta_record){.type = RECORD_PRODUCER_IDS,
                              .producer_ids = {.broker_id = -1, .broker_epoch = -1}};
     r.producer_ids.next_producer_id =
         image->next_producer_id < INT64_MAX - ids ? image->next_producer_id + ids : INT64_MAX;
-    add_record(&x, &r);
-    append_batch(&x);
-    bytes_drop(&x.values);
+    add_record(&appender, &r);
+    append_batch(&appender);
+    bytes_drop(&appender.values);
     arena_drop(&lists);
 }
 
-/* Returns a draft with all entries. An error is in d->err. */
+/* Returns an unsealed image with the snapshot and all entries, which the caller owns. An error is in
+ * d->err. */
 static struct image *replay_log(struct quorum_files *d, const struct opened *o)
 {
-    struct image *draft = o->image ? image_draft(o->image, &d->free_list) : image_new(&d->free_list);
+    struct image *draft;
     char why[REFUSAL_TEXT_MAX];
     struct arena a;
 
+    if (o->image)
+        draft = image_draft(o->image, &d->free_list);
+    else
+        draft = image_new(&d->free_list);
     arena_init(&a, io_heap(d->io), SIZE_MAX);
-    for (int i = 0; i < o->disk.log.n && !d->err; i++, arena_reset(&a))
-        (void)!quorum_files_record_error(
-            d, image_replay_batch(draft, &d->free_list, o->disk.log.v[i].batch, &a, why), why);
+    each (entry, o->disk.log) {
+        if (d->err)
+            break;
+        (void)!quorum_files_record_error(d, image_replay_batch(draft, &d->free_list, entry->batch, &a, why),
+                                         why);
+        arena_reset(&a);
+    }
     arena_drop(&a);
     return draft;
 }
 
+/* Carries out rules 4 and 7, and syncs the log. All voters in `before`, except this node, count as lost. An
+ * error is in d->err. */
 static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, int32_t epoch,
                               const struct voters *before)
 {
     struct image *draft = replay_log(d, o);
-    int32_t lost[sizeof(before->v) / sizeof(before->v[0])];
+    int32_t lost[VOTERS_MAX];
     int n_lost = 0;
 
-    for (int i = 0; i < before->n; i++)
-        if (before->v[i].node != d->settings->node_id)
-            lost[n_lost++] = before->v[i].node;
+    each (voter, *before)
+        if (voter->node != d->settings->node_id)
+            lost[n_lost++] = voter->node;
     if (!d->err)
         append_raised_numbers(d, draft, epoch, (struct ids){lost, n_lost});
     image_unref(draft, &d->free_list);
@@ -156,6 +171,8 @@ static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, in
 
 /* ---- the new quorum ---- */
 
+/* Returns the configuration in which this node is the only voter, with a server id that no old voter has
+ * (rule 2). */
 static struct voters single_voter_configuration(const struct quorum_files *d)
 {
     struct voters v = {.n = 1, .kraft_version = 1};
@@ -174,10 +191,11 @@ static struct voters single_voter_configuration(const struct quorum_files *d)
     return v;
 }
 
-/* Rule 6. `voters` is the first entry that was appended. */
+/* Writes a snapshot of the whole log, with the batches that the recovery has appended (rule 6). `voters` is
+ * the configuration in the first of those batches. With `hides_log`, no node may read the log before the
+ * snapshot any more (rule 8). An error is in d->err. */
 static void write_snapshot(struct quorum_files *d, struct opened *o, struct voters voters, bool hides_log)
 {
-    struct image *image;
     bool more = true;
 
     if (quorum_files_read_entries(d, o->epoch, &o->disk.log))
@@ -187,7 +205,8 @@ static void write_snapshot(struct quorum_files *d, struct opened *o, struct vote
         return;
     voters.configuration_index = (int64_t)o->last + 1;
     voters.index = (int64_t)entries_next(&o->disk.log) - 1;
-    image = replay_log(d, o);
+    struct image *image = replay_log(d, o);
+
     image_seal(image);
     while (more)
         (void)!quorum_files_snapshot_step(d, (struct snapshot_id){log_end(d->log), image->epoch}, image,
@@ -195,7 +214,8 @@ static void write_snapshot(struct quorum_files *d, struct opened *o, struct vote
     image_unref(image, &d->free_list);
 }
 
-/* An error is in d->err. */
+/* Does the step "rewrite" of recover.h. A node that was the only voter already keeps its configuration, and
+ * needs no snapshot. An error is in d->err. */
 static void rewrite(struct quorum_files *d, struct opened *o, struct recovery *out)
 {
     const struct voters v = single_voter_configuration(d);
@@ -203,7 +223,8 @@ static void rewrite(struct quorum_files *d, struct opened *o, struct recovery *o
 
     now.voted_id = -1;
     now.removed_index = 0;
-    now.epoch = out->epoch += RECOVER_EPOCHS;
+    out->epoch += RECOVER_EPOCHS;
+    now.epoch = out->epoch;
     if (!quorum_files_write_state(d, &now) && !out->alone)
         (void)!quorum_files_record_error(d, quorum_files_append_voters(d, &v, now.epoch, io_wall_ms(d->io)),
                                          "writing the configuration");
@@ -213,7 +234,23 @@ static void rewrite(struct quorum_files *d, struct opened *o, struct recovery *o
         write_snapshot(d, o, v, out->has_wrong_stamps);
 }
 
-/* Rule 5. Without `confirmed` it only inspects. */
+/* Ends a takeover from Kafka without the other voters: this node makes itself the leader of an epoch that
+ * those voters can't have reached, and writes the snapshot. */
+static enum err lead_and_finish_takeover(struct takeover_log *l)
+{
+    enum err err = takeover_log_store_epoch(l, l->epoch + 2 * RECOVER_EPOCHS);
+
+    if (!err)
+        err = takeover_log_begin_epoch(l);
+    if (!err)
+        err = takeover_log_write_snapshot(l);
+    if (!err)
+        err = takeover_log_finish(l);
+    return err;
+}
+
+/* Describes a log that is being taken over from Kafka in `out`. If the operator has `confirmed` that the
+ * other voters are lost, also completes that takeover (rule 5). */
 static enum err end_takeover_alone(struct io *io, const struct quorum_settings *s, bool confirmed,
                                    struct recovery *out)
 {
@@ -233,39 +270,45 @@ static enum err end_takeover_alone(struct io *io, const struct quorum_settings *
         else if (l.epoch > RECOVER_EPOCH_MAX)
             err = E_UNKNOWN_LEADER_EPOCH;
     }
-    if (!err && confirmed && !takeover_log_store_epoch(&l, l.epoch + 2 * RECOVER_EPOCHS) &&
-        !takeover_log_begin_epoch(&l) && !(err = takeover_log_write_snapshot(&l)))
-        err = takeover_log_finish(&l);
+    if (!err && confirmed)
+        err = lead_and_finish_takeover(&l);
     (void)!quorum_files_record_error(&l.files, err, "ending the takeover from Kafka");
     err = takeover_log_close(&l);
     memcpy(out->what, l.files.what, sizeof(out->what));
     return err;
 }
 
+/* Does the work of recover(). `has_wrong_stamps` is true in the second attempt, which ignores the stamps. */
 static enum err inspect_and_rewrite(struct io *io, const struct quorum_settings *settings, int gives_up,
                                     bool has_wrong_stamps, struct recovery *out)
 {
+    const bool gives_up_voters = gives_up & RECOVER_VOTERS;
     struct quorum_files d;
     struct opened o;
-    enum err err;
 
     *out = (struct recovery){0};
     quorum_files_init(&d, io, settings);
-    if (!kafka_state_owner(io, d.path, &d.kafka_state) && d.kafka_state == KAFKA_STATE_TAKEOVER &&
-        ((err = end_takeover_alone(io, settings, gives_up & RECOVER_VOTERS, out)) ||
-         !(gives_up & RECOVER_VOTERS))) {
-        (void)!quorum_files_close(&d); /* nothing was opened */
-        return err;
+    if (!kafka_state_owner(io, d.path, &d.kafka_state) && d.kafka_state == KAFKA_STATE_TAKEOVER) {
+        const enum err takeover_err = end_takeover_alone(io, settings, gives_up_voters, out);
+
+        if (takeover_err || !gives_up_voters) {
+            (void)!quorum_files_close(&d); /* nothing was opened */
+            return takeover_err;
+        }
     }
     d.gives_up = gives_up & RECOVER_END;
-    err = inspect_metadata_log(&d, &o, out);
+    enum err err = inspect_metadata_log(&d, &o, out);
+
     out->reached = d.least;
     out->lacked = d.lacks;
     out->has_wrong_stamps = has_wrong_stamps;
-    out->alone &= !has_wrong_stamps; /* it needs the snapshot */
-    if (!err && out->alone && !gives_up)
+    out->alone &= !has_wrong_stamps; /* even the only voter then needs the snapshot of rule 8 */
+    const bool has_nothing_to_recover = out->alone && !gives_up;
+    const bool should_rewrite = gives_up_voters || d.lacks || out->alone;
+
+    if (!err && has_nothing_to_recover)
         (void)!quorum_files_record_error(&d, E_INVALID_REQUEST, "looking for other voters");
-    else if (!err && (gives_up & RECOVER_VOTERS || d.lacks || out->alone))
+    else if (!err && should_rewrite)
         rewrite(&d, &o, out);
     opened_drop(&o, &d.free_list);
     free_list_drain(&d.free_list);

@@ -5,7 +5,7 @@
  *     int32 epoch       the batch's        the snapshot's
  *     int64 position    -1                 of the batch in the file
  *
- * Negative values are no stamps, so a later format can use them. */
+ * A negative base sequence is no stamp, so a later format can use those values. */
 #include "quorum/stamp.h"
 #include "proto/bigend.h"
 

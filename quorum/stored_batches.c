@@ -3,8 +3,8 @@
  *     int64 base offset, uint32 number of offsets, int32 epoch, uint32 the batch's CRC, uint32 running CRC
  *
  * The running CRC-32C begins with the format's version as its value, and covers the other fields of all rows
- * so far. The list ends before the first row where it is wrong. So rows are overwritten in place, and the
- * file is never truncated. */
+ * so far. The list ends before the first row whose running CRC is wrong. So rows are overwritten in place,
+ * and the file is never truncated. */
 #include "quorum/stored_batches.h"
 #include "base/whole_file.h"
 #include "proto/bigend.h"
@@ -13,9 +13,12 @@ enum { FORMAT_VERSION = 1, COUNT_AT = 8, EPOCH_AT = 12, CRC_AT = 16, RUNNING_CRC
 
 /* ---- the list ---- */
 
+/* Returns how many listed batches end at or before `offset`. That is also the index of the batch that has
+ * `offset`. */
 static int count_rows_below(const struct stored_batches *s, int64_t offset)
 {
-    int low = 0, high = s->n;
+    int low = 0;
+    int high = s->n;
 
     while (low < high) {
         const int middle = (low + high) / 2;
@@ -34,15 +37,16 @@ void stored_batches_add(struct stored_batches *s, struct slice batches)
 
     while (!batch_next(&batches, &v)) {
         s->n = count_rows_below(s, v.base_offset);
-        if (s->n > 0 && s->v[s->n - 1].offsets.end != v.base_offset)
+        if (s->n > 0 && s->v[s->n - 1].offsets.end != v.base_offset) /* the list must have no gap (rule 1) */
             s->n = 0;
-        if (s->n_saved > s->n)
-            s->n_saved = s->n;
+        s->n_saved = min(s->n_saved, s->n);
         *vector_add(io_heap(s->io), s) = (struct stored_batches_row){
             .offsets = {v.base_offset, v.last_offset + 1}, .epoch = v.leader_epoch, .crc = v.crc};
     }
 }
 
+/* Limits the list's memory. Forgetting makes the next save rewrite the whole file, so the list first grows to
+ * twice the length that is kept. */
 void stored_batches_forget_old(struct stored_batches *s, int64_t snapshot)
 {
     const int old = count_rows_below(s, snapshot);
@@ -83,11 +87,13 @@ size_t stored_batches_confirm(const struct stored_batches *s, int64_t offset, st
 
 /* ---- its file ---- */
 
+/* Returns the running CRC for row `i`, whose other fields are encoded at `row`. */
 static uint32_t running_crc(const struct stored_batches *s, int i, const uint8_t *row)
 {
     return crc32c(i > 0 ? s->v[i - 1].running_crc : FORMAT_VERSION, row, RUNNING_CRC_AT);
 }
 
+/* Adds the file's rows to the list, up to the first row that is damaged or left over from an older list. */
 static void decode_rows(struct stored_batches *s, struct slice file)
 {
     for (size_t at = 0; at + ROW_BYTES <= file.len; at += ROW_BYTES) {
@@ -116,7 +122,8 @@ static void encode_row(struct stored_batches *s, int i, uint8_t *p)
     put_be32(p + RUNNING_CRC_AT, row->running_crc);
 }
 
-/* Rule 3. */
+/* Returns true if the log still has the row's first offset, in the row's epoch. The log then has that very
+ * batch (rule 3). */
 static bool has_same_epoch(const struct log *log, const struct stored_batches_row *row)
 {
     return row->offsets.first < log_end(log) && epochs_at(log_epochs(log), row->offsets.first) == row->epoch;
@@ -127,10 +134,10 @@ enum err stored_batches_load(struct stored_batches *s, const char *dir, const st
 {
     char *path = path_join(io_heap(s->io), dir, STORED_BATCHES_FILE);
     struct bytes file;
-    enum err err;
 
     bytes_init(&file, io_heap(s->io));
-    err = whole_file_read(s->io, path, INT32_MAX, &file);
+    const enum err err = whole_file_read(s->io, path, INT32_MAX, &file);
+
     if (!err)
         decode_rows(s, bytes_slice(&file));
     bytes_drop(&file);
@@ -140,7 +147,7 @@ enum err stored_batches_load(struct stored_batches *s, const char *dir, const st
     if (!stored_batches_has(s, snapshot) && !stored_batches_has(s, snapshot - 1))
         s->n = 0;
     s->n_saved = s->n;
-    return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
+    return err == E_NOENT || err == E_MALFORMED ? E_OK : err; /* the start rebuilds the list from the log */
 }
 
 static enum err write_new_rows(struct stored_batches *s, const char *dir)
@@ -168,8 +175,10 @@ static enum err write_new_rows(struct stored_batches *s, const char *dir)
 
 enum err stored_batches_save(struct stored_batches *s, const char *dir, bool sync)
 {
-    enum err err = s->n_saved < s->n ? write_new_rows(s, dir) : E_OK;
+    enum err err = E_OK;
 
+    if (s->n_saved < s->n)
+        err = write_new_rows(s, dir);
     if (!err && sync && s->file)
         err = file_sync(&s->file, 1);
     return err == E_FULL ? E_OK : err;

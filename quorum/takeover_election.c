@@ -4,7 +4,8 @@ enum {
     /* For this many election timeouts a status stays valid, and nobody stands against a leader or a
      * candidate. */
     TIMEOUT_ELECTIONS = 2,
-    ATTEMPTS_MAX = 10, /* each failed election adds one more, for slow disks */
+    /* Each failed election adds one election timeout, up to this many, so that slow disks get enough time. */
+    ATTEMPTS_MAX = 10,
     /* The first election skips this many epochs. An absent controller may have told Kafka's brokers of a
      * later epoch than the others know, and those brokers never accept a lower one. */
     EPOCHS_SKIPPED = 1000,
@@ -26,34 +27,51 @@ static int find_peer(const struct takeover_election *e, int32_t node)
     return -1;
 }
 
-/* Returns NULL if there are too many. */
+/* Returns the peer with this node id, which is added if it is new. Returns NULL if there are too many
+ * peers. */
 static struct takeover_peer *find_or_add_peer(struct takeover_election *e, int32_t node)
 {
-    int at = find_peer(e, node);
+    const int at = find_peer(e, node);
 
-    if (at < 0 && e->n_peers < NODES_MAX)
-        e->peers[at = e->n_peers++] = (struct takeover_peer){.node = node};
-    return at < 0 ? NULL : &e->peers[at];
+    if (at >= 0)
+        return &e->peers[at];
+    if (e->n_peers >= NODES_MAX)
+        return NULL;
+    e->peers[e->n_peers] = (struct takeover_peer){.node = node};
+    return &e->peers[e->n_peers++];
 }
 
-/* A machine that ran weir and then falls silent has failed. The others go on without it. */
 void election_set_address(struct takeover_election *e, int32_t node, enum address_state state)
 {
     struct takeover_peer *p = find_or_add_peer(e, node);
 
-    if (p && !(p->address == ADDRESS_HAS_WEIR && state == ADDRESS_SILENT))
+    if (!p)
+        return;
+    /* A machine that ran weir and then falls silent has failed. It doesn't block, so the others go on without
+     * it. */
+    const bool has_failed = p->address == ADDRESS_HAS_WEIR && state == ADDRESS_SILENT;
+
+    if (!has_failed)
         p->address = state;
+}
+
+/* Returns true if the operator has declared the node gone, with `weir migrate take-over`. */
+static bool is_declared_gone(const struct takeover_election *e, int32_t node)
+{
+    for (int i = 0; i < e->permission.n_without; i++)
+        if (e->permission.without[i] == node)
+            return true;
+    return false;
 }
 
 int32_t election_find_blocker(const struct takeover_election *e, enum address_state state)
 {
-    for (const struct voter *v = e->voters.v; v < e->voters.v + e->voters.n; v++) {
-        int at = find_peer(e, v->node);
-        bool excused = v->node == e->node;
+    each (v, e->voters) {
+        const int at = find_peer(e, v->node);
+        const enum address_state found = at < 0 ? ADDRESS_SILENT : e->peers[at].address;
+        const bool is_excused = state == ADDRESS_SILENT && is_declared_gone(e, v->node);
 
-        for (int i = 0; i < e->permission.n_without && state == ADDRESS_SILENT; i++)
-            excused |= e->permission.without[i] == v->node;
-        if (!excused && (at < 0 ? ADDRESS_SILENT : e->peers[at].address) == state)
+        if (v->node != e->node && !is_excused && found == state)
             return v->node;
     }
     return -1;
@@ -71,7 +89,8 @@ static bool is_voter(const struct takeover_election *e)
     return voters_index_by_directory(&e->voters, e->node, &e->directory_id) >= 0;
 }
 
-/* Returns NULL unless the voter's directory has sent a status lately. */
+/* Returns the voter's status. Returns NULL unless that status is recent, and comes from the voter's recorded
+ * directory (rule 4). */
 static const struct takeover_status *find_status(const struct takeover_election *e, const struct voter *v,
                                                  int64_t now_ms)
 {
@@ -105,6 +124,7 @@ static bool has_our_log(const struct takeover_election *e, const struct takeover
     return s->end.epoch == e->own.epoch && s->end.offset == e->own.end.offset;
 }
 
+/* Returns true if a majority of the voters is present, with a status for which `holds` returns true. */
 static bool holds_for_majority(const struct takeover_election *e, int64_t now_ms,
                                bool (*holds)(const struct takeover_election *,
                                              const struct takeover_status *))
@@ -114,7 +134,8 @@ static bool holds_for_majority(const struct takeover_election *e, int64_t now_ms
     each (voter, e->voters) {
         const struct takeover_status *s = find_status(e, voter, now_ms);
 
-        n += s && holds(e, s);
+        if (s && holds(e, s))
+            n++;
     }
     return n > e->voters.n / 2;
 }
@@ -171,15 +192,42 @@ void election_receive(struct takeover_election *e, int32_t node, struct uuid dir
         enter_epoch(e, status->epoch, true);
     if (status->epoch < e->own.epoch)
         return;
-    if (status->leads)
+    if (status->leads) {
         election_postpone(e, now_ms);
-    else if (status->voted == node && e->may_vote && log_end_reaches(status->end, e->own.end) &&
-             election_find_blocker(e, ADDRESS_HAS_KAFKA) < 0)
+        return;
+    }
+    const bool asks_for_votes = status->voted == node;
+    const bool deserves_vote = asks_for_votes && log_end_reaches(status->end, e->own.end); /* rule 3 */
+
+    if (deserves_vote && e->may_vote && election_find_blocker(e, ADDRESS_HAS_KAFKA) < 0)
         vote_for(e, node, now_ms);
 }
 
-/* A node stands only if it could win, so epochs don't rise while the voters wait. The random delay keeps
- * votes from being split. */
+/* Returns true if this node may stand for election now. A node stands only if it could win, so epochs don't
+ * rise while the voters wait. */
+static bool may_stand(const struct takeover_election *e, int64_t now_ms)
+{
+    if (!is_voter(e) && !e->was_voter)
+        return false;
+    if (election_is_blocked(e) || now_ms < e->quiet_until_ms)
+        return false;
+    if (e->own.end.offset == 0 || e->own.epoch >= EPOCH_MAX)
+        return false;
+    return holds_for_majority(e, now_ms, could_vote_for_us);
+}
+
+/* Returns how long this node waits before it stands for election. */
+static int64_t choose_delay_ms(const struct takeover_election *e, uint32_t random)
+{
+    int64_t delay_ms = 0;
+
+    if (!is_voter(e)) /* a former voter lets the others go first */
+        delay_ms += timeout_ms(e);
+    if (e->voters.n > 1) /* a random delay keeps the votes from being split */
+        delay_ms += random % (timeout_ms(e) / TIMEOUT_ELECTIONS);
+    return delay_ms;
+}
+
 enum election_result election_step(struct takeover_election *e, int64_t now_ms, uint32_t random)
 {
     if (e->own.leads)
@@ -189,19 +237,17 @@ enum election_result election_step(struct takeover_election *e, int64_t now_ms, 
         e->own.leads = true;
         return ELECTION_WON;
     }
-    if (!(is_voter(e) || e->was_voter) || election_is_blocked(e) || now_ms < e->quiet_until_ms ||
-        e->own.end.offset == 0 || e->own.epoch >= EPOCH_MAX ||
-        !holds_for_majority(e, now_ms, could_vote_for_us)) {
+    if (!may_stand(e, now_ms)) {
         e->stand_at_ms = 0;
         return ELECTION_WAITS;
     }
-    if (e->stand_at_ms == 0) /* a former voter lets the others go first */
-        e->stand_at_ms = now_ms + (is_voter(e) ? 0 : timeout_ms(e)) +
-                         (e->voters.n > 1 ? random % (timeout_ms(e) / TIMEOUT_ELECTIONS) : 0);
+    if (e->stand_at_ms == 0)
+        e->stand_at_ms = now_ms + choose_delay_ms(e, random);
     if (now_ms < e->stand_at_ms)
         return ELECTION_WAITS;
     enter_epoch(e, e->own.epoch + (e->attempts == 0 ? EPOCHS_SKIPPED : 1), true);
     vote_for(e, e->node, now_ms);
-    e->attempts += e->attempts < ATTEMPTS_MAX;
+    if (e->attempts < ATTEMPTS_MAX)
+        e->attempts++;
     return ELECTION_STANDS;
 }

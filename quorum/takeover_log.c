@@ -8,29 +8,33 @@
 
 /* ---- the voters ---- */
 
-/* Without kraft.version 1 in its log, Kafka takes the voters from its settings, or from the file of the
- * formatter. */
+/* Returns the voters for a log that names none. Without kraft.version 1 in its log, Kafka takes the voters
+ * from its settings, or from the file of the formatter. A node that joins has neither. */
 static struct voters configured_voters(const struct quorum_settings *s)
 {
     struct voters v = {.kraft_version = s->fixed ? 0 : 1};
 
-    for (; v.n < s->n_voters && !s->joins; v.n++)
-        v.v[v.n] = (struct voter){.node = s->voters[v.n],
-                                  .directory_id = s->voter_directories[v.n],
-                                  .endpoint = s->voter_endpoints[v.n]};
+    if (s->joins)
+        return v;
+    for (int i = 0; i < s->n_voters; i++)
+        v.v[v.n++] = (struct voter){
+            .node = s->voters[i], .directory_id = s->voter_directories[i], .endpoint = s->voter_endpoints[i]};
     return v;
 }
 
+/* Sets l->voters to the voters that Kafka would use after it has `found` this list in the snapshot or the
+ * log. A voter that has no vote yet is left out, and each voter gets the server id of a first voter, because
+ * Kafka knows no server ids. */
 static void set_voters(struct takeover_log *l, const struct voters *found)
 {
     const struct quorum_settings *s = l->files.settings;
-    struct voters next;
 
     l->names_voters = found->kraft_version > 0 && found->n > 0;
-    next = l->names_voters ? *found : configured_voters(s);
+    const struct voters next = l->names_voters ? *found : configured_voters(s);
+
     l->was_voter = voters_index_by_directory(&l->voters, s->node_id, &s->directory_id) >= 0;
     l->voters = (struct voters){.kraft_version = next.kraft_version, .is_partial = next.is_partial};
-    for (const struct voter *v = next.v; v < next.v + next.n; v++) {
+    each (v, next) {
         if (v->role != VOTER_VOTES)
             continue;
         l->voters.v[l->voters.n] = *v;
@@ -38,8 +42,8 @@ static void set_voters(struct takeover_log *l, const struct voters *found)
     }
 }
 
-/* With other voters than Kafka had, a minority of Kafka's voters could take over, and lose what the majority
- * has committed. */
+/* Fails if the fixed voters differ from those with which Kafka ran. With other voters, a minority of Kafka's
+ * voters could take over, and lose what the majority has committed. */
 static enum err check_configured_voters(struct takeover_log *l)
 {
     const struct takeover_permission *p = &l->permission;
@@ -55,13 +59,16 @@ static enum err check_configured_voters(struct takeover_log *l)
     return quorum_files_record_error(&l->files, E_INCONSISTENT_VOTER_SET, what);
 }
 
-/* Kafka's log lists all listeners of a voter, in any order, and weir reads only one. If that isn't the
- * listener between controllers, the voter's registration has the right one. */
+/* Gives each voter the endpoint of the listener between controllers. Kafka's log lists all listeners of a
+ * voter, in any order, and weir reads only one. If that is another listener, the voter's registration has the
+ * right endpoint. */
 static void choose_endpoints(struct takeover_log *l)
 {
     const char *listener = l->files.settings->listener;
 
-    for (struct voter *v = l->voters.v; v < l->voters.v + l->voters.n && listener; v++) {
+    if (!listener)
+        return;
+    each (v, l->voters) {
         struct voter_endpoint registered = registered_voter_endpoint(l->draft, v->node, listener);
 
         if (v->endpoint.port > 0 && registered.port > 0 &&
@@ -72,6 +79,7 @@ static void choose_endpoints(struct takeover_log *l)
 
 /* ---- reading ---- */
 
+/* Applies the entries from position `from` of l->entries on to l->draft and l->voters. */
 static enum err replay_entries(struct takeover_log *l, int from)
 {
     struct quorum_files *d = &l->files;
@@ -80,7 +88,7 @@ static enum err replay_entries(struct takeover_log *l, int from)
     struct arena a;
 
     arena_init(&a, l->entries.heap, SIZE_MAX);
-    for (int i = from; i < l->entries.n && !d->err; i++, arena_reset(&a)) {
+    for (int i = from; i < l->entries.n && !d->err; i++) {
         const struct entry *e = &l->entries.v[i];
 
         if (e->kind == ENTRY_VOTERS)
@@ -89,6 +97,7 @@ static enum err replay_entries(struct takeover_log *l, int from)
             set_voters(l, &voters);
         (void)!quorum_files_record_error(d, image_replay_batch(l->draft, &d->free_list, e->batch, &a, why),
                                          why);
+        arena_reset(&a);
     }
     arena_drop(&a);
     if (l->voters.is_partial)
@@ -113,19 +122,23 @@ enum err takeover_log_open(struct takeover_log *l, struct io *io, const struct q
     if (quorum_files_record_error(d, kafka_state_read(io, d->path, &l->epoch, &l->permission),
                                   "reading " KAFKA_STATE_FILE))
         return d->err;
-    (void)!quorum_files_load(d, &no_voters, &image, &state);
-    l->draft = image ? image_draft(image, &d->free_list) : image_new(&d->free_list);
-    if (image)
+    (void)!quorum_files_load(d, &no_voters, &image, &state); /* an error is in d->err */
+    if (image) {
+        l->draft = image_draft(image, &d->free_list);
         image_unref(image, &d->free_list);
-    entries_restart(&l->entries, 1, d->newest.offset);
+    } else {
+        l->draft = image_new(&d->free_list);
+    }
+    entries_restart(&l->entries, 1, d->newest.offset); /* the indexes mean nothing in a takeover */
     if (d->err || quorum_files_read_entries(d, d->newest.epoch, &l->entries))
         return d->err;
-    if (l->epoch < state.epoch)
-        l->epoch = state.epoch;
-    if (l->epoch < takeover_log_end(l).epoch)
-        l->epoch = takeover_log_end(l).epoch;
+    /* This directory may have voted in the latest epoch that any of its files has. */
+    l->epoch = max(l->epoch, state.epoch);
+    l->epoch = max(l->epoch, takeover_log_end(l).epoch);
     set_voters(l, &d->voters);
-    return replay_entries(l, 0) ? d->err : check_configured_voters(l);
+    if (replay_entries(l, 0))
+        return d->err;
+    return check_configured_voters(l);
 }
 
 enum err takeover_log_close(struct takeover_log *l)
@@ -138,9 +151,13 @@ enum err takeover_log_close(struct takeover_log *l)
     return quorum_files_close(&l->files);
 }
 
+/* Reads everything anew from the files. That is the only way to take batches out of l->draft and
+ * l->voters. */
 static enum err reopen_log(struct takeover_log *l)
 {
-    return takeover_log_close(l) ? l->files.err : takeover_log_open(l, l->files.io, l->files.settings);
+    if (takeover_log_close(l))
+        return l->files.err;
+    return takeover_log_open(l, l->files.io, l->files.settings);
 }
 
 struct snapshot_id takeover_log_epoch_end(const struct takeover_log *l, int32_t epoch)
@@ -191,15 +208,16 @@ enum err takeover_log_begin_epoch(struct takeover_log *l)
     struct batch_place at = {entries_end(&l->entries), l->epoch, io_wall_ms(l->files.io)};
     const int32_t node = l->files.settings->node_id;
     struct voters named = l->voters;
-    struct bytes batches, value;
+    struct bytes batches;
+    struct bytes value;
     struct arena a;
-    enum err err;
 
     bytes_init(&batches, l->entries.heap);
     bytes_init(&value, l->entries.heap);
     arena_init(&a, l->entries.heap, SIZE_MAX);
-    if (voters_index_by_node(&named, node) < 0 &&
-        named.n < VOTERS_MAX) /* it leads although it has been removed */
+    /* A node may lead although it has been removed. The barrier can name only a leader that is in the
+     * list. */
+    if (voters_index_by_node(&named, node) < 0 && named.n < VOTERS_MAX)
         named.v[named.n++] =
             (struct voter){.server_id = voter_initial_server_id(node), .node = node, .role = VOTER_SPARE};
     barrier_write_batch(&at, voter_initial_server_id(node), &named, &a, &batches);
@@ -209,7 +227,8 @@ enum err takeover_log_begin_epoch(struct takeover_log *l)
         batches_write_data(&at, bytes_slice(&value), &value.len, 1, &a, &batches);
     }
     stamp_log_batches(bytes_slice(&batches), l->files.settings->cluster_id);
-    err = takeover_log_append(l, bytes_slice(&batches));
+    const enum err err = takeover_log_append(l, bytes_slice(&batches));
+
     arena_drop(&a);
     bytes_drop(&value);
     bytes_drop(&batches);
@@ -221,15 +240,18 @@ enum err takeover_log_truncate(struct takeover_log *l, int64_t offset)
     if (offset < l->files.newest.offset)
         return quorum_files_record_error(&l->files, E_OFFSET_OUT_OF_RANGE,
                                          "following a leader whose log contradicts this node's snapshot");
-    return quorum_files_truncate(&l->files, offset) ? l->files.err : reopen_log(l);
+    if (quorum_files_truncate(&l->files, offset))
+        return l->files.err;
+    return reopen_log(l);
 }
 
 enum err takeover_log_install(struct takeover_log *l, struct snapshot_id id)
 {
-    return quorum_files_install(&l->files, id) ? l->files.err : reopen_log(l);
+    if (quorum_files_install(&l->files, id))
+        return l->files.err;
+    return reopen_log(l);
 }
 
-/* The snapshot is read back before the log is deleted. */
 enum err takeover_log_write_snapshot(struct takeover_log *l)
 {
     struct quorum_files *d = &l->files;
@@ -238,25 +260,27 @@ enum err takeover_log_write_snapshot(struct takeover_log *l)
     enum err err = log_sync(&d->log, 1, LOG_SYNC_ALL);
     bool more = true;
 
-    l->voters.index = l->voters.configuration_index = id.offset;
+    l->voters.index = l->voters.configuration_index = id.offset; /* rule 4 of takeover.h */
     image_seal(l->draft);
     metadata_snapshot_start(&writer, d->io, d->path, d->settings->cluster_id, id, l->draft, &l->voters);
     while (!err && more)
         err = metadata_snapshot_write_next(&writer, &more);
     metadata_snapshot_end(&writer);
-    if (err == E_FULL)
-        return reopen_log(l) ? d->err : E_FULL;
+    if (err == E_FULL) { /* the takeover goes on, and needs a draft that isn't sealed */
+        if (reopen_log(l))
+            return d->err;
+        return E_FULL;
+    }
+    /* Reopening reads the snapshot back, before the log is deleted. */
     if (quorum_files_record_error(d, err, "writing a checkpoint") || reopen_log(l))
         return d->err;
     return quorum_files_restart_log(d);
 }
 
-/* The vote for itself keeps this node from voting again in the epoch. A controller that isn't a voter counts
- * as removed: it observes, and keeps its epoch. Older snapshots are deleted, because no start can fall back
- * on them: the log after them is gone. */
 enum err takeover_log_finish(struct takeover_log *l)
 {
     struct quorum_files *d = &l->files;
+    /* The vote for itself keeps this node from voting again in the epoch. */
     struct quorum_state state = {.epoch = l->epoch,
                                  .voted_id = voter_initial_server_id(d->settings->node_id)};
     int64_t oldest;
@@ -264,8 +288,10 @@ enum err takeover_log_finish(struct takeover_log *l)
     if (l->entries.n > 0 || !voters_have_raft_place(&d->voters))
         return quorum_files_record_error(d, E_CORRUPT_MESSAGE,
                                          "looking for the snapshot that ends the takeover");
+    /* A controller that isn't a voter counts as removed: it observes, and keeps its epoch. */
     if (voters_index_by_directory(&d->voters, d->settings->node_id, &d->settings->directory_id) < 0)
         state.removed_index = d->voters.configuration_index;
+    /* Older snapshots are deleted, because no start can fall back on them: the log after them is gone. */
     if (quorum_files_record_error(d, metadata_snapshot_prune(d->io, d->path, 1, &oldest),
                                   "deleting old checkpoints") ||
         quorum_files_write_state(d, &state))

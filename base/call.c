@@ -7,6 +7,7 @@ struct call_group {
     int pending; /* calls that haven't returned, plus one until call_group_close() */
 };
 
+/* One call of a group. */
 struct member {
     struct msg call;
     struct call_group *group;
@@ -21,6 +22,7 @@ struct call_group *call_group_new(struct heap *heap, struct loop *here, struct m
     return g;
 }
 
+/* The group's creator and each member call this once. The last of them completes the outer call. */
 void call_group_close(struct call_group *g)
 {
     struct msg *call = g->call;

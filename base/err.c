@@ -19,7 +19,8 @@ int16_t err_wire(enum err err)
     return rows[err].wire;
 }
 
-/* Our own rows come first and share codes with Kafka's, so the search runs from the end. */
+/* weir's own errors come first in the table, and share their codes with Kafka's errors. The search runs from
+ * the end, so that a code gives Kafka's error. */
 enum err err_of_wire(int16_t wire)
 {
     if (wire == 0)

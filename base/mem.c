@@ -9,8 +9,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Bytes are counted in stripes, so that threads don't share a cache line for every allocation. A stripe may
- * go below zero when one thread frees what another allocated: only the sum means something. */
+/* A root heap counts its bytes in several counters, called stripes, so that the threads don't contend for one
+ * cache line at every allocation. A stripe may go below zero when one thread frees what another thread has
+ * allocated, so only the sum has a meaning. */
 enum { STRIPES = 16, STRIPE_SHIFT = 18 };
 
 struct stripe {
@@ -18,20 +19,22 @@ struct stripe {
 };
 
 struct heap {
-    struct heap *parent;  /* NULL: a root heap, the first field of a struct whole_heap */
-    _Atomic int64_t used; /* only for child heaps */
-    struct usage *usage;  /* heap_count_in() */
+    struct heap *parent;  /* NULL for a root heap, which is the first field of a struct whole_heap */
+    _Atomic int64_t used; /* Only a child heap counts its bytes here. */
+    struct usage *usage;  /* the counter that heap_count_in() has set, or NULL */
 };
 
+/* A root heap, with the state that its child heaps share. */
 struct whole_heap {
     struct heap heap;
     bool tracked;
-    atomic_flag lock;   /* held for a few instructions */
-    struct list blocks; /* tracked only */
+    atomic_flag lock;   /* a spin lock for `blocks`, which is held for a few instructions */
+    struct list blocks; /* all allocations, if the heap is tracked */
     struct stripe used[STRIPES];
 };
 
-/* The header of every block of a tracked heap. Its size is a multiple of 16. */
+/* The header of every block of a tracked heap. `unused` makes the size a multiple of 16, so that the bytes
+ * behind the header are aligned. */
 struct block {
     struct list link;
     size_t len;
@@ -40,10 +43,10 @@ struct block {
 
 int slice_cmp(struct slice a, struct slice b)
 {
-    size_t n = a.len < b.len ? a.len : b.len;
-    int c = n ? memcmp(a.p, b.p, n) : 0;
+    const size_t common = min(a.len, b.len);
+    const int order = common ? memcmp(a.p, b.p, common) : 0;
 
-    return c ? c : (a.len > b.len) - (a.len < b.len);
+    return order ? order : (a.len > b.len) - (a.len < b.len);
 }
 
 struct slice slice_copy_to(void *to, struct slice s)
@@ -101,8 +104,9 @@ size_t heap_used(const struct heap *h)
 {
     int64_t sum = atomic_load_explicit(&h->used, memory_order_relaxed);
 
-    for (int i = 0; !h->parent && i < STRIPES; i++)
-        sum += atomic_load_explicit(&root_heap(h)->used[i].bytes, memory_order_relaxed);
+    if (!h->parent)
+        for (int i = 0; i < STRIPES; i++)
+            sum += atomic_load_explicit(&root_heap(h)->used[i].bytes, memory_order_relaxed);
     return sum > 0 ? (size_t)sum : 0;
 }
 
@@ -127,7 +131,8 @@ void heap_count_in(struct heap *part, struct usage *u)
     usage_add(u, part->used);
 }
 
-/* Each thread has its own stack, so the stack address selects a stripe without a thread-local variable. */
+/* Counts `bytes` in the heap and in all heaps above it. Each thread has its own stack, so the stack's address
+ * selects a stripe of the root heap without a thread-local variable. */
 static void add_to_bytes_used(struct heap *h, int64_t bytes)
 {
     uintptr_t stack = (uintptr_t)__builtin_frame_address(0) >> STRIPE_SHIFT;
@@ -157,6 +162,7 @@ static void *check_allocation(void *p)
     return p;
 }
 
+/* Adds a block to a tracked heap, and returns the address of the `len` bytes behind the block's header. */
 static void *track_block(struct heap *h, struct block *b, size_t len)
 {
     b->len = len;
@@ -178,9 +184,10 @@ static struct block *untrack_block(struct heap *h, void *p)
     return b;
 }
 
-/* glibc has a cache of small blocks for each thread, of up to 240 KiB. Only malloc() empties it: calloc()
- * passes it by, and realloc() fills it with remainders of all sizes. So these two would make resident memory
- * creep up for hours, and are used only for large blocks. */
+/* glibc keeps a cache of small free blocks for each thread, of up to 240 KiB. Only malloc() takes blocks out
+ * of that cache: calloc() bypasses the cache, and realloc() fills the cache with remainders of all sizes.
+ * calloc() and realloc() would therefore make resident memory creep up for hours, so they are used only for
+ * large blocks. */
 enum { SMALL_BYTES_MAX = 16 << 10 };
 
 static void *allocate_zeros(size_t len)
@@ -188,7 +195,7 @@ static void *allocate_zeros(size_t len)
     if (len > SMALL_BYTES_MAX)
         return check_allocation(calloc(1, len));
     void *p = check_allocation(malloc(len ? len : 1));
-    explicit_bzero(p, len); /* of malloc() and memset(), the compiler would make a calloc() */
+    explicit_bzero(p, len); /* The compiler would turn malloc() and memset() into calloc(). */
     return p;
 }
 
@@ -198,7 +205,7 @@ static void *reallocate(void *old, size_t old_len, size_t len)
         return check_allocation(realloc(old, len));
     void *p = check_allocation(malloc(len ? len : 1));
     if (old)
-        memcpy(p, old, old_len < len ? old_len : len);
+        memcpy(p, old, min(old_len, len));
     free(old);
     return p;
 }
@@ -262,8 +269,9 @@ void allowance_count(struct allowance *a, size_t bytes)
 /* Chunk sizes double from CHUNK_FIRST to CHUNK_LAST. A larger allocation gets its own chunk. */
 enum { ALIGN = 16, CHUNK_FIRST = 1024, CHUNK_LAST = 64 * 1024 };
 
-/* AddressSanitizer sees only the chunks. So all bytes of a chunk that aren't in a piece are poisoned, and a
- * gap follows each piece. The gaps don't count in arena.used, which is the same in every build. */
+/* AddressSanitizer knows only the chunks, and not the allocations ("pieces") within them. To let it find
+ * overruns, all bytes of a chunk that are in no piece are poisoned, and a gap follows each piece. The gaps
+ * don't count in arena.used, so that number is the same in every build. */
 #ifdef WITH_ASAN
 enum { GAP = 16 };
 #else
@@ -291,14 +299,14 @@ size_t arena_limit(struct arena *a, size_t more)
     return was;
 }
 
+/* Adds a chunk with room for at least `len` bytes. The sizes that double include the chunk's header. */
 static struct arena_chunk *chunk_add(struct arena *a, size_t len)
 {
-    size_t capacity = a->chunks ? 2 * (a->chunks->capacity + sizeof(struct arena_chunk)) : CHUNK_FIRST;
-
-    capacity = (capacity > CHUNK_LAST ? CHUNK_LAST : capacity) - sizeof(struct arena_chunk);
-    if (capacity < len)
-        capacity = len;
+    const size_t header = sizeof(struct arena_chunk);
+    const size_t doubled = a->chunks ? 2 * (a->chunks->capacity + header) : CHUNK_FIRST;
+    const size_t capacity = max(min(doubled, CHUNK_LAST) - header, len);
     struct arena_chunk *c = heap_resize(a->heap, NULL, sizeof(*c) + capacity);
+
     *c = (struct arena_chunk){.older = a->chunks, .capacity = capacity};
     ASAN_POISON_MEMORY_REGION(c->bytes, capacity);
     a->chunks = c;
@@ -306,11 +314,12 @@ static struct arena_chunk *chunk_add(struct arena *a, size_t len)
     return c;
 }
 
+/* Allocates `len` bytes without zeroing them. Returns NULL if the arena's limit doesn't allow that many. */
 static void *take_piece(struct arena *a, size_t len)
 {
     struct arena_chunk *c = a->chunks;
 
-    if (len > SIZE_MAX / 4)
+    if (len > SIZE_MAX / 4) /* The sums below must not overflow. */
         return NULL;
     size_t aligned = (len + ALIGN - 1) & ~(size_t)(ALIGN - 1);
     if (aligned > a->max - a->used)
@@ -331,8 +340,8 @@ void *arena_alloc(struct arena *a, size_t len)
     return p ? memset(p, 0, len) : NULL;
 }
 
-/* Once the allowance is exceeded, long copies become empty. Short ones, such as names and ids, stay
- * complete. */
+/* Returns how many of `len` bytes the arena may copy. Once the allowance is exceeded, long copies become
+ * empty. Short copies, such as names and ids, stay complete. */
 static size_t allowed_copy_len(const struct arena *a, size_t len)
 {
     enum { SHORT = 256 };
@@ -360,7 +369,7 @@ char *arena_str(struct arena *a, struct slice s)
 
 char *arena_printf(struct arena *a, const char *fmt, ...)
 {
-    char text[256]; /* most texts fit, and are then formatted only once */
+    char text[256]; /* Most texts fit, and are then formatted only once. */
     va_list ap;
 
     va_start(ap, fmt);
@@ -405,9 +414,9 @@ void arena_take(struct arena *to, struct arena *from)
 /* Keeps the largest chunk of up to CHUNK_LAST bytes, so that reusing the arena needs no allocation. */
 void arena_reset(struct arena *a)
 {
-    struct arena_chunk *keep = NULL, *next;
+    struct arena_chunk *keep = NULL;
 
-    for (struct arena_chunk *c = a->chunks; c; c = next) {
+    for (struct arena_chunk *c = a->chunks, *next; c; c = next) {
         next = c->older;
         if (c->capacity <= CHUNK_LAST && (!keep || c->capacity > keep->capacity)) {
             heap_free(a->heap, keep);
@@ -431,6 +440,8 @@ void arena_drop(struct arena *a)
     a->chunks = NULL;
 }
 
+enum { BYTES_CAPACITY_MIN = 64 };
+
 void bytes_init(struct bytes *b, struct heap *h)
 {
     *b = (struct bytes){.heap = h};
@@ -440,10 +451,9 @@ uint8_t *bytes_more(struct bytes *b, size_t len)
 {
     ASSERT(len < SIZE_MAX / 4);
     if (len > b->capacity - b->len) {
-        size_t capacity = b->capacity + b->capacity / 2;
-        b->capacity = capacity < b->len + len ? b->len + len : capacity;
-        if (b->capacity < 64)
-            b->capacity = 64;
+        const size_t grown = max(b->capacity + b->capacity / 2, b->len + len);
+
+        b->capacity = max(grown, BYTES_CAPACITY_MIN);
         b->p = heap_resize(b->heap, b->p, b->capacity);
     }
     b->len += len;
@@ -484,6 +494,8 @@ void bytes_add_line(struct bytes *b, struct slice line, size_t keep)
     bytes_add(b, "\n", 1);
     if (b->len <= keep + keep / 8)
         return;
+
+    /* The buffer must begin with a whole line, so the cut moves back to the start of its line. */
     size_t from = b->len - keep;
     while (from > 0 && b->p[from - 1] != '\n')
         from--;

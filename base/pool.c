@@ -1,18 +1,18 @@
 /* A job waits in its queue until the queue has a free turn, then likewise in the outer queue if there is one,
  * and then in pool.ready until a thread takes it.
- * 1. io_lock() protects the pool and its queues. No job runs under it.
- * 2. A thread becomes idle only if no job is ready. So a job that finds no idle thread, and can't start one,
- *    still runs. */
+ * 1. io_lock() protects the pool and its queues. No job runs while its thread holds that lock.
+ * 2. A thread becomes idle only if no job is ready. So a job still runs if no thread is idle and no thread
+ *    can be started: the next thread that ends a job takes it. */
 #include "base/pool.h"
 #include "base/check.h"
 #include "base/trace.h"
 
 struct pool {
     struct io *io;
-    struct list ready;   /* pool_job.link */
-    struct list threads; /* pool_thread.link */
-    struct list idle;    /* pool_thread.idle; the last one has worked most recently */
-    bool starved;        /* the last thread could not be started, which was logged */
+    struct list ready;   /* the jobs that have their turns and wait for a thread, by pool_job.link */
+    struct list threads; /* all threads, by pool_thread.link */
+    struct list idle;    /* by pool_thread.idle; the last thread has worked most recently */
+    bool starved;        /* True if the last attempt to start a thread failed, which is logged only once. */
 };
 
 struct pool_thread {
@@ -20,10 +20,11 @@ struct pool_thread {
     struct loop *loop;
     struct list link, idle;
     struct msg run;
-    struct pool_job *job; /* NULL: it is idle */
+    struct pool_job *job; /* NULL while the thread is idle */
 };
 
-/* Under the lock: takes the next ready job, or makes the thread idle. */
+/* Returns the next ready job for the thread. If no job is ready, makes the thread idle and returns NULL. The
+ * caller holds the lock. */
 static struct pool_job *take_ready_job(struct pool_thread *t)
 {
     struct pool_job *job = list_first(&t->pool->ready, struct pool_job, link);
@@ -35,8 +36,8 @@ static struct pool_job *take_ready_job(struct pool_thread *t)
     return job;
 }
 
-/* Under the lock: gives the free turns of `q`, and of the queues around it, to the jobs that wait for
- * them. */
+/* Gives the free turns of `q`, and of its outer queues, to the jobs that wait for a turn. The caller holds
+ * the lock. */
 static void grant_turns(struct pool_queue *q)
 {
     for (; q; q = q->outer)
@@ -49,10 +50,11 @@ static void grant_turns(struct pool_queue *q)
         }
 }
 
+/* Runs the thread's job, frees the job's turns, and has the thread go on with the next ready job. */
 static void run_job(struct msg *msg)
 {
     struct pool_thread *t = container_of(msg, struct pool_thread, run);
-    struct pool_job *job = t->job, *next;
+    struct pool_job *job = t->job;
 
     job->loop = t->loop;
     if (!atomic_load(&job->canceled))
@@ -62,12 +64,13 @@ static void run_job(struct msg *msg)
         q->free_turns++;
         q->ended++;
     }
-    grant_turns(job->queue); /* makes one job ready at most */
-    next = t->job = take_ready_job(t);
+    grant_turns(job->queue); /* This makes at most one job ready, so no other thread has to be woken. */
+    struct pool_job *next = take_ready_job(t);
+    t->job = next;
     io_unlock(t->pool->io);
     if (next)
         loop_post(t->loop, &t->run, run_job);
-    loop_return(&job->call); /* last, because the queue may be freed afterwards */
+    loop_return(&job->call); /* This comes last, because the job's owner may then free the queue. */
 }
 
 static struct pool_thread *thread_new(struct pool *p, struct loop *loop)
@@ -80,26 +83,27 @@ static struct pool_thread *thread_new(struct pool *p, struct loop *loop)
     return t;
 }
 
-/* Under the lock: returns a thread that has no job. NULL: the system has no more threads. */
+/* Returns a thread that has no job, or NULL if the system can't start another thread. The caller holds the
+ * lock. */
 static struct pool_thread *take_or_start_thread(struct pool *p)
 {
-    struct loop *loop;
-
     if (!list_empty(&p->idle)) {
         struct pool_thread *t = container_of(p->idle.prev, struct pool_thread, idle);
 
         list_remove(&t->idle);
         return t;
     }
-    loop = loop_try_start(p->io, "pool");
+
+    struct loop *loop = loop_try_start(p->io, "pool");
+
     if (!loop && !p->starved)
         TRACE(p->io, thread_not_started);
     p->starved = !loop;
     return loop ? thread_new(p, loop) : NULL;
 }
 
-/* Finds threads for the jobs of `q` that may begin. It wakes them after it has released the lock, which they
- * will need. */
+/* Finds threads for the jobs of `q` that may begin, and releases the lock. The threads are woken only after
+ * that, because they will need the lock themselves. */
 static void start_jobs_and_unlock(struct pool_queue *q)
 {
     struct pool *p = q->pool;
@@ -108,7 +112,10 @@ static void start_jobs_and_unlock(struct pool_queue *q)
 
     list_init(&to_wake);
     grant_turns(q);
-    while (!list_empty(&p->ready) && (t = take_or_start_thread(p))) {
+    while (!list_empty(&p->ready)) {
+        t = take_or_start_thread(p);
+        if (!t)
+            break;
         t->job = take_ready_job(t);
         list_add(&to_wake, &t->idle);
     }
@@ -139,7 +146,7 @@ void pool_queue_resize(struct pool_queue *q, int jobs_at_once)
 {
     ASSERT(jobs_at_once > 0);
     io_lock(q->pool->io);
-    q->free_turns += jobs_at_once - q->turns; /* may become negative */
+    q->free_turns += jobs_at_once - q->turns; /* negative while more jobs run than the new limit allows */
     q->turns = jobs_at_once;
     start_jobs_and_unlock(q);
 }
@@ -154,16 +161,14 @@ void pool_queue_pause(struct pool_queue *q)
 void pool_queue_resume(struct pool_queue *q)
 {
     io_lock(q->pool->io);
-    q->pauses--; /* negative for a moment if it overtakes another thread's pause */
+    q->pauses--; /* negative for a moment if this resume overtakes another thread's pause */
     start_jobs_and_unlock(q);
 }
 
 struct pool_progress pool_queue_progress(const struct pool_queue *q)
 {
-    struct pool_progress progress;
-
     io_lock(q->pool->io);
-    progress = (struct pool_progress){.running = q->free_turns < q->turns, .ended = q->ended};
+    const struct pool_progress progress = {.running = q->free_turns < q->turns, .ended = q->ended};
     io_unlock(q->pool->io);
     return progress;
 }

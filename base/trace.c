@@ -33,6 +33,7 @@ static const char *const level_names[] = {
     [TRACE_INFO] = "INFO",   [TRACE_DEBUG] = "DEBUG", [TRACE_TRACE] = "TRACE",
 };
 
+/* One kind of log line, as trace.def declares it. */
 struct row {
     const char *name;
     enum trace_level level;
@@ -76,7 +77,8 @@ static char *put_digits(char *to, int number, int digits, char behind)
     return to + digits + 1;
 }
 
-/* Doesn't use snprintf(), which is slow: one request may need thousands of lines in the audit log. */
+/* Writes the time, the level and the logger with which a line begins, and returns their length. This avoids
+ * snprintf(), which is slow: one request may need thousands of lines in the audit log. */
 static size_t write_line_prefix(char *line, int64_t wall_ms, const struct row *row)
 {
     const struct date date = date_of_days(wall_ms / 86400000);
@@ -95,6 +97,16 @@ static size_t write_line_prefix(char *line, int64_t wall_ms, const struct row *r
     return (size_t)(to - line);
 }
 
+static void replace_unprintable(char *line, size_t len)
+{
+    size_t at = utf8_printable_len(slice_of(line, len));
+
+    while (at < len) {
+        line[at] = '?';
+        at += utf8_printable_len(slice_of(line + at, len - at));
+    }
+}
+
 bool trace_is_enabled(struct io *io, enum trace_id id)
 {
     ASSERT(id < TR_COUNT);
@@ -107,12 +119,15 @@ void trace_count_only(struct io *io, enum trace_id id)
     atomic_fetch_add_explicit(&io_trace(io)->counts[id], 1, memory_order_relaxed);
 }
 
+/* Counts the event, and formats its line only if the log or the listener wants the line. With `always`, no
+ * log level hides the line, and the line is never dropped. */
 __attribute__((format(printf, 5, 0))) static void format_and_log(struct io *io, enum trace_id id, bool always,
                                                                  const char *subject, const char *format,
                                                                  va_list ap)
 {
     struct trace_listener *listener = atomic_load(&io_trace(io)->listener);
-    const bool is_heard = listener && listener->wants[id], is_logged = always || trace_is_enabled(io, id);
+    const bool is_heard = listener && listener->wants[id];
+    const bool is_logged = always || trace_is_enabled(io, id);
     char line[LINE_MAX_BYTES];
 
     trace_count_only(io, id);
@@ -128,11 +143,11 @@ __attribute__((format(printf, 5, 0))) static void format_and_log(struct io *io, 
         len = sizeof(line) - 1;
         memcpy(line + len - 3, "...", 3);
     }
-    /* Names from clients may have any bytes, but an event is one line of text. */
-    for (size_t i = 0; (i += utf8_printable_len(slice_of(line + i, len - i))) < len;)
-        line[i] = '?';
-    if (is_logged)
-        (always ? io_log_always : io_log)(io, syslog_priorities[rows[id].level], slice_of(line, len));
+    replace_unprintable(line, len); /* Names from clients may have any bytes, but an event is one line. */
+    if (always)
+        io_log_always(io, syslog_priorities[rows[id].level], slice_of(line, len));
+    else if (is_logged)
+        io_log(io, syslog_priorities[rows[id].level], slice_of(line, len));
     if (is_heard)
         listener->hear(listener, id, line + prefix);
 }
@@ -200,12 +215,12 @@ const char *trace_logger_name(int logger)
 
 enum trace_level trace_logger_level(const struct trace *t, int logger)
 {
-    uint8_t level;
-
     ASSERT(logger >= 0 && logger < LOGGER_COUNT);
-    level = atomic_load_explicit(&t->levels[logger], memory_order_relaxed);
-    return (enum trace_level)(
-        level == AS_ROOT ? atomic_load_explicit(&t->levels[LOGGER_root], memory_order_relaxed) : level);
+    uint8_t level = atomic_load_explicit(&t->levels[logger], memory_order_relaxed);
+
+    if (level == AS_ROOT)
+        level = atomic_load_explicit(&t->levels[LOGGER_root], memory_order_relaxed);
+    return (enum trace_level)level;
 }
 
 void trace_logger_set(struct trace *t, int logger, enum trace_level level)

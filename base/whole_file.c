@@ -9,27 +9,36 @@ char *path_join(struct heap *h, const char *dir, const char *name)
     return path;
 }
 
+static enum err append_content(struct file *f, size_t max, struct bytes *out)
+{
+    const size_t len_before = out->len;
+    int64_t size;
+    size_t got;
+    enum err err = file_size(f, &size);
+
+    if (err)
+        return err;
+    if ((uint64_t)size > max)
+        return E_MALFORMED;
+    err = file_read(f, 0, bytes_more(out, (size_t)size), (size_t)size, &got);
+    out->len = len_before + (err ? 0 : got);
+    return err;
+}
+
 enum err whole_file_read(struct io *io, const char *path, size_t max, struct bytes *out)
 {
     struct file *f;
-    size_t had = out->len, got;
-    int64_t size;
     enum err err = file_open(io, path, 0, &f);
 
     if (err)
         return err;
-    err = file_size(f, &size);
-    if (!err && (uint64_t)size > max)
-        err = E_MALFORMED;
-    if (err)
-        goto out;
-    err = file_read(f, 0, bytes_more(out, (size_t)size), (size_t)size, &got);
-    out->len = had + (err ? 0 : got);
-out:
+    err = append_content(f, max, out);
     file_unref(f);
     return err;
 }
 
+/* Makes `what` the file's content. An existing file is overwritten first and cut afterwards, so that it keeps
+ * its blocks, which a full disk might not give back. */
 static enum err write_with_flags(struct io *io, const char *path, int how, struct slice what, bool sync)
 {
     struct file *f;
@@ -56,6 +65,7 @@ enum err whole_file_create(struct io *io, const char *path, struct slice what)
     return write_with_flags(io, path, FILE_NEW, what, false);
 }
 
+/* Replaces dir/name atomically: writes dir/name.tmp, and renames that file. */
 static enum err write_temporary_and_rename(struct io *io, const char *dir, const char *name, int how,
                                            struct slice what, bool sync)
 {

@@ -16,8 +16,8 @@
  * In short work (codec.h), a zstd window has at most 8 MiB, and a snappy block must fit into the remaining
  * bytes.
  *
- * Some input takes long to decode and gives no output. So the libraries get it in portions, and the time is
- * checked in between. */
+ * Some input takes long to decode and gives no output. So the libraries get their input in portions, and the
+ * time is checked between the portions. */
 #include "base/compression/codec.h"
 #include "base/check.h"
 #include "base/io.h"
@@ -34,13 +34,19 @@
 #include <zstd.h>
 #include <zstd_errors.h>
 
-enum { CHUNK_BYTES = 32 * 1024, KEEP_BYTES = 1024 * 1024, ZSTD_KEEP_BYTES = 4 * 1024 * 1024 };
+enum {
+    CHUNK_BYTES = 32 * 1024,
+    /* A cache keeps its block buffer and zstd's contexts for the next batch only up to these sizes. */
+    KEEP_BYTES = 1024 * 1024,
+    ZSTD_KEEP_BYTES = 4 * 1024 * 1024,
+};
 enum { ZSTD_WINDOW_LOG_MAX = 27, SNAPPY_EXPANDS = 22, SNAPPY_MAX_BYTES = 128 * 1024 * 1024 };
 enum { SNAPPY_BLOCK_BYTES = 32 * 1024, SNAPPY_HEAD_BYTES = 16, LZ4_BLOCK_BYTES = 64 * 1024 };
 enum { GZIP_PORTION_BYTES = 16 * 1024, ZSTD_PORTION_BYTES = 32 * 1024 };
+/* Short work may take 8 ms, and a zstd window of 8 MiB. */
 enum { SHORT_NS = 8000000, ZSTD_SHORT_WINDOW_LOG_MAX = 23 };
-/* The highest levels may compress less than a megabyte a second, and zstd's tables for them grow with the
- * input. */
+/* Larger input than this isn't compressed at a slow level. The highest levels may compress less than a
+ * megabyte a second, and zstd's tables for those levels grow with the input. */
 enum { LEVEL_MAX_BYTES = 2 * 1024 * 1024 };
 
 static const struct codec_row {
@@ -69,16 +75,17 @@ enum { CODECS = sizeof(codecs) / sizeof(codecs[0]) };
 struct codec_stream {
     enum codec codec;
     struct slice in;   /* what is still to be decoded */
-    struct slice rest; /* decoded and not yet read, by codec_read() */
+    struct slice rest; /* what is decoded, but codec_read() hasn't returned yet */
     enum err failed;
     bool begun, ended;
-    bool is_only_for_java;
-    bool xerial;                             /* snappy */
-    bool block_checksums;                    /* lz4: a checksum follows each block */
-    bool content_checksum;                   /* lz4: a checksum follows the last block */
-    size_t block_max;                        /* lz4 */
-    uint64_t announced_bytes, content_bytes; /* lz4; 0: its header has no size */
-    XXH32_state_t content_sum;               /* lz4 */
+    bool is_only_for_java;     /* the opposite of codec_is_portable() */
+    bool xerial;               /* snappy: the input has Java's block framing */
+    bool block_checksums;      /* lz4: a checksum follows each block */
+    bool content_checksum;     /* lz4: a checksum follows the last block */
+    size_t block_max;          /* lz4: the largest block that the header allows */
+    uint64_t announced_bytes;  /* lz4: the content's size as the header gives it, or 0 */
+    uint64_t content_bytes;    /* lz4: the bytes that were decoded so far */
+    XXH32_state_t content_sum; /* lz4: the checksum of those bytes */
 };
 
 struct codec_cache {
@@ -86,7 +93,7 @@ struct codec_cache {
     bool in_use; /* a stream is open */
     struct codec_stream stream;
     uint64_t spent;
-    struct loop *short_loop; /* the loop that does short work; NULL: there is no limit */
+    struct loop *short_loop; /* the loop that does short work, or NULL if the work has no limit */
     uint64_t short_spent;    /* short work ends when `spent` exceeds this */
     int64_t short_ns;        /* short work also ends when loop_spent() exceeds this */
     uint8_t *chunk;
@@ -101,8 +108,8 @@ struct codec_cache {
     ZSTD_DCtx *zstd_in;
 };
 
-/* isa-l uses carry-less multiplication if the processor supports it, and a table otherwise. Its function
- * omits the initial and final inversion that CRC-32C prescribes. */
+/* isa-l uses carry-less multiplication if the processor supports that, and a table otherwise. isa-l's
+ * function takes an int as the length, and omits the initial and final inversion that CRC-32C prescribes. */
 uint32_t crc32c(uint32_t crc, const void *p, size_t len)
 {
     crc = ~crc;
@@ -113,7 +120,8 @@ uint32_t crc32c(uint32_t crc, const void *p, size_t len)
 
 const char *codec_name(enum codec codec)
 {
-    return (unsigned)codec < CODECS ? codecs[codec].name : "unknown"; /* in a damaged batch */
+    return (unsigned)codec < CODECS ? codecs[codec].name
+                                    : "unknown"; /* A damaged batch may name any codec. */
 }
 
 bool codec_find(struct slice name, enum codec *out)
@@ -186,8 +194,10 @@ enum err codec_spend(struct codec_cache *c, size_t bytes)
 
 static bool is_quick_level(enum codec codec, int level)
 {
-    return level <= codecs[codec].quick || level == codecs[codec].standard ||
-           codecs[codec].min > codecs[codec].max;
+    const struct codec_row *row = &codecs[codec];
+    const bool has_levels = row->min <= row->max;
+
+    return level <= row->quick || level == row->standard || !has_levels;
 }
 
 enum err codec_spend_compressing(struct codec_cache *c, enum codec codec, int level, size_t bytes)
@@ -195,9 +205,9 @@ enum err codec_spend_compressing(struct codec_cache *c, enum codec codec, int le
     ASSERT((unsigned)codec < CODECS);
     if (!c->short_loop || codec == CODEC_NONE)
         return E_OK;
-    return !is_quick_level(codec, level) || exceeds_time_limit(c)
-               ? E_TOO_SLOW
-               : codec_spend(c, bytes * (size_t)codecs[codec].cost);
+    if (!is_quick_level(codec, level) || exceeds_time_limit(c))
+        return E_TOO_SLOW;
+    return codec_spend(c, bytes * (size_t)codecs[codec].cost);
 }
 
 uint64_t codec_spent(const struct codec_cache *c)
@@ -256,16 +266,17 @@ uint64_t xxh3_64(struct slice s)
     return XXH3_64bits(s.p, s.len);
 }
 
-/* The lz4 frame's checksum. */
+/* Returns the checksum that lz4 frames use. */
 static uint32_t xxh32(struct slice s)
 {
     return XXH32(s.p, s.len, 0);
 }
 
+/* Reuses the cache's compressor if the level is the same as last time, because a new compressor is costly. */
 static void gzip_compress(struct codec_cache *c, int level, struct slice in, struct bytes *out)
 {
     z_stream *z = &c->deflate;
-    enum { GZIP_WINDOW = 15 + 16, MEMORY = 8 };
+    enum { GZIP_WINDOW = 15 + 16, MEMORY = 8 }; /* zlib's defaults; the 16 asks for gzip's framing */
 
     if (c->deflate_made && c->deflate_level != level) {
         (void)deflateEnd(z);
@@ -279,7 +290,10 @@ static void gzip_compress(struct codec_cache *c, int level, struct slice in, str
     } else {
         ASSERT(deflateReset(z) == Z_OK);
     }
-    size_t capacity = deflateBound(z, in.len), before = out->len;
+
+    const size_t capacity = deflateBound(z, in.len);
+    const size_t before = out->len;
+
     z->next_in = in.p;
     z->avail_in = (uInt)in.len;
     z->next_out = bytes_more(out, capacity);
@@ -300,7 +314,8 @@ static void snappy_compress_framed(struct slice in, struct bytes *out)
     put_be32(head + 8, 1);
     put_be32(head + 12, 1);
     while (in.len > 0) {
-        size_t n = min(in.len, SNAPPY_BLOCK_BYTES), before = out->len;
+        const size_t n = min(in.len, SNAPPY_BLOCK_BYTES);
+        const size_t before = out->len;
         size_t len = snappy_max_compressed_length(n);
         uint8_t *to = bytes_more(out, 4 + len);
         ASSERT(snappy_compress((const char *)in.p, n, (char *)to + 4, &len) == SNAPPY_OK);
@@ -311,14 +326,21 @@ static void snappy_compress_framed(struct slice in, struct bytes *out)
 }
 
 static const uint8_t lz4_magic[4] = {0x04, 0x22, 0x4d, 0x18};
+/* The flags in the header of an lz4 frame. */
 enum {
+    LZ4_VERSION_BITS = 0xc0,
     LZ4_VERSION = 0x40,
     LZ4_INDEPENDENT = 0x20,
     LZ4_BLOCK_SUM = 0x10,
     LZ4_SIZE = 0x08,
     LZ4_SUM = 0x04,
+    LZ4_RESERVED = 0x02,
     LZ4_DICT = 0x01
 };
+/* The header's next byte gives the largest size of a block, as a class: 4 is 64 KiB, and each further class
+ * is four times as large. The byte's other bits are reserved. */
+enum { LZ4_CLASS_SHIFT = 4, LZ4_CLASS_64_KIB = 4, LZ4_CLASS_RESERVED = 0x8f };
+/* This bit in a block's length means that the block isn't compressed. */
 #define LZ4_STORED 0x80000000u
 
 /* As in Java, the default level uses the fast compressor and any other level uses LZ4 HC. */
@@ -335,32 +357,44 @@ static int lz4_compress_block(struct codec_cache *c, int level, const uint8_t *f
     return LZ4_compress_HC_extStateHC(c->lz4hc_state, (const char *)from, (char *)to, n, capacity, level);
 }
 
-/* Writes independent blocks of 64 KiB. Only the header has a checksum. */
+/* Returns the byte with which an lz4 header ends: a checksum of the header's `len` bytes behind the magic. */
+static uint8_t lz4_header_checksum(const uint8_t *frame, size_t len)
+{
+    return (uint8_t)(xxh32(slice_of(frame + sizeof(lz4_magic), len)) >> 8);
+}
+
+/* Writes a frame of independent blocks of 64 KiB. Only the header has a checksum. */
 static void lz4_compress_frame(struct codec_cache *c, int level, struct slice in, struct bytes *out)
 {
     uint8_t *head = bytes_more(out, 7);
 
     memcpy(head, lz4_magic, 4);
     head[4] = LZ4_VERSION | LZ4_INDEPENDENT;
-    head[5] = 4 << 4;
-    head[6] = (uint8_t)(xxh32(slice_of(head + 4, 2)) >> 8);
+    head[5] = LZ4_CLASS_64_KIB << LZ4_CLASS_SHIFT;
+    head[6] = lz4_header_checksum(head, 2);
     while (in.len > 0) {
-        size_t n = min(in.len, LZ4_BLOCK_BYTES), before = out->len;
+        const size_t n = min(in.len, LZ4_BLOCK_BYTES);
+        const size_t before = out->len;
         uint8_t *to = bytes_more(out, 4 + n);
-        int len = lz4_compress_block(c, level, in.p, (int)n, to + 4,
-                                     (int)n - 1); /* 0: the block is incompressible */
-        if (len <= 0)
+        /* With room for only n - 1 bytes, the compressor returns 0 unless the block shrinks. */
+        const int len = lz4_compress_block(c, level, in.p, (int)n, to + 4, (int)n - 1);
+
+        if (len > 0) {
+            put_le32(to, (uint32_t)len);
+            out->len = before + 4 + (size_t)len;
+        } else {
+            put_le32(to, (uint32_t)n | LZ4_STORED);
             memcpy(to + 4, in.p, n);
-        put_le32(to, len > 0 ? (uint32_t)len : (uint32_t)n | LZ4_STORED);
-        out->len = before + 4 + (len > 0 ? (size_t)len : n);
+        }
         in = skip_bytes(in, n);
     }
-    put_le32(bytes_more(out, 4), 0);
+    put_le32(bytes_more(out, 4), 0); /* The length 0 ends the frame. */
 }
 
 static void zstd_compress(struct codec_cache *c, int level, struct slice in, struct bytes *out)
 {
-    size_t capacity = ZSTD_compressBound(in.len), before = out->len;
+    const size_t capacity = ZSTD_compressBound(in.len);
+    const size_t before = out->len;
 
     if (!c->zstd_out)
         c->zstd_out = ZSTD_createCCtx_advanced(zstd_allocator(c->heap));
@@ -413,7 +447,7 @@ bool codec_is_portable(const struct codec_stream *s)
 
 void codec_close(struct codec_stream *s)
 {
-    struct codec_cache *c = (struct codec_cache *)((char *)s - offsetof(struct codec_cache, stream));
+    struct codec_cache *c = container_of(s, struct codec_cache, stream);
 
     ASSERT(c->in_use);
     c->in_use = false;
@@ -445,37 +479,45 @@ static uint8_t *get_chunk_buffer(struct codec_cache *c)
     return c->chunk;
 }
 
-/* Several gzip members may follow one another. Other bytes after them are ignored, as in Java. */
+static bool has_gzip_magic(struct slice s)
+{
+    return s.len >= 2 && s.p[0] == 0x1f && s.p[1] == 0x8b;
+}
+
+/* Decompresses one portion of the input. Several gzip members may follow one another. As in Java, other bytes
+ * after the last member are ignored. */
 static enum err gzip_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
+    if (!c->inflate)
+        c->inflate = heap_alloc(c->heap, sizeof(*c->inflate));
+
     struct inflate_state *z = c->inflate;
 
-    if (!z)
-        z = c->inflate = heap_alloc(c->heap, sizeof(*z));
     if (!s->begun) {
         isal_inflate_init(z);
         z->crc_flag = ISAL_GZIP;
         s->begun = true;
     }
     z->next_in = s->in.p;
-    z->avail_in = s->in.len < GZIP_PORTION_BYTES ? (uint32_t)s->in.len : GZIP_PORTION_BYTES;
+    z->avail_in = (uint32_t)min(s->in.len, GZIP_PORTION_BYTES);
     z->next_out = get_chunk_buffer(c);
     z->avail_out = CHUNK_BYTES;
     if (isal_inflate(z) != ISAL_DECOMP_OK)
         return E_CORRUPT_MESSAGE;
     *out = slice_of(c->chunk, CHUNK_BYTES - z->avail_out);
-    bool moved = z->next_in > s->in.p || out->len > 0;
+    const bool has_progressed = z->next_in > s->in.p || out->len > 0;
     s->in = skip_bytes(s->in, (size_t)(z->next_in - s->in.p));
     if (z->block_state == ISAL_BLOCK_FINISH) {
-        s->ended = s->in.len < 2 || s->in.p[0] != 0x1f || s->in.p[1] != 0x8b;
+        s->ended = !has_gzip_magic(s->in);
         s->is_only_for_java |= s->in.len > 0;
         s->begun = false;
         return E_OK;
     }
-    return moved ? E_OK : E_CORRUPT_MESSAGE; /* the data ends too early */
+    return has_progressed ? E_OK : E_CORRUPT_MESSAGE; /* Without progress, the input has ended too early. */
 }
 
-/* Decompresses one raw snappy block. */
+/* Decompresses one raw snappy block. The length that the block claims is checked before memory is
+ * allocated. */
 static enum err snappy_decompress_block(struct codec_cache *c, struct slice in, struct slice *out)
 {
     size_t len;
@@ -497,17 +539,21 @@ static bool has_xerial_header(struct slice s)
     return s.len >= SNAPPY_HEAD_BYTES && memcmp(s.p, xerial_magic, sizeof(xerial_magic)) == 0;
 }
 
+/* Decompresses the next block. Input without Java's framing is one raw block. */
 static enum err snappy_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
-    if (!s->begun && (s->xerial = has_xerial_header(s->in)))
+    if (!s->begun && has_xerial_header(s->in)) {
+        s->xerial = true;
         s->in = skip_bytes(s->in, SNAPPY_HEAD_BYTES);
+    }
     s->begun = true;
     if (!s->xerial) {
         s->ended = true;
         return snappy_decompress_block(c, s->in, out);
     }
+    /* A further header means that streams were concatenated, which only Java reads. */
     s->is_only_for_java |= has_xerial_header(s->in);
-    while (has_xerial_header(s->in)) /* streams may be concatenated */
+    while (has_xerial_header(s->in))
         s->in = skip_bytes(s->in, SNAPPY_HEAD_BYTES);
     s->ended = s->in.len == 0;
     if (s->ended)
@@ -519,20 +565,29 @@ static enum err snappy_decompress_next(struct codec_cache *c, struct codec_strea
     return snappy_decompress_block(c, block, out);
 }
 
-/* Blocks that depend on earlier ones, and dictionaries, are refused: Java's readers can't read them. */
+/* Reads the header of an lz4 frame: the magic, the flags, the class of the block size, optionally the
+ * content's size, and a checksum. Blocks that depend on earlier blocks, and dictionaries, are refused,
+ * because Java's clients can't read them. */
 static enum err lz4_read_header(struct codec_stream *s)
 {
     if (s->in.len < 7 || memcmp(s->in.p, lz4_magic, 4) != 0)
         return E_CORRUPT_MESSAGE;
-    int flags = s->in.p[4], size_class = s->in.p[5] >> 4 & 7;
-    size_t head = 2 + (flags & LZ4_SIZE ? 8 : 0);
-    if ((flags & 0xc0) != LZ4_VERSION || !(flags & LZ4_INDEPENDENT) || flags & (LZ4_DICT | 0x02) ||
-        s->in.p[5] & 0x8f || size_class < 4 || s->in.len < 4 + head + 1 ||
-        s->in.p[4 + head] != (uint8_t)(xxh32(slice_of(s->in.p + 4, head)) >> 8))
+
+    const int flags = s->in.p[4];
+    const int size_class = s->in.p[5] >> LZ4_CLASS_SHIFT & 7;
+    const size_t head = 2 + (flags & LZ4_SIZE ? 8 : 0); /* the bytes between the magic and the checksum */
+
+    if ((flags & LZ4_VERSION_BITS) != LZ4_VERSION || flags & LZ4_RESERVED)
+        return E_CORRUPT_MESSAGE;
+    if (!(flags & LZ4_INDEPENDENT) || flags & LZ4_DICT)
+        return E_CORRUPT_MESSAGE;
+    if (s->in.p[5] & LZ4_CLASS_RESERVED || size_class < LZ4_CLASS_64_KIB)
+        return E_CORRUPT_MESSAGE;
+    if (s->in.len < 4 + head + 1 || s->in.p[4 + head] != lz4_header_checksum(s->in.p, head))
         return E_CORRUPT_MESSAGE;
     s->block_checksums = flags & LZ4_BLOCK_SUM;
     s->content_checksum = flags & LZ4_SUM;
-    s->block_max = (size_t)LZ4_BLOCK_BYTES << (2 * (size_class - 4));
+    s->block_max = (size_t)LZ4_BLOCK_BYTES << (2 * (size_class - LZ4_CLASS_64_KIB));
     if (flags & LZ4_SIZE)
         s->announced_bytes = get_le32(s->in.p + 6) | (uint64_t)get_le32(s->in.p + 10) << 32;
     (void)XXH32_reset(&s->content_sum, 0);
@@ -540,7 +595,8 @@ static enum err lz4_read_header(struct codec_stream *s)
     return E_OK;
 }
 
-/* Java ignores the content's size and checksum, and bytes after the frame. */
+/* Reads the end of an lz4 frame. Java ignores a wrong size or checksum of the content, and bytes after the
+ * frame. So these faults are no error, but other clients couldn't read the batch. */
 static enum err lz4_read_end(struct codec_stream *s)
 {
     size_t sum = s->content_checksum ? 4 : 0;
@@ -548,11 +604,16 @@ static enum err lz4_read_end(struct codec_stream *s)
     s->ended = true;
     if (s->in.len < sum)
         return E_CORRUPT_MESSAGE;
-    s->is_only_for_java = s->in.len > sum || (sum && get_le32(s->in.p) != XXH32_digest(&s->content_sum)) ||
-                          (s->announced_bytes && s->announced_bytes != s->content_bytes);
+
+    const bool has_trailing_bytes = s->in.len > sum;
+    const bool has_wrong_sum = s->content_checksum && get_le32(s->in.p) != XXH32_digest(&s->content_sum);
+    const bool has_wrong_size = s->announced_bytes && s->announced_bytes != s->content_bytes;
+
+    s->is_only_for_java = has_trailing_bytes || has_wrong_sum || has_wrong_size;
     return E_OK;
 }
 
+/* Decompresses the next block, which is its length, its bytes, and optionally its checksum. */
 static enum err lz4_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
     if (!s->begun && lz4_read_header(s))
@@ -560,7 +621,11 @@ static enum err lz4_decompress_next(struct codec_cache *c, struct codec_stream *
     s->begun = true;
     if (s->in.len < 4)
         return E_CORRUPT_MESSAGE;
-    uint32_t word = get_le32(s->in.p), len = word & ~LZ4_STORED, sum = s->block_checksums ? 4 : 0;
+
+    const uint32_t word = get_le32(s->in.p);
+    const uint32_t len = word & ~LZ4_STORED;
+    const uint32_t sum = s->block_checksums ? 4 : 0;
+
     s->in = skip_bytes(s->in, 4);
     if (word == 0)
         return lz4_read_end(s);
@@ -584,6 +649,8 @@ static enum err lz4_decompress_next(struct codec_cache *c, struct codec_stream *
     return E_OK;
 }
 
+/* Decompresses one portion of the input. A window that is too large for short work gives E_TOO_SLOW, so that
+ * the pool tries again with the full limit. */
 static enum err zstd_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
     if (!c->zstd_in) {
@@ -597,8 +664,7 @@ static enum err zstd_decompress_next(struct codec_cache *c, struct codec_stream 
         ASSERT(!ZSTD_isError(ZSTD_DCtx_setParameter(c->zstd_in, ZSTD_d_windowLogMax, window_log)));
     }
     s->begun = true;
-    ZSTD_inBuffer from = {.src = s->in.p,
-                          .size = s->in.len < ZSTD_PORTION_BYTES ? s->in.len : ZSTD_PORTION_BYTES};
+    ZSTD_inBuffer from = {.src = s->in.p, .size = min(s->in.len, ZSTD_PORTION_BYTES)};
     ZSTD_outBuffer to = {.dst = get_chunk_buffer(c), .size = CHUNK_BYTES};
     size_t more = ZSTD_decompressStream(c->zstd_in, &to, &from);
     if (c->short_loop && ZSTD_getErrorCode(more) == ZSTD_error_frameParameter_windowTooLarge)
@@ -607,8 +673,11 @@ static enum err zstd_decompress_next(struct codec_cache *c, struct codec_stream 
         return E_CORRUPT_MESSAGE;
     *out = slice_of(c->chunk, to.pos);
     s->in = skip_bytes(s->in, from.pos);
-    s->ended = more == 0 && s->in.len == 0; /* frames may be concatenated */
-    return from.pos > 0 || to.pos > 0 || s->ended ? E_OK : E_CORRUPT_MESSAGE;
+    s->ended = more == 0 && s->in.len == 0; /* Another frame may follow a complete frame. */
+
+    const bool has_progressed = from.pos > 0 || to.pos > 0 || s->ended;
+
+    return has_progressed ? E_OK : E_CORRUPT_MESSAGE; /* Without progress, the input has ended too early. */
 }
 
 static enum err decode_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
@@ -633,13 +702,16 @@ static enum err decode_next(struct codec_cache *c, struct codec_stream *s, struc
 
 enum err codec_next(struct codec_stream *s, struct slice *out)
 {
-    struct codec_cache *c = (struct codec_cache *)((char *)s - offsetof(struct codec_cache, stream));
+    struct codec_cache *c = container_of(s, struct codec_cache, stream);
 
     ASSERT(c->in_use);
     *out = s->rest;
     s->rest = SLICE_NULL;
     while (out->len == 0 && !s->ended && !s->failed) {
-        s->failed = exceeds_time_limit(c) ? E_TOO_SLOW : decode_next(c, s, out);
+        if (exceeds_time_limit(c))
+            s->failed = E_TOO_SLOW;
+        else
+            s->failed = decode_next(c, s, out);
         if (!s->failed)
             s->failed = codec_spend(c, out->len);
     }
@@ -655,7 +727,7 @@ enum err codec_read(struct codec_stream *s, void *to, size_t len, size_t *got)
         enum err err = codec_next(s, &next);
         if (err || next.len == 0)
             return err;
-        size_t n = next.len < len - *got ? next.len : len - *got;
+        const size_t n = min(next.len, len - *got);
         memcpy((uint8_t *)to + *got, next.p, n);
         *got += n;
         s->rest = skip_bytes(next, n);

@@ -3,8 +3,8 @@
 
 enum {
     USER_QUEUES = 64,
-    /* What the machine must have for each job that runs at a time. A hostile batch can take some hundred
-     * MiB. */
+    /* The cores and the memory that the machine must have for each job that runs at a time. A hostile batch
+     * can take some hundred MiB. */
     CORES_PER_JOB = 4,
     GIB_PER_JOB = 2,
     RESULT_BYTES_PER_JOB = 32 << 20
@@ -12,14 +12,15 @@ enum {
 
 struct unpacker {
     struct heap *heap;
-    struct pool_queue all;                /* paused while there are too many results */
-    struct pool_queue users[USER_QUEUES]; /* within `all`; by the user's hash, so users may share one */
+    struct pool_queue all; /* paused while the jobs' results take too much memory */
+    /* The subqueues of `all`. A user's hash selects one, so several users may share a subqueue. */
+    struct pool_queue users[USER_QUEUES];
     int64_t results_bytes_max;
     _Atomic int64_t results_bytes;
 };
 
-/* Each job has codecs of its own. Making them takes little time compared with the job, and no memory stays
- * behind. */
+/* Runs a job with a codec cache of its own. Creating the cache takes little time compared with the job, and
+ * no memory stays behind on the pool's threads. */
 static void run_with_codecs(struct pool_job *pooled)
 {
     struct unpack_job *job = container_of(pooled, struct unpack_job, pooled);
@@ -44,8 +45,9 @@ int64_t unpack_job_spent(const struct unpack_job *job)
 
 void unpacker_count_results(struct unpacker *u, int64_t bytes)
 {
-    int64_t before = atomic_fetch_add(&u->results_bytes, bytes);
-    bool was_full = before >= u->results_bytes_max, is_full = before + bytes >= u->results_bytes_max;
+    const int64_t before = atomic_fetch_add(&u->results_bytes, bytes);
+    const bool was_full = before >= u->results_bytes_max;
+    const bool is_full = before + bytes >= u->results_bytes_max;
 
     if (is_full && !was_full)
         pool_queue_pause(&u->all);
@@ -60,10 +62,10 @@ bool unpacker_has_capacity(const struct unpacker *u)
 
 static int count_jobs_at_once(struct io *io)
 {
-    int by_cores = io_cores(io) / CORES_PER_JOB, by_memory = (int)(io_memory_max(io) >> 30) / GIB_PER_JOB;
-    int jobs = min(by_cores, by_memory);
+    const int by_cores = io_cores(io) / CORES_PER_JOB;
+    const int by_memory = (int)(io_memory_max(io) >> 30) / GIB_PER_JOB;
 
-    return max(jobs, 1);
+    return max(min(by_cores, by_memory), 1);
 }
 
 struct unpacker *unpacker_new(struct io *io, struct pool *pool)

@@ -16,18 +16,19 @@ static void put_in_slot(struct deadlines *ds, int at, struct deadline *d)
     d->at = at + 1;
 }
 
-/* Stores d in the free slot `at` of the binary heap, and sifts it up or down to its place. */
+/* Stores `d` in the binary heap, whose slot `at` is free. The free slot moves up past later parents, or down
+ * past earlier children, until `d` fits there. */
 static void sift_into_place(struct deadlines *ds, int at, struct deadline *d)
 {
     for (; at > 0 && ds->v[(at - 1) / 2]->ms > d->ms; at = (at - 1) / 2)
         put_in_slot(ds, at, ds->v[(at - 1) / 2]);
-    for (int next = 2 * at + 1; next < ds->n; next = 2 * at + 1) {
-        if (next + 1 < ds->n && ds->v[next + 1]->ms < ds->v[next]->ms)
-            next++;
-        if (ds->v[next]->ms >= d->ms)
+    for (int child = 2 * at + 1; child < ds->n; child = 2 * at + 1) {
+        if (child + 1 < ds->n && ds->v[child + 1]->ms < ds->v[child]->ms)
+            child++;
+        if (ds->v[child]->ms >= d->ms)
             break;
-        put_in_slot(ds, at, ds->v[next]);
-        at = next;
+        put_in_slot(ds, at, ds->v[child]);
+        at = child;
     }
     put_in_slot(ds, at, d);
 }

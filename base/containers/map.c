@@ -4,11 +4,12 @@
 
 enum { CAPACITY_MIN = 8 };
 
-/* Above this, the next rebuild renumbers the rows from 0. That happens once in two billion new keys, and an
- * iteration in progress may then miss rows. */
+/* When the sequence numbers exceed this, the next compaction renumbers the rows from 0. That happens once in
+ * two billion new keys, and an iteration in progress may then miss rows. */
 #define SEQUENCE_MAX (UINT32_MAX / 2)
 
-/* The second half of the hash's key is derived from the first, which is secret enough for a table. */
+/* SipHash needs a key of 128 bits. The second half is derived from the seed, which is secret enough for a
+ * hash table. */
 uint64_t map_hash(uint64_t seed, struct slice key)
 {
     return siphash_64((const uint64_t[]){seed, seed * 0x9e3779b97f4a7c15u + 1}, key);
@@ -26,8 +27,9 @@ void map_drop(struct map *m)
     map_init(m, m->heap, m->seed);
 }
 
-/* Reuses the index slot of a removed row. Otherwise, repeatedly adding and removing a key would lengthen its
- * probe sequence. */
+/* Adds a row to the index, in the first slot that is free or belongs to a removed row. If the slots of
+ * removed rows weren't reused, adding and removing one key again and again would make its search ever
+ * longer. */
 static void index_add(struct map *m, uint32_t row)
 {
     uint32_t i = m->rows[row].hash & m->index_mask;
@@ -37,10 +39,12 @@ static void index_add(struct map *m, uint32_t row)
     m->index[i] = row + 1;
 }
 
-/* Compacts the live rows, and leaves capacity for at least half as many more. */
+/* Squeezes out the removed rows, makes room for at least half as many rows again, and rebuilds the index. The
+ * index has twice as many slots as there can be rows, so a search always ends at a free slot. */
 static void compact_and_reindex(struct map *m)
 {
-    uint32_t capacity = CAPACITY_MIN, n = 0;
+    uint32_t capacity = CAPACITY_MIN;
+    uint32_t n = 0;
 
     ASSERT(m->count < UINT32_MAX / 4);
     while (capacity < m->count + m->count / 2 + 1)
@@ -56,7 +60,7 @@ static void compact_and_reindex(struct map *m)
     }
     if (capacity != m->rows_capacity) {
         heap_free(m->heap, m->index);
-        m->index = heap_alloc(m->heap, 2 * (size_t)capacity * sizeof(m->index[0]));
+        m->index = heap_array(m->heap, *m->index, 2 * (size_t)capacity);
         m->rows = heap_resize(m->heap, m->rows, capacity * sizeof(m->rows[0]));
     } else {
         memset(m->index, 0, 2 * (size_t)capacity * sizeof(m->index[0]));
@@ -69,7 +73,8 @@ static void compact_and_reindex(struct map *m)
         index_add(m, i);
 }
 
-/* Removed rows stay in the index, where they keep later ones reachable until the next rebuild. */
+/* Returns the row with this key, or NULL. A removed row stays in the index until the next compaction, so that
+ * the search goes on to the rows behind it. */
 static struct map_row *find_row(const struct map *m, struct slice key, uint32_t hash)
 {
     if (!m->index)
@@ -126,11 +131,12 @@ void *map_remove(struct map *m, struct slice key)
     return old;
 }
 
-/* Returns the first row whose sequence number is at least `sequence`. Until rows are compacted, the number
- * gives the position directly. */
+/* Returns the first row whose sequence number is at least `sequence`. If no removed rows were squeezed out
+ * from the middle, the sequence numbers have no gaps, and `guess` saves the binary search. */
 static uint32_t first_row_from_sequence(const struct map *m, uint32_t sequence)
 {
-    uint32_t low = 0, high = m->n_rows;
+    uint32_t low = 0;
+    uint32_t high = m->n_rows;
 
     if (m->first == high || sequence <= m->rows[m->first].sequence)
         return m->first;

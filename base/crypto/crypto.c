@@ -20,8 +20,9 @@ void digest_make(enum digest d, struct slice in, uint8_t *to)
 
 void hmac_make(enum digest d, struct slice key, struct slice in, uint8_t *to)
 {
-    ASSERT(
-        HMAC(openssl_digest(d), key.len ? key.p : (const uint8_t *)"", (int)key.len, in.p, in.len, to, NULL));
+    const uint8_t *key_bytes = key.len ? key.p : (const uint8_t *)""; /* OpenSSL takes NULL as no key. */
+
+    ASSERT(HMAC(openssl_digest(d), key_bytes, (int)key.len, in.p, in.len, to, NULL));
 }
 
 void password_stretch(enum digest d, struct slice password, struct slice salt, int iterations, uint8_t *to)
@@ -42,46 +43,55 @@ void scram_keys_make(enum digest d, struct slice stretched, uint8_t *stored, uin
 
 bool secret_eq(struct slice a, struct slice b)
 {
-    volatile uint8_t differs = a.len != b.len;
+    volatile uint8_t differs = a.len != b.len; /* volatile, so that the compiler can't end the loop early */
 
     for (size_t i = 0; i < a.len && i < b.len; i++)
         differs |= a.p[i] ^ b.p[i];
     return !differs;
 }
 
+/* Base64 writes three bytes as four of these digits, of six bits each. '=' fills up the last four. */
 static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 void base64_add(struct bytes *to, struct slice in)
 {
     for (size_t i = 0; i < in.len; i += 3) {
-        size_t n = min(in.len - i, 3);
-        uint32_t v =
-            (uint32_t)in.p[i] << 16 | (n > 1 ? (uint32_t)in.p[i + 1] << 8 : 0) | (n > 2 ? in.p[i + 2] : 0);
-        char four[4] = {digits[v >> 18], digits[v >> 12 & 63], n > 1 ? digits[v >> 6 & 63] : '=',
-                        n > 2 ? digits[v & 63] : '='};
+        const size_t n = min(in.len - i, 3);
+        char four[4] = {'=', '=', '=', '='};
+        uint32_t bits = 0;
 
+        for (size_t j = 0; j < n; j++)
+            bits |= (uint32_t)in.p[i + j] << (16 - 8 * j);
+        for (size_t j = 0; j <= n; j++)
+            four[j] = digits[bits >> (18 - 6 * j) & 63];
         bytes_add(to, four, 4);
     }
 }
 
+/* Returns -1 if `c` is no digit. The URL-safe alphabet has '-' and '_' in place of '+' and '/'. */
 static int base64_digit_value(uint8_t c)
 {
     const char *at = c ? strchr(digits, c) : NULL;
 
-    return at ? (int)(at - digits) : c == '-' ? 62 : c == '_' ? 63 : -1;
+    if (at)
+        return (int)(at - digits);
+    if (c == '-')
+        return 62;
+    return c == '_' ? 63 : -1;
 }
 
 struct slice base64_read(struct arena *a, struct slice text)
 {
-    struct slice out;
     uint32_t v = 0;
-    size_t bits = 0;
+    size_t bits = 0; /* how many of the lowest bits of `v` aren't in `out` yet */
 
     while (text.len > 0 && text.p[text.len - 1] == '=')
         text.len--;
-    if (text.len % 4 == 1)
+    if (text.len % 4 == 1) /* One digit alone doesn't make a byte. */
         return SLICE_NULL;
-    out = slice_of(arena_alloc(a, text.len * 3 / 4 + 1), 0);
+
+    struct slice out = slice_of(arena_alloc(a, text.len * 3 / 4 + 1), 0);
+
     for (size_t i = 0; i < text.len && out.p; i++) {
         int d = base64_digit_value(text.p[i]);
 

@@ -8,9 +8,10 @@
 
 enum { DAY_S = 24 * 3600, VALID_DAYS = 3650 };
 
+/* A certificate authority, as read from its PEM text. */
 struct issuer {
-    STACK_OF(X509) * all;
-    X509 *certificate; /* the one of them that has the key */
+    STACK_OF(X509) * all; /* all certificates of the text */
+    X509 *certificate;    /* the certificate that belongs to `key` */
     EVP_PKEY *key;
 };
 
@@ -28,6 +29,8 @@ static void issuer_drop(struct issuer *i)
     ERR_clear_error();
 }
 
+/* Reads the private key and all certificates of `pem`. Returns false unless one certificate belongs to the
+ * key and may sign others. The caller must call issuer_drop() in either case. */
 static bool issuer_read(struct slice pem, struct issuer *out)
 {
     BIO *in = BIO_new_mem_buf(pem.p, (int)pem.len);
@@ -62,7 +65,8 @@ static void write_certificate(X509 *x, struct bytes *to)
     copy_and_free_bio(out, to);
 }
 
-/* NULL: it isn't there. A root is its own parent. */
+/* Returns the certificate of the authority that has issued `x`, or NULL if `by` lacks that certificate. A
+ * root is its own parent. */
 static X509 *find_parent(const struct issuer *by, X509 *x)
 {
     if (X509_check_issued(x, x) == X509_V_OK)
@@ -73,17 +77,19 @@ static X509 *find_parent(const struct issuer *by, X509 *x)
     return NULL;
 }
 
-/* Writes the issuer's certificate, and those above it in order. The count ends a circle of authorities. */
+/* Writes the issuer's certificate, and then the certificates of the authorities above it, in order. `left`
+ * ends the loop if authorities have signed each other in a circle. */
 static void write_chain(const struct issuer *by, bool with_root, struct bytes *to)
 {
     X509 *x = by->certificate;
 
     for (int left = sk_X509_num(by->all); x && left > 0; left--) {
         X509 *parent = find_parent(by, x);
+        const bool is_root = parent == x;
 
-        if (parent != x || with_root)
+        if (!is_root || with_root)
             write_certificate(x, to);
-        x = parent != x ? parent : NULL;
+        x = is_root ? NULL : parent;
     }
 }
 
@@ -96,8 +102,9 @@ static bool extension_add(X509V3_CTX *ctx, X509 *x, int nid, const char *value)
     return ok;
 }
 
-/* Adds the extensions that clients check. Some clients reject an authority without them, or a certificate
- * without its issuer's key id. */
+/* Adds the extensions that clients check: those of an authority if `hosts` is NULL, and otherwise those of a
+ * node or a client. Some clients reject an authority without these extensions, or a certificate without its
+ * issuer's key id. */
 static bool extensions_add(X509 *x, X509 *issuer, const char *hosts)
 {
     X509V3_CTX ctx;
@@ -108,15 +115,17 @@ static bool extensions_add(X509 *x, X509 *issuer, const char *hosts)
     if (!hosts)
         return extension_add(&ctx, x, NID_basic_constraints, "critical,CA:TRUE") &&
                extension_add(&ctx, x, NID_key_usage, "critical,keyCertSign,cRLSign");
-    return (!X509_get0_subject_key_id(issuer) ||
-            extension_add(&ctx, x, NID_authority_key_identifier, "keyid:always")) &&
-           extension_add(&ctx, x, NID_basic_constraints, "critical,CA:FALSE") &&
+    if (X509_get0_subject_key_id(issuer) &&
+        !extension_add(&ctx, x, NID_authority_key_identifier, "keyid:always"))
+        return false;
+    return extension_add(&ctx, x, NID_basic_constraints, "critical,CA:FALSE") &&
            extension_add(&ctx, x, NID_key_usage, "critical,digitalSignature") &&
            extension_add(&ctx, x, NID_ext_key_usage, "serverAuth,clientAuth") &&
            extension_add(&ctx, x, NID_subject_alt_name, hosts);
 }
 
-/* Derives the serial number from the new key, which makes it unique within the authority. */
+/* Derives the serial number from the new key, which makes the number unique within the authority. A serial
+ * number must be positive, so the highest bit is cleared and the lowest bit is set. */
 static void set_serial_number(X509 *x)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
@@ -129,24 +138,30 @@ static void set_serial_number(X509 *x)
     ASSERT(ASN1_INTEGER_set_uint64(X509_get_serialNumber(x), serial >> 1 | 1));
 }
 
+/* Creates a key, and a certificate for the key that `by` signs. If `by` is NULL, the new key signs its own
+ * certificate. */
 static bool issue_certificate(const char *name, const char *hosts, int64_t now_s, const struct issuer *by,
                               struct bytes *key_to, struct bytes *certificate_to)
 {
     EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509 *x = X509_new(), *issuer = by ? by->certificate : x;
-    BIO *out;
-    bool ok;
+    X509 *x = X509_new();
+    X509 *issuer = by ? by->certificate : x;
+    EVP_PKEY *signing_key = by ? by->key : key;
 
     ASSERT(key && x && X509_set_version(x, X509_VERSION_3) && X509_set_pubkey(x, key));
     set_serial_number(x);
     ASN1_TIME_set(X509_getm_notBefore(x), (time_t)(now_s - DAY_S)); /* allows for clock skew */
     ASN1_TIME_set(X509_getm_notAfter(x), (time_t)(now_s + (int64_t)VALID_DAYS * DAY_S));
-    ok = X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "CN", MBSTRING_UTF8, (const uint8_t *)name, -1,
-                                    -1, 0) &&
-         X509_set_issuer_name(x, X509_get_subject_name(issuer)) && extensions_add(x, issuer, hosts) &&
-         X509_sign(x, by ? by->key : key, NULL) > 0; /* the key's own digest: SHA-256, or none for Ed25519 */
+
+    /* Without a digest, X509_sign() takes the key's own: SHA-256, or none for Ed25519. */
+    const bool ok = X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "CN", MBSTRING_UTF8,
+                                               (const uint8_t *)name, -1, -1, 0) &&
+                    X509_set_issuer_name(x, X509_get_subject_name(issuer)) &&
+                    extensions_add(x, issuer, hosts) && X509_sign(x, signing_key, NULL) > 0;
+
     if (ok) {
-        out = BIO_new(BIO_s_mem());
+        BIO *out = BIO_new(BIO_s_mem());
+
         ASSERT(PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL));
         copy_and_free_bio(out, key_to);
         write_certificate(x, certificate_to);

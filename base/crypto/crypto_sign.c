@@ -13,9 +13,10 @@ enum { RSA_BITS_MIN = 2048, NUMBER_MAX = 1024, SIGNATURE_MAX = 1024 };
 struct public_key {
     struct heap *heap;
     EVP_PKEY *key;
-    size_t half; /* bytes of each of the two numbers in an elliptic-curve signature; 0: an RSA key */
+    size_t half; /* the bytes of each of the two numbers in an elliptic-curve signature; 0 for an RSA key */
 };
 
+/* Creates a key of this type from the parameters in `b`. Returns NULL if OpenSSL refuses the parameters. */
 static struct public_key *key_new(struct heap *h, const char *type, OSSL_PARAM_BLD *b, size_t half)
 {
     OSSL_PARAM *params = OSSL_PARAM_BLD_to_param(b);
@@ -36,15 +37,14 @@ static struct public_key *key_new(struct heap *h, const char *type, OSSL_PARAM_B
 
 struct public_key *public_key_rsa(struct heap *h, struct slice n, struct slice e)
 {
-    OSSL_PARAM_BLD *b;
-    struct public_key *k = NULL;
-    BIGNUM *bn, *be;
-
     if (n.len > NUMBER_MAX || e.len > NUMBER_MAX)
         return NULL;
-    b = OSSL_PARAM_BLD_new();
-    bn = BN_bin2bn(n.p, (int)n.len, NULL);
-    be = BN_bin2bn(e.p, (int)e.len, NULL);
+
+    OSSL_PARAM_BLD *b = OSSL_PARAM_BLD_new();
+    BIGNUM *bn = BN_bin2bn(n.p, (int)n.len, NULL);
+    BIGNUM *be = BN_bin2bn(e.p, (int)e.len, NULL);
+    struct public_key *k = NULL;
+
     if (BN_num_bits(bn) >= RSA_BITS_MIN && OSSL_PARAM_BLD_push_BN(b, OSSL_PKEY_PARAM_RSA_N, bn) &&
         OSSL_PARAM_BLD_push_BN(b, OSSL_PKEY_PARAM_RSA_E, be))
         k = key_new(h, "RSA", b, 0);
@@ -54,21 +54,31 @@ struct public_key *public_key_rsa(struct heap *h, struct slice n, struct slice e
     return k;
 }
 
+/* Returns the bytes of a coordinate on this curve, or 0 if the curve isn't supported. */
+static size_t coordinate_bytes(const char *curve)
+{
+    if (strcmp(curve, "P-256") == 0)
+        return 32;
+    if (strcmp(curve, "P-384") == 0)
+        return 48;
+    if (strcmp(curve, "P-521") == 0)
+        return 66;
+    return 0;
+}
+
 struct public_key *public_key_ec(struct heap *h, const char *curve, struct slice x, struct slice y)
 {
-    size_t half = strcmp(curve, "P-256") == 0   ? 32
-                  : strcmp(curve, "P-384") == 0 ? 48
-                  : strcmp(curve, "P-521") == 0 ? 66
-                                                : 0;
-    uint8_t point[1 + 2 * 66] = {4}; /* uncompressed */
-    OSSL_PARAM_BLD *b;
-    struct public_key *k = NULL;
+    const size_t half = coordinate_bytes(curve);
+    uint8_t point[1 + 2 * 66] = {4}; /* The 4 announces an uncompressed point: x, and then y. */
 
     if (half == 0 || x.len != half || y.len != half)
         return NULL;
     memcpy(point + 1, x.p, half);
     memcpy(point + 1 + half, y.p, half);
-    b = OSSL_PARAM_BLD_new();
+
+    OSSL_PARAM_BLD *b = OSSL_PARAM_BLD_new();
+    struct public_key *k = NULL;
+
     if (OSSL_PARAM_BLD_push_utf8_string(b, OSSL_PKEY_PARAM_GROUP_NAME, curve, 0) &&
         OSSL_PARAM_BLD_push_octet_string(b, OSSL_PKEY_PARAM_PUB_KEY, point, 1 + 2 * half))
         k = key_new(h, "EC", b, half);
@@ -84,8 +94,8 @@ void public_key_drop(struct public_key *k)
     heap_free(k->heap, k);
 }
 
-/* A token has the two numbers of an elliptic-curve signature
- * one after the other. OpenSSL expects them in DER. */
+/* Converts an elliptic-curve signature, whose two numbers a token has one after the other, to the DER form
+ * that OpenSSL expects. Returns the length, or 0 if the signature doesn't fit the key. */
 static size_t signature_to_der(const struct public_key *k, struct slice signature, uint8_t to[SIGNATURE_MAX])
 {
     ECDSA_SIG *s = ECDSA_SIG_new();
@@ -110,8 +120,6 @@ bool signature_is_valid(const struct public_key *k, struct slice algorithm, stru
                  {"ES256", 32, EVP_sha256}, {"ES384", 48, EVP_sha384}, {"ES512", 66, EVP_sha512}};
     uint8_t der[SIGNATURE_MAX];
     const EVP_MD *digest = NULL;
-    EVP_MD_CTX *ctx;
-    bool ok;
 
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
         if (slice_eq(algorithm, SLICE(known[i].name)) && known[i].half == k->half)
@@ -120,9 +128,11 @@ bool signature_is_valid(const struct public_key *k, struct slice algorithm, stru
         signature = slice_of(der, signature_to_der(k, signature, der));
     if (!digest || signature.len == 0)
         return false;
-    ctx = EVP_MD_CTX_new();
-    ok = EVP_DigestVerifyInit(ctx, NULL, digest, NULL, k->key) == 1 &&
-         EVP_DigestVerify(ctx, signature.p, signature.len, text.p, text.len) == 1;
+
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    const bool ok = EVP_DigestVerifyInit(ctx, NULL, digest, NULL, k->key) == 1 &&
+                    EVP_DigestVerify(ctx, signature.p, signature.len, text.p, text.len) == 1;
+
     EVP_MD_CTX_free(ctx);
     ERR_clear_error();
     return ok;

@@ -1,6 +1,9 @@
 #include "base/crypto/siphash.h"
 #include "base/libc.h"
 
+/* The steps and the constants are those of "SipHash: a fast short-input PRF", by Aumasson and Bernstein.
+ * "Round" is that paper's word. */
+
 static uint64_t rotl(uint64_t x, int by)
 {
     return x << by | x >> (64 - by);

@@ -6,7 +6,8 @@
 struct account {
     struct accounts *all;
     struct slice user;
-    _Atomic int64_t references; /* becomes 0 only under the lock, so account_open() finds no dying account */
+    /* This becomes 0 only under the lock, so account_open() never finds an account that is being freed. */
+    _Atomic int64_t references;
     atomic_bool is_super;
     struct usage used[ACCOUNT_KINDS];
 };
@@ -14,11 +15,11 @@ struct account {
 struct accounts {
     struct heap *heap;
     struct io *io;
-    struct map by_user; /* under the lock */
+    struct map by_user; /* protected by the lock */
     struct account common;
     atomic_bool has_logins;
-    /* The last account that had more than all others together, or NULL. It is no reference, so follow it only
-     * under the lock. */
+    /* For each kind, the last account that held more than all others together, or NULL. The pointer doesn't
+     * count as a reference, so follow it only under the lock. */
     _Atomic(struct account *) dominant[ACCOUNT_KINDS];
     struct usage used[ACCOUNT_KINDS];
 };
@@ -78,12 +79,10 @@ void accounts_each(struct accounts *all, void (*visit)(const struct account *a, 
 
 struct account *account_open(struct accounts *all, struct slice user)
 {
-    struct account *a;
-
     if (!user.p)
         return account_ref(&all->common);
     lock_accounts(all);
-    a = map_get(&all->by_user, user);
+    struct account *a = map_get(&all->by_user, user);
     if (!a) {
         a = heap_alloc(all->heap, sizeof(*a));
         account_init(a, all, user);
@@ -104,14 +103,15 @@ struct account *account_ref(struct account *a)
 
 void account_unref(struct account *a)
 {
-    struct accounts *all;
-
     if (!a)
         return;
+    /* Only the last reference needs the lock. A failed exchange loads the current count into `n`. */
     for (int64_t n = a->references; n > 1;)
         if (atomic_compare_exchange_weak(&a->references, &n, n - 1))
             return;
-    all = a->all;
+
+    struct accounts *all = a->all;
+
     lock_accounts(all);
     if (--a->references == 0) {
         for (int kind = 0; kind < ACCOUNT_KINDS; kind++) {
@@ -137,13 +137,19 @@ void account_set_super(struct account *a, bool is_super)
 
 enum user_rank account_rank(const struct account *a)
 {
-    return !a->all->has_logins ? USER_SOLE : a->is_super ? USER_SUPER : USER_ORDINARY;
+    if (!a->all->has_logins)
+        return USER_SOLE;
+    return a->is_super ? USER_SUPER : USER_ORDINARY;
 }
 
 void account_charge(struct account *a, enum account_kind kind, int64_t amount)
 {
     usage_add(&a->used[kind], amount);
-    if (kind < ACCOUNT_CONNECTIONS && a->all->dominant[kind] != a &&
+
+    /* account_effective_use() needs to know the user who holds more than half of a kind of memory. */
+    const bool counts_bytes = kind < ACCOUNT_CONNECTIONS;
+
+    if (counts_bytes && a->all->dominant[kind] != a &&
         account_used(a, kind) > accounts_used(a->all, kind) / 2)
         a->all->dominant[kind] = a;
 }
@@ -160,17 +166,19 @@ struct growth_user account_growth_user(const struct account *a, enum account_kin
 
 size_t account_effective_use(const struct account *a, enum account_kind kind, size_t used, size_t max)
 {
-    const size_t reachable = max / 10 * 9; /* by the requests of an ordinary user */
-    const struct account *other;
-    size_t held;
+    const size_t reachable = max / 10 * 9; /* the most that an ordinary user's requests can take */
+    size_t held = 0;                       /* by the dominant user, if that is another, ordinary user */
 
     if (used <= reachable)
         return used;
     lock_accounts(a->all);
-    other = a->all->dominant[kind];
-    held = other && other != a && account_rank(other) == USER_ORDINARY ? account_used(other, kind) : 0;
+    const struct account *other = a->all->dominant[kind];
+    if (other && other != a && account_rank(other) == USER_ORDINARY)
+        held = account_used(other, kind);
     unlock_accounts(a->all);
-    return held > reachable ? growth_between(held, used) + max / 4 * 3 : used;
+    if (held <= reachable)
+        return used;
+    return growth_between(held, used) + max / 4 * 3;
 }
 
 void account_charge_heap(struct account *a, enum account_kind kind, struct heap *part)

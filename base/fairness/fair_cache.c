@@ -1,13 +1,14 @@
 #include "base/fairness/fair_cache.h"
 #include "base/check.h"
 
-/* It exists while it holds an entry. */
+/* A user of the cache. A holder exists only while the user holds an entry. */
 struct holder {
     uint64_t user;
     size_t bytes;
     struct list holds; /* the least recently used first */
 };
 
+/* Records that one user holds one entry. */
 struct hold {
     struct hold_key {
         struct holder *holder;
@@ -16,7 +17,8 @@ struct hold {
     struct list of_holder, of_entry;
 };
 
-/* Includes a holder, because each hold may be its user's only one. */
+/* The memory for the bookkeeping of one hold. It includes a holder, because each hold may be its user's only
+ * one. */
 enum { HOLD_BYTES = sizeof(struct hold) + sizeof(struct holder) + 4 * sizeof(struct map_row) };
 
 void fair_cache_init(struct fair_cache *c, struct heap *heap, uint64_t seed)
@@ -52,6 +54,8 @@ static struct holder *find_or_add_holder(struct fair_cache *c, uint64_t user)
     return u;
 }
 
+/* The cache counts an entry's bytes once, however many users hold the entry. Each holder counts them in
+ * full. */
 static struct hold *add_hold(struct fair_cache *c, struct hold_key key)
 {
     struct hold *h = heap_alloc(c->holds.heap, sizeof(*h));
@@ -83,8 +87,10 @@ static void remove_hold(struct fair_cache *c, struct hold *h)
 void fair_cache_use(struct fair_cache *c, struct cache_entry *e, uint64_t user)
 {
     const struct hold_key key = {find_or_add_holder(c, user), e};
-    struct hold *h = map_get(&c->holds, slice_of(&key, sizeof(key))) ?: add_hold(c, key);
+    struct hold *h = map_get(&c->holds, slice_of(&key, sizeof(key)));
 
+    if (!h)
+        h = add_hold(c, key);
     list_remove(&h->of_holder);
     list_add(&key.holder->holds, &h->of_holder);
 }

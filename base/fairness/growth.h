@@ -50,14 +50,23 @@ struct growth {
  * together. `max` is the limit for all users together, or 0 if there is no limit. */
 static inline bool growth_fits(struct growth g, size_t used, size_t max)
 {
-    size_t own = (g.user.rank == USER_SOLE ? used : g.user.bytes) + g.bytes;
-    size_t for_others = g.is_new ? own / 3 : g.user.rank == USER_ORDINARY ? own / 6 : 0;
-    size_t for_super_users = g.user.rank == USER_ORDINARY ? max / 32 : 0;
-
-    if (g.bytes == 0 || max == 0)
+    if (g.bytes == 0 || max == 0) /* rule 1 */
         return true;
-    return own + 3 * g.item_bytes + (g.is_new ? max / 4 : 0) <= max &&
-           (g.user.rank == USER_SOLE || used + g.bytes + for_others + for_super_users <= max);
+
+    const size_t own = (g.user.rank == USER_SOLE ? used : g.user.bytes) + g.bytes;
+    const size_t for_existing_items = g.is_new ? max / 4 : 0;
+
+    if (own + 3 * g.item_bytes + for_existing_items > max) /* rules 2 and 3 */
+        return false;
+    if (g.user.rank == USER_SOLE)
+        return true;
+
+    const bool is_ordinary = g.user.rank == USER_ORDINARY;
+    const size_t for_others_if_growing = is_ordinary ? own / 6 : 0;
+    const size_t for_others = g.is_new ? own / 3 : for_others_if_growing; /* rule 4 */
+    const size_t for_super_users = is_ordinary ? max / 32 : 0;            /* rule 5 */
+
+    return used + g.bytes + for_others + for_super_users <= max;
 }
 
 static inline size_t growth_between(size_t before, size_t after)

@@ -1,7 +1,8 @@
 #include "base/fairness/turns.h"
 #include "base/check.h"
 
-/* If list_remove() empties it, it stays until its next turn. */
+/* The items of one user. If the caller's list_remove() takes out the last item, the empty queue stays until
+ * the user's next turn. */
 struct user_queue {
     uint64_t user;
     struct list items;
@@ -46,11 +47,16 @@ struct list *turns_take(struct turns *t)
 struct list *turns_take_if(struct turns *t, bool (*may_go)(uint64_t user, void *arg), void *arg)
 {
     struct list *item = NULL;
-    struct user_queue *q;
 
-    for (uint32_t at = 0; !item && (q = map_next(&t->users, &at));) {
+    for (uint32_t at = 0; !item;) {
+        struct user_queue *q = map_next(&t->users, &at);
+
+        if (!q)
+            break;
         if (may_go && !may_go(q->user, arg))
             continue;
+        /* The map keeps the order of insertion, so removing a user and adding it again sends it to the
+         * back. */
         map_remove(&t->users, user_key(&q->user));
         if (!list_empty(&q->items)) {
             item = q->items.next;

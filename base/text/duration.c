@@ -9,9 +9,12 @@ bool duration_parse(const char *text, int64_t *ms)
         bool time; /* the unit belongs after the T, as in PT1H */
         double ms;
     } units[] = {{'D', false, 86400e3}, {'H', true, 3600e3}, {'M', true, 60e3}, {'S', true, 1e3}};
-    double sign = *text == '-' ? -1 : 1, sum = 0;
-    size_t next = 0;
-    bool time = false, any = false;
+    const size_t n_units = sizeof(units) / sizeof(units[0]);
+    const double sign = *text == '-' ? -1 : 1;
+    double sum = 0;
+    size_t next = 0;   /* The units must come in the table's order, each at most once. */
+    bool time = false; /* The T has been read. */
+    bool any = false;
 
     text += *text == '-' || *text == '+';
     if (*text != 'P' && *text != 'p')
@@ -23,10 +26,14 @@ bool duration_parse(const char *text, int64_t *ms)
             time = true;
             text++;
         }
-        double n = strtod(text, &end);
-        while (next < 4 && (units[next].unit != (*end & ~0x20) || units[next].time != time))
+        const double n = strtod(text, &end);
+        const int unit = *end & ~0x20; /* in upper case */
+        /* strtod() also reads exponents, hexadecimal numbers and "inf". */
+        const bool is_decimal = end != text && text[strspn(text, "+-.0123456789")] == *end;
+
+        while (next < n_units && (units[next].unit != unit || units[next].time != time))
             next++;
-        if (end == text || next == 4 || text[strspn(text, "+-.0123456789")] != *end)
+        if (!is_decimal || next == n_units)
             return false;
         sum += n * units[next++].ms;
         text = end + 1;

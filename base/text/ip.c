@@ -4,6 +4,7 @@
 
 enum { IPV4_AT = 12 };
 
+/* An IPv4 address is kept behind these bytes. */
 static const uint8_t mapped[IPV4_AT] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
 bool ip_is_v4(const uint8_t ip[IP_BYTES])
@@ -33,7 +34,8 @@ static bool read_number(struct slice text, size_t *at, unsigned *out)
     return n > 0;
 }
 
-/* inet_pton() refuses leading zeros. Java takes them, so a stored ACL may have them. */
+/* Parses a.b.c.d by hand, because inet_pton() refuses leading zeros. Java accepts leading zeros, so a stored
+ * ACL may have them. */
 static bool parse_v4(struct slice text, uint8_t to[4])
 {
     size_t at = 0;
@@ -52,14 +54,17 @@ static bool parse_v4(struct slice text, uint8_t to[4])
 
 static bool parse_v6(struct slice text, uint8_t ip[IP_BYTES])
 {
-    char string[INET6_ADDRSTRLEN] = "", *end;
+    char string[INET6_ADDRSTRLEN] = "";
     uint8_t v4[4];
 
     if (text.len == 0 || text.len >= sizeof(string) || memchr(text.p, 0, text.len))
         return false;
     memcpy(string, text.p, text.len);
-    end = strrchr(string, ':');
-    if (end && parse_v4(SLICE(end + 1), v4)) /* removes its leading zeros */
+
+    /* The address may end with an IPv4 address, which is written again without leading zeros. */
+    char *end = strrchr(string, ':');
+
+    if (end && parse_v4(SLICE(end + 1), v4))
         (void)snprintf(end, sizeof(string) - (size_t)(end - string), ":%d.%d.%d.%d", v4[0], v4[1], v4[2],
                        v4[3]);
     return inet_pton(AF_INET6, string, ip) == 1;
@@ -95,7 +100,7 @@ bool ip_range_parse(struct slice text, struct ip_range *out)
     if (slash && (!read_number(text, &at, &bits) || at != text.len))
         return false;
     if (slash && ip_is_v4(out->ip)) {
-        if (memchr(address.p, ':', address.len))
+        if (memchr(address.p, ':', address.len)) /* IPv4-mapped IPv6, as in ::ffff:10.0.0.0/8 */
             return false;
         bits += 8 * IPV4_AT;
     }
@@ -105,8 +110,10 @@ bool ip_range_parse(struct slice text, struct ip_range *out)
 
 bool ip_range_has(const struct ip_range *range, const uint8_t ip[IP_BYTES])
 {
-    size_t bytes = range->bits / 8, bits = range->bits % 8;
+    const size_t bytes = range->bits / 8;
+    const size_t bits = range->bits % 8;
 
-    return ip_is_v4(range->ip) == ip_is_v4(ip) && memcmp(range->ip, ip, bytes) == 0 &&
-           (bits == 0 || (range->ip[bytes] ^ ip[bytes]) >> (8 - bits) == 0);
+    if (ip_is_v4(range->ip) != ip_is_v4(ip) || memcmp(range->ip, ip, bytes) != 0)
+        return false;
+    return bits == 0 || (range->ip[bytes] ^ ip[bytes]) >> (8 - bits) == 0;
 }

@@ -2,6 +2,16 @@
 #include "base/text/utf8.h"
 #include <inttypes.h>
 
+static void escape_control_character(struct bytes *out, uint8_t c)
+{
+    if (c == '\n')
+        bytes_add(out, "\\n", 2);
+    else if (c == '\t')
+        bytes_add(out, "\\t", 2);
+    else
+        bytes_printf(out, "\\u%04x", c);
+}
+
 void json_quote(struct bytes *out, struct slice text)
 {
     if (!utf8_ok(text)) {
@@ -15,7 +25,8 @@ void json_quote(struct bytes *out, struct slice text)
     }
     bytes_add(out, "\"", 1);
     for (size_t i = 0; i < text.len;) {
-        uint8_t piece[256]; /* a schema has too many quotes to append each by itself */
+        /* The text is collected in pieces, because a schema has too many quotes to append each by itself. */
+        uint8_t piece[256];
         size_t n = 0;
 
         for (; i < text.len && text.p[i] >= ' ' && n + 2 <= sizeof(piece); i++) {
@@ -24,17 +35,8 @@ void json_quote(struct bytes *out, struct slice text)
             piece[n++] = text.p[i];
         }
         bytes_add(out, piece, n);
-        if (i == text.len || text.p[i] >= ' ')
-            continue;
-
-        const uint8_t c = text.p[i++];
-
-        if (c == '\n')
-            bytes_add(out, "\\n", 2);
-        else if (c == '\t')
-            bytes_add(out, "\\t", 2);
-        else
-            bytes_printf(out, "\\u%04x", c);
+        if (i < text.len && text.p[i] < ' ')
+            escape_control_character(out, text.p[i++]);
     }
     bytes_add(out, "\"", 1);
 }

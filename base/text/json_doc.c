@@ -6,9 +6,10 @@
 
 enum { EXCERPT_MAX = 20, FIRST_ITEMS = 16 /* enough for most records of the registry */ };
 
+/* A value that has been read, or is being read, and isn't in its array or object yet. */
 struct item {
     struct doc doc;
-    const uint8_t *start; /* in the text */
+    const uint8_t *start; /* where the item begins in the text, for an error message */
 };
 
 struct parser {
@@ -38,7 +39,8 @@ static bool fail_limit(struct parser *r, const char *why)
     return fail(r, why);
 }
 
-/* Quotes no more than one word, because the text may have a secret further on. */
+/* Fails with a message that quotes the text at the error. It quotes no more than one word, because the text
+ * may have a secret further on. */
 static bool fail_near(struct parser *r, const char *why)
 {
     const struct slice rest = slice_head(slice_of(r->p, (size_t)(r->end - r->p)), EXCERPT_MAX);
@@ -54,14 +56,19 @@ static bool fail_near(struct parser *r, const char *why)
     return fail(r, arena_printf(r->arena, "%s near '%.*s'", why, len ? (int)len : 1, rest.p));
 }
 
+/* Fails for the invalid string at r->p, with a message about the string's first invalid character. */
 static bool fail_string(struct parser *r)
 {
     r->p = json_skip_characters(r->p + 1, r->end);
-    return fail(r, r->p == r->end  ? "a string has no closing quote"
-                   : *r->p == '\\' ? "a string has an invalid escape"
-                   : *r->p == '\n' ? "a string has a line break, or no closing quote"
-                   : *r->p < ' '   ? "a string has a control character"
-                                   : "a string isn't UTF-8");
+    if (r->p == r->end)
+        return fail(r, "a string has no closing quote");
+    if (*r->p == '\\')
+        return fail(r, "a string has an invalid escape");
+    if (*r->p == '\n')
+        return fail(r, "a string has a line break, or no closing quote");
+    if (*r->p < ' ')
+        return fail(r, "a string has a control character");
+    return fail(r, "a string isn't UTF-8");
 }
 
 /* ---- the members of an object ---- */
@@ -71,9 +78,11 @@ static int compare_names(const void *a, const void *b)
     return slice_cmp((*(struct doc *const *)a)->name, (*(struct doc *const *)b)->name);
 }
 
+/* Members with the same name keep the order that they have in the text, which merge_duplicates() needs. */
 static int compare_names_and_places(const void *a, const void *b)
 {
-    const struct doc *x = *(struct doc *const *)a, *y = *(struct doc *const *)b;
+    const struct doc *x = *(struct doc *const *)a;
+    const struct doc *y = *(struct doc *const *)b;
 
     return slice_cmp(x->name, y->name) ?: (x > y) - (x < y);
 }
@@ -94,12 +103,15 @@ static const struct doc *find_duplicate(const struct doc *object)
     return NULL;
 }
 
+/* Keeps one member of each name: the last member's value, at the first member's position. The other members
+ * get a null name, and are then squeezed out. */
 static void merge_duplicates(struct doc *object)
 {
     int kept = 0;
 
     for (int i = object->n - 1; i > 0; i--) {
-        struct doc *earlier = object->by_name[i - 1], *later = object->by_name[i];
+        struct doc *earlier = object->by_name[i - 1];
+        struct doc *later = object->by_name[i];
 
         if (slice_eq(earlier->name, later->name)) {
             *earlier = *later;
@@ -113,7 +125,8 @@ static void merge_duplicates(struct doc *object)
     sort_members(object);
 }
 
-/* `items` are the members as they were read. */
+/* Builds the object's index by name, and refuses or merges members with the same name. `items` are the
+ * members as they were read, which tell where a duplicate stands in the text. */
 static bool index_members(struct parser *r, struct doc *object, const struct item *items)
 {
     object->by_name = arena_array(r->arena, *object->by_name, object->n);
@@ -173,7 +186,26 @@ static bool read_name(struct parser *r, struct slice *out)
 {
     if (!is_at(r, '"'))
         return fail_near(r, "a name in double quotes expected");
-    return read_string(r, false, out) && (take(r, ':') || fail_near(r, "':' expected"));
+    if (!read_string(r, false, out))
+        return false;
+    if (!take(r, ':'))
+        return fail_near(r, "':' expected");
+    return true;
+}
+
+/* Returns the kind of the valid number or word that begins with the byte `first`. */
+static enum doc_kind kind_of_unquoted(uint8_t first)
+{
+    switch (first) {
+    case 't':
+        return DOC_TRUE;
+    case 'f':
+        return DOC_FALSE;
+    case 'n':
+        return DOC_NULL;
+    default:
+        return DOC_NUMBER;
+    }
 }
 
 static bool read_scalar(struct parser *r, struct doc *out)
@@ -189,7 +221,7 @@ static bool read_scalar(struct parser *r, struct doc *out)
 
     if (!after || (after < r->end && isalnum(*after)))
         return fail_near(r, is_number ? "invalid number" : "a value expected");
-    out->kind = is_number ? DOC_NUMBER : first == 't' ? DOC_TRUE : first == 'f' ? DOC_FALSE : DOC_NULL;
+    out->kind = kind_of_unquoted(first);
     if (is_number) {
         const size_t len = (size_t)(after - r->p);
 
@@ -199,7 +231,8 @@ static bool read_scalar(struct parser *r, struct doc *out)
     return true;
 }
 
-/* Gives the array or object at `index` the items that follow it. */
+/* Completes the array or object that is item number `index`. All later items are its elements or members, and
+ * move to the arena. */
 static bool close_container(struct parser *r, int index, enum doc_kind kind)
 {
     struct doc *container = &r->items.v[index].doc;
@@ -216,7 +249,7 @@ static bool close_container(struct parser *r, int index, enum doc_kind kind)
 
 static bool read_item(struct parser *r, int depth, bool has_name);
 
-/* The array or object is the last of the items, and lies inside `depth` others. */
+/* Reads an array or an object into the last item. The container lies inside `depth` other containers. */
 static bool read_container(struct parser *r, int depth)
 {
     const bool is_object = is_at(r, '{');
@@ -234,6 +267,7 @@ static bool read_container(struct parser *r, int depth)
     return close_container(r, index, is_object ? DOC_OBJECT : DOC_ARRAY);
 }
 
+/* Reads a value as a new item, and before that the value's name if it is a member of an object. */
 static bool read_item(struct parser *r, int depth, bool has_name)
 {
     if (r->outcome.n_values == r->options.values_max)
@@ -245,7 +279,19 @@ static bool read_item(struct parser *r, int depth, bool has_name)
     item->start = r->p;
     if (has_name && !read_name(r, &item->doc.name))
         return false;
-    return is_at(r, '{') || is_at(r, '[') ? read_container(r, depth) : read_scalar(r, &item->doc);
+    if (is_at(r, '{') || is_at(r, '['))
+        return read_container(r, depth);
+    return read_scalar(r, &item->doc);
+}
+
+static bool read_document(struct parser *r)
+{
+    advance(r, r->start);
+    if (!read_item(r, 0, false))
+        return false;
+    if (r->p != r->end)
+        return fail_near(r, "end of file expected");
+    return true;
 }
 
 const struct doc *doc_parse(struct arena *a, struct slice text, const struct doc_options *options,
@@ -263,8 +309,7 @@ const struct doc *doc_parse(struct arena *a, struct slice text, const struct doc
         r.options.values_max = DOC_VALUES_MAX;
     r.items.v = heap_resize(a->heap, NULL, FIRST_ITEMS * sizeof(*r.items.v));
     r.items.capacity = FIRST_ITEMS;
-    advance(&r, start);
-    if (read_item(&r, 0, false) && (r.p == r.end || fail_near(&r, "end of file expected"))) {
+    if (read_document(&r)) {
         root = arena_alloc(a, sizeof(*root));
         *root = r.items.v[0].doc;
     }

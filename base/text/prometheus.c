@@ -8,17 +8,18 @@
  * apart. */
 void prometheus_write_label(struct bytes *to, const char *name, struct slice value)
 {
-    bytes_add(to, to->p[to->len - 1] == '{' ? "" : ",", to->p[to->len - 1] != '{');
+    if (to->p[to->len - 1] != '{')
+        bytes_add(to, ",", 1);
     bytes_add(to, name, strlen(name));
     bytes_add(to, "=\"", 2);
-    for (size_t i = 0, printable = 0; i < value.len; i++) {
+    for (size_t i = 0, printable_end = 0; i < value.len; i++) {
         uint8_t c = value.p[i];
 
-        if (i >= printable)
-            printable = i + utf8_printable_len(slice_of(value.p + i, value.len - i));
+        if (i >= printable_end)
+            printable_end = i + utf8_printable_len(slice_of(value.p + i, value.len - i));
         if (c == '\\' || c == '"' || c == '\n')
             bytes_printf(to, "\\%c", c == '\n' ? 'n' : c);
-        else if (i < printable)
+        else if (i < printable_end)
             *bytes_more(to, 1) = c;
         else
             bytes_printf(to, "\\\\x%02x", c);
@@ -28,7 +29,9 @@ void prometheus_write_label(struct bytes *to, const char *name, struct slice val
 
 void prometheus_write_value(struct bytes *to, double v)
 {
-    if (v > -0x1p63 && v < 0x1p63 && v == (double)(int64_t)v)
+    const bool fits_int64 = v > -0x1p63 && v < 0x1p63;
+
+    if (fits_int64 && v == (double)(int64_t)v) /* A large counter must keep all its digits. */
         bytes_printf(to, " %" PRId64 "\n", (int64_t)v);
     else if (v == INFINITY)
         bytes_printf(to, " +Inf\n");

@@ -15,13 +15,18 @@ struct slice slice_trim(struct slice s)
 
 bool slice_cut(struct slice *rest, uint8_t at, struct slice *head)
 {
-    uint8_t *end;
-
     if (!rest->p)
         return false;
-    end = rest->len ? memchr(rest->p, at, rest->len) : NULL;
-    *head = slice_of(rest->p, end ? (size_t)(end - rest->p) : rest->len);
-    *rest = end ? slice_of(end + 1, rest->len - head->len - 1) : SLICE_NULL;
+
+    const uint8_t *separator = rest->len ? memchr(rest->p, at, rest->len) : NULL;
+
+    if (separator) {
+        *head = slice_of(rest->p, (size_t)(separator - rest->p));
+        *rest = slice_of(separator + 1, rest->len - head->len - 1);
+    } else {
+        *head = *rest;
+        *rest = SLICE_NULL;
+    }
     return true;
 }
 
@@ -47,15 +52,20 @@ bool slice_is_shell_word(struct slice s)
 
 bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out)
 {
-    bool minus = s.len > 0 && s.p[0] == '-';
-    uint64_t n = 0, limit = minus ? 0 - (uint64_t)min : (uint64_t)max;
-    size_t i = s.len > 0 && (s.p[0] == '-' || s.p[0] == '+');
+    const bool minus = s.len > 0 && s.p[0] == '-';
+    const bool has_sign = minus || (s.len > 0 && s.p[0] == '+');
+    /* The digits are read without the sign, as an unsigned number, so that INT64_MIN fits too. */
+    const uint64_t limit = minus ? 0 - (uint64_t)min : (uint64_t)max;
+    uint64_t n = 0;
+    size_t i = has_sign;
 
     if (i == s.len || (minus && min >= 0))
         return false;
     for (; i < s.len; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9' || __builtin_mul_overflow(n, 10u, &n) ||
-            __builtin_add_overflow(n, (uint64_t)(s.p[i] - '0'), &n) || n > limit)
+        if (s.p[i] < '0' || s.p[i] > '9')
+            return false;
+        if (__builtin_mul_overflow(n, 10u, &n) || __builtin_add_overflow(n, (uint64_t)(s.p[i] - '0'), &n) ||
+            n > limit)
             return false;
     }
     *out = minus ? (int64_t)(0 - n) : (int64_t)n;
@@ -72,6 +82,8 @@ bool slice_is_true(struct slice s)
     return slice_is_caseless(slice_trim(s), "true");
 }
 
+/* Computes Levenshtein's table one row at a time: after step i, row[j] is the distance between the first i
+ * bytes of `a` and the first j bytes of `b`. */
 int slice_edit_distance(struct slice a, struct slice b)
 {
     enum { LEN_MAX = 255 };
@@ -98,7 +110,7 @@ int slice_edit_distance(struct slice a, struct slice b)
 
 const char *closest_spelling(const char *word, const char *const *candidates, int n)
 {
-    int limit = (int)strlen(word) / 3 + 1;
+    int limit = (int)strlen(word) / 3 + 1; /* "Similar" allows about one wrong letter in three. */
     const char *best = NULL;
 
     for (int i = 0; i < n; i++) {
@@ -115,9 +127,13 @@ const char *closest_spelling(const char *word, const char *const *candidates, in
 
 int hex_digit(uint8_t c)
 {
-    return c >= '0' && c <= '9'                     ? c - '0'
-           : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
-                                                    : -1;
+    const uint8_t lower = c | 0x20;
+
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    if (lower >= 'a' && lower <= 'f')
+        return lower - 'a' + 10;
+    return -1;
 }
 
 bool slice_starts_with(struct slice s, const char *prefix)
@@ -125,9 +141,11 @@ bool slice_starts_with(struct slice s, const char *prefix)
     return slice_is(slice_head(s, strlen(prefix)), prefix);
 }
 
+/* Like Java, this prints the fewest digits from which the same number is read back, and uses an exponent
+ * outside of 0.001 to 10,000,000. */
 const char *text_of_double(struct arena *a, double d)
 {
-    char text[40], *e;
+    char text[40];
     int digits = 0;
 
     if (isinf(d))
@@ -141,7 +159,9 @@ const char *text_of_double(struct arena *a, double d)
     do {
         snprintf(text, sizeof(text), "%.*e", ++digits, d);
     } while (strtod(text, NULL) != d && digits < 17);
-    e = strchr(text, 'e');
+
+    char *e = strchr(text, 'e');
+
     *e = '\0';
     return arena_printf(a, "%sE%d", text, atoi(e + 1));
 }

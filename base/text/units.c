@@ -9,7 +9,7 @@ const char *text_of_bytes(struct arena *a, int64_t bytes)
 
     if (bytes < 1000)
         return arena_printf(a, "%" PRId64 " B", bytes);
-    for (; n >= 999.5 && unit < 4; unit++)
+    for (; n >= 999.5 && unit < 4; unit++) /* 999.5 would be printed as 1000. */
         n /= 1000;
     return arena_printf(a, n < 9.95 ? "%.1f %s" : "%.0f %s", n, units[unit]);
 }

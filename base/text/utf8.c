@@ -7,19 +7,32 @@ static bool is_byte_in_range(const uint8_t *p, const uint8_t *end, uint8_t min, 
     return p < end && *p >= min && *p <= max;
 }
 
-/* Returns the length of the sequence at p. If it is invalid, *ok is false, and one U+FFFD replaces that many
- * bytes: the valid beginning of a sequence, or a surrogate. */
+/* Returns the length of a sequence that begins with the byte `first`, or 0 if no sequence begins with it. */
+static size_t announced_len(uint8_t first)
+{
+    if (first < 0x80)
+        return 1;
+    if (first < 0xc2)
+        return 0;
+    if (first < 0xe0)
+        return 2;
+    if (first < 0xf0)
+        return 3;
+    return first < 0xf5 ? 4 : 0;
+}
+
+/* Returns the length of the sequence at `p`, and sets *ok to whether the sequence is valid. An invalid
+ * sequence is what Java replaces by one U+FFFD: a stray byte, the valid beginning of a sequence, or a
+ * surrogate. */
 static size_t scan_sequence(const uint8_t *p, const uint8_t *end, bool *ok)
 {
-    uint8_t first = *p, min = 0x80, max = 0xbf;
-    size_t want = first < 0x80   ? 1
-                  : first < 0xc2 ? 0
-                  : first < 0xe0 ? 2
-                  : first < 0xf0 ? 3
-                  : first < 0xf5 ? 4
-                                 : 0;
+    const uint8_t first = *p;
+    const size_t want = announced_len(first);
+    uint8_t min = 0x80;
+    uint8_t max = 0xbf;
     size_t n = 1;
 
+    /* A narrower range for the second byte rules out overlong forms, and code points above U+10FFFF. */
     if (first == 0xe0)
         min = 0xa0;
     else if (first == 0xf0)
@@ -30,7 +43,7 @@ static size_t scan_sequence(const uint8_t *p, const uint8_t *end, bool *ok)
         min = 0x80;
         max = 0xbf;
     }
-    *ok = n == want && !(first == 0xed && p[1] >= 0xa0);
+    *ok = n == want && !(first == 0xed && p[1] >= 0xa0); /* ED A0 to ED BF begin the surrogates. */
     return n;
 }
 
@@ -50,7 +63,10 @@ bool utf8_ok(struct slice text)
     while (end - p >= 8 && are_eight_ascii(p))
         p += 8;
     while (p < end && ok)
-        p += *p < 0x80 ? 1 : scan_sequence(p, end, &ok);
+        if (*p < 0x80)
+            p++;
+        else
+            p += scan_sequence(p, end, &ok);
     return ok;
 }
 
@@ -62,15 +78,27 @@ void utf8_add(struct bytes *out, struct slice text)
         bool ok;
         size_t n = scan_sequence(p, end, &ok);
 
-        bytes_add(out, ok ? p : (const uint8_t *)REPLACEMENT, ok ? n : strlen(REPLACEMENT));
+        if (ok)
+            bytes_add(out, p, n);
+        else
+            bytes_add(out, REPLACEMENT, strlen(REPLACEMENT));
         p += n;
     }
 }
 
+static size_t encoded_len(uint32_t c)
+{
+    if (c < 0x80)
+        return 1;
+    if (c < 0x800)
+        return 2;
+    return c < 0x10000 ? 3 : 4;
+}
+
 size_t utf8_encode(uint8_t *to, uint32_t c)
 {
-    size_t n = c < 0x80 ? 1 : c < 0x800 ? 2 : c < 0x10000 ? 3 : 4;
-    static const uint8_t first[] = {0, 0, 0xc0, 0xe0, 0xf0};
+    static const uint8_t first[] = {0, 0, 0xc0, 0xe0, 0xf0}; /* the first byte's high bits, for each length */
+    const size_t n = encoded_len(c);
 
     for (size_t i = n; i > 1; i--, c >>= 6)
         to[i - 1] = (uint8_t)(0x80 | (c & 0x3f));
@@ -100,13 +128,16 @@ uint32_t utf8_next(struct slice *rest)
 
 static bool is_printable(uint32_t c)
 {
-    return c >= ' ' && !(c >= 0x7f && c <= 0x9f) && !(c >= 0x2028 && c <= 0x202e) &&
-           !(c >= 0x2066 && c <= 0x2069);
+    const bool is_control = c < ' ' || (c >= 0x7f && c <= 0x9f);
+    const bool is_separator = c == 0x2028 || c == 0x2029;
+    const bool changes_direction = (c >= 0x202a && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
+
+    return !is_control && !is_separator && !changes_direction;
 }
 
 enum { ASCII_BLOCK = 16 };
 
-/* It has no branch, so the compiler checks all bytes at once. */
+/* The loop has no branch, so the compiler checks all bytes of the block at once. */
 static bool is_printable_ascii(const uint8_t block[ASCII_BLOCK])
 {
     uint8_t has_other = 0;
@@ -135,7 +166,8 @@ size_t utf8_printable_len(struct slice text)
     return at;
 }
 
-/* Returns how many bytes of `text` it has used. */
+/* Appends an escape for the first character of `text`, or for the first byte if that begins no valid
+ * character. Returns how many bytes of `text` the escape stands for. */
 static size_t escape_first_character(struct bytes *out, struct slice text)
 {
     bool ok;
@@ -151,7 +183,8 @@ static size_t escape_first_character(struct bytes *out, struct slice text)
 void utf8_escape(struct bytes *out, struct slice text, const char *keep)
 {
     while (text.len > 0) {
-        size_t n = *text.p && strchr(keep, *text.p) ? 1 : utf8_printable_len(text);
+        const bool is_kept = *text.p && strchr(keep, *text.p);
+        size_t n = is_kept ? 1 : utf8_printable_len(text);
 
         if (n > 0)
             bytes_add(out, text.p, n);

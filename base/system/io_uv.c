@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 enum {
-    LOG_DROPPABLE_MAX = 64 * 1024,
-    PRIORITY_ERROR = 3,
-    LOG_RETRY_MS = 100,
+    LOG_DROPPABLE_MAX = 64 * 1024, /* When this many bytes of io_log() wait, further lines are dropped. */
+    PRIORITY_ERROR = 3,            /* syslog's LOG_ERR; more severe priorities are lower */
+    LOG_RETRY_MS = 100,            /* the pause before a write to a full disk is tried again */
     /* The writer pauses after each write, so that a burst of lines wakes it only once. */
     LOG_PAUSE_MS = 1
 };
@@ -32,8 +32,9 @@ static sigset_t stop_signals(void)
     return set;
 }
 
-/* Raises the soft limit of open files to the hard limit, and returns it. On macOS the hard limit is
- * "unlimited", which isn't true. */
+/* Raises the soft limit of open files to the hard limit, and returns the new limit. macOS reports the hard
+ * limit as "unlimited" but doesn't grant that, so there the limit is raised to a number that is always
+ * granted. */
 static int raise_open_files_limit(void)
 {
     enum { ALWAYS_GRANTED = 10240 }; /* OPEN_MAX of macOS */
@@ -45,7 +46,7 @@ static int raise_open_files_limit(void)
     if (!is_raised && r.rlim_cur < ALWAYS_GRANTED)
         (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){ALWAYS_GRANTED, r.rlim_max});
     ASSERT(getrlimit(RLIMIT_NOFILE, &r) == 0);
-    return r.rlim_cur < INT32_MAX ? (int)r.rlim_cur : INT32_MAX;
+    return (int)min(r.rlim_cur, INT32_MAX);
 }
 
 int io_files_max(struct io *io)
@@ -121,8 +122,9 @@ int64_t io_memory_max(struct io *io)
     return io->memory_max;
 }
 
-/* NOTIFY_SOCKET is a path, or the name of an abstract socket. The name begins with @, which stands for a zero
- * byte. */
+/* Connects to the service manager's socket, and returns the descriptor, or -1 if there is no service manager.
+ * NOTIFY_SOCKET is a path, or the name of an abstract socket. Such a name begins with @, which stands for a
+ * zero byte. */
 static int connect_notify_socket(void)
 {
     const char *path = getenv("NOTIFY_SOCKET");
@@ -134,23 +136,28 @@ static int connect_notify_socket(void)
     memcpy(to.sun_path, path, len);
     if (path[0] == '@')
         to.sun_path[0] = 0;
-    int fd = system_open_socket(AF_UNIX, SOCK_DGRAM, false);
-    if (fd >= 0 &&
-        connect(fd, (struct sockaddr *)&to, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len)) == 0)
-        return fd;
-    if (fd >= 0)
+
+    const int fd = system_open_socket(AF_UNIX, SOCK_DGRAM, false);
+
+    if (fd < 0)
+        return -1;
+    if (connect(fd, (struct sockaddr *)&to, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len)) != 0) {
         close(fd);
-    return -1;
+        return -1;
+    }
+    return fd;
 }
 
 /* Writes directly to stderr, because the log's thread may have failed to start too. */
 _Noreturn void start_failed(const char *what, int error)
 {
-    const char *limit = error == EMFILE   ? "; raise the limit of open files (ulimit -n, LimitNOFILE=)"
-                        : error == EAGAIN ? "; raise the limit of threads (ulimit -u, TasksMax=) or of memory"
-                                          : "";
+    const char *advice = "";
 
-    fprintf(stderr, "weir can't start: could not create %s: %s%s\n", what, strerror(error), limit);
+    if (error == EMFILE)
+        advice = "; raise the limit of open files (ulimit -n, LimitNOFILE=)";
+    else if (error == EAGAIN)
+        advice = "; raise the limit of threads (ulimit -u, TasksMax=) or of memory";
+    fprintf(stderr, "weir can't start: could not create %s: %s%s\n", what, strerror(error), advice);
     _exit(EXIT_FAILURE);
 }
 
@@ -159,9 +166,11 @@ struct io *io_uv_new(void)
     sigset_t stop = stop_signals();
 
     configure_malloc();
-    /* libcurl would write the secrets of its TLS connections to that file, and has no option against it. */
+    /* libcurl would write the secrets of its TLS connections to the file that this variable names, and has no
+     * option against that. */
     ASSERT(unsetenv("SSLKEYLOGFILE") == 0);
     ASSERT(signal(SIGPIPE, SIG_IGN) != SIG_ERR); /* sendfile() has no MSG_NOSIGNAL */
+    /* Every thread inherits the blocked signals, so that only signals_wait() on the main thread gets them. */
     ASSERT(pthread_sigmask(SIG_BLOCK, &stop, NULL) == 0);
 
     struct heap *heap = heap_new(false);
@@ -182,12 +191,14 @@ struct io *io_uv_new(void)
     return io;
 }
 
-/* From now on, signals end the process as usual. */
+/* Lets the signals end the process as usual from now on. */
 static void unblock_signals(const sigset_t *set)
 {
     ASSERT(pthread_sigmask(SIG_UNBLOCK, set, NULL) == 0);
 }
 
+/* Posts the message of io_on_stop() for the first signal. Without such a message, the signal ends the
+ * process. */
 static void on_signal(struct io *io, int number, const sigset_t *set)
 {
     pthread_mutex_lock(&io->lock);
@@ -287,22 +298,30 @@ void io_random(struct io *io, void *to, size_t len)
     for (uint8_t *p = to; len > 0;) {
         ssize_t n = random_read(p, len);
         ASSERT(n > 0 || errno == EINTR);
-        if (n > 0)
-            p += n, len -= (size_t)n;
+        if (n > 0) {
+            p += n;
+            len -= (size_t)n;
+        }
     }
 }
 
-/* If the kernel provides no boot id, each start counts as a new boot. */
+/* Reads the 32 hexadecimal digits of the kernel's UUID. If the kernel provides no boot id, the id is random,
+ * so that each start counts as a new boot. */
 void io_boot_id(struct io *io, uint8_t id[16])
 {
     char text[SYSTEM_BOOT_ID_MAX];
-    int n = 0, digit;
+    int n = 0;
 
     system_read_boot_id(text);
     memset(id, 0, 16);
-    for (const char *c = text; *c && n < 32; c++)
-        if ((digit = hex_digit((uint8_t)*c)) >= 0)
-            id[n / 2] = (uint8_t)(id[n / 2] << 4 | digit), n++;
+    for (const char *c = text; *c && n < 32; c++) {
+        const int digit = hex_digit((uint8_t)*c);
+
+        if (digit < 0)
+            continue;
+        id[n / 2] = (uint8_t)(id[n / 2] << 4 | digit);
+        n++;
+    }
     if (n < 32)
         io_random(io, id, 16);
 }
@@ -324,8 +343,9 @@ bool io_notify(struct io *io, const char *text)
     return io->notify_fd >= 0;
 }
 
-/* JOURNAL_STREAM has the device and inode of the journal's stream. Compare them, because stderr may have been
- * redirected. */
+/* Returns true if stderr is systemd's journal. JOURNAL_STREAM has the device and inode of the journal's
+ * stream. They are compared with those of stderr, because stderr may have been redirected since systemd set
+ * the variable. */
 static bool stderr_is_journal(void)
 {
     const char *stream = getenv("JOURNAL_STREAM");
@@ -346,7 +366,8 @@ static bool log_writer_is_ending(struct log_writer *log)
     return ending;
 }
 
-/* If the pipe is full, waits for its reader. If the disk is full, retries until the process ends. */
+/* Writes all of `text`. If stderr is a full pipe, waits for the pipe's reader. If stderr is on a full disk,
+ * retries until the process ends. */
 static void write_all_to_stderr(struct log_writer *log, struct slice text)
 {
     while (text.len > 0) {
@@ -364,37 +385,43 @@ static void write_all_to_stderr(struct log_writer *log, struct slice text)
     }
 }
 
+/* Writes the waiting lines to stderr until log_writer_end(). The thread swaps two buffers, so that other
+ * threads can add lines to one while it writes the other without the lock. */
 static void *log_writer_thread_main(void *arg)
 {
     struct io *io = arg;
     struct log_writer *log = &io->log;
-    struct bytes text;
+    struct bytes spare;
 
-    bytes_init(&text, io->heap);
+    bytes_init(&spare, io->heap);
     pthread_mutex_lock(&log->lock);
     for (;;) {
         while (log->waiting.len == 0 && !log->ending)
             pthread_cond_wait(&log->has_lines, &log->lock);
         if (log->waiting.len == 0)
             break;
+
         struct bytes taken = log->waiting;
         const uint64_t added = log->progress.added;
-        log->waiting = text;
+
+        log->waiting = spare;
         if (log->dropped)
             bytes_printf(&taken, "(%llu lines were dropped here)\n", (unsigned long long)log->dropped);
         log->dropped = log->droppable = 0;
         pthread_mutex_unlock(&log->lock);
+
         write_all_to_stderr(log, bytes_slice(&taken));
-        if (taken.capacity > 2 * LOG_DROPPABLE_MAX)
+        if (taken.capacity > 2 * LOG_DROPPABLE_MAX) /* Don't keep the memory of a burst. */
             bytes_drop(&taken);
-        text = taken;
-        text.len = 0;
+        spare = taken;
+        spare.len = 0;
         (void)poll(NULL, 0, LOG_PAUSE_MS);
+
         pthread_mutex_lock(&log->lock);
         log->progress.written = added;
     }
     pthread_mutex_unlock(&log->lock);
-    bytes_drop(&text);
+    bytes_drop(&spare);
     return NULL;
 }
 
@@ -403,8 +430,8 @@ void log_writer_init(struct io *io)
     ASSERT(pthread_mutex_init(&io->log.lock, NULL) == 0 && pthread_cond_init(&io->log.has_lines, NULL) == 0);
     bytes_init(&io->log.waiting, io->heap);
     bytes_init(&io->log.newest, io->heap);
-    (void)bytes_more(&io->log.newest,
-                     RECENT_LOG_BYTES + RECENT_LOG_BYTES / 4); /* so that it never has to grow */
+    /* The buffer of recent lines gets its full size now, so that it never has to grow. */
+    (void)bytes_more(&io->log.newest, RECENT_LOG_BYTES + RECENT_LOG_BYTES / 4);
     io->log.newest.len = 0;
     io->log.journal = stderr_is_journal();
 }
@@ -420,7 +447,7 @@ void log_writer_end(struct io *io)
     if (log->started)
         ASSERT(pthread_join(log->thread, NULL) == 0);
     else
-        log_writer_thread_main(io);
+        log_writer_thread_main(io); /* If the thread couldn't be started, lines may still wait. */
     bytes_drop(&log->waiting);
     bytes_drop(&log->newest);
     pthread_cond_destroy(&log->has_lines);
@@ -430,11 +457,11 @@ void log_writer_end(struct io *io)
 static void log_writer_add(struct io *io, int priority, struct slice line, bool droppable)
 {
     struct log_writer *log = &io->log;
-    /* Errors have more room, so that the lines which clients cause can't push them out. */
+    /* Errors have more room, so that the lines which clients cause can't make an error be dropped. */
     const size_t room = priority <= PRIORITY_ERROR ? 2 * LOG_DROPPABLE_MAX : LOG_DROPPABLE_MAX;
 
-    pthread_mutex_lock(&log->lock); /* never held during a write */
-    if (!log->started)              /* if pthread_create() fails, the next line tries again */
+    pthread_mutex_lock(&log->lock); /* Nobody holds this lock during a write, so this doesn't wait long. */
+    if (!log->started)              /* If pthread_create() fails, the next line tries again. */
         log->started = pthread_create(&log->thread, NULL, log_writer_thread_main, io) == 0;
     bytes_add_line(&log->newest, line, RECENT_LOG_BYTES);
     if (droppable && log->droppable + line.len + 1 > room) {
@@ -444,8 +471,10 @@ static void log_writer_add(struct io *io, int priority, struct slice line, bool 
             bytes_printf(&log->waiting, "<%d>", priority);
         bytes_add(&log->waiting, line.p, line.len);
         bytes_add(&log->waiting, "\n", 1);
-        log->progress.added += !droppable;
-        log->droppable += droppable ? line.len + 1 : 0;
+        if (droppable)
+            log->droppable += line.len + 1;
+        else
+            log->progress.added++;
         pthread_cond_signal(&log->has_lines);
     }
     pthread_mutex_unlock(&log->lock);

@@ -1,5 +1,5 @@
-/* The HTTP client, with libcurl. Its first use loads the library, so other nodes and commands need neither
- * the package nor its memory. */
+/* Implements base/http_client.h with libcurl. The library is loaded at its first use, so a node or command
+ * that sends no HTTP request needs neither the package nor its memory. */
 #include "base/http_client.h"
 #include "base/libc.h"
 #include "base/reason.h"
@@ -11,8 +11,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { IDLE_MAX = 128 }; /* a command's threads all keep their connections (bucket/store/jobs.h) */
-enum { HEAD_MAX = 64 << 10, SESSION_BUFFER_BYTES = 128 << 10, RESERVE_MAX = 128 << 20 };
+enum {
+    IDLE_MAX = 128, /* enough for all threads of a command to keep their connections (bucket/store/jobs.h) */
+    HEAD_MAX = 64 << 10, /* for all headers of a response */
+    SESSION_BUFFER_BYTES = 128 << 10,
+    RESERVE_MAX = 128 << 20 /* the most memory that a response gets before its bytes arrive */
+};
 
 /* clang-format off */
 #define FUNCTIONS(X) \
@@ -24,7 +28,7 @@ enum { HEAD_MAX = 64 << 10, SESSION_BUFFER_BYTES = 128 << 10, RESERVE_MAX = 128 
 #define FIELD(name) __typeof__(curl_##name) *name;
 static struct {
     pthread_once_t once;
-    char why[HTTP_WHY_MAX]; /* why the library can't be loaded; empty: it is loaded */
+    char why[HTTP_WHY_MAX]; /* why the library can't be loaded, or empty if it is loaded */
     FUNCTIONS(FIELD)
 } lib = {.once = PTHREAD_ONCE_INIT};
 
@@ -51,11 +55,19 @@ static void load_library(void)
         fail(lib.why, "libcurl can't be initialized");
 }
 
+/* Returns the length of the http:// or https:// with which `url` begins, or 0 if it has neither. */
+static size_t scheme_len(const char *url)
+{
+    if (strncasecmp(url, "https://", strlen("https://")) == 0)
+        return strlen("https://");
+    if (strncasecmp(url, "http://", strlen("http://")) == 0)
+        return strlen("http://");
+    return 0;
+}
+
 bool http_check_url(const char *url, char why[HTTP_WHY_MAX])
 {
-    const size_t scheme = strncasecmp(url, "https://", 8) == 0  ? 8
-                          : strncasecmp(url, "http://", 7) == 0 ? 7
-                                                                : 0;
+    const size_t scheme = scheme_len(url);
 
     ASSERT(pthread_once(&lib.once, load_library) == 0);
     if (lib.why[0])
@@ -65,12 +77,15 @@ bool http_check_url(const char *url, char why[HTTP_WHY_MAX])
                           lib.url_set(parsed, CURLUPART_URL, url, CURLU_DISALLOW_USER) == CURLUE_OK;
 
     lib.url_cleanup(parsed);
-    return is_valid || fail(why, "a URL of a web server must be http://HOST/PATH or https://HOST/PATH");
+    if (!is_valid)
+        return fail(why, "a URL of a web server must be http://HOST/PATH or https://HOST/PATH");
+    return true;
 }
 
-/* A multi handle has the connections and the authorities. Only one thread at a time may use it. */
+/* libcurl keeps open connections and loaded CA certificates in a "multi handle", which only one thread at a
+ * time may use. So a session has several handles, and each request takes one. */
 struct http_session {
-    CURLM *idle[IDLE_MAX]; /* under io_lock() */
+    CURLM *idle[IDLE_MAX]; /* protected by io_lock() */
     int n_idle;
 };
 
@@ -92,12 +107,14 @@ static CURLM *take_multi(struct io *io, struct http_session *session)
 
     if (session) {
         io_lock(io);
-        multi = session->n_idle > 0 ? session->idle[--session->n_idle] : NULL;
+        if (session->n_idle > 0)
+            multi = session->idle[--session->n_idle];
         io_unlock(io);
     }
     return multi ?: lib.multi_init();
 }
 
+/* Gives the handle back to the session, or frees it if there is no session or the session is full. */
 static void return_multi(struct io *io, struct http_session *session, CURLM *multi)
 {
     bool is_kept = false;
@@ -113,6 +130,7 @@ static void return_multi(struct io *io, struct http_session *session, CURLM *mul
         (void)lib.multi_cleanup(multi);
 }
 
+/* One request and its response. */
 struct transfer {
     struct http_call *call;
     struct bytes *body;
@@ -124,7 +142,8 @@ struct transfer {
     bool is_beyond_range;
 };
 
-/* An option that this libcurl lacks fails the transfer, because it may be one that protects it. */
+/* Sets an option, unless an earlier option has failed. An option that this libcurl lacks fails the transfer,
+ * because the option may be one that protects the transfer. */
 #define SET(t, option, value) ((t)->result = (t)->result ?: lib.easy_setopt((t)->easy, option, value))
 
 static void set_pem(struct transfer *t, CURLoption option, const char *pem)
@@ -140,7 +159,8 @@ static const char *readable_path_in(const char *variable)
     return path && access(path, R_OK) == 0 ? path : NULL;
 }
 
-/* libcurl itself ignores OpenSSL's variables for the system's authorities. */
+/* The caller's CA certificates replace the system's. Without them, OpenSSL's variables SSL_CERT_FILE and
+ * SSL_CERT_DIR apply, which libcurl itself would ignore. */
 static void set_tls_options(struct transfer *t, const struct http_tls *tls)
 {
     const long min = tls->refuses_1_2 ? CURL_SSLVERSION_TLSv1_3 : CURL_SSLVERSION_TLSv1_2;
@@ -174,28 +194,26 @@ static int status_of(const struct transfer *t)
     return (int)status;
 }
 
-static size_t smaller(size_t a, size_t b)
-{
-    return min(a, b);
-}
-
-/* A body that grew step by step would be copied, and take half as much again. */
+/* Allocates the memory for the whole range at once. A body that grew step by step would be copied, and take
+ * half as much memory again. */
 static void reserve_range(struct transfer *t)
 {
     curl_off_t announced = 0;
 
     (void)lib.easy_getinfo(t->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &announced);
     if (announced > 0)
-        bytes_more(t->body, smaller(smaller((size_t)announced, t->call->range.len), RESERVE_MAX));
+        bytes_more(t->body, min(min((size_t)announced, t->call->range.len), RESERVE_MAX));
     t->body->len = 0;
 }
 
-/* Only the status 206 says that the server has understood the range. False: the rest isn't needed. */
+/* Adds those of the response's next bytes that lie in the requested range to the body. Returns false if the
+ * rest of the response isn't needed. Only the status 206 says that the server has understood the range. With
+ * another status the response is the whole resource, and the bytes before the range are skipped. */
 static bool add_to_range(struct transfer *t, const char *bytes, size_t len)
 {
     const struct http_range *range = &t->call->range;
-    const size_t before = status_of(t) == 206 ? 0 : smaller(len, (size_t)range->at - t->skipped);
-    const size_t within = smaller(len - before, range->len - t->body->len);
+    const size_t before = status_of(t) == 206 ? 0 : min(len, (size_t)range->at - t->skipped);
+    const size_t within = min(len - before, range->len - t->body->len);
 
     if (t->body->len == 0)
         reserve_range(t);
@@ -205,6 +223,7 @@ static bool add_to_range(struct transfer *t, const char *bytes, size_t len)
     return !t->is_beyond_range;
 }
 
+/* Receives the next bytes of the body from libcurl. Returning less than `len` ends the transfer. */
 static size_t on_body(char *bytes, size_t one, size_t len, void *arg)
 {
     struct transfer *t = arg;
@@ -218,7 +237,8 @@ static size_t on_body(char *bytes, size_t one, size_t len, void *arg)
     return len;
 }
 
-/* libcurl keeps all headers, and some versions have no limit for them. */
+/* Limits the size of the response's headers. libcurl keeps all headers, and some versions have no limit of
+ * their own. */
 static size_t on_header(char *bytes, size_t one, size_t len, void *arg)
 {
     struct transfer *t = arg;
@@ -244,19 +264,19 @@ static void set_range(struct transfer *t, struct http_range range)
     add_header(t, "Range", text);
 }
 
-/* These only save time, so a libcurl may lack them. */
+/* These options only save time, so it is no error if this libcurl lacks one. */
 static void set_session_options(struct transfer *t)
 {
     (void)lib.easy_setopt(t->easy, CURLOPT_BUFFERSIZE, (long)SESSION_BUFFER_BYTES);
 #if CURL_AT_LEAST_VERSION(7, 87, 0)
     char *bundle = NULL;
 
-    /* libcurl keeps the system's authorities only if they come from one file, without a directory. Reading
-     * them takes 50 ms. */
+    /* Reading the system's CA certificates takes 50 ms. libcurl keeps them for later requests only if they
+     * come from one file, without a directory. */
     if (lib.easy_getinfo(t->easy, CURLINFO_CAINFO, &bundle) == CURLE_OK && bundle)
         (void)lib.easy_setopt(t->easy, CURLOPT_CAPATH, NULL);
-    (void)lib.easy_setopt(t->easy, CURLOPT_QUICK_EXIT,
-                          1L); /* a canceled call doesn't wait for a name server */
+    /* A canceled call doesn't wait for a name server. */
+    (void)lib.easy_setopt(t->easy, CURLOPT_QUICK_EXIT, 1L);
 #endif
 }
 
@@ -273,7 +293,8 @@ static void set_options(struct transfer *t)
     if (call->session)
         set_session_options(t);
     if (call->content_type || (call->method && strcmp(call->method, "PUT") == 0)) {
-        add_header(t, "Content-Type", call->content_type ?: ""); /* an empty one suppresses libcurl's */
+        /* An empty Content-Type suppresses the one that libcurl would add. */
+        add_header(t, "Content-Type", call->content_type ?: "");
         SET(t, CURLOPT_POSTFIELDSIZE, (long)call->content.len);
         SET(t, CURLOPT_POSTFIELDS, call->content.p ? (const char *)call->content.p : "");
     }
@@ -289,10 +310,12 @@ static void set_options(struct transfer *t)
     SET(t, CURLOPT_PASSWORD, call->password);
     SET(t, CURLOPT_PROXY, call->uses_proxy ? NULL : "");
     SET(t, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    /* libcurl repeats a request only if it has reused a connection. */
     SET(t, CURLOPT_FRESH_CONNECT, (long)call->never_repeats);
     SET(t, CURLOPT_FORBID_REUSE, (long)call->never_repeats);
     SET(t, CURLOPT_NOSIGNAL, 1L);
     SET(t, CURLOPT_CONNECTTIMEOUT_MS, (long)call->timeout_ms);
+    /* libcurl has no timeout for silence. Less than one byte a second, for that long, means the same. */
     SET(t, CURLOPT_LOW_SPEED_LIMIT, 1L);
     SET(t, CURLOPT_LOW_SPEED_TIME, (call->timeout_ms + 999L) / 1000);
     SET(t, CURLOPT_TCP_KEEPALIVE, (long)(call->timeout_ms == 0));
@@ -305,7 +328,8 @@ static void set_options(struct transfer *t)
     set_tls_options(t, &call->tls);
 }
 
-/* curl_easy_perform() would notice a cancellation only once a second. */
+/* Runs the transfer until it ends or is canceled. curl_easy_perform() would notice a cancellation only once a
+ * second. The session keeps the connections only after a success. */
 static CURLcode perform(struct io *io, struct transfer *t)
 {
     CURLM *multi = take_multi(io, t->call->session);

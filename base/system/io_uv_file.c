@@ -15,8 +15,8 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { SLOW_CLOSE_BYTES = 8 * 1024 * 1024 };
-enum { SYNC_TOGETHER_FROM = 8 }; /* fewer files aren't worth what linux/io_uv_sync.c costs */
+enum { SLOW_CLOSE_BYTES = 8 * 1024 * 1024 }; /* See close_in_background(). */
+enum { SYNC_TOGETHER_FROM = 8 };             /* Fewer files aren't worth the cost of linux/io_uv_sync.c. */
 enum { IOV_AT_ONCE = 64, FTW_FDS = 16 };
 
 enum err err_of_errno(int error)
@@ -58,10 +58,13 @@ enum err err_of_errno(int error)
     }
 }
 
-/* Whatever reason a failed sync gives, the device hasn't kept what it had accepted. */
+/* Returns the error to report for a sync. Whatever reason a failed sync gives, the device hasn't kept what it
+ * had accepted, so all reasons but a full disk count as a failure of the device. */
 static enum err err_of_sync(enum err err)
 {
-    return !err || err == E_FULL || err_of_device(err) ? err : E_IO;
+    if (!err || err == E_FULL || err_of_device(err))
+        return err;
+    return E_IO;
 }
 
 void assert_may_block(void)
@@ -76,25 +79,36 @@ static enum err err_of_syscall(int result)
 
 enum err file_open(struct io *io, const char *path, int how, struct file **out)
 {
-    int flags = (how & FILE_WRITE ? O_RDWR : O_RDONLY) | (how & (FILE_CREATE | FILE_NEW) ? O_CREAT : 0) |
-                (how & FILE_NEW ? O_EXCL : 0);
+    int flags = how & FILE_WRITE ? O_RDWR : O_RDONLY;
 
+    if (how & (FILE_CREATE | FILE_NEW))
+        flags |= O_CREAT;
+    if (how & FILE_NEW)
+        flags |= O_EXCL;
     assert_may_block();
-    int fd = open(path, flags | O_CLOEXEC, how & FILE_PRIVATE ? 0600 : FILE_MODE);
+
+    const int fd = open(path, flags | O_CLOEXEC, how & FILE_PRIVATE ? 0600 : FILE_MODE);
+
     if (fd < 0)
         return err_of_errno(errno);
+
     struct file *f = heap_alloc(io->heap, sizeof(*f));
+
     ASSERT(uv_sem_init(&f->sync_turn, 1) == 0);
     f->io = io;
     f->fd = fd;
     f->differs_at = INT64_MAX;
     atomic_init(&f->refs, 1);
-    const enum err err = how & FILE_WRITE ? redo_failed_writes(f) : E_OK;
-    if (err)
-        file_unref(f);
-    else
-        *out = f;
-    return err;
+    if (how & FILE_WRITE) {
+        const enum err err = redo_failed_writes(f);
+
+        if (err) {
+            file_unref(f);
+            return err;
+        }
+    }
+    *out = f;
+    return E_OK;
 }
 
 struct file *file_ref(struct file *f)
@@ -109,15 +123,20 @@ static void *close_descriptor(void *fd)
     return NULL;
 }
 
-/* Closing the last descriptor of a deleted file frees all its blocks and pages. A serving loop has one if a
- * slow consumer was still reading a segment. That is rare, so a thread is started for it. Returns false if
- * the caller should close it. */
+/* Closes a large deleted file on another thread, if this thread's loop must not block. Returns false if the
+ * caller should close the file. Closing the last descriptor of a deleted file frees all its blocks and pages,
+ * which is slow. A serving loop has that descriptor if a slow consumer was still reading a segment. That is
+ * rare, so a thread is started just for it. */
 static bool close_in_background(int fd)
 {
     struct stat st;
 
-    return loop_current() && loop_current()->kind != LOOP_DISK && fstat(fd, &st) == 0 && st.st_nlink == 0 &&
-           st.st_size >= SLOW_CLOSE_BYTES && run_in_background(close_descriptor, (void *)(intptr_t)fd);
+    if (!loop_current() || loop_current()->kind == LOOP_DISK)
+        return false;
+
+    const bool is_slow = fstat(fd, &st) == 0 && st.st_nlink == 0 && st.st_size >= SLOW_CLOSE_BYTES;
+
+    return is_slow && run_in_background(close_descriptor, (void *)(intptr_t)fd);
 }
 
 void file_unref(struct file *f)
@@ -148,7 +167,9 @@ enum err file_skip_hole(struct file *f, int64_t at, int64_t *out)
     *out = lseek(f->fd, at, SEEK_DATA);
     if (*out < 0 && (errno == EINVAL || errno == ENOTTY)) /* this system can't tell where the holes are */
         *out = at;
-    return *out >= 0 ? E_OK : errno == ENXIO ? E_EOF : err_of_syscall(-1);
+    if (*out >= 0)
+        return E_OK;
+    return errno == ENXIO ? E_EOF : err_of_errno(errno);
 }
 
 enum err descriptor_read(int fd, int64_t at, void *to, size_t len, size_t *got)
@@ -173,7 +194,8 @@ enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got
     return descriptor_read(f->fd, at, to, len, got);
 }
 
-/* Fills iov with the next pieces of v, skipping the first `skip` bytes. Returns their number. */
+/* Fills `iov` with the slices of `v`, without their first `skip` bytes and without empty slices. Returns how
+ * many entries it has filled. */
 static int fill_iovecs(const struct slice *v, int n, size_t skip, struct iovec *iov)
 {
     int k = 0;
@@ -203,13 +225,15 @@ enum err file_write(struct file *f, int64_t at, const struct slice *v, int n)
         if (w <= 0)
             return w < 0 ? err_of_errno(errno) : E_IO;
         at += w;
+        /* The write may be partial. Step over the slices that are complete. */
         for (written += (size_t)w; n > 0 && written >= v->len; v++, n--)
             written -= v->len;
     }
     return E_OK;
 }
 
-/* On XFS, ftruncate() waits until the file's new pages are on disk, even if the size stays. */
+/* Does nothing if the file has that size already. On XFS, ftruncate() waits until the file's new pages are on
+ * the disk, even if the size stays the same. */
 enum err file_resize(struct file *f, int64_t size)
 {
     int64_t old_size;
@@ -220,11 +244,14 @@ enum err file_resize(struct file *f, int64_t size)
     return err_of_syscall(ftruncate(f->fd, size));
 }
 
+/* Waits until no other thread syncs the file (see file.sync_turn). */
 static void begin_sync_turn(struct file *f)
 {
     uv_sem_wait(&f->sync_turn);
 }
 
+/* Lets the next thread sync the file, and returns the result of this sync. Once a sync has failed, all later
+ * syncs fail too. */
 static enum err end_sync_turn(struct file *f, enum err err)
 {
     err = f->sync_failed ? E_IO : err_of_sync(err);
@@ -240,12 +267,14 @@ static int compare_descriptors(const void *a, const void *b)
     return (*x)->fd - (*y)->fd;
 }
 
-/* All threads take their turns in the order of the descriptors, so they can't deadlock. */
+/* Syncs at most SYNCS_AT_ONCE files, and returns the first error. All threads take the files' turns in the
+ * order of the descriptors, so they can't deadlock. */
 static enum err sync_together(struct file *const *v, int n)
 {
     struct file *files[SYNCS_AT_ONCE];
     int fds[SYNCS_AT_ONCE];
-    enum err errs[SYNCS_AT_ONCE], first = E_OK;
+    enum err errs[SYNCS_AT_ONCE];
+    enum err first = E_OK;
 
     memcpy(files, v, (size_t)n * sizeof(*v));
     qsort(files, (size_t)n, sizeof(*files), compare_descriptors);
@@ -256,14 +285,19 @@ static enum err sync_together(struct file *const *v, int n)
     }
     sync_descriptors(fds, n, errs);
     for (int i = 0; i < n; i++) {
-        enum err err = end_sync_turn(files[i], errs[i] ? errs[i] : write_backs_check(files[i]->io, fds[i]));
+        if (!errs[i])
+            errs[i] = write_backs_check(files[i]->io, fds[i]);
 
-        first = first ? first : err;
+        const enum err err = end_sync_turn(files[i], errs[i]);
+
+        if (!first)
+            first = err;
     }
     return first;
 }
 
-/* Starts the writes of all files first, so that one commit of the journal covers most of them. */
+/* Starts the writes of all files first, so that one commit of the file system's journal covers most of the
+ * files. */
 enum err file_sync(struct file *const *v, int n)
 {
     const int step = n < SYNC_TOGETHER_FROM ? 1 : SYNCS_AT_ONCE;
@@ -273,14 +307,16 @@ enum err file_sync(struct file *const *v, int n)
     for (int i = 0; i < n && n > 1; i++)
         range_start_writing(v[i]->fd, 0, 0); /* the sync reports the errors */
     for (int i = 0; i < n; i += step) {
-        enum err err = sync_together(v + i, n - i < step ? n - i : step);
+        const enum err err = sync_together(v + i, min(n - i, step));
 
-        first = first ? first : err;
+        if (!first)
+            first = err;
     }
     return first;
 }
 
-/* Starts all writes first, so that the disk can order them. A call that doesn't wait takes no error away. */
+/* Starts all writes first, so that the disk can order them. Starting a write doesn't consume its error, so
+ * the wait for that write still reports the error. */
 enum err file_write_back(const struct file_range *v, int n)
 {
     enum err err = E_OK;
@@ -294,6 +330,7 @@ enum err file_write_back(const struct file_range *v, int n)
     return err;
 }
 
+/* Compares two entries of a struct names, without their prefixes. */
 static int compare_names(const void *a, const void *b)
 {
     const char *const *x = a, *const *y = b;
@@ -307,18 +344,23 @@ struct names {
 
 static enum err read_names(DIR *dir, struct arena *a, struct names *names)
 {
-    struct dirent *e;
-    struct stat st;
+    for (;;) {
+        errno = 0; /* Only errno tells an error of readdir() from the directory's end. */
+        const struct dirent *e = readdir(dir);
+        struct stat st;
 
-    while ((errno = 0, e = readdir(dir))) {
-        bool is_dir = e->d_type == DT_DIR;
+        if (!e)
+            return err_of_errno(errno);
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
             continue;
+
+        bool is_dir = e->d_type == DT_DIR;
+
+        /* Some file systems don't give the type. A link counts as what it points to. */
         if (e->d_type == DT_UNKNOWN || e->d_type == DT_LNK)
             is_dir = fstatat(dirfd(dir), e->d_name, &st, 0) == 0 && S_ISDIR(st.st_mode);
         *vector_add(a, names) = arena_printf(a, "%c%s", is_dir ? 'd' : 'f', e->d_name);
     }
-    return err_of_errno(errno);
 }
 
 enum err dir_list(struct io *io, const char *path, dir_cb visit, void *arg)
@@ -427,9 +469,15 @@ enum err addr_resolve(struct io *io, const char *host, uint16_t port, struct add
 
     assert_may_block();
     *n = 0;
-    int error = getaddrinfo(host, NULL, &hints, &found);
+
+    const int error = getaddrinfo(host, NULL, &hints, &found);
+
+    if (error == EAI_AGAIN)
+        return E_TIMEOUT;
+    if (error == EAI_SYSTEM)
+        return err_of_errno(errno);
     if (error)
-        return error == EAI_AGAIN ? E_TIMEOUT : error == EAI_SYSTEM ? err_of_errno(errno) : E_NOENT;
+        return E_NOENT;
     for (struct addrinfo *it = found; it && *n < max; it = it->ai_next)
         if (it->ai_family == AF_INET || it->ai_family == AF_INET6)
             v[(*n)++] = addr_from_sockaddr(it->ai_addr, port);

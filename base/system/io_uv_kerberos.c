@@ -1,5 +1,5 @@
-/* Kerberos with MIT's libkrb5, through its GSS-API. The first login loads the library, so a node that doesn't
- * use Kerberos needs neither the package nor its memory. */
+/* Implements base/kerberos.h with MIT's libkrb5, through its GSS-API. The first login loads the library, so a
+ * node that doesn't use Kerberos needs neither the package nor its memory. */
 #include "base/kerberos.h"
 #include "base/libc.h"
 #include "base/system/io_uv_internal.h"
@@ -27,12 +27,14 @@
 #define FIELD(name) __typeof__(name) *name;
 static struct {
     pthread_once_t once;
-    /* Logins of clients share tickets, so only one at a time may fetch them. */
+    /* The logins of this process as a client share their tickets, so only one login at a time may fetch
+     * tickets. */
     pthread_mutex_t tickets;
-    char why[200]; /* why the library can't be loaded; empty: it is loaded */
+    char why[200]; /* why the library can't be loaded, or empty if it is loaded */
     FUNCTIONS(FIELD)
 } lib = {.once = PTHREAD_ONCE_INIT, .tickets = PTHREAD_MUTEX_INITIALIZER};
 
+/* The state of one login, to which kerberos.impl points. */
 struct context {
     gss_ctx_id_t gss;
     gss_cred_id_t credential;
@@ -83,6 +85,8 @@ static void append_gss_status_text(struct bytes *why, OM_uint32 code, int type)
     } while (more);
 }
 
+/* Appends the library's text for an error to `why`. Returns E_BUSY if a new login may succeed: the server
+ * took this login for a replay, or the ticket isn't valid yet. */
 static enum err explain_gss_error(struct bytes *why, OM_uint32 major, OM_uint32 minor)
 {
     int32_t code = (int32_t)minor;
@@ -93,19 +97,23 @@ static enum err explain_gss_error(struct bytes *why, OM_uint32 major, OM_uint32 
         append_gss_status_text(why, major, GSS_C_GSS_CODE);
     if (code == KRB5KRB_AP_ERR_SKEW)
         bytes_printf(why, "; synchronize the clocks of the machines");
-    return code == KRB5KRB_AP_ERR_REPEAT || code == KRB5KRB_AP_ERR_TKT_NYV ? E_BUSY
-                                                                           : E_SASL_AUTHENTICATION_FAILED;
+    if (code == KRB5KRB_AP_ERR_REPEAT || code == KRB5KRB_AP_ERR_TKT_NYV)
+        return E_BUSY;
+    return E_SASL_AUTHENTICATION_FAILED;
 }
 
 static enum err import_gss_name(const char *text, gss_OID type, gss_name_t *out, struct bytes *why)
 {
     gss_buffer_desc buffer = {.length = strlen(text), .value = (void *)(uintptr_t)text};
-    OM_uint32 minor, major = lib.gss_import_name(&minor, &buffer, type, out);
+    OM_uint32 minor;
+    const OM_uint32 major = lib.gss_import_name(&minor, &buffer, type, out);
 
     return GSS_ERROR(major) ? explain_gss_error(why, major, minor) : E_OK;
 }
 
-/* A client with a keytab uses it to get tickets on demand, and caches them in memory. */
+/* Gets the credential with which a server accepts logins, or a client logs in. A client with a keytab uses
+ * the keytab to get tickets on demand. It keeps those tickets in a cache in memory, which all logins of the
+ * same principal share. */
 static enum err acquire_credential(const struct kerberos_login *l, bool server, gss_cred_id_t *out,
                                    struct bytes *why)
 {
@@ -132,6 +140,7 @@ static enum err acquire_credential(const struct kerberos_login *l, bool server, 
         lib.gss_release_name(&ignored, &name);
     if (!GSS_ERROR(major))
         return E_OK;
+    /* If a client's keytab lacks the key, the library only reports that a file of tickets is missing. */
     if (server || l->has_tickets || (int32_t)minor != KRB5_FCC_NOFILE)
         return explain_gss_error(why, major, minor);
     bytes_printf(why, "the keytab %s has no key of %s", l->keytab, l->principal);
@@ -150,12 +159,12 @@ enum err kerberos_check(struct io *io, const struct kerberos_login *login, struc
 {
     gss_cred_id_t credential = GSS_C_NO_CREDENTIAL;
     OM_uint32 minor;
-    enum err err;
 
-    (void)io;
     if (!ensure_library_loaded(why) || !keytab_is_readable(login, why))
         return E_NOENT;
-    err = acquire_credential(login, true, &credential, why);
+
+    const enum err err = acquire_credential(login, true, &credential, why);
+
     if (credential)
         lib.gss_release_cred(&minor, &credential);
     return err;
@@ -163,13 +172,14 @@ enum err kerberos_check(struct io *io, const struct kerberos_login *login, struc
 
 static enum err context_new(struct kerberos *k, struct bytes *why)
 {
-    struct context *c;
-    enum err err;
-
     if (!ensure_library_loaded(why) || !keytab_is_readable(k->login, why))
         return E_SASL_AUTHENTICATION_FAILED;
-    k->impl = c = heap_alloc(k->io->heap, sizeof(*c));
-    err = acquire_credential(k->login, !k->service, &c->credential, why);
+
+    struct context *c = heap_alloc(k->io->heap, sizeof(*c));
+    const bool is_server = !k->service;
+
+    k->impl = c;
+    enum err err = acquire_credential(k->login, is_server, &c->credential, why);
     if (!err && k->service)
         err = import_gss_name(k->service, &host_service, &c->service, why);
     return err;
@@ -203,13 +213,12 @@ static enum err exchange_token(struct kerberos *k, struct slice token, struct by
 enum err kerberos_step(struct kerberos *k, struct slice token, struct bytes *out, bool *ready,
                        struct bytes *why)
 {
-    bool fetches = k->service && !k->impl;
-    enum err err;
+    const bool may_fetch_tickets = k->service && !k->impl; /* This is a client's first step. */
 
-    if (fetches)
+    if (may_fetch_tickets)
         pthread_mutex_lock(&lib.tickets);
-    err = exchange_token(k, token, out, ready, why);
-    if (fetches)
+    const enum err err = exchange_token(k, token, out, ready, why);
+    if (may_fetch_tickets)
         pthread_mutex_unlock(&lib.tickets);
     return err;
 }
@@ -217,8 +226,10 @@ enum err kerberos_step(struct kerberos *k, struct slice token, struct bytes *out
 enum err kerberos_seal(struct kerberos *k, struct slice message, struct bytes *out, struct bytes *why)
 {
     struct context *c = k->impl;
-    gss_buffer_desc in = {.length = message.len, .value = message.p}, sealed = GSS_C_EMPTY_BUFFER;
-    OM_uint32 minor, ignored, major = lib.gss_wrap(&minor, c->gss, 0, GSS_C_QOP_DEFAULT, &in, NULL, &sealed);
+    gss_buffer_desc in = {.length = message.len, .value = message.p};
+    gss_buffer_desc sealed = GSS_C_EMPTY_BUFFER;
+    OM_uint32 minor, ignored;
+    const OM_uint32 major = lib.gss_wrap(&minor, c->gss, 0, GSS_C_QOP_DEFAULT, &in, NULL, &sealed);
 
     bytes_add(out, sealed.value, sealed.length);
     lib.gss_release_buffer(&ignored, &sealed);
@@ -228,8 +239,10 @@ enum err kerberos_seal(struct kerberos *k, struct slice message, struct bytes *o
 enum err kerberos_unseal(struct kerberos *k, struct slice sealed, struct bytes *out, struct bytes *why)
 {
     struct context *c = k->impl;
-    gss_buffer_desc in = {.length = sealed.len, .value = sealed.p}, message = GSS_C_EMPTY_BUFFER;
-    OM_uint32 minor, ignored, major = lib.gss_unwrap(&minor, c->gss, &in, &message, NULL, NULL);
+    gss_buffer_desc in = {.length = sealed.len, .value = sealed.p};
+    gss_buffer_desc message = GSS_C_EMPTY_BUFFER;
+    OM_uint32 minor, ignored;
+    const OM_uint32 major = lib.gss_unwrap(&minor, c->gss, &in, &message, NULL, NULL);
 
     bytes_add(out, message.value, message.length);
     lib.gss_release_buffer(&ignored, &message);
@@ -252,7 +265,6 @@ void kerberos_client(struct kerberos *k, struct bytes *principal, struct bytes *
     gss_name_t any = GSS_C_NO_NAME, full = GSS_C_NO_NAME;
     struct bytes ignored, text;
     OM_uint32 minor;
-    uint8_t *at;
 
     append_gss_name(c->client, principal);
     /* Find this machine's default realm by canonicalizing a principal that has no realm. */
@@ -261,7 +273,9 @@ void kerberos_client(struct kerberos *k, struct bytes *principal, struct bytes *
     if (!import_gss_name("x", &principal_name, &any, &ignored) &&
         !GSS_ERROR(lib.gss_canonicalize_name(&minor, any, &krb5, &full)))
         append_gss_name(full, &text);
-    at = text.len ? memchr(text.p, '@', text.len) : NULL;
+
+    const uint8_t *at = text.len ? memchr(text.p, '@', text.len) : NULL;
+
     if (at)
         bytes_add(realm, at + 1, text.len - (size_t)(at + 1 - text.p));
     if (any)

@@ -1,13 +1,16 @@
-/* Event loops: their turns, messages between them, timers. A DISK loop has a thread that sleeps until a word
- * in memory changes, and a NET loop has one that sleeps in libuv. The scheduler runs the serving loops
- * (io_uv_system.h). */
+/* Implements event loops: their turns, the messages between them, and their timers. A DISK loop has a thread
+ * that sleeps until a word in memory changes. A NET loop has a thread that sleeps in libuv. The scheduler
+ * runs the serving loops (io_uv_system.h). */
 #include "base/call.h"
 #include "base/system/io_uv_system.h"
 #include <errno.h>
 #include <stdio.h>
 #include <time.h>
 
-enum { STEP_NS_MAX = 2 * NS_PER_MS, MESSAGES_NS = 200000 };
+enum {
+    STEP_NS_MAX = 2 * NS_PER_MS, /* A callback that takes longer is logged as slow. */
+    MESSAGES_NS = 200000         /* See run_posted_messages(). */
+};
 
 static _Thread_local struct loop *current;
 
@@ -83,10 +86,12 @@ static void wake_thread(struct loop *loop)
     }
 }
 
-/* Returns true if the loop sleeps. If `wakes` is set, the caller must then wake it. */
+/* Pushes a message onto the loop's mailbox, and returns true if the loop was asleep. With `wakes`, the push
+ * also clears the bit ASLEEP, and the caller must then wake a loop that was asleep. */
 static bool mail_push(struct loop *to, struct msg *msg, bool wakes)
 {
-    uintptr_t old = atomic_load_explicit(&to->mail, memory_order_relaxed), new;
+    uintptr_t old = atomic_load_explicit(&to->mail, memory_order_relaxed);
+    uintptr_t new;
 
     do {
         msg->next = (struct msg *)(old & ~(uintptr_t)ASLEEP);
@@ -115,11 +120,13 @@ void loop_wake(struct loop *loop)
         wake_thread(loop);
 }
 
-/* Takes all messages out of the mailbox, in the order posted. */
+/* Takes all messages out of the mailbox. The mailbox is a stack, so reversing it gives the order in which the
+ * messages were posted. */
 static struct msg *mail_take(struct loop *loop)
 {
     uintptr_t mail = atomic_exchange_explicit(&loop->mail, 0, memory_order_acq_rel);
-    struct msg *m = (struct msg *)(mail & ~(uintptr_t)ASLEEP), *first = NULL;
+    struct msg *m = (struct msg *)(mail & ~(uintptr_t)ASLEEP);
+    struct msg *first = NULL;
 
     while (m) {
         struct msg *next = m->next;
@@ -130,7 +137,7 @@ static struct msg *mail_take(struct loop *loop)
     return first;
 }
 
-/* Marks the loop as asleep. False: there is mail, so it mustn't sleep. */
+/* Marks the loop as asleep. Returns false if a message has arrived, so that the loop must not sleep. */
 static bool try_mark_asleep(struct loop *loop)
 {
     uintptr_t none = 0;
@@ -159,14 +166,16 @@ static int64_t thread_cpu_ns(void)
     return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
 }
 
-/* The processor time of this thread. It costs a system call, so it is 0 unless slow callbacks are logged. */
+/* Returns this thread's processor time if slow callbacks are logged, and otherwise 0, because reading that
+ * time costs a system call. */
 static int64_t cpu_time_ns(const struct loop *loop)
 {
     return trace_is_enabled(loop->io, TR_loop_stalled) ? thread_cpu_ns() : 0;
 }
 
-/* Measure each callback, and log one that takes longer than STEP_NS_MAX. `what` is its address in the
- * program, which nm and addr2line turn into a name (tests/bench/stalls.py). */
+/* step_begin() and step_end() measure each callback, and log one that takes longer than STEP_NS_MAX. The line
+ * has the callback's address in the program, which nm and addr2line turn into a name
+ * (tests/bench/stalls.py). */
 void step_begin(struct loop *loop)
 {
     loop->now = loop->step_from = clock_ns();
@@ -175,14 +184,16 @@ void step_begin(struct loop *loop)
 
 void step_end(struct loop *loop, const void *what)
 {
-    int64_t now = clock_ns(), took = now - loop->step_from;
-    int64_t before = loop->cpu_time_from, computed = before ? cpu_time_ns(loop) : 0;
+    const int64_t now = clock_ns();
+    const int64_t took = now - loop->step_from;
+    const int64_t cpu_before = loop->cpu_time_from;
+    const int64_t cpu_now = cpu_before ? cpu_time_ns(loop) : 0;
 
     loop->step_from = now;
-    loop->cpu_time_from = computed;
+    loop->cpu_time_from = cpu_now;
     if (took > STEP_NS_MAX)
         TRACE(loop->io, loop_stalled, loop->name, took / 1000, offset_in_program(what),
-              computed ? (computed - before) / 1000 : 0);
+              cpu_now ? (cpu_now - cpu_before) / 1000 : 0);
 }
 
 static void timer_unlink(struct timer *timer)
@@ -191,19 +202,36 @@ static void timer_unlink(struct timer *timer)
         list_remove(&timer->link);
 }
 
+static bool timer_is_set(const struct timer *timer)
+{
+    return timer->link.next && !list_empty(&timer->link);
+}
+
+/* Returns the index of the list for a timer that is due at `due`: the number of bits of its delay in
+ * milliseconds. For example, the delays from 4 to 7 ms share list 3. */
+static int timer_list_for(const struct loop *loop, int64_t due)
+{
+    const uint64_t delay_ms = due > loop->now ? (uint64_t)(due - loop->now) / NS_PER_MS : 0;
+    const int bits = delay_ms ? 64 - __builtin_clzll(delay_ms) : 0;
+
+    return min(bits, TIMER_LISTS - 1);
+}
+
 void timer_set(struct loop *loop, struct timer *timer, int64_t due)
 {
-    uint64_t ahead_ms = due > loop->now ? (uint64_t)(due - loop->now) / NS_PER_MS : 0;
-    int bits = ahead_ms ? 64 - __builtin_clzll(ahead_ms) : 0,
-        list = bits < TIMER_LISTS ? bits : TIMER_LISTS - 1;
-    struct list *head = &loop->timers[list], *at = head;
+    const int list = timer_list_for(loop, due);
+    struct list *head = &loop->timers[list];
+    struct list *at = head; /* The timer is inserted before this node. */
 
     ASSERT(loop == current);
-    /* Finding its place again could take a walk past thousands of timers that were set since. */
-    if (due > loop->now && timer->link.next && !list_empty(&timer->link) && timer->due == due)
+    /* A timer whose time doesn't change stays where it is. Finding its place again could take a walk past
+     * thousands of timers that were set since. */
+    if (due > loop->now && timer_is_set(timer) && timer->due == due)
         return;
     timer_unlink(timer);
     timer->due = due;
+    /* A timer that is earlier than all others goes to the front. Any other timer's place is searched from the
+     * end. */
     if (!list_empty(head) && container_of(head->next, struct timer, link)->due > due)
         at = head->next;
     while (at->prev != head && container_of(at->prev, struct timer, link)->due > due)
@@ -217,6 +245,8 @@ void timer_stop(struct timer *timer)
     timer_unlink(timer);
 }
 
+/* Returns the loop's earliest timer, or NULL. On the way, clears the bits of timers_used whose lists have
+ * become empty. */
 static struct timer *earliest_timer(struct loop *loop)
 {
     struct timer *first = NULL;
@@ -233,7 +263,8 @@ static struct timer *earliest_timer(struct loop *loop)
     return first;
 }
 
-/* Runs the timers that are due. A timer that they set runs in a later turn, even if it is due already. */
+/* Runs the timers that are due. A timer that their callbacks set runs in a later turn, even if it is due
+ * already. */
 static void fire_due_timers(struct loop *loop)
 {
     struct list due;
@@ -253,8 +284,9 @@ static void fire_due_timers(struct loop *loop)
     }
 }
 
-/* Goes on with the messages that these post, so that a request on its own loop takes one turn, however many
- * calls it makes. After MESSAGES_NS, sockets and timers have their turn. */
+/* Runs the messages in the mailbox, and goes on with the messages that those post. So a request that stays on
+ * one loop takes one turn, however many calls it makes. After MESSAGES_NS the function returns, so that
+ * sockets and timers aren't starved. */
 static void run_posted_messages(struct loop *loop)
 {
     const int64_t until = loop->step_from + MESSAGES_NS;
@@ -271,18 +303,23 @@ static void run_posted_messages(struct loop *loop)
     } while (!is_mailbox_empty(loop) && loop->step_from < until);
 }
 
-/* Returns the time until which the loop may sleep, and marks it as asleep. 0: it has more work. */
+/* Marks the loop as asleep, and returns the time until which the loop may sleep. Returns 0 instead if the
+ * loop has more work. */
 static int64_t prepare_to_sleep(struct loop *loop)
 {
     const struct timer *first = earliest_timer(loop);
+    const bool is_timer_due = first && first->due <= loop->step_from;
 
-    if (loop->stopping || (first && first->due <= loop->step_from) ||
-        (loop->kind != LOOP_DISK && net_has_pending_work(loop)) || !try_mark_asleep(loop))
+    if (loop->stopping || is_timer_due)
+        return 0;
+    if (loop->kind != LOOP_DISK && net_has_pending_work(loop))
+        return 0;
+    if (!try_mark_asleep(loop))
         return 0;
     return first ? first->due : INT64_MAX;
 }
 
-/* All of a turn but the sockets' events, which come first. */
+/* Does the part of a turn that follows the sockets' events: messages, timers and writes. */
 static void finish_turn(struct loop *loop)
 {
     step_begin(loop);
@@ -311,8 +348,9 @@ static void loop_end(struct loop *loop)
     pthread_mutex_unlock(&io->lock);
 }
 
-/* Takes a sample after each millisecond of turns: the loop that runs then is charged all that the thread has
- * used since the last sample. */
+/* Estimates the serving loops' processor time by sampling, because reading a thread's time costs a system
+ * call. After each millisecond of turns, the loop that runs at that moment is charged with all that the
+ * thread has used since the last sample. */
 static void charge_cpu_time(struct loop *loop, int64_t turn_ns)
 {
     static _Thread_local int64_t turns_ns, charged_ns;
@@ -329,10 +367,12 @@ static void charge_cpu_time(struct loop *loop, int64_t turn_ns)
 
 void *loop_thread_main(void *arg)
 {
-    struct loop *loop = current = arg;
+    struct loop *loop = arg;
 
+    current = loop;
     while (!has_stopped(loop)) {
-        const int64_t until = prepare_to_sleep(loop), began = loop->step_from;
+        const int64_t until = prepare_to_sleep(loop);
+        const int64_t began = loop->step_from;
 
         if (loop->kind != LOOP_DISK)
             net_wait(loop, until);
@@ -357,8 +397,10 @@ int64_t loop_run_shared_turn(struct loop *loop, int64_t now)
     charge_cpu_time(loop, loop->step_from - now);
     if (has_stopped(loop))
         loop_end(loop);
+    else if (loop->must_poll)
+        until = 0;
     else
-        until = loop->must_poll ? 0 : prepare_to_sleep(loop);
+        until = prepare_to_sleep(loop);
     current = NULL;
     return until;
 }
@@ -396,7 +438,7 @@ static void add_to_scheduler(struct loop *loop)
     scheduler_add(io->scheduler, loop);
 }
 
-/* Returns 0 or an errno value. */
+/* Starts the loop's thread, and counts the loop as running. Returns 0, or an errno value after an error. */
 static int thread_start(struct loop *loop)
 {
     struct io *io = loop->io;

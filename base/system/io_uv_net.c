@@ -1,5 +1,5 @@
-/* Listening sockets: they accept connections, which io_uv_sock.c then reads and writes. Also here:
- * converting addresses, and how a NET loop waits in libuv. */
+/* Implements listening sockets, which accept the connections that io_uv_sock.c then reads and writes. This
+ * file also converts addresses, and lets a loop wait in libuv. */
 #include "base/system/io_uv_net.h"
 #include "base/text/ip.h"
 #include <errno.h>
@@ -8,8 +8,9 @@
 
 enum { BACKLOG = 1024, ACCEPTS_PER_TURN = 64, ACCEPT_PAUSE_MS = 100 };
 
-/* A listening socket. spare_fd is held in reserve: when descriptors run out, it is closed to accept a
- * connection and refuse it. Otherwise the listener would stay readable and the loop would spin. */
+/* A listening socket. spare_fd is a descriptor that is held in reserve. When descriptors run out, it is
+ * closed to make room for accepting a connection and refusing that connection. Otherwise the listener would
+ * stay readable, and the loop would spin. */
 struct listening {
     struct listener *owner;
     struct loop *loop;
@@ -27,16 +28,17 @@ static void on_wake(uv_poll_t *poll, int status, int events)
 
 static void on_wait_timeout(uv_timer_t *timer)
 {
-    /* Only ends the wait; the loop runs its own timers afterwards. libuv may call this before the wait, which
-     * would then have no limit. */
+    /* This only ends the wait, and the loop runs its own timers afterwards. libuv may call this just before
+     * it waits, and without uv_stop() that wait would then have no time limit. */
     uv_stop(timer->loop);
 }
 
 void net_make_wakeable(struct loop *loop)
 {
-    const int error = system_wakeup_open(&loop->wakeup)
-                          ? -uv_poll_init(&loop->uv, &loop->wake_poll, loop->wakeup.read_fd)
-                          : errno;
+    if (!system_wakeup_open(&loop->wakeup))
+        start_failed("an event loop", errno);
+
+    const int error = -uv_poll_init(&loop->uv, &loop->wake_poll, loop->wakeup.read_fd);
 
     if (error)
         start_failed("an event loop", error);
@@ -59,17 +61,17 @@ void net_start(struct loop *loop)
 
 void net_wait(struct loop *loop, int64_t until)
 {
-    int64_t left = until - loop->now;
-
     loop->must_poll = false;
     if (until == 0) {
         (void)uv_run(&loop->uv, UV_RUN_NOWAIT);
         return;
     }
     uv_update_time(&loop->uv);
-    if (until != INT64_MAX)
-        ASSERT(uv_timer_start(&loop->wake_timer, on_wait_timeout,
-                              left > 0 ? (uint64_t)(left + NS_PER_MS - 1) / NS_PER_MS : 0, 0) == 0);
+    if (until != INT64_MAX) {
+        const int64_t left_ms = divide_rounding_up(max(until - loop->now, 0), NS_PER_MS);
+
+        ASSERT(uv_timer_start(&loop->wake_timer, on_wait_timeout, (uint64_t)left_ms, 0) == 0);
+    }
     (void)uv_run(&loop->uv, UV_RUN_ONCE);
     ASSERT(uv_timer_stop(&loop->wake_timer) == 0);
 }
@@ -93,7 +95,10 @@ void net_end(struct loop *loop)
 void poll_set(uv_poll_t *poll, int events, uv_poll_cb on_event)
 {
     container_of(poll->loop, struct loop, uv)->must_poll = true;
-    ASSERT((events ? uv_poll_start(poll, events, on_event) : uv_poll_stop(poll)) == 0);
+    if (events)
+        ASSERT(uv_poll_start(poll, events, on_event) == 0);
+    else
+        ASSERT(uv_poll_stop(poll) == 0);
 }
 
 void poll_close(uv_poll_t *poll, uv_close_cb on_closed)
@@ -219,11 +224,11 @@ static void on_connection(uv_poll_t *poll, int status, int events);
 
 static void on_pause_end(struct timer *timer)
 {
-    struct listening *g = container_of(timer, struct listening, pause);
+    struct listening *listening = container_of(timer, struct listening, pause);
 
-    if (g->spare_fd < 0)
-        g->spare_fd = open_spare_fd();
-    poll_set(&g->poll, UV_READABLE, on_connection);
+    if (listening->spare_fd < 0)
+        listening->spare_fd = open_spare_fd();
+    poll_set(&listening->poll, UV_READABLE, on_connection);
 }
 
 void connection_refused_log(struct loop *loop, int error)
@@ -237,39 +242,40 @@ void connection_refused_log(struct loop *loop, int error)
           error == ENOSPC ? "fs.epoll.max_user_watches is reached" : strerror(error));
 }
 
-/* Called when descriptors or the kernel's memory run out. Refuses one connection, or pauses if that isn't
- * possible. */
-static void accept_failed(struct listening *g, int error)
+/* Handles a connection that can't be accepted, because descriptors or the kernel's memory have run out.
+ * Refuses the connection with the help of the spare descriptor. If that fails too, the listener pauses. */
+static void accept_failed(struct listening *listening, int error)
 {
-    connection_refused_log(g->loop, error);
-    if (g->spare_fd >= 0) {
-        close(g->spare_fd);
-        int fd = socket_accept(g->fd, NULL, NULL);
+    connection_refused_log(listening->loop, error);
+    if (listening->spare_fd >= 0) {
+        close(listening->spare_fd);
+        int fd = socket_accept(listening->fd, NULL, NULL);
         if (fd >= 0)
             close(fd);
-        g->spare_fd = open_spare_fd();
-        if (fd >= 0 && g->spare_fd >= 0)
+        listening->spare_fd = open_spare_fd();
+        if (fd >= 0 && listening->spare_fd >= 0)
             return;
     }
-    poll_set(&g->poll, 0, NULL);
-    timer_set(g->loop, &g->pause, g->loop->now + ACCEPT_PAUSE_MS * NS_PER_MS);
+    poll_set(&listening->poll, 0, NULL);
+    timer_set(listening->loop, &listening->pause, listening->loop->now + ACCEPT_PAUSE_MS * NS_PER_MS);
 }
 
 static void on_connection(uv_poll_t *poll, int status, int events)
 {
-    struct listening *g = container_of(poll, struct listening, poll);
-    const int accepts = g->owner->waits_for_data ? 1 : ACCEPTS_PER_TURN;
+    struct listening *listening = container_of(poll, struct listening, poll);
+    const int accepts = listening->owner->waits_for_data ? 1 : ACCEPTS_PER_TURN;
     struct sockaddr_storage ss;
 
-    step_begin(g->loop);
-    for (int i = 0; i < accepts && !g->closing; i++) {
+    step_begin(listening->loop);
+    for (int i = 0; i < accepts && !listening->closing; i++) {
         socklen_t len = sizeof(ss);
-        int fd = socket_accept(g->fd, (struct sockaddr *)&ss, &len);
+        int fd = socket_accept(listening->fd, (struct sockaddr *)&ss, &len);
         if (fd >= 0) {
             struct addr peer = addr_from_native(&ss);
-            g->owner->arrived(g->owner, ticket_add(g->loop->io, g->owner, fd), &peer);
+            listening->owner->arrived(listening->owner, ticket_add(listening->loop->io, listening->owner, fd),
+                                      &peer);
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-            accept_failed(g, errno);
+            accept_failed(listening, errno);
             return;
         } else if (errno == EAGAIN) {
             return;
@@ -277,13 +283,23 @@ static void on_connection(uv_poll_t *poll, int status, int events)
     }
 }
 
-/* Sets the buffer sizes. Accepted connections inherit them from the listening socket. */
-static bool set_buffer_sizes(int fd, const struct listener *l)
+/* Sets SO_SNDBUF or SO_RCVBUF, unless `bytes` leaves the size to the kernel. */
+static bool set_buffer_size(int fd, int option, int32_t bytes)
 {
-    return (l->send_bytes <= 0 ||
-            setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &l->send_bytes, sizeof(l->send_bytes)) == 0) &&
-           (l->receive_bytes <= 0 ||
-            setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &l->receive_bytes, sizeof(l->receive_bytes)) == 0);
+    return bytes <= 0 || setsockopt(fd, SOL_SOCKET, option, &bytes, sizeof(bytes)) == 0;
+}
+
+/* Lets an IPv6 socket accept IPv4 too, lets a restarted node bind its port at once, and sets the buffer
+ * sizes, which accepted connections inherit. */
+static bool set_listener_options(int fd, int family, const struct listener *l)
+{
+    const int on = 1;
+    const int off = 0;
+
+    if (family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) != 0)
+        return false;
+    return setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+           set_buffer_size(fd, SO_SNDBUF, l->send_bytes) && set_buffer_size(fd, SO_RCVBUF, l->receive_bytes);
 }
 
 /* Returns a socket that listens at `at`, or -1 with errno. Without IPv6, the wildcard address falls back to
@@ -292,7 +308,7 @@ static int open_listening_socket(const struct listener *l, struct addr *at)
 {
     struct sockaddr_storage ss;
     socklen_t len = addr_to_native(at, &ss);
-    int on = 1, off = 0, fd = system_open_socket(ss.ss_family, SOCK_STREAM, true);
+    const int fd = system_open_socket(ss.ss_family, SOCK_STREAM, true);
 
     if (fd < 0 && errno == EAFNOSUPPORT && memcmp(at->ip, (uint8_t[16]){0}, 16) == 0) {
         at->ip[10] = at->ip[11] = 0xff;
@@ -300,10 +316,8 @@ static int open_listening_socket(const struct listener *l, struct addr *at)
     }
     if (fd < 0)
         return -1;
-    if ((ss.ss_family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) != 0) ||
-        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 || !set_buffer_sizes(fd, l) ||
-        bind(fd, (struct sockaddr *)&ss, len) != 0 || listen(fd, BACKLOG) != 0 ||
-        getsockname(fd, (struct sockaddr *)&ss, &len) != 0) {
+    if (!set_listener_options(fd, ss.ss_family, l) || bind(fd, (struct sockaddr *)&ss, len) != 0 ||
+        listen(fd, BACKLOG) != 0 || getsockname(fd, (struct sockaddr *)&ss, &len) != 0) {
         int error = errno;
         close(fd);
         errno = error;
@@ -315,49 +329,61 @@ static int open_listening_socket(const struct listener *l, struct addr *at)
     return fd;
 }
 
+static enum err err_of_listening(int error)
+{
+    switch (error) {
+    case EADDRINUSE:
+        return E_BUSY;
+    case EADDRNOTAVAIL: /* The address isn't one of this machine. */
+        return E_NOENT;
+    default:
+        return err_of_errno(error);
+    }
+}
+
 enum err sock_listen(struct loop *loop, struct listener *l, struct addr *at)
 {
     ASSERT(loop == loop_current() && loop->kind != LOOP_DISK);
     int fd = open_listening_socket(l, at);
     if (fd < 0)
-        return errno == EADDRINUSE ? E_BUSY : errno == EADDRNOTAVAIL ? E_NOENT : err_of_errno(errno);
-    struct listening *g = heap_alloc(loop->io->heap, sizeof(*g));
-    int error = -uv_poll_init(&loop->uv, &g->poll, fd);
+        return err_of_listening(errno);
+    struct listening *listening = heap_alloc(loop->io->heap, sizeof(*listening));
+    int error = -uv_poll_init(&loop->uv, &listening->poll, fd);
     if (error) {
-        heap_free(loop->io->heap, g);
+        heap_free(loop->io->heap, listening);
         close(fd);
         return error == ENOSPC ? E_FILES : err_of_errno(error); /* ENOSPC: fs.epoll.max_user_watches */
     }
-    g->owner = l;
-    g->loop = loop;
-    g->fd = fd;
-    g->spare_fd = open_spare_fd();
-    g->pause.fire = on_pause_end;
-    poll_set(&g->poll, UV_READABLE, on_connection);
-    list_add(&loop->listeners, &g->link);
-    l->impl = g;
+    listening->owner = l;
+    listening->loop = loop;
+    listening->fd = fd;
+    listening->spare_fd = open_spare_fd();
+    listening->pause.fire = on_pause_end;
+    poll_set(&listening->poll, UV_READABLE, on_connection);
+    list_add(&loop->listeners, &listening->link);
+    l->impl = listening;
     return E_OK;
 }
 
 static void on_poll_closed(uv_handle_t *handle)
 {
-    struct listening *g = container_of((uv_poll_t *)(void *)handle, struct listening, poll);
+    struct listening *listening = container_of((uv_poll_t *)(void *)handle, struct listening, poll);
 
-    heap_free(g->loop->io->heap, g);
+    heap_free(listening->loop->io->heap, listening);
 }
 
 void listener_close(struct listener *l)
 {
-    struct listening *g = l->impl;
+    struct listening *listening = l->impl;
 
-    ASSERT(g && g->loop == loop_current());
+    ASSERT(listening && listening->loop == loop_current());
     l->impl = NULL;
-    list_remove(&g->link);
-    g->closing = true;
-    timer_stop(&g->pause);
-    poll_close(&g->poll, on_poll_closed);
-    close(g->fd);
-    if (g->spare_fd >= 0)
-        close(g->spare_fd);
-    close_unadopted_connections(g->loop->io, l);
+    list_remove(&listening->link);
+    listening->closing = true;
+    timer_stop(&listening->pause);
+    poll_close(&listening->poll, on_poll_closed);
+    close(listening->fd);
+    if (listening->spare_fd >= 0)
+        close(listening->spare_fd);
+    close_unadopted_connections(listening->loop->io, l);
 }

@@ -1,23 +1,27 @@
-/* Connections. Reading goes straight into the owner's memory; writes are batched until the end of the loop's
- * turn, so that responses that were created together are sent together.
+/* Implements connections. A read goes straight into the memory of the socket's owner. Writes wait until the
+ * end of the loop's turn, so that responses that were created together are sent together.
  *
  *   dialling ──connected──► open ──sock_close()──► closing ──all sent──► ending ──► closed()
  *       └────── refused, reset, ended by the peer, closed twice ───────────┘
  *
- * 1. A connection is polled for what it waits for and for nothing else (update_poll_events).
- * 2. It is on loop->unsent while it has something to write that the kernel hasn't refused (`blocked`).
- * 3. closed() and done() are called by net_flush() only, at the end of the loop's turn. */
+ * 1. A connection is polled only for the events that it waits for (update_poll_events()).
+ * 2. A connection is on loop->unsent while it has something to write, unless the kernel takes no more
+ *    (`blocked`).
+ * 3. Only net_flush() calls closed() and done(), at the end of the loop's turn. */
 #include "base/system/io_uv_net.h"
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { READ_BYTES_PER_TURN = 512 * 1024, WRITE_BYTES_PER_TURN = 1024 * 1024, IOV_AT_ONCE = 64 };
-/* A range of a file up to COPIED_RANGE_MAX is copied and sent with the bytes around it. sendfile() would make
- * three system calls and two TCP segments of that, and the second segment wakes the receiver again. */
+/* One connection reads and writes only so much in a turn, so that it can't starve the loop's other work. */
+enum { READ_BYTES_PER_TURN = 512 * 1024, WRITE_BYTES_PER_TURN = 1024 * 1024 };
+enum { IOV_AT_ONCE = 64 };
+/* A range of a file of up to COPIED_RANGE_MAX bytes is copied, and sent together with the bytes around it.
+ * With sendfile() such a response would take three system calls and two TCP segments, and the second segment
+ * would wake the receiver again. */
 enum { COPIED_RANGE_MAX = 16 * 1024, COPIED_BYTES_MAX = 64 * 1024 };
-enum { LINGER_BYTES = 1024 * 1024 };
+enum { LINGER_BYTES = 1024 * 1024 }; /* the most that close_gracefully() reads */
 
 enum { WATCH_NS = 5 * NS_PER_S }; /* how often the connections that can't send are checked for a dead peer */
 
@@ -25,24 +29,39 @@ struct conn {
     struct sock *sock;
     struct loop *loop;
     uv_poll_t poll;
-    struct list link;    /* loop->conns */
-    struct list pending; /* loop->unsent or loop->ending */
-    struct out *head, **tail;
-    struct out *late; /* sent after sock_close(): newest first, canceled at the end */
-    int part;         /* index of the next part of `head` to send */
-    size_t off;       /* bytes of that part that are already sent */
-    int fd;           /* -1: no socket could be opened, and there is no poll handle */
-    int events;       /* the events that are polled for */
-    bool dialling, paused, blocked, closing, ending;
-    enum err why;
+    struct list link;         /* loop->conns */
+    struct list pending;      /* loop->unsent or loop->ending */
+    struct out *head, **tail; /* the queue of outputs to send */
+    struct out *late;         /* the outputs that were queued after sock_close(), which are only canceled */
+    int part;                 /* index of the next part of `head` to send */
+    size_t off;               /* bytes of that part that are already sent */
+    int fd;                   /* -1 if no socket could be opened; there is no poll handle then */
+    int events;               /* the events that are polled for */
+    bool dialling;
+    bool paused;  /* The owner has no buffer to read into. */
+    bool blocked; /* The kernel takes no more bytes for now. */
+    bool closing, ending;
+    enum err why; /* what closed() will report */
 };
 
 static void on_event(uv_poll_t *poll, int status, int events);
 
+static int awaited_events(const struct conn *c)
+{
+    int events = 0;
+
+    if (c->dialling)
+        return UV_WRITABLE;
+    if (!c->paused && !c->closing)
+        events |= UV_READABLE;
+    if (c->blocked)
+        events |= UV_WRITABLE;
+    return events;
+}
+
 static void update_poll_events(struct conn *c)
 {
-    int want = c->dialling ? UV_WRITABLE
-                           : (c->paused || c->closing ? 0 : UV_READABLE) | (c->blocked ? UV_WRITABLE : 0);
+    const int want = awaited_events(c);
 
     if (c->ending || want == c->events)
         return;
@@ -50,7 +69,8 @@ static void update_poll_events(struct conn *c)
     poll_set(&c->poll, want, on_event);
 }
 
-/* The connection is finished at the end of this turn, or of the next one. */
+/* Has net_flush() close the connection, at the end of this turn or of the next one. The first reason
+ * counts. */
 static void schedule_conn_close(struct conn *c, enum err why)
 {
     if (c->ending)
@@ -80,12 +100,13 @@ static struct out *pop_output(struct conn *c)
     return o;
 }
 
-/* Reads and drops what the peer has sent. Otherwise the kernel would reset the connection, and the peer could
- * lose the last bytes that we sent. */
+/* Ends the sending direction, and then reads and drops what the peer has sent. With unread bytes, close()
+ * would reset the connection, and the peer could lose the last bytes that were sent to it. */
 static void close_gracefully(int fd)
 {
     char unread[4096];
-    ssize_t left = LINGER_BYTES, n = 1;
+    ssize_t left = LINGER_BYTES;
+    ssize_t n = 1;
 
     if (shutdown(fd, SHUT_WR) != 0)
         return;
@@ -108,6 +129,8 @@ static void cancel_next_output(struct conn *c)
     o->done(o, E_CANCELED);
 }
 
+/* Cancels the unsent outputs, closes the socket, and calls the owner's closed(). The close is graceful only
+ * if the owner has asked for it with sock_close(), and everything has been sent. */
 static void close_conn_and_notify(struct conn *c)
 {
     struct sock *s = c->sock;
@@ -145,6 +168,7 @@ static enum err close_reason_of_errno(int error)
     }
 }
 
+/* Reads until the socket is empty, the owner has no buffer, or this turn's budget is used up. */
 static void on_readable(struct conn *c)
 {
     struct sock *s = c->sock;
@@ -152,7 +176,7 @@ static void on_readable(struct conn *c)
 
     while (!c->closing && !c->ending && budget > 0) {
         struct slice buffer = s->ops->get_buffer(s);
-        if (c->closing || c->ending)
+        if (c->closing || c->ending) /* get_buffer() may have closed the socket. */
             return;
         if (buffer.len == 0) {
             c->paused = true;
@@ -187,6 +211,7 @@ static void handle_poll_events(struct conn *c, int status, int events)
     int error = 0;
     socklen_t len = sizeof(error);
 
+    /* SO_ERROR tells why the connection has failed, or whether connecting has succeeded. */
     if (status < 0 || c->dialling) {
         if (getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0)
             error = errno;
@@ -234,11 +259,14 @@ static void complete_sent_outputs(struct conn *c)
     }
 }
 
+/* Notes that the kernel has accepted `n` more bytes, which may complete several outputs. */
 static void advance_send_position(struct conn *c, size_t n)
 {
     c->sock->sent += (int64_t)n;
     while (n > 0) {
-        size_t left = part_len(&c->head->v[c->part]) - c->off, take = min(n, left);
+        const size_t left = part_len(&c->head->v[c->part]) - c->off;
+        const size_t take = min(n, left);
+
         c->off += take;
         n -= take;
         complete_sent_outputs(c);
@@ -248,13 +276,14 @@ static void advance_send_position(struct conn *c, size_t n)
 /* The pieces of one sendmsg(). */
 struct gathered {
     struct iovec iov[IOV_AT_ONCE];
-    size_t n, len;
-    bool more; /* a part follows that isn't among them */
-    size_t copied;
-    uint8_t copies[COPIED_BYTES_MAX];
+    size_t n, len;                    /* the entries of `iov`, and their bytes */
+    bool more;                        /* A further part follows, which isn't among the pieces. */
+    size_t copied;                    /* the bytes of `copies` that are in use */
+    uint8_t copies[COPIED_BYTES_MAX]; /* the small ranges of files */
 };
 
-/* Adds a part from its byte `off` on. False: it has to wait for the next system call. */
+/* Adds a part, from its byte `off` on, to the pieces. Returns false if the part has to wait for the next
+ * system call. */
 static bool gather_part(struct gathered *g, const struct part *p, size_t off)
 {
     size_t len = part_len(p) - off;
@@ -299,23 +328,26 @@ static ssize_t send_file_part(const struct conn *c)
     return n == 0 ? -1 : n;
 }
 
-/* Sends the next pieces and returns how many bytes the kernel took; *all: it may take more at once. */
+/* Sends the next pieces with one system call, and returns the same as send(). *all tells whether the kernel
+ * may take more right away. */
 static ssize_t write_next(struct conn *c, bool *all)
 {
     struct gathered g;
-    ssize_t n;
 
     gather_next_parts(c, &g);
     *all = true;
-    if (g.n == 0)
+    if (g.n == 0) /* The next part is a range of a file that wasn't copied. */
         return send_file_part(c);
-    n = socket_send(c->fd, &(struct msghdr){.msg_iov = g.iov, .msg_iovlen = g.n}, g.more);
+
+    const ssize_t n = socket_send(c->fd, &(struct msghdr){.msg_iov = g.iov, .msg_iovlen = g.n}, g.more);
+
     *all = n >= 0 && (size_t)n == g.len;
     return n;
 }
 
 static void schedule_dead_peer_check(struct loop *loop);
 
+/* Checks the connections that can't send, and does so again later while any of them is left. */
 static void close_conns_of_dead_peers(struct timer *timer)
 {
     struct loop *loop = container_of(timer, struct loop, watch);
@@ -342,6 +374,7 @@ static void schedule_dead_peer_check(struct loop *loop)
     timer_set(loop, &loop->watch, loop_now(loop) + WATCH_NS);
 }
 
+/* Sends the connection's outputs until the kernel takes no more, or this turn's budget is used up. */
 static void conn_write(struct conn *c)
 {
     ssize_t budget = WRITE_BYTES_PER_TURN;

@@ -64,15 +64,15 @@ void range_start_writing(int fd, int64_t at, int64_t len);
 bool range_write_and_wait(int fd, int64_t at, int64_t len);
 /* Marks the file, with an extended attribute, as having had a failed write to the disk. Linux keeps the pages
  * that it couldn't write in the page cache, and counts them as clean. So after weir restarts, a sync of the
- * file would succeed without writing those pages. The mark tells redo_failed_writes() to have the pages
+ * file would succeed without writing those pages. The attribute tells redo_failed_writes() to have the pages
  * written again.
  *
  * Call this as soon as the kernel has reported the error, because any later system call may hang until the
  * process is killed. The POSIX variant marks nothing. */
 void mark_failed_write(int fd);
 /* If mark_failed_write() has marked the file as having had a failed write, makes the file's cached pages
- * dirty, so that the kernel writes them again, and removes the mark. Call this right after opening a file for
- * writing. The POSIX variant does nothing. */
+ * dirty, so that the kernel writes them again, and removes the attribute. Call this right after opening a
+ * file for writing. The POSIX variant does nothing. */
 enum err redo_failed_writes(struct file *f);
 /* Locks the whole file until this descriptor is closed. The lock also excludes other descriptors of this
  * process. Returns false, and sets errno, after an error. */

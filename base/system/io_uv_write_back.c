@@ -1,9 +1,10 @@
-/* Writes parts of files to the disk without a sync, and keeps the errors for the syncs.
+/* A "write-back" writes a part of a file to the disk without a sync. This file keeps the errors of
+ * write-backs, so that later syncs report them.
  *
- * Linux reports a failed write once to each descriptor that is open, and to a later one only if it has not
- * yet reported it at all. So if a write-back gets the error, a later sync can succeed although bytes are
- * lost. Therefore:
- * 1. A write-back is in io.write_backs before it waits for the kernel. One that fails stays there.
+ * Linux reports a failed write once to each descriptor that is open. A descriptor that is opened later gets
+ * the error only if no other descriptor has got it yet. So if a write-back gets the error, a later sync can
+ * succeed although bytes are lost. Therefore:
+ * 1. A write-back is in io.write_backs before it waits for the kernel. A write-back that fails stays there.
  * 2. A sync that the kernel has confirmed looks there for its inode, and waits for the write-backs that had
  *    begun by then.
  * For the next process, linux/io_uv_page_cache.c marks the file itself. */
@@ -12,10 +13,10 @@
 
 struct write_back {
     struct list link;
-    uint64_t number;
+    uint64_t number; /* counts the write-backs in the order in which they began */
     dev_t device;
     ino_t inode;
-    bool has_failed; /* false: it is running */
+    bool has_failed; /* false while the write-back is running */
 };
 
 void write_backs_init(struct io *io)

@@ -65,24 +65,25 @@ void system_watch_wait(const struct system_watch *w);
 
 /* ---- processes that outlive the command which has started them ----
  *
- * The kernel reuses pids, so a pid alone doesn't identify such a process. The process therefore also has a
- * "mark": the path of a file that belongs to this process alone, such as its settings file. The Linux variant
- * looks for the mark among the process's arguments. The POSIX variant can't see the arguments, so there the
- * process holds a lock on the file MARK.running. */
+ * The kernel reuses pids, so a pid alone doesn't identify such a process. The process therefore also has
+ * `own_file`: the path of a file that belongs to this process alone, such as its settings file. The Linux
+ * variant looks for that path among the process's arguments. The POSIX variant can't see the arguments, so
+ * there the process holds a lock on the file OWN_FILE.running. */
 
 enum process_state { PROCESS_GONE, PROCESS_PAUSED, PROCESS_RUNS };
 /* Prepares the start of a process, so that system_process_state() can later recognize that process even if
- * pids are reused. `mark` is the path of a file that belongs to that process alone, such as its settings
+ * pids are reused. `own_file` is the path of a file that belongs to that process alone, such as its settings
  * file. The new process must inherit the descriptor *fd, and the caller then closes its own copy. *fd is -1
  * if no descriptor is needed. Returns 0, or an errno value after an error. */
-int system_mark_process(const char *mark, int *fd);
-/* Records that a process was paused or resumed. Call this after sending SIGSTOP or SIGCONT. `mark` is the
+int system_mark_process(const char *own_file, int *fd);
+/* Records that a process was paused or resumed. Call this after sending SIGSTOP or SIGCONT. `own_file` is the
  * path that system_mark_process() got for that process. In a build with SYSTEM=posix, system_process_state()
  * can't ask the kernel whether a process is paused, and knows only of the recorded pauses. */
-void system_note_pause(const char *mark, bool is_paused);
-/* Returns the state of the process that has this pid and this identifying file (`mark`). A process that is
- * exiting still counts as running, because it holds its ports and locks until its last thread has ended. */
-enum process_state system_process_state(pid_t pid, const char *mark);
+void system_note_pause(const char *own_file, bool is_paused);
+/* Returns the state of the process that has this pid and this identifying file (`own_file`). A process that
+ * is exiting still counts as running, because it holds its ports and locks until its last thread has
+ * ended. */
+enum process_state system_process_state(pid_t pid, const char *own_file);
 
 /* ---- other processes of this machine; all results are allocated from the arena ---- */
 

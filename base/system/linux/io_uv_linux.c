@@ -21,8 +21,8 @@ extern const char __executable_start[]; /* defined by the linker */
 
 /* ---- the process ---- */
 
-/* Lowers *max to the limit of a cgroup or of one of its ancestors. A processor quota is scaled to
- * CPU_PERIOD_US. Shortens `group`. */
+/* Lowers *max to the limit in `file` of the cgroup `group`, and to that of each of its ancestors. A processor
+ * quota is scaled to CPU_PERIOD_US. The walk to the ancestors shortens `group`. */
 static void cgroup_limit_read(const char *mount, char *group, const char *file, int64_t *max)
 {
     for (char *end = group + strlen(group); end; end = strrchr(group, '/')) {
@@ -43,20 +43,25 @@ static void cgroup_limit_read(const char *mount, char *group, const char *file, 
     }
 }
 
-/* Returns `max`, or a lower limit of this process's cgroups. libuv misses cgroups of version 2 before 1.45,
- * and the limits of ancestors. */
+/* Returns `max`, or a lower limit of this process's cgroups. `file` has the limit in version 2 of cgroups,
+ * and `v1_file` of the controller `v1_controller` in version 1. libuv isn't asked, because it misses the
+ * limits of ancestors, and before 1.45 all of version 2. */
 static int64_t cgroup_limit(const char *file, const char *v1_controller, const char *v1_file, int64_t max)
 {
     FILE *f = fopen("/proc/self/cgroup", "re");
-    char line[PATH_MAX], mount[64], *names, *group;
+    char line[PATH_MAX];
+    char mount[64];
 
     snprintf(mount, sizeof(mount), "/sys/fs/cgroup/%s", v1_controller);
     while (f && fgets(line, sizeof(line), f)) { /* NUMBER:CONTROLLER,…:GROUP */
+        char *group = line;
+
         line[strcspn(line, "\n")] = '\0';
-        if (!(names = strchr(line, ':')) || !(group = strchr(++names, ':')))
+        strsep(&group, ":"); /* skips the number */
+        char *names = strsep(&group, ":");
+        if (!group)
             continue;
-        *group++ = '\0';
-        if (!*names)
+        if (!*names) /* Version 2 names no controllers. */
             cgroup_limit_read("/sys/fs/cgroup", group, file, &max);
         for (const char *name; (name = strsep(&names, ","));)
             if (strcmp(name, v1_controller) == 0)
@@ -78,7 +83,7 @@ int cores_read(void)
     int64_t quota_us = cgroup_limit("cpu.max", "cpu", "cpu.cfs_quota_us",
                                     (int64_t)uv_available_parallelism() * CPU_PERIOD_US);
 
-    return (int)((quota_us + CPU_PERIOD_US - 1) / CPU_PERIOD_US);
+    return (int)divide_rounding_up(quota_us, CPU_PERIOD_US);
 }
 
 ssize_t random_read(void *to, size_t len)
@@ -99,6 +104,7 @@ bool signals_open(struct io *io, const sigset_t *set)
     return io->signal_fd >= 0;
 }
 
+/* The main thread has no other work, so it also returns free memory to the kernel every TRIM_MS. */
 int signals_wait(struct io *io, const sigset_t *set)
 {
     struct signalfd_siginfo info;
@@ -143,7 +149,7 @@ void word_wake(_Atomic uint32_t *word)
 
 /* ---- files ---- */
 
-/* Takes an open file description lock, which also excludes Java's locks. */
+/* Takes an "open file description" lock, which also excludes the locks that Kafka takes through Java. */
 bool descriptor_lock(int fd)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -169,24 +175,31 @@ void socket_set_system_options(int fd)
     socket_set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEP_IDLE_S);
 }
 
-/* Turns pacing off for connections within this machine, where it has no use. If the system's congestion
- * control paces (bbr), setting its timers is a third of what a fetch costs. "reno" is in every kernel and
- * doesn't pace; if it can't be used, nothing changes. */
-void socket_disable_local_pacing(int fd, const struct sockaddr_storage *peer)
+static bool is_loopback(const struct sockaddr_storage *peer)
 {
     const struct sockaddr_in *in = (const void *)peer;
     const struct sockaddr_in6 *in6 = (const void *)peer;
-    bool v4 = peer->ss_family == AF_INET && ntohl(in->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
-    bool v6 = peer->ss_family == AF_INET6 &&
-              (IN6_IS_ADDR_LOOPBACK(&in6->sin6_addr) ||
-               (IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr) && in6->sin6_addr.s6_addr[12] == IN_LOOPBACKNET));
 
-    if (v4 || v6)
+    if (peer->ss_family == AF_INET)
+        return ntohl(in->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+    if (peer->ss_family != AF_INET6)
+        return false;
+    if (IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr))
+        return in6->sin6_addr.s6_addr[12] == IN_LOOPBACKNET;
+    return IN6_IS_ADDR_LOOPBACK(&in6->sin6_addr);
+}
+
+/* Turns pacing off for a connection within this machine, where pacing has no use. If the system's congestion
+ * control paces, as bbr does, setting its timers is a third of what a fetch costs. "reno" is in every kernel,
+ * and doesn't pace. If reno can't be used, nothing changes. */
+void socket_disable_local_pacing(int fd, const struct sockaddr_storage *peer)
+{
+    if (is_loopback(peer))
         (void)!setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
 }
 
-/* While a loop is busy, requests queue in its sockets, and only the kernel knows for how long. Its timestamps
- * are of the wall clock. */
+/* While a loop is busy, requests queue in its sockets, and only the kernel knows for how long. The kernel's
+ * timestamps are on the wall clock, so the bytes' age is subtracted from the loop's time. */
 ssize_t socket_receive(int fd, void *to, size_t len, int64_t now, int64_t *arrived_at)
 {
     union {
@@ -198,10 +211,9 @@ ssize_t socket_receive(int fd, void *to, size_t len, int64_t now, int64_t *arriv
                        .msg_control = &stamp,
                        .msg_controllen = sizeof(stamp)};
     struct timespec wall, then;
-    ssize_t n;
 
     clock_gettime(CLOCK_REALTIME, &wall);
-    n = recvmsg(fd, &m, 0);
+    const ssize_t n = recvmsg(fd, &m, 0);
     *arrived_at = 0;
     if (n > 0 && m.msg_controllen == sizeof(stamp)) {
         memcpy(&then, CMSG_DATA(&stamp.header), sizeof(then));

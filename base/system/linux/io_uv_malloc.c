@@ -1,9 +1,10 @@
-/* How much freed memory malloc keeps. A thread keeps a few MiB, so that a large request doesn't fault in new
- * pages each time. But if it kept them for ever, resident memory would creep up to the sum of all threads'
- * peaks. So every TRIM_MS it is returned to the kernel:
+/* Limits how much freed memory malloc keeps. A thread keeps a few MiB, so that a large request doesn't fault
+ * in new pages each time. But if each thread kept its memory for ever, resident memory would creep up to the
+ * sum of all threads' peaks. So every TRIM_MS the free memory is returned to the kernel:
  * 1. The main thread calls malloc_trim(), which returns the free pages between the blocks of all arenas.
- * 2. That leaves out the end of a thread's arena, which only free() returns. So each loop does that for the
- *    thread that runs it, and a thread that no serving loop needs any more does it for itself. */
+ * 2. malloc_trim() leaves out the end of a thread's arena, which only free() returns. So each loop trims the
+ *    arena of the thread that runs the loop. A thread that no serving loop needs any more trims its own
+ *    arena. */
 #include "base/system/linux/io_uv_malloc.h"
 #include "base/system/io_uv_system.h"
 #include <malloc.h>
@@ -50,8 +51,9 @@ void io_return_free_memory(void)
     malloc_trim(0);
 }
 
-/* The settings apply to all threads. If two threads meet here, one of them may have to wait for its next
- * turn. */
+/* Frees a large block while malloc is set to keep nothing, which makes free() return the end of this thread's
+ * arena. malloc's settings apply to all threads. So if two threads are here at once, one of them may trim
+ * nothing until its next call. */
 void trim_arena(void)
 {
     if (never_trims)
@@ -75,8 +77,8 @@ void trim_arena_later(struct loop *loop)
     timer_set(loop, &loop->trim, loop_now(loop) + TRIM_MS * (int64_t)NS_PER_MS);
 }
 
-/* A large new block has no pages yet. Asking for all at once takes a third less time than a page fault for
- * each. */
+/* A large new block has no pages yet. Asking for all pages at once takes a third less time than a page fault
+ * for each. madvise() needs an address at the start of a page. */
 void io_populate_pages(void *p, size_t len)
 {
     enum { LARGE_BYTES = 2 << 20, PAGE_BYTES_MAX = 64 << 10 };

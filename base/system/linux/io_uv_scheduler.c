@@ -30,10 +30,10 @@
 #include <unistd.h>
 
 enum {
-    ALARM_MAX_NS = 2 * NS_PER_MS, /* the alarm is wound up no further */
-    ALARM_AGAIN_NS = 250000,      /* what it has after it has rung */
-    WINDING_FACTOR = 2,           /* a microsecond with an idle thread winds it up by so many */
-    LEAVE_NS = 10 * NS_PER_MS,    /* a thread leaves no sooner after another has joined or left */
+    ALARM_MAX_NS = 2 * NS_PER_MS, /* The alarm is never wound up further than this. */
+    ALARM_AGAIN_NS = 250000,      /* The alarm has this much time after it has rung. */
+    WINDING_FACTOR = 2,           /* A microsecond with an idle thread winds the alarm up by so many. */
+    LEAVE_NS = 10 * NS_PER_MS,    /* A thread becomes spare no sooner after another has joined or left. */
     POLL_NS = 200000,             /* busy threads look for events this often */
     EVENTS_AT_ONCE = 64
 };
@@ -42,7 +42,7 @@ struct scheduler {
     int events_fd; /* epoll of idle threads: wake_fd, timer_fd, and the epoll of each loop */
     int wake_fd;
     int timer_fd; /* for the earliest timer of the sleeping loops */
-    int spare_fd; /* epoll of spare threads: alarm_fd. It wakes one thread, and read() would wake all */
+    int spare_fd; /* epoll of spare threads: alarm_fd. epoll wakes one thread, and read() would wake all. */
     int alarm_fd;
 
     pthread_mutex_t lock; /* protects the fields below, and each loop's `scheduled` */
@@ -54,7 +54,7 @@ struct scheduler {
     int64_t next_poll, next_leave;
 };
 
-/* due: on the monotonic clock; INT64_MAX stops the timer. */
+/* Sets the timer to the time `due` on the monotonic clock. INT64_MAX stops the timer. */
 static void set_timer_fd(int fd, int64_t due)
 {
     struct itimerspec when = {0};
@@ -71,6 +71,8 @@ static void set_alarm(struct scheduler *s, int64_t due)
     set_timer_fd(s->alarm_fd, due);
 }
 
+/* Lets the alarm count down again, from the time that it had left plus what it has gained while it was
+ * stopped. */
 static void resume_alarm(struct scheduler *s)
 {
     const int64_t now = clock_ns();
@@ -97,6 +99,7 @@ static void lock(struct scheduler *s)
     pthread_mutex_lock(&s->lock);
 }
 
+/* Restores rules 2 and 3, and releases the lock. */
 static void unlock(struct scheduler *s)
 {
     const bool needs_wake = s->n_idle > 0 && !list_empty(&s->ready) && !s->is_wake_sent;
@@ -122,15 +125,17 @@ static void make_ready(struct scheduler *s, struct scheduled *l)
     }
 }
 
-/* Timers fire at whole milliseconds, so that those of several loops share a wake-up. */
+/* Makes timer_fd fire at `due`, unless it fires earlier or at about that time anyway. The time is rounded up
+ * to a whole millisecond, so that the timers of several loops share a wake-up. */
 static void wake_no_later_than(struct scheduler *s, int64_t due)
 {
     if (due > s->timer_due - NS_PER_MS)
         return;
-    s->timer_due = (due + NS_PER_MS - 1) / NS_PER_MS * NS_PER_MS;
+    s->timer_due = divide_rounding_up(due, NS_PER_MS) * NS_PER_MS;
     set_timer_fd(s->timer_fd, s->timer_due);
 }
 
+/* Makes the sleeping loops ready whose timers are due, and sets timer_fd for the earliest of the others. */
 static void on_timer(struct scheduler *s, int64_t now)
 {
     int64_t earliest = INT64_MAX;
@@ -147,8 +152,8 @@ static void on_timer(struct scheduler *s, int64_t now)
     wake_no_later_than(s, earliest);
 }
 
-/* Makes the loops ready for which something has arrived. If none is ready yet, the thread is idle until
- * something arrives. */
+/* Makes each loop ready for which an event has arrived. If no loop is ready yet, the thread is idle, and
+ * waits for an event. */
 static void poll_events(struct scheduler *s)
 {
     struct epoll_event v[EVENTS_AT_ONCE];
@@ -177,8 +182,8 @@ static void poll_events(struct scheduler *s)
     }
 }
 
-/* Has the loop's sockets reported once. From then on the loop polls them itself, for as long as they have
- * events. */
+/* Asks epoll to report the next event of the loop's sockets, but only once. From then on the loop polls its
+ * sockets itself, for as long as they have events. */
 static int watch_sockets(struct scheduler *s, struct loop *loop, int operation)
 {
     struct epoll_event e = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &loop->scheduled};
@@ -186,6 +191,7 @@ static int watch_sockets(struct scheduler *s, struct loop *loop, int operation)
     return epoll_ctl(s->events_fd, operation, uv_backend_fd(&loop->uv), &e);
 }
 
+/* Runs one turn of the loop that has waited longest. The lock is released during the turn. */
 static void run_first_ready_loop(struct scheduler *s, int64_t now)
 {
     struct scheduled *l = list_first(&s->ready, struct scheduled, in_ready);
@@ -207,7 +213,7 @@ static void run_first_ready_loop(struct scheduler *s, int64_t now)
 
     lock(s);
     if (due == LOOP_ENDED)
-        return; /* it stays RUNNING, so nothing makes it ready again */
+        return; /* The loop stays RUNNING, so nothing makes it ready again. */
     const bool has_work = due == 0 || l->state == RUNNING_AND_WOKEN;
     l->state = SLEEPING;
     l->due = due;
@@ -217,7 +223,8 @@ static void run_first_ready_loop(struct scheduler *s, int64_t now)
         wake_no_later_than(s, due);
 }
 
-/* Returns when this thread isn't needed any more. */
+/* Runs ready loops and polls for events, and returns when this thread isn't needed any more. While no thread
+ * is idle, nobody waits in epoll, so a busy thread polls every POLL_NS. */
 static void work(struct scheduler *s)
 {
     while (!s->is_ending) {
@@ -234,7 +241,8 @@ static void work(struct scheduler *s)
     }
 }
 
-/* What a thread has allocated may be freed long after it has left, so it goes on trimming its arena. */
+/* Keeps the thread spare until the alarm rings. Memory that the thread has allocated may be freed long after
+ * the thread has become spare, so a thread that has worked goes on trimming its malloc arena. */
 static void wait_for_alarm(struct scheduler *s, bool has_worked)
 {
     struct epoll_event e;
@@ -260,34 +268,48 @@ void *scheduler_thread_main(void *loop)
     struct scheduler *s = ((struct loop *)loop)->io->scheduler;
 
     lock(s);
-    if (s->n_threads++ > 0 && !s->is_ending)
+    if (s->n_threads++ > 0 && !s->is_ending) /* All threads but the first begin as spare threads. */
         wait_for_alarm(s, false);
-    for (work(s); !s->is_ending; work(s))
+    work(s);
+    while (!s->is_ending) {
         wait_for_alarm(s, true);
-    wake_idle_thread(s); /* each thread that ends wakes the next; unlock() does it for spare ones */
+        work(s);
+    }
+    /* Each thread that ends wakes the next idle thread. For a spare thread, unlock() sets the alarm. */
+    wake_idle_thread(s);
     unlock(s);
     return NULL;
 }
 
-/* Edge-triggered, so that nobody has to read the descriptor. */
-static bool watch_counter(int epoll_fd, int *fd)
+/* Returns `result`, which a system call has returned. If that call has failed, ends the process. */
+static int require_success(int result)
+{
+    if (result < 0)
+        start_failed("an event loop", errno);
+    return result;
+}
+
+/* Adds an eventfd or a timerfd to an epoll. It is edge-triggered, so that nobody has to read the
+ * descriptor. */
+static void watch_counter(int epoll_fd, int *fd)
 {
     struct epoll_event e = {.events = EPOLLIN | EPOLLET, .data.ptr = fd};
 
-    return epoll_ctl(epoll_fd, EPOLL_CTL_ADD, *fd, &e) == 0;
+    require_success(epoll_ctl(epoll_fd, EPOLL_CTL_ADD, *fd, &e));
 }
 
 struct scheduler *scheduler_new(struct heap *heap)
 {
     struct scheduler *s = heap_alloc(heap, sizeof(*s));
 
-    if ((s->events_fd = epoll_create1(EPOLL_CLOEXEC)) < 0 ||
-        (s->spare_fd = epoll_create1(EPOLL_CLOEXEC)) < 0 || (s->wake_fd = eventfd(0, EFD_CLOEXEC)) < 0 ||
-        (s->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) < 0 ||
-        (s->alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) < 0 ||
-        !watch_counter(s->events_fd, &s->wake_fd) || !watch_counter(s->events_fd, &s->timer_fd) ||
-        !watch_counter(s->spare_fd, &s->alarm_fd))
-        start_failed("an event loop", errno);
+    s->events_fd = require_success(epoll_create1(EPOLL_CLOEXEC));
+    s->spare_fd = require_success(epoll_create1(EPOLL_CLOEXEC));
+    s->wake_fd = require_success(eventfd(0, EFD_CLOEXEC));
+    s->timer_fd = require_success(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC));
+    s->alarm_fd = require_success(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC));
+    watch_counter(s->events_fd, &s->wake_fd);
+    watch_counter(s->events_fd, &s->timer_fd);
+    watch_counter(s->spare_fd, &s->alarm_fd);
     /* The lock is held for a few microseconds at most, so spinning for it is cheaper than sleeping. */
     s->lock = (pthread_mutex_t)PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP;
     list_init(&s->loops);
@@ -299,8 +321,7 @@ struct scheduler *scheduler_new(struct heap *heap)
 void scheduler_add(struct scheduler *s, struct loop *loop)
 {
     lock(s);
-    if (watch_sockets(s, loop, EPOLL_CTL_ADD) != 0)
-        start_failed("an event loop", errno);
+    require_success(watch_sockets(s, loop, EPOLL_CTL_ADD));
     list_add(&s->loops, &loop->scheduled.in_loops);
     make_ready(s, &loop->scheduled);
     unlock(s);

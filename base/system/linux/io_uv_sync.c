@@ -2,9 +2,9 @@
  * its own flush of the disk's cache; together they share a few. syncfs() is as fast, but also waits for the
  * writes of all other programs.
  *
- * Destroying a context takes some 30 ms, so a loop keeps its context between calls. But a process that is
- * killed destroys its contexts before it closes its sockets, which delays a failover. So a loop keeps it only
- * while it is in use. */
+ * Destroying a context of asynchronous I/O takes some 30 ms, so a loop keeps its context between calls. But a
+ * process that is killed destroys its contexts before it closes its sockets, which delays a failover. So a
+ * loop destroys its context after CONTEXT_IDLE_MS without use. */
 #include "base/system/io_uv_system.h"
 #include <errno.h>
 #include <linux/aio_abi.h>
@@ -19,8 +19,8 @@ static void *destroy_context(void *context)
     return NULL;
 }
 
-/* The pool may give this loop a job at any moment, so it must not wait. Without a thread it keeps the context
- * until after its next use. */
+/* Destroys the loop's context on another thread, because the pool may give this loop a job at any moment. If
+ * no thread can be started, the loop keeps the context until after its next use. */
 static void on_context_idle(struct timer *t)
 {
     struct loop *loop = container_of(t, struct loop, aio_idle);
@@ -29,7 +29,8 @@ static void on_context_idle(struct timer *t)
         loop->aio = 0;
 }
 
-/* Returns false if the kernel has no context for us. */
+/* Creates the loop's context if there is none, and restarts the timer that destroys an idle context. Returns
+ * false if the kernel refuses a context. */
 static bool use_context(struct loop *loop)
 {
     if (!loop->aio) {
@@ -49,19 +50,21 @@ static enum err end_sync(int fd, int error)
     return err_of_errno(error);
 }
 
-/* Returns how many of the first descriptors the kernel has accepted. Their syncs have ended. */
+/* Submits the syncs, and waits for them. Returns for how many of the first descriptors the kernel has
+ * accepted a sync. The caller must sync the remaining descriptors. */
 static int sync_asynchronously(struct loop *loop, const int *fds, int n, enum err *errs)
 {
     struct iocb requests[SYNCS_AT_ONCE], *pointers[SYNCS_AT_ONCE];
     struct io_event events[SYNCS_AT_ONCE];
-    long accepted;
 
     for (int i = 0; i < n; i++) {
         requests[i] = (struct iocb){
             .aio_data = (uint64_t)i, .aio_lio_opcode = IOCB_CMD_FDSYNC, .aio_fildes = (uint32_t)fds[i]};
         pointers[i] = &requests[i];
     }
-    accepted = syscall(SYS_io_submit, loop->aio, (long)n, pointers);
+
+    const long accepted = syscall(SYS_io_submit, loop->aio, (long)n, pointers);
+
     for (long left = accepted; left > 0;) {
         long got = syscall(SYS_io_getevents, loop->aio, 1L, left, events, NULL);
 

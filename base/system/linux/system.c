@@ -1,4 +1,4 @@
-/* system.h on Linux. */
+/* Implements system.h with Linux's own calls, and with /proc. */
 #include "base/system/system.h"
 #include "base/check.h"
 #include <dirent.h>
@@ -116,58 +116,71 @@ void system_watch_wait(const struct system_watch *w)
 
 /* ---- processes that outlive the command which has started them ---- */
 
-int system_mark_process(const char *mark, int *fd)
+int system_mark_process(const char *own_file, int *fd)
 {
     *fd = -1;
     return 0;
 }
 
-void system_note_pause(const char *mark, bool is_paused)
+void system_note_pause(const char *own_file, bool is_paused)
 {
 }
 
+/* Reads /proc/PID/NAME as a string, and returns its length, or 0 if the file can't be read. */
 static size_t read_proc_file(pid_t pid, const char *name, char *to, size_t size)
 {
     char path[64];
-    size_t len;
-    FILE *f;
 
     snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
-    f = fopen(path, "re");
+
+    FILE *f = fopen(path, "re");
+
     if (!f)
         return 0;
-    len = fread(to, 1, size - 1, f);
+    const size_t len = fread(to, 1, size - 1, f);
     fclose(f);
     to[len] = 0;
     return len;
 }
 
-enum process_state system_process_state(pid_t pid, const char *mark)
+/* `arguments` has `len` bytes of strings, each of which ends with a NUL. */
+static bool has_argument(const char *arguments, size_t len, const char *wanted)
+{
+    for (size_t at = 0; at < len; at += strlen(arguments + at) + 1)
+        if (strcmp(arguments + at, wanted) == 0)
+            return true;
+    return false;
+}
+
+enum process_state system_process_state(pid_t pid, const char *own_file)
 {
     char text[8192];
     char state;
     int session, threads;
-    size_t len, at = 0;
+    const size_t len = read_proc_file(pid, "cmdline", text, sizeof(text));
 
-    len = read_proc_file(pid, "cmdline", text, sizeof(text));
-    while (at < len && strcmp(text + at, mark) != 0)
-        at += strlen(text + at) + 1;
-    if ((len > 0 && at >= len) || !read_proc_file(pid, "stat", text, sizeof(text)))
+    if (len > 0 && !has_argument(text, len, own_file)) /* Another process has the pid now. */
         return PROCESS_GONE;
+    if (!read_proc_file(pid, "stat", text, sizeof(text)))
+        return PROCESS_GONE;
+
     const char *fields = strrchr(text, ')'); /* "PID (NAME) STATE …" */
     if (!fields || sscanf(fields, ") %c %*s %*s %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d",
                           &state, &session, &threads) != 3)
         return PROCESS_GONE;
-    /* A process shows no arguments while it starts or exits. Nor does a thread of the kernel, but that leads
-     * no session. */
-    if (len == 0 && (session != pid || (state == 'Z' && threads <= 1)))
+
+    /* A process shows no arguments while it starts or exits, and then still counts. A thread of the kernel
+     * shows none either, but doesn't lead a session. A zombie has ended once its other threads have. */
+    const bool has_ended = state == 'Z' && threads <= 1;
+
+    if (len == 0 && (session != pid || has_ended))
         return PROCESS_GONE;
     return state == 'T' || state == 't' ? PROCESS_PAUSED : PROCESS_RUNS;
 }
 
 /* ---- other processes of this machine ---- */
 
-/* NULL: the process has ended, or belongs to another user. */
+/* Returns NULL if the process has ended, or belongs to another user. */
 static struct system_process *read_command_line(struct arena *a, int pid)
 {
     FILE *f = fopen(arena_printf(a, "/proc/%d/cmdline", pid), "re");
@@ -198,9 +211,12 @@ struct system_process *system_list_processes(struct arena *a)
 
     for (struct dirent *e; dir && (e = readdir(dir));) {
         const int pid = atoi(e->d_name);
+        struct system_process *process = pid > 0 ? read_command_line(a, pid) : NULL;
 
-        if (pid > 0 && (*end = read_command_line(a, pid)))
-            end = &(*end)->next;
+        if (process) {
+            *end = process;
+            end = &process->next;
+        }
     }
     if (dir)
         closedir(dir);
@@ -235,7 +251,8 @@ const char *system_find_open_file(struct arena *a, int pid, const char *suffix)
     return found;
 }
 
-/* `table` is one of the kernel's lists of TCP sockets. */
+/* Returns true if `table`, which is one of the kernel's lists of TCP sockets, has a socket that listens on
+ * the port and that the process has open. */
 static bool listens_on_port(struct arena *a, int pid, const char *table, uint16_t port)
 {
     enum { LISTENING = 0x0a };

@@ -1,5 +1,5 @@
-/* io_uv_system.h without Linux's own calls. It is simpler and slower than the Linux variant, and promises
- * less:
+/* Implements io_uv_system.h without Linux's own calls. This variant is simpler and slower than the Linux
+ * variant, and promises less:
  * - Each serving loop has a thread of its own.
  * - Nothing asks what is in the page cache. So a serving loop may wait for the disk, and a scrub reads what
  *   the cache has.
@@ -25,7 +25,8 @@
 
 int64_t memory_max_read(void)
 {
-    const uint64_t total = uv_get_total_memory(), limit = uv_get_constrained_memory();
+    const uint64_t total = uv_get_total_memory();
+    const uint64_t limit = uv_get_constrained_memory(); /* 0 if there is no limit */
 
     return (int64_t)(limit > 0 && limit < total ? limit : total);
 }
@@ -74,8 +75,8 @@ void io_populate_pages(void *p, size_t len)
 
 /* ---- signals ----
  *
- * They have a handler, and are unblocked, only while the main thread waits. At all other times they stay
- * pending, as they do on Linux. */
+ * The signals have a handler, and are unblocked, only while the main thread waits. At all other times they
+ * stay pending, as they do on Linux. */
 
 static const int STOP_SIGNALS[] = {SIGTERM, SIGINT};
 enum { N_STOP_SIGNALS = sizeof(STOP_SIGNALS) / sizeof(*STOP_SIGNALS) };
@@ -125,8 +126,8 @@ void thread_set_name(pthread_t thread, const char *name)
 {
 }
 
-/* A word's address chooses the bed in which its thread sleeps. Words that share a bed wake each other's
- * threads, which does no harm. */
+/* POSIX has no futex, so a thread that waits for a word sleeps on a condition variable, called a bed. The
+ * word's address chooses the bed. Words that share a bed wake each other's threads, which does no harm. */
 enum { BEDS = 61 };
 static struct bed {
     uv_mutex_t lock;
@@ -151,7 +152,8 @@ static struct bed *lock_bed(_Atomic uint32_t *word)
 
 void word_wait(_Atomic uint32_t *word, int64_t until)
 {
-    const int64_t hour_ns = 3600 * (int64_t)NS_PER_S, left = until - clock_ns();
+    const int64_t hour_ns = 3600 * (int64_t)NS_PER_S; /* limits the wait, so that its end can't overflow */
+    const int64_t left = until - clock_ns();
     struct bed *bed = lock_bed(word);
 
     if (atomic_load(word) == 0 && left > 0)
@@ -223,8 +225,8 @@ enum err redo_failed_writes(struct file *f)
     return E_OK;
 }
 
-/* The first kind of lock also excludes Kafka and the Linux build. POSIX has it since 2024, and older systems
- * only have flock(). */
+/* Tries an "open file description" lock first, because that also excludes Kafka and the Linux build. POSIX
+ * has had such locks only since 2024, so older systems get flock(). */
 bool descriptor_lock(int fd)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -256,7 +258,8 @@ void file_drop_differing_cache(struct file *f, int64_t end)
 
 /* ---- sockets ---- */
 
-/* Systems differ in what a connection inherits from its listener. */
+/* Sets both flags on the new socket, because systems differ in what a connection inherits from its
+ * listener. */
 int socket_accept(int listener, struct sockaddr *peer, socklen_t *len)
 {
     const int fd = accept(listener, peer, len);

@@ -1,5 +1,5 @@
-/* system.h without Linux's own calls, and without /proc. The branches for Apple have been compiled, but have
- * never run on a Mac. */
+/* Implements system.h without Linux's own calls, and without /proc. The branches for Apple have been
+ * compiled, but have never run on a Mac. */
 #include "base/system/system.h"
 #include "base/cover.h"
 #include <errno.h>
@@ -116,7 +116,7 @@ bool system_wakeup_open(struct system_wakeup *w)
     return !error;
 }
 
-/* A full pipe wakes its reader as well. */
+/* A full pipe is no error, because it wakes its reader too. */
 bool system_wakeup_send(const struct system_wakeup *w)
 {
     return write(w->write_fd, "", 1) == 1 || errno == EAGAIN;
@@ -138,7 +138,8 @@ void system_wakeup_close(const struct system_wakeup *w)
 
 /* ---- this process ---- */
 
-/* Finds argv[0] as a shell does. No program of ours changes its working directory. */
+/* Finds the program that argv[0] names, as a shell does. A relative path is still right, because no program
+ * of weir changes its working directory. */
 static bool find_invoked_program(char path[PATH_MAX])
 {
     const char *name = system_invocation_name();
@@ -157,7 +158,7 @@ static bool find_invoked_program(char path[PATH_MAX])
     return false;
 }
 
-/* On Linux, libuv needs /proc for this. */
+/* On Linux, libuv needs /proc for this, which a sandbox may lack. */
 bool system_locate_own_program(char path[PATH_MAX])
 {
     return uv_exepath(path, &(size_t){PATH_MAX}) == 0 || find_invoked_program(path);
@@ -184,7 +185,8 @@ bool system_become_user(uid_t user, gid_t group)
     return setgroups(0, NULL) == 0 && setgid(group) == 0 && setuid(user) == 0;
 }
 
-/* The child ends at its next write, which nobody reads. */
+/* POSIX has no such call. The child ends anyway at its next write to the parent, because nobody reads that
+ * write. */
 bool system_die_with_parent(void)
 {
     return true;
@@ -196,30 +198,38 @@ int system_watch_begin(struct system_watch *w, pid_t pid)
     return 0;
 }
 
-/* kill() also finds a process that has ended and hasn't been reaped yet. Only its children know better: they
- * get a new parent. */
+/* kill() still finds a process that has ended and hasn't been reaped yet. So a child watches its parent in
+ * another way: a child gets a new parent as soon as the old one ends. */
+static bool is_running(const struct system_watch *w)
+{
+    if (w->is_parent)
+        return getppid() == w->pid;
+    return kill(w->pid, 0) == 0 || errno != ESRCH;
+}
+
 void system_watch_wait(const struct system_watch *w)
 {
-    while (w->is_parent ? getppid() == w->pid : kill(w->pid, 0) == 0 || errno != ESRCH)
+    while (is_running(w))
         (void)poll(NULL, 0, WATCH_MS);
 }
 
 /* ---- processes that outlive the command which has started them ----
  *
- * The file MARK.running is empty while the process runs, and has one byte while it is paused. */
+ * Such a process holds a lock on the file OWN_FILE.running. That file is empty while the process runs, and
+ * has one byte while the process is paused. */
 
-static const char *running_file(const char *mark, char path[PATH_MAX])
+static const char *running_file(const char *own_file, char path[PATH_MAX])
 {
-    snprintf(path, PATH_MAX, "%s.running", mark);
+    snprintf(path, PATH_MAX, "%s.running", own_file);
     return path;
 }
 
 /* The lock of flock() belongs to the open file, so it passes to the child and ends with the child. */
-int system_mark_process(const char *mark, int *fd)
+int system_mark_process(const char *own_file, int *fd)
 {
     char path[PATH_MAX];
 
-    (void)unlink(running_file(mark, path)); /* an earlier process may still hold that file */
+    (void)unlink(running_file(own_file, path)); /* an earlier process may still hold that file */
     *fd = open(path, O_RDONLY | O_CREAT, S_IRUSR | S_IWUSR | S_IRGRP);
     if (*fd >= 0 && flock(*fd, LOCK_EX) == 0)
         return 0;
@@ -229,30 +239,32 @@ int system_mark_process(const char *mark, int *fd)
     return error;
 }
 
-void system_note_pause(const char *mark, bool is_paused)
+void system_note_pause(const char *own_file, bool is_paused)
 {
     char path[PATH_MAX];
 
-    (void)!truncate(running_file(mark, path), is_paused);
+    (void)!truncate(running_file(own_file, path), is_paused);
 }
 
-enum process_state system_process_state(pid_t pid, const char *mark)
+enum process_state system_process_state(pid_t pid, const char *own_file)
 {
     char path[PATH_MAX];
     struct stat st;
-    const int fd = open(running_file(mark, path), O_RDONLY | O_CLOEXEC);
+    const int fd = open(running_file(own_file, path), O_RDONLY | O_CLOEXEC);
 
     if (fd < 0)
         return PROCESS_GONE;
     const bool is_held = flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
     const bool is_paused = fstat(fd, &st) == 0 && st.st_size > 0;
     close(fd);
-    return !is_held ? PROCESS_GONE : is_paused ? PROCESS_PAUSED : PROCESS_RUNS;
+    if (!is_held)
+        return PROCESS_GONE;
+    return is_paused ? PROCESS_PAUSED : PROCESS_RUNS;
 }
 
 /* ---- other processes of this machine ---- */
 
-/* `line` is "PID WORD WORD…". */
+/* Parses a line of ps, which is "PID WORD WORD…". */
 static struct system_process *parse_process(struct arena *a, const char *line)
 {
     struct system_process *p = arena_alloc(a, sizeof(*p));

@@ -1,4 +1,4 @@
-/* Checks of changes to dynamic settings, with Kafka's rules and error codes. */
+/* Checks the changes that clients make to dynamic settings, with Kafka's rules and error codes. */
 #include "base/reason.h"
 #include "config/rows.h"
 #include "config/topic_config.h"
@@ -10,10 +10,16 @@
 
 static const char *resource_type_name(enum config_resource type)
 {
-    return type == CONFIG_TOPIC    ? "topic"
-           : type == CONFIG_GROUP  ? "group"
-           : type == CONFIG_BROKER ? "broker"
-                                   : "client metrics";
+    switch (type) {
+    case CONFIG_TOPIC:
+        return "topic";
+    case CONFIG_GROUP:
+        return "group";
+    case CONFIG_BROKER:
+        return "broker";
+    default:
+        return "client metrics";
+    }
 }
 
 enum err config_check_resource(enum config_resource type, struct slice resource, char *why, size_t why_size)
@@ -45,7 +51,8 @@ enum err config_check_resource(enum config_resource type, struct slice resource,
                          "The controller has no settings of resource type %d", type);
 }
 
-/* As in Kafka, the number of threads may at most double or halve in one step. */
+/* Returns why the setting `id` can't be changed to `n`, or NULL if it can, or if it is no number of threads.
+ * As in Kafka, a number of threads may at most double or halve in one step. */
 static const char *thread_count_error(const struct config *c, enum config_id id, int64_t n)
 {
     static const enum config_id threads[] = {C_num_io_threads, C_num_network_threads, C_background_threads,
@@ -94,15 +101,27 @@ static bool is_store_setting(enum config_id id)
     return id == C_ssl_key_password || strstr(name, "ssl.keystore.") || strstr(name, "ssl.truststore.");
 }
 
+/* Returns why `value` is invalid for this setting of brokers, or NULL if the value is valid. */
+static const char *broker_value_fault(const struct config *c, enum config_id id, struct slice value,
+                                      struct arena *a)
+{
+    const struct config_row *row = config_row(id);
+    const struct config_verdict verdict = config_judge_change(row, value, a);
+    int64_t n;
+
+    if (!is_accepted(verdict))
+        return verdict.why;
+    if (row->type == CONFIG_INT && slice_int(slice_trim(value), INT_MIN, INT_MAX, &n))
+        return thread_count_error(c, id, n);
+    return NULL;
+}
+
+/* Checks a change of one broker's setting. An empty `resource` stands for all brokers. */
 static enum err check_broker_setting(const struct config *c, struct slice resource, struct slice name,
                                      struct slice value, struct arena *a, char *why, size_t why_size)
 {
-    enum config_id id = config_find(CONFIG_BROKER, name);
-    const struct config_row *row;
-    struct config_verdict verdict;
-    const char *fault = NULL;
+    const enum config_id id = config_find(CONFIG_BROKER, name);
     struct slice listener;
-    int64_t n;
 
     if (id == C_config_providers || config_has_reference(value))
         return error_because(
@@ -114,7 +133,9 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
         return check_listener_setting(c, resource, name, value, a, why, why_size);
     if (id == CONFIG_COUNT)
         return E_OK; /* unknown settings are kept, as in Kafka */
-    row = config_row(id);
+
+    const struct config_row *row = config_row(id);
+
     if (!config_is_dynamic(id))
         return error_because(E_INVALID_REQUEST, why, why_size, "%s can't be changed while the broker runs",
                              row->name);
@@ -128,11 +149,9 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
     if (resource.len > 0 && slice_starts_with(name, "balancer.") && id != C_balancer_bytes_per_second)
         return error_because(E_INVALID_REQUEST, why, why_size, "%s can be changed for all brokers only",
                              row->name);
-    verdict = config_judge_change(row, value, a);
-    if (!is_accepted(verdict))
-        fault = verdict.why;
-    else if (row->type == CONFIG_INT && slice_int(slice_trim(value), INT_MIN, INT_MAX, &n))
-        fault = thread_count_error(c, id, n);
+
+    const char *fault = broker_value_fault(c, id, value, a);
+
     if (!fault)
         return E_OK;
     return error_because(E_INVALID_REQUEST, why, why_size, "Invalid value %s for %s: %s",
@@ -140,19 +159,26 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
                          row->name, fault);
 }
 
-/* A topic's settings are parsed for each partition, and a group's for each heartbeat. Only padding makes a
- * value longer than this. */
-enum { SHORT_VALUE_MAX = 128 };
+/* Returns the most bytes that a value of this setting may have. Values must be short, because a topic's
+ * settings are parsed for each partition, and a group's for each heartbeat. Only padding would make an
+ * ordinary value longer than SHORT_VALUE_MAX. */
+static int value_bytes_max(enum config_id id)
+{
+    enum { SHORT_VALUE_MAX = 128 };
 
+    if (id == G_errors_deadletterqueue_topic_name)
+        return TOPIC_NAME_MAX;
+    if (id == T_restore_point)
+        return RESTORE_POINT_MAX;
+    return SHORT_VALUE_MAX;
+}
+
+/* Checks a change of a setting of a topic, a group or a subscription to client metrics. */
 static enum err check_non_broker_setting(enum config_resource type, struct slice name, struct slice value,
                                          struct arena *a, char *why, size_t why_size)
 {
-    enum config_id id = config_find(type, name);
-    enum err bad = type == CONFIG_CLIENT_METRICS ? E_INVALID_REQUEST : E_INVALID_CONFIG;
-    int longest = id == G_errors_deadletterqueue_topic_name ? TOPIC_NAME_MAX
-                  : id == T_restore_point                   ? RESTORE_POINT_MAX
-                                                            : SHORT_VALUE_MAX;
-    struct config_verdict verdict;
+    const enum config_id id = config_find(type, name);
+    const enum err bad = type == CONFIG_CLIENT_METRICS ? E_INVALID_REQUEST : E_INVALID_CONFIG;
     int64_t n;
 
     if (id == CONFIG_COUNT)
@@ -160,17 +186,26 @@ static enum err check_non_broker_setting(enum config_resource type, struct slice
                              arena_str(a, name));
     if (!value.p)
         return E_OK;
-    if (type != CONFIG_CLIENT_METRICS && !(config_row(id)->rules & THROTTLED) && value.len > (size_t)longest)
+
+    const bool may_be_long = type == CONFIG_CLIENT_METRICS || config_row(id)->rules & THROTTLED;
+
+    if (!may_be_long && value.len > (size_t)value_bytes_max(id))
         return error_because(bad, why, why_size, "The value of %s is longer than %d bytes",
-                             config_row(id)->name, longest);
+                             config_row(id)->name, value_bytes_max(id));
     if (id == G_errors_deadletterqueue_topic_name && slice_is(slice_head(slice_trim(value), 2), "__"))
         return error_because(bad, why, why_size, "The name of a dead-letter topic must not begin with __");
-    verdict = config_judge_change(config_row(id), value, a);
+
+    const struct config_verdict verdict = config_judge_change(config_row(id), value, a);
+
     if (is_accepted(verdict))
         return E_OK;
-    return error_because(
-        id == M_interval_ms && slice_int(slice_trim(value), INT_MIN, INT_MAX, &n) ? bad : E_INVALID_CONFIG,
-        why, why_size, "Invalid value %s for %s: %s", arena_str(a, value), config_row(id)->name, verdict.why);
+
+    /* Kafka has another error code for a subscription's interval.ms that is a number, but out of range. */
+    const bool is_bad_interval = id == M_interval_ms && slice_int(slice_trim(value), INT_MIN, INT_MAX, &n);
+
+    return error_because(is_bad_interval ? E_INVALID_REQUEST : E_INVALID_CONFIG, why, why_size,
+                         "Invalid value %s for %s: %s", arena_str(a, value), config_row(id)->name,
+                         verdict.why);
 }
 
 const char *config_why_ignored(enum config_resource type, struct slice name, struct slice value,
@@ -195,16 +230,23 @@ enum err config_check(const struct config *c, enum config_resource type, struct 
     struct arena a;
     enum err err = config_check_resource(type, resource, why, why_size);
 
-    if (err || (!value.p && type != CONFIG_CLIENT_METRICS && type != CONFIG_GROUP))
-        return err; /* deleting an unknown or read-only setting changes nothing and is allowed */
+    if (err)
+        return err;
+    /* A topic or a broker may delete any setting. For an unknown or read-only setting that changes
+     * nothing. */
+    if (!value.p && type != CONFIG_CLIENT_METRICS && type != CONFIG_GROUP)
+        return E_OK;
     arena_init(&a, c->heap, SIZE_MAX);
-    err = type == CONFIG_BROKER ? check_broker_setting(c, resource, name, value, &a, why, why_size)
-                                : check_non_broker_setting(type, name, value, &a, why, why_size);
+    if (type == CONFIG_BROKER)
+        err = check_broker_setting(c, resource, name, value, &a, why, why_size);
+    else
+        err = check_non_broker_setting(type, name, value, &a, why, why_size);
     arena_drop(&a);
     return err;
 }
 
-/* A group's setting must lie within the broker's limits for it. */
+/* A group's setting `id` must lie between the broker's settings `min` and `max`. CONFIG_COUNT means no
+ * limit. */
 static const struct {
     enum config_id id, min, max;
 } group_bounds[] = {
@@ -236,6 +278,7 @@ static const struct {
 
 static enum err check_group(struct settings now, char *why, size_t why_size)
 {
+    /* Each session timeout must be longer than its heartbeat interval. */
     static const enum config_id beats[][2] = {
         {G_consumer_session_timeout_ms, G_consumer_heartbeat_interval_ms},
         {G_share_session_timeout_ms, G_share_heartbeat_interval_ms},
@@ -244,9 +287,11 @@ static enum err check_group(struct settings now, char *why, size_t why_size)
     const struct config *c = now.config;
 
     for (size_t i = 0; i < sizeof(group_bounds) / sizeof(group_bounds[0]); i++) {
-        enum config_id min = group_bounds[i].min, max = group_bounds[i].max;
+        const enum config_id min = group_bounds[i].min;
+        const enum config_id max = group_bounds[i].max;
         int64_t v = setting_int(now, group_bounds[i].id);
         const char *name = config_row(group_bounds[i].id)->name;
+
         if (min != CONFIG_COUNT && v < config_int(c, min))
             return error_because(E_INVALID_CONFIG, why, why_size, "%s must be at least %s, which is %lld",
                                  name, config_row(min)->name, (long long)config_int(c, min));
@@ -263,7 +308,8 @@ static enum err check_group(struct settings now, char *why, size_t why_size)
 
 /* ---- tiered storage, in Kafka's words; metadata/decide/tiers.c has the rules that need the metadata ---- */
 
-/* `unit` ends the names of the three settings. */
+/* Checks retention.UNIT (`total`), local.retention.UNIT (`local`) and remote.copy.lag.UNIT (`lag`) against
+ * each other. `unit` is "ms" or "bytes", and -1 means no limit. */
 static enum err check_tier_limits(const char *unit, long long total, long long local, long long lag,
                                   bool copy_disabled, char *why, size_t why_size)
 {
@@ -294,8 +340,6 @@ static enum err check_tier_limits(const char *unit, long long total, long long l
 static enum err check_tiered_topic(const struct config *c, struct slice topic, const struct log_config *s,
                                    char *why, size_t why_size)
 {
-    enum err err;
-
     if (!config_has_bucket(c))
         return error_because(
             E_INVALID_CONFIG, why, why_size,
@@ -305,11 +349,14 @@ static enum err check_tiered_topic(const struct config *c, struct slice topic, c
         return error_because(E_INVALID_CONFIG, why, why_size, "An internal topic can't have tiered storage.");
     if (s->cleanup_compact)
         return error_because(E_INVALID_CONFIG, why, why_size, TIERED_POLICY_TEXT);
-    err = check_tier_limits("bytes", s->retention_bytes, s->local_retention_bytes, s->copy_lag_bytes,
-                            s->copy_disabled, why, why_size);
-    return err ? err
-               : check_tier_limits("ms", s->retention_ms, s->local_retention_ms, s->copy_lag_ms,
-                                   s->copy_disabled, why, why_size);
+
+    const enum err err = check_tier_limits("bytes", s->retention_bytes, s->local_retention_bytes,
+                                           s->copy_lag_bytes, s->copy_disabled, why, why_size);
+
+    if (err)
+        return err;
+    return check_tier_limits("ms", s->retention_ms, s->local_retention_ms, s->copy_lag_ms, s->copy_disabled,
+                             why, why_size);
 }
 
 /* ---- all settings of a resource together ---- */
@@ -346,14 +393,15 @@ enum err config_check_all(const struct config *c, enum config_resource type, str
                           const struct slice *names, const struct slice *values, int n, char *why,
                           size_t why_size)
 {
-    struct config_entry *now;
     struct arena a;
     enum err err = config_check_resource(type, resource, why, why_size);
 
     if (err)
         return err;
     arena_init(&a, c->heap, SIZE_MAX);
-    now = arena_array(&a, *now, n + 1);
+
+    struct config_entry *now = arena_array(&a, struct config_entry, n + 1);
+
     for (int i = 0; i < n; i++)
         now[i] = (struct config_entry){.name = names[i], .value = values[i]};
     if (type == CONFIG_TOPIC)

@@ -1,5 +1,5 @@
-/* Resolves the value in force of each setting (the dynamic one, else the file's, else the default), and has
- * the accessors. */
+/* Computes the value in force of each setting: the dynamic value, or else the file's, or else the default.
+ * This file also has the functions that read those values. */
 #include "base/check.h"
 #include "config/rows.h"
 #include <stdlib.h>
@@ -54,11 +54,12 @@ static int by_layer_and_name(const void *a, const void *b)
     const struct config_unknown *y = *(const struct config_unknown *const *)b;
     int order = x->layer != y->layer ? (int)x->layer - (int)y->layer : strcmp(x->name, y->name);
 
-    return order ? order : (x > y) - (x < y); /* of equal names the later one is last */
+    return order ? order : (x > y) - (x < y); /* Entries with equal names keep their order. */
 }
 
-/* If a layer names a setting twice, the last value counts, in the first one's place. The entries are sorted,
- * because a request may have a hundred thousand. */
+/* Removes the duplicates from c->unknown. If a layer names a setting twice, the last value counts, in the
+ * first entry's place. Duplicates are found by sorting, because a request may have a hundred thousand
+ * entries. */
 static void unknown_deduplicate(struct config *c)
 {
     struct config_unknown **sorted = heap_array(c->heap, struct config_unknown *, c->unknown.n + 1);
@@ -75,13 +76,15 @@ static void unknown_deduplicate(struct config *c)
         sorted[first]->value = sorted[i]->value;
         sorted[i]->name = NULL;
     }
-    for (int i = 0; i < c->unknown.n; i++)
-        if (c->unknown.v[i].name)
-            c->unknown.v[n++] = c->unknown.v[i];
+    each (entry, c->unknown)
+        if (entry->name)
+            c->unknown.v[n++] = *entry;
     c->unknown.n = n;
     heap_free(c->heap, sorted);
 }
 
+/* Takes the setting's value from the first layer that has a valid value, or else from the row's default. Only
+ * the file counts for a setting that isn't dynamic. */
 static void resolve_broker_setting(struct config *c, enum config_id id)
 {
     const struct config_row *row = config_row(id);
@@ -96,7 +99,8 @@ static void resolve_broker_setting(struct config *c, enum config_id id)
         ASSERT(config_parse(row, SLICE(row->preset), &c->arena, &c->value[id], why, sizeof(why)));
 }
 
-/* The default of a topic or group: the first synonym that isn't null, else the row's default. */
+/* Computes the default of a topic's or group's setting: the value of the first synonym that isn't null, or
+ * else the row's default. */
 static void resolve_non_broker_default(struct config *c, enum config_id id)
 {
     const struct config_row *row = config_row(id);
@@ -107,7 +111,7 @@ static void resolve_non_broker_default(struct config *c, enum config_id id)
         if (s->of != id || c->value[s->broker].null)
             continue;
         c->value[id] = c->value[s->broker];
-        if (s->factor != 1)
+        if (s->factor != 1) /* For example, log.retention.hours becomes milliseconds. */
             c->value[id].i *= s->factor;
         if (id == T_retention_ms && c->value[id].i < 0)
             c->value[id].i = -1;
@@ -121,9 +125,9 @@ static void resolve_non_broker_default(struct config *c, enum config_id id)
 void config_resolve(struct config *c)
 {
     unknown_deduplicate(c);
-    for (int i = 0; i < c->unknown.n; i++)
-        c->unknown.v[i].shown = config_normalize_security_override(SLICE(c->unknown.v[i].name),
-                                                                   SLICE(c->unknown.v[i].value), &c->arena);
+    each (entry, c->unknown)
+        entry->shown = config_normalize_security_override(SLICE(entry->name), SLICE(entry->value), &c->arena);
+    /* The broker's settings come first, because the other settings take their defaults from them. */
     for (int id = 0; id < CONFIG_COUNT; id++)
         if (config_row((enum config_id)id)->resource == CONFIG_BROKER)
             resolve_broker_setting(c, (enum config_id)id);
@@ -135,8 +139,9 @@ void config_resolve(struct config *c)
     config_resolve_directories(c);
 }
 
-/* Metadata that Kafka wrote may have a ${…}. It is skipped, because as plain text it would be a password that
- * anybody can guess. */
+/* Adds dynamic settings to a layer. Metadata that Kafka wrote may have a value with a ${…}. weir doesn't
+ * expand dynamic values, so such a setting is skipped: as plain text it would be a password that anybody can
+ * guess. */
 static void put_dynamic(struct config *c, enum config_layer layer, const struct config_entry *v, int n)
 {
     for (int i = 0; i < n; i++)
@@ -149,53 +154,55 @@ static void copy_layer(struct config *to, const struct config *from, enum config
     for (int id = 0; id < CONFIG_COUNT; id++)
         if (from->text[layer][id])
             to->text[layer][id] = arena_str(&to->arena, SLICE(from->text[layer][id]));
-    for (int i = 0; i < from->unknown.n; i++)
-        if (from->unknown.v[i].layer == layer)
-            config_put(to, layer, SLICE(from->unknown.v[i].name), SLICE(from->unknown.v[i].value));
+    each (entry, from->unknown)
+        if (entry->layer == layer)
+            config_put(to, layer, SLICE(entry->name), SLICE(entry->value));
 }
 
-/* Begins a new config with all of `c` that isn't dynamic. */
+/* Begins a new config that has everything of `c` except the dynamic settings. */
 static struct config *begin_copy(const struct config *c)
 {
-    struct config *w = config_new(c->heap);
+    struct config *copy = config_new(c->heap);
 
-    copy_layer(w, c, LAYER_FILE);
-    w->java_options = c->java_options ? arena_str(&w->arena, SLICE(c->java_options)) : NULL;
-    w->working_dir = c->working_dir ? arena_str(&w->arena, SLICE(c->working_dir)) : NULL;
-    memcpy(w->machine_name, c->machine_name, sizeof(w->machine_name));
-    return w;
+    copy_layer(copy, c, LAYER_FILE);
+    copy->java_options = c->java_options ? arena_str(&copy->arena, SLICE(c->java_options)) : NULL;
+    copy->working_dir = c->working_dir ? arena_str(&copy->arena, SLICE(c->working_dir)) : NULL;
+    memcpy(copy->machine_name, c->machine_name, sizeof(copy->machine_name));
+    return copy;
 }
 
-static struct config *end_copy(struct config *w)
+static struct config *end_copy(struct config *copy)
 {
     char why[256];
 
-    config_resolve(w);
-    if (!config_listeners_resolve(w, why, sizeof(why)))
-        w->n_listeners = 0; /* only if the original had none either: listeners come from the file alone */
-    return w;
+    config_resolve(copy);
+    /* Listeners come from the file alone, so this fails only if it has failed for the original too. */
+    if (!config_listeners_resolve(copy, why, sizeof(why)))
+        copy->n_listeners = 0;
+    return copy;
 }
 
 struct config *config_with_dynamic(const struct config *c, const struct config_entry *cluster, int n_cluster,
                                    const struct config_entry *broker, int n_broker)
 {
-    struct config *w = begin_copy(c);
+    struct config *copy = begin_copy(c);
 
-    put_dynamic(w, LAYER_CLUSTER, cluster, n_cluster);
-    put_dynamic(w, LAYER_BROKER, broker, n_broker);
-    return end_copy(w);
+    put_dynamic(copy, LAYER_CLUSTER, cluster, n_cluster);
+    put_dynamic(copy, LAYER_BROKER, broker, n_broker);
+    return end_copy(copy);
 }
 
 struct config *config_with_change(const struct config *c, struct slice resource, const struct slice *names,
                                   const struct slice *values, int n)
 {
-    struct config *w = begin_copy(c);
+    const enum config_layer changed = resource.len ? LAYER_BROKER : LAYER_CLUSTER;
+    const enum config_layer kept = resource.len ? LAYER_CLUSTER : LAYER_BROKER;
+    struct config *copy = begin_copy(c);
 
-    copy_layer(w, c, resource.len ? LAYER_CLUSTER : LAYER_BROKER);
+    copy_layer(copy, c, kept);
     for (int i = 0; i < n; i++)
-        put_dynamic(w, resource.len ? LAYER_BROKER : LAYER_CLUSTER,
-                    &(struct config_entry){names[i], values[i]}, 1);
-    return end_copy(w);
+        put_dynamic(copy, changed, &(struct config_entry){names[i], values[i]}, 1);
+    return end_copy(copy);
 }
 
 const struct config *config_read_only_view(const struct config *c, struct arena *a)
@@ -207,7 +214,7 @@ const struct config *config_read_only_view(const struct config *c, struct arena 
     return view;
 }
 
-/* True if a config with other dynamic settings may have another value. */
+/* Returns true if a dynamic setting can change this setting's value, or its default for topics and groups. */
 static bool value_may_change(enum config_id id)
 {
     for (int i = 0; i < config_synonyms_count; i++)
@@ -290,20 +297,25 @@ const struct config_peers *config_controllers(const struct config *c)
     return &c->controllers;
 }
 
+/* Returns true if `name` is listener.name.<listener>.<setting>. The last two parts may be in any case. */
+static bool is_override_name(const char *name, const char *listener, const char *setting)
+{
+    const size_t prefix_len = strlen("listener.name.");
+    const size_t len = strlen(listener);
+
+    if (strncmp(name, "listener.name.", prefix_len) != 0)
+        return false;
+    name += prefix_len;
+    return strncasecmp(name, listener, len) == 0 && name[len] == '.' &&
+           strcasecmp(name + len + 1, setting) == 0;
+}
+
 const char *config_listener_override(const struct config *c, const char *listener, const char *setting)
 {
-    size_t prefix = strlen("listener.name."), len = strlen(listener);
-
-    for (int layer = 0; layer < LAYER_COUNT; layer++)
-        for (int i = 0; i < c->unknown.n; i++) {
-            const char *name = c->unknown.v[i].name;
-
-            if ((int)c->unknown.v[i].layer == layer && c->unknown.v[i].shown &&
-                strncmp(name, "listener.name.", prefix) == 0 &&
-                strncasecmp(name + prefix, listener, len) == 0 && name[prefix + len] == '.' &&
-                strcasecmp(name + prefix + len + 1, setting) == 0)
-                return c->unknown.v[i].shown;
-        }
+    for (enum config_layer layer = 0; layer < LAYER_COUNT; layer++)
+        each (entry, c->unknown)
+            if (entry->layer == layer && entry->shown && is_override_name(entry->name, listener, setting))
+                return entry->shown;
     return NULL;
 }
 
@@ -312,8 +324,10 @@ const char *config_listener_value(const struct config *c, const char *listener, 
     const char *own = config_listener_override(c, listener, setting);
     enum config_id id = config_find(CONFIG_BROKER, SLICE(setting));
 
-    ASSERT(!c->is_read_only_view); /* each security setting can be changed for one listener */
-    return own || id == CONFIG_COUNT ? own : c->shown[id];
+    ASSERT(!c->is_read_only_view); /* Each security setting is dynamic for a single listener. */
+    if (own)
+        return own;
+    return id == CONFIG_COUNT ? NULL : c->shown[id];
 }
 
 const char *config_java_options(const struct config *c)
@@ -323,10 +337,10 @@ const char *config_java_options(const struct config *c)
 
 static bool has_role(const struct config *c, const char *role)
 {
-    struct config_list roles = config_list(c, C_process_roles);
+    const struct config_list roles = config_list(c, C_process_roles);
 
-    for (int i = 0; i < roles.n; i++)
-        if (strcmp(roles.v[i], role) == 0)
+    each_value (given, roles)
+        if (strcmp(given, role) == 0)
             return true;
     return false;
 }

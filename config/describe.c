@@ -1,9 +1,11 @@
-/* Describes settings: value, source and synonyms. */
+/* Describes settings for DescribeConfigs: each setting's value, the value's source, and its synonyms. */
 #include "config/rows.h"
 #include "config/settings.h"
 #include <stdlib.h>
 #include <string.h>
 
+/* Up to three names of a broker's setting, each in every layer and as a default, and the topic's own
+ * value. */
 enum { SYNONYMS_MAX = 3 * (LAYER_COUNT + 1) + 1 };
 
 static const enum config_source LAYER_SOURCES[] = {CONFIG_FROM_DYNAMIC_BROKER, CONFIG_FROM_DYNAMIC_DEFAULT,
@@ -11,12 +13,14 @@ static const enum config_source LAYER_SOURCES[] = {CONFIG_FROM_DYNAMIC_BROKER, C
 
 const char *config_doc(const struct config_row *row, struct arena *a)
 {
-    const char *doc = row->doc ? row->doc : "", *blank = *doc ? " " : "";
+    const char *doc = row->doc ? row->doc : "";
+    const char *blank = *doc ? " " : "";
 
+    if (row->refused && row->builtin)
+        return arena_printf(a, "%s%sOnly the default is accepted, or one of %s. The reason: %s.", doc, blank,
+                            row->builtin, row->refused);
     if (row->refused)
-        return arena_printf(a, "%s%sOnly the default is accepted%s%s. The reason: %s.", doc, blank,
-                            row->builtin ? ", or one of " : "", row->builtin ? row->builtin : "",
-                            row->refused);
+        return arena_printf(a, "%s%sOnly the default is accepted. The reason: %s.", doc, blank, row->refused);
     if (row->idle && row->builtin)
         return arena_printf(a, "%s%sOther values have no effect: %s.", doc, blank, row->idle);
     if (row->idle)
@@ -40,14 +44,19 @@ static void add_broker_synonyms(const struct config *c, enum config_id id, struc
                                 bool cluster_only)
 {
     enum config_id family[3];
-    int n = config_family(id, family), from = d->n_synonyms, first = from;
+    const int n = config_family(id, family);
+    const int from = d->n_synonyms;
 
     for (int layer = 0; layer < LAYER_COUNT; layer++)
         for (int i = 0; i < n; i++)
             if (!cluster_only || layer == LAYER_CLUSTER)
                 add_synonym(d, config_row(family[i])->name, c->text[layer][family[i]], LAYER_SOURCES[layer]);
-    for (int i = 0; i < n && !cluster_only && !config_is_throttle_rate(id); i++)
-        add_synonym(d, config_row(family[i])->name, config_row(family[i])->preset, CONFIG_FROM_DEFAULT);
+    if (!cluster_only && !config_is_throttle_rate(id))
+        for (int i = 0; i < n; i++)
+            add_synonym(d, config_row(family[i])->name, config_row(family[i])->preset, CONFIG_FROM_DEFAULT);
+
+    int first = from; /* the first of the added synonyms that is kept */
+
     while (first < d->n_synonyms && strcmp(d->synonyms[first].name, config_row(id)->name) != 0)
         first++;
     memmove(&d->synonyms[from], &d->synonyms[first], (size_t)(d->n_synonyms - first) * sizeof(*d->synonyms));
@@ -74,8 +83,7 @@ static void finish_description(struct config_described *d, const char *value)
 /* Throttle rates are described only if they are set; all other settings always are. */
 static bool is_shown(const struct config *c, enum config_id id)
 {
-    return !config_is_throttle_rate(id) || c->text[LAYER_BROKER][id] || c->text[LAYER_CLUSTER][id] ||
-           c->text[LAYER_FILE][id];
+    return !config_is_throttle_rate(id) || config_is_given(c, id);
 }
 
 static int by_name_and_layer(const void *a, const void *b)
@@ -86,8 +94,9 @@ static int by_name_and_layer(const void *a, const void *b)
     return order ? order : (int)x->layer - (int)y->layer;
 }
 
-/* v: the entries of one name, the one in force first. A listener's setting is described like the setting that
- * it overrides, but Kafka calls it read-only. Any other name may be that of a secret. */
+/* Describes a name that has no row. `v` has the name's `n` entries, the entry in force first. A listener's
+ * setting is described like the setting that it overrides, but Kafka calls it read-only. The value of any
+ * other name is hidden, because it may be a secret. */
 static struct config_described describe_other_name(const struct config *c, bool cluster,
                                                    const struct config_unknown *v, int n, struct arena *a)
 {
@@ -111,11 +120,12 @@ static int describe_other_names(const struct config *c, bool cluster, struct are
                                 struct config_described *out)
 {
     struct config_unknown *v = arena_array(a, struct config_unknown, c->unknown.n + 1);
-    int n_entries = 0, n = 0;
+    int n_entries = 0;
+    int n = 0;
 
-    for (int i = 0; i < c->unknown.n; i++)
-        if (!cluster || c->unknown.v[i].layer == LAYER_CLUSTER)
-            v[n_entries++] = c->unknown.v[i];
+    each (entry, c->unknown)
+        if (!cluster || entry->layer == LAYER_CLUSTER)
+            v[n_entries++] = *entry;
     qsort(v, (size_t)n_entries, sizeof(*v), by_name_and_layer);
     for (int first = 0, end = 0; first < n_entries; first = end) {
         while (end < n_entries && strcmp(v[end].name, v[first].name) == 0)
@@ -125,6 +135,8 @@ static int describe_other_names(const struct config *c, bool cluster, struct are
     return n;
 }
 
+/* Describes the broker's settings, and returns their number. With `cluster`, only the dynamic settings for
+ * all brokers are described. */
 static int describe_broker(const struct config *c, bool cluster, struct arena *a,
                            struct config_described *out)
 {
@@ -134,7 +146,10 @@ static int describe_broker(const struct config *c, bool cluster, struct arena *a
         enum config_id id = (enum config_id)i;
         const struct config_row *row = config_row(id);
         struct config_described *d = &out[n];
-        if (row->resource != CONFIG_BROKER || (cluster && !c->text[LAYER_CLUSTER][id]) || !is_shown(c, id))
+
+        if (row->resource != CONFIG_BROKER || !is_shown(c, id))
+            continue;
+        if (cluster && !c->text[LAYER_CLUSTER][id])
             continue;
         begin_description(d, row, a);
         d->read_only = !config_is_dynamic(id);
@@ -153,35 +168,47 @@ static const struct config_entry *find_entry(const struct config_entry *own, int
     return NULL;
 }
 
+/* Returns the source of a value that is set on the topic, group or subscription itself. */
+static enum config_source own_source(enum config_resource type)
+{
+    if (type == CONFIG_TOPIC)
+        return CONFIG_FROM_TOPIC;
+    if (type == CONFIG_GROUP)
+        return CONFIG_FROM_GROUP;
+    return CONFIG_FROM_CLIENT_METRICS;
+}
+
+/* Describes the settings of a topic, a group or a subscription, whose own values are `own`. Returns the
+ * number of settings. */
 static int describe_non_broker(const struct config *c, enum config_resource type,
                                const struct config_entry *own, int n_own, struct arena *a,
                                struct config_described *out)
 {
-    enum config_source mine = type == CONFIG_TOPIC   ? CONFIG_FROM_TOPIC
-                              : type == CONFIG_GROUP ? CONFIG_FROM_GROUP
-                                                     : CONFIG_FROM_CLIENT_METRICS;
     int n = 0;
 
-    for (int i = 0; i < CONFIG_COUNT; i++) {
-        enum config_id id = (enum config_id)i, broker = CONFIG_COUNT;
+    for (enum config_id id = 0; id < CONFIG_COUNT; id++) {
         const struct config_row *row = config_row(id);
-        const struct config_entry *e = find_entry(own, n_own, SLICE(row->name));
-        const char *value;
 
-        if (row->resource != type || (id == T_internal_segment_bytes && !e))
+        if (row->resource != type)
             continue;
-        for (int s = 0; s < config_synonyms_count && broker == CONFIG_COUNT; s++)
-            if (config_synonyms[s].of == id)
-                broker = config_synonyms[s].broker;
-        begin_description(&out[n], row, a);
-        value = setting_shown(settings_of_entries(c, own, n_own), id, a);
-        if (e)
-            add_synonym(&out[n], row->name, value, mine);
+
+        const bool is_set = find_entry(own, n_own, SLICE(row->name)) != NULL;
+
+        if (id == T_internal_segment_bytes && !is_set)
+            continue;
+
+        struct config_described *d = &out[n++];
+        const enum config_id broker = config_broker_synonym(id);
+
+        begin_description(d, row, a);
+        const char *value = setting_shown(settings_of_entries(c, own, n_own), id, a);
+        if (is_set)
+            add_synonym(d, row->name, value, own_source(type));
         if (broker != CONFIG_COUNT)
-            add_broker_synonyms(c, broker, &out[n], false);
+            add_broker_synonyms(c, broker, d, false);
         else if (type == CONFIG_GROUP)
-            add_synonym(&out[n], row->name, row->preset, CONFIG_FROM_DEFAULT);
-        finish_description(&out[n++], value);
+            add_synonym(d, row->name, row->preset, CONFIG_FROM_DEFAULT);
+        finish_description(d, value);
     }
     return n;
 }

@@ -1,17 +1,19 @@
-/* The directories that the settings name. Requests and other settings refer to a directory by its path, so
- * each gets one spelling. */
+/* Computes the paths of the directories that the settings name. Requests and other settings refer to a
+ * directory by its path, so each path is brought into one spelling. */
 #include "base/reason.h"
 #include "config/rows.h"
 #include <limits.h>
 
-/* ".." stays, because the name before it may be a symbolic link. */
+/* Makes the path absolute if the working directory is known, and removes "." and needless slashes. ".."
+ * stays, because the name before it may be a symbolic link. */
 static const char *normalize_path(const struct config *c, struct slice path, struct arena *a)
 {
     const char *given = arena_str(a, path);
     const char *whole =
         given[0] != '/' && c->working_dir ? arena_printf(a, "%s/%s", c->working_dir, given) : given;
     const bool is_absolute = whole[0] == '/';
-    char *normal = arena_alloc(a, strlen(whole) + 1), *end = normal;
+    char *normal = arena_alloc(a, strlen(whole) + 1);
+    char *end = normal;
 
     for (struct slice rest = SLICE(whole), name; slice_cut(&rest, '/', &name);) {
         if (name.len == 0 || slice_is(name, "."))
@@ -22,7 +24,9 @@ static const char *normalize_path(const struct config *c, struct slice path, str
         end += name.len;
     }
     *end = '\0';
-    return end > normal ? normal : is_absolute ? "/" : ".";
+    if (end > normal)
+        return normal;
+    return is_absolute ? "/" : ".";
 }
 
 void config_resolve_directories(struct config *c)
@@ -50,13 +54,12 @@ const char *config_metadata_dir(const struct config *c)
 int config_find_log_dir(const struct config *c, struct slice path)
 {
     int at = c->log_dirs.n - 1;
-    const char *normal;
     struct arena a;
 
     if (path.len == 0 || path.len >= PATH_MAX || memchr(path.p, 0, path.len))
         return -1;
     arena_init(&a, c->heap, SIZE_MAX);
-    normal = normalize_path(c, path, &a);
+    const char *normal = normalize_path(c, path, &a);
     while (at >= 0 && strcmp(c->log_dirs.v[at], normal) != 0)
         at--;
     arena_drop(&a);
@@ -67,8 +70,8 @@ bool config_is_cordoned(const struct config *c, int dir)
 {
     const struct config_list cordoned = config_list(c, C_cordoned_log_dirs);
 
-    for (int i = 0; i < cordoned.n; i++)
-        if (strcmp(cordoned.v[i], "*") == 0 || config_find_log_dir(c, SLICE(cordoned.v[i])) == dir)
+    each_value (path, cordoned)
+        if (strcmp(path, "*") == 0 || config_find_log_dir(c, SLICE(path)) == dir)
             return true;
     return false;
 }

@@ -1,4 +1,5 @@
-/* Parses listeners, and checks the rules between settings. */
+/* Parses the listeners and the voters, recognizes the settings of single listeners, and checks the rules
+ * between settings. */
 #include "base/reason.h"
 #include "config/rows.h"
 #include "config/topic_config.h"
@@ -6,7 +7,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-/* Names of listeners are case-insensitive. */
+/* The names of listeners are case-insensitive, so they are kept in upper case. */
 static const char *to_upper_case(struct arena *a, struct slice s)
 {
     char *text = arena_str(a, s);
@@ -27,14 +28,14 @@ static bool is_controller_listener(const struct config *c, const char *name)
 {
     struct config_list names = config_list(c, C_controller_listener_names);
 
-    for (int i = 0; i < names.n; i++)
-        if (strcasecmp(names.v[i], name) == 0)
+    each_value (controller, names)
+        if (strcasecmp(controller, name) == 0)
             return true;
     return false;
 }
 
-/* The protocol of a listener according to listener.security.protocol.map; NULL: unknown. With the default
- * map, a controller listener uses PLAINTEXT. */
+/* Returns the listener's protocol from listener.security.protocol.map, or NULL if the map lacks the listener.
+ * With the default map, a controller listener uses PLAINTEXT. */
 static const char *listener_protocol(const struct config *c, const char *name, struct arena *a)
 {
     struct slice rest = SLICE(config_str(c, C_listener_security_protocol_map)), one, who;
@@ -45,14 +46,20 @@ static const char *listener_protocol(const struct config *c, const char *name, s
         if (strcmp(to_upper_case(a, slice_trim(who)), name) == 0)
             return to_upper_case(a, slice_trim(one));
     }
-    return !c->text[LAYER_FILE][C_listener_security_protocol_map] && is_controller_listener(c, name)
-               ? "PLAINTEXT"
-               : NULL;
+
+    const bool is_default_map = !c->text[LAYER_FILE][C_listener_security_protocol_map];
+
+    return is_default_map && is_controller_listener(c, name) ? "PLAINTEXT" : NULL;
 }
 
+/* Two listeners may share a port only if one has an IPv6 address and the other doesn't. The port 0 stands for
+ * any free port. */
 static bool ports_conflict(const struct config_listener *a, const struct config_listener *b)
 {
-    return a->port == b->port && a->port != 0 && !strchr(a->host, ':') == !strchr(b->host, ':');
+    const bool is_a_v6 = strchr(a->host, ':') != NULL;
+    const bool is_b_v6 = strchr(b->host, ':') != NULL;
+
+    return a->port == b->port && a->port != 0 && is_a_v6 == is_b_v6;
 }
 
 static bool is_protocol(const char *name)
@@ -61,6 +68,7 @@ static bool is_protocol(const char *name)
            strcmp(name, "SASL_PLAINTEXT") == 0 || strcmp(name, "SASL_SSL") == 0;
 }
 
+/* Fills in c->listeners from the setting `listeners`. */
 static bool read_listeners(struct config *c, char *why, size_t why_size)
 {
     struct config_list texts = config_list(c, C_listeners);
@@ -97,14 +105,16 @@ static bool read_listeners(struct config *c, char *why, size_t why_size)
     return true;
 }
 
+/* Gives the address in `text`, which is an element of advertised.listeners, to the listener that it names. */
 static bool add_advertised_address(struct config *c, const char *text, char *why, size_t why_size)
 {
     struct config_endpoint ep;
-    const char *name;
 
     if (!config_parse_endpoint(SLICE(text), &ep))
         return fail_because(why, why_size, "advertised.listeners: %s must be name://host:port", text);
-    name = to_upper_case(&c->arena, ep.name);
+
+    const char *name = to_upper_case(&c->arena, ep.name);
+
     if (slice_is(ep.host, "0.0.0.0"))
         return fail_because(
             why, why_size,
@@ -126,8 +136,8 @@ static bool add_advertised_address(struct config *c, const char *text, char *why
 
 #define OWN_PREFIX "listener.name."
 
-/* Extracts SETTING from LISTENER.SETTING or LISTENER.MECHANISM.SETTING. Null if it isn't a security
- * setting. */
+/* Returns the SETTING of LISTENER.SETTING or LISTENER.MECHANISM.SETTING, or a null slice if that is no
+ * security setting. */
 static struct slice security_name(struct slice name)
 {
     static const char *const begins[] = {".ssl.", ".sasl.", ".connections.max.reauth.ms",
@@ -149,8 +159,6 @@ static bool ends_with(struct slice s, const char *end)
     return s.len > len && memcmp(s.p + s.len - len, end, len) == 0;
 }
 
-/* Classifies a name of the form listener.name.LISTENER.SETTING, and sets *listener. OWN_NONE: the name has
- * another form. */
 enum config_own config_classify_override(struct slice name, struct slice *listener)
 {
     static const struct {
@@ -206,8 +214,9 @@ const char *config_normalize_security_override(struct slice name, struct slice v
     const struct config_row *row = config_override_row(name);
     char why[256];
 
-    return row && config_is_security(SLICE(row->name)) ? config_normalize(row, value, a, why, sizeof(why))
-                                                       : NULL;
+    if (!row || !config_is_security(SLICE(row->name)))
+        return NULL;
+    return config_normalize(row, value, a, why, sizeof(why));
 }
 
 bool config_is_security(struct slice name)
@@ -220,7 +229,7 @@ bool config_is_security(struct slice name)
     if (what == OWN_CONNECTIONS || what == OWN_RATE)
         return false;
     for (size_t i = 0; i < sizeof(begins) / sizeof(begins[0]); i++)
-        if (name.len >= strlen(begins[i]) && memcmp(name.p, begins[i], strlen(begins[i])) == 0)
+        if (slice_starts_with(name, begins[i]))
             return true;
     return false;
 }
@@ -232,15 +241,16 @@ struct config_verdict config_judge_override(struct slice name, struct slice valu
 
     if (row)
         return config_judge_change(row, value, a);
-    if (config_classify_override(name, &listener) ==
-        OWN_SECURITY) /* it may be misspelt, and was to protect the listener */
+    /* An unknown security setting is refused, because it may be misspelt, and was meant to protect the
+     * listener. */
+    if (config_classify_override(name, &listener) == OWN_SECURITY)
         return (struct config_verdict){SETTING_REFUSED,
                                        config_no_such_setting(overridden_security_name(name), a)};
     return (struct config_verdict){SETTING_UNKNOWN, "only max.connections, max.connection.creation.rate, "
                                                     "ssl.* and sasl.* can be set for a single listener"};
 }
 
-/* `who` is the listener's name, or the name followed by a SASL mechanism. */
+/* Returns true if `who` is the listener's name, or that name followed by a dot and a SASL mechanism. */
 static bool names_listener(struct slice who, const char *name)
 {
     size_t len = strlen(name);
@@ -271,6 +281,7 @@ static const struct {
     [HTTP_REGISTRY] = {"SCHEMA_REGISTRY", "listener.name.schema_registry", C_schema_registry_listener,
                        C_schema_registry_security_protocol}};
 
+/* Returns true if the node opens this HTTP port. Only a broker runs the schema registry. */
 static bool serves_http(const struct config *c, enum http_listener which)
 {
     return *config_str(c, http_listeners[which].address) && (which == HTTP_METRICS || config_is_broker(c));
@@ -308,9 +319,10 @@ const struct config_listener *config_listener_with_protocol(const struct config 
 {
     for (int i = 0; i < c->n_listeners; i++) {
         const struct config_listener *l = &c->listeners[i];
+        const bool is_named =
+            names_listener(who, l->protocol) || (names_listener(who, "SSL") && strstr(l->protocol, "SSL"));
 
-        if (!l->controller &&
-            (names_listener(who, l->protocol) || (names_listener(who, "SSL") && strstr(l->protocol, "SSL"))))
+        if (!l->controller && is_named)
             return l;
     }
     return NULL;
@@ -330,28 +342,37 @@ bool config_maps_listener(const struct config *c, struct slice who)
     return false;
 }
 
-/* Reads the connection limits of single listeners. Dynamic ones replace those of the file. */
+/* If `setting` is a valid connection limit of one of this node's listeners, gives the limit to that
+ * listener. */
+static void apply_listener_limit(struct config *c, const struct config_unknown *setting)
+{
+    struct slice who;
+    const enum config_own what = config_classify_override(SLICE(setting->name), &who);
+    int64_t limit;
+    int at = 0;
+
+    if (what != OWN_CONNECTIONS && what != OWN_RATE)
+        return;
+    while (at < c->n_listeners && !names_listener(who, c->listeners[at].name))
+        at++;
+    if (at == c->n_listeners || !slice_int(slice_trim(SLICE(setting->value)), 0, INT32_MAX, &limit))
+        return;
+    if (what == OWN_CONNECTIONS)
+        c->listeners[at].connections_max = (int32_t)limit;
+    else
+        c->listeners[at].creation_rate = (int32_t)limit;
+}
+
+/* Reads the connection limits of single listeners. The file's layer comes first, so that dynamic limits
+ * replace the file's. */
 static void read_listener_limits(struct config *c)
 {
     for (int i = 0; i < c->n_listeners; i++)
         c->listeners[i].connections_max = c->listeners[i].creation_rate = INT32_MAX;
     for (int layer = LAYER_COUNT - 1; layer >= 0; layer--)
-        each (u, c->unknown) {
-            struct slice who;
-            enum config_own what = config_classify_override(SLICE(u->name), &who);
-            int64_t n;
-            int at = 0;
-            if ((int)u->layer != layer || (what != OWN_CONNECTIONS && what != OWN_RATE))
-                continue;
-            while (at < c->n_listeners && !names_listener(who, c->listeners[at].name))
-                at++;
-            if (at == c->n_listeners || !slice_int(slice_trim(SLICE(u->value)), 0, INT32_MAX, &n))
-                continue;
-            if (what == OWN_CONNECTIONS)
-                c->listeners[at].connections_max = (int32_t)n;
-            else
-                c->listeners[at].creation_rate = (int32_t)n;
-        }
+        each (setting, c->unknown)
+            if ((int)setting->layer == layer)
+                apply_listener_limit(c, setting);
 }
 
 /* Parses controller.quorum.voters. Each element has been checked to be id@host:port. */
@@ -387,69 +408,92 @@ static bool read_voters(struct config *c, char *why, size_t why_size)
     return true;
 }
 
-/* Brokers connect to each other on the listener inter.broker.listener.name, else on the one whose name is the
- * value of security.inter.broker.protocol, else on the first one. */
-static bool choose_peer_listeners(struct config *c, char *why, size_t why_size)
+/* Returns the advertised listener whose name is `protocol`, the value of security.inter.broker.protocol. If
+ * there is none and that setting has only its default, returns the first advertised listener. Otherwise
+ * returns NULL. */
+static const char *default_broker_listener(const struct config *c, const char *protocol,
+                                           bool is_protocol_given)
+{
+    for (int i = 0; i < c->n_listeners; i++)
+        if (strcmp(c->listeners[i].name, protocol) == 0 && c->listeners[i].advertised)
+            return protocol;
+    if (is_protocol_given)
+        return NULL;
+    for (int i = 0; i < c->n_listeners; i++)
+        if (c->listeners[i].advertised)
+            return c->listeners[i].name;
+    return NULL;
+}
+
+/* Fills in c->brokers, which says how this node connects to brokers: on the listener
+ * inter.broker.listener.name if that is set. */
+static bool choose_broker_listener(struct config *c, char *why, size_t why_size)
 {
     const char *name = config_str(c, C_inter_broker_listener_name);
     const char *protocol = config_str(c, C_security_inter_broker_protocol);
-    struct config_list controllers = config_list(c, C_controller_listener_names);
-    bool by_protocol = c->text[LAYER_FILE][C_security_inter_broker_protocol] != NULL;
+    const bool is_protocol_given = c->text[LAYER_FILE][C_security_inter_broker_protocol] != NULL;
 
     c->brokers = (struct config_peers){.listener = name ? to_upper_case(&c->arena, SLICE(name)) : NULL,
                                        .protocol = protocol,
                                        .mechanism = C_sasl_mechanism_inter_broker_protocol};
-    c->controllers =
-        (struct config_peers){.protocol = "PLAINTEXT", .mechanism = C_sasl_mechanism_controller_protocol};
-    if (name && by_protocol)
+    if (name && is_protocol_given)
         return fail_because(
             why, why_size,
             "only one of inter.broker.listener.name and security.inter.broker.protocol can be set");
-    for (int i = 0; i < c->n_listeners && !c->brokers.listener; i++)
-        if (strcmp(c->listeners[i].name, protocol) == 0 && c->listeners[i].advertised)
-            c->brokers.listener = protocol;
-    for (int i = 0; i < c->n_listeners && !c->brokers.listener && !by_protocol; i++)
-        if (c->listeners[i].advertised)
-            c->brokers.listener = c->listeners[i].name;
+    if (!name)
+        c->brokers.listener = default_broker_listener(c, protocol, is_protocol_given);
     for (int i = 0; i < c->n_listeners; i++)
         if (c->brokers.listener && strcmp(c->listeners[i].name, c->brokers.listener) == 0)
             c->brokers.protocol = c->listeners[i].protocol;
+    /* A node that is only a controller doesn't have the brokers' listener, but its map may name the
+     * protocol. */
     if (name && !config_is_broker(c) && listener_protocol(c, c->brokers.listener, &c->arena))
         c->brokers.protocol = listener_protocol(c, c->brokers.listener, &c->arena);
     if (!c->brokers.listener && config_is_broker(c))
         return fail_because(why, why_size,
                             "security.inter.broker.protocol: no advertised listener has the name %s",
                             protocol);
-    if (controllers.n > 0) {
-        c->controllers.listener = to_upper_case(&c->arena, SLICE(controllers.v[0]));
-        protocol = listener_protocol(c, c->controllers.listener, &c->arena);
-        c->controllers.protocol = protocol ? protocol : "PLAINTEXT";
+    return true;
+}
+
+/* Completes c->controllers, which says how this node connects to controllers: on the first listener of
+ * controller.listener.names. */
+static bool choose_controller_listener(struct config *c, char *why, size_t why_size)
+{
+    const struct config_list names = config_list(c, C_controller_listener_names);
+
+    if (names.n > 0) {
+        c->controllers.listener = to_upper_case(&c->arena, SLICE(names.v[0]));
+        c->controllers.protocol = listener_protocol(c, c->controllers.listener, &c->arena) ?: "PLAINTEXT";
     }
+
     /* SCRAM credentials are in the metadata, but controllers must connect to each other before they have any
      * metadata. */
-    if (c->n_voters > 1 && config_is_controller(c) && strncmp(c->controllers.protocol, "SASL", 4) == 0 &&
-        strncmp(config_str(c, c->controllers.mechanism), "SCRAM", 5) == 0)
+    const bool logs_in_to_voters =
+        c->n_voters > 1 && config_is_controller(c) && strncmp(c->controllers.protocol, "SASL", 4) == 0;
+
+    if (logs_in_to_voters && strncmp(config_str(c, c->controllers.mechanism), "SCRAM", 5) == 0)
         return fail_because(why, why_size,
                             "sasl.mechanism.controller.protocol=%s: the passwords are in the metadata, which "
-                            "controllers can't "
-                            "read before they have logged in to each other; use PLAIN between them",
+                            "controllers can't read before they have logged in to each other; use PLAIN "
+                            "between them",
                             config_str(c, c->controllers.mechanism));
     return true;
 }
 
-bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
+/* Decides which listeners are advertised, and with which addresses. Without advertised.listeners, each
+ * listener for clients is advertised with its own address. */
+static bool read_advertised_addresses(struct config *c, char *why, size_t why_size)
 {
-    struct config_list advertised = config_list(c, C_advertised_listeners);
+    const struct config_list advertised = config_list(c, C_advertised_listeners);
     int n_advertised = 0;
 
-    if (!read_listeners(c, why, why_size) || !read_voters(c, why, why_size))
-        return false;
-    read_listener_limits(c);
-    for (int i = 0; i < advertised.n; i++)
-        if (!add_advertised_address(c, advertised.v[i], why, why_size))
+    each_value (text, advertised)
+        if (!add_advertised_address(c, text, why, why_size))
             return false;
     for (int i = 0; i < c->n_listeners; i++) {
         struct config_listener *l = &c->listeners[i];
+
         if (config_is_null(c, C_advertised_listeners) && !l->controller) {
             if (strcmp(l->host, "0.0.0.0") == 0)
                 return fail_because(
@@ -465,15 +509,29 @@ bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
         return fail_because(
             why, why_size,
             "listeners: no listener is for clients; all are in controller.listener.names or not advertised");
-    return choose_peer_listeners(c, why, why_size);
+    return true;
 }
 
-/* Returns NULL if the listener is on every address, and advertised.listeners names none. */
+bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
+{
+    if (!read_listeners(c, why, why_size) || !read_voters(c, why, why_size))
+        return false;
+    read_listener_limits(c);
+    if (!read_advertised_addresses(c, why, why_size))
+        return false;
+    c->controllers =
+        (struct config_peers){.protocol = "PLAINTEXT", .mechanism = C_sasl_mechanism_controller_protocol};
+    return choose_broker_listener(c, why, why_size) && choose_controller_listener(c, why, why_size);
+}
+
+/* Returns the host that the settings give for reaching the listener. Returns NULL if the listener is on every
+ * address, and advertised.listeners names no host. */
 static const char *given_host(const struct config_listener *l)
 {
     const char *host = l->advertised_host[0] ? l->advertised_host : l->host;
+    const bool is_every_address = !*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
 
-    return !*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0 ? NULL : host;
+    return is_every_address ? NULL : host;
 }
 
 bool config_needs_machine_name(const struct config *c)
@@ -488,7 +546,9 @@ const char *config_advertised_host(const struct config *c, const struct config_l
 {
     const char *host = given_host(l);
 
-    return host ? host : c->machine_name[0] ? c->machine_name : "localhost";
+    if (host)
+        return host;
+    return c->machine_name[0] ? c->machine_name : "localhost";
 }
 
 /* If controller.quorum.voters is set, a controller must be in it, and a node that is only a broker must
@@ -502,18 +562,19 @@ static bool check_voter_role(const struct config *c, char *why, size_t why_size)
         votes |= c->voters[i].id == self;
     if (c->n_voters == 0 || votes == config_is_controller(c))
         return true;
-    return votes ? fail_because(
-                       why, why_size,
-                       "controller.quorum.voters: this node (%lld) is a voter, but process.roles lacks "
-                       "controller",
-                       self)
-                 : fail_because(why, why_size, "controller.quorum.voters: this node (%lld) is missing", self);
+    if (votes)
+        return fail_because(why, why_size,
+                            "controller.quorum.voters: this node (%lld) is a voter, but process.roles lacks "
+                            "controller",
+                            self);
+    return fail_because(why, why_size, "controller.quorum.voters: this node (%lld) is missing", self);
 }
 
-/* Each role needs its listeners. */
+/* A controller needs a controller listener, and a node must have no listener for a role that it lacks. */
 static bool check_role_listeners(const struct config *c, char *why, size_t why_size)
 {
-    bool serves = config_is_broker(c), controls = config_is_controller(c);
+    const bool serves = config_is_broker(c);
+    const bool controls = config_is_controller(c);
     int of_controllers = 0;
 
     for (int i = 0; i < c->n_listeners; i++)
@@ -565,15 +626,17 @@ static bool check_log_times(const struct config *c, char *why, size_t why_size)
     return true;
 }
 
-/* A setting of OAUTHBEARER for one listener. "" if it is null. */
+/* Returns the value of sasl.oauthbearer.<begin>.<claim> for one listener, or "" if the value is null. The
+ * listener's setting for the mechanism OAUTHBEARER comes first. */
 static const char *token_setting(const struct config *c, const char *listener, const char *begin,
                                  const char *claim)
 {
     char name[80];
-    const char *value;
 
     snprintf(name, sizeof(name), "OAUTHBEARER.sasl.oauthbearer.%s.%s", begin, claim);
-    value = config_listener_value(c, listener, name);
+
+    const char *value = config_listener_value(c, listener, name);
+
     if (!value)
         value = config_listener_value(c, listener, strchr(name, '.') + 1);
     return value ? value : "";
@@ -593,14 +656,14 @@ static bool check_oauth_claims(const struct config *c, const struct config_liste
             strcmp(token_setting(c, l->name, "allow.unverified", claims[i]), "true") != 0)
             return fail_because(
                 why, why_size,
-                "listener %s: OAUTHBEARER needs sasl.oauthbearer.expected.%s, or else a token for "
-                "another service "
-                "could log in; sasl.oauthbearer.allow.unverified.%s=true allows that",
+                "listener %s: OAUTHBEARER needs sasl.oauthbearer.expected.%s, or else a token for another "
+                "service could log in; sasl.oauthbearer.allow.unverified.%s=true allows that",
                 l->name, claims[i], claims[i]);
     return true;
 }
 
-/* Only the schema registry takes bearer tokens. */
+/* Checks that an HTTP port with a login has a mechanism that works over HTTP. Passwords work on both ports,
+ * and bearer tokens only at the schema registry. */
 static bool check_http_login(const struct config *c, enum http_listener which, char *why, size_t why_size)
 {
     const struct config_listener l = config_http_listener(c, which);
@@ -608,8 +671,10 @@ static bool check_http_login(const struct config *c, enum http_listener which, c
 
     if (which == HTTP_REGISTRY && mechanisms && strstr(mechanisms, "OAUTHBEARER"))
         return check_oauth_claims(c, &l, why, why_size);
-    if (!strstr(l.protocol, "SASL") ||
-        (mechanisms && (strstr(mechanisms, "PLAIN") || strstr(mechanisms, "SCRAM"))))
+
+    const bool takes_passwords = mechanisms && (strstr(mechanisms, "PLAIN") || strstr(mechanisms, "SCRAM"));
+
+    if (!strstr(l.protocol, "SASL") || takes_passwords)
         return true;
     return fail_because(
         why, why_size,
@@ -618,6 +683,7 @@ static bool check_http_login(const struct config *c, enum http_listener which, c
         http_listeners[which].prefix);
 }
 
+/* Returns true if the listener identifies its clients, by SASL or by their certificates. */
 static bool has_login(const struct config *c, const struct config_listener *l)
 {
     const char *client_auth = config_listener_value(c, l->name, "ssl.client.auth");
@@ -626,7 +692,8 @@ static bool has_login(const struct config *c, const struct config_listener *l)
            (strcmp(l->protocol, "SSL") == 0 && client_auth && strcasecmp(client_auth, "none") != 0);
 }
 
-/* Where clients log in, only the operator may decide that the registry is open. */
+/* If the Kafka listeners have a login, the schema registry must not be open to everybody just by default. The
+ * operator has to choose that. */
 static bool check_registry_protocol(const struct config *c, char *why, size_t why_size)
 {
     const struct config_listener registry = config_http_listener(c, HTTP_REGISTRY);
@@ -644,24 +711,39 @@ static bool check_registry_protocol(const struct config *c, char *why, size_t wh
     return true;
 }
 
-bool config_check_consistency(const struct config *c, char *why, size_t why_size)
+/* On a broker, inter.broker.listener.name must name an advertised listener. */
+static bool check_inter_broker_listener(const struct config *c, char *why, size_t why_size)
 {
-    int64_t threads = config_int(c, C_log_cleaner_threads), bytes = config_int(c, C_queued_max_request_bytes);
-    const char *between = config_str(c, C_inter_broker_listener_name);
-    bool found = !between || !config_is_broker(c);
+    const char *name = config_str(c, C_inter_broker_listener_name);
 
-    if (!check_quorum_settings(c, why, why_size) || !check_log_times(c, why, why_size) ||
-        !check_http_login(c, HTTP_METRICS, why, why_size) ||
+    if (!name || !config_is_broker(c))
+        return true;
+    for (int i = 0; i < c->n_listeners; i++)
+        if (strcasecmp(c->listeners[i].name, name) == 0 && c->listeners[i].advertised)
+            return true;
+    return fail_because(why, why_size, "inter.broker.listener.name: %s isn't an advertised listener", name);
+}
+
+static bool check_logins(const struct config *c, char *why, size_t why_size)
+{
+    if (!check_http_login(c, HTTP_METRICS, why, why_size) ||
         !check_http_login(c, HTTP_REGISTRY, why, why_size) || !check_registry_protocol(c, why, why_size))
         return false;
     for (int i = 0; i < c->n_listeners; i++)
         if (!check_oauth_claims(c, &c->listeners[i], why, why_size))
             return false;
-    for (int i = 0; i < c->n_listeners && !found; i++)
-        found = strcasecmp(c->listeners[i].name, between) == 0 && c->listeners[i].advertised;
-    if (!found)
-        return fail_because(why, why_size, "inter.broker.listener.name: %s isn't an advertised listener",
-                            between);
+    return true;
+}
+
+bool config_check_consistency(const struct config *c, char *why, size_t why_size)
+{
+    const int64_t threads = config_int(c, C_log_cleaner_threads);
+    const int64_t bytes = config_int(c, C_queued_max_request_bytes);
+
+    if (!check_quorum_settings(c, why, why_size) || !check_log_times(c, why, why_size))
+        return false;
+    if (!check_logins(c, why, why_size) || !check_inter_broker_listener(c, why, why_size))
+        return false;
     if (bytes > 0 && bytes < config_int(c, C_socket_request_max_bytes))
         return fail_because(why, why_size,
                             "queued.max.request.bytes must be at least socket.request.max.bytes");
@@ -674,7 +756,7 @@ bool config_check_consistency(const struct config *c, char *why, size_t why_size
         return fail_because(
             why, why_size,
             "max.connections.per.ip can be 0 only where max.connections.per.ip.overrides is set");
-    if (config_int(c, C_log_cleaner_dedupe_buffer_size) / (threads > 0 ? threads : 1) < 1024 * 1024)
+    if (config_int(c, C_log_cleaner_dedupe_buffer_size) / max(threads, 1) < 1024 * 1024)
         return fail_because(
             why, why_size,
             "log.cleaner.dedupe.buffer.size must be at least 1 MiB for each of log.cleaner.threads");

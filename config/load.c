@@ -1,5 +1,5 @@
 /* Turns server.properties and --set into a config, or lists their errors. A setting that weir doesn't use
- * gets one warning. It stops the start only if ignoring it could lose data or weaken security. */
+ * gets one warning. Such a setting stops the start only if ignoring it could lose data or weaken security. */
 #include "config/rows.h"
 #include <stdio.h>
 #include <strings.h>
@@ -17,7 +17,8 @@ static const char *place_of(struct loading *l, const struct property *p)
     return p->line ? arena_printf(&l->c->arena, "%s:%d", l->from->path, p->line) : "--set";
 }
 
-/* A value is shown as it was written, because what a provider has read may be a secret. */
+/* Returns name=value for a message. The value is shown as it was written, with its ${…} unexpanded, because
+ * what a provider has read may be a secret. */
 static const char *shown_entry(struct loading *l, const struct property *p)
 {
     bool hidden = config_is_sensitive(CONFIG_BROKER, SLICE(p->name));
@@ -25,6 +26,8 @@ static const char *shown_entry(struct loading *l, const struct property *p)
     return arena_printf(&l->c->arena, "%s=%s", p->name, hidden ? "[hidden]" : p->value);
 }
 
+/* Reports a problem of the setting `p`: as an error that stops the start if `is_fault`, and otherwise as a
+ * warning. */
 static void report(struct loading *l, const struct property *p, bool is_fault, const char *text)
 {
     const char *line = arena_printf(&l->c->arena, "%s: %s", place_of(l, p), text);
@@ -48,22 +51,29 @@ static void report_verdict(struct loading *l, const struct property *p, struct c
         report(l, p, true, arena_printf(a, "%s: %s", shown_entry(l, p), v.why));
 }
 
+/* Adds the file's settings to l->given. Returns an error only if the file can't be read. A syntax error
+ * counts as a fault, and the lines before it are still checked. */
 static enum err read_file(struct loading *l)
 {
     const struct config_world *w = l->from->world;
     struct bytes text;
     struct properties file = {0};
-    const char *wrong;
-    enum err err;
 
     bytes_init(&text, l->c->heap);
-    err = w->read(w->arg, l->from->path, &text);
-    wrong = err ? err_text(err) : properties_parse(&l->c->arena, bytes_slice(&text), &file);
-    for (int i = 0; i < file.n; i++)
-        *vector_add(&l->c->arena, &l->given) = file.v[i];
-    if (wrong)
-        bytes_printf(l->why, "%s: %s\n", l->from->path, wrong);
-    l->faults += wrong && !err;
+
+    const enum err err = w->read(w->arg, l->from->path, &text);
+    const char *problem;
+
+    if (err)
+        problem = err_text(err);
+    else
+        problem = properties_parse(&l->c->arena, bytes_slice(&text), &file);
+    each_value (property, file)
+        *vector_add(&l->c->arena, &l->given) = property;
+    if (problem)
+        bytes_printf(l->why, "%s: %s\n", l->from->path, problem);
+    if (problem && !err)
+        l->faults++;
     bytes_drop(&text);
     return err;
 }
@@ -91,14 +101,16 @@ static bool is_replaced(const struct loading *l, const struct property *p)
     return false;
 }
 
-/* Returns true if weir uses the setting with this value. */
+/* Expands, stores and judges a setting that has a row, and reports its problems. Returns true if weir uses
+ * the setting with this value. */
 static bool add_known_setting(struct loading *l, const struct property *p, const struct config_row *row)
 {
     struct arena *a = &l->c->arena;
-    const bool is_unused = row->idle && !row->builtin; /* then no value can stop the start */
+    const bool is_unused = row->idle && !row->builtin; /* No value of such a setting stops the start. */
     struct config_verdict verdict = {.outcome = SETTING_INVALID};
     const char *value = config_expand(l->from->world, &l->given, p->value, a, &verdict.why);
 
+    /* A reference to an unknown provider stays plain text, which as a password anybody could guess. */
     if (value && config_is_sensitive(CONFIG_BROKER, SLICE(p->name)) &&
         config_names_unknown_provider(&l->given, p->value, a)) {
         verdict.why = "it has a ${NAME:...}, but config.providers doesn't list that NAME";
@@ -117,7 +129,7 @@ static bool add_known_setting(struct loading *l, const struct property *p, const
     return verdict.outcome == SETTING_USED;
 }
 
-/* True if LISTENER.SETTING names a setting that exists. */
+/* Returns true if `name` is LISTENER.SETTING, and SETTING is a setting of brokers. */
 static bool ends_with_setting(struct slice name)
 {
     struct slice listener;
@@ -152,21 +164,25 @@ static bool is_obsolete(const char *name)
     return false;
 }
 
-/* Returns true if the setting has a row, and weir uses it with this value. */
+/* Adds one setting of the file or of --set, and reports its problems. Returns true if the setting has a row,
+ * and weir uses the setting with this value. */
 static bool add_setting(struct loading *l, const struct property *p)
 {
     struct arena *a = &l->c->arena;
-    struct slice name = SLICE(p->name), listener;
+    const struct slice name = SLICE(p->name);
     const enum config_id id = config_find(CONFIG_BROKER, name);
     const struct config_row *row = id == CONFIG_COUNT ? config_override_row(name) : config_row(id);
-    enum config_own what;
 
     if (row)
         return add_known_setting(l, p, row);
     config_put(l->c, LAYER_FILE, name, SLICE(p->value));
-    what = config_classify_override(name, &listener);
-    if (what == OWN_OTHER &&
-        !ends_with_setting(listener)) /* it may have been meant to protect the listener */
+
+    struct slice listener;
+    const enum config_own what = config_classify_override(name, &listener);
+
+    /* An unknown setting of a listener stops the start, because it may have been meant to protect the
+     * listener. */
+    if (what == OWN_OTHER && !ends_with_setting(listener))
         report(l, p, true,
                arena_printf(a,
                             "%s: there is no such setting; those of TLS and SASL are named "
@@ -183,17 +199,19 @@ static bool add_setting(struct loading *l, const struct property *p)
     return false;
 }
 
-/* Checks that the listener of a listener.name.* setting exists. One file often serves nodes with different
- * listeners. */
+/* Checks that the listener of a listener.name.* setting exists. A listener that only the protocol map names
+ * gets just a warning, because one file often serves nodes with different listeners. */
 static void check_listener_exists(struct loading *l, const struct property *p)
 {
     struct slice who;
-    const struct config_listener *meant;
     const enum config_own what = config_classify_override(SLICE(p->name), &who);
 
     if (what == OWN_NONE || config_uses_listener(l->c, who))
         return;
-    meant = what == OWN_SECURITY ? config_listener_with_protocol(l->c, who) : NULL;
+
+    const struct config_listener *meant =
+        what == OWN_SECURITY ? config_listener_with_protocol(l->c, who) : NULL;
+
     if (meant)
         report(l, p, true,
                arena_printf(&l->c->arena, "%s: this names a protocol; name the listener instead, such as %s",
@@ -232,20 +250,21 @@ static void resolve_and_check_together(struct loading *l)
     l->faults++;
 }
 
-/* Kafka 3 has a second name for the key of delegation tokens. Without the key, no token could log in. */
+/* Accepts delegation.token.master.key, which is Kafka 3's second name for the key of delegation tokens. If
+ * that name were ignored, no token could log in. */
 static void rename_token_key(struct properties *given)
 {
     const char *name = config_row(C_delegation_token_secret_key)->name;
 
     if (properties_get(given, name))
         return;
-    for (int i = 0; i < given->n; i++)
-        if (strcmp(given->v[i].name, "delegation.token.master.key") == 0)
-            given->v[i].name = name;
+    each (p, *given)
+        if (strcmp(p->name, "delegation.token.master.key") == 0)
+            p->name = name;
 }
 
-/* Kafka ignores a plain ssl.client.auth on SASL_SSL listeners. weir applies it, because clusters rely on
- * that. */
+/* Warns of a difference from Kafka, which ignores ssl.client.auth on a SASL_SSL listener unless it is set for
+ * that listener. weir applies the setting there too, because existing clusters rely on that. */
 static void warn_of_client_auth(struct loading *l, const struct property *p)
 {
     struct arena *a = &l->c->arena;
@@ -268,6 +287,8 @@ static void warn_of_client_auth(struct loading *l, const struct property *p)
     }
 }
 
+/* Checks the settings one by one, then together, and then against the listeners. Each stage runs only if the
+ * stages before it have found no fault. */
 static void add_settings(struct loading *l)
 {
     bool *used = arena_alloc(&l->c->arena, (size_t)l->given.n + 1);
@@ -289,23 +310,27 @@ enum err config_load(struct heap *h, const struct config_load *from, struct byte
 {
     struct loading l = {.from = from, .c = config_new(h), .why = why};
     const char *java_options = from->world->env(from->world->arg, "KAFKA_OPTS");
-    enum err err;
+    enum err err = E_OK;
 
     l.c->java_options = java_options ? arena_str(&l.c->arena, SLICE(java_options)) : NULL;
     if (from->world->working_dir)
         l.c->working_dir = arena_str(&l.c->arena, SLICE(from->world->working_dir));
     read_set_arguments(&l, from->presets, from->n_presets);
-    err = from->path ? read_file(&l) : E_OK;
+    if (from->path)
+        err = read_file(&l);
     if (!err) {
         read_set_arguments(&l, from->sets, from->n_sets);
         rename_token_key(&l.given);
         add_settings(&l);
         err = l.faults ? E_INVALID_CONFIG : E_OK;
     }
-    if (err)
+    if (err) {
         config_drop(l.c);
-    else if (from->world->machine_name && config_needs_machine_name(l.c)) /* the lookup may take seconds */
+        *out = NULL;
+        return err;
+    }
+    if (from->world->machine_name && config_needs_machine_name(l.c)) /* The lookup may take seconds. */
         from->world->machine_name(from->world->arg, l.c->machine_name, sizeof(l.c->machine_name));
-    *out = err ? NULL : l.c;
-    return err;
+    *out = l.c;
+    return E_OK;
 }

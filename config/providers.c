@@ -5,33 +5,34 @@
  *   config.providers.NAME.param.PARAMETER=…            restricts what the provider may read
  *
  * As in Kafka, a reference to a provider that nothing defines is plain text, except in a password while
- * config.providers is set. Unlike in Kafka, any other reference that can't be resolved is an error: left as
- * it is, it might become a password. */
+ * config.providers is set. Unlike in Kafka, any other reference that can't be resolved is an error, because
+ * the reference's own text might otherwise become a password. */
 #include "config/providers.h"
 #include "base/text/regex.h"
 #include "config/rows.h"
 
 #define KAFKAS "org.apache.kafka.common.config.provider."
 
-/* ${provider:path:key} */
+/* A reference ${provider:path:key}, as slices of the setting's value. */
 struct reference {
-    struct slice all, provider, path, key; /* path: empty if there is none */
+    struct slice all, provider, path, key; /* `path` is empty in ${provider:key}. */
 };
 
+/* The state for resolving one reference. */
 struct lookup {
     const struct config_world *world;
     struct arena *arena;
     const char *path, *key;
-    const char *allowed; /* the value of the provider's parameter; NULL: everything is allowed */
+    const char *allowed; /* the provider's parameter, or NULL if the provider may read anything */
     bool drops_line_end;
     const char *why;
 };
 
 struct provider_kind {
     const char *class;
-    const char *name; /* under which it exists without any settings; NULL: none */
-    const char *parameter;
-    const char *(*get)(struct lookup *l); /* NULL: l->why has the reason */
+    const char *name;      /* the name under which the provider exists without any settings, or NULL */
+    const char *parameter; /* the name of the parameter that restricts what the provider may read */
+    const char *(*get)(struct lookup *l); /* Returns the value, or NULL with the reason in l->why. */
 };
 
 /* ---- the three providers ---- */
@@ -44,14 +45,14 @@ static const char *fail(struct lookup *l, const char *why)
 
 static bool matches_pattern(struct heap *heap, const char *pattern, const char *name)
 {
-    struct regex_matcher *matcher;
     struct regex *regex;
-    bool matches;
 
     if (regex_new(heap, slice_trim(SLICE(pattern)), REGEX_JAVA, &regex) != E_OK)
         return false;
-    matcher = regex_matcher_new(heap);
-    matches = regex_matches(matcher, regex, SLICE(name));
+
+    struct regex_matcher *matcher = regex_matcher_new(heap);
+    const bool matches = regex_matches(matcher, regex, SLICE(name));
+
     regex_matcher_drop(matcher);
     regex_drop(regex);
     return matches;
@@ -59,17 +60,19 @@ static bool matches_pattern(struct heap *heap, const char *pattern, const char *
 
 static const char *get_from_environment(struct lookup *l)
 {
-    const char *value;
-
     if (*l->path)
         return fail(l, "a variable of the environment is written as ${PROVIDER:NAME}");
     if (l->allowed && !matches_pattern(l->arena->heap, l->allowed, l->key))
         return fail(l, arena_printf(l->arena, "%s doesn't match the provider's allowlist.pattern", l->key));
-    value = l->world->env(l->world->arg, l->key);
-    return value ? value : fail(l, arena_printf(l->arena, "the environment has no %s", l->key));
+
+    const char *value = l->world->env(l->world->arg, l->key);
+
+    if (!value)
+        return fail(l, arena_printf(l->arena, "the environment has no %s", l->key));
+    return value;
 }
 
-/* Takes the next name off a path. False: there is none. */
+/* Takes the next name off a path, and skips "." and empty names. Returns false at the path's end. */
 static bool next_name(struct slice *path, struct slice *name)
 {
     while (slice_cut(path, '/', name))
@@ -78,7 +81,8 @@ static bool next_name(struct slice *path, struct slice *name)
     return false;
 }
 
-/* True if `path` is `top` or lies below it. A path with .. may lead anywhere, so it never does. */
+/* Returns true if `path` is `top` or lies below `top`. A path with .. below `top` may lead anywhere, so it
+ * doesn't count. */
 static bool is_within(struct slice path, struct slice top)
 {
     struct slice name, wanted;
@@ -94,22 +98,34 @@ static bool is_within(struct slice path, struct slice top)
     return true;
 }
 
+/* Returns true if the provider's allowed.paths is empty, or has a directory that `path` lies within. */
+static bool is_path_allowed(const struct lookup *l, const char *path)
+{
+    struct slice tops = slice_trim(SLICE(l->allowed ? l->allowed : ""));
+    struct slice top;
+
+    if (tops.len == 0)
+        return true;
+    while (slice_cut(&tops, ',', &top))
+        if (is_within(SLICE(path), slice_trim(top)))
+            return true;
+    return false;
+}
+
+/* Returns the text of a file, or NULL with the reason in l->why. */
 static const char *read_allowed_file(struct lookup *l, const char *path)
 {
-    struct slice tops = slice_trim(SLICE(l->allowed ? l->allowed : "")), top;
-    bool allowed = tops.len == 0;
     const char *text = NULL;
     struct bytes content;
-    enum err err;
 
     if (!*l->path)
         return fail(l, "a value from a file is written as ${PROVIDER:PATH:KEY}");
-    while (!allowed && slice_cut(&tops, ',', &top))
-        allowed = is_within(SLICE(path), slice_trim(top));
-    if (!allowed)
+    if (!is_path_allowed(l, path))
         return fail(l, arena_printf(l->arena, "%s isn't within the provider's allowed.paths", path));
     bytes_init(&content, l->arena->heap);
-    err = l->world->read(l->world->arg, path, &content);
+
+    const enum err err = l->world->read(l->world->arg, path, &content);
+
     if (err)
         l->why = arena_printf(l->arena, "%s can't be read: %s", path, err_text(err));
     else if (content.len > 0 && memchr(content.p, 0, content.len))
@@ -120,22 +136,29 @@ static const char *read_allowed_file(struct lookup *l, const char *path)
     return text;
 }
 
-/* The path is a properties file. */
+/* Kafka's FileConfigProvider: the reference's path is a properties file. */
 static const char *get_from_file(struct lookup *l)
 {
-    const char *text = read_allowed_file(l, l->path), *fault, *value;
+    const char *text = read_allowed_file(l, l->path);
     struct properties file;
 
     if (!text)
         return NULL;
-    fault = properties_parse(l->arena, SLICE(text), &file);
+
+    const char *fault = properties_parse(l->arena, SLICE(text), &file);
+
     if (fault)
         return fail(l, arena_printf(l->arena, "%s: %s", l->path, fault));
-    value = properties_get(&file, l->key);
-    return value ? value : fail(l, arena_printf(l->arena, "%s has no key %s", l->path, l->key));
+
+    const char *value = properties_get(&file, l->key);
+
+    if (!value)
+        return fail(l, arena_printf(l->arena, "%s has no key %s", l->path, l->key));
+    return value;
 }
 
-/* The path is a directory with one file for each key, as Kubernetes mounts a secret. */
+/* Kafka's DirectoryConfigProvider: the reference's path is a directory with one file for each key, as
+ * Kubernetes mounts a secret. */
 static const char *get_from_directory(struct lookup *l)
 {
     return read_allowed_file(l, arena_printf(l->arena, "%s/%s", l->path, l->key));
@@ -166,29 +189,34 @@ static bool is_listed(const struct properties *settings, struct slice provider)
     return false;
 }
 
-/* NULL: the provider has no class, or one that weir doesn't have. */
+/* Finds the provider's kind by its class, or without a class by its name. Returns NULL if weir has no such
+ * kind. */
 static const struct provider_kind *find_kind(const struct properties *settings, struct slice provider,
                                              struct arena *a)
 {
     const char *class = provider_setting(settings, provider, "class", a);
 
-    for (size_t i = 0; i < sizeof(KINDS) / sizeof(KINDS[0]); i++)
-        if (class ? slice_is(slice_trim(SLICE(class)), KINDS[i].class)
-                  : KINDS[i].name && slice_is(provider, KINDS[i].name))
+    for (size_t i = 0; i < sizeof(KINDS) / sizeof(KINDS[0]); i++) {
+        if (class && slice_is(slice_trim(SLICE(class)), KINDS[i].class))
             return &KINDS[i];
+        if (!class && KINDS[i].name && slice_is(provider, KINDS[i].name))
+            return &KINDS[i];
+    }
     return NULL;
 }
 
 struct config_verdict config_judge_provider(const struct properties *settings, const struct property *p,
                                             struct arena *a)
 {
-    const char *name = p->name + strlen(PROVIDERS_PREFIX), *parameter = strstr(name, ".param.");
-    const char *end = parameter ? parameter : strrchr(name, '.');
-    const struct provider_kind *kind;
+    const char *name = p->name + strlen(PROVIDERS_PREFIX); /* NAME.class or NAME.param.PARAMETER */
+    const char *parameter = strstr(name, ".param.");
+    const char *end = parameter ? parameter : strrchr(name, '.'); /* the end of NAME */
 
     if (!parameter && (!end || strcmp(end, ".class") != 0))
         return (struct config_verdict){SETTING_REFUSED, "a provider has only the settings class and param.*"};
-    kind = find_kind(settings, slice_of(name, (size_t)(end - name)), a);
+
+    const struct provider_kind *kind = find_kind(settings, slice_of(name, (size_t)(end - name)), a);
+
     if (!kind)
         return (struct config_verdict){SETTING_IGNORED,
                                        "weir can't run Java classes; it has Kafka's providers for the "
@@ -204,14 +232,16 @@ struct config_verdict config_judge_provider(const struct properties *settings, c
 
 /* ---- references ---- */
 
-/* Finds the first reference. Each byte is read a few times at most, because a client may have chosen the
- * text. */
+/* Finds the first reference in `text`. A ${…} without a colon is no reference. Each byte is read only a few
+ * times, because a client may have chosen the text. */
 static bool find_reference(struct slice text, struct reference *out)
 {
-    uint8_t *begin, *end;
+    while (text.len > 0) {
+        const uint8_t *begin = memmem(text.p, text.len, "${", 2);
+        const uint8_t *end = begin ? memchr(begin, '}', text.len - (size_t)(begin - text.p)) : NULL;
 
-    while (text.len > 0 && (begin = memmem(text.p, text.len, "${", 2)) &&
-           (end = memchr(begin, '}', text.len - (size_t)(begin - text.p)))) {
+        if (!end)
+            return false;
         *out = (struct reference){.all = slice_of(begin, (size_t)(end + 1 - begin)),
                                   .key = slice_of(begin + 2, (size_t)(end - begin - 2)),
                                   .path = SLICE("")};
@@ -237,12 +267,16 @@ bool config_names_unknown_provider(const struct properties *settings, const char
     const char *list = properties_get(settings, config_row(C_config_providers)->name);
     struct reference r;
 
-    for (; list && *list && find_reference(SLICE(text), &r); text = (const char *)r.all.p + r.all.len)
+    if (!list || !*list)
+        return false;
+    for (; find_reference(SLICE(text), &r); text = (const char *)r.all.p + r.all.len)
         if (!find_kind(settings, r.provider, a))
             return true;
     return false;
 }
 
+/* Returns the text that replaces the reference, or NULL with the reason in l->why. A reference to a provider
+ * that the settings don't mention stays as it is. */
 static const char *resolve(struct lookup *l, const struct properties *settings, const struct reference *r)
 {
     struct arena *a = l->arena;
@@ -269,13 +303,16 @@ struct slice config_without_line_end(struct slice secret)
     return secret;
 }
 
+/* Returns `text` with all its references replaced, or NULL with the reason in l->why. What a provider has
+ * read isn't searched for references again. */
 static const char *expand(struct lookup *l, const struct properties *settings, const char *text)
 {
     const char *done = "";
     struct reference r;
 
     while (find_reference(SLICE(text), &r)) {
-        const char *begin = (const char *)r.all.p, *value = resolve(l, settings, &r);
+        const char *begin = (const char *)r.all.p;
+        const char *value = resolve(l, settings, &r);
 
         if (!value)
             return NULL;

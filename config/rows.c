@@ -4,6 +4,8 @@
 #include <math.h>
 #include <stdlib.h>
 
+/* Builds the tables of settings and synonyms from config.def, and looks settings up by name. The head of
+ * config.def explains the macros below. */
 #define ANY                         .min = -INFINITY, .max = INFINITY
 #define AT_LEAST(n)                 .min = (n), .max = INFINITY
 #define BETWEEN(a, b)               .min = (double)(a), .max = (double)(b)
@@ -52,7 +54,7 @@ const struct config_row *config_row(enum config_id id)
     return &rows[id];
 }
 
-/* The order in which config.def has the resources. */
+/* Returns the position of the resource's rows in config.def. */
 static int place_of(enum config_resource resource)
 {
     static const enum config_resource order[] = {CONFIG_BROKER, CONFIG_TOPIC, CONFIG_GROUP,
@@ -64,11 +66,12 @@ static int place_of(enum config_resource resource)
     return place;
 }
 
-/* A binary search, because a request may name a hundred thousand settings. The rows are sorted by resource
- * and then by name, which a test checks. */
+/* This is a binary search, because a request may name a hundred thousand settings. The rows are sorted by
+ * resource and then by name, which a test checks. */
 enum config_id config_find(enum config_resource resource, struct slice name)
 {
-    int low = 0, high = CONFIG_COUNT;
+    int low = 0;
+    int high = CONFIG_COUNT;
 
     while (low < high) {
         const int mid = low + (high - low) / 2;
@@ -85,8 +88,14 @@ enum config_id config_find(enum config_resource resource, struct slice name)
     return CONFIG_COUNT;
 }
 
-/* Fills `to` with the settings that express the same value, such as log.roll.ms and log.roll.hours. Returns
- * their number. */
+enum config_id config_broker_synonym(enum config_id id)
+{
+    for (int i = 0; i < config_synonyms_count; i++)
+        if (config_synonyms[i].of == id)
+            return config_synonyms[i].broker;
+    return CONFIG_COUNT;
+}
+
 int config_family(enum config_id id, enum config_id to[3])
 {
     static const enum config_id families[][3] = {
@@ -101,7 +110,8 @@ int config_family(enum config_id id, enum config_id to[3])
                 memcpy(to, families[i], sizeof(families[i]));
                 return families[i][2] == CONFIG_COUNT ? 2 : 3;
             }
-    /* In one direction only: the scheduler's interval is the default of the flush interval. */
+    /* log.flush.scheduler.interval.ms is the default of log.flush.interval.ms, but not the other way
+     * around. */
     to[0] = id;
     to[1] = C_log_flush_scheduler_interval_ms;
     return id == C_log_flush_interval_ms ? 2 : 1;
@@ -109,9 +119,9 @@ int config_family(enum config_id id, enum config_id to[3])
 
 const char *config_nearest_name(enum config_resource resource, struct slice name)
 {
-    enum { NAME_LEN_MAX = 100 }; /* limits the work for a client */
+    enum { NAME_LEN_MAX = 100 }; /* limits the work that a client can cause */
     const char *best = NULL;
-    int best_at = (int)name.len / 3 + 1;
+    int best_distance = (int)name.len / 3 + 1; /* At most one letter in three may differ. */
 
     if (name.len > NAME_LEN_MAX)
         return NULL;
@@ -122,9 +132,9 @@ const char *config_nearest_name(enum config_resource resource, struct slice name
         const char *dot = strchr(rows[id].name, '.');
 
         if (resource == CONFIG_GROUP && dot && slice_is(name, dot + 1))
-            d = 1; /* only the type of the group is missing */
-        if (d < best_at) {
-            best_at = d;
+            d = 1; /* Only the prefix for the group's type is missing, as in session.timeout.ms. */
+        if (d < best_distance) {
+            best_distance = d;
             best = rows[id].name;
         }
     }
@@ -133,11 +143,12 @@ const char *config_nearest_name(enum config_resource resource, struct slice name
 
 const char *config_no_such_setting(struct slice name, struct arena *a)
 {
-    const char *near = config_nearest_name(CONFIG_BROKER, name), *text = arena_str(a, name);
+    const char *near = config_nearest_name(CONFIG_BROKER, name);
+    const char *text = arena_str(a, name);
 
     if (near)
         return arena_printf(a, "there is no setting %s; did you mean %s?", text, near);
-    /* The line may be a part of a key or a password, so it isn't shown. */
+    /* A name with unusual characters may be a line of a key or of a password, so it isn't shown. */
     if (text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789._-")])
         return "this isn't a setting; if it continues the line above, that line must end with \\";
     return arena_printf(a, "there is no setting %s", text);
@@ -171,7 +182,9 @@ bool config_is_sensitive(enum config_resource resource, struct slice name)
     enum config_id id = find_or_none(resource, name);
     const struct config_row *row = id == CONFIG_COUNT ? config_override_row(name) : &rows[id];
 
-    return row ? row->type == CONFIG_PASSWORD : resource == CONFIG_BROKER;
+    if (!row) /* An unknown setting of a broker may be a secret of one of Kafka's plug-ins. */
+        return resource == CONFIG_BROKER;
+    return row->type == CONFIG_PASSWORD;
 }
 
 struct slice config_value_for_log(enum config_resource resource, struct slice name, struct slice value)
@@ -179,7 +192,7 @@ struct slice config_value_for_log(enum config_resource resource, struct slice na
     static const char *const words[] = {"password", "secret",     "jaas",
                                         "private",  "credential", "keystore.key"};
     char lower[256];
-    size_t len = name.len < sizeof(lower) ? name.len : sizeof(lower) - 1;
+    const size_t len = min(name.len, sizeof(lower) - 1);
     bool secret = config_is_sensitive(resource, name);
 
     for (size_t i = 0; i < len; i++)

@@ -77,6 +77,9 @@ struct config_synonym_row {
 };
 extern const struct config_synonym_row config_synonyms[];
 extern const int config_synonyms_count;
+/* Returns the first of the broker's settings from which this setting of topics or groups takes its default,
+ * or CONFIG_COUNT if there is none. */
+enum config_id config_broker_synonym(enum config_id id);
 
 /* Fills `to` with the broker settings that express the same value as `id`, such as log.retention.ms, .minutes
  * and .hours. The result includes `id` itself, and is in Kafka's order of precedence. Returns the number of

@@ -23,7 +23,6 @@ static enum err rules_check_all(const void *arg, enum config_resource type, stru
 
 static bool rules_is_list(const void *arg, enum config_resource type, struct slice name)
 {
-    (void)arg;
     return config_is_list(type, name);
 }
 
@@ -39,37 +38,47 @@ static struct slice rules_default_value(const void *arg, enum config_resource ty
     return id == CONFIG_COUNT ? SLICE_NULL : value_text(arg, id);
 }
 
-/* The first of a topic setting's synonyms, CONFIG_COUNT if it has none. */
-static enum config_id broker_synonym(enum config_id id)
+/* Returns true if the settings file has the broker's setting `id`, under any of its names. */
+static bool is_in_file(const struct config *c, enum config_id id)
 {
-    for (int i = 0; i < config_synonyms_count; i++)
-        if (config_synonyms[i].of == id)
-            return config_synonyms[i].broker;
+    enum config_id family[3];
+    const int n = config_family(id, family);
+
+    for (int i = 0; i < n; i++)
+        if (c->text[LAYER_FILE][family[i]])
+            return true;
+    return false;
+}
+
+/* Returns the id of the topic setting number `row`, counted from 0 and without internal.segment.bytes.
+ * Returns CONFIG_COUNT after the last setting. */
+static enum config_id topic_setting_at(int row)
+{
+    for (enum config_id id = 0; id < CONFIG_COUNT; id++)
+        if (config_row(id)->resource == CONFIG_TOPIC && id != T_internal_segment_bytes && row-- <= 0)
+            return id;
     return CONFIG_COUNT;
 }
 
-/* Describes the default of the topic setting number `row`. Returns false after the last one. */
+/* Describes the default of the topic setting number `row`. Returns false after the last setting. */
 static bool rules_topic_config(const void *arg, int row, struct ctl_topic_config *out)
 {
     const struct config *c = arg;
-    enum config_id family[3], broker;
+    const enum config_id id = topic_setting_at(row);
 
-    for (int i = 0; i < CONFIG_COUNT; i++) {
-        enum config_id id = (enum config_id)i;
-        if (config_row(id)->resource != CONFIG_TOPIC || id == T_internal_segment_bytes || row-- > 0)
-            continue;
-        *out = (struct ctl_topic_config){
-            .name = SLICE(config_row(id)->name), .value = value_text(c, id), .source = CONFIG_FROM_DEFAULT};
-        broker = broker_synonym(id);
-        if (broker == CONFIG_COUNT)
-            return true;
+    if (id == CONFIG_COUNT)
+        return false;
+    *out = (struct ctl_topic_config){
+        .name = SLICE(config_row(id)->name), .value = value_text(c, id), .source = CONFIG_FROM_DEFAULT};
+
+    const enum config_id broker = config_broker_synonym(id);
+
+    if (broker != CONFIG_COUNT) {
         out->broker_name = config_row(broker)->name;
-        for (int n = config_family(broker, family); n > 0; n--)
-            if (c->text[LAYER_FILE][family[n - 1]])
-                out->source = CONFIG_FROM_FILE;
-        return true;
+        if (is_in_file(c, broker))
+            out->source = CONFIG_FROM_FILE;
     }
-    return false;
+    return true;
 }
 
 void config_rules(const struct config *c, struct ctl_rules *out)

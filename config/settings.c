@@ -4,7 +4,7 @@
 #include "config/rows.h"
 #include <stdio.h>
 
-/* The text that is set for the resource itself; null: there is none. */
+/* Returns the text that is set on the topic, group or subscription itself, or a null slice if none is set. */
 static struct slice own_text(struct settings s, enum config_id id)
 {
     const struct config_row *row = config_row(id);
@@ -26,7 +26,8 @@ static bool is_valid(enum config_id id, struct slice text, struct arena *a, stru
     return text.p && config_parse(config_row(id), text, a, out, why, sizeof(why));
 }
 
-/* Like own_text(), but null if the text is invalid. If it is a valid number or boolean, *out has it. */
+/* Like own_text(), but returns a null slice if the text is invalid. A valid number or boolean is also stored
+ * in *out. A string or a list in *out must not be used, because its memory is freed. */
 static struct slice valid_own_text(struct settings s, enum config_id id, struct config_value *out)
 {
     struct slice text = own_text(s, id);
@@ -67,7 +68,9 @@ struct slice setting_str(struct settings s, enum config_id id)
     const struct slice own = valid_own_text(s, id, &(struct config_value){0});
     const char *preset = config_str(s.config, id);
 
-    return own.p ? slice_trim(own) : preset ? SLICE(preset) : SLICE_NULL;
+    if (own.p)
+        return slice_trim(own);
+    return preset ? SLICE(preset) : SLICE_NULL;
 }
 
 struct config_list setting_list(struct settings s, enum config_id id, struct arena *a)
@@ -85,21 +88,24 @@ bool setting_is_null(struct settings s, enum config_id id)
 const char *setting_shown(struct settings s, enum config_id id, struct arena *a)
 {
     struct config_value own;
+    const bool has_own = is_valid(id, own_text(s, id), a, &own);
 
-    return config_print(config_row(id), is_valid(id, own_text(s, id), a, &own) ? &own : &s.config->value[id],
-                        a);
+    return config_print(config_row(id), has_own ? &own : &s.config->value[id], a);
 }
 
-/* Searches the list as text, which is much faster than splitting a long list for each partition of a
- * topic. */
+/* Returns true if `item` is an element of the list. Searching the text is much faster than splitting a long
+ * list for each partition of a topic. A match may be only a part of an element, as 1:2 is of 11:2, so the
+ * whole element around each match is compared. */
 static bool list_has(struct slice list, struct slice item)
 {
-    const uint8_t *end = list.p + list.len, *at = list.p;
+    const uint8_t *end = list.p + list.len;
+    const uint8_t *at = list.p;
 
     while ((at = memmem(at, (size_t)(end - at), item.p, item.len))) {
-        const uint8_t *comma = memrchr(list.p, ',', (size_t)(at - list.p)),
-                      *from = comma ? comma + 1 : list.p;
-        struct slice rest = slice_of(from, (size_t)(end - from)), one;
+        const uint8_t *comma = memrchr(list.p, ',', (size_t)(at - list.p));
+        const uint8_t *from = comma ? comma + 1 : list.p;
+        struct slice rest = slice_of(from, (size_t)(end - from));
+        struct slice one;
 
         if (slice_cut(&rest, ',', &one) && slice_eq(slice_trim(one), item))
             return true;
@@ -110,7 +116,7 @@ static bool list_has(struct slice list, struct slice item)
     return false;
 }
 
-/* The list is "*" or "partition:broker,…": it was checked when it was set. */
+/* The list is "*" or "partition:broker,…". It isn't parsed here, because it was validated when it was set. */
 bool setting_names_replica(struct settings s, enum config_id id, int32_t partition, int32_t broker)
 {
     const struct slice list = own_text(s, id);

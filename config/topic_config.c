@@ -44,14 +44,15 @@ bool topic_is_being_restored(const struct config *config, const struct image *im
 
 static void fill_cleanup_policy(struct settings s, struct log_config *out)
 {
-    struct config_list policy;
     struct arena a;
 
     arena_init(&a, s.config->heap, SIZE_MAX);
-    policy = setting_list(s, T_cleanup_policy, &a);
-    for (int i = 0; i < policy.n; i++) {
-        out->cleanup_delete |= strcmp(policy.v[i], "delete") == 0;
-        out->cleanup_compact |= strcmp(policy.v[i], "compact") == 0;
+
+    const struct config_list policy = setting_list(s, T_cleanup_policy, &a);
+
+    each_value (word, policy) {
+        out->cleanup_delete |= strcmp(word, "delete") == 0;
+        out->cleanup_compact |= strcmp(word, "compact") == 0;
     }
     arena_drop(&a);
 }
@@ -59,7 +60,7 @@ static void fill_cleanup_policy(struct settings s, struct log_config *out)
 static void fill_compression_settings(struct settings s, struct log_config *out)
 {
     const struct slice type = setting_str(s, T_compression_type);
-    int64_t level = INT_MIN;
+    int64_t level = INT_MIN; /* the codec's default level */
 
     out->recompress = !slice_is(type, "producer");
     out->codec = CODEC_NONE;
@@ -74,6 +75,8 @@ static void fill_compression_settings(struct settings s, struct log_config *out)
     out->codec_level = (int)level;
 }
 
+/* A local retention of -2 means the same as the whole retention, and a copy lag of -1 the same as the local
+ * retention. */
 static void fill_tiering_settings(struct settings s, struct log_config *out)
 {
     const int64_t local_ms = setting_int(s, T_local_retention_ms);
@@ -89,13 +92,13 @@ static void fill_tiering_settings(struct settings s, struct log_config *out)
     out->copy_lag_bytes = lag_bytes == -1 ? out->local_retention_bytes : lag_bytes;
 }
 
-static int64_t clamp(int64_t v, int64_t min, int64_t max)
+static int64_t clamp(int64_t v, int64_t lowest, int64_t highest)
 {
-    return v < min ? min : v > max ? max : v;
+    return min(max(v, lowest), highest);
 }
 
-/* Kafka accepts durations up to INT64_MAX, and some below 0. These limits keep sums with a time from
- * overflowing. */
+/* Kafka accepts durations up to INT64_MAX, and some below 0. Limiting a duration to a century keeps its sum
+ * with a time from overflowing. */
 #define CENTURY_MS (INT64_C(36525) * 86400000)
 
 void config_fill_log_config(struct settings s, struct log_config *out)
@@ -167,7 +170,10 @@ void topic_log_config(const struct config *config, const struct image *image, st
 {
     read_log_config(config, image, topic, out);
     out->tiered = topic_is_tiered(image, topic);
-    out->cleanup_compact &= !out->tiered; /* the controller can't see the default in this broker's file */
+    /* A tiered topic is never compacted. The controller refuses that combination, but can't see a default
+     * that comes from this broker's file. */
+    out->cleanup_compact &= !out->tiered;
+    /* Records can't be decoded once their schema is deleted. */
     if (slice_eq(topic, SLICE(REGISTRY_TOPIC)) && registry_is_enabled(config))
         out->cleanup_delete = false;
 }
@@ -185,13 +191,17 @@ struct slice topic_defaults_text(const struct config *config, struct arena *a)
     struct log_config c;
 
     config_fill_log_config(settings_of_entries(config, NULL, 0), &c);
+
+    const char *compact = c.cleanup_compact ? "compact" : "";
+    const char *comma = c.cleanup_compact && c.cleanup_delete ? "," : "";
+    const char *delete = c.cleanup_delete ? "delete" : "";
     const char *text = arena_printf(
         a,
-        "cleanup.policy=%s%s%s\nretention.ms=%lld\nretention.bytes=%lld\ndelete.retention.ms=%lld\nmin."
-        "compaction.lag.ms=%lld\nmax.compaction.lag.ms=%lld\n",
-        c.cleanup_compact ? "compact" : "", c.cleanup_compact && c.cleanup_delete ? "," : "",
-        c.cleanup_delete ? "delete" : "", (long long)(c.retention_ms < 0 ? -1 : c.retention_ms),
-        (long long)c.retention_bytes, (long long)c.delete_retention_ms, (long long)c.min_compaction_lag_ms,
+        "cleanup.policy=%s%s%s\nretention.ms=%lld\nretention.bytes=%lld\ndelete.retention.ms=%lld\n"
+        "min.compaction.lag.ms=%lld\nmax.compaction.lag.ms=%lld\n",
+        compact, comma, delete, (long long)max(c.retention_ms, -1), (long long)c.retention_bytes,
+        (long long)c.delete_retention_ms, (long long)c.min_compaction_lag_ms,
         (long long)c.max_compaction_lag_ms);
+
     return SLICE(text);
 }

@@ -14,12 +14,15 @@
 
 enum { KAFKA_3_SEGMENT_BYTES_MIN = 14 };
 
-/* Takes the next element of a list from `rest`, without the spaces around it. Skips empty ones. */
+/* Takes the next element of a list from `rest`, without the spaces around the element. Skips empty
+ * elements. */
 static bool next_element(struct slice *rest, struct slice *one)
 {
-    while (slice_cut(rest, ',', one))
-        if ((*one = slice_trim(*one)).len > 0)
+    while (slice_cut(rest, ',', one)) {
+        *one = slice_trim(*one);
+        if (one->len > 0)
             return true;
+    }
     return false;
 }
 
@@ -49,7 +52,7 @@ bool config_parse_host_port(struct slice text, struct slice *host, uint16_t *por
     *host = slice_of(text.p, at - 1);
     if (host->len >= 2 && host->p[0] == '[' && host->p[host->len - 1] == ']')
         *host = slice_of(host->p + 1, host->len - 2);
-    else if (host->len > 0 && memchr(host->p, ':', host->len))
+    else if (host->len > 0 && memchr(host->p, ':', host->len)) /* An IPv6 address needs its brackets. */
         return false;
     return true;
 }
@@ -58,8 +61,7 @@ bool config_parse_endpoint(struct slice text, struct config_endpoint *out)
 {
     struct slice rest = text;
 
-    if (!slice_cut(&rest, ':', &out->name) || out->name.len == 0 || rest.len < 2 ||
-        memcmp(rest.p, "//", 2) != 0)
+    if (!slice_cut(&rest, ':', &out->name) || out->name.len == 0 || !slice_starts_with(rest, "//"))
         return false;
     for (size_t i = 0; i < out->name.len; i++)
         if (!isalnum(out->name.p[i]) && !strchr("_.-", out->name.p[i]))
@@ -67,29 +69,35 @@ bool config_parse_endpoint(struct slice text, struct config_endpoint *out)
     return config_parse_host_port(slice_of(rest.p + 2, rest.len - 2), &out->host, &out->port);
 }
 
+/* Returns true if `s` is partition:broker. Kafka allows only digits here, so a plus sign is refused. */
 static bool is_pair_of_numbers(struct slice s)
 {
     struct slice rest = s, a, b;
     int64_t n;
 
-    return slice_cut(&rest, ':', &a) && slice_cut(&rest, ':', &b) && !rest.p && !memchr(s.p, '+', s.len) &&
-           slice_int(a, 0, INT_MAX, &n) && slice_int(b, 0, INT_MAX, &n);
+    if (!slice_cut(&rest, ':', &a) || !slice_cut(&rest, ':', &b) || rest.p)
+        return false;
+    return !memchr(s.p, '+', s.len) && slice_int(a, 0, INT_MAX, &n) && slice_int(b, 0, INT_MAX, &n);
 }
 
+/* Returns true if `s` is id@host:port. */
 static bool is_voter(struct slice s)
 {
     struct slice rest = s, id, host;
     int64_t n;
     uint16_t port;
 
-    return slice_cut(&rest, '@', &id) && rest.p && slice_int(id, 0, INT_MAX, &n) &&
-           config_parse_host_port(rest, &host, &port) && host.len > 0;
+    if (!slice_cut(&rest, '@', &id) || !rest.p || !slice_int(id, 0, INT_MAX, &n))
+        return false;
+    return config_parse_host_port(rest, &host, &port) && host.len > 0;
 }
 
-/* Limits on `match`, because a request may have many subscriptions and each regular expression is
- * compiled. */
+/* The limits on the setting `match` of a subscription to client metrics. A request may have many
+ * subscriptions, and each regular expression is compiled. */
 enum { MATCHES_MAX = 32, MATCH_BYTES_MAX = 512 };
 
+/* Returns true if `s` is name=expression, with one of the names that Kafka knows and a valid regular
+ * expression. */
 static bool is_client_match_rule(struct slice s, struct heap *heap)
 {
     static const char *const names =
@@ -113,19 +121,25 @@ bool offset_reset_parse(struct slice text, struct offset_reset *out)
     struct slice name;
     char duration[64] = "";
 
-    out->to = slice_is(text, "latest")     ? RESET_TO_LATEST
-              : slice_is(text, "earliest") ? RESET_TO_EARLIEST
-                                           : RESET_BY_DURATION;
-    if (out->to != RESET_BY_DURATION)
+    if (slice_is(text, "latest")) {
+        out->to = RESET_TO_LATEST;
         return true;
-    if (!slice_cut(&text, ':', &name) || !slice_is(name, "by_duration") || text.len == 0 ||
-        text.len >= sizeof(duration) || memchr(text.p, 0, text.len))
+    }
+    if (slice_is(text, "earliest")) {
+        out->to = RESET_TO_EARLIEST;
+        return true;
+    }
+    out->to = RESET_BY_DURATION;
+    if (!slice_cut(&text, ':', &name) || !slice_is(name, "by_duration"))
+        return false;
+    if (text.len == 0 || text.len >= sizeof(duration) || memchr(text.p, 0, text.len))
         return false;
     memcpy(duration, text.p, text.len);
     return duration_parse(duration, &out->ago_ms) && out->ago_ms >= 0;
 }
 
-/* Checks one word or element by the row's rules; NULL: valid. */
+/* Checks a string, or one of the `n` elements of a list, by the row's rules. Returns the fault, or NULL if
+ * `s` is valid. parse_value() appends the row's allowed words to the fault. */
 static const char *element_fault(const struct config_row *row, struct slice s, int n, struct heap *heap)
 {
     struct config_endpoint ep;
@@ -152,7 +166,8 @@ static const char *element_fault(const struct config_row *row, struct slice s, i
     return NULL;
 }
 
-/* Splits at the last colon, because IPv6 addresses contain colons. */
+/* Returns true if `s` is host:count. The text is split at its last colon, because IPv6 addresses contain
+ * colons. */
 static bool is_host_count(struct slice s)
 {
     size_t at = s.len;
@@ -163,6 +178,7 @@ static bool is_host_count(struct slice s)
     return at > 1 && slice_int(slice_trim(slice_of(s.p + at, s.len - at)), 0, INT_MAX, &n);
 }
 
+/* Returns true if `rest` is type:name;type:name and so on. */
 static bool are_principals(struct slice rest)
 {
     struct slice one, type;
@@ -175,7 +191,8 @@ static bool are_principals(struct slice rest)
     return true;
 }
 
-/* Checks a STRING setting. Kafka parses some of these strings as lists of name:value pairs. */
+/* Returns the fault of a STRING setting's value, or NULL if the value is valid. Kafka parses some of these
+ * strings as lists of name:value pairs. */
 static const char *string_fault(const struct config_row *row, struct slice s, struct heap *heap)
 {
     struct slice rest = s, one, name;
@@ -206,8 +223,11 @@ static const char *string_fault(const struct config_row *row, struct slice s, st
  * listeners, and puts an IPv6 address into brackets. */
 static struct slice normalize_address(const struct config_row *row, struct slice s, struct arena *a)
 {
-    const char *text = arena_str(a, s), *at = strchr(text, '@'), *name = at ? at + 1 : text;
-    const char *name_end = strstr(name, "://"), *host = name_end ? name_end + strlen("://") : name;
+    const char *text = arena_str(a, s);
+    const char *at = strchr(text, '@');
+    const char *name = at ? at + 1 : text;
+    const char *name_end = strstr(name, "://");
+    const char *host = name_end ? name_end + strlen("://") : name;
     const char *port = strrchr(host, ':');
     const int prefix_len = (int)((row->rules & LISTENERS ? host : name) - text);
     int colons = 0;
@@ -220,50 +240,59 @@ static struct slice normalize_address(const struct config_row *row, struct slice
     return SLICE(text);
 }
 
-enum { UNIQUE_MAX = 1000 }; /* each element is compared with all others */
+/* The most elements of a list without duplicates. Each element is compared with all others. */
+enum { UNIQUE_MAX = 1000 };
 
-static bool parse_list(const struct config_row *row, struct slice s, struct arena *a, struct config_list *out,
-                       const char **fault)
+static bool list_contains(const char *const *v, int n, struct slice element)
+{
+    for (int i = 0; i < n; i++)
+        if (slice_is(element, v[i]))
+            return true;
+    return false;
+}
+
+/* Parses a LIST setting's value into *out. Returns the fault, or NULL if the value is valid. */
+static const char *parse_list(const struct config_row *row, struct slice s, struct arena *a,
+                              struct config_list *out)
 {
     struct slice rest = s, one;
-    int capacity = 0;
-    const char **v;
+    int n_given = 0;
 
     *out = (struct config_list){0};
     while (next_element(&rest, &one))
-        capacity++;
-    if (capacity == 0) {
-        *fault = "it must not be empty";
-        return !(row->rules & FILLED);
-    }
-    if ((row->rules & UNIQUE) && capacity > UNIQUE_MAX) {
-        *fault = "it has too many elements";
-        return false;
-    }
-    v = arena_array(a, *v, capacity);
-    while (next_element(&s, &one)) {
-        bool twice = false;
+        n_given++;
+    if (n_given == 0)
+        return row->rules & FILLED ? "it must not be empty" : NULL;
+    if ((row->rules & UNIQUE) && n_given > UNIQUE_MAX)
+        return "it has too many elements";
 
+    const char **v = arena_array(a, const char *, n_given);
+
+    while (next_element(&s, &one)) {
         if (row->rules & (LISTENERS | VOTERS | SERVERS))
             one = normalize_address(row, one, a);
-        if ((*fault = element_fault(row, one, capacity, a->heap)))
-            return false;
-        for (int i = 0; i < out->n && (row->rules & UNIQUE); i++)
-            twice |= slice_is(one, v[i]);
-        if (!twice)
+
+        const char *fault = element_fault(row, one, n_given, a->heap);
+
+        if (fault)
+            return fault;
+        if (!(row->rules & UNIQUE) || !list_contains(v, out->n, one))
             v[out->n++] = arena_str(a, one);
     }
     out->v = v;
-    return true;
+    return NULL;
 }
 
-/* Accepts only what Java parses too, because Kafka can't open the logs of a topic that has another value. */
+/* Accepts only the numbers that Java parses too, because Kafka can't open the logs of a topic that has
+ * another value. */
 static bool parse_double(struct slice s, struct arena *a, double *out)
 {
-    char *text = arena_str(a, s), *end;
+    const char *text = arena_str(a, s);
+    const bool is_hex_without_exponent = strpbrk(text, "xX") && !strpbrk(text, "pP");
+    char *end;
 
     *out = strtod(text, &end);
-    if (end == text || (strpbrk(text, "xX") && !strpbrk(text, "pP")))
+    if (end == text || is_hex_without_exponent)
         return false;
     if (strpbrk(text, "nN")) /* C has several names for infinity and NaN */
         return slice_is(s, "Infinity");
@@ -294,17 +323,23 @@ static bool parse_number(const struct config_row *row, struct slice s, struct ar
             return fail_because(why, why_size, "it must be %s", kinds[row->type].name);
         d = (double)out->i;
     }
-    if (d >= min && d <= row->max && (!(row->rules & GZIP_LEVEL) || d == -1 || (d >= 1 && d <= 9)))
+
+    const bool is_in_range = d >= min && d <= row->max;
+
+    if (row->rules & GZIP_LEVEL) {
+        const bool is_level = d == -1 || (d >= 1 && d <= 9);
+
+        if (!is_in_range || !is_level)
+            return fail_because(why, why_size, "it must be between 1 and 9, or -1");
+    }
+    if (is_in_range)
         return true;
-    if (row->rules & GZIP_LEVEL)
-        snprintf(why, why_size, "it must be between 1 and 9, or -1");
-    else if (row->max >= (double)INT64_MAX)
-        snprintf(why, why_size, "it must be at least %.0f", row->min);
-    else
-        snprintf(why, why_size, "it must be between %.0f and %.15g", row->min, row->max);
-    return false;
+    if (row->max >= (double)INT64_MAX)
+        return fail_because(why, why_size, "it must be at least %.0f", row->min);
+    return fail_because(why, why_size, "it must be between %.0f and %.15g", row->min, row->max);
 }
 
+/* Parses a value by the row's type and rules, whether or not weir supports that value. */
 static bool parse_value(const struct config_row *row, struct slice text, struct arena *a,
                         struct config_value *out, char *why, size_t why_size)
 {
@@ -324,8 +359,7 @@ static bool parse_value(const struct config_row *row, struct slice text, struct 
     case CONFIG_DOUBLE:
         return parse_number(row, s, a, out, why, why_size);
     case CONFIG_LIST:
-        if (parse_list(row, s, a, &out->list, &fault))
-            fault = NULL;
+        fault = parse_list(row, s, a, &out->list);
         break;
     case CONFIG_STRING:
     case CONFIG_CLASS:
@@ -334,12 +368,15 @@ static bool parse_value(const struct config_row *row, struct slice text, struct 
         out->s = arena_str(a, s);
         break;
     }
-    if (fault)
-        snprintf(why, why_size, "%s%s%s", fault, row->words ? " " : "", row->words ? row->words : "");
-    return !fault;
+    if (!fault)
+        return true;
+    if (row->words)
+        return fail_because(why, why_size, "%s %s", fault, row->words);
+    return fail_because(why, why_size, "%s", fault);
 }
 
-/* The elements of `text` that are among the row's built-in values. *all: that is true of each. */
+/* Returns those elements of `text` that weir supports (row->builtin), as a list. Sets *all to whether weir
+ * supports every element. */
 static const char *builtin_part(const struct config_row *row, struct slice text, struct arena *a, bool *all)
 {
     struct slice one;
@@ -362,20 +399,23 @@ static const char *builtin_part(const struct config_row *row, struct slice text,
 bool config_parse(const struct config_row *row, struct slice text, struct arena *a, struct config_value *out,
                   char *why, size_t why_size)
 {
-    const char *part;
     bool all;
 
     if (!parse_value(row, text, a, out, why, why_size))
         return false;
     if (!row->idle || !row->builtin)
         return true;
-    /* The code that reads an IDLE_EXCEPT setting sees only values that work. If none is left, the default
-     * counts. */
-    part = builtin_part(row, text, a, &all);
-    return parse_value(row, SLICE(*part || !row->preset ? part : row->preset), a, out, why, why_size);
+    /* The code that reads an IDLE_EXCEPT setting sees only the values that weir supports. If none of those is
+     * given, the default applies. */
+    const char *supported = builtin_part(row, text, a, &all);
+
+    if (!*supported && row->preset)
+        supported = row->preset;
+    return parse_value(row, SLICE(supported), a, out, why, why_size);
 }
 
-/* True if the value is empty, built in or the default. `v` is the parsed `text`. */
+/* Returns true if weir does what the value asks for, although it ignores or refuses other values of the
+ * setting: the value is empty, supported, or the default. `v` is the parsed `text`. */
 static bool asks_for_nothing_more(const struct config_row *row, struct slice text,
                                   const struct config_value *v, struct arena *a)
 {
@@ -402,10 +442,12 @@ struct config_verdict config_judge(const struct config_row *row, struct slice te
         return (struct config_verdict){SETTING_USED, NULL};
     if (row->idle)
         return (struct config_verdict){SETTING_IGNORED, row->idle};
+    if (row->builtin)
+        return (struct config_verdict){
+            SETTING_REFUSED,
+            arena_printf(a, "%s. Leave the setting out, or choose from %s", row->refused, row->builtin)};
     return (struct config_verdict){SETTING_REFUSED,
-                                   arena_printf(a, "%s. Leave the setting out%s%s", row->refused,
-                                                row->builtin ? ", or choose from " : "",
-                                                row->builtin ? row->builtin : "")};
+                                   arena_printf(a, "%s. Leave the setting out", row->refused)};
 }
 
 static bool has_empty_element(struct slice list)
@@ -429,12 +471,11 @@ struct config_verdict config_judge_change(const struct config_row *row, struct s
 static const char *print_list(struct config_list list, struct arena *a)
 {
     struct bytes all;
-    const char *text;
 
     bytes_init(&all, a->heap);
     for (int i = 0; i < list.n; i++)
         bytes_printf(&all, "%s%s", i ? "," : "", list.v[i]);
-    text = arena_str(a, all.len ? bytes_slice(&all) : SLICE(""));
+    const char *text = arena_str(a, all.len ? bytes_slice(&all) : SLICE(""));
     bytes_drop(&all);
     return text;
 }

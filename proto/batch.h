@@ -33,10 +33,25 @@
 enum {
     BATCH_HEAD = 61,   /* bytes of the batch's header, which precedes the records */
     BATCH_PREFIX = 12, /* bytes of the base offset and the length, which the length field doesn't count */
-    BATCH_MAGIC_AT = 16,
     BATCH_CRC_FROM = 21,
     BATCH_FAULTS_MAX = 16 /* the most rejected records that a Produce response lists for one batch */
 };
+/* The positions of the header's fields. The base offset is at 0. */
+enum {
+    BATCH_LENGTH_AT = 8,
+    BATCH_LEADER_EPOCH_AT = 12,
+    BATCH_MAGIC_AT = 16,
+    BATCH_CRC_AT = 17,
+    BATCH_ATTRIBUTES_AT = 21,
+    BATCH_LAST_OFFSET_DELTA_AT = 23,
+    BATCH_BASE_TIMESTAMP_AT = 27,
+    BATCH_MAX_TIMESTAMP_AT = 35,
+    BATCH_PRODUCER_ID_AT = 43,
+    BATCH_PRODUCER_EPOCH_AT = 51,
+    BATCH_BASE_SEQUENCE_AT = 53,
+    BATCH_COUNT_AT = 57,
+};
+/* The bits of the attributes. */
 enum {
     BATCH_CODEC = 7,
     BATCH_APPEND_TIME = 8,

@@ -15,6 +15,7 @@ void batch_spec_init(struct batch_spec *s)
                              .delete_horizon = -1};
 }
 
+/* A key, a value or a part of a header is written as its length, which is -1 for null, and its bytes. */
 static size_t bytes_field_size(struct slice s)
 {
     return varint_size(zigzag(s.p ? (int64_t)s.len : -1)) + (s.p ? s.len : 0);
@@ -50,17 +51,18 @@ void batch_builder_open(struct batch_builder *b, const struct batch_spec *s, str
                                 .base_timestamp = s->delete_horizon >= 0 ? s->delete_horizon : -1,
                                 .max_timestamp = -1};
     bytes_init(&b->plain, out->heap);
-    (void)bytes_more(out, BATCH_HEAD);
+    (void)bytes_more(out, BATCH_HEAD); /* The header is filled in when the records are complete. */
 }
 
-/* Writes a record up to and including its header count. Returns where the r->headers.len bytes of its headers
- * belong. */
+/* Writes a record up to and including its count of headers. Returns the place for the r->headers.len bytes of
+ * the headers, which the caller writes. */
 static uint8_t *record_begin(struct batch_builder *b, const struct record *r)
 {
+    /* The timestamps count from the first record's, unless the batch has a delete horizon. */
     if (b->count++ == 0 && b->spec->delete_horizon < 0)
         b->base_timestamp = r->timestamp;
-    if (r->timestamp > b->max_timestamp)
-        b->max_timestamp = r->timestamp;
+    b->max_timestamp = max(b->max_timestamp, r->timestamp);
+
     uint64_t time_delta = zigzag((int64_t)((uint64_t)r->timestamp - (uint64_t)b->base_timestamp));
     size_t size = 1 + varint_size(time_delta) + varint_size(zigzag(r->offset_delta)) +
                   bytes_field_size(r->key) + bytes_field_size(r->value) + varint_size(zigzag(r->headers_n)) +
@@ -69,7 +71,7 @@ static uint8_t *record_begin(struct batch_builder *b, const struct record *r)
                             varint_size(zigzag((int64_t)size)) + size);
 
     p = varint_write(p, zigzag((int64_t)size));
-    *p++ = 0;
+    *p++ = 0; /* the record's attributes */
     p = varint_write(p, time_delta);
     p = varint_write(p, zigzag(r->offset_delta));
     p = bytes_field_write(p, r->key);
@@ -108,22 +110,23 @@ static void write_batch_header(const struct batch_builder *b)
     uint8_t *p = b->out->p + b->at;
     size_t len = b->out->len - b->at;
     uint16_t horizon = s->delete_horizon >= 0 ? BATCH_DELETE_HORIZON : 0;
-    int32_t last = s->sparse ? s->last_offset_delta : b->count > 0 ? b->count - 1 : 0;
-    int64_t max = s->attributes & BATCH_APPEND_TIME || b->count == 0 ? s->max_timestamp : b->max_timestamp;
+    const int32_t last_delta = s->sparse ? s->last_offset_delta : max(b->count - 1, 0);
+    const bool takes_given_time = s->attributes & BATCH_APPEND_TIME || b->count == 0;
+    const int64_t max_timestamp = takes_given_time ? s->max_timestamp : b->max_timestamp;
 
     put_be64(p, (uint64_t)s->base_offset);
-    put_be32(p + 8, (uint32_t)(len - BATCH_PREFIX));
-    put_be32(p + 12, (uint32_t)s->leader_epoch);
+    put_be32(p + BATCH_LENGTH_AT, (uint32_t)(len - BATCH_PREFIX));
+    put_be32(p + BATCH_LEADER_EPOCH_AT, (uint32_t)s->leader_epoch);
     p[BATCH_MAGIC_AT] = 2;
-    put_be16(p + 21, (uint16_t)(s->attributes | s->codec | horizon));
-    put_be32(p + 23, (uint32_t)last);
-    put_be64(p + 27, (uint64_t)b->base_timestamp);
-    put_be64(p + 35, (uint64_t)max);
-    put_be64(p + 43, (uint64_t)s->producer_id);
-    put_be16(p + 51, (uint16_t)s->producer_epoch);
-    put_be32(p + 53, (uint32_t)s->base_sequence);
-    put_be32(p + 57, (uint32_t)b->count);
-    put_be32(p + 17, crc32c(0, p + BATCH_CRC_FROM, len - BATCH_CRC_FROM));
+    put_be16(p + BATCH_ATTRIBUTES_AT, (uint16_t)(s->attributes | s->codec | horizon));
+    put_be32(p + BATCH_LAST_OFFSET_DELTA_AT, (uint32_t)last_delta);
+    put_be64(p + BATCH_BASE_TIMESTAMP_AT, (uint64_t)b->base_timestamp);
+    put_be64(p + BATCH_MAX_TIMESTAMP_AT, (uint64_t)max_timestamp);
+    put_be64(p + BATCH_PRODUCER_ID_AT, (uint64_t)s->producer_id);
+    put_be16(p + BATCH_PRODUCER_EPOCH_AT, (uint16_t)s->producer_epoch);
+    put_be32(p + BATCH_BASE_SEQUENCE_AT, (uint32_t)s->base_sequence);
+    put_be32(p + BATCH_COUNT_AT, (uint32_t)b->count);
+    put_be32(p + BATCH_CRC_AT, crc32c(0, p + BATCH_CRC_FROM, len - BATCH_CRC_FROM));
 }
 
 void batch_builder_close(struct batch_builder *b, struct codec_cache *cache)

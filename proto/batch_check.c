@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* Only this many bytes of a key, a value or a header are looked at: enough for a reference to a schema. */
 enum { SCHEMA_PREFIX = SCHEMA_GUID_BYTES };
 _Static_assert(sizeof(VALUE_SCHEMA_HEADER) - 1 <= SCHEMA_PREFIX,
                "a header's name is compared within its prefix");
@@ -21,13 +22,14 @@ _Static_assert(sizeof(VALUE_SCHEMA_HEADER) - 1 <= SCHEMA_PREFIX,
 struct walk {
     const uint8_t *p;
     const uint8_t *end;
-    struct codec_stream *stream;                    /* NULL: there is no next piece */
-    int64_t bytes_left;                             /* decompressed bytes still allowed */
-    uint8_t prefixes[RECORD_FIELDS][SCHEMA_PREFIX]; /* of a record on the streaming path */
+    struct codec_stream *stream; /* NULL if the batch isn't compressed, and so has only one piece */
+    int64_t bytes_left;          /* how many more decompressed bytes are allowed */
+    /* Copies of the first bytes of the key and of the value, for a record on the streaming path. */
+    uint8_t prefixes[RECORD_FIELDS][SCHEMA_PREFIX];
 };
 
-/* Limits on the uncompressed size. A small batch may expand to gigabytes, and later readers keep a whole
- * record or batch in memory. */
+/* The limits on a batch's decompressed size, for max_decompressed_bytes(). A small batch may expand to
+ * gigabytes, and later readers keep a whole record or batch in memory. */
 enum {
     UNPACKED_ANY = 32 << 20,
     UNPACKED_PER_BYTE = 2,
@@ -35,11 +37,13 @@ enum {
     UNPACKED_INTERNAL = 1 << 20
 };
 
+/* A record's key or value, or a header's name or value. */
 struct field {
-    const uint8_t *p; /* only its first SCHEMA_PREFIX bytes may be read */
-    int32_t len;      /* -1: null */
+    const uint8_t *p; /* Only the first SCHEMA_PREFIX bytes may be read. */
+    int32_t len;      /* -1 for null */
 };
 
+/* What the rules need to know of a record. */
 struct record_info {
     int64_t time_delta;
     int32_t offset_delta;
@@ -51,18 +55,25 @@ struct record_info {
     } schema_headers[RECORD_FIELDS];
 };
 
+/* If the header is one that names a schema, notes that schema. A later header replaces an earlier one, and a
+ * header with a null value names no schema. */
 static inline void note_header(struct record_info *w, struct field name, struct field value)
 {
     const struct slice text = slice_of(name.p, (size_t)name.len);
     const bool is_key = slice_eq(text, SLICE(KEY_SCHEMA_HEADER));
 
-    if (is_key || slice_eq(text, SLICE(VALUE_SCHEMA_HEADER)))
-        w->schema_headers[is_key ? RECORD_KEY : RECORD_VALUE] = (struct schema_header){
-            value.len >= 0, schema_id_read(slice_of(value.p, value.len < 0 ? 0 : (size_t)value.len), true)};
+    if (!is_key && !slice_eq(text, SLICE(VALUE_SCHEMA_HEADER)))
+        return;
+
+    struct schema_header *header = &w->schema_headers[is_key ? RECORD_KEY : RECORD_VALUE];
+
+    header->exists = value.len >= 0;
+    header->id = schema_id_read(slice_of(value.p, (size_t)max(value.len, 0)), true);
 }
 
 /* ---- the general path ---- */
 
+/* These two read a signed varint, with a shortcut for the usual varint of one byte. */
 static inline bool read_zigzag32(const uint8_t **p, const uint8_t *end, int32_t *out)
 {
     if (*p < end && **p < 128) {
@@ -101,10 +112,12 @@ static inline bool parse_any_record(const uint8_t *p, const uint8_t *end, struct
 
     if (p == end)
         return false;
-    p++;
-    if (!read_zigzag64(&p, end, &w->time_delta) || !read_zigzag32(&p, end, &w->offset_delta) ||
-        !skip_field(&p, end, -1, &w->key) || !skip_field(&p, end, -1, &w->value) ||
-        !read_zigzag32(&p, end, &headers_n) || headers_n < 0)
+    p++; /* The record's attributes are unused. */
+    if (!read_zigzag64(&p, end, &w->time_delta) || !read_zigzag32(&p, end, &w->offset_delta))
+        return false;
+    if (!skip_field(&p, end, -1, &w->key) || !skip_field(&p, end, -1, &w->value))
+        return false;
+    if (!read_zigzag32(&p, end, &headers_n) || headers_n < 0)
         return false;
     for (int32_t i = 0; i < headers_n; i++) {
         if (!skip_field(&p, end, 0, &name) || !skip_field(&p, end, -1, &value))
@@ -114,12 +127,15 @@ static inline bool parse_any_record(const uint8_t *p, const uint8_t *end, struct
     return p == end;
 }
 
-/* ---- the fast path: a record without headers, whose varints have at most three bytes. It reports no errors: a record that it can't parse
- * takes the general path. ---- */
+/* ---- the fast path ----
+ *
+ * It reads a record without headers whose varints have at most three bytes, and doesn't check the bounds of
+ * each byte. It reports no errors: a record that it can't parse takes the general path. */
 
 enum { FAST_OVERREAD = 16 /* the fast path may read this far past a record's end */ };
 
-/* Reads the varint at p and returns the position after it; NULL: it has more than three bytes. */
+/* Reads the signed varint at `p`, and returns the position after it. Returns NULL if the varint has more than
+ * three bytes. */
 static inline const uint8_t *read_short_zigzag(const uint8_t *p, int32_t *out)
 {
     uint32_t v = *p++;
@@ -136,19 +152,25 @@ static inline const uint8_t *read_short_zigzag(const uint8_t *p, int32_t *out)
     return p;
 }
 
-/* Returns true and fills *w if the record from p to `end` is valid. At least FAST_OVERREAD bytes must follow
- * it. */
+/* Returns true and fills *w if the record from `p` to `end` is valid and simple. At least FAST_OVERREAD
+ * readable bytes must follow the record. */
 static inline bool parse_simple_record(const uint8_t *p, const uint8_t *end, struct record_info *w)
 {
     int32_t time_delta, key, value, headers_n = -1;
 
-    p++;
-    if (!(p = read_short_zigzag(p, &time_delta)) || !(p = read_short_zigzag(p, &w->offset_delta)) ||
-        !(p = read_short_zigzag(p, &key)) || key < -1 || key > end - p)
+    p = read_short_zigzag(p + 1, &time_delta); /* behind the attributes */
+    if (!p)
+        return false;
+    p = read_short_zigzag(p, &w->offset_delta);
+    if (!p)
+        return false;
+    p = read_short_zigzag(p, &key);
+    if (!p || key < -1 || key > end - p)
         return false;
     w->key = (struct field){p, key};
     p += max(key, 0);
-    if (!(p = read_short_zigzag(p, &value)) || value < -1 || value > end - p)
+    p = read_short_zigzag(p, &value);
+    if (!p || value < -1 || value > end - p)
         return false;
     w->value = (struct field){p, value};
     p += max(value, 0);
@@ -158,16 +180,20 @@ static inline bool parse_simple_record(const uint8_t *p, const uint8_t *end, str
 
 /* ---- the streaming path: `left` counts the record's remaining bytes ---- */
 
+/* Makes the stream's next piece the current piece. Returns E_EOF if there is no further piece. */
 static enum err decompress_next_piece(struct walk *k)
 {
     struct slice next = SLICE_NULL;
-    enum err err;
 
     if (!k->stream)
         return E_EOF;
-    err = codec_next(k->stream, &next);
-    if (err || next.len == 0)
-        return err ? err : E_EOF;
+
+    const enum err err = codec_next(k->stream, &next);
+
+    if (err)
+        return err;
+    if (next.len == 0)
+        return E_EOF;
     k->p = next.p;
     k->end = next.p + next.len;
     k->bytes_left -= (int64_t)next.len;
@@ -189,6 +215,7 @@ static enum err stream_read_byte(struct walk *k, int64_t *left, uint8_t *out)
     return E_OK;
 }
 
+/* Reads a signed varint of at most `max` bytes, which is VARINT32_MAX or VARINT64_MAX. */
 static enum err stream_read_zigzag(struct walk *k, int64_t *left, size_t max, int64_t *out)
 {
     uint8_t b[VARINT64_MAX];
@@ -197,7 +224,10 @@ static enum err stream_read_zigzag(struct walk *k, int64_t *left, size_t max, in
     int32_t v32;
 
     do {
-        enum err err = n < max ? stream_read_byte(k, left, &b[n]) : E_INVALID_RECORD;
+        if (n == max)
+            return E_INVALID_RECORD;
+
+        const enum err err = stream_read_byte(k, left, &b[n]);
 
         if (err)
             return err;
@@ -210,7 +240,8 @@ static enum err stream_read_zigzag(struct walk *k, int64_t *left, size_t max, in
     return E_OK;
 }
 
-/* Copies the first bytes to `prefix`, because their piece may be gone before the record ends. */
+/* Like skip_field(), but across pieces. The field's first bytes are copied to `prefix`, because their piece
+ * may be gone before the record ends. */
 static enum err stream_skip_field(struct walk *k, int64_t *left, int64_t min_len,
                                   uint8_t prefix[SCHEMA_PREFIX], struct field *out)
 {
@@ -222,9 +253,11 @@ static enum err stream_skip_field(struct walk *k, int64_t *left, int64_t min_len
     if (len < min_len || len > *left)
         return E_INVALID_RECORD;
     *out = (struct field){prefix, (int32_t)len};
-    for (int i = 0; i < SCHEMA_PREFIX && len > 0; i++, len--)
-        if ((err = stream_read_byte(k, left, &prefix[i])))
+    for (int i = 0; i < SCHEMA_PREFIX && len > 0; i++, len--) {
+        err = stream_read_byte(k, left, &prefix[i]);
+        if (err)
             return err;
+    }
     *left -= max(len, 0);
     while (len > 0) {
         if (k->p == k->end) {
@@ -232,7 +265,7 @@ static enum err stream_skip_field(struct walk *k, int64_t *left, int64_t min_len
             if (err)
                 return err == E_EOF ? E_INVALID_RECORD : err;
         }
-        size_t n = (size_t)(k->end - k->p) < (size_t)len ? (size_t)(k->end - k->p) : (size_t)len;
+        const size_t n = min((size_t)(k->end - k->p), (size_t)len);
 
         k->p += n;
         len -= (int64_t)n;
@@ -240,10 +273,13 @@ static enum err stream_skip_field(struct walk *k, int64_t *left, int64_t min_len
     return E_OK;
 }
 
-/* Skips at most `n` headers that lie wholly in this piece and in the record, and returns how many. */
+/* Reads at most `n` headers that lie wholly in this piece and in the record, and returns how many. This is
+ * much faster than reading the headers byte by byte. */
 static int64_t headers_skip(struct walk *k, int64_t *left, int64_t n, struct record_info *w)
 {
-    const uint8_t *p = k->p, *done = p, *end = k->end - p < *left ? k->end : p + *left;
+    const uint8_t *p = k->p;
+    const uint8_t *done = p; /* the end of the last complete header */
+    const uint8_t *end = p + min(k->end - p, *left);
     int64_t i = 0;
     struct field name, value;
 
@@ -256,12 +292,38 @@ static int64_t headers_skip(struct walk *k, int64_t *left, int64_t n, struct rec
     return i;
 }
 
+/* Reads a record's count of headers, and the headers. */
+static enum err stream_parse_headers(struct walk *k, int64_t *left, struct record_info *w)
+{
+    uint8_t name_prefix[SCHEMA_PREFIX], value_prefix[SCHEMA_PREFIX];
+    struct field name, value;
+    int64_t n;
+    enum err err = stream_read_zigzag(k, left, VARINT32_MAX, &n);
+
+    if (err)
+        return err;
+    if (n < 0)
+        return E_INVALID_RECORD;
+    for (int64_t i = 0; i < n; i++) {
+        i += headers_skip(k, left, n - i, w);
+        if (i == n)
+            break;
+        /* This header continues in the next piece, or is invalid. */
+        err = stream_skip_field(k, left, 0, name_prefix, &name);
+        if (!err)
+            err = stream_skip_field(k, left, -1, value_prefix, &value);
+        if (err)
+            return err;
+        note_header(w, name, value);
+    }
+    return E_OK;
+}
+
 static enum err stream_parse_record(struct walk *k, struct record_info *w)
 {
-    int64_t left = VARINT32_MAX;
-    int64_t headers_n, delta;
-    uint8_t attributes, name_prefix[SCHEMA_PREFIX], value_prefix[SCHEMA_PREFIX];
-    struct field name, value;
+    int64_t left = VARINT32_MAX; /* enough for the length field, whose value then replaces this number */
+    int64_t delta;
+    uint8_t attributes;
     enum err err = stream_read_zigzag(k, &left, VARINT32_MAX, &left);
 
     w->len = (int32_t)left;
@@ -278,32 +340,22 @@ static enum err stream_parse_record(struct walk *k, struct record_info *w)
     if (!err)
         err = stream_skip_field(k, &left, -1, k->prefixes[RECORD_VALUE], &w->value);
     if (!err)
-        err = stream_read_zigzag(k, &left, VARINT32_MAX, &headers_n);
-    if (!err)
-        w->offset_delta = (int32_t)delta;
-    if (!err && headers_n < 0)
-        err = E_INVALID_RECORD;
-    for (int64_t i = 0; !err && i < headers_n; i++) {
-        i += headers_skip(k, &left, headers_n - i, w);
-        if (i == headers_n)
-            break;
-        err = stream_skip_field(k, &left, 0, name_prefix, &name);
-        if (!err)
-            err = stream_skip_field(k, &left, -1, value_prefix, &value);
-        if (!err)
-            note_header(w, name, value);
-    }
-    return !err && left != 0 ? E_INVALID_RECORD : err;
+        err = stream_parse_headers(k, &left, w);
+    if (err)
+        return err;
+    w->offset_delta = (int32_t)delta;
+    return left == 0 ? E_OK : E_INVALID_RECORD;
 }
 
+/* Reads the next record into *w, on the fastest of the three paths that can read it. */
 static inline enum err parse_next_record(struct walk *k, struct record_info *w)
 {
-    const uint8_t *p = k->p;
     int32_t len;
+    const uint8_t *p = k->end - k->p >= FAST_OVERREAD ? read_short_zigzag(k->p, &len) : NULL;
+    const bool has_room_to_overread = p && len >= 0 && len <= k->end - p - FAST_OVERREAD;
 
     w->schema_headers[RECORD_KEY].exists = w->schema_headers[RECORD_VALUE].exists = false;
-    if (k->end - p >= FAST_OVERREAD && (p = read_short_zigzag(p, &len)) && len >= 0 &&
-        len <= k->end - p - FAST_OVERREAD && parse_simple_record(p, p + len, w)) {
+    if (has_room_to_overread && parse_simple_record(p, p + len, w)) {
         k->p = p + len;
         w->len = len;
         return E_OK;
@@ -314,7 +366,9 @@ static inline enum err parse_next_record(struct walk *k, struct record_info *w)
         w->len = len;
         return parse_any_record(p, p + len, w) ? E_OK : E_INVALID_RECORD;
     }
-    return k->stream ? stream_parse_record(k, w) : E_INVALID_RECORD;
+    if (!k->stream)
+        return E_INVALID_RECORD;
+    return stream_parse_record(k, w);
 }
 
 /* ---- the rules ---- */
@@ -335,14 +389,19 @@ static bool is_timestamp_in_range(const struct batch_rules *r, int64_t timestamp
     return age <= r->before_max_ms && (age >= 0 || age >= -r->after_max_ms);
 }
 
+/* Returns the schema that the record names for its key or its value: in a header, or else in the field's
+ * first bytes. */
 static inline struct schema_id schema_id_of(const struct record_info *w, enum record_field field)
 {
     const struct field f = field == RECORD_KEY ? w->key : w->value;
 
-    return w->schema_headers[field].exists ? w->schema_headers[field].id
-                                           : schema_id_read(slice_of(f.p, (size_t)f.len), false);
+    if (w->schema_headers[field].exists)
+        return w->schema_headers[field].id;
+    return schema_id_read(slice_of(f.p, (size_t)f.len), false);
 }
 
+/* Returns true unless the topic requires a schema for this field, and the field names none of the allowed
+ * schemas. A null field needs no schema. */
 static inline bool has_valid_schema(const struct batch_rules *r, const struct record_info *w,
                                     enum record_field field)
 {
@@ -357,8 +416,9 @@ static inline bool has_valid_schema(const struct batch_rules *r, const struct re
     if (id.number == 0)
         return ids->guids && !uuid_is_zero(id.guid) &&
                bsearch(&id.guid, ids->guids, (size_t)ids->n, sizeof(id.guid), compare_uuids);
-    if (ids->n > 0 && at[ids->n - 1] == id.number) /* most records have the latest schema */
+    if (ids->n > 0 && at[ids->n - 1] == id.number) /* Most records have the latest schema. */
         return true;
+    /* This binary search has no branch, and ends with `at` on the last id that isn't larger. */
     for (int32_t n = ids->n; n > 1; n -= n / 2)
         at += at[n / 2] <= id.number ? n / 2 : 0;
     return ids->n > 0 && *at == id.number;
@@ -372,7 +432,8 @@ static void add_schema_fault(struct batch_checked *out, int32_t index, const str
         out->faults[out->faults_n - 1].schema = schema_id_of(w, field);
 }
 
-/* Reports at most one fault for each record, in the order of Kafka's checks. */
+/* Applies the topic's rules to one record. Reports at most one fault, in the order of Kafka's checks, and
+ * sets *wrong_time if that fault concerns the timestamp. */
 static inline void record_check(const struct batch_rules *r, struct batch_checked *out,
                                 const struct record_info *w, int32_t index, int64_t timestamp,
                                 bool *wrong_time)
@@ -402,6 +463,7 @@ static enum err reject_as_invalid(struct batch_checked *out, const char *why)
     return E_INVALID_RECORD;
 }
 
+/* Reads and checks all records of the batch, and finds their largest timestamp. */
 static enum err records_check(const struct batch_rules *r, struct walk *k, struct batch_checked *out)
 {
     struct batch_view *v = &out->batch;
@@ -412,37 +474,39 @@ static enum err records_check(const struct batch_rules *r, struct walk *k, struc
     enum err err;
 
     for (int32_t i = 0; i < v->count; i++) {
-        int64_t timestamp;
-
         err = parse_next_record(k, &w);
         if (err)
             return err;
         if (w.len > len_max)
             return reject_as_invalid(out, "a record is larger than max.decompressed.message.bytes");
-        timestamp =
+
+        /* The sum is unsigned, because a client's timestamps may overflow. */
+        const int64_t timestamp =
             append_time ? v->max_timestamp : (int64_t)((uint64_t)v->base_timestamp + (uint64_t)w.time_delta);
+
         record_check(r, out, &w, i, timestamp, &wrong_time);
         if (timestamp > out->max_timestamp)
             out->max_timestamp = timestamp;
     }
-    err = k->p == k->end ? decompress_next_piece(k) : E_OK;
-    if (err && err != E_EOF)
+    /* No bytes may follow the last record, neither in this piece nor in a further piece. */
+    err = E_OK;
+    if (k->p == k->end)
+        err = decompress_next_piece(k);
+    if (!err)
+        return reject_as_invalid(out, "the batch holds more than its count of records");
+    if (err != E_EOF)
         return err;
-    if (!err) {
-        out->why = "the batch holds more than its count of records";
-        return E_INVALID_RECORD;
-    }
     if (out->faults_n > 0)
         return wrong_time ? E_INVALID_TIMESTAMP : E_INVALID_RECORD;
     return E_OK;
 }
 
-/* True if `bytes` starts with a complete header of magic 2, so that only its offsets or counts can be
- * wrong. */
+/* Returns true if `bytes` starts with a complete header of magic 2. If batch_head() refuses such a header,
+ * its offsets or its count are wrong. */
 static bool has_v2_header(struct slice bytes)
 {
     return bytes.len >= BATCH_HEAD && bytes.p[BATCH_MAGIC_AT] == 2 &&
-           (int32_t)get_be32(bytes.p + 8) >= BATCH_HEAD - BATCH_PREFIX;
+           (int32_t)get_be32(bytes.p + BATCH_LENGTH_AT) >= BATCH_HEAD - BATCH_PREFIX;
 }
 
 /* Checks that the partition's data in the request is exactly one batch of magic 2, with a supported codec. */
@@ -468,6 +532,7 @@ static enum err check_single_batch(const struct batch_rules *r, struct slice byt
         out->why = "there is no such codec";
         return E_UNKNOWN_SERVER_ERROR;
     }
+    /* Bytes behind the batch are ignored if they are too few for a second batch. */
     err = batch_next(&rest, &second);
     if (!err || err == E_UNSUPPORTED_FOR_MESSAGE_FORMAT)
         return reject_as_invalid(out, "a produce request may only hold one record batch per partition");
@@ -499,22 +564,22 @@ static enum err header_check(const struct batch_rules *r, struct batch_checked *
 
 static int64_t max_decompressed_bytes(const struct batch_rules *r, const struct batch_view *v)
 {
-    int64_t max = UNPACKED_ANY + UNPACKED_PER_BYTE * (int64_t)v->len;
-
-    return r->internal ? UNPACKED_INTERNAL : max < UNPACKED_MAX ? max : UNPACKED_MAX;
+    if (r->internal)
+        return UNPACKED_INTERNAL;
+    return min(UNPACKED_ANY + UNPACKED_PER_BYTE * (int64_t)v->len, UNPACKED_MAX);
 }
 
 enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache, struct slice bytes,
                      struct batch_checked *out)
 {
     struct batch_view *v = &out->batch;
-    struct walk k;
-    enum err err;
 
     out->why = NULL;
     out->faults_n = 0;
     out->max_timestamp = -1;
-    err = check_single_batch(rules, bytes, out);
+
+    enum err err = check_single_batch(rules, bytes, out);
+
     if (!err)
         err = codec_spend(cache, v->len);
     if (!err)
@@ -522,11 +587,13 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
     if (err)
         return err;
     out->recompress = rules->recompress && rules->codec != batch_codec(v);
-    k = (struct walk){
+
+    struct walk k = {
         .p = v->p + BATCH_HEAD, .end = v->p + v->len, .bytes_left = max_decompressed_bytes(rules, v)};
+
     if (batch_codec(v) != CODEC_NONE) {
         k.stream = codec_open(cache, batch_codec(v), slice_of(k.p, (size_t)(k.end - k.p)));
-        k.end = k.p;
+        k.end = k.p; /* There is no piece yet, so the first record takes the streaming path. */
     }
     err = records_check(rules, &k, out);
     if (k.stream) {

@@ -8,7 +8,7 @@
 struct dec {
     const uint8_t *p, *end;
     struct arena *arena;
-    int64_t elements; /* remaining element budget */
+    int64_t elements; /* how many more elements the message may have (proto_request.elements_max) */
     enum err err;
     int version;
     bool flexible;
@@ -95,27 +95,31 @@ static void fail_unless_nullable(struct dec *d, const struct proto_field *f)
 enum err proto_repair_string(struct arena *a, struct slice *s)
 {
     struct bytes valid;
-    uint8_t *copy;
-    enum err err;
+    enum err err = E_OK;
 
     if (s->len == 0 || utf8_ok(*s))
         return E_OK;
     bytes_init(&valid, a->heap);
     utf8_add(&valid, *s);
-    copy = arena_alloc(a, valid.len);
-    err = !copy ? E_NOMEM : valid.len > PROTO_STRING_MAX ? E_MALFORMED : E_OK;
-    if (!err)
+
+    uint8_t *copy = arena_alloc(a, valid.len);
+
+    if (!copy)
+        err = E_NOMEM;
+    else if (valid.len > PROTO_STRING_MAX)
+        err = E_MALFORMED;
+    else
         *s = slice_of(memcpy(copy, valid.p, valid.len), valid.len);
     bytes_drop(&valid);
     return err;
 }
 
-/* `nullable` is false for the elements of an array. */
+/* Decodes a string, bytes or records. `nullable` is false for an element of an array, which may never be
+ * null, even if the array may. */
 static void decode_slice(struct dec *d, const struct proto_field *f, bool nullable, struct slice *out)
 {
     bool compact = d->flexible && !(f->flags & PROTO_NEVER_COMPACT);
     int64_t len = take_length(d, compact, f->kind == PROTO_STRING ? 2 : 4);
-    enum err err;
 
     *out = SLICE_NULL;
     if (d->err)
@@ -128,9 +132,12 @@ static void decode_slice(struct dec *d, const struct proto_field *f, bool nullab
         fail_unless_nullable(d, f);
     else
         fail_decoding(d, E_MALFORMED);
-    if (f->kind == PROTO_STRING && d->repairs_strings && !d->err &&
-        (err = proto_repair_string(d->arena, out)))
-        fail_decoding(d, err);
+    if (f->kind == PROTO_STRING && d->repairs_strings && !d->err) {
+        const enum err err = proto_repair_string(d->arena, out);
+
+        if (err)
+            fail_decoding(d, err);
+    }
     if (f->kind != PROTO_RECORDS && out->len >= PROTO_ELEMENT_BYTES)
         (void)charge_elements(d, (int64_t)(out->len / PROTO_ELEMENT_BYTES));
 }
@@ -179,7 +186,8 @@ static void decode_value(struct dec *d, const struct proto_field *f, bool nullab
     }
 }
 
-/* The minimum encoded size of an array element, used to validate a count before allocating the array. */
+/* Returns the fewest bytes that an element of this array takes in the input. So a count that the input can't
+ * have is refused before the array is allocated. */
 static size_t min_element_size(const struct dec *d, const struct proto_field *f)
 {
     switch ((enum proto_kind)f->kind) {
@@ -223,8 +231,9 @@ static void decode_array(struct dec *d, const struct proto_field *f, struct prot
         decode_value(d, f, false, at);
 }
 
-/* Reads the marker before a nullable struct: -1 for null or 1, but in a tagged field a varint, 0 or 1. */
-static bool take_presence_marker(struct dec *d, const struct proto_field *f)
+/* Reads the byte before a nullable struct, and returns true if the struct follows. That byte is -1 for null
+ * or 1, but in a tagged field it is a varint, 0 or 1. */
+static bool take_presence_byte(struct dec *d, const struct proto_field *f)
 {
     if (proto_in(f->tagged, d->version))
         return take_varint(d) > 0;
@@ -234,7 +243,7 @@ static bool take_presence_marker(struct dec *d, const struct proto_field *f)
 static void decode_pointer(struct dec *d, const struct proto_field *f, proto_pointer *out)
 {
     *out = NULL;
-    if (!take_presence_marker(d, f)) {
+    if (!take_presence_byte(d, f)) {
         fail_unless_nullable(d, f);
         return;
     }
@@ -273,7 +282,8 @@ static void decode_tags(struct dec *d, const struct proto_type *t, void *msg)
     const uint8_t *outer_end = d->end;
 
     for (uint32_t n = take_varint(d); n > 0 && charge_elements(d, 1); n--) {
-        uint32_t tag = take_varint(d), len = take_varint(d);
+        const uint32_t tag = take_varint(d);
+        const uint32_t len = take_varint(d);
         const struct proto_field *f = find_tagged_field(d, t, tag);
 
         if (!f) {
@@ -284,18 +294,18 @@ static void decode_tags(struct dec *d, const struct proto_type *t, void *msg)
             fail_decoding(d, E_TRUNCATED);
             return;
         }
-        d->end = d->p + len;
+        d->end = d->p + len; /* The field must not read beyond its own bytes. */
         decode_field(d, f, (char *)msg + f->offset);
         if (d->p != d->end)
             fail_decoding(d, E_MALFORMED);
         d->end = outer_end;
-        if (d->err)
+        if (d->err) /* After an error the input must be empty, also up to the restored end. */
             fail_decoding(d, d->err);
     }
 }
 
-/* A nullable struct that the input doesn't have may be non-null by default. Then it is allocated here, which
- * proto_defaults() can't do. */
+/* Gives its default to a nullable struct that the input doesn't have, if that default isn't null. The table
+ * of defaults can't hold such a struct, because the struct needs memory from the arena. */
 static void allocate_absent_struct(struct dec *d, const struct proto_field *f, void *at)
 {
     *(proto_pointer *)at = proto_new(f->sub, d->arena, 1);
@@ -303,6 +313,8 @@ static void allocate_absent_struct(struct dec *d, const struct proto_field *f, v
         fail_decoding(d, E_NOMEM);
 }
 
+/* Begins with the defaults, and reads the fields that this version has. Tagged fields come last. The two
+ * usual kinds of integer have a fast path. */
 static void decode_struct(struct dec *d, const struct proto_type *t, void *msg)
 {
     const int version = d->version;

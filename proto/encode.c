@@ -1,5 +1,5 @@
-/* Encodes messages by their tables, in one pass. The length of a tagged field is filled in when the field is
- * complete. */
+/* Encodes messages by their tables, without computing their sizes first. The length of a tagged field is
+ * filled in when the field is complete. */
 #include "base/check.h"
 #include "proto/bigend.h"
 #include "proto/field.h"
@@ -12,7 +12,7 @@ enum { GROW_BYTES = 512 };
 struct enc {
     uint8_t *p, *end; /* free space in `out` */
     struct bytes *out;
-    size_t begin; /* of this message in `out` */
+    size_t begin; /* where this message begins in `out` */
     struct proto_cuts *cuts;
     const struct proto_place *place;
     enum err err;
@@ -28,6 +28,8 @@ static void fail_encoding(struct enc *e, enum err err)
         e->err = err;
 }
 
+/* Makes room for `len` bytes and GROW_BYTES more. While a message is encoded, out->len includes the free
+ * space, and only e->p tells how much has been written. */
 static void grow_output(struct enc *e, size_t len)
 {
     e->out->len = (size_t)(e->p - e->out->p);
@@ -91,14 +93,15 @@ static bool check_nullable(struct enc *e, const struct proto_field *f)
     return !e->err;
 }
 
-/* Leaves `records` out of the output and notes where they belong, so that they can be sent without a copy. */
+/* Leaves `records` out of the output and notes where they belong, so that the caller can send them without a
+ * copy. */
 static void add_cut(struct enc *e, struct slice records)
 {
     struct proto_cuts *c = e->cuts;
 
     if (c->n == c->capacity) {
         int capacity = c->capacity ? 2 * c->capacity : 8;
-        struct proto_cut *v = arena_alloc(c->arena, (size_t)capacity * sizeof *v);
+        struct proto_cut *v = arena_array(c->arena, struct proto_cut, capacity);
 
         if (!v) {
             fail_encoding(e, E_NOMEM);
@@ -113,6 +116,8 @@ static void add_cut(struct enc *e, struct slice records)
     c->len += records.len;
 }
 
+/* Encodes a string, bytes or records. `nullable` is false for an element of an array, which may never be
+ * null. */
 static void encode_slice(struct enc *e, const struct proto_field *f, bool nullable, const struct slice *s)
 {
     bool compact = e->flexible && !(f->flags & PROTO_NEVER_COMPACT);
@@ -130,8 +135,10 @@ static void encode_slice(struct enc *e, const struct proto_field *f, bool nullab
         return;
     }
     put_length(e, compact, width, (int64_t)s->len);
-    if (f->kind == PROTO_RECORDS && e->cuts && e->cuts->arena &&
-        (s->p == PROTO_ELSEWHERE || s->len >= PROTO_CUT_MIN)) {
+
+    const bool may_cut = f->kind == PROTO_RECORDS && e->cuts && e->cuts->arena;
+
+    if (may_cut && (s->p == PROTO_ELSEWHERE || s->len >= PROTO_CUT_MIN)) {
         add_cut(e, *s);
         return;
     }
@@ -201,7 +208,8 @@ static void encode_array(struct enc *e, const struct proto_field *f, const struc
         encode_value(e, f, false, (char *)a->v + (size_t)i * size);
 }
 
-/* Isn't inlined, so that only a refusal pays for the buffer. */
+/* Encodes the explainer's message for an error code, or `empty` if the explainer has none. This isn't
+ * inlined, so that only a response with an error pays for the buffer on the stack. */
 static __attribute__((noinline)) void encode_explanation(struct enc *e, const struct proto_field *f,
                                                          int16_t code, const struct slice *empty)
 {
@@ -211,6 +219,7 @@ static __attribute__((noinline)) void encode_explanation(struct enc *e, const st
     encode_slice(e, f, true, text.p ? &text : empty);
 }
 
+/* Encodes the message of an error code. If the handler has given none, the explainer may supply one. */
 static void encode_error_message(struct enc *e, const struct proto_field *f, const struct slice *message)
 {
     const int16_t code = *(const int16_t *)((const char *)e->place->value + f->code_offset);
@@ -219,6 +228,14 @@ static void encode_error_message(struct enc *e, const struct proto_field *f, con
         encode_explanation(e, f, code, message);
     else
         encode_slice(e, f, true, message);
+}
+
+/* Returns the byte before a nullable struct: 1 if the struct follows. Null is -1, but 0 in a tagged field. */
+static uint8_t presence_byte(const struct enc *e, const struct proto_field *f, bool is_present)
+{
+    if (is_present)
+        return 1;
+    return proto_in(f->tagged, e->version) ? 0 : 255;
 }
 
 static void encode_field(struct enc *e, const struct proto_field *f, const void *at)
@@ -230,7 +247,7 @@ static void encode_field(struct enc *e, const struct proto_field *f, const void 
 
         if (!sub && !check_nullable(e, f))
             return;
-        put_number(e, 1, sub ? 1 : proto_in(f->tagged, e->version) ? 0 : 255);
+        put_number(e, 1, presence_byte(e, f, sub != NULL));
         if (sub)
             encode_struct(e, f->sub, sub);
     } else if (f->flags & PROTO_ERROR_MESSAGE) {
@@ -245,18 +262,20 @@ static bool should_write_tag(const struct enc *e, const struct proto_field *f, c
     return proto_in(f->tagged, e->version) && !proto_field_is_default(f, (const char *)msg + f->offset);
 }
 
-/* The length comes before the field. One byte is kept for it, and the field is moved if the length needs
- * more. */
+/* Encodes a tagged field: its tag, its length, and the field. The length is known only afterwards. So one
+ * byte is kept for the length, and the field is moved if the length needs more. */
 static void encode_tag(struct enc *e, const struct proto_field *f, const void *msg)
 {
-    size_t at, len, width;
-
     put_varint(e, f->tag);
-    at = (size_t)(e->p - e->out->p);
+
+    const size_t at = (size_t)(e->p - e->out->p); /* a position, because the buffer may move */
+
     put_number(e, 1, 0);
     encode_field(e, f, (const char *)msg + f->offset);
-    len = (size_t)(e->p - e->out->p) - at - 1;
-    width = varint_size(len);
+
+    const size_t len = (size_t)(e->p - e->out->p) - at - 1;
+    const size_t width = varint_size(len);
+
     if (width > 1) {
         reserve_output(e, width);
         memmove(e->out->p + at + width, e->out->p + at + 1, len);
@@ -265,7 +284,8 @@ static void encode_tag(struct enc *e, const struct proto_field *f, const void *m
     (void)varint_write(e->out->p + at, len);
 }
 
-/* The field with the next higher tag, because tagged fields are written in the order of their tags. */
+/* Returns the field to write that has the lowest tag above `last`. Tagged fields must be written in the order
+ * of their tags. */
 static const struct proto_field *next_tagged_field(const struct enc *e, const struct proto_type *t,
                                                    const void *msg, int last)
 {
@@ -282,25 +302,29 @@ static const struct proto_field *next_tagged_field(const struct enc *e, const st
 
 static void encode_tags(struct enc *e, const struct proto_type *t, const void *msg, uint32_t n)
 {
-    const struct proto_field *f;
     int last = -1;
 
     put_varint(e, n);
     for (; n > 0; n--) {
-        f = next_tagged_field(e, t, msg, last);
+        const struct proto_field *f = next_tagged_field(e, t, msg, last);
+
         encode_tag(e, f, msg);
         last = f->tag;
     }
 }
 
-/* Most absent and tagged fields were never set, so their bytes are those of the defaults. A pointer's default
- * isn't among those. */
+/* Returns true if the field has its default. Most fields that are asked about were never set, so comparing
+ * their bytes with the table of defaults is enough. A pointer's default isn't in that table. */
 static inline bool is_default(const struct proto_type *t, const struct proto_field *f, const void *at)
 {
-    return (!(f->flags & PROTO_POINTER) && memcmp(at, (const char *)t->defaults + f->offset, f->size) == 0) ||
-           proto_field_is_default(f, at);
+    if (!(f->flags & PROTO_POINTER) && memcmp(at, (const char *)t->defaults + f->offset, f->size) == 0)
+        return true;
+    return proto_field_is_default(f, at);
 }
 
+/* Writes the fields that this version has, and then the tagged fields that don't have their defaults. A field
+ * that the version lacks must have its default, unless it is ignorable. The two usual kinds of integer have a
+ * fast path. */
 static void encode_struct(struct enc *e, const struct proto_type *t, const void *msg)
 {
     const int version = e->version;

@@ -5,7 +5,8 @@
 #include "proto/schema/RequestHeader.h"
 #include "proto/schema/ResponseHeader.h"
 
-enum { HEADER_ELEMENTS_MAX = 1000 }; /* the longest client id, and tagged fields */
+/* A request's header may have this many elements: enough for the longest client id, and for tagged fields. */
+enum { HEADER_ELEMENTS_MAX = 1000 };
 
 static int request_header_version(const struct proto_api *api, int version)
 {
@@ -23,7 +24,6 @@ enum err proto_request_header(struct slice frame, struct proto_request *out)
 {
     struct RequestHeader h;
     size_t used;
-    enum err err;
 
     *out = (struct proto_request){.key = -1};
     if (frame.len < 4)
@@ -33,8 +33,11 @@ enum err proto_request_header(struct slice frame, struct proto_request *out)
     out->api = proto_api(out->key);
     if (!out->api)
         return E_INVALID_REQUEST;
-    err = proto_decode_from_client(&RequestHeader_type, request_header_version(out->api, out->version), frame,
-                                   NULL, HEADER_ELEMENTS_MAX, &h, &used);
+
+    const enum err err =
+        proto_decode_from_client(&RequestHeader_type, request_header_version(out->api, out->version), frame,
+                                 NULL, HEADER_ELEMENTS_MAX, &h, &used);
+
     if (err)
         return err;
     out->correlation_id = h.correlation_id;
@@ -51,7 +54,8 @@ enum err proto_request_body(const struct proto_request *r, struct arena *a, void
                                     r->elements_max ? r->elements_max : INT64_MAX, msg, &used);
 }
 
-/* Fills in the frame's length prefix, which includes the parts left out in `cuts`. On an error, removes the
+/* Fills in the length prefix of the frame that begins at `begin`. The length includes the frame's cuts, which
+ * are what `cuts` has gained since it had `cut_before` bytes. After an error, `err` included, removes the
  * frame from `out`. */
 static enum err frame_end(struct bytes *out, size_t begin, struct proto_cuts *cuts, size_t cut_before,
                           enum err err)
@@ -78,7 +82,8 @@ enum err proto_request_frame(const struct proto_api *api, int version, int32_t c
         .correlation_id = correlation_id,
         .client_id = client_id,
     };
-    size_t begin = out->len, cut_before = cuts ? cuts->len : 0;
+    const size_t begin = out->len;
+    const size_t cut_before = cuts ? cuts->len : 0;
     enum err err;
 
     (void)bytes_more(out, 4);
@@ -92,7 +97,8 @@ enum err proto_response_frame(const struct proto_api *api, int version, int32_t 
                               const void *msg, struct bytes *out, struct proto_cuts *cuts)
 {
     struct ResponseHeader h = {.correlation_id = correlation_id};
-    size_t begin = out->len, cut_before = cuts ? cuts->len : 0;
+    const size_t begin = out->len;
+    const size_t cut_before = cuts ? cuts->len : 0;
     enum err err;
 
     (void)bytes_more(out, 4);
@@ -123,6 +129,8 @@ enum err proto_response_body(const struct proto_api *api, int version, struct sl
     return proto_decode(api->response, version, slice_of(frame.p + used, frame.len - used), a, msg);
 }
 
+/* Appends a stored record's key or value, behind its int16 prefix: the record's type or the value's
+ * version. */
 static enum err write_with_prefix(const struct proto_type *t, int16_t prefix, int version, const void *msg,
                                   struct bytes *out)
 {

@@ -1,4 +1,4 @@
-/* Prints any message as JSON. */
+/* Prints any message as JSON, as Kafka's JSON converters do. */
 #include "base/text/json.h"
 #include "base/crypto/crypto.h"
 #include "proto/field.h"
@@ -48,10 +48,21 @@ static void write_double(double v, struct bytes *out)
         write_finite_double(v, out);
 }
 
+/* Records are shown only by their size. */
+static void write_slice(enum proto_kind kind, struct slice s, struct bytes *out)
+{
+    if (!s.p)
+        bytes_add(out, "null", 4);
+    else if (kind == PROTO_STRING)
+        json_quote(out, s);
+    else if (kind == PROTO_BYTES)
+        write_base64(s, out);
+    else
+        bytes_printf(out, "%zu", s.len);
+}
+
 static void write_value(const struct proto_field *f, int version, const void *at, struct bytes *out)
 {
-    const struct slice *s = at;
-
     switch ((enum proto_kind)f->kind) {
     case PROTO_BOOL:
         bytes_printf(out, "%s", *(const bool *)at ? "true" : "false");
@@ -81,13 +92,9 @@ static void write_value(const struct proto_field *f, int version, const void *at
         write_uuid(at, out);
         break;
     case PROTO_STRING:
-        s->p ? json_quote(out, *s) : bytes_add(out, "null", 4);
-        break;
     case PROTO_BYTES:
-        s->p ? write_base64(*s, out) : bytes_add(out, "null", 4);
-        break;
     case PROTO_RECORDS:
-        s->p ? bytes_printf(out, "%zu", s->len) : bytes_add(out, "null", 4);
+        write_slice(f->kind, *(const struct slice *)at, out);
         break;
     case PROTO_STRUCT:
         write_struct(f->sub, version, at, out);
@@ -95,28 +102,34 @@ static void write_value(const struct proto_field *f, int version, const void *at
     }
 }
 
+static void write_array(const struct proto_field *f, int version, const struct proto_array *a,
+                        struct bytes *out)
+{
+    const size_t size = proto_item_size(f);
+
+    if (a->n < 0) {
+        bytes_add(out, "null", 4);
+        return;
+    }
+    bytes_add(out, "[", 1);
+    for (int32_t i = 0; i < a->n; i++) {
+        if (i > 0)
+            bytes_add(out, ",", 1);
+        write_value(f, version, (char *)a->v + (size_t)i * size, out);
+    }
+    bytes_add(out, "]", 1);
+}
+
 static void write_field(const struct proto_field *f, int version, const void *at, struct bytes *out)
 {
-    const struct proto_array *a = at;
-    size_t size = proto_item_size(f);
-
-    if (f->flags & PROTO_ARRAY) {
-        if (a->n < 0) {
-            bytes_add(out, "null", 4);
-            return;
-        }
-        bytes_add(out, "[", 1);
-        for (int32_t i = 0; i < a->n; i++) {
-            if (i > 0)
-                bytes_add(out, ",", 1);
-            write_value(f, version, (char *)a->v + (size_t)i * size, out);
-        }
-        bytes_add(out, "]", 1);
-    } else if (f->flags & PROTO_POINTER && !*(const proto_pointer *)at) {
+    if (f->flags & PROTO_ARRAY)
+        write_array(f, version, at, out);
+    else if (!(f->flags & PROTO_POINTER))
+        write_value(f, version, at, out);
+    else if (*(const proto_pointer *)at)
+        write_value(f, version, *(const proto_pointer *)at, out);
+    else
         bytes_add(out, "null", 4);
-    } else {
-        write_value(f, version, f->flags & PROTO_POINTER ? *(const proto_pointer *)at : at, out);
-    }
 }
 
 static void write_struct(const struct proto_type *t, int version, const void *msg, struct bytes *out)

@@ -1,8 +1,7 @@
 #include "proto/recompress.h"
 #include "proto/bigend.h"
 
-enum { LENGTH_AT = 8, CRC_AT = 17, ATTRIBUTES_AT = 21 };
-
+/* Appends the decompressed bytes to `out`. Returns E_MESSAGE_TOO_LARGE if there are more than `max_bytes`. */
 static enum err decompress(struct codec_cache *cache, enum codec codec, struct slice in, size_t max_bytes,
                            struct bytes *out)
 {
@@ -11,7 +10,10 @@ static enum err decompress(struct codec_cache *cache, enum codec codec, struct s
     size_t had = out->len;
     enum err err;
 
-    while (!(err = codec_next(s, &piece)) && piece.len > 0) {
+    for (;;) {
+        err = codec_next(s, &piece);
+        if (err || piece.len == 0)
+            break;
         if (out->len - had + piece.len > max_bytes) {
             err = E_MESSAGE_TOO_LARGE;
             break;
@@ -60,8 +62,8 @@ enum err batch_recompress(struct codec_cache *cache, const struct batch_view *v,
     }
     uint8_t *p = out->p + had;
     size_t len = out->len - had;
-    put_be32(p + LENGTH_AT, (uint32_t)(len - BATCH_PREFIX));
-    put_be16(p + ATTRIBUTES_AT, (uint16_t)((v->attributes & ~BATCH_CODEC) | codec));
-    put_be32(p + CRC_AT, crc32c(0, p + BATCH_CRC_FROM, len - BATCH_CRC_FROM));
+    put_be32(p + BATCH_LENGTH_AT, (uint32_t)(len - BATCH_PREFIX));
+    put_be16(p + BATCH_ATTRIBUTES_AT, (uint16_t)((v->attributes & ~BATCH_CODEC) | codec));
+    put_be32(p + BATCH_CRC_AT, crc32c(0, p + BATCH_CRC_FROM, len - BATCH_CRC_FROM));
     return E_OK;
 }

@@ -2,6 +2,7 @@
 #include "base/text/text.h"
 #include <stdio.h>
 
+/* Returns true if a dash precedes this byte in a GUID's text, whose groups have 4, 2, 2, 2 and 6 bytes. */
 static bool follows_dash(int byte)
 {
     return byte == 4 || byte == 6 || byte == 8 || byte == 10;
@@ -25,7 +26,9 @@ bool guid_parse(struct slice text, struct uuid *out)
     if (text.len != GUID_TEXT_LEN)
         return false;
     for (int i = 0; i < 16; i++, p += 2) {
-        if ((follows_dash(i) && *p++ != '-') || hex_digit(p[0]) < 0 || hex_digit(p[1]) < 0)
+        if (follows_dash(i) && *p++ != '-')
+            return false;
+        if (hex_digit(p[0]) < 0 || hex_digit(p[1]) < 0)
             return false;
         out->b[i] = (uint8_t)(hex_digit(p[0]) << 4 | hex_digit(p[1]));
     }

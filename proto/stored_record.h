@@ -20,5 +20,5 @@ static inline int64_t stored_time(int64_t ms)
 {
     const int64_t latest = INT64_C(1) << 42;
 
-    return ms < -1 ? -1 : ms > latest ? latest : ms;
+    return min(max(ms, -1), latest);
 }

@@ -11,10 +11,10 @@ void proto_defaults(const struct proto_type *t, void *msg)
 
 void *proto_new(const struct proto_type *t, struct arena *a, int32_t n)
 {
-    char *v;
-
     ASSERT(n >= 0);
-    v = arena_alloc(a, (size_t)n * t->size);
+
+    char *v = arena_alloc(a, (size_t)n * t->size);
+
     for (int32_t i = 0; v && i < n; i++)
         proto_defaults(t, v + (size_t)i * t->size);
     return v;
@@ -28,7 +28,7 @@ static bool value_equal(const struct proto_field *f, const void *a, const void *
     case PROTO_RECORDS: {
         const struct slice *x = a, *y = b;
 
-        return !x->p == !y->p && slice_eq(*x, *y);
+        return !x->p == !y->p && slice_eq(*x, *y); /* Null doesn't equal empty. */
     }
     case PROTO_STRUCT:
         return proto_equal(f->sub, a, b);
@@ -86,20 +86,25 @@ static bool are_all_fields_default(const struct proto_type *t, const void *msg)
 
 bool proto_field_is_default(const struct proto_field *f, const void *at)
 {
-    bool null = f->flags & PROTO_NULL_DEFAULT;
+    const bool is_null_by_default = f->flags & PROTO_NULL_DEFAULT;
 
     if (f->flags & PROTO_ARRAY)
-        return ((const struct proto_array *)at)->n == (null ? -1 : 0);
+        return ((const struct proto_array *)at)->n == (is_null_by_default ? -1 : 0);
     if (f->flags & PROTO_POINTER) {
         const void *sub = *(const proto_pointer *)at;
 
-        return null ? !sub : sub && are_all_fields_default(f->sub, sub);
+        if (is_null_by_default)
+            return !sub;
+        return sub && are_all_fields_default(f->sub, sub);
     }
     switch ((enum proto_kind)f->kind) {
     case PROTO_STRING:
     case PROTO_BYTES:
-    case PROTO_RECORDS:
-        return ((const struct slice *)at)->len == 0 && !((const struct slice *)at)->p == null;
+    case PROTO_RECORDS: {
+        const struct slice *s = at;
+
+        return s->len == 0 && (s->p == NULL) == is_null_by_default;
+    }
     case PROTO_STRUCT:
         return are_all_fields_default(f->sub, at);
     case PROTO_UUID:
@@ -124,7 +129,8 @@ static int compare_api_key(const void *key, const void *api)
 
 const struct proto_api *proto_api(int16_t key)
 {
-    if (key >= 0 && key < proto_apis_n && proto_apis[key].key == key) /* such as Produce and Fetch */
+    /* The first keys, such as those of Produce and Fetch, have no gaps, and are their own indexes. */
+    if (key >= 0 && key < proto_apis_n && proto_apis[key].key == key)
         return &proto_apis[key];
     return bsearch(&key, proto_apis, (size_t)proto_apis_n, sizeof proto_apis[0], compare_api_key);
 }

@@ -78,11 +78,11 @@ struct attempt {
     struct complete_point complete;
     int64_t uploaded_bytes, renewed_bytes;
 
-    /* ---- attempt.c's own ---- */
+    /* Only attempt.c and the attempt_*.c files use the fields from here on. */
     enum attempt_need (*stage)(struct attempt *a);
     int64_t id;
-    enum cut_step step; /* the last step of the cut (cut.h) that was sent to the partitions' leaders */
-    int64_t phase_began_ns;
+    enum cut_step step;     /* the last step of the cut (cut.h) that was sent to the partitions' leaders */
+    int64_t phase_began_ns; /* when the copy of the backlog began, and later when the cut began */
     struct object_stamp stamp;
     /* What the attempt uploads before it chooses the restore point's offsets. `renews`: whole partitions that
      * are uploaded again to save space (series.h). `copies_backlog`: the records that aren't in the backup
@@ -92,7 +92,7 @@ struct attempt {
     bool holds_commits, is_cut_confirmed;
     /* A leader no longer knows a partition that it should upload, so the topic may be deleted. */
     bool suspects_deletion;
-    VECTOR(struct early_mark) early_marks;
+    VECTOR(struct early_offsets) early_offsets;
     int n_new_bases; /* partitions whose backup starts over, because their log has lost records */
     struct partition_id new_base;
 };

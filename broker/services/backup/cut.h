@@ -2,11 +2,11 @@
  * point. The broker that writes the point sends one BackupCut request for each step. README.md says why these
  * steps give a consistent cut.
  *
- * To "mark" a partition is to report its offsets and its leader epoch. A "hold" makes something wait for a
- * short time: either the commits of transactions, or the removal of records by retention, compaction and
- * DeleteRecords.
+ * A leader "reports" a partition by sending its offsets and its leader epoch. A "hold" makes something wait
+ * for a short time: either the commits of transactions, or the removal of records by retention, compaction
+ * and DeleteRecords.
  *
- * Loop:   each serving loop has its own holds, and marks its own partitions in short steps.
+ * Loop:   each serving loop has its own holds, and reports its own partitions in short steps.
  * Always:
  * 1. A hold ends by this broker's own timer at the latest, and no request prolongs it.
  * 2. No hold is needed for safety. If a commit or a removal has happened all the same, CUT_RELEASE or the

@@ -10,7 +10,11 @@
 #include "proto/order.h"
 #include <stdlib.h>
 
-enum { BASES_TRIED_MAX = 4, PAGE_FAILURES_MAX = 3, WRITES_TRIED_MAX = 3 };
+enum {
+    BASES_TRIED_MAX = 4, /* if this many of the newest points can't be read, the backup starts from nothing */
+    PAGE_FAILURES_MAX = 3, /* see draft.n_page_failures */
+    WRITES_TRIED_MAX = 3,  /* for a point, each time under a new id */
+};
 
 /* ---- entries ---- */
 
@@ -27,8 +31,9 @@ struct draft_entry *draft_find(const struct draft *d, struct uuid topic, int32_t
 {
     const struct draft_entry key = {.series.saved = {.topic = topic, .index = index}};
 
-    return d->entries.n ? bsearch(&key, d->entries.v, (size_t)d->entries.n, sizeof(key), compare_entries)
-                        : NULL;
+    if (d->entries.n == 0)
+        return NULL;
+    return bsearch(&key, d->entries.v, (size_t)d->entries.n, sizeof(key), compare_entries);
 }
 
 void draft_drop_renewal(struct draft *d, struct draft_entry *e)
@@ -37,15 +42,16 @@ void draft_drop_renewal(struct draft *d, struct draft_entry *e)
     e->renewal = NULL;
 }
 
+/* Removes the entries of the partitions that were deleted, or whose topic a restore is filling. */
 static void drop_deleted_entries(struct draft *d, const struct published *p)
 {
     int n = 0;
 
     each (e, d->entries) {
         const struct image_topic *t = image_topic_by_id(p->image, e->series.saved.topic);
+        const bool exists = t && image_partition(t, e->series.saved.index);
 
-        if (t && image_partition(t, e->series.saved.index) &&
-            !topic_is_being_restored(p->config, p->image, t->name))
+        if (exists && !topic_is_being_restored(p->config, p->image, t->name))
             d->entries.v[n++] = *e;
         else
             draft_drop_renewal(d, e);
@@ -53,7 +59,8 @@ static void drop_deleted_entries(struct draft *d, const struct published *p)
     d->entries.n = n;
 }
 
-/* Adds new entries after the `n_sorted` old ones. */
+/* Copies the metadata of the topic's partitions into their entries. A new partition's entry is appended, so
+ * only the first `n_sorted` entries are in order, and only they are searched. */
 static void follow_topic(struct draft *d, int n_sorted, const struct published *p,
                          const struct image_topic *t)
 {
@@ -102,12 +109,15 @@ void draft_follow_image(struct draft *d, const struct published *p)
 
 bool draft_entry_lacks_tiered_records(const struct draft_entry *e, const struct image *image)
 {
-    const struct image_tier *tier =
-        e->lost_tier_end ? image_tier(image, e->series.saved.topic, e->series.saved.index) : NULL;
+    if (e->lost_tier_end == 0)
+        return false;
 
+    /* The loss is over once retention or DeleteRecords has raised the start beyond the lost records. */
+    const struct image_tier *tier = image_tier(image, e->series.saved.topic, e->series.saved.index);
     return tier && tier->start < min(e->lost_tier_end, tier->end);
 }
 
+/* Returns true if the bucket has all of the partition's records up to the offsets of the cut. */
 static bool has_records_of_cut(const struct draft_entry *e)
 {
     return e->keeps_records && !e->has_failed && series_is_complete(&e->series);
@@ -115,49 +125,65 @@ static bool has_records_of_cut(const struct draft_entry *e)
 
 bool draft_entry_is_stale(const struct draft_entry *e, const struct image *image)
 {
-    return e->step != CUT_HOLD &&
-           ((e->keeps_records && !has_records_of_cut(e)) || draft_entry_lacks_tiered_records(e, image));
+    if (e->step == CUT_HOLD) /* no point includes the partitions of __transaction_state */
+        return false;
+    if (e->keeps_records && !has_records_of_cut(e))
+        return true;
+    return draft_entry_lacks_tiered_records(e, image);
 }
 
 /* ---- damage ---- */
 
-/* Returns how many series it has given up. */
+/* Makes the draft forget the pages, the chains and the snapshot that `damage` names, so that they are
+ * uploaded again. Returns how many chains start over. */
 static int give_up_damaged(struct draft *d, const struct backup_damage *damage)
 {
-    int n_pages = 0, n_series = 0;
+    int n_intact_pages = 0;
 
     each (page, d->pages)
         if (!damage_has_object(damage, &page->ref.id))
-            d->pages.v[n_pages++] = *page;
-    for (struct draft_entry *e = d->entries.v; e && e < d->entries.v + d->entries.n; e++) {
-        if (n_pages < d->pages.n) /* no audit knows the renewals */
+            d->pages.v[n_intact_pages++] = *page;
+    const bool has_lost_pages = n_intact_pages < d->pages.n;
+    d->pages.n = n_intact_pages;
+
+    int n_given_up = 0;
+    each (e, d->entries) {
+        /* A lost page may have listed runs of a renewal. No audit would tell, because no point names the
+         * renewals. */
+        if (has_lost_pages)
             draft_drop_renewal(d, e);
         if (series_has_runs(&e->series) && damage_has_series(damage, e->series.saved.series)) {
             series_begin_base(&e->series, &d->source);
-            n_series++;
+            n_given_up++;
         }
     }
     if (d->snapshot.n > 0 && damage_has_object(damage, &d->snapshot.v[0].id))
         d->snapshot.n = 0;
-    /* Points that were written after the audit have the same losses. */
-    d->is_broken |= n_series > 0 || (damage->point && damage->point >= point_number(&d->last_complete));
-    d->pages.n = n_pages;
-    return n_series;
+
+    /* The last complete point is broken if the audit names it. A point that was written after the audit is
+     * broken too if it continues a damaged chain. */
+    const bool names_last_complete = damage->point && damage->point >= point_number(&d->last_complete);
+    if (names_last_complete || n_given_up > 0)
+        d->is_broken = true;
+    return n_given_up;
 }
 
+/* Applies the result of an audit to the draft. */
 static void heed_damage(struct draft *d, struct bucket_call *c, const struct backup_damage *damage)
 {
-    const int n = damage->why.len > 0 ? give_up_damaged(d, damage) : 0;
+    if (damage->why.len > 0) {
+        const int n_given_up = give_up_damaged(d, damage);
 
-    if (n > 0)
-        TRACE(bucket_io(c->bucket), backup_lost_objects, n, STR(damage->why));
+        if (n_given_up > 0)
+            TRACE(bucket_io(c->bucket), backup_lost_objects, n_given_up, STR(damage->why));
+    }
     d->lost_tiers.n = 0;
     each_value (tier, damage->tiers)
         *vector_add(d->heap, &d->lost_tiers) = tier;
 }
 
-/* No point can be published over a lost page, so the draft doesn't wait for the next sweep to say which
- * series had runs there. */
+/* Audits the pages of `base`, and gives up the chains that had runs in a lost page. Each publication that
+ * reads a lost page fails, so the draft doesn't wait for the next sweep's audit. */
 static enum err give_up_lost_pages(struct draft *d, struct bucket_call *c, const struct restore_point *base,
                                    struct arena *a)
 {
@@ -187,53 +213,63 @@ void draft_close(struct draft *d)
     *d = (struct draft){.heap = d->heap, .n_page_failures = d->n_page_failures};
 }
 
-/* Reads the newest of these points that can be read. out->id.kind is 0 if there is none. */
-static enum err read_newest(struct bucket_call *c, const struct object_id *v, int n, struct arena *a,
+/* Reads the newest readable one of the `n` points or drafts `ids`, with its receipt. If none of the last few
+ * is readable, out->id.kind is 0. */
+static enum err read_newest(struct bucket_call *c, const struct object_id *ids, int n, struct arena *a,
                             struct restore_point *out)
 {
     *out = (struct restore_point){0};
     for (int i = 1; i <= n && i <= BASES_TRIED_MAX; i++) {
-        const enum err err = point_read(c, &v[n - i], a, out);
+        const enum err err = point_read(c, &ids[n - i], a, out);
 
+        if (!err)
+            return point_read_receipt(c, a, out);
         if (!object_is_lost(err) && err != E_UNSUPPORTED_VERSION)
-            return err ?: point_read_receipt(c, a, out);
+            return err;
         TRACE(bucket_io(c->bucket), backup_point_unusable, c->why);
     }
     return E_OK;
 }
 
+/* Loads the draft from the point or draft `base`. If backup.generation has changed since, the draft takes
+ * only the state in the receipt, and all partitions are uploaded again. */
 static void continue_base(struct draft *d, const struct restore_point *base)
 {
     d->is_broken |= base->receipt.is_broken;
     d->renewal_credit = base->receipt.renewal_credit;
     d->names.known_from = base->receipt.names.known_from;
-    for (int i = 0; i < base->receipt.names.n; i++)
-        *vector_add(d->heap, &d->names) = base->receipt.names.v[i];
+    each_value (name, base->receipt.names)
+        *vector_add(d->heap, &d->names) = name;
     if (base->generation != d->generation)
         return;
     d->base = base->id;
     each (partition, base->partitions)
         vector_add(d->heap, &d->entries)->series = series_from_point(partition, d->last_complete.stamp.ms);
-    for (int i = 0; i < base->pages.n; i++)
-        *vector_add(d->heap, &d->pages) = base->pages.v[i];
+    each_value (page, base->pages)
+        *vector_add(d->heap, &d->pages) = page;
 }
 
-/* The points after `readable` can't be read now. One may be the last complete point, which must not expire.
- * Their receipts tell. */
+/* Looks for the last complete point among the points that are newer than `readable`, which can't be read now.
+ * Their receipts tell whether they are complete. The draft must know the last complete point even if that
+ * point is damaged, because that point must not expire. */
 static enum err heed_unreadable_points(struct draft *d, struct bucket_call *c, const struct point_ids *points,
                                        const struct object_id *readable)
 {
-    struct point_summary summary;
+    for (int i = points->n - 1; i >= 0; i--) {
+        const struct object_id *id = &points->v[i];
+        struct point_summary summary;
 
-    for (int i = points->n;
-         i-- > 0 && !object_id_eq(&points->v[i], readable) && point_number(&points->v[i]) >= d->lineage;) {
-        const enum err err = point_read_summary(c, &points->v[i], &summary);
-
+        if (object_id_eq(id, readable) || point_number(id) < d->lineage)
+            break;
+        const enum err err = point_read_summary(c, id, &summary);
         if (err)
             return err;
-        d->lineage = min(max(d->lineage, summary.lineage), point_number(&points->v[i]));
-        if (summary.is_known ? !summary.is_partial : !d->last_complete.kind) { /* in doubt, keep one */
-            d->last_complete = points->v[i];
+        d->lineage = min(max(d->lineage, summary.lineage), point_number(id));
+
+        /* Without a summary, the point counts as complete if no other complete point is known. */
+        const bool counts_as_complete = summary.is_known ? !summary.is_partial : !d->last_complete.kind;
+        if (counts_as_complete) {
+            d->last_complete = *id;
             d->is_broken = true;
             break;
         }
@@ -241,15 +277,18 @@ static enum err heed_unreadable_points(struct draft *d, struct bucket_call *c, c
     return E_OK;
 }
 
-/* A list has no checksum. If it has left out the newest point, partial points would name an older one as the
- * last complete point. */
+/* Returns an error if the newest receipt belongs to a point that exists, but that the listing has left out. A
+ * listing has no checksum. Without this check, later partial points would name an older point as the last
+ * complete one. */
 static enum err check_listed(struct bucket_call *c, const struct point_ids *points)
 {
     struct object_id id = points->last_receipt;
+    const bool is_covered_by_listing =
+        points->n > 0 && point_ids_compare(&id, &points->v[points->n - 1]) <= 0;
 
-    if (!id.kind || (points->n > 0 && point_ids_compare(&id, &points->v[points->n - 1]) <= 0))
+    if (!id.kind || is_covered_by_listing)
         return E_OK;
-    id.kind = OBJECT_POINT;
+    id.kind = OBJECT_POINT; /* a point has the same id as its receipt, except for the kind */
     const enum err err = object_check_exists(c, &id);
     if (!err)
         return bucket_fail(c, E_IO, "the bucket has restore point %u, but doesn't list it",
@@ -257,63 +296,112 @@ static enum err check_listed(struct bucket_call *c, const struct point_ids *poin
     return object_is_lost(err) ? E_OK : err;
 }
 
+/* Reads the newest readable restore point into *point, and takes from the points what the next point must
+ * hand on: the lineage, and the last complete point. */
+static enum err read_last_point(struct draft *d, struct bucket_call *c, const struct point_ids *points,
+                                const struct image *image, struct arena *a, struct restore_point *point)
+{
+    enum err err = check_listed(c, points);
+
+    if (err)
+        return err;
+    err = read_newest(c, points->v, points->n, a, point);
+    if (err)
+        return err;
+    if (points->n > 0) {
+        d->newest_point = points->v[points->n - 1];
+        d->newest = d->newest_point;
+    }
+    d->lineage = point->lineage;
+    d->has_foreign_disks = disks_are_foreign(&point->receipt.disks, image, a);
+    d->last_complete = point_is_partial(point) ? point->last_complete : point->id;
+    return heed_unreadable_points(d, c, points, &point->id);
+}
+
+/* Loads the closed draft from the bucket: from the newest draft if that is newer than all points, and
+ * otherwise from the newest readable point. */
 static enum err find_base(struct draft *d, struct bucket_call *c, const struct image *image, struct arena *a)
 {
-    struct restore_point point, draft = {0};
-    struct point_ids points, drafts;
-    enum err err;
+    struct point_ids drafts;
+    struct point_ids points;
+    struct restore_point point;
+    enum err err = drafts_list(c, a, &drafts);
 
-    if ((err = drafts_list(c, a, &drafts)) || (err = points_list(c, a, &points)) ||
-        (err = check_listed(c, &points)) || (err = read_newest(c, points.v, points.n, a, &point)))
+    if (!err)
+        err = points_list(c, a, &points);
+    if (!err)
+        err = read_last_point(d, c, &points, image, a, &point);
+    if (err)
         return err;
-    if (points.n > 0)
-        d->newest = d->newest_point = points.v[points.n - 1];
-    d->lineage = point.lineage;
-    d->has_foreign_disks = disks_are_foreign(&point.receipt.disks, image, a);
-    d->last_complete = point_is_partial(&point) ? point.last_complete : point.id;
-    if ((err = heed_unreadable_points(d, c, &points, &point.id)))
-        return err;
-    if (drafts.n > 0 && (points.n == 0 || point_ids_compare(&drafts.v[drafts.n - 1], &d->newest) > 0)) {
-        d->newest = drafts.v[drafts.n - 1];
-        if ((err = read_newest(c, &d->newest, 1, a, &draft)))
+
+    struct restore_point draft = {0};
+    const struct object_id *newest_draft = drafts.n > 0 ? &drafts.v[drafts.n - 1] : NULL;
+    const bool is_draft_newer = newest_draft && point_ids_compare(newest_draft, &d->newest) > 0;
+    const bool has_only_drafts = newest_draft && points.n == 0;
+    if (is_draft_newer || has_only_drafts) {
+        d->newest = *newest_draft;
+        err = read_newest(c, &d->newest, 1, a, &draft);
+        if (err)
             return err;
     }
-    /* A later point gets a higher number, even if the list has left a point out. Otherwise the later one
-     * would expire first. */
+    /* The next point must get a higher number than all earlier points, even those that the listing has left
+     * out. Otherwise the next point would expire first. */
     if (point_number(&points.last_receipt) > point_number(&d->newest))
         d->newest = points.last_receipt;
+
     const struct restore_point *base = draft.id.kind ? &draft : &point;
     continue_base(d, base);
-    return d->base.kind && d->n_page_failures >= PAGE_FAILURES_MAX ? give_up_lost_pages(d, c, base, a) : E_OK;
+    if (d->base.kind && d->n_page_failures >= PAGE_FAILURES_MAX)
+        return give_up_lost_pages(d, c, base, a);
+    return E_OK;
+}
+
+/* Returns E_OK if the draft in memory can be continued. That needs its base, because only the base keeps the
+ * sweep from removing the draft's objects. Returns an error for which object_is_lost() is true if the draft
+ * must be loaded anew. */
+static enum err check_base(const struct draft *d, struct bucket_call *c, int32_t generation)
+{
+    if (!d->base.kind || d->generation != generation)
+        return E_NOENT;
+    return object_check_exists(c, &d->base);
 }
 
 enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation, const struct image *image,
                     struct object_stamp now)
 {
-    enum err err = d->base.kind && d->generation == generation ? object_check_exists(c, &d->base) : E_NOENT;
-    struct backup_damage damage;
+    enum err err = check_base(d, c, generation);
     struct arena a;
 
     arena_init(&a, d->heap, SIZE_MAX);
     if (object_is_lost(err)) {
         draft_close(d);
         d->generation = generation;
+        /* The ids of new chains count up from a random number, so that no earlier chain has the same id. */
         io_random(bucket_io(c->bucket), &d->source.last_id, sizeof(d->source.last_id));
-        if ((err = find_base(d, c, image, &a)))
+        err = find_base(d, c, image, &a);
+        if (err)
             draft_close(d);
     }
     d->source.now_ms = now.ms;
-    if (!err && !(err = damage_read(c, now.cluster, &a, &damage)))
+
+    struct backup_damage damage;
+    if (!err)
+        err = damage_read(c, now.cluster, &a, &damage);
+    if (!err)
         heed_damage(d, c, &damage);
     arena_drop(&a);
     return err;
 }
 
-/* True if another cluster with this id has written the newest point, or this one before its metadata went
- * back in time. A small cluster may soon pass the stamp of the one before it, but it has other disks. */
+/* Returns true if the newest point doesn't belong to this cluster's history. Either another cluster with the
+ * same id has written that point, or this cluster did before its metadata went back in time. The point's
+ * stamp usually shows that. But a new cluster's metadata log may soon pass the stamp of a small predecessor,
+ * so the disks are compared too. */
 static bool follows_a_fork(const struct draft *d, const struct image *image)
 {
-    return d->newest_point.kind && (d->has_foreign_disks || !stamp_fits_image(d->newest_point.stamp, image));
+    if (!d->newest_point.kind)
+        return false;
+    return d->has_foreign_disks || !stamp_fits_image(d->newest_point.stamp, image);
 }
 
 struct complete_point draft_complete_point(const struct draft *d, const struct image *image)
@@ -326,6 +414,8 @@ struct complete_point draft_complete_point(const struct draft *d, const struct i
 
 /* ---- publishing ---- */
 
+/* Uploads the point's metadata. If the metadata hasn't changed since the last point, both points share one
+ * snapshot. */
 static enum err write_snapshot(struct draft *d, struct bucket_call *c, const struct publication *p,
                                struct arena *a)
 {
@@ -342,8 +432,10 @@ static enum err write_snapshot(struct draft *d, struct bucket_call *c, const str
     return err;
 }
 
-/* A partition that wasn't marked may name a catalog that is gone. So one that lacks the cut's records gets
- * the image's catalog, and one in a draft gets none. */
+/* Returns the partition as the publication stores it. The catalog in s->saved dates from the last time that
+ * the leader has reported the partition's offsets, and the sweep may have removed that catalog since. So a
+ * partition that lacks the records of this cut gets the image's catalog, and a partition in a draft gets no
+ * catalog. */
 static struct point_partition save_entry(const struct draft_entry *e, const struct publication *p)
 {
     const struct image *image = p->metadata->image;
@@ -354,13 +446,19 @@ static struct point_partition save_entry(const struct draft_entry *e, const stru
         saved = series_join_tier(s, NULL);
     else if (!has_records_of_cut(e))
         saved = series_join_tier(s, image_tier(image, saved.topic, saved.index));
-    if (saved.runs_from == saved.end)
-        saved.series = saved.base_ms = saved.bytes = saved.n_runs = 0;
+    if (saved.runs_from == saved.end) { /* A partition without runs has no chain. */
+        saved.series = 0;
+        saved.base_ms = 0;
+        saved.bytes = 0;
+        saved.n_runs = 0;
+    }
     saved.is_stale = p->kind == OBJECT_POINT && draft_entry_is_stale(e, image);
     ASSERT(!saved.is_stale || p->partial_why[0]);
     return saved;
 }
 
+/* Returns the fields that a point and a draft have in common, without an id. The result refers to the draft's
+ * memory. */
 static struct restore_point make_point(const struct draft *d, const struct publication *p, struct arena *a)
 {
     struct restore_point point = {.previous = d->newest_point,
@@ -375,12 +473,12 @@ static struct restore_point make_point(const struct draft *d, const struct publi
 
     point.partitions.v = arena_array(a, *point.partitions.v, d->entries.n);
     each (entry, d->entries)
-        if (entry->step != CUT_HOLD)
+        if (entry->step != CUT_HOLD) /* __transaction_state isn't restored */
             point.partitions.v[point.partitions.n++] = save_entry(entry, p);
     return point;
 }
 
-/* Counts the point's topics and tiered bytes, and adds the topics to the names. */
+/* Fills in the summary of the point's receipt, and adds the point's topics to d->names. */
 static void describe_point(struct draft *d, const struct image *image, struct restore_point *point)
 {
     struct point_summary *summary = &point->receipt.summary;
@@ -392,7 +490,7 @@ static void describe_point(struct draft *d, const struct image *image, struct re
         if (tier && tier->bytes > 0)
             summary->tiered_bytes += min(tier->bytes, INT64_MAX - summary->tiered_bytes);
         if (p->index > 0)
-            continue;
+            continue; /* each topic counts once, with its partition 0 */
         const struct slice name = image_topic_by_id(image, p->topic)->name;
         summary->n_topics += !topic_is_internal(name);
         *vector_add(d->heap, &d->names) = topic_name_of(name, p->topic, point_number(&point->id));
@@ -400,15 +498,33 @@ static void describe_point(struct draft *d, const struct image *image, struct re
     topic_names_settle(&d->names, point_number(&point->id));
 }
 
+/* Makes the point with the number `first_point` the first of a new lineage (bucket/format/point.h), which
+ * takes over nothing that is known about the earlier points. */
 static void begin_lineage(struct draft *d, struct io *io, uint32_t first_point)
 {
     TRACE(io, backup_new_lineage, point_number(&d->newest_point), first_point);
     d->lineage = first_point;
     d->last_complete = (struct object_id){0};
-    d->is_broken = d->has_foreign_disks = false;
-    d->names.n = d->names.known_from = 0;
+    d->is_broken = false;
+    d->has_foreign_disks = false;
+    d->names.n = 0;
+    d->names.known_from = 0;
 }
 
+/* Fills in the fields that only a restore point has, and a draft hasn't. The point must have its id. */
+static void add_fields_of_point(struct draft *d, const struct publication *p, struct restore_point *point)
+{
+    point->lineage = d->lineage;
+    point->partial_why = SLICE(p->partial_why);
+    point->last_complete = point_is_partial(point) ? d->last_complete : (struct object_id){0};
+    /* A complete point becomes the last complete point itself, and nothing of it is known to be lost. */
+    point->receipt.is_broken = d->is_broken && point_is_partial(point);
+    describe_point(d, p->metadata->image, point);
+}
+
+/* Uploads the object of the point or the draft, and its receipt. A request for such an object is never
+ * repeated (point_write()), so after E_IO the next try gets a new id. The draft is updated as if the upload
+ * had succeeded, because the caller closes the draft after an error. */
 static enum err write_point(struct draft *d, struct bucket_call *c, const struct publication *p,
                             struct arena *a)
 {
@@ -420,16 +536,12 @@ static enum err write_point(struct draft *d, struct bucket_call *c, const struct
     for (int i = 0; i < WRITES_TRIED_MAX && err == E_IO; i++) {
         point.id = point_id_after(io, p->stamp, d->newest.kind ? &d->newest : NULL);
         point.id.kind = p->kind;
-        d->base = d->newest = point.id;
+        d->newest = point.id;
+        d->base = point.id;
         if (is_point && i == 0 && follows_a_fork(d, p->metadata->image))
             begin_lineage(d, io, point_number(&point.id));
-        if (is_point) {
-            point.lineage = d->lineage;
-            point.partial_why = SLICE(p->partial_why);
-            point.last_complete = point_is_partial(&point) ? d->last_complete : (struct object_id){0};
-            point.receipt.is_broken = d->is_broken && point_is_partial(&point);
-            describe_point(d, p->metadata->image, &point);
-        }
+        if (is_point)
+            add_fields_of_point(d, p, &point);
         point.receipt.names = d->names;
         err = point_write(c, &point, p->deadline);
     }
@@ -450,7 +562,8 @@ enum err draft_publish(struct draft *d, struct bucket_call *c, const struct publ
     arena_init(&a, d->heap, SIZE_MAX);
     if (!err && p->kind == OBJECT_POINT)
         err = write_snapshot(d, c, p, &a);
-    err = err ?: write_point(d, c, p, &a);
+    if (!err)
+        err = write_point(d, c, p, &a);
     arena_drop(&a);
     if (err)
         draft_close(d);

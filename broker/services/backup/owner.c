@@ -4,31 +4,36 @@
 #include <stdio.h>
 
 enum {
-    FIRST_ATTEMPT_MS = 3000, /* a new owner lets the leaders settle */
-    RETRY_DOUBLINGS = 4,     /* of the back-off, until it is backup.interval.ms */
+    FIRST_ATTEMPT_MS = 3000, /* a new owner waits this long, so that the leaders can settle */
+    /* After a failure, the back-off begins at a sixteenth of backup.interval.ms, and doubles this many
+     * times. */
+    RETRY_DOUBLINGS = 4,
+    /* After a failure, commits run freely for this many times as long as the attempt may have held them. */
     PAUSE_PER_FAILED_HOLD = 4,
-    ATTEMPTS_UNTIL_PARTIAL = 3 /* a change of leaders is over by then */
+    /* A point may be partial after this many attempts without a complete point. An ordinary change of leaders
+     * is over by then. */
+    ATTEMPTS_UNTIL_PARTIAL = 3
 };
 
 struct backup_owner {
     struct serving_loop *serving;
     struct channel *channel;
     struct pool_queue queue;
-    struct timer timer;
-    int64_t owns_since_ns;  /* 0: it doesn't */
-    bool is_busy;           /* an attempt runs */
-    bool has_ended_attempt; /* since then */
-    bool was_deposed;       /* during the attempt */
-    int64_t ended_ns;
-    int n_given_up, n_catching_up;
-    int n_incomplete;       /* attempts since the last complete point */
-    int64_t last_point_ns;  /* when the attempt of the last point began, complete or not */
-    int64_t rest_bytes_max; /* attempt.h */
-    struct msg *stopped;
+    struct timer timer;            /* begins the next attempt */
+    int64_t owns_since_ns;         /* 0 while this broker isn't the owner */
+    bool is_busy;                  /* an attempt is running */
+    bool has_ended_attempt;        /* since this broker has become the owner */
+    bool was_deposed;              /* another broker may have been the owner meanwhile, and resign() is due */
+    int64_t ended_ns;              /* when the last attempt has ended */
+    int n_given_up, n_catching_up; /* see struct attempt */
+    int n_incomplete;              /* attempts since the last complete point */
+    int64_t last_point_ns;  /* when the last attempt began that has written a point, even a partial one */
+    int64_t rest_bytes_max; /* see struct attempt */
+    struct msg *stopped;    /* set when the node stops; it is returned once no attempt is running */
     struct fresh_image fresh;
-    struct published *held;
-    int n_calls;
-    /* The pool uses these during a stage. */
+    struct published *held; /* the attempt's metadata */
+    int n_calls;            /* the attempt's requests that await their responses */
+    /* The thread pool uses these fields during a stage. */
     struct pool_job job;
     struct draft draft;
     struct attempt attempt;
@@ -48,11 +53,14 @@ bool backup_is_owner(const struct serving_loop *serving)
 
 /* ---- between attempts ---- */
 
+/* Returns backup.interval.ms, capped so that it doesn't overflow in nanoseconds. */
 static int64_t interval_ns(const struct backup_owner *o)
 {
     return min(config_int(o->serving->config, C_backup_interval_ms), INT32_MAX) * NS_PER_MS;
 }
 
+/* Returns when the next attempt begins. The pause after an attempt is never shorter than the time for which
+ * that attempt has held the removals, so that retention and compaction get their turn. */
 static int64_t next_attempt_ns(const struct backup_owner *o)
 {
     const struct attempt *last = &o->attempt;
@@ -69,16 +77,24 @@ static int64_t next_attempt_ns(const struct backup_owner *o)
     return o->ended_ns + max(backoff, max(for_commits, last->held_ns));
 }
 
+/* Forgets all that this broker has known as the owner. */
 static void resign(struct backup_owner *o)
 {
-    o->owns_since_ns = o->n_given_up = o->n_catching_up = o->n_incomplete = 0;
-    o->has_ended_attempt = o->was_deposed = false;
+    o->owns_since_ns = 0;
+    o->n_given_up = 0;
+    o->n_catching_up = 0;
+    o->n_incomplete = 0;
+    o->has_ended_attempt = false;
+    o->was_deposed = false;
     timer_stop(&o->timer);
-    draft_close(&o->draft); /* the next owner's points are newer */
+    draft_close(&o->draft); /* the next owner's points will be newer than this draft */
     o->serving->node->bucket_health->writes_points = false;
     bucket_problem_set(o->serving->node, BUCKET_POINTS, NULL);
 }
 
+/* Takes up or gives up the ownership, as the current image says, and sets the timer for the next attempt.
+ * While an attempt is running, this function only notes a loss of the ownership, and end_attempt() calls it
+ * again. */
 static void schedule(struct backup_owner *o)
 {
     struct node *node = o->serving->node;
@@ -90,10 +106,11 @@ static void schedule(struct backup_owner *o)
     if (o->was_deposed)
         resign(o);
     if (owns && !o->owns_since_ns) {
-        o->owns_since_ns = o->last_point_ns = loop_now(o->serving->loop);
+        o->owns_since_ns = loop_now(o->serving->loop);
+        o->last_point_ns = o->owns_since_ns;
         o->rest_bytes_max = REST_BYTES_MIN;
         node->bucket_health->writes_points = true;
-        /* The last owner may have found damage, and ended before it could tell. */
+        /* The previous owner may have found the point damaged, and have ended before it could report that. */
         if (complete_point_get(node).state == POINT_KNOWN)
             complete_point_set(node, (struct complete_point){.state = POINT_UNKNOWN});
     }
@@ -110,6 +127,114 @@ static void release_image(struct backup_owner *o)
     o->held = NULL;
 }
 
+static void on_image_confirmed(struct msg *call);
+static void start_stage(struct backup_owner *o);
+static void run_stage(struct pool_job *job);
+static void on_stage_ended(struct msg *call);
+static void send_requests(struct backup_owner *o);
+static void on_response(struct node_call *call);
+static void end_attempt(struct backup_owner *o);
+
+static void begin_attempt(struct timer *timer)
+{
+    struct backup_owner *o = container_of(timer, struct backup_owner, timer);
+    const struct node *node = o->serving->node;
+    const int64_t now = loop_now(o->serving->loop);
+    /* Attempts that catch up follow each other quickly. The second condition keeps partial points an interval
+     * apart all the same. */
+    const bool may_be_partial =
+        o->n_incomplete >= ATTEMPTS_UNTIL_PARTIAL && now - o->last_point_ns >= interval_ns(o);
+
+    o->is_busy = true;
+    o->attempt = (struct attempt){.node = node,
+                                  .draft = &o->draft,
+                                  .bucket = {.bucket = node->bucket, .heap = node->heap},
+                                  .began_ns = now,
+                                  .n_given_up = o->n_given_up,
+                                  .n_catching_up = o->n_catching_up,
+                                  .may_be_partial = may_be_partial,
+                                  .rest_bytes_max = o->rest_bytes_max,
+                                  .complete = complete_point_get(node)};
+    fresh_image_await(&o->fresh, o->serving, on_image_confirmed);
+}
+
+/* Gives the attempt the current metadata, once the controller has confirmed it or has failed to. */
+static void on_image_confirmed(struct msg *call)
+{
+    struct backup_owner *o = container_of(call, struct backup_owner, fresh.call);
+    const bool has_begun = o->attempt.stage != NULL;
+
+    release_image(o);
+    o->held = slot_hold(&o->serving->net->slot);
+    o->attempt.metadata = o->held;
+    o->attempt.is_metadata_fresh = !o->fresh.err;
+    /* Another owner may have written points meanwhile, and a later cut must not get a lower number than those
+     * points. So an attempt that is about to begin loads its draft anew, and an attempt that has begun can't
+     * confirm its cut. */
+    if (o->was_deposed && has_begun)
+        o->attempt.is_metadata_fresh = false;
+    else if (o->was_deposed)
+        draft_close(&o->draft);
+    start_stage(o);
+}
+
+/* Runs the attempt's next stage in the thread pool, unless the node is stopping. */
+static void start_stage(struct backup_owner *o)
+{
+    if (o->stopped)
+        end_attempt(o);
+    else
+        pool_call(o->serving->loop, &o->queue, &o->job, run_stage, on_stage_ended);
+}
+
+static void run_stage(struct pool_job *job)
+{
+    struct backup_owner *o = container_of(job, struct backup_owner, job);
+
+    o->need = attempt_continue(&o->attempt);
+}
+
+/* Back on the loop, provides what the stage has asked for. */
+static void on_stage_ended(struct msg *call)
+{
+    struct backup_owner *o = container_of(call, struct backup_owner, job.call);
+
+    complete_point_set(o->serving->node, o->attempt.complete);
+    if (o->stopped || o->need == NEED_NOTHING)
+        end_attempt(o);
+    else if (o->need == NEED_IMAGE)
+        fresh_image_await(&o->fresh, o->serving, on_image_confirmed);
+    else
+        send_requests(o);
+}
+
+/* Sends the requests that the stage has prepared. The next stage runs when all responses are there. */
+static void send_requests(struct backup_owner *o)
+{
+    each (leader, o->attempt.leaders) {
+        struct node_call *call = &leader->call;
+
+        if (call->in) {
+            call->done = on_response;
+            o->n_calls++;
+            channel_send(o->channel, call);
+        }
+    }
+    if (o->n_calls == 0)
+        start_stage(o);
+}
+
+static void on_response(struct node_call *call)
+{
+    struct attempt *a = container_of(call, struct attempt_leader, call)->attempt;
+    struct backup_owner *o = container_of(a, struct backup_owner, attempt);
+
+    if (--o->n_calls == 0)
+        start_stage(o);
+}
+
+/* Adds the attempt to the metrics, and shows its problem to the operator. An attempt that only catches up
+ * leaves the shown problem as it is. */
 static void report_outcome(struct backup_owner *o)
 {
     struct node *node = o->serving->node;
@@ -127,6 +252,7 @@ static void report_outcome(struct backup_owner *o)
         bucket_problem_set(node, BUCKET_POINTS, a->problem[0] ? text : NULL);
 }
 
+/* Takes over from the attempt what the next attempt needs to know, and schedules that attempt. */
 static void end_attempt(struct backup_owner *o)
 {
     const struct attempt *a = &o->attempt;
@@ -150,103 +276,13 @@ static void end_attempt(struct backup_owner *o)
     schedule(o);
 }
 
-static void on_stage_ended(struct msg *call);
-
-static void run_stage(struct pool_job *job)
-{
-    struct backup_owner *o = container_of(job, struct backup_owner, job);
-
-    o->need = attempt_continue(&o->attempt);
-}
-
-static void start_stage(struct backup_owner *o)
-{
-    if (o->stopped)
-        end_attempt(o);
-    else
-        pool_call(o->serving->loop, &o->queue, &o->job, run_stage, on_stage_ended);
-}
-
-static void on_image_confirmed(struct msg *call)
-{
-    struct backup_owner *o = container_of(call, struct backup_owner, fresh.call);
-
-    release_image(o);
-    o->attempt.metadata = o->held = slot_hold(&o->serving->net->slot);
-    /* Another owner may have written points meanwhile, and a later cut must not get a lower number than
-     * theirs. */
-    if (o->was_deposed && !o->attempt.stage)
-        draft_close(&o->draft);
-    o->attempt.is_metadata_fresh = !o->fresh.err && !(o->was_deposed && o->attempt.stage);
-    start_stage(o);
-}
-
-static void on_response(struct node_call *call)
-{
-    struct attempt *a = container_of(call, struct attempt_leader, call)->attempt;
-    struct backup_owner *o = container_of(a, struct backup_owner, attempt);
-
-    if (--o->n_calls == 0)
-        start_stage(o);
-}
-
-static void send_requests(struct backup_owner *o)
-{
-    each (leader, o->attempt.leaders) {
-        struct node_call *call = &leader->call;
-
-        if (call->in) {
-            call->done = on_response;
-            o->n_calls++;
-            channel_send(o->channel, call);
-        }
-    }
-    if (o->n_calls == 0)
-        start_stage(o);
-}
-
-static void on_stage_ended(struct msg *call)
-{
-    struct backup_owner *o = container_of(call, struct backup_owner, job.call);
-
-    complete_point_set(o->serving->node, o->attempt.complete);
-    if (o->stopped || o->need == NEED_NOTHING)
-        end_attempt(o);
-    else if (o->need == NEED_IMAGE)
-        fresh_image_await(&o->fresh, o->serving, on_image_confirmed);
-    else
-        send_requests(o);
-}
-
-static void begin_attempt(struct timer *timer)
-{
-    struct backup_owner *o = container_of(timer, struct backup_owner, timer);
-    const struct node *node = o->serving->node;
-    const int64_t now = loop_now(o->serving->loop);
-
-    o->is_busy = true;
-    o->attempt = (struct attempt){.node = node,
-                                  .draft = &o->draft,
-                                  .bucket = {.bucket = node->bucket, .heap = node->heap},
-                                  .began_ns = now,
-                                  .n_given_up = o->n_given_up,
-                                  .n_catching_up = o->n_catching_up,
-                                  .may_be_partial = o->n_incomplete >= ATTEMPTS_UNTIL_PARTIAL &&
-                                                    now - o->last_point_ns >= interval_ns(o),
-                                  .rest_bytes_max = o->rest_bytes_max,
-                                  .complete = complete_point_get(node)};
-    fresh_image_await(&o->fresh, o->serving, on_image_confirmed);
-}
-
-/* ---- the part ---- */
+/* ---- the owner as a part of the node ---- */
 
 struct backup_owner *backup_owner_new(struct serving_loop *serving)
 {
-    struct backup_owner *o;
-
     if (!serving->node->bucket || serving->index > 0)
         return NULL;
-    o = heap_alloc(serving->node->heap, sizeof(*o));
+    struct backup_owner *o = heap_alloc(serving->node->heap, sizeof(*o));
     o->serving = serving;
     o->channel = channel_to_brokers(serving->net, "backup");
     o->draft.heap = serving->node->heap;
@@ -256,9 +292,11 @@ struct backup_owner *backup_owner_new(struct serving_loop *serving)
     return o;
 }
 
-/* A broker that was paused or cut off may find in one image that it was fenced and is back. Its points must
- * follow those that another has written meanwhile, or a restore would take them for older. A broker that
- * hasn't changed is shared by both images. */
+/* Returns true if the registration of this broker, or of a broker with a lower id, has changed between the
+ * two images. Another broker may then have been the owner in between: a broker that was paused or cut off may
+ * find in a single image that it was fenced and is back. This broker's next points must follow those of the
+ * other owner, or a restore would take them for older. Two images share an unchanged registration, so
+ * comparing the pointers is enough. */
 static bool may_have_had_other_owner(const struct image *old, const struct image *now, int32_t self)
 {
     struct image_brokers it = image_brokers_all(now);

@@ -1,21 +1,25 @@
 #include "broker/services/backup/series.h"
 
 enum {
+    /* A chain is "scattered" if it has more than SCATTERED_RUNS runs, whose average size is below
+     * SCATTERED_RUN_BYTES. A restore needs a request for each run, and a renewal saves that request at the
+     * cost of uploading at most 16 KiB. */
     SCATTERED_RUNS = 256,
-    /* A series with smaller runs than this is scattered. So renewing it costs at most as much for each run. */
     SCATTERED_RUN_BYTES = 16 << 10,
-    /* Smaller runs than this share their packs, and keep the other runs there from being removed. */
+    /* Runs below this size share their packs, and keep the other runs in those packs from being removed. */
     SHARING_RUN_BYTES = PACK_BYTES / 4,
-    SLACK_BYTES = 64 << 10,
-    OVERDUE_FACTOR = 16,
-    SHORTEST_LIFETIME_MS = 3 * 3600 * 1000,
-    NEW_BYTES_PER_CREDIT = 4,
+    SLACK_BYTES = 64 << 10, /* keeps a tiny compacted partition from being renewed again and again */
+    OVERDUE_FACTOR = 16,    /* a chain that is this many times as large as its compacted log starts over */
+    SHORTEST_LIFETIME_MS = 3 * 3600 * 1000, /* each further enum lifetime is four times as long */
+    NEW_BYTES_PER_CREDIT = 4,               /* see renewal_credit_after() */
     CREDIT_PER_POINT = 1 << 20
 };
-#define CREDIT_MAX (INT64_C(16) << 30)
+#define CREDIT_MAX (INT64_C(16) << 30) /* limits the burst of renewals after a long time without any */
 
 struct series series_from_point(const struct point_partition *saved, int64_t last_complete_point_ms)
 {
+    /* A point doesn't store has_caught_up. But a base that began before the last complete point has reached
+     * that point's offsets. */
     return (struct series){.saved = *saved,
                            .goal = {.start = saved->start, .runs_from = saved->runs_from},
                            .proven_epoch = -1,
@@ -46,6 +50,7 @@ int64_t series_backlog_bytes(const struct series *s)
         return 0;
     if (s->saved.end <= log->start)
         return log->bytes;
+    /* The estimate assumes that the log's bytes are evenly spread over its offsets. */
     return (int64_t)((__int128)log->bytes * (log->end - s->saved.end) / (log->end - log->start));
 }
 
@@ -54,31 +59,56 @@ void series_begin_base(struct series *s, struct series_source *source)
     struct point_partition *p = &s->saved;
 
     p->start = s->goal.start;
-    p->runs_from = p->end = s->goal.runs_from;
+    p->runs_from = s->goal.runs_from;
+    p->end = p->runs_from;
     p->series = ++source->last_id;
     p->base_ms = source->now_ms;
-    p->bytes = p->n_runs = p->last_digest = 0;
-    s->proven_epoch = s->goal.log.leader_epoch;
+    p->bytes = 0;
+    p->n_runs = 0;
+    p->last_digest = 0;
+    s->proven_epoch = s->goal.log.leader_epoch; /* an empty chain has no last batch to prove */
     s->rewrites = -1;
     s->has_caught_up = false;
+}
+
+/* Returns true if the leader's log no longer has the records that the chain has uploaded. Either the log has
+ * become shorter than the chain, or a repair has changed its records. The counts of repairs can be compared
+ * only within one leader epoch. */
+static bool has_log_lost_records(const struct series *s, const struct log_mark *log)
+{
+    const bool is_amended = s->proven_epoch == log->leader_epoch && s->goal.log.amendments != log->amendments;
+    const bool is_shorter = log->end < s->saved.end;
+
+    if (!series_has_runs(s))
+        return false;
+    return is_shorter || is_amended;
+}
+
+/* Returns true if the chain's runs can serve for the goal. They can't if they end before the first offset
+ * that the goal needs from runs. Nor can they if there would be a gap between the tiered records and the
+ * first run. */
+static bool runs_serve_goal(const struct series *s, const struct series_goal *goal)
+{
+    const struct point_partition *p = &s->saved;
+    const bool is_tiered = p->start < p->runs_from || goal->start < goal->runs_from;
+    const bool leaves_gap = is_tiered && goal->runs_from < p->runs_from;
+
+    return series_has_runs(s) && p->end > goal->runs_from && !leaves_gap;
 }
 
 bool series_set_goal(struct series *s, const struct series_goal *goal, struct series_source *source)
 {
     struct point_partition *p = &s->saved;
-    const bool is_amended =
-        s->proven_epoch == goal->log.leader_epoch && s->goal.log.amendments != goal->log.amendments;
-    const bool is_lost = series_has_runs(s) && (p->end > goal->log.end || is_amended);
-    const bool is_tiered = p->start < p->runs_from || goal->start < goal->runs_from;
+    const bool is_lost = has_log_lost_records(s, &goal->log);
 
     s->goal = *goal;
     if (!series_is_proven(s))
-        s->rewrites = -1;
-    if (is_lost || !series_has_runs(s) || p->end <= goal->runs_from ||
-        (is_tiered && goal->runs_from < p->runs_from)) {
+        s->rewrites = -1; /* a new leader has its own count */
+    if (is_lost || !runs_serve_goal(s, goal)) {
         series_begin_base(s, source);
-    } else if (goal->runs_from >=
-               p->runs_from) { /* a new leader may still have what the old one has deleted */
+    } else if (goal->runs_from >= p->runs_from) {
+        /* The chain's start never falls, though a new leader may still have records that the old leader had
+         * deleted. */
         p->start = goal->start;
         p->runs_from = goal->runs_from;
     }
@@ -88,15 +118,19 @@ bool series_set_goal(struct series *s, const struct series_goal *goal, struct se
 bool series_add_run(struct series *s, const struct run *run)
 {
     struct point_partition *p = &s->saved;
+    /* The first run may begin before the chain does, because the start of a base may lie inside a batch. */
+    const bool continues_chain = series_has_runs(s) ? run->first == p->end : run->first <= p->end;
 
-    /* The start of a base may lie inside a batch. */
-    if (series_has_runs(s) ? run->first != p->end : run->first > p->end)
+    if (run->series != p->series || !continues_chain)
         return false;
-    if (run->series != p->series || run->end <= p->end || run->end > s->goal.log.end)
+    if (run->end <= p->end || run->end > s->goal.log.end)
         return false;
     p->end = run->end;
-    p->bytes += p->bytes < INT64_MAX - run->bytes ? run->bytes : 0;
-    p->n_runs += p->n_runs < INT32_MAX;
+    /* The counts come from a point in the bucket, so they may be so large that they would overflow. */
+    if (p->bytes < INT64_MAX - run->bytes)
+        p->bytes += run->bytes;
+    if (p->n_runs < INT32_MAX)
+        p->n_runs++;
     s->has_caught_up |= p->end == s->goal.log.end;
     return true;
 }
@@ -113,16 +147,27 @@ bool series_drop_run(struct series *s, const struct run *run)
     if (series_needs_run(s, run))
         return false;
     p->bytes = p->bytes > run->bytes ? p->bytes - run->bytes : 0;
-    p->n_runs -= p->n_runs > 0;
+    if (p->n_runs > 0)
+        p->n_runs--;
     return true;
+}
+
+/* Returns true if a point can have the tiered records `tier` in front of the chain's runs, without a gap.
+ * Sets *catalog in that case. */
+static bool can_join_tier(const struct series *s, const struct image_tier *tier, struct object_ref *catalog)
+{
+    if (!tier || tier->start >= tier->end)
+        return false;
+    if (series_has_runs(s) && tier->end < s->saved.runs_from)
+        return false;
+    return object_ref_decode(tier->catalog, catalog) && catalog->id.kind == OBJECT_CATALOG;
 }
 
 struct point_partition series_join_tier(const struct series *s, const struct image_tier *tier)
 {
     struct point_partition p = s->saved;
 
-    if (!tier || tier->start >= tier->end || (series_has_runs(s) && tier->end < p.runs_from) ||
-        !object_ref_decode(tier->catalog, &p.catalog) || p.catalog.id.kind != OBJECT_CATALOG) {
+    if (!can_join_tier(s, tier, &p.catalog)) {
         p.catalog = (struct object_ref){0};
         p.start = p.runs_from;
         return p;
@@ -135,17 +180,22 @@ struct point_partition series_join_tier(const struct series *s, const struct ima
 
 enum lifetime lifetime_of(const struct log_config *settings, bool is_tiered)
 {
-    int64_t ms = settings->cleanup_delete && settings->retention_ms >= 0 ? settings->retention_ms : INT64_MAX;
-    enum lifetime lifetime = LIFETIME_SHORTEST;
-
     if (settings->cleanup_compact)
         return LIFETIME_COMPACTED;
-    if (is_tiered) /* a run is needed until its segment is closed */
+
+    const bool has_retention = settings->cleanup_delete && settings->retention_ms >= 0;
+    int64_t ms = has_retention ? settings->retention_ms : INT64_MAX;
+    /* The backup needs a tiered partition's run only until the run's segment is closed and tiered. */
+    if (is_tiered)
         ms = min(ms, settings->segment_ms);
-    for (int64_t limit = SHORTEST_LIFETIME_MS; ms > limit; limit *= 4)
-        if (++lifetime == LIFETIME_COMPACTED)
-            return LIFETIME_UNLIMITED;
-    return lifetime;
+
+    int64_t limit_ms = SHORTEST_LIFETIME_MS;
+    for (enum lifetime lifetime = LIFETIME_SHORTEST; lifetime < LIFETIME_COMPACTED; lifetime++) {
+        if (ms <= limit_ms)
+            return lifetime;
+        limit_ms *= 4;
+    }
+    return LIFETIME_UNLIMITED;
 }
 
 enum renewal series_renewal(const struct series *s, enum lifetime lifetime, int64_t now_ms,
@@ -154,25 +204,37 @@ enum renewal series_renewal(const struct series *s, enum lifetime lifetime, int6
     const struct point_partition *p = &s->saved;
     const bool is_compacted = lifetime == LIFETIME_COMPACTED;
     const int64_t log_bytes = s->goal.log.bytes;
-    /* From 1 to 2, so that series which have begun together aren't renewed together. */
+    /* A factor between 1 and 2 that differs for each chain, so that chains that have begun together aren't
+     * renewed together. */
     const double spread = 1 + (double)(map_hash(p->series, SLICE("")) % 1024) / 1024;
-    const bool is_old = (double)(now_ms - p->base_ms) > (double)retention_ms * spread;
 
+    /* An unverified log may lack records, so it must not replace a chain. */
     if (!series_has_runs(s) || !s->goal.log.is_trusted)
         return RENEWAL_NONE;
+
+    /* The chain of a compacted log keeps the records that compaction has removed. */
     if (is_compacted && p->bytes / OVERDUE_FACTOR - PACK_BYTES > log_bytes)
         return RENEWAL_OVERDUE;
     if (is_compacted && p->bytes / 2 - SLACK_BYTES > log_bytes)
         return RENEWAL_DUE;
-    if (p->n_runs > SCATTERED_RUNS * spread && p->n_runs > p->bytes / SCATTERED_RUN_BYTES)
+
+    const bool is_scattered =
+        p->n_runs > SCATTERED_RUNS * spread && p->n_runs > p->bytes / SCATTERED_RUN_BYTES;
+    if (is_scattered)
         return RENEWAL_DUE;
-    if (lifetime >= LIFETIME_COMPACTED && is_old && p->n_runs > p->bytes / SHARING_RUN_BYTES)
+
+    /* Small runs that never expire would keep their packs, with other partitions' expired runs, forever. */
+    const bool never_expires = lifetime >= LIFETIME_COMPACTED;
+    const bool shares_packs = p->n_runs > p->bytes / SHARING_RUN_BYTES;
+    const bool is_old = (double)(now_ms - p->base_ms) > (double)retention_ms * spread;
+    if (never_expires && shares_packs && is_old)
         return RENEWAL_DUE;
     return RENEWAL_NONE;
 }
 
 int64_t renewal_credit_after(int64_t credit, int64_t new_bytes, int64_t renewed_bytes, bool is_point)
 {
-    return min(credit + new_bytes / NEW_BYTES_PER_CREDIT + is_point * CREDIT_PER_POINT - renewed_bytes,
-               CREDIT_MAX);
+    const int64_t earned = new_bytes / NEW_BYTES_PER_CREDIT + (is_point ? CREDIT_PER_POINT : 0);
+
+    return min(credit + earned - renewed_bytes, CREDIT_MAX);
 }

@@ -1,14 +1,16 @@
-/* A round: finds out what must wait, drafts the whole plan for the rest, and picks its first steps. */
+/* One round of the balancer: finds out which goals must wait, drafts the whole plan for the other goals, and
+ * picks the plan's first steps. */
 #include "cluster/balance.h"
 #include "base/text/units.h"
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
 
-enum {
-    NEGLIGIBLE_BYTES = 64 << 20, /* of a broker */
-    CHOICES_PER_COPY = 16,       /* how far a round looks ahead in the plan for brokers that aren't busy */
-};
+enum { NEGLIGIBLE_BYTES = 64 << 20 }; /* for draft_begin(): so few bytes on a broker don't matter */
+/* For each copy that may begin, a round looks at this many moves of the plan, to find brokers that aren't
+ * busy. */
+enum { CHOICES_PER_COPY = 16 };
 
+/* The balancer begins when a gap exceeds AT_REST, and then continues until all gaps are within UNDER_WAY. */
 static const struct tolerance AT_REST = {.percent = 10,
                                          .bytes = 256 << 20,
                                          .bytes_per_s = 2 * NEGLIGIBLE_BYTES_PER_S,
@@ -16,8 +18,9 @@ static const struct tolerance AT_REST = {.percent = 10,
 static const struct tolerance UNDER_WAY = {
     .percent = 5, .bytes = 128 << 20, .bytes_per_s = NEGLIGIBLE_BYTES_PER_S, .chance = {[BYTES] = 0.1}};
 
-/* When the traffic has just become known, a gap may lie just below the tolerance, and the noise of some later
- * day would move replicas. */
+/* Returns the tolerance beyond which uneven traffic starts the balancer. The first look at the traffic is
+ * stricter. Otherwise a gap just below the tolerance would stay, and the noise of some later day would move
+ * replicas. */
 static const struct tolerance *choose_traffic_tolerance(const struct draft *d)
 {
     static const struct tolerance FIRST_LOOK = {.percent = 6, .bytes_per_s = 3 * NEGLIGIBLE_BYTES_PER_S / 2};
@@ -43,13 +46,14 @@ const char *balance_reason_text(enum balance_reason reason)
 
 /* ---- pauses ---- */
 
+/* Returns true if the broker is down, although it has replicas and is meant to keep them. */
 static bool is_missed(const struct candidate *c)
 {
     return !c->is_up && !c->leaves && c->has_replicas;
 }
 
-/* True if all brokers of c's rack are down. A single broker is no loss of a rack if other racks can take its
- * place. */
+/* Returns true if all brokers in the rack of `c` are down. A rack with a single broker counts as lost only if
+ * the remaining racks are too few for one of that broker's partitions. */
 static bool is_rack_lost(const struct draft *d, const struct candidate *c)
 {
     bool *is_rack_up = arena_array(d->a, bool, d->n_racks);
@@ -68,7 +72,7 @@ static bool is_rack_lost(const struct draft *d, const struct candidate *c)
     return missed > 1;
 }
 
-/* What stops all goals; NULL: nothing. */
+/* Returns a description of an outage, during which all goals wait. Returns NULL if there is none. */
 static const char *find_outage(const struct draft *d, const struct balance_input *in)
 {
     const struct candidate *end = d->candidates + d->n_candidates;
@@ -92,7 +96,8 @@ static const char *find_outage(const struct draft *d, const struct balance_input
     return NULL;
 }
 
-/* False for a replica that waiting won't bring into the ISR. */
+/* Returns true if the replica is out of the ISR, and will return by itself. The balancer must not wait for a
+ * replica that has no leader, or whose broker or disk has failed. */
 static bool is_catching_up(const struct draft *d, const struct planned *p, const struct planned_replica *r)
 {
     if (r->seen->in_sync || r->seen->adding || !r->on->is_usable || p->seen->leader < 0)
@@ -103,7 +108,8 @@ static bool is_catching_up(const struct draft *d, const struct planned *p, const
     return !view_replica_is_offline(d->view, p->seen, r->seen->broker);
 }
 
-/* What stops the goals that aren't urgent; NULL: nothing. It may last, and one topic can cause it. */
+/* Returns a description of a recovery, or NULL if there is none. Only the goals that aren't urgent wait for a
+ * recovery, because a recovery may take long, and a single topic can cause one. */
 static const char *find_recovery(const struct draft *d)
 {
     for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++) {
@@ -129,6 +135,7 @@ static int name_order(const void *a, const void *b)
     return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
 }
 
+/* Lets at most the goals of `most` change the partitions of these topics. `names` is sorted. */
 static void restrict_topics(struct draft *d, struct view_names names, enum freedom most)
 {
     for (struct planned *p = d->parts; p < d->parts + d->n_parts && names.n > 0; p++)
@@ -137,23 +144,26 @@ static void restrict_topics(struct draft *d, struct view_names names, enum freed
             p->freedom = most;
 }
 
+/* Keeps all goals away from the partitions that may be in repair, or whose leader is down. */
 static void restrict_damaged_partitions(struct draft *d)
 {
     for (struct planned *p = d->parts; p < d->parts + d->n_parts; p++)
         for (int i = 0; i < p->n; i++) {
             const struct candidate *c = p->v[i].on;
-            /* The broker hasn't said which replicas it repairs. If it needs space for that, or is to leave,
-             * it can't wait. */
+            /* The broker hasn't said which replicas it repairs, so all its replicas wait. But a broker that
+             * needs space for the repair, or is to leave, must be able to give replicas away. */
             const bool may_be_in_repair =
                 c->broker->replicas_in_repair > 0 && c->broker->full_dirs.n == 0 && !c->leaves;
+            const bool is_dead_leader = !c->is_up && p->v[i].seen->broker == p->seen->leader;
 
-            if (may_be_in_repair || (!c->is_up && p->v[i].seen->broker == p->seen->leader))
+            if (may_be_in_repair || is_dead_leader)
                 p->freedom = FOR_NO_GOAL;
         }
 }
 
-/* A small disk is the operator's choice. Other files on it may be an oversight, such as the old replicas of a
- * broker that was gone. */
+/* Returns advice if a broker can't get its share because other files fill over a quarter of its disk, and
+ * otherwise NULL. A small disk is the operator's choice, but such files may be an oversight, such as the old
+ * replicas of a broker that was gone. */
 static const char *find_cluttered_disk(const struct draft *d)
 {
     for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
@@ -169,6 +179,7 @@ static const char *find_cluttered_disk(const struct draft *d)
     return NULL;
 }
 
+/* Returns advice if balancer.leader.rack names a rack that no broker is in, and otherwise NULL. */
 static const char *find_unknown_rack(const struct draft *d, struct slice rack)
 {
     if (rack.len == 0)
@@ -179,7 +190,8 @@ static const char *find_unknown_rack(const struct draft *d, struct slice rack)
     return arena_printf(d->a, "no broker is in rack %.*s: correct or delete balancer.leader.rack", STR(rack));
 }
 
-/* Spreading a topic is no reason to begin: the topics of an even cluster stay as they are. */
+/* Plans the moves that even out traffic, bytes and numbers of replicas. An unevenly spread topic alone starts
+ * no moves, so the topics of an even cluster stay as they are. */
 static void even_out_replicas(struct draft *d, bool is_under_way)
 {
     const int before = d->moves.n;
@@ -193,8 +205,9 @@ static void even_out_replicas(struct draft *d, bool is_under_way)
         d->obstacle = find_cluttered_disk(d);
 }
 
-/* Leaders wait for the copies that would upset them again. At rest, busy partitions keep their leaders: an
- * earlier round may have chosen these for their traffic. */
+/* Plans the changes of preferred leaders. A topic's leaders wait until its replicas have been copied, because
+ * the copies would upset the leaders again. At rest, busy partitions keep their leaders, which an earlier
+ * round may have chosen for their traffic. */
 static void even_out_leaders(struct draft *d, struct slice rack, bool is_under_way)
 {
     for (struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
@@ -210,7 +223,8 @@ static void even_out_leaders(struct draft *d, struct slice rack, bool is_under_w
         (void)leaders_even_out(d, tolerance, true);
 }
 
-/* Returns the pause. */
+/* Lets each goal change the draft, the most urgent first. Returns what the other goals are waiting for, or
+ * NULL if none waits. */
 static const char *pursue_goals(struct draft *d, const struct balance_input *in)
 {
     struct candidate *unregistered = &d->candidates[d->n_candidates];
@@ -219,7 +233,9 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
         c->is_gone = c == unregistered || (!c->is_up && ids_has(in->gone, c->broker->id));
         c->is_held = ids_has(in->held_brokers, c->broker->id);
     }
-    const char *outage = find_outage(d, in), *pause = outage ? outage : find_recovery(d);
+    const char *outage = find_outage(d, in);
+    const char *pause = outage ? outage : find_recovery(d);
+
     /* Replicas still move off dead leaving brokers and off full disks, because that may end the outage. */
     for (struct candidate *c = d->candidates; c <= unregistered && outage; c++) {
         c->keeps_replicas = c->broker->fenced ? !c->leaves : c->broker->full_dirs.n == 0;
@@ -233,23 +249,23 @@ static const char *pursue_goals(struct draft *d, const struct balance_input *in)
         mend_racks(d);
     mend_full_disks(d, in->is_under_way);
     if (outage)
-        d->obstacle = NULL; /* the brokers that return may remove it */
+        d->obstacle = NULL; /* the obstacle may vanish when the brokers return */
     if (pause)
         return pause;
     for (struct candidate *c = d->candidates; c < unregistered; c++)
         c->is_usable &= !c->is_held;
     even_out_replicas(d, in->is_under_way);
     even_out_leaders(d, in->leader_rack, in->is_under_way);
-    /* Only at rest, so that it doesn't hide what holds up a move. */
+    /* An unknown rack is reported only at rest, so that it doesn't hide what holds up a move. */
     if (!d->obstacle && d->moves.n == 0 && d->view->moving == 0)
         d->obstacle = find_unknown_rack(d, in->leader_rack);
     return NULL;
 }
 
-/* If a dead broker can't be replaced as a whole, the cluster stays short of replicas until the operator
- * comes, maybe for days. The other disks then need more room than for one day: a full one would take a second
- * replica from many partitions. So the plan is drafted again, with a lower limit for that broker's
- * replicas. */
+/* Drafts the plan, and sets *pause as pursue_goals() says. If a dead broker can't be replaced as a whole, the
+ * cluster stays short of replicas until the operator comes, maybe for days. The other disks then need room
+ * for more than one day, because a full disk would take a second replica from many partitions. So the plan is
+ * drafted again, with a lower fill limit for that broker's replicas. */
 static struct draft draft_whole_plan(struct arena *a, const struct balance_input *in, const char **pause)
 {
     struct draft first = draft_begin(a, in->view, in->leaving, NEGLIGIBLE_BYTES);
@@ -269,8 +285,23 @@ static struct draft draft_whole_plan(struct arena *a, const struct balance_input
     return second;
 }
 
-/* ---- its first steps ---- */
+/* ---- the plan's first steps ---- */
 
+/* Returns the index of a replica that can be the preferred leader in place of a broker that is held, or 0 if
+ * there is none. */
+static int find_unheld_leader(const struct draft *d, const struct view_partition *p)
+{
+    for (int i = 1; i < p->n; i++) {
+        const struct candidate *c = draft_candidate(d, p->v[i].broker);
+
+        if (p->v[i].in_sync && c->is_usable && !c->is_held)
+            return i;
+    }
+    return 0;
+}
+
+/* Turns a move of the plan into a step, and counts the step in the loads and the running copies of its
+ * brokers. */
 static struct balance_step begin_move(struct draft *d, struct planned_move *move)
 {
     const struct view_partition *p = move->part->seen;
@@ -278,14 +309,14 @@ static struct balance_step begin_move(struct draft *d, struct planned_move *move
 
     for (int i = 0; i < p->n; i++)
         replicas[i] = i == move->at ? move->to->broker->id : p->v[i].broker;
-    /* An urgent move may need a broker that is held, but another replica can lead. */
-    for (int i = 1; i < p->n && move->at == 0 && move->to->is_held && replicas[0] == move->to->broker->id;
-         i++)
-        if (p->v[i].in_sync && draft_candidate(d, p->v[i].broker)->is_usable &&
-            !draft_candidate(d, p->v[i].broker)->is_held) {
-            replicas[0] = replicas[i];
-            replicas[i] = move->to->broker->id;
-        }
+    /* An urgent move may need a broker that an operator has relieved of load, but another replica can
+     * lead. */
+    if (move->at == 0 && move->to->is_held) {
+        const int leader = find_unheld_leader(d, p);
+
+        replicas[0] = replicas[leader];
+        replicas[leader] = move->to->broker->id;
+    }
     move->to->copies++;
     move->sender->copies++;
     planned_count_on(move->part, move->from, -1);
@@ -299,9 +330,9 @@ static int count_copies(const struct planned_move *move)
     return move->sender->copies + move->to->copies;
 }
 
-/* Of the first moves for this reason, begins those whose senders and receivers are the least busy. The
- * draft's other moves may never happen, so the slack is checked again, with the loads that these steps really
- * lead to. */
+/* Adds steps for the first moves with this reason, beginning with the moves whose senders and receivers are
+ * the least busy. The draft's other moves may never happen, so each move is checked again, against the loads
+ * that this round's steps really lead to. */
 static void add_copies(struct draft *d, struct balance_round *round, enum balance_reason reason,
                        int copies_max)
 {
@@ -340,10 +371,12 @@ struct balance_round balance_next(struct arena *a, const struct balance_input *i
         round.bytes_left += move->part->size;
         round.replacements += move->is_ready && move->reason <= BALANCE_GONE;
     }
+    /* add_copies() judges each step by the present loads, and not by the loads after the whole plan. */
     for (struct candidate *c = d.candidates; c <= d.candidates + d.n_candidates; c++)
         memcpy(c->load, c->first_load, sizeof(c->load));
     for (size_t i = 0; i < sizeof(BY_URGENCY) / sizeof(*BY_URGENCY); i++)
         add_copies(&d, &round, BY_URGENCY[i], in->copies_max);
+    /* The remaining steps copy nothing, and only give a partition another preferred leader. */
     for (const struct planned *p = d.parts; p < d.parts + d.n_parts; p++) {
         if (!p->is_changed || p->topic->is_copied || p->v[0].seen == p->seen->v)
             continue;

@@ -11,6 +11,7 @@ const struct BalancerStatus *balancer_status_decode(struct arena *a, struct slic
     return bytes.len == 0 || proto_decode(&BalancerStatus_type, 0, bytes, a, s) ? NULL : s;
 }
 
+/* The status lists the running moves first, and then the proposals. `s` may be NULL. */
 static int count_moves_in_progress(const struct BalancerStatus *s)
 {
     int n = 0;
@@ -20,7 +21,7 @@ static int count_moves_in_progress(const struct BalancerStatus *s)
     return n;
 }
 
-/* Each broker that receives has a throttle of its own. */
+/* The throttle applies to each receiving broker, so the copies get faster with the number of receivers. */
 int64_t balancer_status_seconds_left(const struct BalancerStatus *s)
 {
     const int moving = count_moves_in_progress(s);
@@ -38,10 +39,13 @@ int64_t balancer_status_seconds_left(const struct BalancerStatus *s)
 static const char *plan_text(struct arena *a, const struct BalancerStatus *s)
 {
     const int64_t seconds = balancer_status_seconds_left(s);
+    const char *text =
+        arena_printf(a, "%d step%s and %s are %s", s->steps_left, s->steps_left == 1 ? "" : "s",
+                     text_of_bytes(a, s->bytes_left), slice_is(s->mode, "on") ? "left" : "proposed");
 
-    return arena_printf(a, "%d step%s and %s are %s%s%s", s->steps_left, s->steps_left == 1 ? "" : "s",
-                        text_of_bytes(a, s->bytes_left), slice_is(s->mode, "on") ? "left" : "proposed",
-                        seconds < 0 ? "" : ", about ", seconds < 0 ? "" : text_of_duration(a, seconds));
+    if (seconds < 0)
+        return text;
+    return arena_printf(a, "%s, about %s", text, text_of_duration(a, seconds));
 }
 
 static const char *add_clause(struct arena *a, const char *text, const char *label, struct slice clause)

@@ -12,7 +12,11 @@
 
 bool is_broker_down(const struct view *v, const struct view_broker *b)
 {
-    return !b->controller_only && (b->fenced || (b->silent && v->controller < 0 && b->hanging_dirs.n == 0));
+    /* Without a controller, nothing fences a dead broker. A hanging disk explains the silence of a live
+     * one. */
+    const bool seems_dead = b->silent && v->controller < 0 && b->hanging_dirs.n == 0;
+
+    return !b->controller_only && (b->fenced || seems_dead);
 }
 
 static bool is_broker_up(const struct view *v, int32_t id)
@@ -22,7 +26,8 @@ static bool is_broker_up(const struct view *v, int32_t id)
     return b && !is_broker_down(v, b);
 }
 
-/* Notes that `cause` explains why replicas of this broker are missing. The first row of findings.def wins. */
+/* Notes that `cause` explains why replicas of this broker are missing. Of several causes, the one that comes
+ * first in findings.def wins. */
 static void blame_broker(struct examination *x, const struct view_broker *b, enum finding_id cause)
 {
     enum finding_id *known = &x->broker_causes[b - x->view->brokers];
@@ -43,6 +48,7 @@ static const char *node_name(struct examination *x, const struct view_broker *b)
     return arena_printf(x->arena, "%s %d", b->controller_only ? "controller" : "broker", b->id);
 }
 
+/* Reports the brokers that are down, silent or slow. Each broker is reported only for its worst problem. */
 static void brokers_check(struct examination *x)
 {
     const struct view *v = x->view;
@@ -58,7 +64,7 @@ static void brokers_check(struct examination *x)
             SUBJECT_PRINTF(x, &down_ids, "%d", b->id);
             blame_broker(x, b, FINDING_BROKER_DOWN);
         } else if (b->hanging_dirs.n > 0) {
-            continue; /* that explains why it is silent or late */
+            continue; /* the hanging disk, which is reported later, explains why the broker is silent or late */
         } else if (b->silent && !b->controller_only) {
             SUBJECT_PRINTF(x, &silent, "%d (%.*s:%d)", b->id, STR(b->host), b->port);
         } else if (b->status_error) {
@@ -78,8 +84,8 @@ static void brokers_check(struct examination *x)
 
 static bool names_have(struct view_names names, struct slice name)
 {
-    for (int i = 0; i < names.n; i++)
-        if (slice_eq(names.v[i], name))
+    each_value (other, names)
+        if (slice_eq(other, name))
             return true;
     return false;
 }
@@ -89,6 +95,7 @@ static const char *dir_name(struct examination *x, const struct view_broker *b, 
     return arena_printf(x->arena, "%.*s of %s", STR(path), node_name(x, b));
 }
 
+/* Reports the log directories that their brokers have found to be full or to hang, depending on `id`. */
 static void unhealthy_dirs_check(struct examination *x, enum finding_id id)
 {
     struct subjects dirs = {0};
@@ -104,6 +111,8 @@ static void unhealthy_dirs_check(struct examination *x, enum finding_id id)
     add_cause(x, id, &dirs, NULL);
 }
 
+/* Reports failed and nearly full disks. A disk that already refuses writes is left to
+ * unhealthy_dirs_check(). */
 static void disks_check(struct examination *x)
 {
     struct subjects failed = {0}, full = {0}, almost_full = {0};
@@ -117,8 +126,10 @@ static void disks_check(struct examination *x)
                 blame_broker(x, b, FINDING_DISK_FAILED);
             } else if (percent >= finding_kinds[FINDING_DISK_ALMOST_FULL].limit &&
                        !names_have(b->full_dirs, d->path)) {
-                SUBJECT_PRINTF(x, percent >= finding_kinds[FINDING_DISK_FULL].limit ? &full : &almost_full,
-                               "%s (%d %%)", dir_name(x, b, d->path), percent);
+                struct subjects *list =
+                    percent >= finding_kinds[FINDING_DISK_FULL].limit ? &full : &almost_full;
+
+                SUBJECT_PRINTF(x, list, "%s (%d %%)", dir_name(x, b, d->path), percent);
             }
         }
     add_cause(x, FINDING_DISK_FAILED, &failed, NULL);
@@ -130,7 +141,8 @@ static void disks_check(struct examination *x)
                    (struct values){0});
 }
 
-/* The network is blamed only if nothing else is known to be wrong with the leader. */
+/* Reports followers that can't reach a leader. The network is blamed only if that leader is neither down nor
+ * has a hanging disk. */
 static void network_check(struct examination *x)
 {
     struct subjects cuts = {0};
@@ -147,6 +159,8 @@ static void network_check(struct examination *x)
     add_cause(x, FINDING_LEADER_UNREACHABLE, &cuts, NULL);
 }
 
+/* Reports the brokers whose complaints about unreachable leaders the controller holds back for the reason
+ * `wait`. */
 static void waiting_cuts_check(struct examination *x, enum cut_wait wait, enum finding_id id)
 {
     struct subjects reporters = {0};
@@ -157,6 +171,7 @@ static void waiting_cuts_check(struct examination *x, enum cut_wait wait, enum f
     add_cause(x, id, &reporters, NULL);
 }
 
+/* Reports the brokers that have recently reached one of their limits. */
 static void limits_check(struct examination *x)
 {
     static const struct {
@@ -177,6 +192,8 @@ static void limits_check(struct examination *x)
     }
 }
 
+/* Warns before a node's memory for groups, transactions and the like runs out, and names the user who has
+ * most of it. */
 static void state_memory_check(struct examination *x)
 {
     struct subjects s = {0};
@@ -199,6 +216,7 @@ static void state_memory_check(struct examination *x)
     add_cause(x, FINDING_STATE_MEMORY_LOW, &s, NULL);
 }
 
+/* Reports which nodes run which version of weir, if the versions differ. */
 static void versions_check(struct examination *x)
 {
     const struct view_broker *end = x->view->brokers + x->view->n_brokers;
@@ -219,6 +237,7 @@ static void versions_check(struct examination *x)
         add_cause(x, FINDING_VERSIONS_DIFFER, &texts, NULL);
 }
 
+/* Reports partition directories that take disk space, but belong to no partition of the cluster. */
 static void orphans_check(struct examination *x)
 {
     struct subjects unknown = {0}, stray = {0};
@@ -241,6 +260,7 @@ static bool is_awaited_by_purges(const struct view *v, int32_t follower)
     return false;
 }
 
+/* Reports the followers, and the backup, for which compaction waits before it removes tombstones. */
 static void purges_check(struct examination *x)
 {
     struct subjects s = {0};
@@ -255,14 +275,17 @@ static void purges_check(struct examination *x)
     }
     if (awaits_backup)
         subject_add(&s, SLICE("the backup"));
-    if (n > 0)
-        add_finding(
-            x, NO_FINDING, FINDING_PURGES_WAIT,
-            (struct values){(int)n, s.n > 0 ? subjects_text(x->arena, &s) : "an unregistered broker", NULL});
+    if (n == 0)
+        return;
+    const char *awaited = s.n > 0 ? subjects_text(x->arena, &s) : "an unregistered broker";
+
+    add_finding(x, NO_FINDING, FINDING_PURGES_WAIT, (struct values){.n = (int)n, .names = awaited});
 }
 
 /* ---- damage ---- */
 
+/* Reports what damaged disks have caused: replicas that are in repair, offline or unverified, and records
+ * that were set aside. */
 static void repairs_check(struct examination *x)
 {
     const struct view *v = x->view;
@@ -285,8 +308,8 @@ static void repairs_check(struct examination *x)
             SUBJECT_PRINTF(x, &offline, "%.*s on broker %d", STR(offline_replica), b->id);
         if (b->metadata_damaged)
             subject_add(&metadata, SLICE(node_name(x, b)));
-        for (int i = 0; i < b->committed_set_aside.n; i++)
-            SUBJECT_PRINTF(x, &truncated, "%.*s on broker %d", STR(b->committed_set_aside.v[i]), b->id);
+        each_value (partition_name, b->committed_set_aside)
+            SUBJECT_PRINTF(x, &truncated, "%.*s on broker %d", STR(partition_name), b->id);
         if (b->committed_set_aside.n > 0)
             subject_add(&set_aside, SLICE(node_name(x, b)));
         if (b->unconfirmed_set_aside)
@@ -302,6 +325,7 @@ static void repairs_check(struct examination *x)
     add_cause(x, FINDING_UNCONFIRMED_SET_ASIDE, &unconfirmed, NULL);
 }
 
+/* Reports records that no replica has. The advice has the flags that skip the first of those ranges. */
 static void losses_check(struct examination *x)
 {
     const struct view_loss *first = x->view->lost.v;
@@ -319,16 +343,17 @@ static void losses_check(struct examination *x)
 
 /* ---- controllers ---- */
 
+/* Reports voters that lag or are missing, and a quorum that has no leader or would lose it with the next
+ * failure. */
 static void quorum_check(struct examination *x)
 {
     const struct view *v = x->view;
     struct subjects late = {0}, all = {0};
-    int64_t now = 0;
+    int64_t now = 0; /* A voter's lag is measured against the voter that has caught up last. */
     int down = 0;
 
     for (int i = 0; i < v->n_voters; i++)
-        if (v->voters[i].caught_up_ms > now)
-            now = v->voters[i].caught_up_ms;
+        now = max(now, v->voters[i].caught_up_ms);
     for (const struct view_voter *voter = v->voters; voter < v->voters + v->n_voters; voter++) {
         const bool is_late = voter->caught_up_ms < now - finding_kinds[FINDING_VOTER_BEHIND].limit;
 
@@ -341,7 +366,12 @@ static void quorum_check(struct examination *x)
     add_cause(x, FINDING_VOTER_BEHIND, &late, NULL);
     if (v->controller >= 0 && v->n_voters < v->expected_voters)
         add_cause(x, FINDING_VOTERS_MISSING, &all, arena_printf(x->arena, "%d", v->expected_voters));
-    const enum finding_id cause = down ? FINDING_BROKER_DOWN : late.n ? FINDING_VOTER_BEHIND : NO_FINDING;
+    enum finding_id cause = NO_FINDING;
+
+    if (down > 0)
+        cause = FINDING_BROKER_DOWN;
+    else if (late.n > 0)
+        cause = FINDING_VOTER_BEHIND;
     if (v->controller < 0)
         add_finding(x, cause, FINDING_NO_CONTROLLER, (struct values){.n = 1});
     else if (cause != NO_FINDING && down + late.n >= (v->n_voters - 1) / 2)
@@ -353,8 +383,9 @@ static void quorum_check(struct examination *x)
 
 /* ---- partitions ---- */
 
-/* True if the replica had all records of its leaderless partition, but its broker is down. Without eligible
- * leader replicas, the last one in sync stays in the ISR. */
+/* Returns true if the replica had all records of its leaderless partition, but its broker is down. A cluster
+ * without eligible leader replicas keeps the last in-sync replica in the ISR, so such a replica counts
+ * too. */
 static bool is_awaited(const struct view *v, const struct view_replica *r)
 {
     return (r->eligible || r->in_sync) && !is_broker_up(v, r->broker);
@@ -362,7 +393,11 @@ static bool is_awaited(const struct view *v, const struct view_replica *r)
 
 enum finding_id partition_problem(const struct view *v, const struct view_partition *p)
 {
-    int in_sync = 0, stopped = 0, adding = 0, counted = 0, awaited = 0;
+    int in_sync = 0;
+    int stopped = 0; /* in the ISR, although the broker is down */
+    int adding = 0;
+    int counted = 0; /* all replicas but those that are still being copied */
+    int awaited = 0;
 
     for (const struct view_replica *r = p->v; r < p->v + p->n; r++) {
         in_sync += r->in_sync;
@@ -375,8 +410,7 @@ enum finding_id partition_problem(const struct view *v, const struct view_partit
         return FINDING_LEADER_AWAITED;
     if (p->leader < 0 || !is_broker_up(v, p->leader))
         return FINDING_PARTITIONS_OFFLINE;
-    /* The effective min.insync.replicas is at most the number of replicas, without those that are still being
-     * copied. */
+    /* The controller lowers min.insync.replicas to the number of replicas. */
     if (in_sync - stopped < min(p->min_isr, counted))
         return FINDING_UNDER_MIN_ISR;
     if (stopped > 0 && v->controller < 0)
@@ -397,7 +431,9 @@ static enum finding_id partition_cause(const struct examination *x, const struct
             own = FINDING_REPLICAS_OFFLINE;
         if (own == NO_FINDING && r->in_repair)
             own = FINDING_REPLICAS_IN_REPAIR;
-        if ((!r->in_sync || p->leader < 0 || own == FINDING_BROKER_DOWN) && own < cause)
+        const bool is_missing = !r->in_sync || p->leader < 0 || own == FINDING_BROKER_DOWN;
+
+        if (is_missing && own < cause)
             cause = own;
     }
     return cause;
@@ -409,11 +445,13 @@ struct affected {
     int n;
     struct subjects topics;
     struct slice last_topic;
-    VECTOR(int32_t) awaited;                        /* brokers */
-    bool has_other_replica;                         /* of a partition that waits, on a broker that runs */
-    bool has_witness;                               /* such a replica was in sync last */
-    VECTOR(const struct view_partition *) compared; /* the first few with reported logs */
-    const struct view_partition *throttled; /* the first with a replica on a broker that has a throttle */
+    VECTOR(int32_t) awaited; /* the brokers for which leaderless partitions wait, sorted */
+    bool has_other_replica;  /* true if a waiting partition has a replica on a running broker */
+    bool has_witness;        /* true if a running broker has an eligible leader replica */
+    /* The first few leaderless partitions whose brokers have reported their logs. */
+    VECTOR(const struct view_partition *) compared;
+    /* The first partition with a replica on a broker that has a replication throttle. */
+    const struct view_partition *throttled;
 };
 
 static struct subjects throttled_brokers(struct examination *x, const struct view_partition *p)
@@ -445,6 +483,8 @@ static const char *holdings_text(const struct view *v, const struct view_replica
                                                  : "not reported its log";
 }
 
+/* Tells the operator which offsets each running broker has of a leaderless partition, as a help to choose a
+ * leader. */
 static void describe_logs(struct examination *x, enum finding_id cause, const struct view_partition *p)
 {
     struct subjects logs = {0};
@@ -457,36 +497,50 @@ static void describe_logs(struct examination *x, enum finding_id cause, const st
                                .detail = subjects_text(x->arena, &logs)});
 }
 
+/* Notes for which brokers a leaderless partition waits, and whether another replica could lead in their
+ * place. */
+static void add_awaited_brokers(struct examination *x, struct affected *to, const struct view_partition *p)
+{
+    each (replica, *p) {
+        int at = 0;
+
+        to->has_other_replica |= is_broker_up(x->view, replica->broker);
+        while (at < to->awaited.n && to->awaited.v[at] < replica->broker)
+            at++;
+        const bool is_listed = at < to->awaited.n && to->awaited.v[at] == replica->broker;
+
+        if (is_awaited(x->view, replica) && !is_listed)
+            *vector_insert(x->arena, &to->awaited, at) = replica->broker;
+    }
+}
+
+/* Counts the partition, and collects the facts from which affected_report() chooses its advice. */
 static void affected_add(struct examination *x, struct affected *to, const struct view_partition *p)
 {
+    const bool may_be_throttled = x->view->moving > 0 && p->leader >= 0;
+
     if (to->n++ == 0 || !slice_eq(to->last_topic, p->topic))
         subject_add(&to->topics, p->topic);
     to->last_topic = p->topic;
-    if (!to->throttled && x->view->moving > 0 && p->leader >= 0 && throttled_brokers(x, p).n > 0)
+    if (!to->throttled && may_be_throttled && throttled_brokers(x, p).n > 0)
         to->throttled = p;
     if (p->leader < 0 && to->compared.n < NAMED_MAX && has_reported_log(p))
         *vector_add(x->arena, &to->compared) = p;
     for (int i = 0; i < p->n && p->n > 1; i++) /* a single replica waits for no other */
         to->has_witness |= p->v[i].eligible && broker_cause(x, p->v[i].broker) == NO_FINDING &&
                            is_broker_up(x->view, p->v[i].broker);
-    for (int i = 0; i < p->n && to->problem == FINDING_LEADER_AWAITED; i++) {
-        int at = 0;
-
-        to->has_other_replica |= is_broker_up(x->view, p->v[i].broker);
-        while (at < to->awaited.n && to->awaited.v[at] < p->v[i].broker)
-            at++;
-        if (is_awaited(x->view, &p->v[i]) && (at == to->awaited.n || to->awaited.v[at] != p->v[i].broker))
-            *vector_insert(x->arena, &to->awaited, at) = p->v[i].broker;
-    }
+    if (to->problem == FINDING_LEADER_AWAITED)
+        add_awaited_brokers(x, to, p);
 }
 
+/* Adds one finding for all these partitions, and adds to its cause the remedies that apply. */
 static void affected_report(struct examination *x, const struct affected *all)
 {
     const enum finding_id advised = all->cause == NO_FINDING ? all->problem : all->cause;
     struct subjects awaited = {0};
 
-    for (int i = 0; i < all->awaited.n; i++)
-        SUBJECT_PRINTF(x, &awaited, "%d", all->awaited.v[i]);
+    each_value (id, all->awaited)
+        SUBJECT_PRINTF(x, &awaited, "%d", id);
     const char *brokers = subjects_with_noun(x->arena, "broker", &awaited);
     const struct values values = {all->n, subjects_with_noun(x->arena, "topic", &all->topics), brokers};
     add_finding(x, all->cause, all->problem, values)->topics = subjects_copy(x->arena, &all->topics);
@@ -503,10 +557,11 @@ static void affected_report(struct examination *x, const struct affected *all)
                    (struct values){.n = awaited.n, .names = brokers});
     else if (all->compared.n > 0 && x->view->controller >= 0)
         add_advice(x, advised, FINDING_MAY_ELECT_BEST_LOG, (struct values){0});
-    for (int i = 0; i < all->compared.n; i++)
-        describe_logs(x, advised, all->compared.v[i]);
+    each_value (p, all->compared)
+        describe_logs(x, advised, p);
 }
 
+/* Groups the unhealthy partitions by their problem and its cause, and reports each group once. */
 static void partitions_check(struct examination *x)
 {
     const struct view *v = x->view;
@@ -529,16 +584,16 @@ static void partitions_check(struct examination *x)
             *vector_insert(x->arena, &all, at) = (struct affected){.problem = problem, .cause = cause};
         affected_add(x, &all.v[at], p);
     }
-    for (int i = 0; i < all.n; i++)
-        affected_report(x, &all.v[i]);
+    each (group, all)
+        affected_report(x, group);
     if (view_count_operator_moves(v) > 0 && v->controller >= 0)
         add_finding(x, NO_FINDING, FINDING_MOVING, (struct values){.n = view_count_operator_moves(v)});
     if (not_preferred > 0 && v->controller >= 0)
         add_finding(x, NO_FINDING, FINDING_NOT_PREFERRED, (struct values){.n = not_preferred});
 }
 
-/* A drain needs a controller, a leader to copy each partition from, and enough other brokers for its
- * replicas. */
+/* Returns true if `weir drain` could empty the broker now. A drain needs a controller, a leader to copy each
+ * partition from, and enough other brokers for the replicas. */
 static bool can_drain(const struct view *v, int32_t broker)
 {
     int up = 0;
@@ -559,7 +614,8 @@ static bool may_have_replicas(const struct view *v, int32_t broker)
     return v->unlisted_replicas > 0;
 }
 
-/* An empty broker that is a voter gets no advice: the quorum still needs it. */
+/* Tells the operator how to remove the first fenced broker, in case that broker doesn't return. An empty
+ * broker that is a voter gets no such advice, because the quorum still needs that node. */
 static void advise_removal(struct examination *x)
 {
     const struct view_broker *b = x->view->brokers, *end = b + x->view->n_brokers;
@@ -578,7 +634,8 @@ static void advise_removal(struct examination *x)
     }
 }
 
-/* Moves and pauses are the balancer's ordinary work, and no findings. */
+/* Reports a balancer that needs the operator, and brokers that are being emptied. Moves and pauses are the
+ * balancer's ordinary work, so they aren't reported. */
 static void balancer_check(struct examination *x)
 {
     const struct view *v = x->view;
@@ -601,12 +658,12 @@ static void throttles_check(struct examination *x)
     const struct view *v = x->view;
     struct subjects s = {0};
     const char *detail = NULL;
-    bool may_move =
-        view_count_operator_moves(v) > 0 || v->controller < 0; /* only a controller knows of moves */
+    /* Only a controller knows of moves between brokers. */
+    bool may_move = view_count_operator_moves(v) > 0 || v->controller < 0;
 
     for (int i = 0; i < v->n_partitions; i++)
-        each (partition, v->partitions[i])
-            may_move = may_move || partition->next.p;
+        each (replica, v->partitions[i])
+            may_move = may_move || replica->next.p; /* a move between log directories */
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers && !may_move; b++) {
         if (!b->throttles)
             continue;
@@ -619,10 +676,11 @@ static void throttles_check(struct examination *x)
 
 /* ---- racks ---- */
 
-/* True if n replicas or voters can be spread so that `needed` of them survive the loss of any rack. */
+/* Returns true if n replicas or voters can be spread so that `needed` of them survive the loss of any
+ * rack. */
 static bool has_enough_racks(int racks, int n, int needed)
 {
-    return n - (n + racks - 1) / racks >= needed;
+    return n - divide_rounding_up(n, racks) >= needed;
 }
 
 /* Warns if the loss of one rack would stop the quorum or a partition. If no placement could prevent that, as
@@ -632,8 +690,10 @@ static void racks_check(struct examination *x)
 {
     const struct view *v = x->view;
     const int racks = view_count_racks(v);
-    struct slice of_quorum = view_quorum_vital_rack(v), unavoidable = SLICE_NULL, first = SLICE_NULL,
-                 last_topic = SLICE_NULL;
+    const struct slice of_quorum = view_quorum_vital_rack(v);
+    struct slice unavoidable = SLICE_NULL; /* a vital rack that no placement could do without */
+    struct slice first = SLICE_NULL; /* the vital rack of the first partition that could be placed better */
+    struct slice last_topic = SLICE_NULL;
     struct subjects topics = {0};
     int n = 0;
 
@@ -650,9 +710,11 @@ static void racks_check(struct examination *x)
         if (rack.p && !has_enough_racks(racks, view_count_settled(p), view_needed_replicas(p))) {
             unavoidable = rack;
         } else if (rack.p) {
-            first = n++ ? first : rack;
+            if (n++ == 0)
+                first = rack;
             if (!slice_eq(last_topic, p->topic))
-                subject_add(&topics, last_topic = p->topic);
+                subject_add(&topics, p->topic);
+            last_topic = p->topic;
         }
     }
     if (n > 0)
@@ -667,8 +729,8 @@ static void racks_check(struct examination *x)
 
 /* ---- groups ---- */
 
-/* Any client can choose a group's name. So only harmless names get into a command that the operator will
- * paste. */
+/* Returns the flags that select these groups in a command that the operator will paste. Any client can choose
+ * a group's name, so a name with a shell's special characters must not get into the command. */
 static const char *group_flags(struct arena *a, const struct subjects *groups)
 {
     const char *flags = "";
@@ -691,6 +753,8 @@ static void lagging_groups_report(struct examination *x, enum finding_id id, enu
     x->causes[id].groups = subjects_copy(x->arena, groups);
 }
 
+/* Reports groups that keep rebalancing, and groups whose unread records retention is about to delete or has
+ * deleted. */
 static void troubled_groups_check(struct examination *x)
 {
     struct subjects rebalancing = {0}, endangered = {0}, overtaken = {0};
@@ -724,14 +788,15 @@ static void groups_check(struct examination *x)
     int64_t lag = 0;
 
     troubled_groups_check(x);
-    for (int i = 0; i < v->lagging.n; i++) {
-        subject_add(&groups, v->lagging.v[i].id);
-        lag = count_add(lag, v->lagging.v[i].lag);
+    each (group, v->lagging) {
+        subject_add(&groups, group->id);
+        lag = count_add(lag, group->lag);
     }
     lagging_groups_report(x, FINDING_CONSUMERS_BEHIND, FINDING_MAY_DESCRIBE_GROUPS, &groups, lag);
 }
 
-/* Stuck dead letters explain why a group falls behind: more consumers wouldn't help it. */
+/* Reports share groups that fall behind. A group whose dead letters are stuck is reported only for that,
+ * because the usual advice, more consumers, wouldn't help it. */
 static void share_groups_check(struct examination *x)
 {
     struct subjects behind = {0}, stuck = {0};
@@ -769,7 +834,9 @@ static void sql_queries_check(struct examination *x)
 
 /* ---- the bucket ---- */
 
-/* If the bucket fails, a broker's other problems with it are only effects. */
+/* Returns the broker's description of the problem `id`, which is empty if the broker doesn't have that
+ * problem. If the whole bucket fails, failed reads, uploads and sweeps are only effects, and aren't
+ * reported. */
 static struct slice bucket_problem(const struct NodeStatusResponse_BucketStatus *b, enum finding_id id)
 {
     if (id == FINDING_BUCKET_FAILS)
@@ -783,7 +850,8 @@ static struct slice bucket_problem(const struct NodeStatusResponse_BucketStatus 
     return id == FINDING_TIER_UPLOADS_STUCK ? b->upload_problem : b->sweep_problem;
 }
 
-/* Names the brokers with that problem, and gives one's reason. */
+/* Reports the brokers that have the problem `id`, with the first broker's description. Returns false if no
+ * broker has the problem. */
 static bool add_bucket_problem(struct examination *x, enum finding_id id)
 {
     const struct view *v = x->view;
@@ -793,13 +861,15 @@ static bool add_bucket_problem(struct examination *x, enum finding_id id)
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
         if (b->bucket && bucket_problem(b->bucket, id).len > 0) {
             SUBJECT_PRINTF(x, &s, "%d", b->id);
-            why = why ? why : arena_str(x->arena, bucket_problem(b->bucket, id));
+            if (!why)
+                why = arena_str(x->arena, bucket_problem(b->bucket, id));
         }
     add_cause(x, id, &s, why);
     return s.n > 0;
 }
 
-/* All brokers count, because followers too keep what their leaders can't upload. */
+/* Reports how soon the first disk will be full while uploads fail. Followers count as well as leaders,
+ * because no replica deletes records that aren't in the bucket yet. */
 static void add_disk_forecast(struct examination *x, enum finding_id cause)
 {
     const struct view *v = x->view;
@@ -842,7 +912,8 @@ static bool add_brokers_without_bucket(struct examination *x)
     return s.n > 0;
 }
 
-/* The running broker with the lowest id writes the points. */
+/* Explains why there is no recent restore point, although no attempt has failed. The running broker with the
+ * lowest id writes the points, so that broker's settings may be the reason. */
 static const char *explain_lack_of_points(struct examination *x)
 {
     const struct view_broker *b = x->view->brokers, *end = b + x->view->n_brokers;
@@ -855,15 +926,19 @@ static const char *explain_lack_of_points(struct examination *x)
                         b->lacks_bucket ? "no bucket.url" : "backup.interval.ms=0, unlike the others");
 }
 
+/* Reports a newest restore point that is broken or too old, or a failed attempt at the next one. */
 static void backup_check(struct examination *x)
 {
     const struct NodeStatusResponse_BucketStatus *b = view_backup(x->view);
 
     if (!b)
         return;
-    const enum finding_id cause = add_brokers_without_bucket(x)          ? FINDING_BROKER_LACKS_BUCKET
-                                  : x->causes[FINDING_BUCKET_FAILS].what ? FINDING_BUCKET_FAILS
-                                                                         : NO_FINDING;
+    enum finding_id cause = NO_FINDING;
+
+    if (add_brokers_without_bucket(x))
+        cause = FINDING_BROKER_LACKS_BUCKET;
+    else if (x->causes[FINDING_BUCKET_FAILS].what)
+        cause = FINDING_BUCKET_FAILS;
     const bool is_given_up = b->point_problem.len > 0;
     const struct values values = {1, text_of_duration(x->arena, b->point_age_ms / 1000),
                                   is_given_up ? arena_str(x->arena, b->point_problem)
@@ -877,6 +952,8 @@ static void backup_check(struct examination *x)
         add_finding(x, cause, FINDING_RESTORE_POINT_GIVEN_UP, values);
 }
 
+/* Reports an unfinished restore. Every broker knows of it from the metadata, so the first report is
+ * enough. */
 static void restore_check(struct examination *x)
 {
     const struct view *v = x->view;
@@ -892,7 +969,7 @@ static void restore_check(struct examination *x)
 
 /* ---- all ---- */
 
-/* Causes are looked for before their effects. */
+/* Runs all checks. Their order matters: a cause must have been added before its effects are. */
 static void examine(struct examination *x)
 {
     x->broker_causes = arena_array(x->arena, *x->broker_causes, x->view->n_brokers + 1);

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/text/text.h"
 
-enum { NAME_BYTES_MAX = 300 }; /* of each subject that a sentence names */
+enum { NAME_BYTES_MAX = 300 }; /* A sentence shortens longer names. */
 
 /* ---- sentences ---- */
 
@@ -18,11 +18,11 @@ const char *subjects_text(struct arena *a, const struct subjects *s)
     const char *out = "";
 
     for (int i = 0; i < s->n && i < NAMED_MAX; i++) {
-        const bool cut = s->v[i].len > NAME_BYTES_MAX;
         const char *separator = i + 1 == s->n ? " and " : ", ";
+        const char *ellipsis = s->v[i].len > NAME_BYTES_MAX ? "..." : "";
 
-        out = arena_printf(a, "%s%s%.*s%s", out, i ? separator : "", cut ? NAME_BYTES_MAX : STR(s->v[i]),
-                           cut ? "..." : "");
+        out = arena_printf(a, "%s%s%.*s%s", out, i ? separator : "", STR_HEAD(s->v[i], NAME_BYTES_MAX),
+                           ellipsis);
     }
     return s->n > NAMED_MAX ? arena_printf(a, "%s and %d more", out, s->n - NAMED_MAX) : out;
 }
@@ -39,6 +39,8 @@ struct view_names subjects_copy(struct arena *a, const struct subjects *s)
     return (struct view_names){(const void *)arena_copy(a, slice_of(s->v, (size_t)n * sizeof(*s->v))).p, n};
 }
 
+/* Returns the text for a placeholder of findings.def: {n}, {names}, {detail}, or a choice by number such as
+ * {is|are}. */
 static struct slice placeholder_value(struct arena *a, struct slice placeholder, struct values values)
 {
     struct slice many = placeholder, key;
@@ -69,10 +71,17 @@ static const char *expand_template(struct arena *a, const char *template, struct
 
 const char *add_flags_to_commands(struct arena *a, const char *advice, const char *flags)
 {
-    const char *out = "", *command, *end;
+    const char *out = "";
 
-    for (; (command = strstr(advice, "`weir ")) && (end = strchr(command + 1, '`')); advice = end + 1)
+    for (;;) {
+        const char *command = strstr(advice, "`weir ");
+        const char *end = command ? strchr(command + 1, '`') : NULL;
+
+        if (!end)
+            break;
         out = arena_printf(a, "%s%.*s%s`", out, (int)(end - advice), advice, flags);
+        advice = end + 1;
+    }
     return arena_printf(a, "%s%s", out, advice);
 }
 

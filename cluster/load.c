@@ -2,7 +2,7 @@
 #include "base/containers/vector.h"
 #include <stdlib.h>
 
-#define RATE_MAX 1e15
+#define RATE_MAX 1e15 /* Rates come from brokers, and their sums must stay finite. */
 
 void load_sum_init(struct load_sum *s, struct arena *a, uint64_t seed)
 {
@@ -17,6 +17,7 @@ void load_sum_drop(struct load_sum *s)
     bytes_drop(&s->key);
 }
 
+/* Appends a name with its length, so that different rows can't get the same key. Null differs from empty. */
 static void add_key_part(struct bytes *key, struct slice name)
 {
     const int32_t len = name.p ? (int32_t)name.len : -1;
@@ -26,6 +27,7 @@ static void add_key_part(struct bytes *key, struct slice name)
         bytes_add(key, name.p, name.len);
 }
 
+/* Returns the row that sums up all rows about the same user, client or partition as `like`. */
 static load_row *find_or_add(struct load_sum *s, const load_row *like)
 {
     struct arena *a = s->arena;
@@ -52,9 +54,10 @@ static load_row *find_or_add(struct load_sum *s, const load_row *like)
     return row;
 }
 
-static double within(double value, double max)
+/* Limits a number from a broker to 0..limit. NaN becomes 0. */
+static double within(double value, double limit)
 {
-    return value > max ? max : value > 0 ? value : 0;
+    return value > 0 ? min(value, limit) : 0;
 }
 
 void load_sum_add(struct load_sum *s, const load_row *row)
@@ -85,6 +88,7 @@ void load_sum_add_with_parent(struct load_sum *s, const load_row *row)
     load_sum_add(s, &parent);
 }
 
+/* A row with its sort keys: the chosen column, then the row's overall load, then the order of arrival. */
 struct ranked {
     double value, weight;
     int arrival;
@@ -97,7 +101,9 @@ static int busiest_first(const void *a, const void *b)
 
     if (x->value != y->value)
         return x->value < y->value ? 1 : -1;
-    return x->weight != y->weight ? (x->weight < y->weight ? 1 : -1) : x->arrival - y->arrival;
+    if (x->weight != y->weight)
+        return x->weight < y->weight ? 1 : -1;
+    return x->arrival - y->arrival;
 }
 
 static struct ranked rank(const load_row *r, enum load_order order, int arrival)

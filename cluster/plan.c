@@ -1,12 +1,14 @@
-/* Whole plans, for the commands: each pursues some of the goals in plan/, and compares the draft with the
- * view. */
+/* Computes whole plans for the commands. Each plan pursues some of the goals in plan/, and then compares the
+ * draft with the view to find the partitions that change. */
 #include "cluster/plan.h"
 #include "cluster/plan/draft.h"
 
-enum { PASSES_MAX = 32 }; /* a pass may make room for another; a few are the rule */
+/* A goal is pursued again as long as that changes something, because one change may make room for another. A
+ * few repetitions are the rule. */
+enum { REPETITIONS_MAX = 32 };
 
 static const struct ids NO_BROKERS;
-/* The operator has asked, so no cluster has too few bytes. */
+/* The operator has asked for the plan, so unlike the balancer, the commands even out even a few bytes. */
 static const struct tolerance TOLERANCE = {.percent = 5, .bytes_per_s = NEGLIGIBLE_BYTES_PER_S};
 
 static void assignment_add(struct arena *a, struct assignments *to, const struct planned *p,
@@ -18,6 +20,7 @@ static void assignment_add(struct arena *a, struct assignments *to, const struct
     x->replicas = replicas;
 }
 
+/* Lists the partitions whose replicas in the draft differ from their present replicas. */
 static struct plan plan_from_draft(const struct draft *d)
 {
     struct plan plan = {.fewer_racks = d->fewer_racks};
@@ -27,14 +30,16 @@ static struct plan plan_from_draft(const struct draft *d)
     for (const struct planned *p = d->parts; p < d->parts + d->n_parts; p++) {
         if (!p->is_changed)
             continue;
-        int32_t *now = arena_array(d->a, int32_t, p->seen->n + 1), *then = draft_replica_ids(d, p);
-        int copies = 0, n = 0;
+        int32_t *now = arena_array(d->a, int32_t, p->seen->n + 1);
+        int32_t *then = draft_replica_ids(d, p);
+        int copies = 0;
+        int n = 0;
 
         for (int k = 0; k < p->seen->n; k++)
             if (!p->seen->v[k].adding)
                 now[n++] = p->seen->v[k].broker;
         if (!p->is_moving && ids_equal((struct ids){now, n}, (struct ids){then, p->n}))
-            continue; /* its replicas have moved away and back */
+            continue; /* the partition's replicas have moved away and back */
         for (int k = 0; k < p->n; k++)
             copies += !replicas_contain(now, n, then[k]);
         plan.copies += copies;
@@ -47,7 +52,7 @@ static struct plan plan_from_draft(const struct draft *d)
 
 static void even_out_leaders(struct draft *d)
 {
-    for (int i = 0; i < PASSES_MAX && leaders_even_out(d, &TOLERANCE, true); i++)
+    for (int i = 0; i < REPETITIONS_MAX && leaders_even_out(d, &TOLERANCE, true); i++)
         ;
     (void)traffic_move_leaders(d, &TOLERANCE);
 }
@@ -59,16 +64,16 @@ struct plan plan_balance(struct arena *a, const struct view *v)
     mend_racks(&d);
     mend_full_disks(&d, false);
     spread_topics(&d, &TOLERANCE);
-    for (int i = 0;
-         i < PASSES_MAX && (traffic_move_replicas(&d, &TOLERANCE) || share_even_out(&d, &TOLERANCE)); i++)
-        ;
+    for (int i = 0; i < REPETITIONS_MAX; i++)
+        if (!traffic_move_replicas(&d, &TOLERANCE) && !share_even_out(&d, &TOLERANCE))
+            break;
     even_out_leaders(&d);
     return plan_from_draft(&d);
 }
 
 /* ---- drain ---- */
 
-/* True if the records can't be copied, because the broker is down and no other replica is in sync. */
+/* Returns true if the records can't be copied, because the broker is down and no other replica is in sync. */
 static bool is_only_copy_offline(const struct draft *d, const struct planned *p, int32_t broker)
 {
     for (int i = 0; i < p->seen->n; i++)
@@ -79,7 +84,9 @@ static bool is_only_copy_offline(const struct draft *d, const struct planned *p,
 
 static void drain_partition(struct draft *d, struct planned *p, struct ids brokers)
 {
-    for (int i = 0; i < p->seen->n; i++) /* also wait for a replica that is being removed already */
+    /* The plan also lists a partition that is already moving off these brokers, so that the command waits for
+     * that move. */
+    for (int i = 0; i < p->seen->n; i++)
         p->is_changed |= ids_has(brokers, p->seen->v[i].broker);
     for (int at = 0; at < p->n; at++) {
         const int32_t broker = p->v[at].seen->broker;
@@ -109,12 +116,17 @@ struct plan plan_drain(struct arena *a, const struct view *v, struct ids brokers
 
 /* ---- leaders off a broker ---- */
 
+/* A broker that an operator has relieved of load comes last. Otherwise the broker that leads fewer partitions
+ * is better. */
 static bool is_better_leader(const struct candidate *x, const struct candidate *y)
 {
-    return x->is_held != y->is_held ? y->is_held : x->leaders < y->leaders;
+    if (x->is_held != y->is_held)
+        return y->is_held;
+    return x->leaders < y->leaders;
 }
 
-/* The best replica that is in sync. -1: there is none. */
+/* Returns the index of the best in-sync replica to take over from the broker `demoted`, or -1 if there is
+ * none. */
 static int choose_successor(const struct planned *p, const struct candidate *demoted)
 {
     int best = -1;
@@ -122,8 +134,9 @@ static int choose_successor(const struct planned *p, const struct candidate *dem
     for (int at = 0; at < p->n; at++) {
         const struct candidate *c = p->v[at].on;
 
-        if (c != demoted && c->is_up && p->v[at].seen->in_sync &&
-            (best < 0 || is_better_leader(c, p->v[best].on)))
+        if (c == demoted || !c->is_up || !p->v[at].seen->in_sync)
+            continue;
+        if (best < 0 || is_better_leader(c, p->v[best].on))
             best = at;
     }
     return best;
@@ -134,8 +147,8 @@ struct plan plan_demotion(struct arena *a, const struct view *v, int32_t broker,
     struct draft d = draft_begin(a, v, NO_BROKERS, 0);
     const struct candidate *demoted = draft_candidate(&d, broker);
 
-    for (int i = 0; i < held.n; i++)
-        draft_candidate(&d, held.v[i])->is_held = true;
+    each_value (id, held)
+        draft_candidate(&d, id)->is_held = true;
     for (struct planned *p = d.parts; p < d.parts + d.n_parts; p++) {
         if (p->is_moving || p->n == 0)
             continue;
@@ -146,6 +159,7 @@ struct plan plan_demotion(struct arena *a, const struct view *v, int32_t broker,
                 continue;
             planned_put_first(p, successor);
         }
+        /* As the last replica, the broker is also the last choice when the new leader fails. */
         for (int at = 1; at + 1 < p->n; at++)
             if (p->v[at].on == demoted) {
                 const struct planned_replica last = p->v[p->n - 1];
@@ -160,8 +174,8 @@ struct plan plan_demotion(struct arena *a, const struct view *v, int32_t broker,
 
 /* ---- another number of replicas ---- */
 
-/* The replica to remove: an out-of-sync one if there is any, or else the last one whose removal keeps the
- * most racks. */
+/* Returns the index of the replica to remove: a replica that is out of sync, or else the last replica that
+ * shares its rack with another, or else the last replica. */
 static int choose_spare_replica(const struct planned *p)
 {
     for (int i = p->n - 1; i >= 0; i--)
@@ -173,6 +187,8 @@ static int choose_spare_replica(const struct planned *p)
     return p->n - 1;
 }
 
+/* Gives the partition this number of replicas. An added replica begins on the stand-in for unregistered
+ * brokers, and is then replaced like the replica of a dead broker. */
 static void resize_partition(struct draft *d, struct planned *p, int replicas)
 {
     struct planned_replica *all = arena_array(d->a, struct planned_replica, replicas);
@@ -216,32 +232,36 @@ struct plan plan_replicas(struct arena *a, const struct view *v, int replicas, c
 
 /* ---- generate ---- */
 
-/* Orders the brokers so that neighbours are in different racks. */
+/* Orders the brokers so that neighbours are in different racks: the first broker of each rack, then the
+ * second of each rack, and so on. Leaves out unregistered brokers, and returns the number of the others. */
 static int brokers_interleave(const struct draft *d, const int32_t *brokers, int n, bool racks,
                               struct candidate **out)
 {
+    const int n_racks = racks ? d->n_racks : 1;
     int found = 0;
 
-    for (int round = 0; found < n; round++) {
-        int before = found;
+    for (int rank = 0; found < n; rank++) {
+        const int found_before = found;
 
-        for (int rack = 0; rack < (racks ? d->n_racks : 1); rack++) {
+        for (int rack = 0; rack < n_racks; rack++) {
             int nth = 0;
 
             for (int i = 0; i < n; i++) {
-                struct candidate *p = draft_candidate(d, brokers[i]);
+                struct candidate *c = draft_candidate(d, brokers[i]);
+                const bool is_in_rack = racks ? c->rack == rack : c->rack >= 0;
 
-                if (p->rack >= 0 && (!racks || p->rack == rack) && nth++ == round)
-                    out[found++] = p;
+                if (is_in_rack && nth++ == rank)
+                    out[found++] = c;
             }
         }
-        if (found == before)
+        if (found == found_before)
             break;
     }
     return found;
 }
 
-/* The next broker from `first` on without a replica of this partition, in a new rack if there is one. */
+/* Returns the next broker in `order`, from the index `first` on, that has no replica of this partition. With
+ * `racks`, a broker in a new rack is preferred. */
 static struct candidate *next_broker(const struct planned *p, struct candidate **order, int n, uint32_t first,
                                      bool racks)
 {
@@ -278,7 +298,10 @@ struct assignments plan_generate(struct arena *a, const struct view *v, const st
         if (!wanted)
             continue;
         for (p->n = 0; p->n < replicas; p->n++) {
-            const uint32_t first = seed + (uint32_t)(out.n + p->n + (p->n ? out.n / n : 0));
+            /* Each partition begins one broker further. After each lap, the followers shift against their
+             * leader, so that a broker's partitions don't all fail over to the same broker. */
+            const int shift = p->n > 0 ? out.n / n : 0;
+            const uint32_t first = seed + (uint32_t)(out.n + p->n + shift);
 
             p->v[p->n] = (struct planned_replica){.on = next_broker(p, order, n, first, racks)};
         }
@@ -295,8 +318,11 @@ struct load *plan_loads(struct arena *a, const struct view *v, const struct assi
     for (const struct planned *p = d.parts; p < d.parts + d.n_parts; p++) {
         const struct assignment *to = moved ? assignments_find(moved, p->seen->topic, p->seen->id) : NULL;
 
-        for (int k = 0; k < (to ? to->n : p->n); k++) {
-            struct load *load = &out[(to ? draft_candidate(&d, to->replicas[k]) : p->v[k].on)->index];
+        const int n_replicas = to ? to->n : p->n;
+
+        for (int k = 0; k < n_replicas; k++) {
+            const struct candidate *c = to ? draft_candidate(&d, to->replicas[k]) : p->v[k].on;
+            struct load *load = &out[c->index];
 
             load->bytes += p->size;
             load->replicas++;

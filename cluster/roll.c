@@ -9,12 +9,8 @@ enum {
     USUAL_REPLACEMENT_MS = 30000
 };
 
-static int32_t effective_min_isr(const struct view_partition *p)
-{
-    return max(p->min_isr, 1);
-}
-
-/* Nothing depends on such a replica yet, and a throttled copy may take hours. */
+/* Returns true for a new replica that a reassignment is still copying. The roll doesn't wait for such a
+ * replica: nothing depends on it yet, and a throttled copy may take hours. */
 static bool is_being_copied(const struct view_replica *r)
 {
     return r->adding && !r->in_sync;
@@ -24,9 +20,11 @@ bool roll_makes_unavailable(const struct view_partition *p, int32_t node)
 {
     const struct view_replica *own = view_replica(p, node);
 
-    return own && !own->adding && view_count_settled(p) - 1 < effective_min_isr(p);
+    return own && !own->adding && view_count_settled(p) - 1 < view_needed_replicas(p);
 }
 
+/* Returns true if the roll replaces the program, and the broker is fenced. An interrupted roll has then
+ * probably stopped this broker (rule 5 of roll.h). */
 static bool is_half_replaced(const struct roll *r, const struct view *v, int32_t id)
 {
     const struct view_broker *b = view_broker(v, id);
@@ -34,8 +32,8 @@ static bool is_half_replaced(const struct roll *r, const struct view *v, int32_t
     return r->program && b && b->fenced;
 }
 
-/* The next node to restart: the one with the lowest id, but the active controller last. -1: no node is
- * left. */
+/* Returns the next node to restart, or -1 if no node is left. That is the node with the lowest id, but the
+ * active controller comes last, so that the roll causes only one election. */
 static int32_t choose_next_node(const struct roll *r, const struct view *v)
 {
     int32_t best = -1;
@@ -85,10 +83,13 @@ bool roll_is_node_down(const struct view *v, int32_t node)
     return (b && !b->controller_only && b->fenced) || (voter && !is_voter_current(v, voter));
 }
 
+/* Returns true if the quorum keeps a majority without this node, or if an exception of rule 2 of roll.h
+ * applies. */
 static bool quorum_allows_restart(const struct roll *r, const struct view *v, int32_t id,
                                   struct roll_step *out)
 {
-    int voters = v->n_voters, current = 0;
+    const int voters = v->n_voters;
+    int current = 0; /* the other voters that have all metadata */
 
     if (!view_voter(v, id))
         return true;
@@ -108,23 +109,29 @@ static bool quorum_allows_restart(const struct roll *r, const struct view *v, in
         current, voters - 1, voters / 2 + 1, id);
 }
 
+/* Returns true if each of the node's partitions keeps min.insync.replicas without the node. */
 static bool partitions_allow_restart(const struct view *v, int32_t id, struct roll_step *out)
 {
     for (int i = 0; i < v->n_partitions; i++) {
         const struct view_partition *p = &v->partitions[i];
         const struct view_replica *own = view_replica(p, id);
-        int32_t others = view_count_in_sync(p) - (own && own->in_sync);
 
-        if (!own || is_being_copied(own) || roll_makes_unavailable(p, id) || others >= effective_min_isr(p))
+        if (!own || is_being_copied(own) || roll_makes_unavailable(p, id))
+            continue;
+        const int32_t others = view_count_in_sync(p) - own->in_sync;
+
+        if (others >= view_needed_replicas(p))
             continue;
         return fail_because(out->why, sizeof(out->why),
                             "partition %.*s-%d has %d in-sync replicas without node %d, and needs %d",
-                            STR(p->topic), p->id, others, id, effective_min_isr(p));
+                            STR(p->topic), p->id, others, id, view_needed_replicas(p));
     }
     return true;
 }
 
-/* A broker that doesn't respond may have been killed a moment ago, whatever the ISR says. */
+/* While a roll replaces the program, the node waits for two kinds of brokers with which it shares a
+ * partition. A broker that was already replaced must be back in the ISR. And a broker in the ISR must
+ * respond, because it may have been killed a moment ago. */
 static bool replaced_brokers_allow_restart(const struct roll *r, const struct view *v, int32_t id,
                                            struct roll_step *out)
 {
@@ -135,7 +142,12 @@ static bool replaced_brokers_allow_restart(const struct roll *r, const struct vi
         for (const struct view_replica *other = p->v; other < p->v + p->n; other++) {
             const struct view_broker *b = view_broker(v, other->broker);
 
-            if (!b || b->id == id || b->program != (other->in_sync ? PROGRAM_UNKNOWN : r->program))
+            if (!b || b->id == id)
+                continue;
+            const bool may_be_dead = other->in_sync && b->program == PROGRAM_UNKNOWN;
+            const bool is_catching_up = !other->in_sync && b->program == r->program;
+
+            if (!may_be_dead && !is_catching_up)
                 continue;
             return fail_because(out->why, sizeof(out->why), "node %d, which has a replica of %.*s-%d too, %s",
                                 b->id, STR(p->topic), p->id,
@@ -147,6 +159,7 @@ static bool replaced_brokers_allow_restart(const struct roll *r, const struct vi
 
 /* ---- is the node back? ---- */
 
+/* Returns true if the restarted broker's new process has registered (rules 3 to 5 of roll.h). */
 static bool has_new_process(const struct roll *r, const struct view_broker *b, struct roll_step *out)
 {
     const bool has_epochs = r->epoch >= 0 && b->epoch >= 0;
@@ -159,13 +172,19 @@ static bool has_new_process(const struct roll *r, const struct view_broker *b, s
         return fail_because(out->why, sizeof(out->why), "node %d hasn't come back as %s", b->id,
                             node_program_name(r->program));
     }
-    if (has_epochs && !r->program ? b->epoch != r->epoch : r->from_new_process)
+    /* Kafka reports no broker epochs, so a roll that replaces the program can't compare them. */
+    const bool can_compare_epochs = has_epochs && !r->program;
+
+    if (can_compare_epochs ? b->epoch != r->epoch : r->from_new_process)
         return true;
-    return fail_because(
-        out->why, sizeof(out->why), "node %d hasn't registered again%s", b->id,
-        !r->program && !b->fenced && (has_epochs || b->program) ? ", and its old process still runs" : "");
+    const bool is_old_process_alive = !r->program && !b->fenced && (has_epochs || b->program);
+
+    return fail_because(out->why, sizeof(out->why), "node %d hasn't registered again%s", b->id,
+                        is_old_process_alive ? ", and its old process still runs" : "");
 }
 
+/* Returns true if the node is back, as rule 3 of roll.h defines that. Otherwise out->why says what is
+ * missing. */
 static bool is_restarted_node_ready(const struct roll *r, const struct view *v, struct roll_step *out)
 {
     const struct view_broker *b = view_broker(v, r->restarting);
@@ -176,7 +195,9 @@ static bool is_restarted_node_ready(const struct roll *r, const struct view *v, 
         return false;
     if (r->is_voter && !voter)
         return fail_because(out->why, sizeof(out->why), "node %d hasn't become a voter again", r->restarting);
-    if (voter ? voter->caught_up_ms < r->since_ms : !b)
+    const bool has_metadata = voter ? voter->caught_up_ms >= r->since_ms : b != NULL;
+
+    if (!has_metadata)
         return fail_because(out->why, sizeof(out->why), "node %d hasn't caught up with the metadata",
                             r->restarting);
     if (b && b->fenced)
@@ -195,10 +216,16 @@ static bool is_restarted_node_ready(const struct roll *r, const struct view *v, 
     return true;
 }
 
+static bool may_restart(const struct roll *r, const struct view *v, int32_t id, struct roll_step *out)
+{
+    if (is_half_replaced(r, v, id))
+        return true;
+    return quorum_allows_restart(r, v, id, out) && partitions_allow_restart(v, id, out) &&
+           replaced_brokers_allow_restart(r, v, id, out);
+}
+
 void roll_next(struct roll *r, const struct view *v, struct roll_step *out)
 {
-    const struct view_broker *b;
-
     *out = (struct roll_step){.action = ROLL_WAIT, .node = -1};
     if (r->restarting >= 0) {
         if (r->since_ms < 0)
@@ -213,11 +240,10 @@ void roll_next(struct roll *r, const struct view *v, struct roll_step *out)
         return;
     }
     out->node = choose_next_node(r, v);
-    if (!is_half_replaced(r, v, out->node) &&
-        (!quorum_allows_restart(r, v, out->node, out) || !partitions_allow_restart(v, out->node, out) ||
-         !replaced_brokers_allow_restart(r, v, out->node, out)))
+    if (!may_restart(r, v, out->node, out))
         return;
-    b = view_broker(v, out->node);
+    const struct view_broker *b = view_broker(v, out->node);
+
     r->restarting = out->node;
     r->epoch = b ? b->epoch : -1;
     r->since_ms = -1;

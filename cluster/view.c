@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { MEMBERS_MAX = 64 }; /* replicas of a partition, or voters, whose racks are looked at */
+enum {
+    MEMBERS_MAX = 64
+}; /* The racks of a partition's further replicas, or of further voters, are ignored. */
 
 static int broker_order(const void *a, const void *b)
 {
@@ -35,7 +37,9 @@ const struct view_broker *view_broker(const struct view *v, int32_t id)
 {
     const struct view_broker key = {.id = id};
 
-    return v->n_brokers ? bsearch(&key, v->brokers, (size_t)v->n_brokers, sizeof(key), broker_order) : NULL;
+    if (v->n_brokers == 0) /* bsearch() must not get NULL */
+        return NULL;
+    return bsearch(&key, v->brokers, (size_t)v->n_brokers, sizeof(key), broker_order);
 }
 
 const struct view_voter *view_voter(const struct view *v, int32_t id)
@@ -50,16 +54,16 @@ struct view_partition *view_partition(const struct view *v, struct slice topic, 
 {
     const struct view_partition key = {.topic = topic, .id = id};
 
-    return v->n_partitions
-               ? bsearch(&key, v->partitions, (size_t)v->n_partitions, sizeof(key), partition_order)
-               : NULL;
+    if (v->n_partitions == 0)
+        return NULL;
+    return bsearch(&key, v->partitions, (size_t)v->n_partitions, sizeof(key), partition_order);
 }
 
 const struct view_replica *view_replica(const struct view_partition *p, int32_t broker)
 {
-    for (int i = 0; i < p->n; i++)
-        if (p->v[i].broker == broker)
-            return &p->v[i];
+    each (replica, *p)
+        if (replica->broker == broker)
+            return replica;
     return NULL;
 }
 
@@ -81,9 +85,8 @@ int64_t view_partition_size(const struct view_partition *p)
 {
     int64_t size = 0;
 
-    for (int i = 0; i < p->n; i++)
-        if (p->v[i].size > size)
-            size = p->v[i].size;
+    each (replica, *p)
+        size = max(size, replica->size);
     return size;
 }
 
@@ -91,8 +94,8 @@ int view_count_settled(const struct view_partition *p)
 {
     int n = 0;
 
-    for (int i = 0; i < p->n; i++)
-        n += !p->v[i].adding;
+    each (replica, *p)
+        n += !replica->adding;
     return n;
 }
 
@@ -100,8 +103,8 @@ int view_count_in_sync(const struct view_partition *p)
 {
     int n = 0;
 
-    for (int i = 0; i < p->n; i++)
-        n += p->v[i].in_sync;
+    each (replica, *p)
+        n += replica->in_sync;
     return n;
 }
 
@@ -128,6 +131,9 @@ int view_count_racks(const struct view *v)
     return n;
 }
 
+/* Returns a rack without which fewer than `needed` of the `n` members would be left. `racks` has each
+ * member's rack, or a null slice for a member without one. Returns a null slice if no rack is vital, or if
+ * every single member is. */
 static struct slice find_vital_rack(const struct slice *racks, int n, int needed)
 {
     for (int i = 0; i < n && n > needed; i++) {
@@ -173,6 +179,8 @@ int view_count_topics(const struct view *v)
 
 /* ---- responses ---- */
 
+/* Each replica reports the partition's traffic. The report that covers the longest time wins, and then the
+ * highest. */
 static void add_traffic(struct view_partition *p, struct view_traffic t)
 {
     if (t.measured > p->traffic.measured ||
@@ -184,8 +192,7 @@ static void add_sizes(struct view *v, int32_t broker,
                       const struct DescribeLogDirsResponse_DescribeLogDirsResult *d)
 {
     each (topic, d->topics)
-        each (partition, topic->partitions) {
-            const struct DescribeLogDirsResponse_DescribeLogDirsPartition *from = partition;
+        each (from, topic->partitions) {
             struct view_partition *p = view_partition(v, topic->name, from->partition_index);
             struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
 
@@ -218,23 +225,26 @@ void view_add_dirs(struct arena *a, struct view *v, struct view_broker *b,
     }
 }
 
+/* Adds a broker's counts of a share group to the group's sums. The view's groups stay sorted by id. */
 static void add_share_group(struct arena *a, struct view *v, const struct NodeStatusResponse_ShareGroup *from)
 {
     int at = 0;
 
-    for (int end = v->share_groups.n; at < end;)
-        if (slice_cmp(v->share_groups.v[(at + end) / 2].id, from->group) < 0)
-            at = (at + end) / 2 + 1;
+    for (int end = v->share_groups.n; at < end;) { /* a binary search */
+        const int middle = (at + end) / 2;
+
+        if (slice_cmp(v->share_groups.v[middle].id, from->group) < 0)
+            at = middle + 1;
         else
-            end = (at + end) / 2;
+            end = middle;
+    }
     if (at == v->share_groups.n || !slice_eq(v->share_groups.v[at].id, from->group)) {
         if (v->share_groups.n == VIEW_SHARE_GROUPS_MAX)
             return;
         *vector_insert(a, &v->share_groups, at) = (struct view_share_group){.id = from->group, .lag = -1};
     }
     struct view_share_group *g = &v->share_groups.v[at];
-    if (from->lag > g->lag) /* just after a coordinator has moved, two brokers may report it */
-        g->lag = from->lag;
+    g->lag = max(g->lag, from->lag); /* just after a coordinator has moved, two brokers may report the lag */
     g->falls_behind |= from->falls_behind;
     g->redelivered = count_add(g->redelivered, from->redelivered);
     g->rejected = count_add(g->rejected, from->rejected);
@@ -244,6 +254,7 @@ static void add_share_group(struct arena *a, struct view *v, const struct NodeSt
         g->stuck_reason = from->stuck_reason;
 }
 
+/* Describes what a broker has of a partition without a leader, for the advice on whom to elect. */
 static void add_leaderless_log(struct arena *a, struct view *v, int32_t broker,
                                const struct NodeStatusResponse_LeaderlessLog *log)
 {
@@ -312,8 +323,8 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     }
     each (leaderless_log, status->leaderless_logs)
         add_leaderless_log(a, v, b->id, leaderless_log);
-    for (int i = 0; i < status->share_groups.n; i++)
-        add_share_group(a, v, &status->share_groups.v[i]);
+    each (group, status->share_groups)
+        add_share_group(a, v, group);
     each (g, status->troubled_groups) {
         *vector_add(a, &v->troubled) =
             (struct view_troubled_group){g->group, g->rebalance_reason, g->retention_used};

@@ -3,9 +3,10 @@
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
 
-enum { DIRS_MAX = 256 };        /* of one broker; more are ignored */
-enum { NOISE_FRACTION = 1000 }; /* of a disk: two reports of it may differ by that much */
-#define DISK_BYTES_MAX (INT64_MAX / 128)
+enum { DIRS_MAX = 256 }; /* The planner ignores a broker's further log directories. */
+/* Two reports of one disk are made at different moments, so they may differ by this fraction of the disk. */
+enum { NOISE_FRACTION = 1000 };
+#define DISK_BYTES_MAX (INT64_MAX / 128) /* so that a size times a percentage doesn't overflow */
 
 struct disk *disk_of_replica(const struct candidate *c, const struct view_replica *r)
 {
@@ -33,26 +34,34 @@ static void add_disk_for_each_dir(struct draft *d, struct candidate *c)
     }
 }
 
-/* Nothing names a file system. Two directories of a host are on one if they report the same, and that covers
- * the logs of both. */
+/* Returns true if two log directories of one host seem to be on the same file system. DescribeLogDirs names
+ * no file system, so the directories count as one disk if they report the same sizes, and if the used space
+ * is enough for the logs of both. */
 static bool is_same_disk(const struct disk *x, const struct disk *y)
 {
     return x->total == y->total && llabs(x->used - y->used) <= x->total / NOISE_FRACTION &&
            x->logs + y->logs <= x->used + x->used / 16;
 }
 
+/* Returns the disk of an earlier directory that is the same disk as that of the broker's directory `dir`, or
+ * NULL. The earlier directory may belong to this broker, or to an earlier broker on the same host. */
 static struct disk *find_earlier_disk(const struct draft *d, const struct candidate *c, int dir)
 {
     for (const struct candidate *other = d->candidates; other <= c; other++) {
-        if (other < c && (c->broker->host.len == 0 || !slice_eq(c->broker->host, other->broker->host)))
+        const bool shares_host = c->broker->host.len > 0 && slice_eq(c->broker->host, other->broker->host);
+        const int n_earlier_dirs = other == c ? dir : other->n_dirs;
+
+        if (other != c && !shares_host)
             continue;
-        for (int i = 0; i < (other < c ? other->n_dirs : dir); i++)
+        for (int i = 0; i < n_earlier_dirs; i++)
             if (other->disk_of_dir[i] && is_same_disk(other->disk_of_dir[i], c->disk_of_dir[dir]))
                 return other->disk_of_dir[i];
     }
     return NULL;
 }
 
+/* Lets the broker's directories share a struct disk with earlier directories on the same file system, and
+ * lists the disks on which the broker may put a new replica. */
 static void merge_disks(struct draft *d, struct candidate *c)
 {
     for (int i = 0; i < c->n_dirs; i++) {
@@ -69,6 +78,8 @@ static void merge_disks(struct draft *d, struct candidate *c)
     }
 }
 
+/* Accounts for the bytes that a running reassignment has yet to add to its new disks, and to free on its old
+ * disks. */
 static void count_move_in_progress(struct draft *d, const struct planned *p)
 {
     for (const struct view_replica *r = p->seen->v; r < p->seen->v + p->seen->n; r++) {
@@ -93,7 +104,8 @@ void disks_find(struct draft *d)
             if (!disk)
                 continue;
             disk->logs += draft_limit_size(d, p->v[i].seen->size);
-            disk->growth += p->v[i].seen->adding ? 0 : p->growth; /* disks_reserve() adds that */
+            if (!p->v[i].seen->adding) /* disks_reserve() adds the growth of a replica that is being copied */
+                disk->growth += p->growth;
         }
     for (int i = 0; i < d->n_candidates; i++)
         merge_disks(d, &d->candidates[i]);
@@ -107,13 +119,15 @@ static bool is_writable(const struct candidate *c)
     return c->broker->full_dirs.n == 0 && c->broker->hanging_dirs.n == 0;
 }
 
-/* With so many more bytes, which grow by so much in a day. */
+/* Returns true if the disk stays within `limit` with `bytes` more, which grow by `growth` in a day. */
 static bool is_within(const struct disk *disk, int64_t bytes, int64_t growth, enum fill_limit limit)
 {
     const int64_t used = disk->used + bytes;
+    const bool may_raise_alarm = limit > FILL_TO_ALARM;
 
-    return used <= disk->total * limit / 100 &&
-           (limit > FILL_TO_ALARM || used + disk->growth + growth <= disk->total * FILL_TO_ALARM / 100);
+    if (used > disk->total * limit / 100)
+        return false;
+    return may_raise_alarm || used + disk->growth + growth <= disk->total * FILL_TO_ALARM / 100;
 }
 
 bool disks_have_room(const struct candidate *c, const struct planned *p, enum fill_limit limit)

@@ -1,8 +1,11 @@
-/* Builds a draft from a view, and keeps its sums right while replicas move. */
+/* Builds a draft from a view of the cluster, and keeps the brokers' loads up to date while the goals move
+ * replicas. */
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
 
-enum { NEGLIGIBLE_FRACTION = 64 /* of the mean size of a replica */, SIZE_CLASSES = 65 };
+/* A partition's bytes are also ignored if its replicas are smaller than this fraction of the mean replica. */
+enum { NEGLIGIBLE_FRACTION = 64 };
+enum { SIZE_CLASSES = 65 };         /* one for each power of two, and one for empty partitions */
 enum { MOVE_COST_BYTES = 1 << 20 }; /* the move of an empty replica isn't free either */
 
 static const struct view_broker UNREGISTERED = {.id = -1, .fenced = true};
@@ -10,7 +13,8 @@ static const struct view_broker UNREGISTERED = {.id = -1, .fenced = true};
 struct candidate *draft_candidate(const struct draft *d, int32_t broker)
 {
     const struct view *v = d->view;
-    const int64_t guess = v->n_brokers ? (int64_t)broker - v->brokers[0].id : -1; /* ids seldom have gaps */
+    /* Broker ids seldom have gaps, so the distance from the lowest id usually saves the search. */
+    const int64_t guess = v->n_brokers ? (int64_t)broker - v->brokers[0].id : -1;
 
     if (guess >= 0 && guess < v->n_brokers && v->brokers[guess].id == broker)
         return &d->candidates[guess];
@@ -20,7 +24,7 @@ struct candidate *draft_candidate(const struct draft *d, int32_t broker)
 
 int64_t draft_limit_size(const struct draft *d, int64_t reported)
 {
-    return reported < 0 ? 0 : reported > d->size_max ? d->size_max : reported;
+    return min(max(reported, 0), d->size_max);
 }
 
 static bool has_open_dir(const struct view_broker *b)
@@ -31,6 +35,8 @@ static bool has_open_dir(const struct view_broker *b)
     return false;
 }
 
+/* Makes a candidate of each broker, and numbers the racks. Brokers with the same broker.rack get the same
+ * number. */
 static void add_candidates(struct draft *d, struct ids leaving)
 {
     d->n_candidates = d->view->n_brokers;
@@ -55,25 +61,35 @@ static void add_candidates(struct draft *d, struct ids leaving)
 
 static struct planned_topic *add_topic(struct draft *d)
 {
-    return *vector_add(d->a, &d->topics) = arena_alloc(d->a, sizeof(struct planned_topic));
+    struct planned_topic *topic = arena_alloc(d->a, sizeof(*topic));
+
+    *vector_add(d->a, &d->topics) = topic;
+    return topic;
 }
 
+/* The partitions are sorted by topic, so a partition's neighbours show whether its topic has further
+ * partitions. All topics with a single partition share one planned topic. */
 static void group_by_topic(struct draft *d)
 {
     struct planned_topic *singles = NULL;
 
     for (struct planned *p = d->parts, *end = p + d->n_parts; p < end; p++) {
-        if (p > d->parts && slice_eq(p[-1].seen->topic, p->seen->topic))
+        if (p > d->parts && slice_eq(p[-1].seen->topic, p->seen->topic)) {
             p->topic = p[-1].topic;
-        else if (p + 1 < end && slice_eq(p[1].seen->topic, p->seen->topic))
+        } else if (p + 1 < end && slice_eq(p[1].seen->topic, p->seen->topic)) {
             p->topic = add_topic(d);
-        else
-            p->topic = singles = singles ? singles : add_topic(d);
+        } else {
+            if (!singles)
+                singles = add_topic(d);
+            p->topic = singles;
+        }
         *vector_add(d->a, &p->topic->parts) = p;
         p->topic->n_replicas += p->n;
     }
 }
 
+/* Adds a partition with the replicas that it will have when its running reassignment has finished, and
+ * decides which goals may change the partition. `replicas` is the memory for those replicas. */
 static void add_partition(struct draft *d, const struct view_partition *seen,
                           struct planned_replica *replicas)
 {
@@ -99,17 +115,22 @@ static void add_partition(struct draft *d, const struct view_partition *seen,
             draft_candidate(d, seen->leader)->copies++;
         }
     }
-    if (p->n > 0 && seen->leader >= 0 && !p->is_moving && !is_in_repair)
+    const bool may_change = p->n > 0 && seen->leader >= 0 && !p->is_moving && !is_in_repair;
+
+    if (may_change)
         p->freedom = is_in_sync ? FOR_ALL_GOALS : FOR_MENDING;
 }
 
-/* A copy of a tiered partition leaves out what the bucket has. If no other replica keeps the former size, its
- * new broker would still seem empty, and get more and more. */
+/* Returns the size that the partition keeps after a move. The copy of a tiered partition leaves out the
+ * records that the bucket has. If the partition has a single replica, its size would vanish with the move, so
+ * the new broker would still seem empty, and get more and more partitions. */
 static int64_t lasting_size(const struct planned *p)
 {
     return p->seen->is_tiered && p->n == 1 ? 0 : p->size;
 }
 
+/* Computes the mean loads, decides which partitions are too small for their bytes to matter, and adds every
+ * partition to the loads of its brokers. */
 static void weigh_partitions(struct draft *d, int64_t negligible_bytes)
 {
     int64_t sum[MEASURES] = {0};
@@ -122,21 +143,22 @@ static void weigh_partitions(struct draft *d, int64_t negligible_bytes)
     }
     for (int m = 0; m < MEASURES; m++)
         d->mean[m] = d->n_usable > 0 && sum[m] > d->n_usable ? sum[m] / d->n_usable : 1;
-    if (negligible_bytes < d->mean[BYTES] / NEGLIGIBLE_FRACTION)
-        negligible_bytes = d->mean[BYTES] / NEGLIGIBLE_FRACTION;
-    d->negligible_size = negligible_bytes / d->mean[REPLICAS];
+    d->negligible_size = max(negligible_bytes, d->mean[BYTES] / NEGLIGIBLE_FRACTION) / d->mean[REPLICAS];
     for (struct planned *p = d->parts; p < d->parts + d->n_parts; p++) {
         p->weight = lasting_size(p) > d->negligible_size ? p->size : 0;
         planned_count(p, 1);
     }
 }
 
+/* Returns a lower class for a larger partition. The sizes within a class differ by less than a factor of
+ * two. */
 static int size_class(const struct planned *p)
 {
     return lasting_size(p) ? __builtin_clzll((uint64_t)p->size) : SIZE_CLASSES - 1;
 }
 
-/* A counting sort by powers of two. */
+/* Fills d->by_size. A rough order is enough for the goals, so a counting sort by size class does it in linear
+ * time. */
 static void sort_by_size(struct draft *d)
 {
     int next[SIZE_CLASSES + 1] = {0};
@@ -208,8 +230,10 @@ void planned_count(struct planned *p, int sign)
         struct candidate *c = p->v[i].on;
 
         planned_count_on(p, c, sign);
-        c->load[TRAFFIC] += i == 0 ? sign * planned_sent(p) : 0;
-        c->leaders += i == 0 ? sign : 0;
+        if (i == 0) { /* the preferred leader */
+            c->load[TRAFFIC] += sign * planned_sent(p);
+            c->leaders += sign;
+        }
         if (p->topic->replicas_on)
             p->topic->replicas_on[c->index] += sign;
     }
@@ -266,10 +290,15 @@ bool draft_sends_much(const struct draft *d, const struct planned *p, int fracti
 
 bool draft_may_even_out(const struct planned *p, int at, struct candidate *c)
 {
-    if (planned_is_on(p, c) || (!planned_adds_rack(p, at, c) && planned_adds_rack(p, at, p->v[at].on)))
+    if (planned_is_on(p, c))
+        return false;
+    const bool loses_rack = !planned_adds_rack(p, at, c) && planned_adds_rack(p, at, p->v[at].on);
+
+    if (loses_rack)
         return false;
     if (disks_have_room(c, p, p->weight ? FILL_TO_SHARE : FILL_TO_MEND))
         return true;
+    /* A disk beyond the limit may still take the replica, if the move makes the fullest disk no fuller. */
     const struct disk *source = disk_of_replica(p->v[at].on, p->v[at].seen);
     if (disks_fit_in_place(c, source, p->size) || disks_stay_below(c, source, p))
         return true;
@@ -281,9 +310,14 @@ int64_t draft_tolerated_gap(const struct draft *d, const struct tolerance *t, en
 {
     const int64_t gap = (int64_t)((double)d->mean[k] * t->percent / 100);
 
-    return k == BYTES ? max(gap, t->bytes) : k == REPLICAS ? max(gap, 1) : max(2 * gap, t->bytes_per_s);
+    if (k == BYTES)
+        return max(gap, t->bytes);
+    if (k == REPLICAS)
+        return max(gap, 1);
+    return max(2 * gap, t->bytes_per_s);
 }
 
+/* Returns by how much the gap between two brokers exceeds the tolerated gap. */
 static int64_t excess(int64_t gap, int64_t tolerated)
 {
     return max(llabs(gap) - tolerated, 0);
@@ -294,6 +328,7 @@ bool draft_has_slack(const struct draft *d, const struct tolerance *t, const str
 {
     const int64_t giver = from->load[k], taker = to->load[k];
 
+    /* If the two brokers at most swap their loads, no pair of brokers gets more uneven. */
     if (amount == 0 || amount <= giver - taker)
         return true;
     const int64_t tolerated = draft_tolerated_gap(d, t, k);
@@ -312,11 +347,13 @@ bool draft_spares_other_goals(const struct draft *d, const struct tolerance *t, 
                               const struct candidate *from, const struct candidate *to,
                               enum balance_reason reason)
 {
-    if (reason == BALANCE_SPREAD &&
-        (!draft_has_slack(d, t, from, to, REPLICAS, 1) || !draft_has_slack(d, t, from, to, BYTES, p->weight)))
-        return false;
-    return (reason != BALANCE_SPREAD && reason != BALANCE_SHARE) ||
-           draft_has_slack(d, t, from, to, RECEIVED, p->traffic);
+    if (reason == BALANCE_SPREAD)
+        return draft_has_slack(d, t, from, to, REPLICAS, 1) &&
+               draft_has_slack(d, t, from, to, BYTES, p->weight) &&
+               draft_has_slack(d, t, from, to, RECEIVED, p->traffic);
+    if (reason == BALANCE_SHARE)
+        return draft_has_slack(d, t, from, to, RECEIVED, p->traffic);
+    return true;
 }
 
 void draft_move(struct draft *d, struct planned *p, int at, struct candidate *to, enum balance_reason reason)
@@ -324,18 +361,26 @@ void draft_move(struct draft *d, struct planned *p, int at, struct candidate *to
     const struct planned_replica from = p->v[at];
     struct disk *source = disk_of_replica(from.on, from.seen);
     const bool fits_in_place = disks_fit_in_place(to, source, p->size);
-    const bool surely_fits =
-        disks_reserve(to, p, p->size, reason == BALANCE_LEAVING ? FILL_ON_REQUEST : FILL_TO_ALARM) ||
-        fits_in_place;
-    const bool follows_others =
-        p->is_changed || (balance_only_evens_out(reason) && (from.on->has_taken || to->has_given));
+    const enum fill_limit limit = reason == BALANCE_LEAVING ? FILL_ON_REQUEST : FILL_TO_ALARM;
+    const bool surely_fits = disks_reserve(to, p, p->size, limit) || fits_in_place;
+    /* A move that only evens out may make sense only after the earlier moves of these two brokers. */
+    const bool needs_earlier_loads = balance_only_evens_out(reason) && (from.on->has_taken || to->has_given);
 
-    *vector_add(d->a, &d->moves) = (struct planned_move){
-        p, draft_candidate(d, p->seen->leader), from.on, to, at, reason, surely_fits && !follows_others};
+    *vector_add(d->a, &d->moves) =
+        (struct planned_move){.part = p,
+                              .sender = draft_candidate(d, p->seen->leader),
+                              .from = from.on,
+                              .to = to,
+                              .at = at,
+                              .reason = reason,
+                              .is_ready = surely_fits && !p->is_changed && !needs_earlier_loads};
     if (source)
         source->outgoing += draft_limit_size(d, from.seen->size);
     planned_count(p, -1);
     p->v[at] = (struct planned_replica){.on = to};
     planned_count(p, 1);
-    p->is_changed = p->topic->is_copied = from.on->has_given = to->has_taken = true;
+    p->is_changed = true;
+    p->topic->is_copied = true;
+    from.on->has_given = true;
+    to->has_taken = true;
 }

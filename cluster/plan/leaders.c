@@ -1,32 +1,36 @@
 /* Evens out the preferred leaders by reordering replicas: first within each topic, and then in total, as far
  * as the topics stay even.
  *
- * A broker hands a partition to one that leads at least two fewer. If the two share no partition, a chain of
- * brokers does it: each hands one partition to the next. That lowers the sum of the squares of their numbers,
- * so it comes to rest. */
+ * A broker hands a partition to a broker that leads at least two partitions fewer. If the two brokers share
+ * no partition, a "chain" of brokers does it: each broker hands one partition to the next. Either way the sum
+ * of the squares of the brokers' numbers falls, so the changes come to an end. */
 #include "cluster/plan/draft.h"
 
-enum { CHAINS_MAX = 4 }; /* for each topic and call, because each takes a search */
+enum { CHAINS_MAX = 4 }; /* The most chains for one topic in one call, because each chain takes a search. */
 
+/* A broker as a leader. */
 struct leader {
-    int in_topic; /* how many partitions it leads of the topic at hand */
-    int own;      /* count_led(), when the search for a chain began */
-    /* The best chain that ends here: how many its first broker leads, and its last link. */
+    int in_topic; /* how many partitions of the topic at hand the broker leads */
+    int own;      /* count_led() for the broker, when the search for a chain began */
+    /* The best chain that ends at this broker. `origin` is count_led() for the chain's first broker. In the
+     * chain's last link, this broker's replica at the index `link_at` takes over the partition `link`. */
     int origin;
     struct planned *link;
     int link_at;
 };
 
+/* The state while the leaders of some topics are evened out. */
 struct election {
     struct draft *d;
     const struct tolerance *tolerance;
     struct leader *leaders; /* one for each candidate */
     struct planned_topic **topics;
     int n_topics;
-    bool in_total;
+    bool in_total; /* Evens out the numbers over all topics, and not those of a single topic. */
 };
 
-/* Looks at replica `at` as a possible leader. true: that has changed something. */
+/* Considers the replica at the index `at` as the partition's leader. Returns true if that has changed
+ * something. */
 typedef bool visit_fn(struct election *e, struct planned *p, int at);
 
 static struct leader *leader_at(const struct election *e, const struct planned *p, int at)
@@ -39,6 +43,7 @@ static int count_led(const struct election *e, const struct candidate *c)
     return e->in_total ? c->leaders : e->leaders[c->index].in_topic;
 }
 
+/* Adds the topic's leaders to leader.in_topic if `sign` is 1, or subtracts them if `sign` is -1. */
 static void count_topic(struct election *e, const struct planned_topic *t, int sign)
 {
     each_value (part, t->parts)
@@ -46,14 +51,16 @@ static void count_topic(struct election *e, const struct planned_topic *t, int s
             leader_at(e, part, 0)->in_topic += sign;
 }
 
+/* A change for the total numbers must not make the partition's own topic more uneven. */
 static bool may_lead(const struct election *e, const struct planned *p, int at)
 {
     return planned_may_lead(p, at) &&
            (!e->in_total || leader_at(e, p, 0)->in_topic > leader_at(e, p, at)->in_topic);
 }
 
-/* The two fractions are far apart, so that no change of a partition's traffic frees at rest what was refused
- * under way. */
+/* Returns true if the replica can take over the leadership without making the brokers' traffic uneven.
+ * IDLE_FRACTION, which applies at rest, is far from BUSY_FRACTION, which applies while the balancer works. So
+ * a small change of traffic can't allow a change at rest that was just refused. */
 static bool keeps_traffic_even(const struct election *e, const struct planned *p, int at)
 {
     if (!e->tolerance)
@@ -62,6 +69,8 @@ static bool keeps_traffic_even(const struct election *e, const struct planned *p
            draft_has_slack(e->d, e->tolerance, p->v[0].on, p->v[at].on, TRAFFIC, planned_sent(p));
 }
 
+/* Calls `visit` for each follower that may become its partition's leader. Returns true if a call has changed
+ * something. */
 static bool visit_followers(struct election *e, visit_fn *visit)
 {
     bool has_changed = false;
@@ -78,12 +87,17 @@ static bool visit_followers(struct election *e, visit_fn *visit)
     return has_changed;
 }
 
+/* Makes the replica the preferred leader, if that brings the leadership into the preferred rack, or evens out
+ * the numbers. */
 static bool hand_over(struct election *e, struct planned *p, int at)
 {
-    struct leader *from = leader_at(e, p, 0), *to = leader_at(e, p, at);
+    struct leader *from = leader_at(e, p, 0);
+    struct leader *to = leader_at(e, p, at);
+    const bool enters_preferred_rack = p->v[at].on->is_preferred != p->v[0].on->is_preferred;
+    const bool evens_out =
+        count_led(e, p->v[0].on) >= count_led(e, p->v[at].on) + 2 && keeps_traffic_even(e, p, at);
 
-    if (p->v[at].on->is_preferred == p->v[0].on->is_preferred &&
-        (count_led(e, p->v[0].on) < count_led(e, p->v[at].on) + 2 || !keeps_traffic_even(e, p, at)))
+    if (!enters_preferred_rack && !evens_out)
         return false;
     from->in_topic--;
     to->in_topic++;
@@ -91,11 +105,14 @@ static bool hand_over(struct election *e, struct planned *p, int at)
     return true;
 }
 
+/* Extends the chain that ends at the partition's leader to this follower, if that chain begins at a busier
+ * broker than the follower's own chain. */
 static bool extend_chain(struct election *e, struct planned *p, int at)
 {
     struct leader *from = leader_at(e, p, 0), *to = leader_at(e, p, at);
 
-    /* The slack for traffic holds for one step, and not for several at once. */
+    /* A chain has only partitions with little traffic, because draft_has_slack() can judge only one change at
+     * a time. */
     if (from->origin <= to->origin || draft_sends_much(e->d, p, e->tolerance ? BUSY_FRACTION : IDLE_FRACTION))
         return false;
     to->origin = from->origin;
@@ -104,6 +121,8 @@ static bool extend_chain(struct election *e, struct planned *p, int at)
     return true;
 }
 
+/* Searches for a chain from a broker to another broker that leads at least two partitions fewer, and hands
+ * over each partition of that chain. Returns false if there is no chain. */
 static bool hand_over_along_chain(struct election *e)
 {
     const int n = e->d->n_candidates;
@@ -121,6 +140,7 @@ static bool hand_over_along_chain(struct election *e)
     }
     if (!e->in_total)
         count_topic(e, e->topics[0], -1);
+    /* Each visit makes the chains longer, until one is good enough or none can grow. */
     while (most - least >= 2 && visit_followers(e, extend_chain))
         for (const struct leader *l = e->leaders; l < e->leaders + n; l++) {
             if (l->origin < l->own + 2)
@@ -151,8 +171,10 @@ bool leaders_are_uneven(const struct draft *d, const struct tolerance *tolerance
         for (int at = 1; at < p->n && p->freedom == FOR_ALL_GOALS; at++) {
             const struct candidate *from = p->v[0].on, *to = p->v[at].on;
 
-            if (planned_may_lead(p, at) &&
-                (from->leaders > 2 * to->leaders + 2 || from->load[TRAFFIC] - to->load[TRAFFIC] > tolerated))
+            const bool leads_far_more = from->leaders > 2 * to->leaders + 2;
+            const bool has_more_traffic = from->load[TRAFFIC] - to->load[TRAFFIC] > tolerated;
+
+            if (planned_may_lead(p, at) && (leads_far_more || has_more_traffic))
                 return true;
         }
     return false;

@@ -1,20 +1,30 @@
-/* The urgent goals: to empty brokers, to spread partitions over racks, and to relieve full disks. Each finds
- * replicas that must move, the largest first, and puts them where they need not move again. */
+/* The urgent goals: to empty brokers, to spread partitions over racks, and to relieve full disks. Each goal
+ * finds the replicas that must move, the largest first, and puts them on brokers from which they need not
+ * move again. */
 #include "base/text/units.h"
 #include "cluster/findings.h"
 #include "cluster/plan/draft.h"
 
-#define TOPIC_IMPORTANCE 0.1 /* of an even topic, compared with even brokers */
+#define TOPIC_IMPORTANCE 0.1 /* how much an evenly spread topic counts, compared with evenly loaded brokers */
 
-/* Chooses the least loaded broker that can take replica `at`. The larger the partition, the more a broker's
- * bytes count, and the less its number of replicas. With `may_keep_disk`, the limit doesn't apply to a broker
- * that shares the replica's disk. NULL: there is none. */
+/* Returns true if the broker `c` may get the replica at the index `at`, provided that its disks have room. */
+static bool may_take(const struct candidate *c, const struct planned *p, int at, bool must_add_rack)
+{
+    if (!c->is_usable || planned_is_on(p, c))
+        return false;
+    return !must_add_rack || planned_adds_rack(p, at, c);
+}
+
+/* Returns the least loaded broker that can take the replica at the index `at`, or NULL. The larger the
+ * partition, the more a broker's bytes count, and the less its number of replicas. With `may_keep_disk`,
+ * `limit` doesn't apply to a broker that shares the replica's disk. */
 static struct candidate *choose_broker(const struct draft *d, const struct planned *p, int at,
                                        bool must_add_rack, enum fill_limit limit, bool may_keep_disk)
 {
     const double relative_size = (double)p->weight * (double)d->mean[REPLICAS] / (double)d->mean[BYTES];
-    const double per_byte = relative_size / (double)d->mean[BYTES],
-                 per_replica = 1 / (double)d->mean[REPLICAS];
+    const double per_byte = relative_size / (double)d->mean[BYTES];
+    const double per_replica = 1 / (double)d->mean[REPLICAS];
+    /* A sibling is a replica of the same topic. */
     const double per_sibling =
         TOPIC_IMPORTANCE * (1 + relative_size) * d->n_usable / (p->topic->n_replicas + d->n_usable);
     const int *siblings = draft_topic_counts(d, p->topic);
@@ -25,10 +35,11 @@ static struct candidate *choose_broker(const struct draft *d, const struct plann
     for (struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++) {
         const double load = per_byte * (double)c->load[BYTES] + per_replica * (double)c->load[REPLICAS] +
                             per_sibling * siblings[c->index];
+        const bool is_better = !best || load < least;
 
-        if (c->is_usable && (!best || load < least) && (!must_add_rack || planned_adds_rack(p, at, c)) &&
-            !planned_is_on(p, c) &&
-            (disks_have_room(c, p, limit) || disks_fit_in_place(c, source, p->size))) {
+        if (!is_better || !may_take(c, p, at, must_add_rack))
+            continue;
+        if (disks_have_room(c, p, limit) || disks_fit_in_place(c, source, p->size)) {
             best = c;
             least = load;
         }
@@ -38,17 +49,20 @@ static struct candidate *choose_broker(const struct draft *d, const struct plann
 
 /* ---- brokers that leave or are gone ---- */
 
+/* Tells the operator why no broker can take the replica: too few brokers, too few racks, or too little
+ * room. */
 static const char *explain_no_broker(const struct draft *d, const struct planned *p, int at)
 {
-    const char *other = p->v[at].seen ? " other" : "";
+    if (d->n_usable < p->n) {
+        const char *how_many = d->n_usable ? arena_printf(d->a, "only %d", d->n_usable) : "no";
+        const char *other = p->v[at].seen ? " other" : "";
 
-    if (d->n_usable < p->n)
         return arena_printf(d->a,
                             PARTITION_FORMAT " needs %d replica%s, and %s%s broker%s can take one: add a "
                                              "broker, or use a lower replication factor",
-                            PARTITION_ARGS(p), p->n, p->n == 1 ? "" : "s",
-                            d->n_usable ? arena_printf(d->a, "only %d", d->n_usable) : "no", other,
+                            PARTITION_ARGS(p), p->n, p->n == 1 ? "" : "s", how_many, other,
                             d->n_usable > 1 ? "s" : "");
+    }
     if (choose_broker(d, p, at, false, FILL_ON_REQUEST, true))
         return arena_printf(d->a,
                             PARTITION_FORMAT " would be in fewer racks without broker %d: add a broker or a "
@@ -61,28 +75,43 @@ static const char *explain_no_broker(const struct draft *d, const struct planned
                         PARTITION_ARGS(p), text_of_bytes(d->a, p->size), 100 - FILL_ON_REQUEST);
 }
 
+/* Returns true if the operator has asked for the replica's move, and false if the move only replaces a broker
+ * that is gone. */
 static bool is_requested(const struct planned *p, int at)
 {
     return p->v[at].on->leaves || !p->v[at].on->is_gone;
 }
 
+/* Returns how full the replacement of this replica may make another disk. draft_whole_plan() in balance.c
+ * explains the low limit for a broker that can't be replaced as a whole. */
+static enum fill_limit replacement_fill_limit(const struct planned *p, int at)
+{
+    if (is_requested(p, at))
+        return FILL_ON_REQUEST;
+    return p->v[at].on->is_irreplaceable ? FILL_TO_SHARE : FILL_TO_ALARM;
+}
+
+/* Chooses a broker for a replica that must move. A broker with ample room comes first, even if it has more
+ * load. */
 static struct candidate *choose_broker_in_need(const struct draft *d, const struct planned *p, int at,
                                                bool must_add_rack)
 {
-    const enum fill_limit most = is_requested(p, at)             ? FILL_ON_REQUEST
-                                 : p->v[at].on->is_irreplaceable ? FILL_TO_SHARE
-                                                                 : FILL_TO_ALARM;
-    struct candidate *roomy =
-        most > FILL_TO_MEND ? choose_broker(d, p, at, must_add_rack, FILL_TO_MEND, false) : NULL;
+    const enum fill_limit limit = replacement_fill_limit(p, at);
 
-    return roomy ? roomy : choose_broker(d, p, at, must_add_rack, most, true);
+    if (limit > FILL_TO_MEND) {
+        struct candidate *roomy = choose_broker(d, p, at, must_add_rack, FILL_TO_MEND, false);
+
+        if (roomy)
+            return roomy;
+    }
+    return choose_broker(d, p, at, must_add_rack, limit, true);
 }
 
-/* True if a broker could take the replica, if only its disk were larger. */
+/* Returns true if some broker could take the replica, if only that broker's disk were larger. */
 static bool lacks_only_room(const struct draft *d, const struct planned *p, int at, bool must_add_rack)
 {
     for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
-        if (c->is_usable && !planned_is_on(p, c) && (!must_add_rack || planned_adds_rack(p, at, c)))
+        if (may_take(c, p, at, must_add_rack))
             return true;
     return false;
 }
@@ -113,8 +142,12 @@ void mend_replace_replica(struct draft *d, struct planned *p, int at)
     const bool lacks_room = !is_requested(p, at) && lacks_only_room(d, p, at, is_alone_in_rack);
 
     p->v[at].on->is_irreplaceable |= lacks_room;
-    if (!d->obstacle)
-        d->obstacle = lacks_room ? explain_no_room(d, p, at, is_alone_in_rack) : explain_no_broker(d, p, at);
+    if (d->obstacle)
+        return;
+    if (lacks_room)
+        d->obstacle = explain_no_room(d, p, at, is_alone_in_rack);
+    else
+        d->obstacle = explain_no_broker(d, p, at);
 }
 
 static bool is_to_be_emptied(const struct candidate *c)
@@ -122,7 +155,8 @@ static bool is_to_be_emptied(const struct candidate *c)
     return (c->leaves || c->is_gone) && !c->keeps_replicas;
 }
 
-/* Replaces the replicas on those brokers to be emptied that are up, or on those that are down. */
+/* Moves the partition's replicas off brokers that are to be emptied: off the running brokers if `is_up` is
+ * true, and otherwise off the brokers that are down. */
 static void replace_replicas(struct draft *d, struct planned *p, bool is_up)
 {
     for (int at = 0; at < p->n; at++) {
@@ -146,29 +180,38 @@ void mend_empty_brokers(struct draft *d)
     for (const struct candidate *c = d->candidates; c <= d->candidates + d->n_candidates; c++)
         has_work |= is_to_be_emptied(c) && c->load[REPLICAS] > 0;
     for (int i = 0; i < d->n_parts && has_work; i++) {
-        replace_replicas(d, d->by_size[i], false); /* first the copy that the partition lacks */
+        /* A replica on a broker that is down is a missing copy, so it gets the best broker. */
+        replace_replicas(d, d->by_size[i], false);
         replace_replicas(d, d->by_size[i], true);
     }
 }
 
 /* ---- racks ---- */
 
+/* Returns true if the replica may move for its rack or its disk. A replica that the plan has placed doesn't
+ * move again. */
 static bool may_mend(const struct planned *p, int at)
 {
     return p->freedom >= FOR_MENDING && p->v[at].seen && p->v[at].on->is_up && !p->v[at].on->keeps_replicas;
 }
 
-/* Of the replicas that share their rack, moves the one on the most loaded broker to another rack. */
+/* Spreads the partition over one more rack, and returns false if that isn't possible. Of the replicas that
+ * share a rack, the replica on the most loaded broker moves. */
 static bool add_rack(struct draft *d, struct planned *p)
 {
     const enum measure m = p->weight ? BYTES : REPLICAS;
     int at = -1;
 
-    for (int i = 0; i < p->n; i++)
-        if (!planned_adds_rack(p, i, p->v[i].on) && may_mend(p, i) &&
-            (at < 0 || p->v[i].on->load[m] >= p->v[at].on->load[m]))
+    for (int i = 0; i < p->n; i++) {
+        if (planned_adds_rack(p, i, p->v[i].on) || !may_mend(p, i))
+            continue;
+        if (at < 0 || p->v[i].on->load[m] >= p->v[at].on->load[m])
             at = i;
-    struct candidate *to = at < 0 ? NULL : choose_broker(d, p, at, true, FILL_TO_MEND, true);
+    }
+    if (at < 0)
+        return false;
+    struct candidate *to = choose_broker(d, p, at, true, FILL_TO_MEND, true);
+
     if (to)
         draft_move(d, p, at, to, BALANCE_RACKS);
     return to != NULL;
@@ -176,14 +219,17 @@ static bool add_rack(struct draft *d, struct planned *p)
 
 void mend_racks(struct draft *d)
 {
-    for (int i = 0; i < d->n_parts && d->n_racks > 1 && d->n_racks < d->n_candidates; i++)
+    /* With one rack, or with a rack for each broker, every partition is in as many racks as it can be. */
+    if (d->n_racks <= 1 || d->n_racks >= d->n_candidates)
+        return;
+    for (int i = 0; i < d->n_parts; i++)
         while (add_rack(d, d->by_size[i]))
             ;
 }
 
 /* ---- full disks ---- */
 
-/* The bytes that should leave a disk, if it is at least `percent` full. */
+/* Returns the bytes that should still leave the disk, or 0 if the disk is less than `percent` full. */
 static int64_t excess_bytes(const struct disk *disk, int percent)
 {
     if (!disk || disk->used * 100 < disk->total * percent)
@@ -191,7 +237,8 @@ static int64_t excess_bytes(const struct disk *disk, int percent)
     return disk->used - disk->outgoing - disk->total * FILL_TO_MEND / 100;
 }
 
-/* A broker with a disk that is still `percent` full after the draft's moves. NULL: there is none. */
+/* Returns a broker with a disk that is still `percent` full after the draft's moves, and still has logs that
+ * could move. Returns NULL if there is none. */
 static const struct candidate *find_full_broker(const struct draft *d, int percent)
 {
     for (const struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
@@ -205,6 +252,8 @@ static const struct candidate *find_full_broker(const struct draft *d, int perce
     return NULL;
 }
 
+/* Moves the partition's replicas off disks that are at least `percent` full. Without `may_overshoot`, a
+ * replica stays if it is more than twice as large as the bytes that have to leave. */
 static void relieve_disks_of(struct draft *d, struct planned *p, int percent, bool may_overshoot)
 {
     for (int at = 0; at < p->n; at++) {
@@ -227,6 +276,8 @@ void mend_full_disks(struct draft *d, bool is_under_way)
 
     if (!find_full_broker(d, percent))
         return;
+    /* The largest replicas that don't overshoot go first. If that isn't enough, the smallest of the others
+     * follow. */
     for (int i = 0; i < d->n_parts; i++)
         relieve_disks_of(d, d->by_size[i], percent, false);
     for (int i = d->n_parts - 1; i >= 0; i--)

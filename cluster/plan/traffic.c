@@ -1,16 +1,16 @@
-/* Evens out the brokers' traffic: by moving replicas, for the bytes that each broker receives, and then by
- * changing the preferred leaders, which also send those bytes to the followers and the consumers.
+/* Evens out the brokers' traffic in two ways. Moves of replicas even out the bytes that the brokers receive.
+ * Then changes of the preferred leaders even out the bytes that the leaders send to followers and consumers.
  *
- * Both act only on averages over a whole window, so they follow no daily peak. They come to rest: a step
- * lowers the sum of the squares of the brokers' traffic, and the other goals keep to draft_has_slack(). */
+ * Both ways use only averages over a whole window (balancer.window.ms), so they follow no daily peak. The
+ * changes come to an end: each change lowers the sum of the squares of the brokers' traffic, and
+ * draft_has_slack() keeps the other goals from raising the gaps again. */
 #include "cluster/plan/draft.h"
 #include <stdlib.h>
 
-enum {
-    MEASURED_PERCENT = 90, /* of all traffic must be averaged over a whole window */
-    COPY_SECONDS =
-        864000, /* no replica moves for its traffic if it is larger than what it receives in ten days */
-};
+/* The traffic counts as known when this share of it has been measured for a whole window. */
+enum { MEASURED_PERCENT = 90 };
+/* No replica moves for its traffic if it is larger than what it receives in this time, which is ten days. */
+enum { COPY_SECONDS = 864000 };
 
 struct movable {
     VECTOR(struct planned *);
@@ -21,6 +21,7 @@ static bool is_measured(const struct planned *p)
     return p->seen->traffic.measured >= VIEW_WHOLE_WINDOW;
 }
 
+/* Returns true if most of the traffic has been measured for at least `thousandths` of a window. */
 static bool is_most_measured(const struct draft *d, int32_t thousandths)
 {
     double all = 0, measured = 0;
@@ -42,7 +43,7 @@ bool traffic_is_newly_known(const struct draft *d)
     return traffic_is_known(d) && !is_most_measured(d, VIEW_WHOLE_WINDOW * 7 / 6);
 }
 
-/* The partitions that may change for their traffic. */
+/* Lists the partitions that may change for their traffic. The list is empty until the traffic is known. */
 static struct movable list_movable(const struct draft *d)
 {
     const bool is_known = traffic_is_known(d);
@@ -54,7 +55,8 @@ static struct movable list_movable(const struct draft *d)
     return list;
 }
 
-/* A step that would just turn the gap round could be undone by the next change of the traffic. */
+/* Returns true if the gap is too wide, and moving `amount` narrows it clearly. A move that would just turn
+ * the gap round could be undone by the next change of the traffic. */
 static bool narrows_gap(int64_t gap, int64_t tolerated, int64_t amount)
 {
     return gap > tolerated && amount <= gap / 3 * 2;
@@ -62,30 +64,39 @@ static bool narrows_gap(int64_t gap, int64_t tolerated, int64_t amount)
 
 /* ---- replicas ---- */
 
-/* The search lowers its demands from pass to pass. */
+/* What a move must achieve. All partitions are tried with the highest demand first, and then with the
+ * next. */
 enum demand {
-    SPREADS_TOPIC, /* as the next, and the taker has fewer of the topic's replicas than the giver */
-    NEARS_MEAN,    /* the giver is above the mean, and the taker is below it */
+    SPREADS_TOPIC, /* as NEARS_MEAN, and the taker has fewer of the topic's replicas than the giver */
+    NEARS_MEAN,    /* the giver is above the mean, and the taker is below the mean */
     NARROWS_GAP,
 };
 
+/* Returns the broker with the least traffic to which the replica may move, or NULL. */
 static struct candidate *find_taker(const struct draft *d, struct planned *p, int at, int64_t tolerated,
                                     enum demand demand)
 {
     const struct candidate *from = p->v[at].on;
     const int *counts = draft_topic_counts(d, p->topic);
+    const bool must_near_mean = demand <= NEARS_MEAN;
     struct candidate *best = NULL;
 
-    if (p->size / COPY_SECONDS > p->traffic ||
-        (demand < NARROWS_GAP && from->load[RECEIVED] <= d->mean[RECEIVED]))
+    if (p->size / COPY_SECONDS > p->traffic)
         return NULL;
-    for (struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++)
-        if (c->is_usable && narrows_gap(from->load[RECEIVED] - c->load[RECEIVED], tolerated, p->traffic) &&
-            (!best || c->load[RECEIVED] < best->load[RECEIVED]) &&
-            (demand > NEARS_MEAN || c->load[RECEIVED] < d->mean[RECEIVED]) &&
-            (demand > SPREADS_TOPIC || counts[c->index] < counts[from->index]) &&
-            draft_may_even_out(p, at, c))
+    if (must_near_mean && from->load[RECEIVED] <= d->mean[RECEIVED])
+        return NULL;
+    for (struct candidate *c = d->candidates; c < d->candidates + d->n_candidates; c++) {
+        if (!c->is_usable || !narrows_gap(from->load[RECEIVED] - c->load[RECEIVED], tolerated, p->traffic))
+            continue;
+        if (must_near_mean && c->load[RECEIVED] >= d->mean[RECEIVED])
+            continue;
+        if (demand == SPREADS_TOPIC && counts[c->index] >= counts[from->index])
+            continue;
+        const bool is_better = !best || c->load[RECEIVED] < best->load[RECEIVED];
+
+        if (is_better && draft_may_even_out(p, at, c))
             best = c;
+    }
     return best;
 }
 
@@ -94,9 +105,9 @@ bool traffic_is_uneven(const struct draft *d, const struct tolerance *tolerance)
     const struct movable list = list_movable(d);
     const int64_t tolerated = draft_tolerated_gap(d, tolerance, RECEIVED);
 
-    for (int i = 0; i < list.n; i++)
-        for (int at = 0; at < list.v[i]->n; at++)
-            if (find_taker(d, list.v[i], at, tolerated, NARROWS_GAP))
+    each_value (p, list)
+        for (int at = 0; at < p->n; at++)
+            if (find_taker(d, p, at, tolerated, NARROWS_GAP))
                 return true;
     return false;
 }
@@ -106,7 +117,9 @@ static int hottest_first(const void *a, const void *b)
     const struct planned *x = *(struct planned *const *)a, *y = *(struct planned *const *)b;
     const double more = planned_heat(y) - planned_heat(x);
 
-    return more != 0 ? (more > 0) - (more < 0) : (x > y) - (x < y);
+    if (more != 0)
+        return more > 0 ? 1 : -1;
+    return (x > y) - (x < y); /* the order of the view, so that the same view gives the same plan */
 }
 
 bool traffic_move_replicas(struct draft *d, const struct tolerance *tolerance)
@@ -118,20 +131,22 @@ bool traffic_move_replicas(struct draft *d, const struct tolerance *tolerance)
     if (list.n > 0)
         qsort(list.v, (size_t)list.n, sizeof(struct planned *), hottest_first);
     for (enum demand demand = SPREADS_TOPIC; demand <= NARROWS_GAP; demand++)
-        for (int i = 0; i < list.n; i++)
-            for (int at = 0; at < list.v[i]->n; at++) {
-                struct candidate *to =
-                    list.v[i]->v[at].seen ? find_taker(d, list.v[i], at, tolerated, demand) : NULL;
+        each_value (p, list)
+            for (int at = 0; at < p->n; at++) {
+                if (!p->v[at].seen) /* a replica that the plan has placed doesn't move again */
+                    continue;
+                struct candidate *to = find_taker(d, p, at, tolerated, demand);
 
                 if (to)
-                    draft_move(d, list.v[i], at, to, BALANCE_TRAFFIC);
+                    draft_move(d, p, at, to, BALANCE_TRAFFIC);
             }
     return d->moves.n > before;
 }
 
 /* ---- leaders ---- */
 
-/* Takes the step that lowers the sum of the squares most. false: there is none. */
+/* Makes the change of a preferred leader that lowers the sum of the squares of the brokers' traffic most.
+ * Returns false if no change helps. */
 static bool hand_over_best(const struct movable *list, int64_t tolerated)
 {
     struct planned *best = NULL;
@@ -161,9 +176,9 @@ bool traffic_move_leaders(struct draft *d, const struct tolerance *tolerance)
     struct movable busy = {0};
     bool has_changed = false;
 
-    for (int i = 0; i < all.n; i++)
-        if (draft_sends_much(d, all.v[i], BUSY_FRACTION))
-            *vector_add(d->a, &busy) = all.v[i];
+    each_value (p, all)
+        if (draft_sends_much(d, p, BUSY_FRACTION))
+            *vector_add(d->a, &busy) = p;
     while (hand_over_best(&busy, draft_tolerated_gap(d, tolerance, TRAFFIC)))
         has_changed = true;
     return has_changed;

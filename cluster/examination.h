@@ -56,3 +56,6 @@ void add_advice(struct examination *x, enum finding_id cause, enum finding_id ad
 struct finding *finding_insert(struct arena *a, struct diagnosis *d, const struct finding *f);
 /* Returns `advice` with `flags` appended to each command that the advice quotes. */
 const char *add_flags_to_commands(struct arena *a, const char *advice, const char *flags);
+
+/* Adds the problems of tiered storage, the backup and a running restore (diagnosis_bucket.c). */
+void examine_bucket(struct examination *x);

@@ -3,25 +3,17 @@
 #include "base/words.h"
 
 enum {
-    SPEED_WINDOW_MS = 3000,
-    MEMORY_SHARE = 20,       /* of all directories together */
+    SPEED_WINDOW_MS = 3000,  /* a disk's speed is measured over about this much of its working time */
+    MEMORY_SHARE = 20,       /* the backlogs of all directories together may take 1/20 of the memory */
     DUE_BYTES_MIN = 4 << 20, /* any disk may be a few batches behind */
     PAUSE_MS_MAX = 5000,     /* five requests in flight stay within request.timeout.ms */
+    /* A step of the write-back takes 1/64 of SPEED_WINDOW_MS, about 47 ms. If the disk is behind, a step
+     * takes 1/32 of the backlog, but at most 1/16 of SPEED_WINDOW_MS. */
     STEPS_PER_WINDOW = 64,
     LONG_STEPS_PER_WINDOW = 16,
     STEPS_PER_BACKLOG = 32,
     STEP_BYTES_MAX = 64 << 20,
 };
-
-static int64_t larger(int64_t a, int64_t b)
-{
-    return max(a, b);
-}
-
-static int64_t smaller(int64_t a, int64_t b)
-{
-    return min(a, b);
-}
 
 /* A disk counts as fast at first, but earns a large backlog only by what it writes. */
 struct disk_speed disk_speed_initial(void)
@@ -29,11 +21,14 @@ struct disk_speed disk_speed_initial(void)
     return (struct disk_speed){.bytes = 16 << 20, .ns = 10 * NS_PER_MS};
 }
 
+/* Adds a write of `bytes` that took `ns`. Both sums then shrink by the same factor, so that older writes
+ * count less and less, and the sum of the times approaches SPEED_WINDOW_MS. */
 struct disk_speed disk_speed_after(struct disk_speed s, int64_t bytes, int64_t ns)
 {
-    const double window = SPEED_WINDOW_MS * NS_PER_MS, kept = window / (window + (double)ns);
+    const double window = SPEED_WINDOW_MS * NS_PER_MS;
+    const double kept = window / (window + (double)ns);
 
-    return (struct disk_speed){.bytes = larger((int64_t)((double)(s.bytes + bytes) * kept), 1),
+    return (struct disk_speed){.bytes = max((int64_t)((double)(s.bytes + bytes) * kept), 1),
                                .ns = (int64_t)((double)(s.ns + ns) * kept)};
 }
 
@@ -42,7 +37,7 @@ int64_t backlog_max_bytes(int64_t memory, int n_dirs)
     return memory / MEMORY_SHARE / n_dirs;
 }
 
-/* What the disk has shown that it can write in that time. */
+/* Returns how many bytes the disk has shown that it can write in `ms` milliseconds. */
 static int64_t proven_bytes(const struct backlog *b, int64_t ms)
 {
     return b->speed.bytes / SPEED_WINDOW_MS * ms;
@@ -52,25 +47,28 @@ static int64_t proven_bytes(const struct backlog *b, int64_t ms)
  * size together, which would make even a fast disk seem behind. */
 int64_t backlog_excess(const struct backlog *b)
 {
-    const int64_t due_max = larger(proven_bytes(b, b->max_ms), DUE_BYTES_MIN);
+    const int64_t due_max = max(proven_bytes(b, b->max_ms), DUE_BYTES_MIN);
     const int64_t due = b->due_bytes - b->n_due_logs * BLOCK_BYTES;
+    const int64_t excess = max(due - due_max, b->bytes - b->max_bytes);
 
-    return larger(larger(due - due_max, b->bytes - b->max_bytes), 0);
+    return max(excess, 0);
 }
 
-/* Such logs together have a quarter of the backlog at most, however many they are. */
+/* Returns true if a log has less than a quarter of the average backlog (rule 4). Such logs together have at
+ * most a quarter of the whole backlog, however many they are. */
 static bool is_far_below_average(const struct backlog *b, int64_t log_bytes)
 {
     return log_bytes * (b->n_logs + 1) <= b->bytes / 4;
 }
 
-/* After a block or more, the writer pauses until the disk has written the excess. */
+/* After an append of a block or more, the writer pauses until the disk has written the excess. A smaller
+ * append gets its share of that pause. */
 int32_t backlog_pause_ms(const struct backlog *b, int64_t log_bytes, int64_t appended)
 {
     if (is_far_below_average(b, log_bytes))
         return 0;
 
-    const int64_t bytes = backlog_excess(b) * smaller(appended, BLOCK_BYTES) / BLOCK_BYTES;
+    const int64_t bytes = backlog_excess(b) * min(appended, BLOCK_BYTES) / BLOCK_BYTES;
     const double ms = (double)bytes * (double)b->speed.ns / (double)b->speed.bytes / NS_PER_MS;
 
     return ms < PAUSE_MS_MAX ? (int32_t)ms : PAUSE_MS_MAX;
@@ -91,13 +89,13 @@ bool backlog_needs_memory(const struct backlog *b)
     return b->bytes - b->due_bytes > b->max_bytes / 2;
 }
 
-/* Syncs, reads and the file system's journal queue behind a step, so it is short. A disk that is behind gets
- * longer ones, which cost it fewer seeks and idle moments. */
+/* Syncs, reads and the file system's journal queue behind a step, so a step is short. A disk that is behind
+ * gets longer steps, which cost it fewer seeks and idle moments. */
 int64_t backlog_step_bytes(const struct backlog *b)
 {
-    const int64_t if_behind =
-        smaller(b->due_bytes / STEPS_PER_BACKLOG, b->speed.bytes / LONG_STEPS_PER_WINDOW);
-    const int64_t bytes = larger(b->speed.bytes / STEPS_PER_WINDOW, if_behind);
+    const int64_t if_behind = min(b->due_bytes / STEPS_PER_BACKLOG, b->speed.bytes / LONG_STEPS_PER_WINDOW);
+    const int64_t wanted = max(b->speed.bytes / STEPS_PER_WINDOW, if_behind);
+    const int64_t allowed = min(b->max_bytes / 4, STEP_BYTES_MAX);
 
-    return larger(smaller(bytes, smaller(b->max_bytes / 4, STEP_BYTES_MAX)), BLOCK_BYTES);
+    return max(min(wanted, allowed), BLOCK_BYTES);
 }

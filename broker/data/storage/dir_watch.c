@@ -8,7 +8,7 @@
 #include "log/dir/reserve.h"
 
 enum {
-    CHECK_MS = 500,
+    CHECK_MS = 500, /* the time between two checks */
     /* A follower reports its leader after 3 s of silence. The controller must know sooner that the leader is
      * only busy. */
     BUSY_AFTER_MS = 1000,
@@ -20,8 +20,8 @@ enum {
     BUSY_TIMEOUTS_MAX = 10,
     /* A directory with less room at the start would refuse a batch of the default max.message.bytes. */
     START_MARGIN_BYTES = 1 << 20,
-    /* A full directory has room again with 1/32 of its disk, within these bounds. The lower one includes
-     * writing the reserve again. */
+    /* A full directory has room again when 1/32 of its disk is free, within the next two bounds. The lower
+     * bound includes writing the reserve again. */
     MARGIN_SHARE = 32,
     MARGIN_BYTES_MIN = 2 * LOG_RESERVE_BYTES,
     MARGIN_BYTES_MAX = 256 << 20,
@@ -29,43 +29,43 @@ enum {
 
 enum dir_problem { FULL, HANGING, DIR_PROBLEMS };
 
-/* For the log. */
+/* The words with which the log lines describe each problem. */
 static const struct {
     const char *symptom, *remedy, *recovery;
 } WORDS[DIR_PROBLEMS] = {[FULL] = {"is full", "free some space", "has enough free space"},
                          [HANGING] = {"hangs", "check its disk", "responds promptly"}};
 
-/* A call whose duration is counted in checks. */
+/* A probe or a ping, whose duration is counted in checks and not by the clock. */
 struct timed_call {
     bool running;
-    int64_t waited_ms; /* of the current call, or else of the last one */
+    int64_t waited_ms; /* how long the running call has taken so far, or else how long the last call took */
 };
 
 struct watched_dir {
     struct dir_watch *watch;
     const struct locked_dir *dir;
     struct pool_queue *queues;
-    uint32_t jobs_ended[DIR_WORK_KINDS]; /* at the last check */
-    int64_t reads_stalled_ms;
+    uint32_t jobs_ended[DIR_WORK_KINDS]; /* how many jobs each queue had ended at the last check */
+    int64_t reads_stalled_ms;            /* how long reads for requests have run without one ending */
     struct health_problem health[DIR_PROBLEMS];
-    atomic_bool is_unhealthy; /* one of them is present */
+    atomic_bool is_unhealthy; /* one of the problems in `health` is present */
 
     atomic_bool refusal_posted;
-    struct msg refusal;
+    struct msg refusal; /* tells the control loop that a write was refused for lack of space */
 
-    struct pool_queue probe_queue;
+    struct pool_queue probe_queue; /* a queue of its own, so that a probe waits only for the disk */
     struct pool_job probe_job;
     struct timed_call probe;
-    bool probe_writes;
-    int64_t room, disk_bytes; /* the probe's result */
+    bool probe_writes;        /* false if the probe only measures the free space */
+    int64_t room, disk_bytes; /* the probe's result: the bytes that appends may use, and the disk's size */
     struct space_forecast forecast;
 };
 
 struct watched_journal {
     const struct epoch_writer *writer;
     const char *dir;
-    uint64_t awaited; /* at the last check */
-    int64_t waited_ms;
+    uint64_t awaited;  /* epoch_writer_awaited() at the last check */
+    int64_t waited_ms; /* how long replicas have waited for that write */
     struct health_problem blocked;
     atomic_bool is_overdue;
 };
@@ -77,9 +77,9 @@ struct dir_watch {
     struct timer timer;
     struct msg ping_call; /* returns when every serving loop has run */
     struct timed_call ping;
-    struct health_problem blocked;
-    struct health_problem silence; /* of the serving loops */
-    int64_t busy_until_ms;         /* 0: the broker isn't reported as busy */
+    struct health_problem blocked; /* a serving loop is silent, and probably waits for a disk */
+    struct health_problem silence; /* a serving loop is silent, for whatever reason */
+    int64_t busy_until_ms;         /* 0 if the broker isn't reported as busy */
     struct watched_journal journal;
     struct msg *stopped; /* the call of dir_watch_stop() */
     int n_calls;         /* pings and probes in progress */
@@ -87,12 +87,21 @@ struct dir_watch {
     struct watched_dir v[];
 };
 
-static bool observe(const struct dir_watch *w, struct health_problem *a, bool symptom)
+static void on_refusal(struct msg *msg);
+static void run_probe(struct pool_job *job);
+static void on_probe_done(struct msg *call);
+static void on_loops_responded(struct msg *call);
+
+/* Notes whether a check has seen the problem's symptom. Returns true if the problem has just begun or
+ * ended. */
+static bool observe(const struct dir_watch *w, struct health_problem *problem, bool symptom)
 {
-    return health_problem_observe(a, symptom, loop_now(w->loop) / NS_PER_MS);
+    return health_problem_observe(problem, symptom, loop_now(w->loop) / NS_PER_MS);
 }
 
-static void report(const struct watched_dir *d)
+/* Reports the directory's problems to the controller. A blocked loop or journal affects all directories, so
+ * each directory's report has that too. */
+static void report_health(const struct watched_dir *d)
 {
     const struct watched_journal *j = &d->watch->journal;
     const bool blocked = d->watch->blocked.present || j->blocked.present;
@@ -106,6 +115,8 @@ static void report(const struct watched_dir *d)
                                                   .blocked_journal_dir = j->blocked.present ? j->dir : NULL});
 }
 
+/* Notes whether the directory shows a problem's symptom. If the problem begins or ends with that, tells the
+ * operator and the controller. */
 static void observe_dir(struct watched_dir *d, enum dir_problem kind, bool symptom)
 {
     struct io *io = d->watch->node->io;
@@ -117,15 +128,15 @@ static void observe_dir(struct watched_dir *d, enum dir_problem kind, bool sympt
     else
         TRACE(io, log_dir_recovered, d->dir->path, WORDS[kind].recovery);
     atomic_store(&d->is_unhealthy, d->health[FULL].present || d->health[HANGING].present);
-    report(d);
+    report_health(d);
 }
 
 /* Returns NULL if the directory was offline at the start. */
 static struct watched_dir *find_dir(struct dir_watch *w, const char *path)
 {
-    for (int i = 0; i < w->n; i++)
-        if (strcmp(w->v[i].dir->path, path) == 0)
-            return &w->v[i];
+    each (d, *w)
+        if (strcmp(d->dir->path, path) == 0)
+            return d;
     return NULL;
 }
 
@@ -151,14 +162,15 @@ static void timed_call_end(struct dir_watch *w, struct timed_call *c)
         loop_return(w->stopped);
 }
 
-/* Counts one more check of a running call. Returns true if it has reached the timeout. */
-static bool timed_call_is_overdue(const struct dir_watch *w, struct timed_call *c)
+/* Adds the time of one check to a running call. Returns true if the call has now reached the timeout. */
+static bool timed_call_count_check(const struct dir_watch *w, struct timed_call *c)
 {
     c->waited_ms += CHECK_MS;
     return c->waited_ms >= w->timeout_ms;
 }
 
-/* To recover, a call has to stay well below the timeout. */
+/* Returns true if the call has stayed well below the timeout. Only such a call ends a problem, so that a disk
+ * near the timeout doesn't change its state with each probe. */
 static bool timed_call_was_prompt(const struct dir_watch *w, const struct timed_call *c)
 {
     return c->waited_ms <= w->timeout_ms / 2;
@@ -166,14 +178,14 @@ static bool timed_call_was_prompt(const struct dir_watch *w, const struct timed_
 
 /* ---- full ---- */
 
+/* Returns how much room a full directory needs before it no longer counts as full. */
 static int64_t margin_bytes(int64_t disk_bytes)
 {
-    int64_t share = disk_bytes / MARGIN_SHARE;
-
-    return share < MARGIN_BYTES_MIN ? MARGIN_BYTES_MIN : share > MARGIN_BYTES_MAX ? MARGIN_BYTES_MAX : share;
+    return min(max(disk_bytes / MARGIN_SHARE, MARGIN_BYTES_MIN), MARGIN_BYTES_MAX);
 }
 
-/* Returns the bytes that appends may still use. As for an append, unknown space counts as enough. */
+/* Returns the bytes that appends may still use, and sets *disk_bytes to the disk's size. As for an append,
+ * unknown space counts as enough. */
 static int64_t room_bytes(const struct watched_dir *d, int64_t *disk_bytes)
 {
     int64_t bytes_free;
@@ -184,14 +196,6 @@ static int64_t room_bytes(const struct watched_dir *d, int64_t *disk_bytes)
     return bytes_free - LOG_KEEP_FREE_BYTES;
 }
 
-static void on_refusal(struct msg *msg)
-{
-    struct watched_dir *d = container_of(msg, struct watched_dir, refusal);
-
-    atomic_store(&d->refusal_posted, false);
-    observe_dir(d, FULL, true);
-}
-
 void dir_watch_note_full(struct dir_watch *w, const char *path)
 {
     struct watched_dir *d = find_dir(w, path);
@@ -200,8 +204,55 @@ void dir_watch_note_full(struct dir_watch *w, const char *path)
         loop_post(w->loop, &d->refusal, on_refusal);
 }
 
+static void on_refusal(struct msg *msg)
+{
+    struct watched_dir *d = container_of(msg, struct watched_dir, refusal);
+
+    atomic_store(&d->refusal_posted, false);
+    observe_dir(d, FULL, true);
+}
+
 /* ---- hanging ---- */
 
+/* Returns true if the queue is running jobs, and none has ended since the last call of this function. */
+static bool is_queue_stalled(struct watched_dir *d, enum dir_work kind)
+{
+    struct pool_progress progress = pool_queue_progress(&d->queues[kind]);
+    bool stalled = progress.running && progress.ended == d->jobs_ended[kind];
+
+    d->jobs_ended[kind] = progress.ended;
+    return stalled;
+}
+
+/* Decides whether the directory hangs, and begins a probe if there is a reason to suspect the disk. With a
+ * bucket, a probe runs in any case, because the forecast needs the free space. */
+static void check_dir(struct watched_dir *d, bool loop_stalled)
+{
+    struct dir_watch *w = d->watch;
+    bool needs_probe = loop_stalled || atomic_load(&d->is_unhealthy);
+
+    for (int kind = 0; kind < DIR_WORK_KINDS; kind++) {
+        const bool stalled = is_queue_stalled(d, kind);
+
+        if (kind == DIR_READ)
+            d->reads_stalled_ms = stalled ? d->reads_stalled_ms + CHECK_MS : 0;
+        needs_probe |= stalled;
+    }
+    const bool is_probe_overdue = d->probe.running && timed_call_count_check(w, &d->probe);
+
+    if (is_probe_overdue || d->reads_stalled_ms > w->timeout_ms)
+        observe_dir(d, HANGING, true);
+    if (d->probe.running)
+        return;
+    if (needs_probe || w->node->bucket) {
+        d->probe_writes = needs_probe;
+        timed_call_begin(w, &d->probe);
+        pool_call(w->loop, &d->probe_queue, &d->probe_job, run_probe, on_probe_done);
+    }
+}
+
+/* Measures the directory's free space, and writes and syncs one block if a hang is suspected. Runs in the
+ * pool. */
 static void run_probe(struct pool_job *job)
 {
     struct watched_dir *d = container_of(job, struct watched_dir, probe_job);
@@ -211,21 +262,27 @@ static void run_probe(struct pool_job *job)
         log_reserve_touch(d->watch->node->io, d->dir->path);
 }
 
+/* Adds the probe's result to the directory's forecast, and publishes how soon the first of all directories
+ * would be full. */
 static void update_forecast(struct watched_dir *d)
 {
     const struct dir_watch *w = d->watch;
     int64_t soonest = 0;
 
     space_forecast_add(&d->forecast, (struct space_sample){loop_now(w->loop) / NS_PER_MS, d->room});
-    for (int i = 0; i < w->n; i++) {
-        int64_t seconds = space_forecast_seconds(&w->v[i].forecast);
+    each (other, *w) {
+        const int64_t seconds = space_forecast_seconds(&other->forecast);
 
-        if (seconds > 0 && (soonest == 0 || seconds < soonest))
+        if (seconds <= 0) /* that disk isn't filling */
+            continue;
+        if (soonest == 0 || seconds < soonest)
             soonest = seconds;
     }
     w->node->bucket_health->seconds_until_full = soonest;
 }
 
+/* Lets the probe's result end a problem that is present. A problem never begins here, but with a refused
+ * write or an overdue probe. */
 static void on_probe_done(struct msg *call)
 {
     struct watched_dir *d = container_of(call, struct watched_dir, probe_job.call);
@@ -239,39 +296,10 @@ static void on_probe_done(struct msg *call)
     timed_call_end(d->watch, &d->probe);
 }
 
-/* True if the queue is running jobs, and none has ended since the last call. */
-static bool is_queue_stalled(struct watched_dir *d, enum dir_work kind)
-{
-    struct pool_progress progress = pool_queue_progress(&d->queues[kind]);
-    bool stalled = progress.running && progress.ended == d->jobs_ended[kind];
-
-    d->jobs_ended[kind] = progress.ended;
-    return stalled;
-}
-
-static void check_dir(struct watched_dir *d, bool loop_stalled)
-{
-    struct dir_watch *w = d->watch;
-    bool needs_probe = loop_stalled || atomic_load(&d->is_unhealthy);
-
-    for (int kind = 0; kind < DIR_WORK_KINDS; kind++) {
-        bool stalled = is_queue_stalled(d, kind);
-
-        if (kind == DIR_READ)
-            d->reads_stalled_ms = stalled ? d->reads_stalled_ms + CHECK_MS : 0;
-        needs_probe |= stalled;
-    }
-    if ((d->probe.running && timed_call_is_overdue(w, &d->probe)) || d->reads_stalled_ms > w->timeout_ms)
-        observe_dir(d, HANGING, true);
-    if ((needs_probe || w->node->bucket) && !d->probe.running) {
-        d->probe_writes = needs_probe;
-        timed_call_begin(w, &d->probe);
-        pool_call(w->loop, &d->probe_queue, &d->probe_job, run_probe, on_probe_done);
-    }
-}
-
 /* ---- blocked, or busy ---- */
 
+/* Notes whether a serving loop is blocked. If that problem begins or ends, tells the operator and the
+ * controller. */
 static void observe_loops(struct dir_watch *w, bool blocked)
 {
     if (!observe(w, &w->blocked, blocked))
@@ -280,10 +308,12 @@ static void observe_loops(struct dir_watch *w, bool blocked)
         TRACE(w->node->io, serving_loop_blocked, (long long)w->timeout_ms);
     else
         TRACE(w->node->io, serving_loops_recovered);
-    for (int i = 0; i < w->n; i++)
-        report(&w->v[i]);
+    each (d, *w)
+        report_health(d);
 }
 
+/* Reports the broker as busy while a serving loop is silent, and for BUSY_MARGIN_MS afterwards. A blocked
+ * broker isn't busy, because it must lose its leaders. */
 static void observe_busy(struct dir_watch *w, bool symptom)
 {
     const int64_t now_ms = loop_now(w->loop) / NS_PER_MS;
@@ -298,33 +328,7 @@ static void observe_busy(struct dir_watch *w, bool symptom)
         report_busy(w->node, !was_busy);
 }
 
-/* While a serving loop is silent, each check probes the directories. So their last probes are recent. */
-static bool may_loop_wait_for_disk(const struct dir_watch *w)
-{
-    for (int i = 0; i < w->n; i++)
-        if (!timed_call_was_prompt(w, &w->v[i].probe))
-            return true;
-    return false;
-}
-
-static void check_silent_loops(struct dir_watch *w)
-{
-    const bool is_overdue = timed_call_is_overdue(w, &w->ping);
-    const bool is_endless = w->ping.waited_ms >= BUSY_TIMEOUTS_MAX * w->timeout_ms;
-
-    if (is_overdue && (may_loop_wait_for_disk(w) || is_endless))
-        observe_loops(w, true);
-}
-
-static void on_loops_responded(struct msg *call)
-{
-    struct dir_watch *w = container_of(call, struct dir_watch, ping_call);
-
-    if (w->blocked.present)
-        observe_loops(w, !timed_call_was_prompt(w, &w->ping));
-    timed_call_end(w, &w->ping);
-}
-
+/* Sends each serving loop a message that it only has to return. A loop that doesn't return it is silent. */
 static void ping_loops(struct dir_watch *w)
 {
     const struct serving_loops *serving = w->node->serving;
@@ -337,8 +341,39 @@ static void ping_loops(struct dir_watch *w)
     call_group_close(g);
 }
 
-/* A serving loop drives the writes of the journal. So while a serving loop is silent, a wait says nothing
- * about the journal. */
+static void on_loops_responded(struct msg *call)
+{
+    struct dir_watch *w = container_of(call, struct dir_watch, ping_call);
+
+    if (w->blocked.present)
+        observe_loops(w, !timed_call_was_prompt(w, &w->ping));
+    timed_call_end(w, &w->ping);
+}
+
+/* Returns true if the probe of some directory is slow, so that a silent loop may be waiting for that disk.
+ * While a serving loop is silent, each check probes the directories, so their last probes are recent. */
+static bool may_loop_wait_for_disk(const struct dir_watch *w)
+{
+    each (d, *w)
+        if (!timed_call_was_prompt(w, &d->probe))
+            return true;
+    return false;
+}
+
+/* Decides whether a serving loop that hasn't answered the ping is blocked, or only busy. */
+static void check_silent_loops(struct dir_watch *w)
+{
+    const bool is_overdue = timed_call_count_check(w, &w->ping);
+    const bool is_endless = w->ping.waited_ms >= BUSY_TIMEOUTS_MAX * w->timeout_ms;
+    const bool is_more_than_busy = may_loop_wait_for_disk(w) || is_endless;
+
+    if (is_overdue && is_more_than_busy)
+        observe_loops(w, true);
+}
+
+/* Reports the broker as blocked if replicas have waited too long for one write of the epoch journal. A
+ * serving loop drives those writes. So while a serving loop is silent, a wait says nothing about the journal,
+ * and isn't counted. */
 static void check_journal(struct dir_watch *w, bool loop_stalled)
 {
     struct watched_journal *j = &w->journal;
@@ -356,8 +391,8 @@ static void check_journal(struct dir_watch *w, bool loop_stalled)
         TRACE(w->node->io, epoch_journal_blocked, j->dir, (long long)w->timeout_ms);
     else
         TRACE(w->node->io, epoch_journal_recovered, j->dir);
-    for (int i = 0; i < w->n; i++)
-        report(&w->v[i]);
+    each (d, *w)
+        report_health(d);
 }
 
 bool dir_watch_is_journal_blocked(const struct dir_watch *w)
@@ -365,20 +400,22 @@ bool dir_watch_is_journal_blocked(const struct dir_watch *w)
     return atomic_load(&w->journal.is_overdue);
 }
 
+/* ---- one check of everything ---- */
+
 static void on_check_due(struct timer *timer)
 {
     struct dir_watch *w = container_of(timer, struct dir_watch, timer);
-    bool loop_stalled = w->ping.running;
+    const bool loop_stalled = w->ping.running; /* the last check's ping hasn't returned */
 
     if (loop_stalled)
         check_silent_loops(w);
     else
         ping_loops(w);
     observe_busy(w, w->ping.waited_ms >= BUSY_AFTER_MS);
-    for (int i = 0; i < w->n; i++)
-        check_dir(&w->v[i], loop_stalled);
+    each (d, *w)
+        check_dir(d, loop_stalled);
     check_journal(w, loop_stalled);
-    dir_watch_start(w);
+    dir_watch_start(w); /* sets the timer for the next check */
 }
 
 /* ---- start and stop ---- */

@@ -1,15 +1,37 @@
 #include "broker/data/storage/store_internal.h"
 #include "log/lend.h"
 
+static void run_read_job(struct pool_job *pool);
+static void run_write_job(struct pool_job *pool);
+static void end_write_job(struct msg *call);
+static void on_log_reserved(struct msg *call);
+static void begin_job(struct msg *call);
+static enum err work_on_lent_log(struct write_job *write);
+static void on_work_done(struct write_job *write, enum err err);
+static void end_job(struct exclusive_job *job, enum err err);
+
 /* ---- reading ---- */
 
+void read_job_start(struct read_job *job, struct loop *here, const struct log_range *range, msg_fn done)
+{
+    ASSERT(range->file && range->origin);
+    job->range = *range;
+    file_ref(range->file);
+    pool_call(here, range->origin->queue, &job->pool, run_read_job, done);
+}
+
+/* Does the work of a read job, in the pool. */
 static enum err read_range(struct read_job *job)
 {
     const struct log_range *range = &job->range;
-    enum err err = range->origin->load ? range->origin->load(range->origin, range) : E_OK;
+    enum err err = E_OK;
 
-    if (!err)
-        err = job->read ? job->read(job) : file_warm(range->file, range->at, range->len);
+    if (range->origin->load)
+        err = range->origin->load(range->origin, range);
+    if (!err && job->read)
+        err = job->read(job);
+    else if (!err)
+        err = file_warm(range->file, range->at, range->len);
     if (err && range->origin->failed)
         range->origin->failed(range->origin, err);
     return err;
@@ -19,16 +41,11 @@ static void run_read_job(struct pool_job *pool)
 {
     struct read_job *job = container_of(pool, struct read_job, pool);
 
-    job->err = job->canceled && atomic_load(job->canceled) ? E_CANCELED : read_range(job);
+    if (job->canceled && atomic_load(job->canceled))
+        job->err = E_CANCELED;
+    else
+        job->err = read_range(job);
     file_unref(job->range.file);
-}
-
-void read_job_start(struct read_job *job, struct loop *here, const struct log_range *range, msg_fn done)
-{
-    ASSERT(range->file && range->origin);
-    job->range = *range;
-    file_ref(range->file);
-    pool_call(here, range->origin->queue, &job->pool, run_read_job, done);
 }
 
 /* ---- writing ---- */
@@ -54,13 +71,25 @@ struct log *write_job_borrow(struct write_job *job, struct store *st, struct log
     return log_lend(log, job->fork);
 }
 
+void write_job_start(struct write_job *job, struct store_dir *dir, enum dir_work kind, write_work_fn work,
+                     write_done_fn done)
+{
+    ASSERT(!job->dir && (work || job->sync));
+    job->dir = dir;
+    job->work = work;
+    job->done = done;
+    pool_call(dir->store->owner->loop, &dir->queues[kind], &job->pool, run_write_job, end_write_job);
+}
+
+/* Syncs the job's logs in the pool, and measures the sync for the metrics. */
 static void run_sync(struct write_job *job)
 {
-    int64_t began;
-
-    if (job->how == LOG_SYNC_ALL) /* no request waits for it, so it takes the time to spare appends */
+    /* No request waits for a checkpoint's sync. So that sync takes the time to write the records in small
+     * pieces first, which blocks appends less. */
+    if (job->how == LOG_SYNC_ALL)
         log_sync_write_back(job->sync);
-    began = loop_clock(job->pool.loop);
+    const int64_t began = loop_clock(job->pool.loop);
+
     log_sync_run(job->sync);
     job->sync_ns = loop_clock(job->pool.loop) - began;
 }
@@ -71,9 +100,13 @@ static void run_write_job(struct pool_job *pool)
 
     if (job->sync)
         run_sync(job);
-    job->err = job->work ? job->work(job) : E_OK;
+    job->err = E_OK;
+    if (job->work)
+        job->err = job->work(job);
 }
 
+/* Back on the loop, advances the synced offsets of the job's logs, and lets other work use those logs
+ * again. */
 static void end_sync(struct write_job *job)
 {
     struct store_dir *dir = job->dir;
@@ -91,6 +124,7 @@ static void end_sync(struct write_job *job)
     vector_drop(dir->store->heap, &job->to_sync);
 }
 
+/* Gives the borrowed logs back to the loop, and resets the job, so that `done` may start it again. */
 static void end_write_job(struct msg *call)
 {
     struct write_job *job = container_of(call, struct write_job, pool.call);
@@ -99,22 +133,12 @@ static void end_write_job(struct msg *call)
         end_sync(job);
     if (job->fork) {
         log_env_join(job->fork);
-        retention_files_renamed(job->dir->store->retention);
+        retention_files_renamed(job->dir->store->retention); /* the work may have deleted segments */
     }
     job->sync = NULL;
     job->fork = NULL;
     job->dir = NULL;
     job->done(job, job->err);
-}
-
-void write_job_start(struct write_job *job, struct store_dir *dir, enum dir_work kind, write_work_fn work,
-                     write_done_fn done)
-{
-    ASSERT(!job->dir && (work || job->sync));
-    job->dir = dir;
-    job->work = work;
-    job->done = done;
-    pool_call(dir->store->owner->loop, &dir->queues[kind], &job->pool, run_write_job, end_write_job);
 }
 
 const struct dir_syncs *store_dir_syncs(const struct store *st, int dir)
@@ -129,6 +153,8 @@ bool reservation_is_granted(const struct log_reservation *r, const struct open_l
     return o->reservations.next == &r->link && o->n_jobs == 0;
 }
 
+/* Grants the oldest reservation if no job uses the log. The reservation stays first in the list until its
+ * release. */
 static void grant_first_reservation(struct open_log *o)
 {
     if (o->n_jobs == 0 && !list_empty(&o->reservations))
@@ -153,12 +179,12 @@ void store_job_end(struct open_log *o)
 
 void store_reserve(struct open_log *o, struct log_reservation *r, struct msg *call)
 {
-    bool first = list_empty(&o->reservations);
+    bool is_first = list_empty(&o->reservations);
 
     r->call = call;
     list_add(&o->reservations, &r->link);
     store_task_cancel(o);
-    if (first)
+    if (is_first)
         grant_first_reservation(o);
 }
 
@@ -173,73 +199,15 @@ void store_release(struct open_log *o)
 
 /* ---- a job that has a log to itself ---- */
 
-/* `done` may free the job, and its reservation with it. It counts as a job on the log, so the calls that it
- * returns arrive before the next reservation is granted, and don't find the log lent again. */
-static void end_job(struct exclusive_job *job, enum err err)
+void exclusive_job_start(struct exclusive_job *job, struct open_log *o)
 {
-    struct open_log *o = job->open;
-
-    o->truncates_to = NULL;
-    o->n_jobs++;
-    store_release(o);
-    job->done(job, err);
-    store_job_end(o);
+    job->open = o;
+    store_reserve(o, &job->reservation,
+                  call_begin(o->store->owner->loop, &job->write.pool.call, on_log_reserved));
 }
 
-static enum err work_on_lent_log(struct write_job *write)
-{
-    struct exclusive_job *job = container_of(write, struct exclusive_job, write);
-    const enum err err = log_is_loaded(job->lent) ? log_restore_dir(job->lent)
-                                                  : store_read_files(write->dir->store->io, job->lent,
-                                                                     &job->from, &job->was_stray);
-
-    return err || job->was_stray ? err : job->work(job, job->lent);
-}
-
-static void on_log_reserved(struct msg *call);
-
-static void on_work_done(struct write_job *write, enum err err)
-{
-    struct exclusive_job *job = container_of(write, struct exclusive_job, write);
-    struct store *st = job->open->store;
-    struct open_log *o = job->open;
-
-    st->dirty = true;
-    if (job->was_stray) { /* the checkpoint files may have the rows of the directory that was set aside */
-        stale_rows_add_above(st, o->stored, 0, 0);
-        o->stored->recovery_point = o->stored->hw = 0;
-        o->stored->start = -1;
-        if (!st->stopping)
-            set_aside_files_note_added(st->set_aside, st->dirs[o->stored->dir].log_dir->path);
-    }
-    if (job->was_stray && !err) { /* its own work is still to do */
-        on_log_reserved(&write->pool.call);
-        return;
-    }
-    if (o->stored->open == o)
-        scrubber_check_log(st->scrubber, o->stored, false);
-    if (o->user)
-        st->ops->log_synced(st->owner, o->user);
-    end_job(job, err);
-}
-
-static void begin_job(struct msg *call)
-{
-    struct exclusive_job *job = container_of(call, struct exclusive_job, write.pool.call);
-    struct store *st = job->open->store;
-    const struct stored_partition *s = job->open->stored;
-
-    ASSERT(reservation_is_granted(&job->reservation, job->open));
-    if ((!s->open && !s->opening) || (job->begin && !job->begin(job))) {
-        end_job(job, E_CANCELED);
-        return;
-    }
-    job->from = store_log_start(st, job->open);
-    job->was_stray = false;
-    job->lent = write_job_borrow(&job->write, st, job->open->log);
-    write_job_start(&job->write, open_log_dir(job->open), job->queue, work_on_lent_log, on_work_done);
-}
-
+/* Begins the job once the checkpoint files have no offsets that are too high for the log (stale_rows.h). For
+ * a truncation, a checkpoint must lower the recovery point first. */
 static void on_log_reserved(struct msg *call)
 {
     struct exclusive_job *job = container_of(call, struct exclusive_job, write.pool.call);
@@ -255,9 +223,79 @@ static void on_log_reserved(struct msg *call)
         begin_job(call);
 }
 
-void exclusive_job_start(struct exclusive_job *job, struct open_log *o)
+/* Lends the log to the pool, unless the partition was removed meanwhile, or the job's `begin` declines. */
+static void begin_job(struct msg *call)
 {
-    job->open = o;
-    store_reserve(o, &job->reservation,
-                  call_begin(o->store->owner->loop, &job->write.pool.call, on_log_reserved));
+    struct exclusive_job *job = container_of(call, struct exclusive_job, write.pool.call);
+    struct store *st = job->open->store;
+    bool should_run = stored_log(job->open->stored) != NULL;
+
+    ASSERT(reservation_is_granted(&job->reservation, job->open));
+    if (should_run && job->begin)
+        should_run = job->begin(job);
+    if (!should_run) {
+        end_job(job, E_CANCELED);
+        return;
+    }
+    job->from = store_log_start(st, job->open);
+    job->was_stray = false;
+    job->lent = write_job_borrow(&job->write, st, job->open->log);
+    write_job_start(&job->write, open_log_dir(job->open), job->queue, work_on_lent_log, on_work_done);
+}
+
+/* Does the job's work in the pool. Before that, reads the log's files if they weren't read yet, or creates
+ * the log's directory again if it has vanished. */
+static enum err work_on_lent_log(struct write_job *write)
+{
+    struct exclusive_job *job = container_of(write, struct exclusive_job, write);
+    enum err err;
+
+    if (log_is_loaded(job->lent))
+        err = log_restore_dir(job->lent);
+    else
+        err = store_read_files(write->dir->store->io, job->lent, &job->from, &job->was_stray);
+    if (err || job->was_stray)
+        return err;
+    return job->work(job, job->lent);
+}
+
+/* Ends the job on the loop. But if the job has only found another topic's directory and renamed it to -stray,
+ * the job runs again, after a checkpoint has replaced that directory's rows. */
+static void on_work_done(struct write_job *write, enum err err)
+{
+    struct exclusive_job *job = container_of(write, struct exclusive_job, write);
+    struct store *st = job->open->store;
+    struct open_log *o = job->open;
+
+    st->dirty = true;
+    if (job->was_stray) {
+        stale_rows_add_above(st, o->stored, 0, 0);
+        o->stored->recovery_point = o->stored->hw = 0;
+        o->stored->start = -1;
+        if (!st->stopping)
+            set_aside_files_note_added(st->set_aside, st->dirs[o->stored->dir].log_dir->path);
+    }
+    if (job->was_stray && !err) {
+        on_log_reserved(&write->pool.call);
+        return;
+    }
+    if (o->stored->open == o)
+        scrubber_check_log(st->scrubber, o->stored, false);
+    if (o->user)
+        st->ops->log_synced(st->owner, o->user);
+    end_job(job, err);
+}
+
+/* Releases the log, and calls the job's `done`, which may free the job and its reservation. `done` counts as
+ * a job on the log. So the calls that `done` completes arrive before the next reservation is granted, and
+ * don't find the log lent again. */
+static void end_job(struct exclusive_job *job, enum err err)
+{
+    struct open_log *o = job->open;
+
+    o->truncates_to = NULL;
+    o->n_jobs++;
+    store_release(o);
+    job->done(job, err);
+    store_job_end(o);
 }

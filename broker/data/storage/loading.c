@@ -12,18 +12,26 @@
 #include "broker/data/storage/store_internal.h"
 #include "config/topic_config.h"
 
+/* A job that loads a log, or prepares it for appends, or both. */
 struct load {
     struct exclusive_job job;
     struct store *store;
     enum partition_use use;
-    bool counted;              /* in store.n_loading */
-    struct store_dir *backlog; /* the one that it came from; NULL: none */
-    struct msg *call;          /* may be NULL */
+    bool counted;              /* this load counts in store.n_loading */
+    struct store_dir *backlog; /* the directory from whose backlog this load came, or NULL */
+    struct msg *call;          /* the call of store_prepare(); may be NULL */
 };
+
+static struct load *start_load(struct store *st, struct open_log *o, enum dir_work queue);
+static bool begin_load(struct exclusive_job *job);
+static enum err run_load(struct exclusive_job *job, struct log *log);
+static void on_load_done(struct exclusive_job *job, enum err err);
+static void start_backlog(struct store_dir *dir);
 
 /* ---- settings ---- */
 
-/* A topic without settings of its own costs nothing: its log borrows the loop's defaults. */
+/* Returns the settings for the log, from the current image. A topic without settings of its own costs no
+ * memory, because its log borrows the loop's defaults. */
 static const struct log_config *settings_read(struct store *st, struct open_log *o)
 {
     if (!topic_has_settings(st->owner->image, o->stored->topic))
@@ -73,6 +81,18 @@ struct open_log *open_log_new(struct store *st, struct stored_partition *s, cons
     return o;
 }
 
+/* Returns the partition's log, which is created if the partition has none yet. A new log isn't loaded. */
+static struct open_log *find_or_add_log(struct store *st, struct stored_partition *s,
+                                        const struct image_topic *topic)
+{
+    struct open_log *o = stored_log(s);
+
+    if (o)
+        return o;
+    return open_log_new(st, s, topic);
+}
+
+/* Makes an opening log an open one, and gives it to the cleaner, the scrubber and its replica. */
 static void hand_to_replica(struct store *st, struct open_log *o)
 {
     struct stored_partition *s = o->stored;
@@ -89,7 +109,8 @@ static void hand_to_replica(struct store *st, struct open_log *o)
         retention_check(st->retention, o);
 }
 
-/* Returns false if the pool has to load the partition. */
+/* Opens the log at once if the partition can have no files yet. Returns false if the pool has to load the
+ * partition. Returns true if nothing is left to do: the log is open or offline, or the broker stops. */
 static bool load_at_once(struct store *st, struct stored_partition *s, const struct image_topic *topic)
 {
     if (s->open || st->stopping || store_is_offline(st, s))
@@ -111,11 +132,15 @@ bool store_has_failed(struct store *st, const struct image_topic *topic, int32_t
 {
     const struct stored_partition *s = store_place(st, topic, index);
 
-    return !s || store_is_offline(st, s) || (s->opening && s->opening->load_failed);
+    if (!s || store_is_offline(st, s))
+        return true;
+    return s->opening && s->opening->load_failed;
 }
 
 /* ---- reading a log's files, before the first job's own work ---- */
 
+/* Returns what the last process has left about the log, for log_load(). A log that is new since this start
+ * has no such past. */
 struct log_start store_log_start(const struct store *st, const struct open_log *o)
 {
     const struct stored_partition *s = o->stored;
@@ -132,10 +157,13 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
     from.hw = s->hw;
     from.is_replicated = ip && ip->n_replicas > 1;
     from.tip = s->tip;
-    /* A power cut may undo the rename that has deleted a topic of this name, and lose a partition.metadata
-     * that was never synced. A log's first sync includes that file, so this sets no synced records aside. */
-    from.needs_id =
-        !from.past.clean && !from.past.same_boot && s->recovery_point == 0 && s->tip.generation == 0;
+    /* The directory must prove its topic id only in one case. A power cut may undo the rename that has
+     * deleted a topic of this name, and lose a partition.metadata that was never synced. A log's first sync
+     * includes that file, so the check sets no synced records aside. */
+    const bool had_power_cut = !from.past.clean && !from.past.same_boot;
+    const bool was_never_synced = s->recovery_point == 0 && s->tip.generation == 0;
+
+    from.needs_id = had_power_cut && was_never_synced;
     return from;
 }
 
@@ -152,111 +180,54 @@ enum err store_read_files(struct io *io, struct log *log, struct log_start *from
     TRACE(io, partition_stray, dir, log_name(log), err_text(err));
     *is_stray = true;
     *from = (struct log_start){.tip = from->tip, .start = -1, .past = from->past};
-    return err ? err : log_load(log, from);
+    if (err)
+        return err;
+    return log_load(log, from);
 }
 
 /* ---- the job ---- */
 
-static void start_backlog(struct store_dir *dir);
-
-/* A scan may find acknowledged records that are only in the page cache. With log.durable the high watermark
- * can't pass them before they are on disk. If they can't be synced, the partition isn't served, because
- * consumers would miss these records. */
-static bool must_sync(const struct log *log)
-{
-    return log_settings(log)->durable && log_synced(log) < log_end(log);
-}
-
-static bool begin_load(struct exclusive_job *job)
-{
-    struct load *l = container_of(job, struct load, job);
-    const struct open_log *o = job->open;
-
-    if (!o->user)
-        return !l->store->stopping;
-    if (!log_is_loaded(o->log))
-        job->queue = DIR_CREATE;
-    return l->use == FOR_APPENDING && !log_is_prepared(o->log);
-}
-
-/* A failed preparation doesn't fail the load: the partition can be read, and its next append tries again. */
-static enum err run_load(struct exclusive_job *job, struct log *log)
-{
-    const struct load *l = container_of(job, struct load, job);
-    enum err err = must_sync(log) ? log_sync(&log, 1, LOG_SYNC_DATA) : E_OK;
-
-    if (!err && l->use == FOR_APPENDING)
-        (void)!log_prepare_appends(log);
-    if (!err && l->backlog)
-        err = log_release_files(log);
-    return err;
-}
-
+/* Adds `more` to the number of loads. If none is left then, completes the calls of store_await_loads(). */
 static void count_loads(struct store *st, int more)
 {
     ASSERT(st->n_loading + more >= 0);
     if (atomic_fetch_add(&st->n_loading, more) + more > 0)
         return;
-    each_value (await_load, st->await_loads)
-        loop_return(await_load);
+    each_value (call, st->await_loads)
+        loop_return(call);
     vector_drop(st->heap, &st->await_loads);
 }
 
-/* After a crash the saved recovery point may lie beyond the log's end, and new records below it would count
- * as synced. Returns true if it was lowered. A directory that Kafka used last is left alone, because recovery
- * of its other logs still needs Kafka's checkpoint files. */
-static bool lower_recovery_point(struct store *st, const struct open_log *o)
+/* Returns true if the log must be synced before it is served. A scan may find acknowledged records that are
+ * only in the page cache. With log.durable, the high watermark can't pass those records before they are on
+ * disk. If they can't be synced, the partition isn't served, because consumers would miss them. */
+static bool must_sync(const struct log *log)
 {
-    struct stored_partition *s = o->stored;
-
-    if (s->recovery_point <= log_end(o->log) || st->dirs[s->dir].past.written_by_kafka)
-        return false;
-    s->recovery_point = log_recovery_point(o->log);
-    stale_rows_add(st, s->topic, s->index);
-    return true;
+    return log_settings(log)->durable && log_synced(log) < log_end(log);
 }
 
-/* Returns false if the job has to run again: to wait for a checkpoint, or because log.durable was set
- * meanwhile. */
-static bool end_opening(struct store *st, struct open_log *o, enum err err)
+void store_prepare(struct store *st, const struct image_topic *topic, int32_t index, enum partition_use use,
+                   struct msg *call)
 {
-    const struct stored_partition *s = o->stored;
+    struct stored_partition *s = store_place(st, topic, index);
+    bool needs_job = s && !st->stopping;
 
-    if (!err && store_is_offline(st, s))
-        err = E_KAFKA_STORAGE_ERROR;
-    o->load_failed = err != E_OK;
-    if (err) {
-        TRACE(st->io, partition_not_loaded, STR(s->topic), s->index, err_text(err));
-        return true;
-    }
-    log_configure(o->log, settings_read(st, o));
-    if (lower_recovery_point(st, o) || must_sync(o->log))
-        return st->stopping;
-    hand_to_replica(st, o);
-    return true;
-}
-
-static void on_load_done(struct exclusive_job *job, enum err err)
-{
-    struct load *l = container_of(job, struct load, job);
-    struct store *st = l->store;
-    struct open_log *o = job->open;
-
-    if (err != E_CANCELED && o->stored->opening == o && !end_opening(st, o, err)) {
-        exclusive_job_start(job, o);
+    if (needs_job && load_at_once(st, s, topic))
+        needs_job = s->open != NULL; /* otherwise the partition is offline */
+    if (!needs_job) {
+        if (call)
+            loop_return(call);
         return;
     }
-    if (l->call)
-        loop_return(l->call);
-    if (l->backlog) {
-        l->backlog->n_from_backlog--;
-        start_backlog(l->backlog);
-    }
-    if (l->counted)
-        count_loads(st, -1);
-    heap_free(st->heap, l);
+    struct load *l = start_load(st, find_or_add_log(st, s, topic), DIR_OPEN);
+
+    l->use = use;
+    l->call = call;
+    store_leave_backlog(st, s);
 }
 
+/* Starts a job on the log. The job begins in a later turn of the loop, so the caller may still set the load's
+ * other fields. */
 static struct load *start_load(struct store *st, struct open_log *o, enum dir_work queue)
 {
     struct load *l = heap_alloc(st->heap, sizeof(*l));
@@ -271,49 +242,94 @@ static struct load *start_load(struct store *st, struct open_log *o, enum dir_wo
     return l;
 }
 
-void store_prepare(struct store *st, const struct image_topic *topic, int32_t index, enum partition_use use,
-                   struct msg *call)
+/* Returns false if the job has nothing to do, because an earlier job has done it, or the broker stops. */
+static bool begin_load(struct exclusive_job *job)
 {
-    struct stored_partition *s = store_place(st, topic, index);
-    struct load *l;
+    struct load *l = container_of(job, struct load, job);
+    const struct open_log *o = job->open;
 
-    if (!s || st->stopping || (load_at_once(st, s, topic) && !s->open)) {
-        if (call)
-            loop_return(call);
+    if (!o->user) /* the log is still opening */
+        return !l->store->stopping;
+    if (!log_is_loaded(o->log)) /* load_at_once() has opened the log, which has no files yet */
+        job->queue = DIR_CREATE;
+    return l->use == FOR_APPENDING && !log_is_prepared(o->log);
+}
+
+/* Does the rest of a load in the pool, after jobs.c has read the log's files. A failed preparation for
+ * appends doesn't fail the load: the partition can be read, and its next append tries again. */
+static enum err run_load(struct exclusive_job *job, struct log *log)
+{
+    const struct load *l = container_of(job, struct load, job);
+    enum err err = E_OK;
+
+    if (must_sync(log))
+        err = log_sync(&log, 1, LOG_SYNC_DATA);
+    if (!err && l->use == FOR_APPENDING)
+        (void)!log_prepare_appends(log);
+    if (!err && l->backlog) /* no request waits for this log, so it needs no open files */
+        err = log_release_files(log);
+    return err;
+}
+
+/* Lowers the saved recovery point if it lies beyond the log's end, and returns true if it has done so. That
+ * can happen after a crash, and new records below that point would count as synced. A directory that Kafka
+ * used last is left alone, because the recovery of its other logs still needs Kafka's checkpoint files. */
+static bool lower_recovery_point(struct store *st, const struct open_log *o)
+{
+    struct stored_partition *s = o->stored;
+
+    if (s->recovery_point <= log_end(o->log) || st->dirs[s->dir].past.written_by_kafka)
+        return false;
+    s->recovery_point = log_recovery_point(o->log);
+    stale_rows_add(st, s->topic, s->index);
+    return true;
+}
+
+/* Gives a loaded log to its replica, or notes that the load has failed. Returns false if the job has to run
+ * again first: to wait for a checkpoint with the lowered recovery point, or because log.durable was set
+ * meanwhile. */
+static bool end_opening(struct store *st, struct open_log *o, enum err err)
+{
+    const struct stored_partition *s = o->stored;
+
+    if (!err && store_is_offline(st, s))
+        err = E_KAFKA_STORAGE_ERROR;
+    o->load_failed = err != E_OK;
+    if (err) {
+        TRACE(st->io, partition_not_loaded, STR(s->topic), s->index, err_text(err));
+        return true;
+    }
+    log_configure(o->log, settings_read(st, o)); /* the settings may have changed during the load */
+    if (lower_recovery_point(st, o) || must_sync(o->log))
+        return st->stopping;
+    hand_to_replica(st, o);
+    return true;
+}
+
+static void on_load_done(struct exclusive_job *job, enum err err)
+{
+    struct load *l = container_of(job, struct load, job);
+    struct store *st = l->store;
+    struct open_log *o = job->open;
+
+    const bool was_opening = err != E_CANCELED && o->stored->opening == o;
+
+    if (was_opening && !end_opening(st, o, err)) {
+        exclusive_job_start(job, o);
         return;
     }
-    l = start_load(st, s->open ? s->open : s->opening ? s->opening : open_log_new(st, s, topic), DIR_OPEN);
-    l->use = use;
-    l->call = call;
-    store_leave_backlog(st, s);
+    if (l->call)
+        loop_return(l->call);
+    if (l->backlog) {
+        l->backlog->n_from_backlog--;
+        start_backlog(l->backlog);
+    }
+    if (l->counted)
+        count_loads(st, -1);
+    heap_free(st->heap, l);
 }
 
 /* ---- the backlog ---- */
-
-void store_leave_backlog(struct store *st, struct stored_partition *s)
-{
-    if (list_empty(&s->backlog))
-        return;
-    list_remove(&s->backlog);
-    count_loads(st, -1);
-}
-
-static void start_backlog(struct store_dir *dir)
-{
-    struct store *st = dir->store;
-    struct stored_partition *s;
-
-    while (dir->n_from_backlog < config_int(st->owner->config, C_num_recovery_threads_per_data_dir) &&
-           (s = list_first(&dir->backlog, struct stored_partition, backlog))) {
-        const struct image_topic *topic = image_topic_by_name(st->owner->image, s->topic);
-
-        if (topic && image_partition(topic, s->index) && !load_at_once(st, s, topic)) {
-            start_load(st, s->opening ? s->opening : open_log_new(st, s, topic), DIR_BACKLOG)->backlog = dir;
-            dir->n_from_backlog++;
-        }
-        store_leave_backlog(st, s);
-    }
-}
 
 bool store_load_later(struct store *st, const struct image_topic *topic, int32_t index)
 {
@@ -331,16 +347,46 @@ bool store_load_later(struct store *st, const struct image_topic *topic, int32_t
 
 bool store_load_files_later(struct store *st, const struct stored_partition *s)
 {
-    const struct image_topic *topic =
-        s && !s->fresh && !s->open ? image_topic_by_name(st->owner->image, s->topic) : NULL;
+    if (!s || s->fresh || s->open)
+        return false;
+    const struct image_topic *topic = image_topic_by_name(st->owner->image, s->topic);
 
     return topic && image_partition(topic, s->index) && store_load_later(st, topic, s->index);
+}
+
+/* Starts the next loads from the directory's backlog, until num.recovery.threads.per.data.dir of them run. A
+ * partition that the metadata no longer has is skipped. */
+static void start_backlog(struct store_dir *dir)
+{
+    struct store *st = dir->store;
+
+    while (dir->n_from_backlog < config_int(st->owner->config, C_num_recovery_threads_per_data_dir) &&
+           !list_empty(&dir->backlog)) {
+        struct stored_partition *s = list_first(&dir->backlog, struct stored_partition, backlog);
+        const struct image_topic *topic = image_topic_by_name(st->owner->image, s->topic);
+
+        if (topic && image_partition(topic, s->index) && !load_at_once(st, s, topic)) {
+            struct load *l = start_load(st, find_or_add_log(st, s, topic), DIR_BACKLOG);
+
+            l->backlog = dir;
+            dir->n_from_backlog++;
+        }
+        store_leave_backlog(st, s);
+    }
+}
+
+void store_leave_backlog(struct store *st, struct stored_partition *s)
+{
+    if (list_empty(&s->backlog))
+        return;
+    list_remove(&s->backlog);
+    count_loads(st, -1);
 }
 
 void store_await_loads(struct store *st, struct msg *call)
 {
     *vector_add(st->heap, &st->await_loads) = call;
-    count_loads(st, 0);
+    count_loads(st, 0); /* completes the call at once if nothing is being loaded */
 }
 
 void store_stop_loading(struct store *st)

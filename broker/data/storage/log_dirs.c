@@ -14,13 +14,16 @@
     "Restore the file. Or remove it, and run `weir format --ignore-formatted` with the --cluster-id of the " \
     "other nodes"
 
+/* Sets all->why to a message about the directory `path`, and returns `err`. */
 static enum err refuse(struct log_dirs *all, enum err err, const char *path, const char *text)
 {
     return error_because(err, all->why, sizeof(all->why), "%s: %s", path, text);
 }
 
+/* The partitions of one directory that have messages in a format from before Kafka 0.11. */
 struct old_formats {
-    int n, format;
+    int n;
+    int format; /* the format that the partition `first` has */
     char first[PARTITION_NAME_SIZE];
 };
 
@@ -34,6 +37,7 @@ static void count_old_format(void *arg, const char *partition, int format)
     snprintf(found->first, sizeof(found->first), "%s", partition);
 }
 
+/* Fails, with advice for the operator, if Kafka has left messages in a format that weir can't read. */
 static enum err refuse_old_formats(struct log_dirs *all, const char *path)
 {
     struct old_formats found = {0};
@@ -50,8 +54,8 @@ static void ignore_tip(void *arg, struct uuid topic_id, int32_t index, const str
 {
 }
 
-/* Each clean stop writes this file. Without it, a replica whose folder is gone looks like one that never had
- * a record. */
+/* Returns true if the directory has an intact MANIFEST_CHECKPOINT, as after each clean stop. Without that
+ * file, a replica whose folder is gone looks like one that never had a record. */
 static bool has_manifest_checkpoint(const struct log_dirs *all, const char *dir)
 {
     char *path = path_join(all->heap, dir, MANIFEST_CHECKPOINT);
@@ -64,7 +68,9 @@ static bool has_manifest_checkpoint(const struct log_dirs *all, const char *dir)
     return !err && !manifest_checkpoint_load(all->io, dir, ignore_tip, NULL);
 }
 
-/* err: the result of locking the directory, or of checking that it could be locked. */
+/* Reads the directory's meta.properties, and how the last process left the directory. `err` is the result of
+ * locking the directory, or of checking that it could be locked. An error that the operator must correct also
+ * sets all->why. */
 static enum err read_dir(struct log_dirs *all, struct locked_dir *d, enum err err)
 {
     if (err == E_BUSY)
@@ -84,7 +90,9 @@ static enum err read_dir(struct log_dirs *all, struct locked_dir *d, enum err er
     if (!err)
         err = log_dir_last_run_read(all->io, d->path, &d->past);
     d->past.is_complete = d->past.is_complete && has_manifest_checkpoint(all, d->path);
-    return err || !d->past.written_by_kafka ? err : refuse_old_formats(all, d->path);
+    if (err || !d->past.written_by_kafka)
+        return err;
+    return refuse_old_formats(all, d->path);
 }
 
 static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
@@ -92,6 +100,7 @@ static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
     return read_dir(all, d, log_dir_lock(all->io, d->path, &d->lock));
 }
 
+/* Fails if the directory belongs to another node, or to another cluster than the metadata directory. */
 static enum err check_dir_identity(struct log_dirs *all, const struct locked_dir *d, int32_t node_id)
 {
     if (d->meta.node_id != node_id)
@@ -108,7 +117,7 @@ static enum err check_dir_identity(struct log_dirs *all, const struct locked_dir
     return E_OK;
 }
 
-/* The metadata names a replica's directory by this id. */
+/* Fails if two directories have the same id, because the metadata names a replica's directory by that id. */
 static enum err check_ids_are_unique(struct log_dirs *all)
 {
     for (const struct locked_dir *a = all->dirs; a < all->dirs + all->n; a++)
@@ -122,8 +131,8 @@ static enum err check_ids_are_unique(struct log_dirs *all)
     return E_OK;
 }
 
-/* A disk failure only takes the directory offline. An error that the operator must correct (all->why)
- * prevents the start. */
+/* Locks and reads one log directory. A disk failure only takes the directory offline. An error that the
+ * operator must correct (all->why) prevents the start. */
 static enum err dir_open(struct log_dirs *all, struct locked_dir *d)
 {
     enum err err = lock_and_read_dir(all, d);
@@ -136,22 +145,27 @@ static enum err dir_open(struct log_dirs *all, struct locked_dir *d)
     return E_OK;
 }
 
+/* Locks and reads the metadata directory, unless it is one of the log directories, which are already open.
+ * The node can't run without this directory, so each error prevents the start. */
 static enum err open_metadata_dir(struct log_dirs *all, const struct config *config)
 {
     const char *path = config_metadata_dir(config);
-    enum err err;
 
-    for (int i = 0; i < all->n; i++)
-        if (strcmp(all->dirs[i].path, path) == 0) {
-            all->metadata = all->dirs[i];
-            all->metadata.lock = NULL;
-            return all->dirs[i].offline
-                       ? refuse(all, E_KAFKA_STORAGE_ERROR, path, "the metadata log can't be read")
-                       : E_OK;
-        }
+    for (int i = 0; i < all->n; i++) {
+        if (strcmp(all->dirs[i].path, path) != 0)
+            continue;
+        all->metadata = all->dirs[i];
+        all->metadata.lock = NULL; /* all->dirs[i] owns the lock */
+        if (all->dirs[i].offline)
+            return refuse(all, E_KAFKA_STORAGE_ERROR, path, "the metadata log can't be read");
+        return E_OK;
+    }
     all->metadata.path = path;
-    err = lock_and_read_dir(all, &all->metadata);
-    return err && !all->why[0] ? refuse(all, err, path, "can't be read") : err;
+    const enum err err = lock_and_read_dir(all, &all->metadata);
+
+    if (err && !all->why[0])
+        return refuse(all, err, path, "can't be read");
+    return err;
 }
 
 enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config *config)
@@ -180,6 +194,8 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
     return err;
 }
 
+/* Fails because the directory `path` can't be created or written. `obstacle` is the path that this process
+ * can't write to. */
 static enum err refuse_unwritable(struct log_dirs *all, enum err err, const char *path, const char *obstacle)
 {
     return error_because(err, all->why, sizeof(all->why), "%s: this user can't write to %s: %s", path,
@@ -187,25 +203,31 @@ static enum err refuse_unwritable(struct log_dirs *all, enum err err, const char
                          err == E_EXISTS ? "it isn't a directory" : err_text(err));
 }
 
-/* The first directory that is formatted stands in for the metadata directory, because formatting would take
- * its cluster id. */
+/* Checks one directory for log_dirs_check(). The first directory that is formatted stands in for the metadata
+ * directory, because formatting would take its cluster id. */
 static enum err check_dir(struct log_dirs *all, const char *path, int32_t node_id, bool formats,
                           struct arena *a)
 {
     struct locked_dir d = {.path = path};
     const bool is_new = formats && log_meta_read(all->io, path, &d.meta) == E_NOENT;
     const char *obstacle;
-    enum err err = is_new ? log_dir_check_make(all->io, path, a, &obstacle)
-                          : log_dir_check_writable(all->io, path, a, &obstacle);
 
-    if (err && (is_new || err != E_NOENT))
-        return refuse_unwritable(all, err, path, obstacle);
-    if (is_new)
+    if (is_new) {
+        const enum err err = log_dir_check_make(all->io, path, a, &obstacle);
+
+        if (err)
+            return refuse_unwritable(all, err, path, obstacle);
         return E_OK;
+    }
+    enum err err = log_dir_check_writable(all->io, path, a, &obstacle);
+
+    if (err && err != E_NOENT) /* read_dir() explains a missing directory */
+        return refuse_unwritable(all, err, path, obstacle);
     err = read_dir(all, &d, err);
+    if (err && !all->why[0])
+        return refuse(all, err, path, arena_printf(a, "can't be read: %s", err_text(err)));
     if (err)
-        return all->why[0] ? err
-                           : refuse(all, err, path, arena_printf(a, "can't be read: %s", err_text(err)));
+        return err;
     if (!all->metadata.path)
         all->metadata = d;
     all->dirs[all->n++] = d;
@@ -218,12 +240,12 @@ enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config
     const int32_t node_id = (int32_t)config_int(config, C_node_id);
     const char *metadata = config_metadata_dir(config);
     struct arena a;
-    enum err err;
 
     *all = (struct log_dirs){.io = io, .heap = io_heap(io)};
     arena_init(&a, all->heap, SIZE_MAX);
     all->dirs = arena_array(&a, *all->dirs, dirs.n + 1);
-    err = check_dir(all, metadata, node_id, formats, &a);
+    enum err err = check_dir(all, metadata, node_id, formats, &a);
+
     for (int i = 0; i < dirs.n && !err; i++)
         if (strcmp(dirs.v[i], metadata) != 0)
             err = check_dir(all, dirs.v[i], node_id, formats, &a);
@@ -231,7 +253,7 @@ enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config
         err = check_ids_are_unique(all);
     all->dirs = NULL;
     all->n = 0;
-    if (all->metadata.path != metadata)
+    if (all->metadata.path != metadata) /* another directory has only stood in for it */
         all->metadata.path = NULL;
     arena_drop(&a);
     return err;
@@ -255,6 +277,8 @@ void log_dirs_update_reserves(struct node *node, const struct log_dirs *all)
         log_dirs_update_reserve(node, all->metadata.path);
 }
 
+/* Returns true if the machine has restarted without a clean stop of the broker, so that the page cache was
+ * lost. */
 static bool had_power_cut(const struct locked_dir *d)
 {
     return !d->past.clean && !d->past.same_boot;
@@ -264,8 +288,10 @@ enum err log_dirs_mark_running(struct log_dirs *all)
 {
     for (int i = 0; i < all->n; i++) {
         const struct locked_dir *d = &all->dirs[i];
-        enum err err =
-            d->offline || had_power_cut(d) ? E_OK : log_dir_mark_running(all->io, d->path, &d->past);
+
+        if (d->offline || had_power_cut(d))
+            continue;
+        const enum err err = log_dir_mark_running(all->io, d->path, &d->past);
 
         if (err)
             return refuse(all, err, d->path, err_text(err));
@@ -273,16 +299,26 @@ enum err log_dirs_mark_running(struct log_dirs *all)
     return E_OK;
 }
 
+/* Returns true if the directory still has all records that it had under the registration. */
+static bool has_kept_all_records(const struct locked_dir *d, const struct image_broker *registered)
+{
+    if (d->offline)
+        return false;
+    if (!d->past.clean)
+        return d->past.same_boot;
+    /* The clean marker must be from the process that registered, and not from an earlier one. */
+    return d->past.broker_epoch == registered->reg.epoch ||
+           uuid_eq(d->past.incarnation, registered->reg.incarnation);
+}
+
 int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broker *registered)
 {
-    for (int i = 0; registered && i < all->n; i++) {
-        const struct log_dir_last_run *past = &all->dirs[i].past;
-        bool last = past->broker_epoch == registered->reg.epoch ||
-                    uuid_eq(past->incarnation, registered->reg.incarnation);
-        if (all->dirs[i].offline || (past->clean ? !last : !past->same_boot))
+    if (!registered)
+        return -1;
+    for (int i = 0; i < all->n; i++)
+        if (!has_kept_all_records(&all->dirs[i], registered))
             return -1;
-    }
-    return registered ? registered->reg.epoch : -1;
+    return registered->reg.epoch;
 }
 
 bool log_dirs_must_recover(const struct log_dirs *all)
@@ -297,17 +333,21 @@ enum err log_dirs_mark_recovered(const struct log_dirs *all, int dir)
 {
     const struct locked_dir *d = &all->dirs[dir];
 
-    return d->offline || !had_power_cut(d) ? E_OK : log_dir_mark_running(all->io, d->path, &d->past);
+    if (d->offline || !had_power_cut(d))
+        return E_OK;
+    return log_dir_mark_running(all->io, d->path, &d->past);
 }
 
 /* ---- topics that were deleted while this node was down ---- */
 
-/* The ids decide. The names only save the start from reading the partition.metadata of every partition. */
+/* The topics that log_dirs_note_deleted() was given, as two sets. Only the ids decide what is deleted. The
+ * names save the start from reading the partition.metadata of every partition. */
 struct deleted_topics {
     struct arena arena;
     struct map ids, names;
 };
 
+/* Adds a copy of the key to a map that serves as a set. The value only has to differ from NULL. */
 static void set_add(struct deleted_topics *d, struct map *set, struct slice key)
 {
     if (!map_get(set, key))
@@ -342,41 +382,56 @@ static void forget_deleted_topics(struct log_dirs *all)
     all->deleted = NULL;
 }
 
+/* The search of one log directory for the partitions of deleted topics. */
 struct deletion {
     const struct log_dirs *all;
     const struct image *image;
     const char *path;
-    int n;
-    char first[PARTITION_NAME_SIZE];
+    int n;                           /* how many partitions were renamed */
+    char first[PARTITION_NAME_SIZE]; /* the first of them, for the log line */
 };
 
-/* A directory that was set aside stays, because the operator may have decided to keep it. */
+/* Returns true if the partition's directory `name` certainly belongs to a deleted topic. The deletion may
+ * have been aborted since, so the image must lack the topic too. */
+static bool belongs_to_deleted_topic(const struct deletion *d, const char *name, struct slice topic)
+{
+    const struct deleted_topics *deleted = d->all->deleted;
+    struct uuid id;
+
+    if (!map_get(&deleted->names, topic) || log_dir_topic_id(d->all->io, d->path, name, &id))
+        return false;
+    return map_get(&deleted->ids, slice_of(&id, sizeof(id))) && !image_topic_by_id(d->image, id);
+}
+
+/* Renames a replica's or a copy's directory to -delete if its topic was deleted. A directory that was set
+ * aside stays, because the operator may have decided to keep it. */
 static void mark_if_deleted(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
                             int32_t index)
 {
     struct deletion *d = arg;
-    const struct deleted_topics *deleted = d->all->deleted;
+    const bool is_in_use = kind == LOG_DIR_LIVE || kind == LOG_DIR_FUTURE;
     char partition[PARTITION_NAME_SIZE];
-    struct uuid id;
-    enum err err;
 
-    if ((kind != LOG_DIR_LIVE && kind != LOG_DIR_FUTURE) || !map_get(&deleted->names, topic) ||
-        log_dir_topic_id(d->all->io, d->path, name, &id) ||
-        !map_get(&deleted->ids, slice_of(&id, sizeof(id))) || image_topic_by_id(d->image, id))
+    if (!is_in_use || !belongs_to_deleted_topic(d, name, topic))
         return;
     partition_dir_name(topic, index, partition);
-    err = log_dir_mark_deleted_unsynced(d->all->io, d->path, name, partition);
+    const enum err err = log_dir_mark_deleted_unsynced(d->all->io, d->path, name, partition);
+
     if (err)
         TRACE(d->all->io, leftover_not_removed, d->path, name, err_text(err));
     else if (d->n++ == 0)
         partition_dir_name(topic, index, d->first);
 }
 
-/* Renames their directories to -delete. That is durable before a new topic uses one of the names. */
+/* Renames the directories of the deleted topics in the log directory `path` to -delete. The renames are
+ * synced before a new topic can use one of the names. */
 static enum err mark_deleted_topics(const struct log_dirs *all, const struct image *image, const char *path)
 {
     struct deletion d = {.all = all, .image = image, .path = path};
-    enum err err = all->deleted ? log_dir_list(all->io, path, mark_if_deleted, &d) : E_OK;
+
+    if (!all->deleted)
+        return E_OK;
+    const enum err err = log_dir_list(all->io, path, mark_if_deleted, &d);
 
     if (err || d.n == 0)
         return err;
@@ -392,21 +447,24 @@ struct misplaced {
     const struct image_topic *topic;
     int32_t index;
     int dir;
-    bool arriving; /* a move has a placeholder beside it, so any other log of the partition is preferred */
+    /* A move has a placeholder beside this log, so any other log of the partition is preferred. */
+    bool arriving;
     int64_t rows[ROWS_KINDS];
 };
 
+/* The state of log_dirs_find_partitions(). */
 struct search {
     struct log_dirs *log_dirs;
     struct node *node;
     const struct image *image;
     struct arena arena;
     VECTOR(struct misplaced) misplaced;
-    struct checkpoint *rows; /* ROWS_KINDS of each directory */
-    /* of one directory */
+    struct checkpoint *rows; /* the checkpoint files, ROWS_KINDS for each log directory */
+    /* The rest is about the log directory that is being searched. */
     int dir;
-    int n_found, n_unknown;
-    const char *unknown; /* the first */
+    int n_found;         /* the partitions that the metadata knows */
+    int n_unknown;       /* the other partitions */
+    const char *unknown; /* the name of the first unknown partition */
 };
 
 static struct store *store_for_partition(const struct search *s, struct slice topic, int32_t index)
@@ -425,7 +483,9 @@ static struct misplaced *add_misplaced(struct search *s, const char *name, const
     return e;
 }
 
-/* Gets a partition's rows in the checkpoint files of a directory; -1: none. */
+/* Fills `rows` with the partition's offsets from the checkpoint files of log.dirs[dir]. A missing row gives
+ * -1, and so does a row that weir has written for a deleted topic of the same name. weir's topic id says
+ * nothing about a file that Kafka has written since. */
 static void get_rows(const struct search *s, int dir, const struct image_topic *t, int32_t index,
                      int64_t rows[ROWS_KINDS])
 {
@@ -433,14 +493,19 @@ static void get_rows(const struct search *s, int dir, const struct image_topic *
 
     for (int i = 0; i < ROWS_KINDS; i++)
         rows[i] = checkpoint_get(&s->rows[dir * ROWS_KINDS + i], t->name, index);
-    for (int i = 0; i < ROWS_TOPICS; i++)
-        if (rows[ROWS_TOPICS] >= 0 && rows[ROWS_TOPICS] != checkpoint_topic(&t->id) &&
-            !(past->kafka_checkpoints & 1 << i))
-            rows[i] = -1; /* the row belongs to a deleted topic */
+    const bool is_other_topic = rows[ROWS_TOPICS] >= 0 && rows[ROWS_TOPICS] != checkpoint_topic(&t->id);
+
+    for (int i = 0; i < ROWS_TOPICS; i++) {
+        const bool is_kafkas_file = past->kafka_checkpoints & (1 << i);
+
+        if (is_other_topic && !is_kafkas_file)
+            rows[i] = -1;
+    }
     if (past->written_by_kafka)
         rows[ROWS_TOPICS] = -1;
 }
 
+/* Notes a directory if it is the unfinished copy of a move. */
 static void on_copy_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
                           int32_t index)
 {
@@ -450,25 +515,24 @@ static void on_copy_found(void *arg, const char *name, enum log_dir_kind kind, s
         found_copies_add(store_for_partition(s, topic, index)->found_copies, s->dir, name);
 }
 
+/* Gives a partition's directory to the store of its loop. A directory that isn't where the metadata says is
+ * put off, because the search may still find the partition in the right place. */
 static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
                          int32_t index)
 {
     struct search *s = arg;
-    const struct image_topic *t;
-    const struct image_partition *p;
+    struct store *st = store_for_partition(s, topic, index);
     int64_t rows[ROWS_KINDS];
-    struct store *st;
-    bool arriving;
 
-    st = store_for_partition(s, topic, index);
     if (kind == LOG_DIR_DELETE)
         log_removals_add_found(st->env, st->dirs[s->dir].log_dir, name);
-    if (s->log_dirs->n == 1)
+    if (s->log_dirs->n == 1) /* with several log directories, the copies have a listing of their own */
         on_copy_found(s, name, kind, topic, index);
     if (kind != LOG_DIR_LIVE || slice_eq(topic, SLICE(METADATA_TOPIC)))
         return;
-    t = image_topic_by_name(s->image, topic);
-    p = t ? image_partition(t, index) : NULL;
+    const struct image_topic *t = image_topic_by_name(s->image, topic);
+    const struct image_partition *p = t ? image_partition(t, index) : NULL;
+
     if (!p) {
         store_add_unclaimed(st, s->dir, SLICE(name));
         if (s->n_unknown++ == 0)
@@ -477,14 +541,17 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
     }
     get_rows(s, s->dir, t, index, rows);
     s->n_found++;
-    arriving = found_copies_have(st->found_copies, s->dir, name);
-    if (arriving || store_dir_in_metadata(st, p) != s->dir || !store_add_found(st, s->dir, name, rows))
+    const bool arriving = found_copies_have(st->found_copies, s->dir, name);
+    const bool is_in_place = !arriving && store_dir_in_metadata(st, p) == s->dir;
+
+    if (!is_in_place || !store_add_found(st, s->dir, name, rows))
         add_misplaced(s, name, t, index, rows)->arriving = arriving;
 }
 
 /* Handles a partition in another directory than the metadata says: an operator moved it, or the last process
- * couldn't report it. Its directory is reported now. If the partition also exists in the expected directory,
- * this one is an interrupted move or an old copy, and is renamed so that it is never served. */
+ * couldn't report it. The partition's directory is reported now. But if the store already has the partition
+ * from another directory, this log is an interrupted move or an old copy, and is renamed so that it is never
+ * served. A directory of another topic with the same name is left alone. */
 static void adopt_misplaced(const struct search *s, const struct misplaced *e)
 {
     const struct locked_dir *dir = &s->log_dirs->dirs[e->dir];
@@ -504,40 +571,50 @@ static void adopt_misplaced(const struct search *s, const struct misplaced *e)
     }
 }
 
+/* Reads the checkpoint files of all log directories. An unreadable file is only logged. If a file has rows,
+ * the stores count as changed, so that the first checkpoint writes the files anew. */
 static void checkpoints_open(struct search *s)
 {
     const struct log_dirs *all = s->log_dirs;
 
-    s->rows = heap_alloc(all->heap, (size_t)all->n * ROWS_KINDS * sizeof(*s->rows));
+    s->rows = heap_array(all->heap, *s->rows, all->n * ROWS_KINDS);
     for (int i = 0; i < all->n * ROWS_KINDS; i++) {
         const struct locked_dir *dir = &all->dirs[i / ROWS_KINDS];
         const char *name = checkpoint_names[i % ROWS_KINDS];
-        enum err err;
 
         checkpoint_init(&s->rows[i], all->heap, 0);
-        err = dir->offline ? E_OK : checkpoint_load(&s->rows[i], all->io, dir->path, name);
+        if (dir->offline)
+            continue;
+        const enum err err = checkpoint_load(&s->rows[i], all->io, dir->path, name);
+
         if (err)
             TRACE(all->io, checkpoint_unreadable, dir->path, name, err_text(err));
-        for (int k = 0; k < s->node->serving->n && s->rows[i].rows.count > 0; k++)
+        if (s->rows[i].rows.count == 0)
+            continue;
+        for (int k = 0; k < s->node->serving->n; k++)
             store_offsets_changed(s->node->serving->v[k]->store);
     }
 }
 
-/* A recovery point is at most the high watermark, which a follower learns late. So add_if_lost() may miss a
- * replica that has acknowledged records. After a clean stop that replica's empty log could win an election
- * alone. */
+/* Adds a replica whose folder is gone, although MANIFEST_CHECKPOINT says that its log ended at `end`. Loading
+ * the replica then takes those records for lost. add_if_lost() may miss such a replica, because a recovery
+ * point is at most the high watermark, which a follower learns late. After a clean stop, that replica's empty
+ * log could win an election alone. */
 static void add_if_only_tip_is_left(const struct search *s, const struct image_topic *t, int32_t index,
                                     int64_t end)
 {
     const struct image_partition *p = image_partition(t, index);
+    const bool is_replica = p && ids_has(partition_replicas(p), s->node->id);
     struct store *st = store_for_partition(s, t->name, index);
     char name[PARTITION_NAME_SIZE];
     int64_t rows[ROWS_KINDS];
 
-    if (!s->log_dirs->dirs[s->dir].past.is_complete || !p || !ids_has(partition_replicas(p), s->node->id) ||
-        st->unlisted || store_find(st, t->name, index))
+    if (!s->log_dirs->dirs[s->dir].past.is_complete || !is_replica)
+        return;
+    if (st->unlisted || store_find(st, t->name, index)) /* the folder may be, or is, somewhere */
         return;
     const int named = store_dir_in_metadata(st, p);
+
     if (named != s->dir && named != DIR_NOT_NAMED)
         return;
     get_rows(s, s->dir, t, index, rows);
@@ -546,32 +623,39 @@ static void add_if_only_tip_is_left(const struct search *s, const struct image_t
     (void)store_add_found(st, s->dir, name, rows);
 }
 
+/* Gives a partition its tip, which says where its log ended at the last checkpoint (log/manifest.h). */
 static void on_tip_found(void *arg, struct uuid topic_id, int32_t index, const struct manifest_tip *tip)
 {
     const struct search *s = arg;
     const struct image_topic *t = image_topic_by_id(s->image, topic_id);
-    struct stored_partition *p;
 
-    if (t && tip->active.row.end > 0)
+    if (!t)
+        return;
+    if (tip->active.row.end > 0)
         add_if_only_tip_is_left(s, t, index, tip->active.row.end);
-    p = t ? store_find(store_for_partition(s, t->name, index), t->name, index) : NULL;
+    struct stored_partition *p = store_find(store_for_partition(s, t->name, index), t->name, index);
+
     if (p && p->dir == s->dir)
         p->tip = *tip;
 }
 
+/* Reads the file MANIFEST_CHECKPOINT of each log directory. */
 static void load_tips(struct search *s)
 {
     for (s->dir = 0; s->dir < s->log_dirs->n; s->dir++) {
         const struct locked_dir *dir = &s->log_dirs->dirs[s->dir];
-        enum err err =
-            dir->offline ? E_OK : manifest_checkpoint_load(s->log_dirs->io, dir->path, on_tip_found, s);
+
+        if (dir->offline)
+            continue;
+        const enum err err = manifest_checkpoint_load(s->log_dirs->io, dir->path, on_tip_found, s);
 
         if (err)
             TRACE(s->log_dirs->io, checkpoint_unreadable, dir->path, MANIFEST_CHECKPOINT, err_text(err));
     }
 }
 
-/* Finds the rows that no partition has taken. kind: ROWS_START or ROWS_RECOVERY. */
+/* Marks the rows as stale that are higher than what their partitions have taken from the files, or that have
+ * no partition (stale_rows.h). `kind` is ROWS_START or ROWS_RECOVERY. */
 static void find_stale_rows(const struct search *s, int kind)
 {
     for (int dir = 0; dir < s->log_dirs->n; dir++)
@@ -579,8 +663,11 @@ static void find_stale_rows(const struct search *s, int kind)
             const struct slice topic = slice_of(row->key, row->topic_len);
             struct store *st = store_for_partition(s, topic, row->partition);
             const struct stored_partition *p = store_find(st, topic, row->partition);
+            int64_t taken = 0;
 
-            if (row->offset > 0 && (!p || row->offset > (kind == ROWS_START ? p->start : p->recovery_point)))
+            if (p)
+                taken = kind == ROWS_START ? p->start : p->recovery_point;
+            if (row->offset > max(taken, 0))
                 stale_rows_add(st, topic, row->partition);
         }
 }
@@ -592,8 +679,8 @@ static void checkpoints_drop(struct search *s)
     heap_free(s->log_dirs->heap, s->rows);
 }
 
-/* The directory couldn't be listed completely, so partitions may be missing. It counts as one that can't be
- * read. */
+/* Takes a log directory offline that couldn't be listed completely, because some of its partitions may be
+ * missing from the stores. */
 static void mark_unreadable(struct search *s, enum err err)
 {
     s->log_dirs->dirs[s->dir].offline = true;
@@ -602,40 +689,42 @@ static void mark_unreadable(struct search *s, enum err err)
         store_mark_dir_unlisted(s->node->serving->v[i]->store, s->dir);
 }
 
+/* Searches the log directory s->dir, after renaming the partitions of deleted topics. */
 static void find_partitions_in_dir(struct search *s)
 {
     struct log_dirs *all = s->log_dirs;
     const char *path = all->dirs[s->dir].path;
-    enum err err;
 
     s->n_found = s->n_unknown = 0;
-    err = mark_deleted_topics(all, s->image, path);
+    enum err err = mark_deleted_topics(all, s->image, path);
+
+    /* The copies of moves come first, because on_dir_found() asks whether a log has a copy beside it. */
     if (!err && all->n > 1)
-        err = log_dir_list(all->io, path, on_copy_found, s); /* before the logs beside them */
+        err = log_dir_list(all->io, path, on_copy_found, s);
     if (!err)
         err = log_dir_list(all->io, path, on_dir_found, s);
     if (err)
         mark_unreadable(s, err);
     if (s->n_unknown > 0)
         TRACE(all->io, partitions_unknown, path, s->n_unknown, s->unknown);
-    if (!err && had_power_cut(&all->dirs[s->dir])) {
-        if (s->n_found > 0)
-            TRACE(all->io, recovery_begins, path, s->n_found);
-        all->scanning |= s->n_found > 0;
+    if (!err && had_power_cut(&all->dirs[s->dir]) && s->n_found > 0) {
+        TRACE(all->io, recovery_begins, path, s->n_found);
+        all->scanning = true;
     }
 }
 
 /* ---- directories that are gone ---- */
 
+/* A log directory that the metadata names, but that isn't in log.dirs. */
 struct missing_dir {
     struct uuid id;
-    int n;
+    int n; /* how many partitions are offline because of that */
     char first[PARTITION_NAME_SIZE];
 };
-enum { MISSING_MAX = 16 };
+enum { MISSING_MAX = 16 }; /* the most missing directories that are logged */
 
-/* True if the partition is offline because its directory isn't in log.dirs. If another broker leads it, it is
- * copied from there. */
+/* Returns true if the partition is offline because its directory isn't in log.dirs. A partition that another
+ * broker leads isn't offline, because it is copied from that broker. */
 static bool is_missing(const struct search *s, const struct image_topic *t, const struct image_partition *p)
 {
     const struct store *st = store_for_partition(s, t->name, partition_index(p));
@@ -644,6 +733,8 @@ static bool is_missing(const struct search *s, const struct image_topic *t, cons
            !store_find(st, t->name, partition_index(p));
 }
 
+/* Counts a partition for the missing directory `id`, which is added to the `*n` directories in `v` if it is
+ * new. */
 static void count_missing_partition(struct missing_dir v[MISSING_MAX], int *n, struct uuid id,
                                     struct slice topic, int32_t index)
 {
@@ -660,23 +751,30 @@ static void count_missing_partition(struct missing_dir v[MISSING_MAX], int *n, s
     v[i].n++;
 }
 
-/* Adds a replica that has a recovery point in a checkpoint, and no directory anywhere. Its load takes the
- * records for lost. After a crash the row may be that of a deleted replica, which has been assigned to this
- * broker again. That one isn't in sync yet. */
+/* Adds a replica that has a recovery point in a checkpoint, but no folder anywhere. Loading the replica then
+ * takes its records for lost. After a crash, the row may instead be that of a deleted replica, which has been
+ * assigned to this broker again. Such a replica isn't in sync yet, so after a crash only a replica that may
+ * lead is added. */
 static void add_if_lost(const struct search *s, const struct image_topic *t, const struct image_partition *p)
 {
-    const int32_t self = s->node->id, index = partition_index(p);
+    const int32_t self = s->node->id;
+    const int32_t index = partition_index(p);
     struct store *st = store_for_partition(s, t->name, index);
-    bool may_lead = p->leader < 0 || p->leader == self || ids_has(partition_isr(p), self) ||
-                    ids_has(partition_elr(p), self);
+    const bool is_eligible = ids_has(partition_isr(p), self) || ids_has(partition_elr(p), self);
+    const bool may_lead = p->leader < 0 || p->leader == self || is_eligible;
     char name[PARTITION_NAME_SIZE];
     int64_t rows[ROWS_KINDS];
 
     if (!ids_has(partition_replicas(p), self) || store_find(st, t->name, index))
         return;
     partition_dir_name(t->name, index, name);
-    for (int dir = 0, named = store_dir_in_metadata(st, p); dir < s->log_dirs->n; dir++) {
-        if ((named != dir && named != DIR_NOT_NAMED) || !(may_lead || s->log_dirs->dirs[dir].past.clean))
+    const int named = store_dir_in_metadata(st, p);
+
+    for (int dir = 0; dir < s->log_dirs->n; dir++) {
+        const bool may_have_been_here = named == dir || named == DIR_NOT_NAMED;
+        const bool is_row_credible = may_lead || s->log_dirs->dirs[dir].past.clean;
+
+        if (!may_have_been_here || !is_row_credible)
             continue;
         get_rows(s, dir, t, index, rows);
         if (rows[ROWS_RECOVERY] > 0 && rows[ROWS_TOPICS] >= 0 && store_add_found(st, dir, name, rows))
@@ -684,7 +782,8 @@ static void add_if_lost(const struct search *s, const struct image_topic *t, con
     }
 }
 
-/* Finds the partitions whose own directory is gone, and logs the log directories that are. */
+/* Goes through all partitions of the metadata. Adds the replicas whose own folder is gone, and logs the log
+ * directories that are gone. */
 static void find_missing_dirs(struct search *s)
 {
     struct image_topics topics = image_topics_from(s->image, SLICE_NULL);
@@ -723,11 +822,15 @@ void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const str
         all_read &= !all->dirs[s.dir].offline;
     }
     forget_deleted_topics(all);
-    for (int arriving = 0; arriving < 2; arriving++)
-        for (int i = 0; i < s.misplaced.n; i++)
-            if (s.misplaced.v[i].arriving == arriving)
-                adopt_misplaced(&s, &s.misplaced.v[i]);
-    if (all_read) /* else it may be the directory that can't be read, which was logged */
+    /* The first log of a partition wins, so the logs that a move hasn't finished come last. */
+    each (misplaced, s.misplaced)
+        if (!misplaced->arriving)
+            adopt_misplaced(&s, misplaced);
+    each (misplaced, s.misplaced)
+        if (misplaced->arriving)
+            adopt_misplaced(&s, misplaced);
+    /* Otherwise, whatever is missing may be in the directory that can't be read, which was logged. */
+    if (all_read)
         find_missing_dirs(&s);
     load_tips(&s);
     find_stale_rows(&s, ROWS_START);
@@ -736,8 +839,11 @@ void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const str
     arena_drop(&s.arena);
 }
 
+/* ---- a metadata log that is lost ---- */
+
 enum { NAME_SIZE = 256 };
 
+/* Copies the name of the first partition in a listing to `arg`, which has NAME_SIZE bytes. */
 static void record_first_partition(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
                                    int32_t index)
 {
@@ -751,7 +857,7 @@ enum err log_dirs_match_metadata(struct log_dirs *all, const struct image *image
 {
     char first[NAME_SIZE] = "";
 
-    if (image->brokers.count > 0 || image->topics.count > 0)
+    if (image->brokers.count > 0 || image->topics.count > 0) /* the cluster isn't new */
         return E_OK;
     for (int i = 0; i < all->n; i++) {
         if (all->dirs[i].offline || log_dir_list(all->io, all->dirs[i].path, record_first_partition, first) ||

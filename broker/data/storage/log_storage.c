@@ -10,21 +10,33 @@ struct log_storage {
     struct epoch_writer *epoch_writer;
     struct dir_watch *watch;
     struct set_aside_files *set_aside;
-    int64_t previous_epoch;
+    int64_t previous_epoch; /* see log_storage_previous_epoch() */
     bool registered;
-    /* Recovery after a power cut. */
-    _Atomic int n_scanning; /* serving loops */
-    _Atomic int awaited;    /* the serving loops that still scan, and the registration */
+    /* The rest is for the recovery after a power cut. */
+    _Atomic int n_scanning; /* how many serving loops are scanning their partitions */
+    /* What the recovery still waits for: each serving loop counts one, and so does the registration (rule
+     * 2). */
+    _Atomic int awaited;
     struct msg recovered;
 };
 
+static void scan_partitions(struct store *st);
+static void on_loop_scanned(struct msg *call);
+static void recovery_count_down(struct log_storage *s);
+static void on_recovery_ended(struct msg *msg);
+static void on_checkpointer_started(struct msg *call);
+
+/* ---- the start ---- */
+
+/* Creates the job queues of all log directories: DIR_WORK_KINDS queues for the first directory, then for the
+ * second, and so on. */
 static struct pool_queue *queues_new(const struct node *node, int n_dirs)
 {
     const int jobs_at_once[DIR_WORK_KINDS] = {
         [DIR_SYNC] = 8,       [DIR_READ] = 8,      [DIR_OPEN] = 4,
         [DIR_CREATE] = 2,     [DIR_BACKLOG] = 1, /* until store_configure_defaults() */
         [DIR_WRITE_BACK] = 1, [DIR_BACKGROUND] = 4};
-    struct pool_queue *queues = heap_alloc(node->heap, (size_t)n_dirs * DIR_WORK_KINDS * sizeof(*queues));
+    struct pool_queue *queues = heap_array(node->heap, *queues, n_dirs * DIR_WORK_KINDS);
 
     for (int i = 0; i < n_dirs * DIR_WORK_KINDS; i++)
         pool_queue_init(&queues[i], node->pool, jobs_at_once[i % DIR_WORK_KINDS]);
@@ -36,7 +48,6 @@ enum err log_storage_new(struct node *node, struct loop *control, struct log_dir
 {
     enum err err = log_dirs_match_metadata(dirs, image);
     struct epoch_writer *epoch_writer;
-    struct log_storage *s;
 
     if (!err)
         err = log_dirs_mark_running(dirs);
@@ -44,7 +55,8 @@ enum err log_storage_new(struct node *node, struct loop *control, struct log_dir
         err = epoch_writer_new(node, dirs, image, &epoch_writer);
     if (err)
         return err;
-    s = heap_alloc(node->heap, sizeof(*s));
+    struct log_storage *s = heap_alloc(node->heap, sizeof(*s));
+
     s->node = node;
     s->dirs = dirs;
     s->epoch_writer = epoch_writer;
@@ -53,7 +65,7 @@ enum err log_storage_new(struct node *node, struct loop *control, struct log_dir
     s->watch = dir_watch_new(node, control, dirs, s->queues, epoch_writer);
     s->set_aside = set_aside_files_new(node, dirs, s->queues);
     s->previous_epoch = log_dirs_kept_epoch(dirs, image_broker(image, node->id));
-    s->awaited = 1;
+    s->awaited = 1; /* the registration */
     *out = s;
     return E_OK;
 }
@@ -85,67 +97,6 @@ int64_t log_storage_previous_epoch(const struct log_storage *s)
     return s->previous_epoch;
 }
 
-/* ---- recovery after a power cut ---- */
-
-static void on_checkpointer_started(struct msg *call)
-{
-    struct log_storage *s = container_of(call, struct log_storage, recovered);
-
-    if (s->dirs->scanning)
-        TRACE(s->node->io, recovery_ends);
-}
-
-/* On the first serving loop. */
-static void on_recovery_ended(struct msg *msg)
-{
-    struct log_storage *s = container_of(msg, struct log_storage, recovered);
-
-    checkpointer_start(s->checkpointer,
-                       call_begin(s->node->serving->v[0]->loop, msg, on_checkpointer_started));
-}
-
-static void recovery_count_down(struct log_storage *s)
-{
-    if (atomic_fetch_sub(&s->awaited, 1) == 1)
-        loop_post(s->node->serving->v[0]->loop, &s->recovered, on_recovery_ended);
-}
-
-static void on_loop_scanned(struct msg *call)
-{
-    struct store *st = container_of(call, struct store, scanned);
-
-    atomic_fetch_sub(&st->storage->n_scanning, 1);
-    if (!st->stopping)
-        recovery_count_down(st->storage);
-}
-
-/* Loading a partition scans it. */
-static void scan_partitions(struct store *st)
-{
-    atomic_fetch_add(&st->storage->n_scanning, 1);
-    map_each (struct stored_partition, s, &st->partitions)
-        store_load_files_later(st, s);
-    store_await_loads(st, call_begin(st->owner->loop, &st->scanned, on_loop_scanned));
-}
-
-void log_storage_registered(struct log_storage *s)
-{
-    if (s->registered)
-        return;
-    s->registered = true;
-    recovery_count_down(s);
-    dir_watch_start(s->watch);
-}
-
-int log_storage_unscanned(const struct log_storage *s)
-{
-    int n = 0;
-
-    for (int i = 0; atomic_load(&s->n_scanning) > 0 && i < s->node->serving->n; i++)
-        n += atomic_load(&s->node->serving->v[i]->store->n_loading);
-    return n;
-}
-
 void log_storage_start_on_loop(struct serving_loop *owner)
 {
     struct store *st = owner->store;
@@ -164,6 +115,69 @@ void log_storage_start_on_loop(struct serving_loop *owner)
         scan_partitions(st);
     else if (owner->index == 0)
         on_recovery_ended(&s->recovered);
+}
+
+void log_storage_registered(struct log_storage *s)
+{
+    if (s->registered)
+        return;
+    s->registered = true;
+    recovery_count_down(s);
+    dir_watch_start(s->watch);
+}
+
+/* ---- recovery after a power cut ---- */
+
+/* Scans all partitions of the loop after a power cut, by loading them. */
+static void scan_partitions(struct store *st)
+{
+    atomic_fetch_add(&st->storage->n_scanning, 1);
+    map_each (struct stored_partition, s, &st->partitions)
+        store_load_files_later(st, s);
+    store_await_loads(st, call_begin(st->owner->loop, &st->scanned, on_loop_scanned));
+}
+
+static void on_loop_scanned(struct msg *call)
+{
+    struct store *st = container_of(call, struct store, scanned);
+
+    atomic_fetch_sub(&st->storage->n_scanning, 1);
+    if (!st->stopping) /* a stop ends the loads early, so some partitions may be unscanned */
+        recovery_count_down(st->storage);
+}
+
+/* Notes that a loop has scanned its partitions, or that the broker has registered. The last of these events
+ * ends the recovery. */
+static void recovery_count_down(struct log_storage *s)
+{
+    if (atomic_fetch_sub(&s->awaited, 1) == 1)
+        loop_post(s->node->serving->v[0]->loop, &s->recovered, on_recovery_ended);
+}
+
+/* Starts the regular checkpoints, on the first serving loop. Without a power cut, that happens at once. */
+static void on_recovery_ended(struct msg *msg)
+{
+    struct log_storage *s = container_of(msg, struct log_storage, recovered);
+
+    checkpointer_start(s->checkpointer,
+                       call_begin(s->node->serving->v[0]->loop, msg, on_checkpointer_started));
+}
+
+static void on_checkpointer_started(struct msg *call)
+{
+    struct log_storage *s = container_of(call, struct log_storage, recovered);
+
+    if (s->dirs->scanning)
+        TRACE(s->node->io, recovery_ends);
+}
+
+int log_storage_unscanned(const struct log_storage *s)
+{
+    int n = 0;
+
+    for (int i = 0; atomic_load(&s->n_scanning) > 0 && i < s->node->serving->n; i++)
+        n += atomic_load(&s->node->serving->v[i]->store->n_loading);
+    return n;
 }
 
 /* ---- the stop ---- */
@@ -197,6 +211,7 @@ void log_storage_stop(struct serving_loop *owner, struct msg *call)
     call_group_close(g);
 }
 
+/* Returns true if the stores of all loops allow the directory's clean marker (rule 1). */
 static bool is_dir_clean(const struct log_storage *s, int dir)
 {
     for (int i = 0; i < s->node->serving->n; i++)
@@ -211,11 +226,11 @@ void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool ma
 
     for (int i = 0; i < s->dirs->n; i++) {
         const struct locked_dir *dir = &s->dirs->dirs[i];
-        enum err err;
 
         if (dir->offline)
             continue;
-        err = checkpointer_write_last(s->checkpointer, i);
+        enum err err = checkpointer_write_last(s->checkpointer, i);
+
         if (!err && is_dir_clean(s, i))
             err = log_dir_mark_clean(s->node->io, dir->path, epoch, s->node->incarnation, !may_lack_records);
         if (err)

@@ -7,18 +7,23 @@ struct found_copy {
     struct found_copies *all;
     struct move_request request;
     struct pool_job job;
-    int dir;
-    char name[];
+    int dir;     /* the log directory that has the copy, as an index in log.dirs */
+    char name[]; /* the name of the copy's directory, such as "orders-7.<hex>-future" */
 };
 
 struct found_copies {
     struct store *store;
-    struct list copies;
-    int n_resuming;
+    struct list copies; /* until found_copies_resume() */
+    int n_resuming;     /* how many copies are still being resumed or removed */
     struct msg *stopped;
 };
 
-/* Returns NULL unless the partition is open in a directory that works. */
+static void resume_found_move(struct msg *call);
+static void discard_found_copy(struct msg *call);
+static void remove_found_copy(struct pool_job *job);
+static void found_copy_free(struct msg *call);
+
+/* Returns the partition's log if that log is open and not offline, and otherwise NULL. `s` may be NULL. */
 static struct open_log *usable_log(const struct store *st, const struct stored_partition *s)
 {
     return s && !store_is_offline(st, s) ? s->open : NULL;
@@ -26,19 +31,23 @@ static struct open_log *usable_log(const struct store *st, const struct stored_p
 
 /* ---- AlterReplicaLogDirs ---- */
 
-/* Checks a request. Its partition is in `topic`, which may be NULL. */
+/* Returns the error with which the request is refused, or E_OK. `topic` is NULL if the request's topic
+ * doesn't exist. A replica of this broker that has no log directory yet gets one here. */
 static enum err check_request(struct store *st, const struct move_request *r, const struct image_topic *topic)
 {
     const struct image_partition *ip = topic ? image_partition(topic, r->id.index) : NULL;
-    const struct stored_partition *s;
-    bool is_replica;
+    const bool is_replica = ip && ids_has(partition_replicas(ip), st->owner->node->id);
+    const struct stored_partition *s = NULL;
 
     if (store_dir_is_offline(st, r->dir))
         return E_KAFKA_STORAGE_ERROR;
-    is_replica = ip && ids_has(partition_replicas(ip), st->owner->node->id);
-    s = is_replica ? store_place(st, topic, r->id.index) : NULL;
-    /* A move out of a cordoned directory can be cancelled: the replica stays there. */
-    if (config_is_cordoned(st->owner->config, r->dir) && !(s && s->dir == r->dir && s->open && s->open->move))
+    if (is_replica)
+        s = store_place(st, topic, r->id.index);
+    /* A move out of a cordoned directory can be canceled, although the replica then stays there. */
+    const bool is_moving = s && s->open && s->open->move;
+    const bool cancels_move = is_moving && s->dir == r->dir;
+
+    if (config_is_cordoned(st->owner->config, r->dir) && !cancels_move)
         return E_INVALID_REPLICA_ASSIGNMENT;
     if (!ip)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
@@ -64,6 +73,15 @@ void directory_move_request(struct store *st, struct move_request *r, struct msg
 
 /* ---- copies that the last process left ---- */
 
+struct found_copies *found_copies_new(struct store *st)
+{
+    struct found_copies *all = heap_alloc(st->heap, sizeof(*all));
+
+    all->store = st;
+    list_init(&all->copies);
+    return all;
+}
+
 void found_copies_add(struct found_copies *all, int dir, const char *name)
 {
     struct found_copy *f = heap_alloc(all->store->heap, sizeof(*f) + strlen(name) + 1);
@@ -74,6 +92,7 @@ void found_copies_add(struct found_copies *all, int dir, const char *name)
     list_add(&all->copies, &f->link);
 }
 
+/* Returns "orders-7" for the copy "orders-7.<hex>-future". */
 static struct slice replica_name_of_copy(const struct found_copy *f)
 {
     return slice_of(f->name, (size_t)(strrchr(f->name, '.') - f->name));
@@ -98,14 +117,14 @@ bool found_copies_take_back(struct found_copies *all, int dir, const char *name)
 
     list_each (it, &all->copies) {
         const struct found_copy *f = container_of(it, struct found_copy, link);
-        char *from, *to;
-        enum err err;
 
         if (!is_copy_of(f, dir, name))
             continue;
-        from = path_join(st->heap, store_dir_path(st, dir), name);
-        to = path_join(st->heap, store_dir_path(st, dir), f->name);
-        err = path_move(st->io, from, to); /* replaces only an empty directory: the placeholder */
+        char *from = path_join(st->heap, store_dir_path(st, dir), name);
+        char *to = path_join(st->heap, store_dir_path(st, dir), f->name);
+        /* A rename replaces only an empty directory, so it succeeds only if `f` is the move's placeholder. */
+        const enum err err = path_move(st->io, from, to);
+
         heap_free(st->heap, from);
         heap_free(st->heap, to);
         if (!err) {
@@ -116,81 +135,7 @@ bool found_copies_take_back(struct found_copies *all, int dir, const char *name)
     return false;
 }
 
-static void found_copy_free(struct msg *call)
-{
-    struct found_copy *f = container_of(call, struct found_copy, job.call);
-    struct found_copies *all = f->all;
-
-    heap_free(all->store->heap, f);
-    if (--all->n_resuming == 0 && all->stopped)
-        loop_return(all->stopped);
-}
-
-static void remove_found_copy(struct pool_job *job)
-{
-    const struct found_copy *f = container_of(job, struct found_copy, job);
-    const struct store *st = f->all->store;
-    const char *dir = store_dir_path(st, f->dir);
-    char *path = path_join(st->heap, dir, f->name);
-    enum err err = path_remove(st->io, path);
-
-    if (!err)
-        err = dir_sync(st->io, dir);
-    if (err)
-        TRACE(st->io, leftover_not_removed, dir, f->name, err_text(err));
-    heap_free(st->heap, path);
-}
-
-static void discard_found_copy(struct msg *call)
-{
-    struct found_copy *f = container_of(call, struct found_copy, job.call);
-    struct store *st = f->all->store;
-
-    pool_call(st->owner->loop, &st->dirs[f->dir].queues[DIR_BACKGROUND], &f->job, remove_found_copy,
-              found_copy_free);
-}
-
-/* True if the metadata gives this broker the replica of which `f` is a copy. */
-static bool is_replica_assigned(const struct store *st, const struct found_copy *f)
-{
-    enum log_dir_kind kind;
-    struct slice name;
-    int32_t index;
-    const struct image_topic *topic =
-        log_dir_parse(f->name, &kind, &name, &index) ? image_topic_by_name(st->owner->image, name) : NULL;
-    const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
-
-    return ip && ids_has(partition_replicas(ip), st->owner->node->id);
-}
-
-/* After a clean stop, a copy continues. After a crash, the move starts over with a new copy, and only then is
- * the old one removed. But a copy stays while its replica is missing, offline or damaged, because it may have
- * records that the replica's disk has lost. A replica is missing if its log directory was already unreadable
- * at the start, for example. */
-static void resume_found_move(struct msg *call)
-{
-    struct found_copy *f = container_of(call, struct found_copy, job.call);
-    struct store *st = f->all->store;
-    const struct stored_partition *s = map_get(&st->partitions, replica_name_of_copy(f));
-    struct open_log *o = s && s->dir != f->dir ? usable_log(st, s) : NULL;
-    const bool is_needed =
-        s ? s->dir != f->dir && (!o || (!o->move && log_damage(o->log)->n > 0)) : is_replica_assigned(st, f);
-    const bool is_kept = st->dirs[f->dir].past.clean || is_needed;
-
-    if (f->all->stopped) {
-        st->dirs[f->dir].close_failed |= !is_kept;
-        found_copy_free(call);
-    } else if (o && !o->move) {
-        f->request = (struct move_request){.dir = f->dir, .store = st, .copy_name = is_kept ? f->name : NULL};
-        f->request.call = call_begin(st->owner->loop, call, is_kept ? found_copy_free : discard_found_copy);
-        directory_move_start(&f->request, o);
-    } else if (is_kept && !(s && s->dir == f->dir)) {
-        TRACE(st->io, copy_not_resumed, store_dir_path(st, f->dir), f->name, err_text(E_KAFKA_STORAGE_ERROR));
-        found_copy_free(call);
-    } else {
-        discard_found_copy(call);
-    }
-}
+/* ---- resuming or removing those copies ---- */
 
 void found_copies_resume(struct found_copies *all)
 {
@@ -211,13 +156,99 @@ void found_copies_resume(struct found_copies *all)
     }
 }
 
-struct found_copies *found_copies_new(struct store *st)
+/* Returns true if the metadata gives this broker the replica of which `f` is a copy. */
+static bool is_replica_assigned(const struct store *st, const struct found_copy *f)
 {
-    struct found_copies *all = heap_alloc(st->heap, sizeof(*all));
+    enum log_dir_kind kind;
+    struct slice name;
+    int32_t index;
 
-    all->store = st;
-    list_init(&all->copies);
-    return all;
+    if (!log_dir_parse(f->name, &kind, &name, &index))
+        return false;
+    const struct image_topic *topic = image_topic_by_name(st->owner->image, name);
+    const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
+
+    return ip && ids_has(partition_replicas(ip), st->owner->node->id);
+}
+
+/* Returns true if the copy may have records that are missing from the replica's disk, because the replica `s`
+ * is missing (NULL), offline or damaged. A replica is missing if its log directory was already unreadable at
+ * the start, for example. */
+static bool may_have_missing_records(const struct store *st, const struct found_copy *f,
+                                     const struct stored_partition *s)
+{
+    if (!s)
+        return is_replica_assigned(st, f);
+    if (s->dir == f->dir) /* the move has ended, and `f` is only left over */
+        return false;
+    const struct open_log *o = usable_log(st, s);
+
+    if (!o)
+        return true;
+    return !o->move && log_damage(o->log)->n > 0;
+}
+
+/* Decides what becomes of a found copy, once its replica is loaded. After a clean stop, the move continues
+ * with that copy. After a crash, the move starts over with a new copy, and only then is the old copy removed.
+ * But a copy that may have records which the replica lacks is never removed. */
+static void resume_found_move(struct msg *call)
+{
+    struct found_copy *f = container_of(call, struct found_copy, job.call);
+    struct store *st = f->all->store;
+    const struct stored_partition *s = map_get(&st->partitions, replica_name_of_copy(f));
+    const bool has_arrived = s && s->dir == f->dir;
+    struct open_log *o = has_arrived ? NULL : usable_log(st, s);
+    const bool is_kept = st->dirs[f->dir].past.clean || may_have_missing_records(st, f, s);
+
+    if (f->all->stopped) {
+        /* Without the clean marker, the next start doesn't take a copy from before a crash for intact. */
+        st->dirs[f->dir].close_failed |= !is_kept;
+        found_copy_free(call);
+    } else if (o && !o->move) {
+        f->request = (struct move_request){.dir = f->dir, .store = st, .copy_name = is_kept ? f->name : NULL};
+        f->request.call = call_begin(st->owner->loop, call, is_kept ? found_copy_free : discard_found_copy);
+        directory_move_start(&f->request, o);
+    } else if (is_kept && !has_arrived) {
+        TRACE(st->io, copy_not_resumed, store_dir_path(st, f->dir), f->name, err_text(E_KAFKA_STORAGE_ERROR));
+        found_copy_free(call);
+    } else {
+        discard_found_copy(call);
+    }
+}
+
+static void discard_found_copy(struct msg *call)
+{
+    struct found_copy *f = container_of(call, struct found_copy, job.call);
+    struct store *st = f->all->store;
+
+    pool_call(st->owner->loop, &st->dirs[f->dir].queues[DIR_BACKGROUND], &f->job, remove_found_copy,
+              found_copy_free);
+}
+
+/* Removes the copy's directory with its files, in the pool. */
+static void remove_found_copy(struct pool_job *job)
+{
+    const struct found_copy *f = container_of(job, struct found_copy, job);
+    const struct store *st = f->all->store;
+    const char *dir = store_dir_path(st, f->dir);
+    char *path = path_join(st->heap, dir, f->name);
+    enum err err = path_remove(st->io, path);
+
+    if (!err)
+        err = dir_sync(st->io, dir);
+    if (err)
+        TRACE(st->io, leftover_not_removed, dir, f->name, err_text(err));
+    heap_free(st->heap, path);
+}
+
+static void found_copy_free(struct msg *call)
+{
+    struct found_copy *f = container_of(call, struct found_copy, job.call);
+    struct found_copies *all = f->all;
+
+    heap_free(all->store->heap, f);
+    if (--all->n_resuming == 0 && all->stopped)
+        loop_return(all->stopped);
 }
 
 void found_copies_stop(struct found_copies *all, struct msg *call)

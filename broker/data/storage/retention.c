@@ -2,28 +2,34 @@
 #include "broker/data/storage/store_internal.h"
 #include "log/dir/removals.h"
 
-enum { WAIT_MAX_MS = 60000 }; /* removals are due by the wall clock, which may jump */
+/* The longest wait for the next removal. Removals are due by the wall clock, which may jump. */
+enum { WAIT_MAX_MS = 60000 };
 
+/* The retention of one log directory. */
 struct dir_retention {
     struct retention *all;
     int dir;
-    struct list waiting;        /* open_log.to_retain */
-    struct open_log *retaining; /* NULL: `task` isn't running */
+    struct list waiting;        /* the logs whose segments are due for deletion (open_log.to_retain) */
+    struct open_log *retaining; /* the log that `task` works on; NULL if `task` isn't running */
     struct store_task task;
     struct log_retention segments;
     bool removing; /* the pool has `removal` and `due` */
     struct pool_job removal;
-    struct list due;
-    struct timer timer; /* for the next removal */
+    struct list due;    /* the renamed files that `removal` removes */
+    struct timer timer; /* fires when the next removal is due */
 };
 
 struct retention {
     struct store *store;
     struct msg *stopped;
-    atomic_bool stopping; /* the pool reads it, too */
-    int n_jobs;
+    atomic_bool stopping; /* the same as stopped != NULL, for the pool */
+    int n_jobs;           /* the running tasks and removals of all directories */
     struct dir_retention dirs[];
 };
+
+static void on_segments_deleted(struct store_task *t, enum err err);
+static void remove_files(struct pool_job *job);
+static void on_files_removed(struct msg *call);
 
 static void end_job(struct retention *r)
 {
@@ -36,52 +42,9 @@ static void end_job(struct retention *r)
 
 static bool is_due(const struct store *st, const struct open_log *o)
 {
-    /* Only its user knows what may be deleted. */
+    /* Only the log's replica knows what may be deleted. */
     ASSERT(o->user);
     return log_retention_is_due(o->log, io_wall_ms(st->io), st->ops->retention_end(o->user));
-}
-
-static void on_segments_deleted(struct store_task *t, enum err err)
-{
-    struct dir_retention *d = container_of(t, struct dir_retention, task);
-    struct slice name = d->retaining->stored->name;
-
-    /* ops.retention_end may allow only some segments at a time. */
-    d->retaining->retention_postponed = err == E_CANCELED || (!err && d->segments.removed > 0);
-    if (err && err != E_CANCELED)
-        TRACE(d->all->store->io, retention_failed, STR(name), err_text(err));
-    d->retaining = NULL;
-    end_job(d->all);
-}
-
-static bool is_delayed_by_task(const struct open_log *o)
-{
-    return o->task->delays_retention && !log_directory(o->log)->full;
-}
-
-static void retain_next_log(struct dir_retention *d)
-{
-    struct store *st = d->all->store;
-    struct open_log *o;
-
-    while (!d->retaining && !st->holds_removals &&
-           (o = list_first(&d->waiting, struct open_log, to_retain))) {
-        bool due = is_due(st, o);
-
-        if (due && o->task && !is_delayed_by_task(o)) {
-            store_task_cancel(o);
-            return;
-        }
-        list_remove(&o->to_retain);
-        o->retention_postponed = due && !store_task_may_start(o);
-        if (!due || o->retention_postponed)
-            continue;
-        d->retaining = o;
-        d->all->n_jobs++;
-        log_retention_init(&d->segments, o->log, io_wall_ms(st->io), st->ops->retention_end(o->user));
-        d->task = (struct store_task){.task = &d->segments.task, .done = on_segments_deleted};
-        store_task_start(st, o, &d->task);
-    }
 }
 
 void retention_check(struct retention *r, struct open_log *o)
@@ -104,8 +67,89 @@ void retention_forget(struct open_log *o)
     list_remove(&o->to_retain);
 }
 
+/* Returns true if retention must let the log's running task finish. On a full disk, freeing space comes
+ * first. */
+static bool is_delayed_by_task(const struct open_log *o)
+{
+    return o->task->delays_retention && !log_directory(o->log)->full;
+}
+
+/* Starts to delete the expired segments of the next waiting log, unless the directory is already busy with a
+ * log. */
+static void retain_next_log(struct dir_retention *d)
+{
+    struct store *st = d->all->store;
+
+    while (!d->retaining && !st->holds_removals && !list_empty(&d->waiting)) {
+        struct open_log *o = list_first(&d->waiting, struct open_log, to_retain);
+        const bool due = is_due(st, o);
+
+        /* The log keeps its place in the queue. When the canceled task has ended, tasks.c continues the
+         * retention. */
+        if (due && o->task && !is_delayed_by_task(o)) {
+            store_task_cancel(o);
+            return;
+        }
+        list_remove(&o->to_retain);
+        o->retention_postponed = due && !store_task_may_start(o);
+        if (!due || o->retention_postponed)
+            continue;
+        d->retaining = o;
+        d->all->n_jobs++;
+        log_retention_init(&d->segments, o->log, io_wall_ms(st->io), st->ops->retention_end(o->user));
+        d->task = (struct store_task){.task = &d->segments.task, .done = on_segments_deleted};
+        store_task_start(st, o, &d->task);
+    }
+}
+
+static void on_segments_deleted(struct store_task *t, enum err err)
+{
+    struct dir_retention *d = container_of(t, struct dir_retention, task);
+    struct slice name = d->retaining->stored->name;
+
+    /* retention_resume() checks the log again if the task was canceled, or has deleted something:
+     * ops.retention_end may allow only some segments at a time. */
+    const bool has_deleted_some = !err && d->segments.removed > 0;
+
+    d->retaining->retention_postponed = err == E_CANCELED || has_deleted_some;
+    if (err && err != E_CANCELED)
+        TRACE(d->all->store->io, retention_failed, STR(name), err_text(err));
+    d->retaining = NULL;
+    end_job(d->all);
+}
+
 /* ---- removing files ---- */
 
+/* Has the pool remove the renamed files whose file.delete.delay.ms has passed, or sets the timer for the next
+ * such files. */
+static void remove_due_files(struct dir_retention *d)
+{
+    struct store *st = d->all->store;
+    struct store_dir *dir = &st->dirs[d->dir];
+    struct loop *loop = st->owner->loop;
+    const int64_t now_ms = io_wall_ms(st->io);
+
+    if (d->removing)
+        return;
+    const int64_t next_ms = log_removals_take_due(st->env, dir->log_dir, now_ms, &d->due);
+
+    d->removing = !list_empty(&d->due);
+    if (d->removing) {
+        d->all->n_jobs++;
+        pool_call(loop, &dir->queues[DIR_BACKGROUND], &d->removal, remove_files, on_files_removed);
+    } else if (next_ms != INT64_MAX) {
+        int64_t wait_ms = min(next_ms - now_ms, WAIT_MAX_MS);
+
+        timer_set(loop, &d->timer, loop_now(loop) + wait_ms * NS_PER_MS);
+    }
+}
+
+static void on_removal_due(struct timer *t)
+{
+    remove_due_files(container_of(t, struct dir_retention, timer));
+}
+
+/* Removes the due files in the pool, one step at a time, so that a stop needn't wait for all of them. */
 static void remove_files(struct pool_job *job)
 {
     struct dir_retention *d = container_of(job, struct dir_retention, removal);
@@ -122,32 +166,6 @@ static void on_files_removed(struct msg *call)
     d->removing = false;
     retention_continue(d->all, d->dir);
     end_job(d->all);
-}
-
-static void remove_due_files(struct dir_retention *d)
-{
-    struct store *st = d->all->store;
-    struct store_dir *dir = &st->dirs[d->dir];
-    struct loop *loop = st->owner->loop;
-    int64_t now_ms = io_wall_ms(st->io), next_ms;
-
-    if (d->removing)
-        return;
-    next_ms = log_removals_take_due(st->env, dir->log_dir, now_ms, &d->due);
-    d->removing = !list_empty(&d->due);
-    if (d->removing) {
-        d->all->n_jobs++;
-        pool_call(loop, &dir->queues[DIR_BACKGROUND], &d->removal, remove_files, on_files_removed);
-    } else if (next_ms != INT64_MAX) {
-        int64_t wait_ms = min(next_ms - now_ms, WAIT_MAX_MS);
-
-        timer_set(loop, &d->timer, loop_now(loop) + wait_ms * NS_PER_MS);
-    }
-}
-
-static void on_removal_due(struct timer *t)
-{
-    remove_due_files(container_of(t, struct dir_retention, timer));
 }
 
 /* ---- both ---- */

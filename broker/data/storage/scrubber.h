@@ -7,18 +7,18 @@
  *     requests   the partitions that `weir scrub` has asked for, without pauses
  *     urgent     logs that were never scanned (log/manifest.h), and the active segments after a crash,
  *                without pauses
- *     the pass   all partitions, by name, once in log.scrub.interval.ms. Pauses spread the stretches evenly
+ *     the tour   all partitions, by name, once in log.scrub.interval.ms. Pauses spread the stretches evenly
  *                over that time
  *
  * All loops together read at most log.scrub.io.max.bytes.per.second.
  *
  * The first log directory that works has a file weir-scrub-checkpoint-LOOP, from which the next process
- * continues the pass. The file is written at most every few minutes, and Kafka ignores it. The file is text:
+ * continues the tour. The file is written at most every few minutes, and Kafka ignores it. The file is text:
  *
  *     0                                version
- *     2 1767225600000 1767139200000    the number of loops; when the last pass began; when a pass last ended,
+ *     2 1767225600000 1767139200000    the number of loops; when the last tour began; when a tour last ended,
  *                                      or 0
- *     orders-7 1470                    during a pass: the next partition and offset
+ *     orders-7 1470                    during a tour: the next partition and offset
  *
  * Loop:   the store's serving loop.
  * Memory: a partition is in each queue at most once. The result of a request is kept only if the scrub has
@@ -28,7 +28,7 @@
 
 struct scrubber;
 struct stored_partition;
-enum scrub_queue { SCRUB_PASS, SCRUB_STARTS, SCRUB_REQUESTS, SCRUB_URGENT, SCRUB_QUEUES };
+enum scrub_queue { SCRUB_TOUR, SCRUB_STARTS, SCRUB_REQUESTS, SCRUB_URGENT, SCRUB_QUEUES };
 
 struct scrubber *scrubber_new(struct store *st);
 /* Reads from the file weir-scrub-checkpoint-LOOP how far the check of all logs had come before the broker's
@@ -81,7 +81,7 @@ struct scrub_numbers {
 };
 struct scrub_numbers store_scrub_numbers(const struct store *st);
 
-/* ---- the speed of the pass over all logs, as a pure function ---- */
+/* ---- the speed of the tour over all logs, as a pure function ---- */
 
 struct scrub_pace {
     int64_t interval_ms;
@@ -89,6 +89,6 @@ struct scrub_pace {
     int64_t bytes;        /* the size of all logs together */
     int64_t bytes_left;   /* the bytes that the current check of all logs still has to read */
 };
-/* Returns how long to pause after scrubbing `bytes`, so that the pass over all logs ends on time. A pass that
+/* Returns how long to pause after scrubbing `bytes`, so that the tour over all logs ends on time. A tour that
  * is late, because the node was down, goes at most twice as fast as usual. */
 int64_t scrub_pause_ns(const struct scrub_pace *pace, int64_t bytes);

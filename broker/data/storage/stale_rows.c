@@ -1,3 +1,5 @@
+/* Implements stale_rows.h. A row that becomes stale gets the number of the next checkpoint to begin, because
+ * a running checkpoint may already have taken the old row. */
 #include "broker/data/storage/store_internal.h"
 
 void stale_rows_add(struct store *st, struct slice topic, int32_t index)
@@ -43,6 +45,7 @@ void stale_rows_begin_checkpoint(struct stale_rows *r)
     r->n_served = r->calls.n;
 }
 
+/* Completes the `n` calls that have waited longest. */
 static void return_calls(struct stale_rows *r, int n)
 {
     for (int i = 0; i < n; i++)
@@ -60,7 +63,7 @@ void stale_rows_end_checkpoint(struct stale_rows *r, bool saved)
     return_calls(r, r->n_served);
     if (saved)
         r->saved = r->begun;
-    if (r->saved >= r->needed) {
+    if (r->saved >= r->needed) { /* no stale row is left, so the names are freed */
         checkpoint_drop(&r->replaced_by);
         checkpoint_init(&r->replaced_by, r->replaced_by.heap, 0);
     }

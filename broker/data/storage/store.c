@@ -14,6 +14,7 @@ enum { MEMORY_PER_INDEX_PAGE = 4 << 20, INDEX_PAGES_PER_LOOP_MIN = 64 };
 
 /* ---- directories ---- */
 
+/* Takes the directory offline on this loop too, after another loop has noticed its failure. */
 static void on_dir_failed_elsewhere(struct msg *msg)
 {
     struct store_dir *dir = container_of(msg, struct store_dir, failure);
@@ -21,7 +22,8 @@ static void on_dir_failed_elsewhere(struct msg *msg)
     log_dir_fail(dir->store->env, dir->log_dir, E_KAFKA_STORAGE_ERROR, "another loop used it");
 }
 
-/* The first loop that notices the failure reports it to the controller and to all other loops. */
+/* Tells the replicas of this loop that a directory has failed. The first loop that notices the failure also
+ * reports it to the controller and to all other loops. */
 static void on_dir_failed(void *arg, struct log_dir *failed)
 {
     struct store *st = arg;
@@ -41,17 +43,13 @@ static void on_dir_failed(void *arg, struct log_dir *failed)
     st->ops->dir_failed(st->owner, failed);
 }
 
-static struct open_log *log_of(const struct stored_partition *s)
-{
-    return s->open ? s->open : s->opening;
-}
-
-/* The copy of a move, and a log that is being deleted, are no replicas. */
+/* Reports a replica whose log has failed as offline, so that another replica leads. The copy of a move, and a
+ * log that is being deleted, are no replicas, so their failures aren't reported. */
 static void on_log_failed(void *store, struct log *log)
 {
     struct store *st = store;
     const struct stored_partition *s = map_get(&st->partitions, SLICE(log_name(log)));
-    const struct open_log *o = s ? log_of(s) : NULL;
+    const struct open_log *o = s ? stored_log(s) : NULL;
 
     st->dirty = true; /* the next checkpoint shows whether the directory itself works */
     if (!o || o->log != log)
@@ -66,14 +64,16 @@ static void on_log_failed(void *store, struct log *log)
         st->ops->log_failed(o->user);
 }
 
+/* Tells a replica that more damage was found in its log. The copy of a move has no replica to tell. */
 static void on_log_damaged(void *store, struct log *log)
 {
     struct store *st = store;
     const struct stored_partition *s = map_get(&st->partitions, SLICE(log_name(log)));
+    const struct open_log *o = s ? s->open : NULL;
 
     st->dirty = true;
-    if (s && s->open && s->open->log == log && s->open->user)
-        st->ops->log_damaged(st->owner, s->open->user);
+    if (o && o->log == log && o->user)
+        st->ops->log_damaged(st->owner, o->user);
 }
 
 static void on_no_space(void *arg, const char *dir)
@@ -124,9 +124,13 @@ bool store_dir_is_offline(const struct store *st, int dir)
 
 bool store_dir_is_clean(const struct store *st, int dir)
 {
-    map_each (struct stored_partition, s, &st->partitions) /* after a crash, opening a log scans it */
-        if (s->dir == dir && !s->fresh && !s->closed && !st->dirs[dir].past.clean)
-            return false;
+    /* After a crash, a log is scanned when it is opened. So a log that was never opened still needs its
+     * scan. */
+    if (!st->dirs[dir].past.clean) {
+        map_each (struct stored_partition, s, &st->partitions)
+            if (s->dir == dir && !s->fresh && !s->closed)
+                return false;
+    }
     return !st->dirs[dir].close_failed;
 }
 
@@ -142,8 +146,9 @@ int store_dir_in_metadata(const struct store *st, const struct image_partition *
     return DIR_MISSING;
 }
 
-/* Lower is better. A cordoned directory is the last resort: an operator may still have assigned the partition
- * to this broker. */
+/* Returns how suitable the directory is for a new partition: 0 if it is healthy, 1 if it is full or hangs,
+ * and 2 if it is cordoned. A cordoned directory is the last resort, because an operator may still have
+ * assigned the partition to this broker. */
 static int dir_rank(const struct store *st, int dir)
 {
     if (config_is_cordoned(st->owner->config, dir))
@@ -153,14 +158,16 @@ static int dir_rank(const struct store *st, int dir)
 
 static bool is_better_dir(const struct store *st, int dir, int than)
 {
-    int difference = dir_rank(st, dir) - dir_rank(st, than);
+    const int difference = dir_rank(st, dir) - dir_rank(st, than);
 
-    return difference ? difference < 0 : st->dirs[dir].n_partitions < st->dirs[than].n_partitions;
+    if (difference != 0)
+        return difference < 0;
+    return st->dirs[dir].n_partitions < st->dirs[than].n_partitions;
 }
 
 /* Of the online directories with the best rank, chooses the one that has the fewest partitions of this loop.
- * Each loop begins its search at another directory, so that the first partitions of all loops don't end up in
- * the same one. */
+ * Returns -1 if all directories are offline. Each loop begins its search at another directory, so that the
+ * first partitions of all loops don't end up in the same directory. */
 static int dir_choose(const struct store *st)
 {
     int best = -1;
@@ -168,7 +175,9 @@ static int dir_choose(const struct store *st)
     for (int i = 0; i < st->n_dirs; i++) {
         int at = (st->owner->index + i) % st->n_dirs;
 
-        if (!store_dir_is_offline(st, at) && (best < 0 || is_better_dir(st, at, best)))
+        if (store_dir_is_offline(st, at))
+            continue;
+        if (best < 0 || is_better_dir(st, at, best))
             best = at;
     }
     return best;
@@ -185,9 +194,15 @@ struct stored_partition *store_find(const struct store *st, struct slice topic, 
 
 bool store_is_offline(const struct store *st, const struct stored_partition *s)
 {
-    return log_of(s) ? log_is_offline(log_of(s)->log) : store_dir_is_offline(st, s->dir);
+    const struct open_log *o = stored_log(s);
+
+    if (o)
+        return log_is_offline(o->log);
+    return store_dir_is_offline(st, s->dir);
 }
 
+/* Adds a partition to the store. `name` is the name of its directory, whose first `topic_len` bytes are the
+ * topic's name. The name is copied behind the struct. */
 static struct stored_partition *stored_add(struct store *st, int dir, struct slice name, size_t topic_len,
                                            int32_t index)
 {
@@ -207,6 +222,7 @@ static struct stored_partition *stored_add(struct store *st, int dir, struct sli
     return s;
 }
 
+/* Adds a partition that has no files yet. */
 static struct stored_partition *stored_add_fresh(struct store *st, int dir, struct slice topic, int32_t index)
 {
     char name[PARTITION_NAME_SIZE];
@@ -219,13 +235,14 @@ static struct stored_partition *stored_add_fresh(struct store *st, int dir, stru
 
 void store_forget(struct store *st, struct stored_partition *s)
 {
-    const struct open_log *o = log_of(s);
+    const struct open_log *o = stored_log(s);
 
     ASSERT(map_get(&st->partitions, s->name) == s && st->dirs[s->dir].n_partitions > 0);
+    /* A report without a name withdraws the report that the replica is offline. */
     if (o && log_has_failed(o->log) && !st->stopping)
         report_offline_replica(st->owner->node, (struct partition_id){o->topic_id, s->index}, SLICE_NULL);
     st->dirty |= !s->fresh;
-    stale_rows_add_above(st, s, 0, 0);
+    stale_rows_add_above(st, s, 0, 0); /* a new partition of this name must not inherit the rows */
     store_leave_backlog(st, s);
     scrubber_forget(st->scrubber, s);
     map_remove(&st->partitions, s->name);
@@ -233,18 +250,16 @@ void store_forget(struct store *st, struct stored_partition *s)
     s->open = s->opening = NULL;
 }
 
-/* Registers a partition directory that was found at the start. Returns false if it is known already or its
- * name is invalid. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS])
 {
-    struct stored_partition *s;
     enum log_dir_kind kind;
     struct slice topic;
     int32_t index;
 
     if (map_get(&st->partitions, SLICE(name)) || !log_dir_parse(name, &kind, &topic, &index))
         return false;
-    s = stored_add(st, dir, SLICE(name), topic.len, index);
+    struct stored_partition *s = stored_add(st, dir, SLICE(name), topic.len, index);
+
     s->recovery_point = max(rows[ROWS_RECOVERY], 0);
     s->start = rows[ROWS_START];
     s->hw = max(rows[ROWS_HW], 0);
@@ -253,23 +268,24 @@ bool store_add_found(struct store *st, int dir, const char *name, const int64_t 
     return true;
 }
 
-/* For a replica whose log directory is gone, for example after a disk was replaced. If another broker leads
- * the partition, the replica can be copied from there. Without a leader it stays offline, because the missing
- * directory may have the only copy. */
+/* Returns true if another broker leads the partition, which may be NULL. */
 static bool is_led_elsewhere(const struct store *st, const struct image_partition *ip)
 {
     return ip && ip->leader >= 0 && ip->leader != st->owner->node->id;
 }
 
+/* Clients may request directories for partitions that never come, so their number is limited. */
 enum { REQUESTED_DIRS_MAX = 10000 };
 
+/* Stores the log directory `dir` under a partition's name in the map, in place of an earlier one. */
 static void named_dirs_put(struct store *st, struct map *dirs, struct slice name, int dir)
 {
     struct named_dir *d = heap_alloc(st->heap, sizeof(*d) + name.len);
 
     heap_free(st->heap, map_remove(dirs, name));
     d->dir = dir;
-    map_put(dirs, slice_of(memcpy(d->name, name.p, name.len), name.len), d);
+    memcpy(d->name, name.p, name.len);
+    map_put(dirs, slice_of(d->name, name.len), d);
 }
 
 static void named_dirs_clear(struct store *st, struct map *dirs)
@@ -305,52 +321,66 @@ void store_place_in(struct store *st, struct slice topic, int32_t index, int dir
     named_dirs_put(st, &st->requested_dirs, partition_dir_name(topic, index, name), dir);
 }
 
-/* Prefers the log directory in which an older topic has left this name. Loading renames that leftover to
- * -stray, so the operator sees it. */
+/* Chooses the log directory for a partition, or returns -1. A healthy directory in which an older topic has
+ * left this name is preferred: loading renames that leftover to -stray, so the operator sees it. */
 static int dir_choose_for(const struct store *st, struct slice topic, int32_t index)
 {
     char name[PARTITION_NAME_SIZE];
     const struct named_dir *old = map_get(&st->unclaimed, partition_dir_name(topic, index, name));
 
-    return old && !store_dir_is_offline(st, old->dir) && dir_rank(st, old->dir) == 0 ? old->dir
-                                                                                     : dir_choose(st);
+    if (old && !store_dir_is_offline(st, old->dir) && dir_rank(st, old->dir) == 0)
+        return old->dir;
+    return dir_choose(st);
 }
 
-/* The controller refuses such a topic, but it may be older than this broker. Its replica stays offline
- * here. */
+/* Returns true if the file system ignores case, and another topic's name differs only in case, as "Orders"
+ * and "orders" do. The controller refuses such a topic, but the topic may be older than this broker. Its
+ * replica stays offline here. */
 static bool would_share_directory(struct store *st, const struct image_topic *topic, int32_t index)
 {
+    if (!st->ignores_case)
+        return false;
     const struct image_topic *other =
-        st->ignores_case ? topic_in_other_case(st->owner->image, topic->name, st->owner->node->id, index)
-                         : NULL;
+        topic_in_other_case(st->owner->image, topic->name, st->owner->node->id, index);
 
-    if (other && !st->has_logged_case)
+    if (!other)
+        return false;
+    if (!st->has_logged_case)
         TRACE(st->io, topics_differ_in_case, STR(topic->name), STR(other->name));
-    st->has_logged_case |= other != NULL;
-    return other != NULL;
+    st->has_logged_case = true;
+    return true;
 }
 
-/* is_new: the partition has just been created, so no directory can have its records. Nor can one if a
- * directory was requested. */
+/* Implements store_place(). `is_new` is true if the partition has just been created. */
 static struct stored_partition *find_or_assign_dir(struct store *st, const struct image_topic *topic,
                                                    int32_t index, bool is_new)
 {
     struct stored_partition *s = store_find(st, topic->name, index);
     const struct image_partition *ip = image_partition(topic, index);
-    int dir, requested;
 
     if (s)
         return s;
     if (would_share_directory(st, topic, index))
         return NULL;
-    requested = requested_dir_take(st, topic->name, index);
-    dir = ip ? store_dir_in_metadata(st, ip) : DIR_NOT_NAMED;
-    if (dir >= 0)
-        return stored_add_fresh(st, dir, topic->name, index);
-    if (!is_new && requested < 0 && (st->unlisted || (dir == DIR_MISSING && !is_led_elsewhere(st, ip))))
+    const int requested = requested_dir_take(st, topic->name, index);
+    const int named = ip ? store_dir_in_metadata(st, ip) : DIR_NOT_NAMED;
+
+    if (named >= 0)
+        return stored_add_fresh(st, named, topic->name, index);
+    /* An empty replica must not replace one whose records are out of reach. No directory has records of a new
+     * partition, nor of a replica whose directory was requested before it existed. If a log directory is
+     * gone, for example after a disk was replaced, its replica can be copied from another leader. Without a
+     * leader the replica stays offline, because the missing directory may have the only copy. */
+    const bool may_have_records = !is_new && requested < 0;
+    const bool may_be_only_copy = named == DIR_MISSING && !is_led_elsewhere(st, ip);
+    const bool may_be_out_of_reach = st->unlisted || may_be_only_copy;
+
+    if (may_have_records && may_be_out_of_reach)
         return NULL;
-    dir = requested >= 0 && !store_dir_is_offline(st, requested) ? requested
-                                                                 : dir_choose_for(st, topic->name, index);
+    int dir = requested;
+
+    if (requested < 0 || store_dir_is_offline(st, requested))
+        dir = dir_choose_for(st, topic->name, index);
     if (dir < 0)
         return NULL;
     report_directory_chosen(st->owner->node, partition_id_of(topic, index), st->dirs[dir].id);
@@ -364,17 +394,16 @@ struct stored_partition *store_place(struct store *st, const struct image_topic 
 
 void store_place_new(struct store *st, const struct image_topic *topic, int32_t index)
 {
-    if (st->n_dirs > 1)
+    if (st->n_dirs > 1) /* with one directory, there is no choice to report */
         find_or_assign_dir(st, topic, index, true);
 }
 
 void store_report_dir(struct store *st, const struct image_topic *topic, const struct image_partition *ip)
 {
-    const struct stored_partition *s;
-
     if (st->n_dirs == 1 || store_dir_in_metadata(st, ip) != DIR_NOT_NAMED)
         return;
-    s = store_find(st, topic->name, partition_index(ip));
+    const struct stored_partition *s = store_find(st, topic->name, partition_index(ip));
+
     if (s)
         report_directory_chosen(st->owner->node, partition_id_of(topic, s->index), st->dirs[s->dir].id);
 }
@@ -448,8 +477,8 @@ void store_hold_removals(struct store *st, bool is_on)
     st->holds_removals = is_on;
     if (is_on)
         return;
-    each_value (await_removal, st->await_removals)
-        loop_return(await_removal);
+    each_value (call, st->await_removals)
+        loop_return(call);
     vector_drop(st->heap, &st->await_removals);
     for (int i = 0; i < st->n_dirs; i++)
         retention_continue(st->retention, i);
@@ -496,19 +525,23 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
     st->ops->log_replaced(o->user);
 }
 
-/* Returns the recovery point to checkpoint, which is at most the high watermark. Records above it may be
- * truncated and replaced while the file still has this row, so they must be scanned after a power cut. */
+/* Returns the recovery point to checkpoint, which is at most the high watermark, and the offset of a pending
+ * truncation. Records above those offsets may be truncated and replaced while the file still has this row, so
+ * they must be scanned after a power cut. */
 static int64_t recovery_point_to_save(const struct store *st, const struct open_log *o)
 {
-    int64_t recovered = log_recovery_point(o->log), hw = st->ops->high_watermark(o->user);
+    int64_t recovered = log_recovery_point(o->log);
+    const int64_t hw = st->ops->high_watermark(o->user);
 
-    if (o->truncates_to && *o->truncates_to < recovered)
-        recovered = *o->truncates_to;
+    if (o->truncates_to)
+        recovered = min(recovered, *o->truncates_to);
     return min(recovered, hw);
 }
 
 /* ---- the rows of the checkpoint files ---- */
 
+/* A checkpoint's row has room for one offset, so the first 8 bytes of the id, without the sign, stand for the
+ * topic. */
 int64_t checkpoint_topic(const struct uuid *topic_id)
 {
     uint64_t head = 0;
@@ -523,46 +556,58 @@ bool store_begin_checkpoint(struct store *st, int dir)
     struct store_dir *d = &st->dirs[dir];
     bool changed = d->changed || st->dirty;
 
+    /* st->dirty doesn't say in which directory something has changed, so each directory takes it over. */
     for (int i = 0; i < st->n_dirs; i++)
         st->dirs[i].changed |= st->dirty;
     st->dirty = d->changed = false;
     return changed;
 }
 
-/* If the partition isn't open, the image has its topic's id. */
+/* Returns the id of the partition's topic, or NULL if the partition isn't open and the image has no such
+ * topic. */
 static const struct uuid *find_topic_id(const struct store *st, const struct stored_partition *s)
 {
-    const struct image_topic *t = s->open ? NULL : image_topic_by_name(st->owner->image, s->topic);
+    if (s->open)
+        return &s->open->topic_id;
+    const struct image_topic *t = image_topic_by_name(st->owner->image, s->topic);
 
-    return s->open ? &s->open->topic_id : t ? &t->id : NULL;
+    return t ? &t->id : NULL;
 }
 
+/* Adds the partition's row to each checkpoint file, and remembers in `s` what the files will then have. An
+ * open log gives its current offsets, and any other partition keeps those that it had. `saved` is false if
+ * the previous checkpoint has failed. */
 static void add_partition_rows(struct store *st, struct stored_partition *s, int dir, bool saved,
                                struct dir_rows *rows)
 {
-    const struct open_log *o = s->open;
-    const struct uuid *topic_id = find_topic_id(st, s);
-    int64_t start = o ? log_start(o->log) : s->start, recovery;
-
     if (s->fresh || s->dir != dir)
         return;
-    if (start >= 0)
-        checkpoint_set(&rows->files[ROWS_START], s->topic, s->index, start);
-    s->start = start;
-    if (topic_id)
-        checkpoint_set(&rows->files[ROWS_TOPICS], s->topic, s->index, checkpoint_topic(topic_id));
-    recovery = o ? recovery_point_to_save(st, o) : s->recovery_point;
-    if (o)
+    const struct open_log *o = s->open;
+    const struct uuid *topic_id = find_topic_id(st, s);
+    int64_t recovery = s->recovery_point;
+    int64_t hw = s->hw;
+
+    if (o) {
+        s->start = log_start(o->log);
         s->tip = *log_manifest_tip(o->log);
-    if (topic_id)
+        recovery = recovery_point_to_save(st, o);
+        hw = st->ops->high_watermark(o->user);
+        /* The next checkpoint syncs what this one has left out. */
+        if (!saved || log_needs_sync(o->log, LOG_SYNC_ALL))
+            st->dirs[dir].changed = true;
+    }
+    if (s->start >= 0)
+        checkpoint_set(&rows->files[ROWS_START], s->topic, s->index, s->start);
+    if (topic_id) {
+        checkpoint_set(&rows->files[ROWS_TOPICS], s->topic, s->index, checkpoint_topic(topic_id));
         manifest_checkpoint_add(&rows->tips, *topic_id, s->index, &s->tip);
-    /* The next checkpoint syncs what this one has left out. */
-    if (o && (!saved || log_needs_sync(o->log, LOG_SYNC_ALL)))
-        st->dirs[dir].changed = true;
+    }
+    /* After a failed checkpoint, the file may still have an older, higher recovery point. stale_rows.h must
+     * know of that one. */
     if (saved || recovery > s->recovery_point)
         s->recovery_point = recovery;
     checkpoint_set(&rows->files[ROWS_RECOVERY], s->topic, s->index, recovery);
-    checkpoint_set(&rows->files[ROWS_HW], s->topic, s->index, o ? st->ops->high_watermark(o->user) : s->hw);
+    checkpoint_set(&rows->files[ROWS_HW], s->topic, s->index, hw);
 }
 
 bool store_add_rows(struct store *st, int dir, bool saved, struct dir_rows *rows, uint32_t *at, int max)
@@ -617,7 +662,9 @@ bool store_locate(struct store *st, const struct image_topic *topic, int32_t ind
 {
     const struct stored_partition *s = store_place(st, topic, index);
 
-    if (!s || store_is_offline(st, s) || (!s->fresh && !s->open))
+    if (!s || store_is_offline(st, s))
+        return false;
+    if (!s->fresh && !s->open) /* the size of its files is unknown */
         return false;
     *out = (struct replica_location){.dir = s->dir, .future_dir = -1};
     if (s->open) {
@@ -641,6 +688,7 @@ int store_files_max(const struct store *st)
     return max(files, FILES_PER_LOOP_MIN);
 }
 
+/* Creates the environment that this loop's logs share. Each loop gets an equal part of the node's limits. */
 static struct log_env *env_new(struct store *st)
 {
     int64_t loops = st->owner->node->serving->n;

@@ -80,6 +80,12 @@ static inline const char *stored_name(const struct stored_partition *s)
     return (const char *)s->name.p;
 }
 
+/* Returns the partition's log, whether that is open or still opening, or NULL if there is none. */
+static inline struct open_log *stored_log(const struct stored_partition *s)
+{
+    return s->open ? s->open : s->opening;
+}
+
 struct open_log {
     struct store *store;
     struct stored_partition *stored;

@@ -21,26 +21,37 @@ enum {
 
 enum ending { DELETE, SET_ASIDE, CLOSE };
 
+/* One log on its way out of the store. */
 struct unload {
-    struct list link; /* store_dir.unloading, then unload_job.logs */
+    struct list link; /* in store_dir.unloading, and then in unload_job.logs */
     struct store *store;
     struct open_log *open;
     enum ending ending;
     struct stray_note note;     /* for SET_ASIDE */
-    bool was_open;              /* a replica has used it; if the log isn't loaded, it has no files */
-    struct open_log *successor; /* a new log of the same name, which waits; may be NULL */
+    bool was_open;              /* a replica has used the log; if such a log isn't loaded, it has no files */
+    struct open_log *successor; /* a new log of the same name, which waits for this removal; may be NULL */
     struct log_reservation reservation;
     struct msg reserved;
-    struct log *lent;
+    struct log *lent; /* the log as the pool may use it */
     enum err err;
 };
 
+/* One job of the pool, which unloads many logs of one directory. */
 struct unload_job {
     struct write_job write;
     struct store_dir *dir;
     struct io *io;
     struct list logs; /* struct unload */
 };
+
+static struct unload *unload(struct store *st, struct open_log *o, enum ending ending);
+static void on_log_reserved(struct msg *call);
+static void schedule_jobs(struct store_dir *dir);
+static void start_jobs(struct msg *msg);
+static enum err unload_logs(struct write_job *write);
+static void on_job_done(struct write_job *write, enum err closing_err);
+static void end_unload(struct unload *u);
+static void return_if_closed(struct store *st);
 
 /* ---- directories that no partition has ---- */
 
@@ -53,13 +64,183 @@ void store_follow_removal(struct store *st, struct open_log *o)
 {
     struct unload *u = map_get(&st->removals, o->stored->name);
 
+    /* The removal counts as a job on the new log, so the new log's reservations wait (rule 2). */
     if (u && store_job_begin(o)) {
         COVER(new_log_waits_for_the_removal_of_its_name);
         u->successor = o;
     }
 }
 
-/* ---- in the pool ---- */
+void store_delete_renamed(struct store *st, int dir, const char *name)
+{
+    log_removals_add_found(st->env, st->dirs[dir].log_dir, name);
+    retention_files_renamed(st->retention);
+}
+
+/* ---- 1. a log is to go ---- */
+
+/* Takes the partition out of the store at once (rule 1), and has its directory deleted or set aside. */
+static void remove_partition(struct store *st, const struct image_topic *topic, int32_t index,
+                             enum ending ending, struct stray_note note)
+{
+    struct stored_partition *s = store_find(st, topic->name, index);
+
+    if (!s || st->closed) /* after store_close(), the next start sees to the directory */
+        return;
+    struct open_log *o = stored_log(s);
+
+    if (!o && s->fresh) { /* the partition has no files */
+        store_forget(st, s);
+        heap_free(st->heap, s);
+        return;
+    }
+    if (!o) /* only a log can be reserved and lent to the pool, but it needn't be loaded */
+        o = open_log_new(st, s, topic);
+    cleaner_forget(st->cleaner, s);
+    retention_forget(o);
+    flush_forget(o);
+    write_back_forget(o);
+    struct unload *u = unload(st, o, ending);
+
+    u->note = (struct stray_note){note.cause, max(note.hw, s->hw)};
+    map_put(&st->removals, s->name, u);
+    o->user = NULL;
+    store_forget(st, s);
+}
+
+void store_delete(struct store *st, const struct image_topic *topic, int32_t index)
+{
+    remove_partition(st, topic, index, DELETE, (struct stray_note){0});
+    /* If the whole topic is gone, its set-aside files go too. One partition is enough to ask for that. */
+    if (!st->stopping && index == 0 && !image_topic_by_id(st->owner->image, topic->id))
+        set_aside_files_note_deleted_topic(st->set_aside);
+}
+
+void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index, struct stray_note note)
+{
+    remove_partition(st, topic, index, SET_ASIDE, note);
+}
+
+void store_close(struct store *st, struct msg *call)
+{
+    ASSERT(st->stopping);
+    st->closed = call;
+    map_each (struct stored_partition, s, &st->partitions)
+        if (stored_log(s))
+            unload(st, stored_log(s), CLOSE);
+    return_if_closed(st);
+}
+
+/* ---- 2. reserve the log, and collect logs for a job ---- */
+
+/* Begins to unload the log: cancels a move of the log, and reserves the log. on_log_reserved() continues
+ * after both. */
+static struct unload *unload(struct store *st, struct open_log *o, enum ending ending)
+{
+    struct unload *u = heap_alloc(st->heap, sizeof(*u));
+
+    *u = (struct unload){.store = st, .open = o, .ending = ending, .was_open = o->stored->open != NULL};
+    st->n_unloading++;
+    struct call_group *g =
+        call_group_new(st->heap, st->owner->loop, call_begin(st->owner->loop, &u->reserved, on_log_reserved));
+
+    directory_move_forget(o, call_group_add(g, NULL));
+    store_reserve(o, &u->reservation, call_group_add(g, NULL));
+    call_group_close(g);
+    return u;
+}
+
+/* Takes a log from its replica at the stop. That happens only once the log is reserved, because the earlier
+ * jobs may have loaded the log or moved its high watermark. */
+static void take_for_closing(struct store *st, struct unload *u)
+{
+    struct open_log *o = u->open;
+    struct stored_partition *s = o->stored;
+
+    u->was_open = s->open != NULL;
+    if (u->was_open) {
+        s->hw = st->ops->high_watermark(o->user);
+        st->ops->closing(st->owner, o->user);
+    }
+    s->open = s->opening = NULL;
+    o->user = NULL;
+}
+
+/* Queues the log for a job, now that nothing else uses it. A log that has nothing to do on the disk ends at
+ * once. */
+static void on_log_reserved(struct msg *call)
+{
+    struct unload *u = container_of(call, struct unload, reserved);
+    struct store_dir *dir = &u->store->dirs[u->open->stored->dir];
+
+    /* This reservation must be the log's last one, so it goes behind any that were made since. */
+    if (u->open->reservations.prev != &u->reservation.link) {
+        store_release(u->open);
+        store_reserve(u->open, &u->reservation, call);
+        return;
+    }
+    if (u->ending == CLOSE)
+        take_for_closing(u->store, u);
+    /* A log that was never loaded needs no closing. It must still be deleted, unless it is known to have no
+     * files. */
+    const bool may_have_files_to_remove = !u->was_open && u->ending != CLOSE;
+
+    if (!log_is_loaded(u->open->log) && !may_have_files_to_remove) {
+        end_unload(u);
+        return;
+    }
+    list_add(&dir->unloading, &u->link);
+    schedule_jobs(dir);
+}
+
+/* Has the jobs start after the messages that are queued now, because those messages may bring more logs. */
+static void schedule_jobs(struct store_dir *dir)
+{
+    if (dir->unloading_posted || list_empty(&dir->unloading))
+        return;
+    dir->unloading_posted = true;
+    loop_post(dir->store->owner->loop, &dir->start_unloading, start_jobs);
+}
+
+/* Returns how many logs one job may take. At the stop, all jobs of all loops and directories together must
+ * stay within the process's file descriptors. */
+static int logs_per_job(const struct store *st)
+{
+    if (!st->closed)
+        return REMOVALS_PER_JOB;
+    const int affordable =
+        io_files_max(st->io) / FILES_PER_CLOSING / CLOSING_JOBS / st->n_dirs / st->owner->node->serving->n;
+
+    return min(max(affordable, 1), FINISH_MAX);
+}
+
+/* Hands the directory's waiting logs to the pool. Only the stop runs several jobs at a time. */
+static void start_jobs(struct msg *msg)
+{
+    struct store_dir *dir = container_of(msg, struct store_dir, start_unloading);
+    struct store *st = dir->store;
+    const int jobs_max = st->closed ? CLOSING_JOBS : 1;
+
+    dir->unloading_posted = false;
+    while (!list_empty(&dir->unloading) && dir->n_unload_jobs < jobs_max) {
+        struct unload_job *job = heap_alloc(st->heap, sizeof(*job));
+
+        *job = (struct unload_job){.dir = dir, .io = st->io};
+        list_init(&job->logs);
+        for (int n = logs_per_job(st); n > 0 && !list_empty(&dir->unloading); n--) {
+            struct unload *u = list_first(&dir->unloading, struct unload, link);
+
+            list_remove(&u->link);
+            list_add(&job->logs, &u->link);
+            ASSERT(reservation_is_granted(&u->reservation, u->open));
+            u->lent = write_job_borrow(&job->write, st, u->open->log);
+        }
+        dir->n_unload_jobs++;
+        write_job_start(&job->write, dir, DIR_SYNC, unload_logs, on_job_done);
+    }
+}
+
+/* ---- 3. the job, in the pool ---- */
 
 static enum err delete_log(struct io *io, const struct stored_partition *s, struct log *log)
 {
@@ -67,20 +248,21 @@ static enum err delete_log(struct io *io, const struct stored_partition *s, stru
 
     if (!err)
         TRACE(io, partition_deleted, stored_name(s));
-    else if (err != E_MALFORMED)
+    else if (err != E_MALFORMED) /* E_MALFORMED: the directory is another topic's, and stays */
         TRACE(io, partition_not_deleted, (int)s->name.len, stored_name(s), err_text(err));
     return err;
 }
 
+/* Renames the log's directory to -stray. The job's log_deletions_sync() makes the rename durable. */
 static enum err set_log_aside(struct io *io, const struct stored_partition *s, struct log *log,
                               struct stray_note note)
 {
     struct log_dir *dir = log_directory(log);
     char *renamed;
-    enum err err;
 
     log_abandon(log);
-    err = stray_rename(io, dir->path, stored_name(s), note, &renamed);
+    const enum err err = stray_rename(io, dir->path, stored_name(s), note, &renamed);
+
     dir->deletions_unsynced |= !err;
     if (err)
         TRACE(io, partition_not_set_aside, dir->path, stored_name(s), err_text(err));
@@ -92,12 +274,13 @@ static enum err set_log_aside(struct io *io, const struct stored_partition *s, s
     return err;
 }
 
+/* Does the job's work in the pool. All renames share one sync of the directory, and all closed logs share
+ * their syncs too. Returns the error of the closing; each removal has its own error. */
 static enum err unload_logs(struct write_job *write)
 {
     struct unload_job *job = container_of(write, struct unload_job, write);
     struct log *closing[FINISH_MAX];
     int n = 0;
-    enum err err;
 
     list_each (it, &job->logs) {
         struct unload *u = container_of(it, struct unload, link);
@@ -110,14 +293,34 @@ static enum err unload_logs(struct write_job *write)
             u->err = set_log_aside(job->io, u->open->stored, u->lent, u->note);
     }
     log_deletions_sync(write->fork);
-    err = log_finish(closing, n);
+    const enum err err = log_finish(closing, n);
+
     while (n > 0)
         (void)!log_release_files(closing[--n]);
     return err;
 }
 
-/* ---- on the loop ---- */
+/* ---- 4. free the log ---- */
 
+static void on_job_done(struct write_job *write, enum err closing_err)
+{
+    struct unload_job *job = container_of(write, struct unload_job, write);
+    struct store *st = job->dir->store;
+
+    list_each_safe (it, &job->logs) {
+        struct unload *u = container_of(it, struct unload, link);
+
+        if (u->ending == CLOSE)
+            u->err = closing_err;
+        end_unload(u);
+    }
+    job->dir->n_unload_jobs--;
+    schedule_jobs(job->dir);
+    heap_free(st->heap, job);
+}
+
+/* Keeps the closed log's offsets for the last checkpoint. After an error, the directory gets no clean
+ * marker. */
 static void record_closed(struct store *st, const struct unload *u)
 {
     struct stored_partition *s = u->open->stored;
@@ -134,6 +337,8 @@ static void record_closed(struct store *st, const struct unload *u)
         TRACE(st->io, partition_not_closed, (int)s->name.len, stored_name(s), err_text(u->err));
 }
 
+/* Frees the removed partition, and lets a new log of the same name begin. A directory that couldn't be
+ * removed is remembered, so that such a log looks at the disk first (rule 3). */
 static void record_removed(struct store *st, const struct unload *u)
 {
     struct stored_partition *s = u->open->stored;
@@ -149,12 +354,7 @@ static void record_removed(struct store *st, const struct unload *u)
     heap_free(st->heap, s);
 }
 
-static void return_if_closed(struct store *st)
-{
-    if (st->closed && st->n_unloading == 0)
-        loop_return(st->closed);
-}
-
+/* Frees the log, which nothing uses any more. */
 static void end_unload(struct unload *u)
 {
     struct store *st = u->store;
@@ -176,169 +376,9 @@ static void end_unload(struct unload *u)
     return_if_closed(st);
 }
 
-static int logs_per_job(const struct store *st)
+/* Completes store_close() when the last log is gone. */
+static void return_if_closed(struct store *st)
 {
-    int n =
-        io_files_max(st->io) / FILES_PER_CLOSING / CLOSING_JOBS / st->n_dirs / st->owner->node->serving->n;
-
-    return !st->closed ? REMOVALS_PER_JOB : n < 1 ? 1 : n < FINISH_MAX ? n : FINISH_MAX;
-}
-
-static void on_job_done(struct write_job *write, enum err closing_err);
-
-static void start_jobs(struct msg *msg)
-{
-    struct store_dir *dir = container_of(msg, struct store_dir, start_unloading);
-    struct store *st = dir->store;
-
-    dir->unloading_posted = false;
-    while (!list_empty(&dir->unloading) && dir->n_unload_jobs < (st->closed ? CLOSING_JOBS : 1)) {
-        struct unload_job *job = heap_alloc(st->heap, sizeof(*job));
-
-        *job = (struct unload_job){.dir = dir, .io = st->io};
-        list_init(&job->logs);
-        for (int n = logs_per_job(st); n > 0 && !list_empty(&dir->unloading); n--) {
-            struct unload *u = list_first(&dir->unloading, struct unload, link);
-
-            list_remove(&u->link);
-            list_add(&job->logs, &u->link);
-            ASSERT(reservation_is_granted(&u->reservation, u->open));
-            u->lent = write_job_borrow(&job->write, st, u->open->log);
-        }
-        dir->n_unload_jobs++;
-        write_job_start(&job->write, dir, DIR_SYNC, unload_logs, on_job_done);
-    }
-}
-
-/* The jobs start after the messages that are queued now, which may bring more logs. */
-static void schedule_jobs(struct store_dir *dir)
-{
-    if (dir->unloading_posted || list_empty(&dir->unloading))
-        return;
-    dir->unloading_posted = true;
-    loop_post(dir->store->owner->loop, &dir->start_unloading, start_jobs);
-}
-
-static void on_job_done(struct write_job *write, enum err closing_err)
-{
-    struct unload_job *job = container_of(write, struct unload_job, write);
-    struct store *st = job->dir->store;
-
-    list_each_safe (it, &job->logs) {
-        struct unload *u = container_of(it, struct unload, link);
-
-        if (u->ending == CLOSE)
-            u->err = closing_err;
-        end_unload(u);
-    }
-    job->dir->n_unload_jobs--;
-    schedule_jobs(job->dir);
-    heap_free(st->heap, job);
-}
-
-/* A log is taken from its replica only now, because the jobs before this one may have loaded it or moved its
- * high watermark. */
-static void take_for_closing(struct store *st, struct unload *u)
-{
-    struct open_log *o = u->open;
-    struct stored_partition *s = o->stored;
-
-    u->was_open = s->open != NULL;
-    if (u->was_open) {
-        s->hw = st->ops->high_watermark(o->user);
-        st->ops->closing(st->owner, o->user);
-    }
-    s->open = s->opening = NULL;
-    o->user = NULL;
-}
-
-static void on_log_reserved(struct msg *call)
-{
-    struct unload *u = container_of(call, struct unload, reserved);
-    struct store_dir *dir = &u->store->dirs[u->open->stored->dir];
-
-    /* This reservation must be the log's last one, so it goes behind any that were made since. */
-    if (u->open->reservations.prev != &u->reservation.link) {
-        store_release(u->open);
-        store_reserve(u->open, &u->reservation, call);
-        return;
-    }
-    if (u->ending == CLOSE)
-        take_for_closing(u->store, u);
-    if (!log_is_loaded(u->open->log) && (u->was_open || u->ending == CLOSE)) {
-        end_unload(u);
-        return;
-    }
-    list_add(&dir->unloading, &u->link);
-    schedule_jobs(dir);
-}
-
-static struct unload *unload(struct store *st, struct open_log *o, enum ending ending)
-{
-    struct unload *u = heap_alloc(st->heap, sizeof(*u));
-    struct call_group *g;
-
-    *u = (struct unload){.store = st, .open = o, .ending = ending, .was_open = o->stored->open != NULL};
-    st->n_unloading++;
-    g = call_group_new(st->heap, st->owner->loop, call_begin(st->owner->loop, &u->reserved, on_log_reserved));
-    directory_move_forget(o, call_group_add(g, NULL));
-    store_reserve(o, &u->reservation, call_group_add(g, NULL));
-    call_group_close(g);
-    return u;
-}
-
-static void remove_partition(struct store *st, const struct image_topic *topic, int32_t index,
-                             enum ending ending, struct stray_note note)
-{
-    struct stored_partition *s = store_find(st, topic->name, index);
-    struct open_log *o;
-    struct unload *u;
-
-    if (!s || st->closed) /* the next start sees to it */
-        return;
-    o = s->open ? s->open : s->opening;
-    if (!o && s->fresh) {
-        store_forget(st, s);
-        heap_free(st->heap, s);
-        return;
-    }
-    if (!o)
-        o = open_log_new(st, s, topic);
-    cleaner_forget(st->cleaner, s);
-    retention_forget(o);
-    flush_forget(o);
-    write_back_forget(o);
-    u = unload(st, o, ending);
-    u->note = (struct stray_note){note.cause, note.hw > s->hw ? note.hw : s->hw};
-    map_put(&st->removals, s->name, u);
-    o->user = NULL;
-    store_forget(st, s);
-}
-
-void store_delete(struct store *st, const struct image_topic *topic, int32_t index)
-{
-    remove_partition(st, topic, index, DELETE, (struct stray_note){0});
-    if (!st->stopping && index == 0 && !image_topic_by_id(st->owner->image, topic->id))
-        set_aside_files_note_deleted_topic(st->set_aside);
-}
-
-void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index, struct stray_note note)
-{
-    remove_partition(st, topic, index, SET_ASIDE, note);
-}
-
-void store_delete_renamed(struct store *st, int dir, const char *name)
-{
-    log_removals_add_found(st->env, st->dirs[dir].log_dir, name);
-    retention_files_renamed(st->retention);
-}
-
-void store_close(struct store *st, struct msg *call)
-{
-    ASSERT(st->stopping);
-    st->closed = call;
-    map_each (struct stored_partition, s, &st->partitions)
-        if (s->open || s->opening)
-            unload(st, s->open ? s->open : s->opening, CLOSE);
-    return_if_closed(st);
+    if (st->closed && st->n_unloading == 0)
+        loop_return(st->closed);
 }

@@ -6,30 +6,36 @@ enum {
     GATHER_MS = 50,        /* a block waits this long, so that one job writes several */
     SMALL_CHECK_MS = 500,  /* how often the logs with less than a block are looked at */
     SMALL_WAIT_MS = 10000, /* a third of the kernel's vm.dirty_expire_centisecs */
+    /* The first warning about a slow disk comes after FIRST_WARNING_MS of back-pressure, and a further one
+     * after each NEXT_WARNING_MS of it. */
     FIRST_WARNING_MS = 5000,
-    NEXT_WARNING_MS = 300000, /* the warnings count only time under back-pressure */
+    NEXT_WARNING_MS = 300000,
 };
 
-/* The fields are read one by one. A mixture of old and new values only makes one pause a little wrong. */
+/* The backlog of one directory, which all loops share (struct backlog in back_pressure.h). The fields are
+ * read one by one. A mixture of old and new values only makes one pause a little wrong. */
 struct shared_backlog {
     _Atomic int64_t bytes, due_bytes, n_logs, n_due_logs;
     _Atomic int64_t speed_bytes, speed_ns;
-    _Atomic int64_t step_ended_at;
+    _Atomic int64_t step_ended_at; /* when the last step of any loop ended */
     _Atomic int64_t back_pressure_ns;
 };
 
-/* One directory on one loop. */
+/* The write-back of one loop's logs in one directory. */
 struct dir_writer {
     struct write_back *all;
     struct store_dir *dir;
     struct shared_backlog *backlog;
-    struct list due, small; /* log_write_back.link: with a block, and with less */
-    struct timer timer;
-    /* The step that is in the pool, if there are pieces. */
+    struct list due;    /* the logs with at least BLOCK_BYTES unwritten (log_write_back.link) */
+    struct list small;  /* the logs with less */
+    struct timer timer; /* begins the next step */
+    /* The step that is in the pool, if n_pieces is above 0. */
     struct write_job job;
     struct log_piece pieces[PIECES_MAX];
     int n_pieces;
-    int64_t began_at, taken, written;
+    int64_t began_at;
+    int64_t taken;   /* the bytes of the pieces */
+    int64_t written; /* the bytes that the pool has written */
     bool began_with_excess;
 };
 
@@ -37,18 +43,25 @@ struct write_back {
     struct store *store;
     struct loop *loop;
     int64_t max_ms, max_bytes;
-    struct list pauses;
-    int n_steps;
+    struct list pauses;  /* struct pause */
+    int n_steps;         /* the steps that are in the pool */
     struct msg *stopped; /* the call of write_back_stop() */
     struct dir_writer dirs[];
 };
 
+/* A call of write_back_pause() that waits. */
 struct pause {
     struct list link;
     struct timer timer;
     struct heap *heap;
     struct msg *call;
 };
+
+static void schedule_step(struct dir_writer *d);
+static void begin_step(struct timer *timer);
+static enum err run_step(struct write_job *job);
+static void end_step(struct write_job *job, enum err err);
+static void end_pause(struct timer *timer);
 
 /* ---- the backlog ---- */
 
@@ -76,26 +89,30 @@ static void set_speed(struct shared_backlog *b, struct disk_speed speed)
     b->speed_ns = speed.ns;
 }
 
+/* Returns how many of a log's unwritten bytes count in backlog.due_bytes: all of them or none. */
 static int64_t due_part(int64_t bytes)
 {
     return bytes >= BLOCK_BYTES ? bytes : 0;
 }
 
-/* A log keeps its place as long as it belongs into the same list. */
+/* Sets how many unwritten bytes the log has, and updates the directory's backlog and lists. A log keeps its
+ * place as long as it belongs into the same list. */
 static void set_log_bytes(struct log_write_back *l, struct dir_writer *d, int64_t bytes)
 {
-    const bool stays = l->bytes > 0 && bytes > 0 && !due_part(l->bytes) == !due_part(bytes);
+    const bool was_due = due_part(l->bytes) > 0;
+    const bool is_due = due_part(bytes) > 0;
+    const bool stays = l->bytes > 0 && bytes > 0 && was_due == is_due;
 
     /* A log counts in one directory's backlog at a time. */
     ASSERT(bytes >= 0 && (l->bytes == 0 || l->writer == d));
     d->backlog->bytes += bytes - l->bytes;
     d->backlog->due_bytes += due_part(bytes) - due_part(l->bytes);
     d->backlog->n_logs += (bytes > 0) - (l->bytes > 0);
-    d->backlog->n_due_logs += (due_part(bytes) > 0) - (due_part(l->bytes) > 0);
+    d->backlog->n_due_logs += is_due - was_due;
     if (!stays && l->bytes > 0)
         list_remove(&l->link);
     if (!stays && bytes > 0) {
-        list_add(due_part(bytes) ? &d->due : &d->small, &l->link);
+        list_add(is_due ? &d->due : &d->small, &l->link);
         l->since = loop_now(d->all->loop);
     }
     l->bytes = bytes;
@@ -110,55 +127,21 @@ void write_back_forget(struct open_log *o)
 
 /* ---- steps ---- */
 
-static void schedule_step(struct dir_writer *d);
-
-static enum err run_step(struct write_job *job)
+void write_back_appended(struct open_log *o)
 {
-    struct dir_writer *d = container_of(job, struct dir_writer, job);
+    struct dir_writer *d = writer_of(o);
+    const int64_t bytes = log_unwritten_bytes(o->log);
 
-    return log_pieces_write_back(d->all->store->io, d->pieces, d->n_pieces, &d->written);
-}
-
-static int64_t warnings_due(int64_t back_pressure_ns)
-{
-    return (back_pressure_ns / NS_PER_MS + NEXT_WARNING_MS - FIRST_WARNING_MS) / NEXT_WARNING_MS;
-}
-
-/* The time in which the step has waited for another loop's doesn't count. */
-static void measure_step(struct dir_writer *d)
-{
-    const int64_t now = loop_now(d->all->loop), previous = atomic_exchange(&d->backlog->step_ended_at, now);
-    const int64_t from = max(previous, d->began_at), ns = now > from ? now - from : 0;
-    const struct backlog b = read_backlog(d);
-    const struct disk_speed speed = disk_speed_after(b.speed, d->written, ns);
-
-    set_speed(d->backlog, speed);
-    if (!d->began_with_excess && backlog_excess(&b) == 0)
+    if (o->write_back.writer != d) /* the log may have moved to another directory */
+        write_back_forget(o);
+    if (bytes == o->write_back.bytes)
         return;
-    const int64_t before = atomic_fetch_add(&d->backlog->back_pressure_ns, ns);
-    if (warnings_due(before + ns) > warnings_due(before))
-        TRACE(d->all->store->io, log_dir_too_slow, d->dir->log_dir->path,
-              1e3 * (double)speed.bytes / (double)speed.ns);
-}
-
-static void end_step(struct write_job *job, enum err err)
-{
-    struct dir_writer *d = container_of(job, struct dir_writer, job);
-    struct write_back *w = d->all;
-
-    measure_step(d);
-    d->backlog->bytes -= d->taken;
-    d->backlog->due_bytes -= d->taken;
-    while (d->n_pieces > 0)
-        heap_free(w->store->heap, d->pieces[--d->n_pieces].path);
-    if (err)
-        log_dir_fail(w->store->env, d->dir->log_dir, err, "writing records to the disk");
-    if (--w->n_steps == 0 && w->stopped)
-        loop_return(w->stopped);
+    set_log_bytes(&o->write_back, d, bytes);
     schedule_step(d);
 }
 
-/* Returns NULL if no log is worth a write now. */
+/* Returns the log to write next, or NULL if no log is worth a write now. The logs with a whole block go
+ * first, unless the small logs hold too much memory. */
 static struct open_log *next_log(const struct dir_writer *d, const struct backlog *b)
 {
     struct open_log *due = list_first(&d->due, struct open_log, write_back.link);
@@ -168,46 +151,18 @@ static struct open_log *next_log(const struct dir_writer *d, const struct backlo
         return small;
     if (due || !small)
         return due;
-    return loop_now(d->all->loop) - small->write_back.since >= SMALL_WAIT_MS * NS_PER_MS ? small : NULL;
+    const int64_t waited_ns = loop_now(d->all->loop) - small->write_back.since;
+
+    return waited_ns >= SMALL_WAIT_MS * NS_PER_MS ? small : NULL;
 }
 
-/* The log goes to the end of its list. It may have been truncated, lent or moved since it was counted. */
-static void take_piece(struct dir_writer *d, struct open_log *o, int64_t max_bytes)
-{
-    write_back_forget(o);
-    if (writer_of(o) != d || log_unwritten_bytes(o->log) == 0)
-        return;
-    d->pieces[d->n_pieces] = log_take_piece(o->log, max_bytes);
-    d->taken += d->pieces[d->n_pieces++].len;
-    set_log_bytes(&o->write_back, d, log_unwritten_bytes(o->log));
-}
-
-static void begin_step(struct timer *timer)
-{
-    struct dir_writer *d = container_of(timer, struct dir_writer, timer);
-    const struct backlog b = read_backlog(d);
-    const int64_t step_bytes = backlog_step_bytes(&b);
-    struct open_log *o;
-
-    ASSERT(d->n_pieces == 0);
-    d->taken = 0;
-    while (d->taken < step_bytes && d->n_pieces < PIECES_MAX && (o = next_log(d, &b)))
-        take_piece(d, o, step_bytes - d->taken);
-    if (d->n_pieces == 0) {
-        schedule_step(d);
-        return;
-    }
-    d->backlog->bytes += d->taken;
-    d->backlog->due_bytes += d->taken;
-    d->began_at = loop_now(d->all->loop);
-    d->began_with_excess = backlog_excess(&b) > 0;
-    d->all->n_steps++;
-    write_job_start(&d->job, d->dir, DIR_WRITE_BACK, run_step, end_step);
-}
-
+/* Begins the next step, or sets the timer for it. A step begins at once if a whole step's worth is due, or if
+ * memory is short. Otherwise it waits, so that it has more to write. */
 static void schedule_step(struct dir_writer *d)
 {
-    if (d->n_pieces > 0 || d->all->stopped || (list_empty(&d->due) && list_empty(&d->small)))
+    const bool has_backlog = !list_empty(&d->due) || !list_empty(&d->small);
+
+    if (d->n_pieces > 0 || d->all->stopped || !has_backlog)
         return;
 
     const struct backlog b = read_backlog(d);
@@ -226,16 +181,97 @@ static void schedule_step(struct dir_writer *d)
     }
 }
 
-void write_back_appended(struct open_log *o)
+/* Adds up to `max_bytes` of the log's unwritten bytes to the step, and puts the log at the end of its list,
+ * so that the logs take turns. The log may have been truncated, lent or moved since its bytes were
+ * counted. */
+static void take_piece(struct dir_writer *d, struct open_log *o, int64_t max_bytes)
 {
-    struct dir_writer *d = writer_of(o);
-    const int64_t bytes = log_unwritten_bytes(o->log);
-
-    if (o->write_back.writer != d)
-        write_back_forget(o);
-    if (bytes == o->write_back.bytes)
+    write_back_forget(o);
+    if (writer_of(o) != d || log_unwritten_bytes(o->log) == 0)
         return;
-    set_log_bytes(&o->write_back, d, bytes);
+    d->pieces[d->n_pieces] = log_take_piece(o->log, max_bytes);
+    d->taken += d->pieces[d->n_pieces++].len;
+    set_log_bytes(&o->write_back, d, log_unwritten_bytes(o->log));
+}
+
+/* Collects pieces of the logs whose turn it is, and has the pool write them to the disk. */
+static void begin_step(struct timer *timer)
+{
+    struct dir_writer *d = container_of(timer, struct dir_writer, timer);
+    const struct backlog b = read_backlog(d);
+    const int64_t step_bytes = backlog_step_bytes(&b);
+
+    ASSERT(d->n_pieces == 0);
+    d->taken = 0;
+    while (d->taken < step_bytes && d->n_pieces < PIECES_MAX) {
+        struct open_log *o = next_log(d, &b);
+
+        if (!o)
+            break;
+        take_piece(d, o, step_bytes - d->taken);
+    }
+    if (d->n_pieces == 0) {
+        schedule_step(d);
+        return;
+    }
+    /* The pieces no longer count for their logs, but stay in the backlog until they are written. */
+    d->backlog->bytes += d->taken;
+    d->backlog->due_bytes += d->taken;
+    d->began_at = loop_now(d->all->loop);
+    d->began_with_excess = backlog_excess(&b) > 0;
+    d->all->n_steps++;
+    write_job_start(&d->job, d->dir, DIR_WRITE_BACK, run_step, end_step);
+}
+
+static enum err run_step(struct write_job *job)
+{
+    struct dir_writer *d = container_of(job, struct dir_writer, job);
+
+    return log_pieces_write_back(d->all->store->io, d->pieces, d->n_pieces, &d->written);
+}
+
+/* Returns how many warnings are due after this much back-pressure in total: 1 after 5 s, 2 after 305 s, and
+ * so on. */
+static int64_t warnings_due(int64_t back_pressure_ns)
+{
+    return (back_pressure_ns / NS_PER_MS + NEXT_WARNING_MS - FIRST_WARNING_MS) / NEXT_WARNING_MS;
+}
+
+/* Updates the disk's speed with the step that has ended, and counts the step's time if writers were slowed
+ * meanwhile. The time in which the step has waited for another loop's step doesn't count. */
+static void measure_step(struct dir_writer *d)
+{
+    const int64_t now = loop_now(d->all->loop);
+    const int64_t previous_ended_at = atomic_exchange(&d->backlog->step_ended_at, now);
+    const int64_t from = max(previous_ended_at, d->began_at);
+    const int64_t ns = max(now - from, 0);
+    const struct backlog b = read_backlog(d);
+    const struct disk_speed speed = disk_speed_after(b.speed, d->written, ns);
+
+    set_speed(d->backlog, speed);
+    if (!d->began_with_excess && backlog_excess(&b) == 0)
+        return;
+    const int64_t before = atomic_fetch_add(&d->backlog->back_pressure_ns, ns);
+
+    if (warnings_due(before + ns) > warnings_due(before))
+        TRACE(d->all->store->io, log_dir_too_slow, d->dir->log_dir->path,
+              1e3 * (double)speed.bytes / (double)speed.ns); /* in MB/s */
+}
+
+static void end_step(struct write_job *job, enum err err)
+{
+    struct dir_writer *d = container_of(job, struct dir_writer, job);
+    struct write_back *w = d->all;
+
+    measure_step(d);
+    d->backlog->bytes -= d->taken;
+    d->backlog->due_bytes -= d->taken;
+    while (d->n_pieces > 0)
+        heap_free(w->store->heap, d->pieces[--d->n_pieces].path);
+    if (err)
+        log_dir_fail(w->store->env, d->dir->log_dir, err, "writing records to the disk");
+    if (--w->n_steps == 0 && w->stopped)
+        loop_return(w->stopped);
     schedule_step(d);
 }
 
@@ -272,16 +308,6 @@ bool write_back_holds_any_log(const struct store *st)
     return false;
 }
 
-static void end_pause(struct timer *timer)
-{
-    struct pause *p = container_of(timer, struct pause, timer);
-
-    timer_stop(timer);
-    list_remove(&p->link);
-    loop_return(p->call);
-    heap_free(p->heap, p);
-}
-
 void write_back_pause(struct store *st, int32_t ms, struct msg *call)
 {
     struct write_back *w = st->write_back;
@@ -294,6 +320,16 @@ void write_back_pause(struct store *st, int32_t ms, struct msg *call)
         end_pause(&p->timer);
     else
         timer_set(w->loop, &p->timer, loop_now(w->loop) + ms * NS_PER_MS);
+}
+
+static void end_pause(struct timer *timer)
+{
+    struct pause *p = container_of(timer, struct pause, timer);
+
+    timer_stop(timer);
+    list_remove(&p->link);
+    loop_return(p->call);
+    heap_free(p->heap, p);
 }
 
 struct write_back_numbers write_back_numbers(const struct store *st, int dir)

@@ -14,44 +14,52 @@
 /* How long producers retry a batch by default: librdkafka's delivery.timeout.ms. Java's is shorter. */
 enum { PRODUCER_RETRY_MS = 300000 };
 
+/* Returns true if damage hides some of the producers' batches, and a repair may still bring them back. */
 static bool may_repair_bring_batches(const struct partition *p)
 {
     return log_damage(p->log)->n > 0 && log_producers_incomplete(p->log) &&
            partition_repair_state(p) != REPAIR_IMPOSSIBLE;
 }
 
-/* A log that was loaded with damage doesn't know its producers' batches there, and would miss a duplicate or
- * a gap. So a producer waits for the repair, or for a better leader, unless it has a batch after the damage.
- * A repair may take days if a broker is down. So a producer's first batch waits only as long as it may be a
- * retry. */
+/* Returns true if the batch's sequence can't be checked yet. A log that was loaded with damage doesn't know
+ * which batches the damage hides, and would miss a duplicate or a gap. So a producer waits for the repair, or
+ * for a better leader, unless the log has a batch of that producer after the damage. A repair may take days
+ * if a broker is down. So a producer's first batch waits only as long as it may be a retry. */
 static bool may_lack_sequence(const struct partitions *ps, const struct partition *p,
                               const struct log_append *a)
 {
-    const struct ranges *damage = log_damage(p->log);
-    const struct producer *known;
     struct batch_view v;
 
-    if (!may_repair_bring_batches(p) || batch_head(a->bytes, &v) || v.producer_id < 0 || v.base_sequence < 0)
+    if (!may_repair_bring_batches(p) || batch_head(a->bytes, &v) != E_OK)
+        return false;
+    if (v.producer_id < 0 || v.base_sequence < 0)
         return false;
     if (v.base_sequence == 0 && partition_damage_age_ms(ps, p) >= PRODUCER_RETRY_MS)
         return false;
-    known = producers_get(log_producers(p->log), v.producer_id);
+
+    const struct ranges *damage = log_damage(p->log);
+    const struct producer *known = producers_get(log_producers(p->log), v.producer_id);
+
     return !known || producer_last_offset(known) < damage->v[damage->n - 1].first;
 }
 
-/* A log may know a producer's last batch, while an earlier one lies in its damage or in its missing past. A
- * retry of that batch waits too: after OUT_OF_ORDER_SEQUENCE_NUMBER, the producer would send the records
- * again in a new epoch. */
+/* Returns true if a batch that seems out of order may be the retry of a batch that the log can't see now. The
+ * log may know a producer's last batch, while an earlier batch is damaged or only in the bucket. Such a retry
+ * must wait too: after OUT_OF_ORDER_SEQUENCE_NUMBER, the producer would send the records again in a new
+ * epoch. */
 static bool may_lack_original(const struct partition *p, const struct log_append *a)
 {
-    const struct producer *known;
+    const bool may_learn_of_batches = may_repair_bring_batches(p) || local_tier_expects_past(p);
     struct batch_view v;
 
-    if (!(may_repair_bring_batches(p) || local_tier_expects_past(p)) || batch_head(a->bytes, &v))
+    if (!may_learn_of_batches || batch_head(a->bytes, &v) != E_OK)
         return false;
-    known = producers_get(log_producers(p->log), v.producer_id);
-    return known && known->epoch == v.producer_epoch &&
-           producer_sequence_sub(producer_last_sequence(known), v.base_sequence) < INT32_MAX / 2;
+    const struct producer *known = producers_get(log_producers(p->log), v.producer_id);
+
+    if (!known || known->epoch != v.producer_epoch)
+        return false;
+    /* Sequences wrap around, so a batch is older if it lies less than half the range behind. */
+    return producer_sequence_sub(producer_last_sequence(known), v.base_sequence) < INT32_MAX / 2;
 }
 
 /* A broker that refuses a batch for now causes a gap before the producer's next batches, which are already on
@@ -65,25 +73,31 @@ static void expect_gaps(struct partition *p)
     p->commit.gaps_retriable_until_ms = partitions_now_ms(p->all) + ON_THEIR_WAY_MS;
 }
 
-/* A new leader may have refused batches before it led. So may a topic's first leader, if another broker knew
- * of the topic sooner. */
+/* Returns true if a gap in a producer's sequence may come from a recent refusal. The first Produce of a
+ * leader epoch counts as such a refusal, because this broker may have refused batches before it led. That
+ * also holds for a topic's first leader, if another broker knew of the topic sooner. */
 static bool are_gaps_expected(struct partition *p)
 {
-    if (p->commit.produce_epoch != p->rep.leader_epoch ||
-        (p->commit.gaps_retriable_until_ms == 0 && p->all->owner->image->brokers.count > 1))
+    const bool is_new_leader = p->commit.produce_epoch != p->rep.leader_epoch;
+    const bool is_first_leader =
+        p->commit.gaps_retriable_until_ms == 0 && p->all->owner->image->brokers.count > 1;
+
+    if (is_new_leader || is_first_leader)
         expect_gaps(p);
     p->commit.produce_epoch = p->rep.leader_epoch;
     return partitions_now_ms(p->all) < p->commit.gaps_retriable_until_ms;
 }
 
-/* A partition accepts any sequence from a producer that it doesn't know, because it may have forgotten that
- * producer. But if a second batch overtook a refused first one, librdkafka would report both as delivered. */
+/* Returns true if the batch may follow a producer's first batch, which this broker has just refused. A
+ * partition normally accepts any sequence from an unknown producer, because the partition may have forgotten
+ * that producer. But if the second batch overtook the first, librdkafka would report both as delivered. */
 static bool may_overtake_first_batch(struct partition *p, const struct log_append *a)
 {
     struct batch_view v;
 
-    return a->origin == LOG_FROM_CLIENT && are_gaps_expected(p) && !batch_head(a->bytes, &v) &&
-           v.producer_id >= 0 && v.base_sequence > 0 && !producers_get(log_producers(p->log), v.producer_id);
+    if (a->origin != LOG_FROM_CLIENT || !are_gaps_expected(p) || batch_head(a->bytes, &v) != E_OK)
+        return false;
+    return v.producer_id >= 0 && v.base_sequence > 0 && !producers_get(log_producers(p->log), v.producer_id);
 }
 
 static void forget_inherited_producers(struct partitions *ps, struct partition *p)
@@ -114,14 +128,18 @@ bool partition_expire_inherited_producers(struct partitions *ps, struct partitio
  * batch as failed. So a new leader keeps a copy of the five batches that it has inherited. */
 static void keep_inherited_producer(struct partitions *ps, struct partition *p, const struct log_append *a)
 {
-    const struct producers *all = log_producers(p->log);
-    const struct producer *known;
     struct batch_view v;
 
     if (partitions_now_ms(ps) >= p->commit.inherited_until_ms)
         return;
-    if (batch_head(a->bytes, &v) || v.producer_id < 0 || !(known = producers_get(all, v.producer_id)) ||
-        known->n == 0 || producer_last_offset(known) >= p->rep.epoch_start)
+    if (batch_head(a->bytes, &v) != E_OK || v.producer_id < 0)
+        return;
+
+    const struct producers *all = log_producers(p->log);
+    const struct producer *known = producers_get(all, v.producer_id);
+    const bool is_inherited = known && known->n > 0 && producer_last_offset(known) < p->rep.epoch_start;
+
+    if (!is_inherited)
         return;
     if (!p->commit.inherited) {
         p->commit.inherited = heap_alloc(ps->heap, sizeof(*p->commit.inherited));
@@ -135,6 +153,20 @@ static void keep_inherited_producer(struct partitions *ps, struct partition *p, 
         producers_put(p->commit.inherited, &copy);
 }
 
+/* Returns an error that the producer retries if the leader must not append the batch now. */
+static enum err check_append(struct partitions *ps, struct partition *p, const struct log_append *a)
+{
+    if (may_lack_sequence(ps, p, a) || local_tier_may_hide_duplicate(p, a->bytes))
+        return E_KAFKA_STORAGE_ERROR;
+    /* Requests wait for file descriptors in scatter.c. But a transaction's first batch is appended later,
+     * when the descriptors may be used up again. */
+    if (a->origin == LOG_FROM_CLIENT && store_lacks_files(ps->store, p->open, 0))
+        return E_NOT_ENOUGH_REPLICAS;
+    if (may_overtake_first_batch(p, a))
+        return E_OUT_OF_ORDER_SEQUENCE_NUMBER; /* partition_note_produce() makes this error retriable */
+    return E_OK;
+}
+
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a)
 {
     enum err err = partition_check_prepared(ps, p);
@@ -142,14 +174,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     ASSERT(p->rep.role == ROLE_LEADER && p->n_truncations == 0 && a->origin != LOG_FROM_LEADER);
     if (handover_refuses_appends(p))
         return E_NOT_LEADER_OR_FOLLOWER;
-    if (!err && (may_lack_sequence(ps, p, a) || local_tier_may_hide_duplicate(p, a->bytes)))
-        err = E_KAFKA_STORAGE_ERROR;
-    /* Requests wait for descriptors in scatter.c, but a transaction's first batch is appended later. Its
-     * producer retries. */
-    if (!err && a->origin == LOG_FROM_CLIENT && store_lacks_files(ps->store, p->open, 0))
-        err = E_NOT_ENOUGH_REPLICAS;
-    if (!err && may_overtake_first_batch(p, a))
-        err = E_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    if (!err)
+        err = check_append(ps, p, a);
     if (!err && a->origin == LOG_FROM_CLIENT) {
         keep_inherited_producer(ps, p, a);
         a->earlier_producers = p->commit.inherited;
@@ -177,8 +203,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     return E_OK;
 }
 
-/* A leader may have been replaced without knowing it, and its successor may have the batches that it
- * misses. */
+/* Returns true if a producer may be told that its sequence has a gap. The followers must first confirm that
+ * this broker still leads, because a successor could have the missing batches. */
 static bool is_gap_certain(struct partition *p)
 {
     enum { CONFIRMATION_MS = 5000 };
@@ -188,10 +214,13 @@ static bool is_gap_certain(struct partition *p)
 
 enum err partition_note_produce(struct partition *p, enum err err)
 {
-    if (err == E_NOT_ENOUGH_REPLICAS || err == E_NOT_LEADER_OR_FOLLOWER ||
-        (err && err_wire(err) == err_wire(E_KAFKA_STORAGE_ERROR)))
+    const bool is_storage_error = err && err_wire(err) == err_wire(E_KAFKA_STORAGE_ERROR);
+
+    if (err == E_NOT_ENOUGH_REPLICAS || err == E_NOT_LEADER_OR_FOLLOWER || is_storage_error)
         expect_gaps(p);
-    return err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && !is_gap_certain(p) ? E_NOT_ENOUGH_REPLICAS : err;
+    if (err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && !is_gap_certain(p))
+        return E_NOT_ENOUGH_REPLICAS;
+    return err;
 }
 
 int32_t partition_pause_ms(const struct partition *p, size_t appended)
@@ -215,7 +244,8 @@ enum err partition_delete_local_records(struct partition *p, int64_t offset)
 
     if (!err)
         partition_note_deleted(p, offset);
-    isr_release_witnesses(p->all, p); /* one that is down would keep the records */
+    /* A witness that is down would miss the deletion, and could bring the records back as a leader. */
+    isr_release_witnesses(p->all, p);
     return err;
 }
 
@@ -234,26 +264,28 @@ bool partition_awaits_first_flush(const struct partition *p)
 /* Checks invariants 1 and 2 of partitions.h. */
 static bool invariants_hold(const struct partition *p)
 {
-    return p->rep.hw <= log_end(p->log) && (p->rep.role != ROLE_LEADER || log_start(p->log) <= p->rep.hw) &&
-           !partition_awaits_first_flush(p);
+    if (p->rep.role == ROLE_LEADER && p->rep.hw < log_start(p->log))
+        return false;
+    return p->rep.hw <= log_end(p->log) && !partition_awaits_first_flush(p);
 }
 
-/* A leader holds back the records that wait for a flush. If a setting has just made older records wait too,
- * the high watermark stays. */
 void partition_advance_hw(struct partitions *ps, struct partition *p)
 {
-    bool leads = p->rep.role == ROLE_LEADER;
-    bool held_back = leads ? log_flush_due(p->log) : log_settings(p->log)->durable;
+    /* Records that wait for a flush don't count towards the high watermark. */
+    const bool leads = p->rep.role == ROLE_LEADER;
+    const bool held_back = leads ? log_flush_due(p->log) : log_settings(p->log)->durable;
     int64_t to = held_back ? log_synced(p->log) : log_end(p->log);
-    bool not_synced = leads && to < p->rep.end;
+    /* A new setting may make records wait for a flush that have counted already. A leader doesn't take such
+     * records back. */
+    const bool has_counted_unsynced = leads && to < p->rep.end;
 
-    if (not_synced)
+    if (has_counted_unsynced)
         to = p->rep.end;
     followed_epoch_check_leader(ps, p);
     if (replication_set_log_end(&p->rep, to, partitions_now_ms(ps)))
         partition_hw_rose(ps, p);
     isr_check_witnesses(ps, p);
-    ASSERT(not_synced || invariants_hold(p));
+    ASSERT(has_counted_unsynced || invariants_hold(p));
 }
 
 void partition_hw_rose(struct partitions *ps, struct partition *p)

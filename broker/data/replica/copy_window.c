@@ -15,10 +15,10 @@ enum {
 struct copy_window {
     struct list sources;
     int n_sources;
-    int64_t granted;
+    int64_t granted; /* the bytes of all granted turns */
 };
 
-/* The turns of one source. It exists only while it has any. */
+/* The turns of one source. The struct exists only while the source has a turn, granted or waiting. */
 struct source_turns {
     struct list link;
     struct copy_source source;
@@ -47,7 +47,8 @@ static int64_t window_bytes(const struct serving_loop *keeper)
            config_int(keeper->config, C_replica_fetch_response_max_bytes);
 }
 
-/* A single serving loop has only one request for a source, so that request may take the whole share. */
+/* Returns the size of a turn for the ticket, given its source's share of the window. A single serving loop
+ * has only one request for a source, so that request may take the whole share. */
 static int64_t turn_bytes(const struct copy_ticket *t, int64_t share)
 {
     const int64_t most = t->keeper->node->serving->n > 1 ? share / TURNS_PER_SHARE : share;
@@ -56,6 +57,7 @@ static int64_t turn_bytes(const struct copy_ticket *t, int64_t share)
     return max(bytes, TURN_BYTES_MIN);
 }
 
+/* Grants the source's waiting turns, as far as invariants 1 and 2 of copy_window.h allow. */
 static void grant_turns_of(struct copy_window *w, struct source_turns *s, int64_t window)
 {
     const int64_t share = window / w->n_sources;
@@ -86,19 +88,39 @@ static void grant_turns(const struct serving_loop *keeper)
 static struct source_turns *find_or_add_source(struct node *node, struct copy_source source)
 {
     struct copy_window *w = node->throttles->copy_window;
-    struct source_turns *s;
 
     list_each (it, &w->sources) {
-        s = container_of(it, struct source_turns, link);
-        if (s->source.broker == source.broker && s->source.is_repair == source.is_repair)
-            return s;
+        struct source_turns *known = container_of(it, struct source_turns, link);
+
+        if (known->source.broker == source.broker && known->source.is_repair == source.is_repair)
+            return known;
     }
-    s = heap_alloc(node->heap, sizeof(*s));
+
+    struct source_turns *s = heap_alloc(node->heap, sizeof(*s));
+
     s->source = source;
     list_init(&s->waiting);
     list_add(&w->sources, &s->link);
     w->n_sources++;
     return s;
+}
+
+static void on_turn_asked(struct msg *call);
+static void on_turn_granted(struct msg *call);
+static void on_turn_ended(struct msg *call);
+
+/* ---- the life of a turn ---- */
+
+void copy_turn_ask(struct copy_turn *turn, const struct serving_loop *owner, struct copy_source source,
+                   int32_t bytes, void (*granted)(struct copy_turn *turn))
+{
+    struct copy_ticket *t = heap_alloc(owner->node->heap, sizeof(*t));
+
+    ASSERT(turn->state == TURN_IDLE);
+    *t = (struct copy_ticket){
+        .keeper = owner->node->serving->v[0], .turn = turn, .source = source, .wanted = bytes};
+    *turn = (struct copy_turn){.state = TURN_WAITING, .ticket = t, .granted = granted};
+    loop_call(owner->loop, t->keeper->loop, &t->call, on_turn_asked, on_turn_granted);
 }
 
 static void on_turn_asked(struct msg *call)
@@ -110,6 +132,38 @@ static void on_turn_asked(struct msg *call)
     grant_turns(t->keeper);
 }
 
+static void on_turn_granted(struct msg *call)
+{
+    const struct copy_ticket *t = container_of(call, struct copy_ticket, call);
+    struct copy_turn *turn = t->turn;
+    struct msg *awaited = turn->awaited;
+
+    turn->state = TURN_GRANTED;
+    turn->bytes = (int32_t)min(t->wanted, t->granted);
+    turn->awaited = NULL;
+    turn->granted(turn);
+    if (awaited)
+        loop_return(awaited);
+}
+
+void copy_turn_await(struct copy_turn *turn, struct msg *call)
+{
+    ASSERT(!turn->awaited);
+    if (turn->state == TURN_WAITING)
+        turn->awaited = call;
+    else
+        loop_return(call);
+}
+
+void copy_turn_end(struct copy_turn *turn)
+{
+    ASSERT(turn->state != TURN_WAITING);
+    if (turn->state == TURN_GRANTED)
+        loop_post(turn->ticket->keeper->loop, &turn->ticket->call, on_turn_ended);
+    *turn = (struct copy_turn){.state = TURN_IDLE};
+}
+
+/* Takes a turn's bytes back, and grants them to the turns that wait. */
 static void on_turn_ended(struct msg *call)
 {
     struct copy_ticket *t = container_of(call, struct copy_ticket, call);
@@ -127,51 +181,6 @@ static void on_turn_ended(struct msg *call)
     }
     grant_turns(t->keeper);
     heap_free(node->heap, t);
-}
-
-/* ---- on the turn's loop ---- */
-
-static void on_turn_granted(struct msg *call)
-{
-    const struct copy_ticket *t = container_of(call, struct copy_ticket, call);
-    struct copy_turn *turn = t->turn;
-    struct msg *awaited = turn->awaited;
-
-    turn->state = TURN_GRANTED;
-    turn->bytes = t->wanted < t->granted ? t->wanted : (int32_t)t->granted;
-    turn->awaited = NULL;
-    turn->granted(turn);
-    if (awaited)
-        loop_return(awaited);
-}
-
-void copy_turn_ask(struct copy_turn *turn, const struct serving_loop *owner, struct copy_source source,
-                   int32_t bytes, void (*granted)(struct copy_turn *turn))
-{
-    struct copy_ticket *t = heap_alloc(owner->node->heap, sizeof(*t));
-
-    ASSERT(turn->state == TURN_IDLE);
-    *t = (struct copy_ticket){
-        .keeper = owner->node->serving->v[0], .turn = turn, .source = source, .wanted = bytes};
-    *turn = (struct copy_turn){.state = TURN_WAITING, .ticket = t, .granted = granted};
-    loop_call(owner->loop, t->keeper->loop, &t->call, on_turn_asked, on_turn_granted);
-}
-
-void copy_turn_end(struct copy_turn *turn)
-{
-    ASSERT(turn->state != TURN_WAITING);
-    if (turn->state == TURN_GRANTED)
-        loop_post(turn->ticket->keeper->loop, &turn->ticket->call, on_turn_ended);
-    *turn = (struct copy_turn){.state = TURN_IDLE};
-}
-
-void copy_turn_await(struct copy_turn *turn, struct msg *call)
-{
-    ASSERT(!turn->awaited);
-    if (turn->state == TURN_WAITING)
-        turn->awaited = call;
-    else
-        loop_return(call);
 }
 
 /* ---- start and stop ---- */

@@ -3,20 +3,21 @@
 #include "broker/data/storage/throttle.h"
 
 enum {
-    MEMORY_PARTS = 64, /* of the node's memory; all pools of one kind together get one part */
-    RESERVE_PARTS = 2,
-    RESPONSES_PER_POOL = 3,   /* at least */
+    MEMORY_PARTS = 64,        /* all pools of one kind together get 1/64 of the node's memory */
+    RESERVE_PARTS = 2,        /* the reserve gets 2/64 */
+    RESPONSES_PER_POOL = 3,   /* a response above 1/3 of its pool is oversized */
     POOL_BYTES_MIN = 4 << 20, /* so that no batch within the default of max.message.bytes is oversized */
-    PORTIONS = RESPONSES_PER_POOL + 1, /* leaves room for the headers of a response */
+    /* A request asks for at most 1/4 of its pool, which leaves room for the headers of the response. */
+    PORTIONS = RESPONSES_PER_POOL + 1,
     RESERVE_POLL_MS = 10,
-    KEPT_MS = 1000
+    KEPT_MS = 1000 /* a buffer is freed if no response has needed half of it for this long */
 };
 
 void fetch_pool_init(struct fetch_pool *pool, const struct serving_loop *owner)
 {
-    size_t max = (size_t)(io_memory_max(owner->node->io) / MEMORY_PARTS / owner->node->serving->n);
+    const size_t share = (size_t)(io_memory_max(owner->node->io) / MEMORY_PARTS / owner->node->serving->n);
 
-    *pool = (struct fetch_pool){.owner = owner, .max = max > POOL_BYTES_MIN ? max : POOL_BYTES_MIN};
+    *pool = (struct fetch_pool){.owner = owner, .max = max(share, (size_t)POOL_BYTES_MIN)};
     list_init(&pool->waiting);
     list_init(&pool->kept);
 }
@@ -38,6 +39,7 @@ static struct fetch_reserve *reserve_of(const struct fetch_buffer *b)
     return &b->pool->owner->node->throttles->fetch_reserve;
 }
 
+/* Frees the buffer's memory, or ends its wait for memory. Doesn't serve the other buffers that wait. */
 static void empty_buffer(struct fetch_buffer *b)
 {
     if (is_oversized(b) && b->state == BUFFER_WAITING)
@@ -58,6 +60,8 @@ static void empty_buffer(struct fetch_buffer *b)
 
 /* ---- taking memory ---- */
 
+/* Takes b->size bytes from the pool, and frees kept buffers to make room. Returns false if the pool is full
+ * all the same. */
 static bool take_from_pool(struct fetch_buffer *b)
 {
     struct fetch_pool *pool = b->pool;
@@ -72,13 +76,15 @@ static bool take_from_pool(struct fetch_buffer *b)
     return true;
 }
 
+/* Takes b->size bytes from the reserve, which all loops share. Any free byte there suffices, so that a
+ * response of any size can pass (invariant 3). */
 static bool take_from_reserve(struct fetch_buffer *b)
 {
-    const size_t max = (size_t)io_memory_max(b->pool->owner->node->io) / MEMORY_PARTS * RESERVE_PARTS;
+    const size_t limit = (size_t)io_memory_max(b->pool->owner->node->io) / MEMORY_PARTS * RESERVE_PARTS;
     struct fetch_reserve *reserve = reserve_of(b);
     size_t used = reserve->used;
 
-    while (used < max)
+    while (used < limit)
         if (atomic_compare_exchange_weak(&reserve->used, &used, used + b->size)) {
             b->state = BUFFER_FILLED;
             return true;
@@ -106,6 +112,8 @@ static void on_retry_due(struct timer *t)
     response_buffer_resume(&b->response);
 }
 
+/* Returns true if the buffer has got its memory. Otherwise the buffer waits, behind those that wait
+ * already. */
 static bool take_or_wait(struct fetch_buffer *b)
 {
     if (is_oversized(b)) {
@@ -123,6 +131,8 @@ static bool take_or_wait(struct fetch_buffer *b)
     return false;
 }
 
+/* Called when the size of a response has arrived. Returns true if the response may be received now. Otherwise
+ * it waits in the network until response_buffer_resume(). */
 static bool admit_response(struct response_buffer *response, size_t size)
 {
     struct fetch_buffer *b = container_of(response, struct fetch_buffer, response);
@@ -177,8 +187,10 @@ bool fetch_buffer_is_waiting(const struct fetch_buffer *b)
 
 bool fetch_buffer_must_give_way(struct fetch_buffer *b, bool is_stalled)
 {
-    bool has_blocked = b->blocks_others; /* otherwise it may have got its memory only now */
-    int n_waiting = is_oversized(b) ? reserve_of(b)->n_waiting : b->pool->n_waiting;
+    /* The buffer must block others at two checks in a row, because it may have got its memory only just
+     * now. */
+    const bool has_blocked = b->blocks_others;
+    const int n_waiting = is_oversized(b) ? reserve_of(b)->n_waiting : b->pool->n_waiting;
 
     b->blocks_others = b->state == BUFFER_FILLED && n_waiting > 0;
     return is_stalled && has_blocked && b->blocks_others;

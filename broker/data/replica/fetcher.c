@@ -11,9 +11,10 @@
 #include "proto/schema/Fetch.h"
 
 enum {
-    FRESH_WAIT_MS = 10, /* max_wait_ms for newly followed partitions, so later ones hardly wait */
-    JOB_WAIT_MS = 10,   /* how long a stream delays its next request for jobs in the pool */
-    VERSION_MIN = 17,   /* topics by id, the follower's epoch */
+    FRESH_WAIT_MS =
+        10, /* max_wait_ms of the fresh stream; short, so that the next partition to join hardly waits */
+    JOB_WAIT_MS = 10, /* how long a stream delays its next request for jobs in the pool */
+    VERSION_MIN = 17, /* of Fetch: it names topics by id, and has the follower's broker epoch */
     NO_SESSION = -1,
     THROTTLE_POLL_MS = 100, /* how often a stream that waits checks whether the rate has changed */
     THROTTLE_PARTS = 4,     /* a throttled request asks for 1/4 of the rate's bytes per second */
@@ -32,35 +33,37 @@ enum stream_kind {
     STREAM_KINDS
 };
 
+/* The Fetch requests of one kind to one leader. fetcher.h describes the kinds. */
 struct fetch_stream {
     struct leader *leader;
     struct partitions *ps;
     enum stream_kind kind;
-    /* Its partitions, by following.link. */
-    struct list changed;   /* they go into the next request */
-    struct list unchanged; /* the session has them as they are */
-    struct list working;   /* the next request waits for their jobs */
+    /* Each partition of the stream is in one of these lists, by following.link. */
+    struct list changed;   /* these partitions go into the next request */
+    struct list unchanged; /* the fetch session has these partitions as they are */
+    struct list working;   /* the next request waits for the jobs of these partitions */
     struct timer job_wait; /* ends that wait */
     /* The session at the leader. */
     int32_t session;                       /* 0: none */
     int32_t session_epoch;                 /* of the current or next request; 0: it names all partitions */
     int32_t batch_max;                     /* the largest max.message.bytes of its partitions */
-    VECTOR(struct partition_id) forgotten; /* have left the stream since the last request */
+    VECTOR(struct partition_id) forgotten; /* the partitions that have left since the last request */
     /* The request and its response, which is kept until nothing is `working`. */
     bool busy;             /* the request waits for its turn, or is on its way */
     struct copy_turn turn; /* only streams that catch up take turns */
     /* The last request was for partitions that are known to lag, and its response had no records. */
     bool was_withheld;
-    /* After a request has failed. Its timer also serves the other waits before a request. */
+    /* The back-off after a request has failed. Its timer also serves the other waits before a request. */
     struct backoff backoff;
     struct arena arena;
     struct fetch_buffer buffer;
     struct node_call call;
-    /* For the leader's watch. */
+    /* For the check that the leader still responds (leader_watch.h). */
     bool failed;       /* the last request got no response, and no check has found the next one waiting */
     uint64_t received; /* channel_bytes_received() at the last check */
 };
 
+/* A broker from which this loop fetches, or has fetched. */
 struct leader {
     struct list link;
     int32_t id;
@@ -70,11 +73,12 @@ struct leader {
 
 struct fetchers {
     struct partitions *ps;
-    struct channel *channels[STREAM_KINDS]; /* NULL: no stream of that kind has sent a request yet */
-    struct channel *probes;                 /* of the leaders' watches */
+    struct channel *channels[STREAM_KINDS]; /* NULL until a stream of that kind has sent a request */
+    struct channel *probes;                 /* for the probes of leader_watch.h */
     struct fetch_pool in_sync, catching_up;
     struct list leaders;
-    struct timer check; /* of the leaders; runs while anything is fetched or a watch is active */
+    /* Checks that the leaders respond. Runs while anything is fetched, or a watch is active. */
+    struct timer check;
     bool stopping;
 };
 
@@ -82,18 +86,13 @@ struct fetchers {
 struct follower_job {
     struct msg call;
     struct partitions *ps;
-    struct partition *partition; /* NULL: it was forgotten meanwhile */
+    struct partition *partition; /* NULL if the partition was unloaded meanwhile */
     struct follower_work work;
     /* The response that has caused this job. It is valid while the stream waits. */
     const struct FetchResponse_PartitionData *response;
     int32_t leader_epoch;
     int64_t began;
 };
-
-static void stream_continue(struct fetch_stream *s);
-static void on_job_ended(struct msg *call);
-static void schedule_check(struct fetchers *f);
-static struct channel *get_or_open_channel(const struct fetch_stream *s);
 
 /* ---- joining and leaving streams ---- */
 
@@ -113,6 +112,7 @@ static bool has_partitions(const struct fetch_stream *s)
     return !list_empty(&s->changed) || !list_empty(&s->unchanged) || !list_empty(&s->working);
 }
 
+/* Has stream_continue() run after `ns`. */
 static void stream_wait(struct fetch_stream *s, int64_t ns)
 {
     struct loop *loop = s->ps->owner->loop;
@@ -120,6 +120,8 @@ static void stream_wait(struct fetch_stream *s, int64_t ns)
     timer_set(loop, &s->backoff.timer, loop_now(loop) + ns);
 }
 
+/* Takes the partition out of its stream, if it is in one. The fetch session must then be told to forget the
+ * partition. */
 static void leave_stream(struct partition *p)
 {
     struct following *f = &p->following;
@@ -150,6 +152,8 @@ static bool is_catching_up(const struct fetch_stream *s)
     return s->kind == STREAM_LAGGING || is_throttled(s);
 }
 
+/* Returns the stream in which the partition begins or resumes fetching. No partition enters the steady stream
+ * directly, because that stream's request may be waiting at the leader. */
 static struct fetch_stream *entry_stream(const struct partition *p)
 {
     struct fetch_stream *streams = p->following.leader->streams;
@@ -161,7 +165,8 @@ static struct fetch_stream *entry_stream(const struct partition *p)
     return &streams[p->throttled_follower ? STREAM_THROTTLED : STREAM_LAGGING];
 }
 
-/* The stream sends at the end of the loop's turn, so that partitions that resume together share a request. */
+/* Puts the partition into a stream. That stream sends its request only at the end of the loop's turn, so that
+ * partitions that resume together share a request. */
 static void resume_fetching(struct partition *p)
 {
     struct fetch_stream *s = entry_stream(p);
@@ -176,15 +181,26 @@ static void on_retry_due(struct timer *t)
     resume_fetching(container_of(t, struct partition, following.retry));
 }
 
-/* True for errors that mean that a new leader, topic or tier hasn't reached both brokers yet. */
+/* Returns true for errors that mean that a new leader, topic or tier hasn't reached both brokers yet. */
 static bool is_stale_metadata_error(enum err err)
 {
-    return err == E_NOT_LEADER_OR_FOLLOWER || err == E_OFFSET_MOVED_TO_TIERED_STORAGE ||
-           err == E_UNKNOWN_LEADER_EPOCH || err == E_FENCED_LEADER_EPOCH || err == E_UNKNOWN_TOPIC_ID ||
-           err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_REPLICA_NOT_AVAILABLE ||
-           err == E_INCONSISTENT_TOPIC_ID;
+    switch (err) {
+    case E_NOT_LEADER_OR_FOLLOWER:
+    case E_OFFSET_MOVED_TO_TIERED_STORAGE:
+    case E_UNKNOWN_LEADER_EPOCH:
+    case E_FENCED_LEADER_EPOCH:
+    case E_UNKNOWN_TOPIC_ID:
+    case E_UNKNOWN_TOPIC_OR_PARTITION:
+    case E_REPLICA_NOT_AVAILABLE:
+    case E_INCONSISTENT_TOPIC_ID:
+        return true;
+    default:
+        return false;
+    }
 }
 
+/* Takes a partition that has failed with `err` out of its stream, until its back-off is over. A replica on a
+ * full disk also asks to leave the ISR, because it would hold up the producers. */
 static void back_off(struct partitions *ps, struct partition *p, enum err err)
 {
     struct following *f = &p->following;
@@ -196,36 +212,45 @@ static void back_off(struct partitions *ps, struct partition *p, enum err err)
     if (err == E_FULL && log_directory(p->log)->full)
         isr_resign(ps, p);
     leave_stream(p);
-    f->failures += f->failures < INT8_MAX;
+    if (f->failures < INT8_MAX)
+        f->failures++;
     f->retry.fire = on_retry_due;
     timer_set(ps->owner->loop, &f->retry, loop_now(ps->owner->loop) + ms * NS_PER_MS);
 }
 
-/* Decides where a partition goes on after a response or a job with that result. */
+/* Decides how a partition goes on after a response or a job with the result `err`. After an error it backs
+ * off. Otherwise it changes its stream only if it is in none, or belongs in another stream for catching
+ * up. */
 static void place_partition(struct partitions *ps, struct partition *p, enum err err)
 {
     const struct following *f = &p->following;
 
     if (!f->leader || f->job)
         return;
-    if (err)
+    if (err) {
         back_off(ps, p, err);
-    else if (!f->stream || (is_catching_up(entry_stream(p)) && f->stream != entry_stream(p)))
+        return;
+    }
+    const struct fetch_stream *entry = entry_stream(p);
+    const bool must_catch_up_elsewhere = is_catching_up(entry) && f->stream != entry;
+
+    if (!f->stream || must_catch_up_elsewhere)
         resume_fetching(p);
 }
 
-/* The steady stream takes the partitions that are ready. One that the session is about to forget needs
- * another response first, because a request can't both forget a partition and add it. */
+/* Moves the partitions whose last response was good from the fresh stream to the steady stream. A partition
+ * that the fetch session is about to forget stays for another response, because one request can't both forget
+ * a partition and add it. */
 static void take_ready_partitions(struct fetch_stream *steady)
 {
     struct fetch_stream *fresh = &steady->leader->streams[STREAM_FRESH];
 
-    if (!has_partitions(steady)) {
+    if (!has_partitions(steady)) { /* a new session is simpler than forgetting all partitions */
         steady->session_epoch = 0;
         vector_drop(steady->ps->heap, &steady->forgotten);
     }
-    for (int i = 0; i < steady->forgotten.n; i++) {
-        struct partition *p = partition_find_loaded(steady->ps, &steady->forgotten.v[i]);
+    each (id, steady->forgotten) {
+        struct partition *p = partition_find_loaded(steady->ps, id);
 
         if (p && p->following.stream == fresh)
             p->following.ready = false;
@@ -238,8 +263,8 @@ static void take_ready_partitions(struct fetch_stream *steady)
     }
 }
 
-/* Partitions leave the lagging or throttled stream when they have caught up, or when the settings have
- * changed. */
+/* Moves each partition that no longer belongs in the catching-up stream `s` to its right stream. Either the
+ * partition has caught up, or its throttle has changed. */
 static void release_caught_up(struct fetch_stream *s)
 {
     list_each_safe (it, &s->changed) {
@@ -250,115 +275,14 @@ static void release_caught_up(struct fetch_stream *s)
     }
 }
 
-/* ---- jobs ---- */
-
-static void job_start(struct partitions *ps, struct partition *p, struct follower_work work,
-                      const struct FetchResponse_PartitionData *response)
-{
-    struct follower_job *job = heap_alloc(ps->heap, sizeof(*job));
-
-    ASSERT(p->following.stream && !p->following.job);
-    *job = (struct follower_job){.ps = ps,
-                                 .partition = p,
-                                 .work = work,
-                                 .response = response,
-                                 .leader_epoch = p->rep.leader_epoch,
-                                 .began = loop_now(ps->owner->loop)};
-    p->following.job = job;
-    if (p->following.slow)
-        leave_stream(p);
-    else
-        move_to_end(&p->following.stream->working, p);
-    follower_work_start(ps, p, &job->work, get_or_open_channel(&p->following.leader->streams[STREAM_FRESH]),
-                        call_begin(ps->owner->loop, &job->call, on_job_ended));
-}
-
-static enum err apply_or_start_job(struct partitions *ps, struct partition *p,
-                                   const struct FetchResponse_PartitionData *in)
-{
-    struct follower_work work;
-    enum err err = follower_apply(ps, p, in, &work);
-
-    if (err || !p->following.stream) /* its directory may have failed meanwhile */
-        return err;
-    if (work.kind == WORK_NONE || work.kind == WORK_FLUSH || work.kind == WORK_PAUSE) {
-        p->following.ready = true;
-        p->following.failures = 0;
-    }
-    if (work.kind != WORK_NONE)
-        job_start(ps, p, work, in);
-    return E_OK;
-}
-
-/* Keeps invariant 2 of fetcher.h, whatever has left records unsynced: an error, a time as leader, a restart
- * or a new setting. */
-static void start_due_jobs(struct fetch_stream *s)
-{
-    struct partition *p;
-    struct list unchecked;
-
-    list_init(&unchecked);
-    list_take(&unchecked, &s->changed);
-    while ((p = first_partition(&unchecked))) {
-        move_to_end(&s->changed, p);
-        if (follower_must_flush(p))
-            job_start(s->ps, p, (struct follower_work){.kind = WORK_FLUSH}, NULL);
-        else if (follower_must_report(p))
-            job_start(s->ps, p, (struct follower_work){.kind = WORK_REPORT}, NULL);
-    }
-}
-
-static void on_job_wait_ended(struct timer *t)
-{
-    struct fetch_stream *s = container_of(t, struct fetch_stream, job_wait);
-    struct partition *p;
-
-    while ((p = first_partition(&s->working)))
-        leave_stream(p);
-    stream_continue(s);
-}
-
-static enum err continue_after_job(const struct follower_job *job)
-{
-    struct partition *p = job->partition;
-    enum err err;
-
-    if (!p->following.leader || job->leader_epoch != p->rep.leader_epoch)
-        return E_OK;
-    err = follower_work_end(job->ps, p, &job->work);
-    if (err || !job->work.precedes_append || !p->following.stream)
-        return err;
-    return apply_or_start_job(job->ps, p, job->response);
-}
-
-static void on_job_ended(struct msg *call)
-{
-    struct follower_job *job = container_of(call, struct follower_job, call);
-    struct partitions *ps = job->ps;
-    struct partition *p = job->partition;
-
-    if (p) {
-        struct fetch_stream *s = p->following.stream;
-
-        ASSERT(p->following.job == job); /* invariant 1 */
-        p->following.job = NULL;
-        p->following.slow = loop_now(ps->owner->loop) - job->began >= JOB_WAIT_MS * NS_PER_MS;
-        if (s)
-            move_to_end(&s->changed, p);
-        place_partition(ps, p, continue_after_job(job));
-        if (s && list_empty(&s->working))
-            stream_continue(s);
-    }
-    heap_free(ps->heap, job);
-}
-
-/* ---- responses ---- */
+/* ---- throttles ---- */
 
 static struct throttle_rate follower_rate(const struct fetch_stream *s)
 {
-    return throttle_rate(s->ps->owner->config, s->kind == STREAM_BACKLOG
-                                                   ? C_balancer_bytes_per_second
-                                                   : C_follower_replication_throttled_rate);
+    const enum config_id setting =
+        s->kind == STREAM_BACKLOG ? C_balancer_bytes_per_second : C_follower_replication_throttled_rate;
+
+    return throttle_rate(s->ps->owner->config, setting);
 }
 
 static struct throttle *follower_throttle(const struct fetch_stream *s)
@@ -376,95 +300,158 @@ static void charge_throttle(const struct fetch_stream *s, struct slice records)
     throttle_add(follower_throttle(s), &rate, (int64_t)records.len, loop_now(owner->loop));
 }
 
+static void start_due_jobs(struct fetch_stream *s);
+static bool wait_for_jobs(struct fetch_stream *s);
+static bool wait_if_throttled(struct fetch_stream *s);
+static void ask_for_turn(struct fetch_stream *s);
+static void on_turn_granted(struct copy_turn *turn);
+static void send_request(struct fetch_stream *s);
+static void release_response(struct fetch_stream *s);
+static void on_response(struct node_call *call);
+static void apply_response(struct fetch_stream *s, const struct FetchResponse *out);
 static void on_partition_response(struct fetch_stream *s, const struct uuid *topic,
-                                  const struct FetchResponse_PartitionData *in)
-{
-    struct partition *p = partition_find_loaded(s->ps, &(struct partition_id){*topic, in->partition_index});
+                                  const struct FetchResponse_PartitionData *in);
+static enum err apply_or_start_job(struct partitions *ps, struct partition *p,
+                                   const struct FetchResponse_PartitionData *in);
+static void job_start(struct partitions *ps, struct partition *p, struct follower_work work,
+                      const struct FetchResponse_PartitionData *response);
+static void on_job_ended(struct msg *call);
+static void schedule_check(struct fetchers *f);
 
-    if (is_throttled(s))
-        charge_throttle(s, in->records);
-    if (in->records.len > 0)
-        s->was_withheld = false;
-    if (!p || p->following.stream != s)
+/* ---- step 1: wait until the stream may send ---- */
+
+/* Sends the stream's next request, unless the stream has to wait for something. Whatever ends that wait calls
+ * this function again. */
+static void stream_continue(struct fetch_stream *s)
+{
+    if (s->busy || backoff_is_waiting(&s->backoff))
         return;
-    if (p->following.job) /* the response names it twice */
-        return;
-    /* Without a session, those that got records go last, so that all are served in turn. */
-    if (s->session_epoch > 0 || in->records.len > 0)
-        move_to_end(&s->changed, p);
-    if (p->following.sent_offset == follower_fetch_offset(p))
-        place_partition(s->ps, p, apply_or_start_job(s->ps, p, in));
-}
-
-static void track_leader_connection(const struct fetch_stream *s, enum err err)
-{
-    const struct serving_loop *owner = s->ps->owner;
-
-    if (err == E_EOF || err == E_RESET)
-        lost_brokers_add(owner->node->lost_brokers, s->leader->id, loop_now(owner->loop));
-    else if (!err)
-        lost_brokers_remove(owner->node->lost_brokers, s->leader->id);
-}
-
-/* Before its first response, a partition is only assumed to lag. */
-static bool are_all_known_to_lag(const struct fetch_stream *s)
-{
-    list_each (it, &s->changed)
-        if (!container_of(it, struct following, link)->ready)
-            return false;
-    return true;
-}
-
-static void apply_response(struct fetch_stream *s, const struct FetchResponse *out)
-{
-    bool has_session = s->kind == STREAM_STEADY && out->session_id && s->session_epoch < INT32_MAX;
-
-    s->was_withheld = is_catching_up(s) && are_all_known_to_lag(s);
-    s->session = s->kind == STREAM_STEADY ? out->session_id : 0;
-    s->session_epoch = has_session ? s->session_epoch + 1 : 0;
-    if (!has_session) /* the leader's cache of sessions may be full */
+    if (s->kind == STREAM_STEADY)
+        take_ready_partitions(s);
+    if (s->session_epoch == 0) /* without a session, the request must name all partitions */
         list_take(&s->changed, &s->unchanged);
-    for (int i = 0; i < out->responses.n; i++)
-        for (int j = 0; j < out->responses.v[i].partitions.n; j++)
-            on_partition_response(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
-}
-
-static void release_response(struct fetch_stream *s)
-{
-    arena_reset(&s->arena);
-    fetch_buffer_release(&s->buffer);
-}
-
-static void on_response(struct node_call *call)
-{
-    struct fetch_stream *s = container_of(call, struct fetch_stream, call);
-    const struct FetchResponse *out = call->out;
-
-    ASSERT(s->busy);
-    copy_turn_end(&s->turn);
-    track_leader_connection(s, call->err);
-    if (s->ps->fetchers->stopping) {
+    start_due_jobs(s);
+    if (wait_for_jobs(s))
+        return;
+    release_response(s);
+    if (s->kind == STREAM_FRESH) /* the steady stream may be idle, and could take over partitions now */
+        stream_continue(&s->leader->streams[STREAM_STEADY]);
+    if (is_catching_up(s))
+        release_caught_up(s);
+    if (!has_partitions(s)) {
+        s->was_withheld = false;
+        arena_drop(&s->arena);
         fetch_buffer_drop(&s->buffer);
         return;
     }
-    s->failed = !out && call->err != E_CANCELED && call->err != E_MESSAGE_TOO_LARGE &&
-                !fetch_buffer_is_waiting(&s->buffer);
-    if (call->err == E_MESSAGE_TOO_LARGE)
-        TRACE(s->ps->io, follower_response_too_large, s->leader->id, (long long)call->records_max);
-    if (out && !out->error_code) {
-        apply_response(s, out);
-        backoff_reset(&s->backoff);
-    } else {
-        if (!out || s->session_epoch == 0) /* else the leader has only lost the session */
-            backoff_wait(&s->backoff, s->ps->owner->loop);
-        s->session_epoch = 0;
-        release_response(s);
+    if (!is_catching_up(s) || s->turn.state == TURN_GRANTED)
+        send_request(s);
+    else if (!wait_if_throttled(s))
+        ask_for_turn(s);
+}
+
+static void on_wait_ended(struct timer *t)
+{
+    stream_continue(container_of(t, struct fetch_stream, backoff.timer));
+}
+
+/* Starts a job for each partition that must sync its log, or report a problem, before the next request names
+ * it (invariant 2 of fetcher.h). Unsynced records needn't come from the last response: they may be left from
+ * an error, a time as leader, a restart or a new setting. */
+static void start_due_jobs(struct fetch_stream *s)
+{
+    struct partition *p;
+    struct list unchecked;
+
+    list_init(&unchecked);
+    list_take(&unchecked, &s->changed);
+    while ((p = first_partition(&unchecked))) {
+        move_to_end(&s->changed, p);
+        if (follower_must_flush(p))
+            job_start(s->ps, p, (struct follower_work){.kind = WORK_FLUSH}, NULL);
+        else if (follower_must_report(p))
+            job_start(s->ps, p, (struct follower_work){.kind = WORK_REPORT}, NULL);
     }
-    s->busy = false;
+}
+
+/* Returns true if the stream must wait for jobs. The end of the last job continues the stream, or else a
+ * timer after JOB_WAIT_MS. */
+static bool wait_for_jobs(struct fetch_stream *s)
+{
+    struct loop *loop = s->ps->owner->loop;
+
+    if (list_empty(&s->working))
+        timer_stop(&s->job_wait);
+    else if (list_empty(&s->job_wait.link))
+        timer_set(loop, &s->job_wait, loop_now(loop) + JOB_WAIT_MS * NS_PER_MS);
+    return !list_empty(&s->working);
+}
+
+/* The stream has waited long enough, and goes on without the partitions whose jobs still run. */
+static void on_job_wait_ended(struct timer *t)
+{
+    struct fetch_stream *s = container_of(t, struct fetch_stream, job_wait);
+    struct partition *p;
+
+    while ((p = first_partition(&s->working)))
+        leave_stream(p);
     stream_continue(s);
 }
 
-/* ---- requests ---- */
+/* Returns true if this broker's rate is used up, or if the leader withholds the records, as it does when its
+ * own rate is used up. A timer continues the stream then. */
+static bool wait_if_throttled(struct fetch_stream *s)
+{
+    const struct serving_loop *owner = s->ps->owner;
+    struct throttle_rate rate = follower_rate(s);
+    int64_t ns = is_throttled(s) ? throttle_wait(follower_throttle(s), &rate, loop_now(owner->loop)) : 0;
+
+    if (s->was_withheld)
+        ns = THROTTLE_POLL_MS * NS_PER_MS;
+    s->was_withheld = false;
+    if (ns > 0)
+        stream_wait(s, min(ns, THROTTLE_POLL_MS * NS_PER_MS));
+    return ns > 0;
+}
+
+/* Returns how many bytes a request may ask for. A throttled stream asks for small responses, so that its
+ * records arrive evenly. */
+static int32_t response_bytes_max(const struct fetch_stream *s)
+{
+    int64_t bytes = config_int(s->ps->owner->config, C_replica_fetch_response_max_bytes);
+
+    if (is_throttled(s))
+        bytes = min(bytes, follower_rate(s).bytes / THROTTLE_PARTS);
+    return fetch_pool_limit(s->buffer.pool, bytes);
+}
+
+/* Asks for a turn in the copy window (copy_window.h). A stream with few partitions asks for no more bytes
+ * than these can get, and so leaves room for other streams. */
+static void ask_for_turn(struct fetch_stream *s)
+{
+    const int64_t partition_max = config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
+    const int32_t response_max = response_bytes_max(s);
+    int64_t bytes = 0;
+
+    list_each (it, &s->changed)
+        bytes += partition_max;
+    s->busy = true;
+    copy_turn_ask(&s->turn, s->ps->owner, (struct copy_source){.broker = s->leader->id},
+                  (int32_t)min(bytes, response_max), on_turn_granted);
+}
+
+static void on_turn_granted(struct copy_turn *turn)
+{
+    struct fetch_stream *s = container_of(turn, struct fetch_stream, turn);
+
+    s->busy = false;
+    if (!s->ps->fetchers->stopping)
+        stream_continue(s);
+    if (!s->busy) /* the partitions have left meanwhile, or need a job first */
+        copy_turn_end(turn);
+}
+
+/* ---- step 2: send the request ---- */
 
 static void fill_partition(struct fetch_stream *s, struct partition *p,
                            struct FetchRequest_FetchPartition *out)
@@ -481,63 +468,54 @@ static void fill_partition(struct fetch_stream *s, struct partition *p,
     out->high_watermark = p->rep.hw;
     out->synced_offset = log_synced(p->log);
     out->owes_epoch = partition_owes_epoch(p, p->rep.leader_epoch);
-    if (log_settings(p->log)->max_message_bytes > s->batch_max)
-        s->batch_max = log_settings(p->log)->max_message_bytes;
+    s->batch_max = max(s->batch_max, log_settings(p->log)->max_message_bytes);
 }
 
-/* Adjacent partitions of a topic share its entry. The order stays, because the leader serves the partitions
- * in that order. */
+/* Adds the partitions of s->changed to the request. Their order stays, because the leader serves the
+ * partitions in that order. So only adjacent partitions of a topic share the topic's entry. */
 static void add_changed_partitions(struct fetch_stream *s, struct FetchRequest *in)
 {
-    struct FetchRequest_FetchPartition *slot;
-    struct FetchRequest_FetchTopic *t = NULL;
     int n = 0;
 
     list_each (it, &s->changed)
         n++;
-    slot = proto_new(&FetchRequest_FetchPartition_type, &s->arena, n);
+
+    struct FetchRequest_FetchPartition *slot = proto_new(&FetchRequest_FetchPartition_type, &s->arena, n);
+    struct FetchRequest_FetchTopic *topic = NULL;
+
     in->topics.v = proto_new(&FetchRequest_FetchTopic_type, &s->arena, n);
     list_each (it, &s->changed) {
         struct partition *p = container_of(it, struct partition, following.link);
 
-        if (!t || !uuid_eq(t->topic_id, p->id.topic_id)) {
-            t = &in->topics.v[in->topics.n++];
-            t->topic_id = p->id.topic_id;
-            t->partitions.v = slot;
+        if (!topic || !uuid_eq(topic->topic_id, p->id.topic_id)) {
+            topic = &in->topics.v[in->topics.n++];
+            topic->topic_id = p->id.topic_id;
+            topic->partitions.v = slot;
         }
         fill_partition(s, p, slot++);
-        t->partitions.n++;
+        topic->partitions.n++;
     }
 }
 
 static void add_forgotten_partitions(struct fetch_stream *s, struct FetchRequest *in)
 {
     int32_t *slot = arena_array(&s->arena, int32_t, s->forgotten.n);
-    struct FetchRequest_ForgottenTopic *t = NULL;
+    struct FetchRequest_ForgottenTopic *topic = NULL;
 
     in->forgotten_topics_data.v = proto_new(&FetchRequest_ForgottenTopic_type, &s->arena, s->forgotten.n);
     each (id, s->forgotten) {
-        if (!t || !uuid_eq(t->topic_id, id->topic_id)) {
-            t = &in->forgotten_topics_data.v[in->forgotten_topics_data.n++];
-            t->topic_id = id->topic_id;
-            t->partitions.v = slot;
+        if (!topic || !uuid_eq(topic->topic_id, id->topic_id)) {
+            topic = &in->forgotten_topics_data.v[in->forgotten_topics_data.n++];
+            topic->topic_id = id->topic_id;
+            topic->partitions.v = slot;
         }
         *slot++ = id->index;
-        t->partitions.n++;
+        topic->partitions.n++;
     }
 }
 
-/* A throttled stream asks for small responses, so that its records arrive evenly. */
-static int32_t response_bytes_max(const struct fetch_stream *s)
-{
-    int64_t max = config_int(s->ps->owner->config, C_replica_fetch_response_max_bytes);
-    int64_t part = is_throttled(s) ? follower_rate(s).bytes / THROTTLE_PARTS : max;
-
-    return fetch_pool_limit(s->buffer.pool, min(part, max));
-}
-
-/* A request that has a turn doesn't wait for records at the leader, because other streams wait for that
- * turn. */
+/* Returns the request's max_wait_ms. A stream that catches up doesn't wait for records at the leader, because
+ * other streams wait for its turn in the copy window. */
 static int32_t wait_ms(const struct fetch_stream *s)
 {
     if (s->kind == STREAM_FRESH)
@@ -547,6 +525,8 @@ static int32_t wait_ms(const struct fetch_stream *s)
     return (int32_t)config_int(s->ps->owner->config, C_replica_fetch_wait_max_ms);
 }
 
+/* Builds the stream's next request. In the steady stream, the partitions that the request names count as
+ * unchanged from now on. */
 static struct FetchRequest *build_request(struct fetch_stream *s)
 {
     const struct serving_loop *owner = s->ps->owner;
@@ -561,7 +541,7 @@ static struct FetchRequest *build_request(struct fetch_stream *s)
     in->runs_weir = true;
     in->session_id = s->session;
     in->session_epoch = s->kind == STREAM_STEADY ? s->session_epoch : NO_SESSION;
-    if (s->session_epoch == 0)
+    if (s->session_epoch == 0) /* the request names all partitions, and so finds their limit anew */
         s->batch_max = 0;
     else if (s->forgotten.n > 0)
         add_forgotten_partitions(s, in);
@@ -614,96 +594,197 @@ static void send_request(struct fetch_stream *s)
     schedule_check(s->ps->fetchers);
 }
 
-static void on_turn_granted(struct copy_turn *turn)
-{
-    struct fetch_stream *s = container_of(turn, struct fetch_stream, turn);
+/* ---- step 3: apply the response ---- */
 
-    s->busy = false;
-    if (!s->ps->fetchers->stopping)
-        stream_continue(s);
-    if (!s->busy) /* the partitions have left meanwhile, or need a job first */
-        copy_turn_end(turn);
-}
-
-/* A stream with few partitions asks for no more than these can get, and so leaves room for other streams. */
-static void ask_for_turn(struct fetch_stream *s)
-{
-    const int64_t partition_max = config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
-    const int32_t response_max = response_bytes_max(s);
-    int64_t bytes = 0;
-
-    list_each (it, &s->changed)
-        bytes += partition_max;
-    s->busy = true;
-    copy_turn_ask(&s->turn, s->ps->owner, (struct copy_source){.broker = s->leader->id},
-                  bytes < response_max ? (int32_t)bytes : response_max, on_turn_granted);
-}
-
-/* Returns true if this broker's rate is used up, or if the leader withholds the records, as it does when its
- * own rate is used up. A timer continues the stream then. */
-static bool wait_if_throttled(struct fetch_stream *s)
+/* A connection that the leader has closed or reset suggests that the leader has died
+ * (node/lost_brokers.h). */
+static void track_leader_connection(const struct fetch_stream *s, enum err err)
 {
     const struct serving_loop *owner = s->ps->owner;
-    struct throttle_rate rate = follower_rate(s);
-    int64_t ns = is_throttled(s) ? throttle_wait(follower_throttle(s), &rate, loop_now(owner->loop)) : 0;
 
-    if (s->was_withheld)
-        ns = THROTTLE_POLL_MS * NS_PER_MS;
-    s->was_withheld = false;
-    if (ns > 0)
-        stream_wait(s, min(ns, THROTTLE_POLL_MS * NS_PER_MS));
-    return ns > 0;
+    if (err == E_EOF || err == E_RESET)
+        lost_brokers_add(owner->node->lost_brokers, s->leader->id, loop_now(owner->loop));
+    else if (!err)
+        lost_brokers_remove(owner->node->lost_brokers, s->leader->id);
 }
 
-/* Returns true if jobs are running. The last one's end, or a timer, continues the stream then. */
-static bool wait_for_jobs(struct fetch_stream *s)
+/* Returns true if a request without a response speaks against the leader. It doesn't if this broker has
+ * cancelled the request, or had no memory for the response. */
+static bool is_leader_at_fault(const struct fetch_stream *s, enum err err)
 {
-    struct loop *loop = s->ps->owner->loop;
-
-    if (list_empty(&s->working))
-        timer_stop(&s->job_wait);
-    else if (list_empty(&s->job_wait.link))
-        timer_set(loop, &s->job_wait, loop_now(loop) + JOB_WAIT_MS * NS_PER_MS);
-    return !list_empty(&s->working);
+    return err != E_CANCELED && err != E_MESSAGE_TOO_LARGE && !fetch_buffer_is_waiting(&s->buffer);
 }
 
-/* Sends the stream's next request, unless it has to wait for something. Whatever ends that wait calls this
- * again. */
-static void stream_continue(struct fetch_stream *s)
+static void release_response(struct fetch_stream *s)
 {
-    if (s->busy || backoff_is_waiting(&s->backoff))
-        return;
-    if (s->kind == STREAM_STEADY)
-        take_ready_partitions(s);
-    if (s->session_epoch == 0)
-        list_take(&s->changed, &s->unchanged);
-    start_due_jobs(s);
-    if (wait_for_jobs(s))
-        return;
-    release_response(s);
-    if (s->kind == STREAM_FRESH)
-        stream_continue(&s->leader->streams[STREAM_STEADY]);
-    if (is_catching_up(s))
-        release_caught_up(s);
-    if (!has_partitions(s)) {
-        s->was_withheld = false;
-        arena_drop(&s->arena);
+    arena_reset(&s->arena);
+    fetch_buffer_release(&s->buffer);
+}
+
+/* Ends the stream's request, and begins the next. After a failure, the next request opens a new session. */
+static void on_response(struct node_call *call)
+{
+    struct fetch_stream *s = container_of(call, struct fetch_stream, call);
+    const struct FetchResponse *out = call->out;
+
+    ASSERT(s->busy);
+    copy_turn_end(&s->turn);
+    track_leader_connection(s, call->err);
+    if (s->ps->fetchers->stopping) {
         fetch_buffer_drop(&s->buffer);
         return;
     }
-    if (!is_catching_up(s) || s->turn.state == TURN_GRANTED)
-        send_request(s);
-    else if (!wait_if_throttled(s))
-        ask_for_turn(s);
+    s->failed = !out && is_leader_at_fault(s, call->err);
+    if (call->err == E_MESSAGE_TOO_LARGE)
+        TRACE(s->ps->io, follower_response_too_large, s->leader->id, (long long)call->records_max);
+    if (out && !out->error_code) {
+        apply_response(s, out);
+        backoff_reset(&s->backoff);
+    } else {
+        const bool has_only_lost_session = out && s->session_epoch != 0;
+
+        if (!has_only_lost_session)
+            backoff_wait(&s->backoff, s->ps->owner->loop);
+        s->session_epoch = 0;
+        release_response(s);
+    }
+    s->busy = false;
+    stream_continue(s);
 }
 
-static void on_wait_ended(struct timer *t)
+/* Returns true if each partition of a catching-up stream has had a response that showed its lag. Before its
+ * first response, a partition is only assumed to lag. */
+static bool are_all_known_to_lag(const struct fetch_stream *s)
 {
-    stream_continue(container_of(t, struct fetch_stream, backoff.timer));
+    list_each (it, &s->changed)
+        if (!container_of(it, struct following, link)->ready)
+            return false;
+    return true;
+}
+
+/* Advances the fetch session, and applies the response to each partition that it names. */
+static void apply_response(struct fetch_stream *s, const struct FetchResponse *out)
+{
+    bool has_session = s->kind == STREAM_STEADY && out->session_id && s->session_epoch < INT32_MAX;
+
+    s->was_withheld = is_catching_up(s) && are_all_known_to_lag(s);
+    s->session = s->kind == STREAM_STEADY ? out->session_id : 0;
+    s->session_epoch = has_session ? s->session_epoch + 1 : 0;
+    if (!has_session) /* the leader's cache of sessions may be full */
+        list_take(&s->changed, &s->unchanged);
+    each (topic, out->responses)
+        each (part, topic->partitions)
+            on_partition_response(s, &topic->topic_id, part);
+}
+
+/* Applies one partition's part of a response, unless that part is outdated (invariant 3 of fetcher.h). */
+static void on_partition_response(struct fetch_stream *s, const struct uuid *topic,
+                                  const struct FetchResponse_PartitionData *in)
+{
+    struct partition *p = partition_find_loaded(s->ps, &(struct partition_id){*topic, in->partition_index});
+
+    if (is_throttled(s))
+        charge_throttle(s, in->records);
+    if (in->records.len > 0)
+        s->was_withheld = false;
+    if (!p || p->following.stream != s)
+        return;
+    if (p->following.job) /* the response names the partition twice */
+        return;
+    /* A session must learn the partition's new offset. Without a session, the partitions that got records go
+     * last in the next request, so that the leader serves all partitions in turn. */
+    if (s->session_epoch > 0 || in->records.len > 0)
+        move_to_end(&s->changed, p);
+    if (p->following.sent_offset == follower_fetch_offset(p))
+        place_partition(s->ps, p, apply_or_start_job(s->ps, p, in));
+}
+
+/* Applies the partition's part of a response to its log, and starts a job if that needs slow work. */
+static enum err apply_or_start_job(struct partitions *ps, struct partition *p,
+                                   const struct FetchResponse_PartitionData *in)
+{
+    struct follower_work work;
+    enum err err = follower_apply(ps, p, in, &work);
+
+    if (err || !p->following.stream) /* the log's directory may have failed meanwhile */
+        return err;
+    /* With these kinds of work, the response has been applied in full. */
+    if (work.kind == WORK_NONE || work.kind == WORK_FLUSH || work.kind == WORK_PAUSE) {
+        p->following.ready = true;
+        p->following.failures = 0;
+    }
+    if (work.kind != WORK_NONE)
+        job_start(ps, p, work, in);
+    return E_OK;
+}
+
+/* ---- step 4: jobs ---- */
+
+/* Starts the slow work that must precede the partition's next fetch. The stream waits briefly for the job,
+ * unless the partition's last job was slow. */
+static void job_start(struct partitions *ps, struct partition *p, struct follower_work work,
+                      const struct FetchResponse_PartitionData *response)
+{
+    struct follower_job *job = heap_alloc(ps->heap, sizeof(*job));
+
+    ASSERT(p->following.stream && !p->following.job);
+    *job = (struct follower_job){.ps = ps,
+                                 .partition = p,
+                                 .work = work,
+                                 .response = response,
+                                 .leader_epoch = p->rep.leader_epoch,
+                                 .began = loop_now(ps->owner->loop)};
+    p->following.job = job;
+    if (p->following.slow)
+        leave_stream(p);
+    else
+        move_to_end(&p->following.stream->working, p);
+    follower_work_start(ps, p, &job->work, get_or_open_channel(&p->following.leader->streams[STREAM_FRESH]),
+                        call_begin(ps->owner->loop, &job->call, on_job_ended));
+}
+
+/* Finishes the job's work. If the work had to precede an append, applies the response again. That is possible
+ * only if the partition is still in its stream, because otherwise the response has been freed. */
+static enum err continue_after_job(const struct follower_job *job)
+{
+    struct partition *p = job->partition;
+    enum err err;
+
+    if (!p->following.leader || job->leader_epoch != p->rep.leader_epoch)
+        return E_OK;
+    err = follower_work_end(job->ps, p, &job->work);
+    if (err || !job->work.precedes_append || !p->following.stream)
+        return err;
+    return apply_or_start_job(job->ps, p, job->response);
+}
+
+/* Lets the partition be fetched again, and continues its stream if this was the last job that the stream
+ * waited for. */
+static void on_job_ended(struct msg *call)
+{
+    struct follower_job *job = container_of(call, struct follower_job, call);
+    struct partitions *ps = job->ps;
+    struct partition *p = job->partition;
+
+    if (p) {
+        struct fetch_stream *s = p->following.stream;
+
+        ASSERT(p->following.job == job); /* invariant 1 */
+        p->following.job = NULL;
+        p->following.slow = loop_now(ps->owner->loop) - job->began >= JOB_WAIT_MS * NS_PER_MS;
+        if (s)
+            move_to_end(&s->changed, p);
+        place_partition(ps, p, continue_after_job(job));
+        if (s && list_empty(&s->working))
+            stream_continue(s);
+    }
+    heap_free(ps->heap, job);
 }
 
 /* ---- checking that the leaders answer ---- */
 
+/* Returns what the stream has shown of its leader since the last check, and begins the next period. A
+ * response that waits for this broker's memory counts as an answer. */
 static enum fetch_progress take_progress(struct fetch_stream *s)
 {
     const struct channel *channel = s->ps->fetchers->channels[s->kind];
@@ -719,10 +800,13 @@ static enum fetch_progress take_progress(struct fetch_stream *s)
     return s->busy && s->turn.state != TURN_WAITING ? FETCH_WAITING : FETCH_IDLE;
 }
 
-/* Returns true if the leader needs further checks. */
+/* Tells the leader's watch what the streams have shown. Cancels the requests that are stuck: a stalled
+ * response whose memory others need, and silent requests to a leader that is reachable again. Returns true if
+ * the leader needs further checks. */
 static bool check_leader(struct fetchers *f, struct leader *l, int64_t late_ms)
 {
-    enum fetch_progress of_stream[STREAM_KINDS], progress = FETCH_IDLE;
+    enum fetch_progress of_stream[STREAM_KINDS];
+    enum fetch_progress progress = FETCH_IDLE;
 
     for (int kind = 0; kind < STREAM_KINDS; kind++) {
         of_stream[kind] = take_progress(&l->streams[kind]);
@@ -759,14 +843,15 @@ static void schedule_check(struct fetchers *f)
 
 static struct leader *find_or_add_leader(struct fetchers *f, int32_t id)
 {
-    struct leader *l;
-
     list_each (it, &f->leaders) {
-        l = container_of(it, struct leader, link);
-        if (l->id == id)
-            return l;
+        struct leader *known = container_of(it, struct leader, link);
+
+        if (known->id == id)
+            return known;
     }
-    l = heap_alloc(f->ps->heap, sizeof(*l));
+
+    struct leader *l = heap_alloc(f->ps->heap, sizeof(*l));
+
     l->id = id;
     leader_watch_init(&l->watch, f->ps->owner, id);
     for (int kind = 0; kind < STREAM_KINDS; kind++) {
@@ -787,7 +872,8 @@ static struct leader *find_or_add_leader(struct fetchers *f, int32_t id)
     return l;
 }
 
-/* A job goes on, and the partition isn't fetched from any leader until it has ended. */
+/* Stops fetching the partition. A running job goes on, and the partition isn't fetched from any leader until
+ * that job has ended. */
 static void stop_following(struct partition *p)
 {
     leave_stream(p);

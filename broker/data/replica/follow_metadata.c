@@ -22,6 +22,7 @@ const struct image_partition *partition_in_image(const struct partitions *ps, co
 
 /* ---- before an elected replica leads ---- */
 
+/* A truncation whose result nobody needs: the end of any truncation applies the metadata again. */
 struct epoch_cut {
     struct msg call;
     struct heap *heap;
@@ -35,15 +36,16 @@ static void on_epochs_cut(struct msg *call)
     heap_free(cut->heap, cut);
 }
 
-/* A leader's log has no later epoch than its own: no follower could copy such batches, and the election
- * hasn't counted them. Returns true if the replica has to wait for their truncation. That needs space, so the
- * lag timer repeats it (isr.c). */
+/* Truncates the batches whose leader epoch is later than the epoch in which this replica is elected. Only a
+ * bad disk makes up such epochs. No follower could copy those batches, and the election hasn't counted them.
+ * Returns true if the replica must not lead until the truncation has succeeded. The truncation needs disk
+ * space, so the lag timer repeats it (isr.c). */
 static bool cut_made_up_epochs(struct partitions *ps, struct partition *p, int32_t leader_epoch)
 {
-    const int64_t end = log_end(p->log), from = log_made_up_from(p->log, leader_epoch);
+    const int64_t end = log_end(p->log);
+    const int64_t from = log_made_up_from(p->log, leader_epoch);
     const struct follow_step step = {
         .action = FOLLOW_TRUNCATE, .offset = from, .sets_aside = true, .committed_end = end};
-    struct epoch_cut *cut;
 
     if (from == end || from < partition_followed_epoch(p).end)
         return false;
@@ -51,7 +53,9 @@ static bool cut_made_up_epochs(struct partitions *ps, struct partition *p, int32
         return true;
     p->has_tried_cut = true;
     isr_start_lag_timer(ps);
-    cut = heap_alloc(ps->heap, sizeof(*cut));
+
+    struct epoch_cut *cut = heap_alloc(ps->heap, sizeof(*cut));
+
     cut->heap = ps->heap;
     partition_truncate(ps, p, &step, &cut->err, call_begin(ps->owner->loop, &cut->call, on_epochs_cut));
     return true;
@@ -72,38 +76,39 @@ bool partitions_is_image_current(const struct partitions *ps)
     return self && uuid_eq(self->reg.incarnation, n->incarnation);
 }
 
-void partition_apply_metadata(struct partitions *ps, struct partition *p)
+/* Returns true if the metadata makes a replica the leader that has had no role, as after a restart or an
+ * election from an empty ISR. */
+static bool is_newly_elected(const struct partitions *ps, const struct partition *p,
+                             const struct image_partition *ip)
 {
-    const struct image *image = ps->owner->image;
-    const struct image_topic *topic = image_topic_by_id(image, p->id.topic_id);
-    const struct image_partition *ip = topic ? image_partition(topic, p->id.index) : NULL;
-    const int32_t self = ps->owner->node->id;
-    struct replica others[REPLICAS_MAX];
-    struct replication_state s;
-    bool led = p->rep.role == ROLE_LEADER;
-    int64_t hw = p->rep.hw;
+    const bool is_elected = ip->leader == ps->owner->node->id && p->rep.role == ROLE_NONE;
 
-    if (!ip) /* it is about to be deleted */
-        return;
-    if (p->n_truncations > 0) /* the end of the truncation calls this again */
-        return;
-    if (handover_delays_metadata(ps, p, topic, ip))
-        return;
-    if (ip->leader == self && p->rep.role == ROLE_NONE && p->rep.n > 0 && partitions_is_image_current(ps) &&
-        cut_made_up_epochs(ps, p, ip->leader_epoch))
-        return;
-    s = (struct replication_state){.leader = local_tier_holds_back(p) ? -1 : ip->leader,
-                                   .leader_epoch = ip->leader_epoch,
-                                   .partition_epoch = ip->partition_epoch,
-                                   .log_end = log_end(p->log),
-                                   .tiered_end = partition_tier(p) ? partition_tier(p)->end : 0,
-                                   .owes_epoch = partition_owes_epoch(p, ip->leader_epoch),
-                                   .in_isr =
-                                       ids_has(partition_isr(ip), self) && partitions_is_image_current(ps),
-                                   .replicas = others};
+    return is_elected && p->rep.n > 0 && partitions_is_image_current(ps);
+}
+
+/* Translates the partition's metadata into the terms of replication.h. The result points to `others`, which
+ * gets the other replicas. */
+static struct replication_state describe_state(struct partitions *ps, struct partition *p,
+                                               const struct image_topic *topic,
+                                               const struct image_partition *ip,
+                                               struct replica others[REPLICAS_MAX])
+{
+    const int32_t self = ps->owner->node->id;
+    const bool is_held_back = local_tier_holds_back(p);
+    const struct image_tier *tier = partition_tier(p);
+    struct replication_state s = {.leader = is_held_back ? -1 : ip->leader,
+                                  .leader_epoch = ip->leader_epoch,
+                                  .partition_epoch = ip->partition_epoch,
+                                  .log_end = log_end(p->log),
+                                  .tiered_end = tier ? tier->end : 0,
+                                  .owes_epoch = partition_owes_epoch(p, ip->leader_epoch),
+                                  .in_isr =
+                                      ids_has(partition_isr(ip), self) && partitions_is_image_current(ps),
+                                  .replicas = others};
+
     for (int i = 0; i < ip->n_replicas && s.n < REPLICAS_MAX; i++) {
         const int32_t id = partition_replicas(ip).v[i];
-        const struct image_broker *b = image_broker(image, id);
+        const struct image_broker *b = image_broker(ps->owner->image, id);
 
         s.is_replica |= id == self;
         if (id != self)
@@ -114,18 +119,45 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
                                              .image_epoch = b ? b->reg.epoch : -1};
     }
     s.min_isr = s.n > 0 ? move_limit_min_isr(topic, ip, (int32_t)min_isr_setting(ps, topic->name)) : 1;
+    return s;
+}
+
+/* Ends what belongs to the previous role or leader epoch, and starts or stops fetching. */
+static void begin_new_role(struct partitions *ps, struct partition *p, bool has_led)
+{
+    if (has_led && p->rep.role != ROLE_LEADER)
+        waits_end(p, E_NOT_LEADER_OR_FOLLOWER);
+    if (has_led != (p->rep.role == ROLE_LEADER))
+        partition_reset_inherited_producers(ps, p);
+    transaction_gate_end(p, E_NOT_LEADER_OR_FOLLOWER); /* another leader may have written the marker */
+    watchers_wake_all(p);                              /* waiting fetches look at the new epoch */
+    fetchers_update(ps->fetchers, p);
+}
+
+void partition_apply_metadata(struct partitions *ps, struct partition *p)
+{
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, p->id.index) : NULL;
+    const bool has_led = p->rep.role == ROLE_LEADER;
+    const int64_t old_hw = p->rep.hw;
+
+    if (!ip) /* the partition is about to be deleted */
+        return;
+    if (p->n_truncations > 0) /* the end of the truncation calls this function again */
+        return;
+    if (handover_delays_metadata(ps, p, topic, ip))
+        return;
+    if (is_newly_elected(ps, p, ip) && cut_made_up_epochs(ps, p, ip->leader_epoch))
+        return;
+
+    struct replica others[REPLICAS_MAX];
+    const struct replication_state state = describe_state(ps, p, topic, ip, others);
+
     move_apply_metadata(p, topic, ip);
-    if (replication_apply_state(&p->rep, ps->heap, &s, partitions_now_ms(ps))) {
-        if (led && p->rep.role != ROLE_LEADER)
-            waits_end(p, E_NOT_LEADER_OR_FOLLOWER);
-        if (led != (p->rep.role == ROLE_LEADER))
-            partition_reset_inherited_producers(ps, p);
-        transaction_gate_end(p, E_NOT_LEADER_OR_FOLLOWER); /* another leader may have written the marker */
-        watchers_wake_all(p);                              /* waiting fetches look at the new epoch */
-        fetchers_update(ps->fetchers, p);
-    }
+    if (replication_apply_state(&p->rep, ps->heap, &state, partitions_now_ms(ps)))
+        begin_new_role(ps, p, has_led);
     repair_retry(ps, p);
-    if (p->rep.hw != hw)
+    if (p->rep.hw != old_hw) /* a smaller ISR may have committed records */
         partition_hw_rose(ps, p);
     waits_isr_changed(p);
     if (p->rep.role == ROLE_LEADER && p->rep.n > 0) {
@@ -134,17 +166,19 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
     }
     followed_epoch_check_leader(ps, p);
     isr_check_witnesses(ps, p);
-    p->was_in_sync |= s.in_isr;
+    p->was_in_sync |= state.in_isr;
     leaderless_check(ps, topic, ip);
     local_tier_check(p);
 }
 
-/* A single replica is loaded when it is used. Others are loaded at once: a member of the ISR must know its
- * end from memory. */
+/* Applies the metadata `ip` of a partition of which this broker has a replica. A partition without other
+ * replicas is loaded only when it is used. Any other partition is loaded at once, because a member of the ISR
+ * must know its log's end from memory. */
 static void apply_replica_change(struct partitions *ps, const struct image_topic *topic,
                                  const struct image_partition *ip, bool is_new)
 {
-    const int32_t self = ps->owner->node->id, index = partition_index(ip);
+    const int32_t self = ps->owner->node->id;
+    const int32_t index = partition_index(ip);
     struct partition *p = find_loaded_partition(ps, topic, index);
 
     if (ps->follow_metadata.has_image)
@@ -159,8 +193,9 @@ static void apply_replica_change(struct partitions *ps, const struct image_topic
         store_load_later(ps->store, topic, index);
 }
 
-/* `why` is the error for the requests that wait. Unless `is_certain`, the directory stays as a stray. After a
- * possible restore of the metadata it stays too, and without the note that lets strays/strays.h remove it. */
+/* Unloads a replica that the metadata no longer has, and deletes its directory. `why` is the error for the
+ * requests that wait. Unless `is_certain`, the directory stays as a stray. If the metadata may have come from
+ * a backup, the directory stays too, and without the note that would let strays/strays.h remove it. */
 static void remove_replica(struct partitions *ps, const struct image_topic *topic, int32_t index,
                            enum err why, bool is_certain)
 {
@@ -184,12 +219,13 @@ static void delete_if_gone(void *arg, const struct image_topic *topic, const str
         remove_replica(arg, topic, partition_index(before), E_UNKNOWN_TOPIC_OR_PARTITION, true);
 }
 
-/* The directory of a replica that was reassigned to another broker is renamed to -stray, and deleted only on
- * the word of the other replicas (strays/stray_rules.h):
- *  - if this broker was down, as in Kafka. The metadata may be from a backup, and lack a later reassignment
- *    back to this broker;
- *  - if it wasn't active. The controller hasn't waited then until the other replicas are verified
- *    (metadata/decide/change.c). */
+/* Returns true if the directory of a replica that was reassigned to another broker may be deleted at once. In
+ * two cases the directory is renamed to -stray instead, and is deleted only on the word of the other replicas
+ * (strays/stray_rules.h):
+ * - This broker was down. The metadata may be from a backup, and lack a later reassignment back to this
+ *   broker. Kafka keeps the directory too.
+ * - This broker was fenced or shutting down. Then the controller hasn't waited until the other replicas were
+ *   verified (metadata/decide/change.c). */
 static bool may_delete_reassigned(const struct partitions *ps)
 {
     return ps->follow_metadata.registered && ps->follow_metadata.has_stayed_active;
@@ -201,9 +237,11 @@ static void remove_reassigned(struct partitions *ps, const struct image_topic *t
     struct partition *p = find_loaded_partition(ps, topic, partition_index(ip));
     const bool is_certain = may_delete_reassigned(ps);
 
-    /* A later image could make the removal seem more certain than it is, so only a certain one may wait. */
-    if (p && is_certain && !ps->follow_metadata.maybe_from_backup &&
-        handover_delays_metadata(ps, p, topic, ip))
+    /* A later image could make the removal seem more certain than it is. So only a removal that is certain
+     * now may wait for a handover. */
+    const bool may_wait = p && is_certain && !ps->follow_metadata.maybe_from_backup;
+
+    if (may_wait && handover_delays_metadata(ps, p, topic, ip))
         return;
     remove_replica(ps, topic, partition_index(ip), E_NOT_LEADER_OR_FOLLOWER, is_certain);
 }
@@ -232,9 +270,9 @@ static void on_partition_changed(void *arg, const struct image_topic *topic,
         remove_reassigned(ps, topic, after);
 }
 
-/* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led
- * here. This process counts as in sync only once it has registered, and that needn't change its
- * partitions. */
+/* Applies the metadata again after a broker was fenced or unfenced, or has registered. That needn't change
+ * any partition's record, but matters in two cases: the broker has another replica of the partition, or the
+ * broker is this process, which counts as in sync only once it has registered. */
 static void on_broker_changed(void *arg, const struct image_broker *before, const struct image_broker *after)
 {
     struct partitions *ps = arg;
@@ -261,7 +299,8 @@ static void on_tier_changed(void *arg, const struct image_tier *before, const st
 
 /* ---- settings ---- */
 
-/* If log.durable was turned on just now, everything that clients can already read is synced, too. */
+/* Applies the topic's current settings. If log.durable was turned on just now, the records that clients can
+ * already read are synced too. */
 static void partition_reconfigure(struct partitions *ps, struct partition *p, struct slice topic)
 {
     partition_configure(ps, p, topic);
@@ -271,16 +310,18 @@ static void partition_reconfigure(struct partitions *ps, struct partition *p, st
     partition_advance_hw(ps, p);
 }
 
-/* Partitions that aren't loaded read their settings when they are. */
+/* A partition that isn't loaded reads its settings when it is loaded. */
 static void reconfigure_topic(struct partitions *ps, const struct image_topic *topic)
 {
     for (int32_t i = 0; i < (int32_t)topic->partitions.count; i++) {
         struct partition *p = find_loaded_partition(ps, topic, i);
+
         if (p)
             partition_reconfigure(ps, p, topic->name);
     }
 }
 
+/* The state of a walk over the settings that differ between two images. */
 struct configs_walk {
     struct partitions *ps;
     /* A topic's settings come one after the other, and are applied together. */
@@ -306,8 +347,8 @@ static void apply_new_defaults(struct partitions *ps)
     store_configure_defaults(ps->store);
     list_each_safe (it, &ps->loaded) {
         struct partition *p = container_of(it, struct partition, link);
-
         const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
+
         if (topic)
             partition_reconfigure(ps, p, topic->name);
     }
@@ -315,8 +356,9 @@ static void apply_new_defaults(struct partitions *ps)
 
 /* ---- a new image ---- */
 
-/* Two images share a broker only if no record between them has changed it. So this is false if it was fenced
- * and unfenced. */
+/* Returns true if the broker has been neither fenced nor shutting down from one image to the next. Two images
+ * share a broker's struct only if no record between them has changed that broker. So the result is also false
+ * if the broker was fenced and unfenced in between. */
 static bool has_stayed_active(const struct image *old, const struct image *now, int32_t id)
 {
     const struct image_broker *b = image_broker(now, id);
@@ -326,6 +368,7 @@ static bool has_stayed_active(const struct image *old, const struct image *now, 
 
 void partitions_on_new_image(struct partitions *ps, const struct published *old, const struct published *now)
 {
+    const struct image *old_image = old ? old->image : NULL;
     struct image_diff ops = {
         .broker = on_broker_changed, .partition = on_partition_changed, .tier = on_tier_changed, .arg = ps};
 
@@ -335,9 +378,8 @@ void partitions_on_new_image(struct partitions *ps, const struct published *old,
     if (!old || old->config != now->config)
         apply_new_defaults(ps);
     /* A topic may have been deleted and created again: its old partitions must leave the store first. */
-    image_diff(old ? old->image : NULL, now->image,
-               &(struct image_diff){.partition = delete_if_gone, .arg = ps});
-    image_diff(old ? old->image : NULL, now->image, &ops);
+    image_diff(old_image, now->image, &(struct image_diff){.partition = delete_if_gone, .arg = ps});
+    image_diff(old_image, now->image, &ops);
     if (old)
         image_diff(
             old->image, now->image,

@@ -1,17 +1,19 @@
-/* Of two logs that diverge, the one that has followed the later leader is elected
- * (metadata/election/election.h). Batches can't tell which that is: no checksum covers their epochs, and a
- * leader also commits the records of earlier ones. In Raft each leader begins with an empty record. Here that
- * would use up an offset, so each replica stores an entry in the node's journal instead: where the leader's
- * epoch begins, and where the ones before it do.
+/* Stores on disk which leader epoch each replica has followed last.
+ *
+ * Of two logs that diverge, the one that has followed the later leader is elected
+ * (metadata/election/election.h). Batches can't tell which log that is: no checksum covers their epochs, and
+ * a leader also commits the records of earlier leaders. In Raft each leader begins with an empty record. Here
+ * that would use up an offset. So each replica stores an "entry" in the node's epoch journal instead, which
+ * says where the leader's epoch begins, and where the epochs before it begin.
  *
  * 1. Until its entry is on disk, a replica owes the epoch: a follower acknowledges nothing, and a leader
  *    commits nothing (replication.h).
  * 2. A leader stores its entry at once. A follower does when the leader has found that its log agrees, and
  *    reaches the epoch's start.
- * 3. So an entry describes that leader's log, and stays true whatever happens to the replica's files. It
- *    confirms a log as far as both have the same epochs at the same offsets.
- * 4. It reaches back before all that a power cut or the next leader can take from the log. So it confirms
- *    what is left.
+ * 3. So an entry describes that leader's log, and stays true whatever happens to the replica's files. The
+ *    entry confirms a log as far as both have the same epochs at the same offsets.
+ * 4. An entry reaches back before all that a power cut or the next leader can take from the log. So the entry
+ *    confirms what is left.
  * 5. A batch that the manifest vouches for proves its epoch as well. So the journal may be lost with the
  *    metadata, even on all nodes.
  *
@@ -22,13 +24,14 @@
 #include "log/manifest.h"
 #include "metadata/election/reported_logs.h"
 
+/* One write of a partition's entry to the epoch journal. */
 struct entry_write {
     struct epochs_write write;
     struct partitions *ps;
     struct msg *call; /* may be NULL */
 };
 
-/* Rule 5. Returns the end of those batches. */
+/* Returns the end of the batches that the manifest vouches for (rule 5), or 0 if the log is in any doubt. */
 static int64_t vouched_end(const struct log *log)
 {
     if (!log_is_verified(log) || log_damage(log)->n > 0)
@@ -46,6 +49,7 @@ void followed_epoch_load(struct partitions *ps, struct partition *p)
     store_find_epochs(ps->store, &p->id, entry);
     if (entry->n == 0)
         (void)epochs_assign(entry, 0, 0);
+    /* If the log proves a later epoch than the entry has, the journal was lost or is outdated. */
     if (proven > epochs_latest(entry)) {
         COVER(manifest_proves_a_later_epoch);
         (void)epochs_truncate_end(entry, 0);
@@ -93,6 +97,22 @@ bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch)
            follow_entry_is_outdated(log_claim(p->log), &p->followed.entry);
 }
 
+static void on_entry_written(struct msg *call);
+
+void followed_epoch_store(struct partitions *ps, struct partition *p, struct msg *call)
+{
+    const int64_t synced = log_recovery_point(p->log);
+    struct entry_write *e = heap_alloc(ps->heap, sizeof(*e));
+
+    ASSERT(partition_agrees_with_leader(p));
+    *e = (struct entry_write){.write = {.id = p->id, .epochs.heap = ps->heap}, .ps = ps, .call = call};
+    follow_make_entry(log_claim(p->log), p->rep.leader_epoch, min(synced, p->rep.hw), &e->write.epochs);
+    p->followed.is_storing = true;
+    store_write_epochs(ps->store, &e->write, on_entry_written);
+}
+
+/* Takes over the stored entry. A leader that has owed its epoch can now commit records and admit
+ * followers. */
 static void on_entry_written(struct msg *call)
 {
     struct entry_write *e = container_of(call, struct entry_write, write.call);
@@ -114,18 +134,6 @@ static void on_entry_written(struct msg *call)
     if (e->call)
         loop_return(e->call);
     heap_free(ps->heap, e);
-}
-
-void followed_epoch_store(struct partitions *ps, struct partition *p, struct msg *call)
-{
-    const int64_t synced = log_recovery_point(p->log);
-    struct entry_write *e = heap_alloc(ps->heap, sizeof(*e));
-
-    ASSERT(partition_agrees_with_leader(p));
-    *e = (struct entry_write){.write = {.id = p->id, .epochs.heap = ps->heap}, .ps = ps, .call = call};
-    follow_make_entry(log_claim(p->log), p->rep.leader_epoch, min(synced, p->rep.hw), &e->write.epochs);
-    p->followed.is_storing = true;
-    store_write_epochs(ps->store, &e->write, on_entry_written);
 }
 
 void followed_epoch_check_leader(struct partitions *ps, struct partition *p)

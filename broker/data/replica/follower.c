@@ -20,23 +20,29 @@ void follower_begin_epoch(struct partition *p)
                                               .lags = true};
 }
 
-/* Returns -1 if the next fetch is no probe. */
+/* Returns the offset of the next probe, or -1 if the next fetch is an ordinary one.
+ *
+ * After a crash, the newest batches may have wrong leader epochs, because no checksum covers that field. So
+ * for each epoch that the epoch journal doesn't confirm, the follower fetches a batch that it already has,
+ * and the two brokers compare their logs there. Such a fetch is a "probe". */
 static int64_t probe_offset(const struct partition *p)
 {
-    const int64_t first = p->follower.agrees || p->rep.in_isr ? -1 : followed_epoch_probe_end(p);
+    if (p->follower.agrees || p->rep.in_isr)
+        return -1;
+    const int64_t first = followed_epoch_probe_end(p);
 
     if (first < 0 || p->follower.probed_below >= log_recovered_tail(p->log).end)
         return -1;
     return max(first, p->follower.probed_below);
 }
 
-/* After the probe, that is the log's end, unless an empty log was restarted at a batch that begins before the
- * leader's start. */
+/* An ordinary fetch asks for the log's end. But if an empty log was restarted at a batch that begins before
+ * the leader's start, the fetch asks for that start, because a lower offset would be out of range. */
 int64_t follower_fetch_offset(const struct partition *p)
 {
     if (probe_offset(p) >= 0)
         return probe_offset(p);
-    return log_end(p->log) > p->follower.leader_start ? log_end(p->log) : p->follower.leader_start;
+    return max(log_end(p->log), p->follower.leader_start);
 }
 
 int32_t follower_last_epoch(const struct partition *p)
@@ -63,21 +69,26 @@ bool follower_lags(const struct partition *p)
     return p->follower.lags;
 }
 
-/* Joining the ISR can end a reassignment, which deletes the old replica. So the joining replica syncs its
- * copy first. */
-bool follower_must_flush(const struct partition *p)
+/* Returns true if the replica's next fetch may bring it into the ISR during a reassignment. That can end the
+ * reassignment, which deletes the old replica. */
+static bool may_end_reassignment(const struct partition *p)
 {
-    const int64_t end = log_end(p->log);
-
-    return log_flush_due(p->log) ||
-           (move_is_joining(p) && end >= p->follower.leader_hw && log_synced(p->log) < end);
+    return move_is_joining(p) && log_end(p->log) >= p->follower.leader_hw;
 }
 
-/* The controller keeps the old replica if the joining one isn't whole. So it must learn of that before this
- * fetch. */
+/* A new replica syncs its copy before the old replica is deleted. */
+bool follower_must_flush(const struct partition *p)
+{
+    if (log_flush_due(p->log))
+        return true;
+    return may_end_reassignment(p) && log_synced(p->log) < log_end(p->log);
+}
+
+/* The controller keeps the old replica if the new replica is damaged or unverified. So the controller must
+ * learn of such a problem before the reassignment can end. */
 bool follower_must_report(const struct partition *p)
 {
-    return move_is_joining(p) && log_end(p->log) >= p->follower.leader_hw && repair_has_pending_report(p);
+    return may_end_reassignment(p) && repair_has_pending_report(p);
 }
 
 bool follower_agrees_with_leader(const struct partition *p)
@@ -87,6 +98,8 @@ bool follower_agrees_with_leader(const struct partition *p)
 
 /* ---- responses ---- */
 
+/* Notes that the leader has found this log to be a part of its own. Repairs and tiered storage wait for
+ * that. */
 static void note_agreement(struct partitions *ps, struct partition *p)
 {
     const bool is_new = !p->follower.agrees;
@@ -98,7 +111,8 @@ static void note_agreement(struct partitions *ps, struct partition *p)
     }
 }
 
-/* The response has no error, OFFSET_OUT_OF_RANGE or OFFSET_MOVED_TO_TIERED_STORAGE. */
+/* Translates the leader's response into the terms of log/follow.h. The response's error, if any, must be
+ * OFFSET_OUT_OF_RANGE or OFFSET_MOVED_TO_TIERED_STORAGE. */
 static struct follow_answer read_answer(const struct partition *p,
                                         const struct FetchResponse_PartitionData *in)
 {
@@ -109,35 +123,41 @@ static struct follow_answer read_answer(const struct partition *p,
                               .diverging = {in->diverging_epoch.epoch, in->diverging_epoch.end_offset}};
     struct batch_view first = {0};
 
-    if (in->error_code)
-        a.verdict =
-            err_of_wire(in->error_code) == E_OFFSET_OUT_OF_RANGE ? FOLLOW_OUT_OF_RANGE : FOLLOW_OFFLOADED;
-    else if (a.diverging.epoch >= 0)
+    if (in->error_code) {
+        const bool is_out_of_range = err_of_wire(in->error_code) == E_OFFSET_OUT_OF_RANGE;
+
+        a.verdict = is_out_of_range ? FOLLOW_OUT_OF_RANGE : FOLLOW_OFFLOADED;
+    } else if (a.diverging.epoch >= 0) {
         a.verdict = FOLLOW_DIVERGES;
-    else if (!batch_view(in->records, &first) &&
-             (first.base_offset >= log_end(p->log) || batch_crc_ok(&first)))
-        a.batch = (struct offset_range){first.base_offset,
-                                        first.last_offset + 1}; /* an append checks the CRC itself */
+    } else if (batch_view(in->records, &first) == E_OK) {
+        /* A batch that begins before the log's end may cause a truncation, so its CRC must be right. The
+         * append checks the CRC of any other batch. */
+        if (first.base_offset >= log_end(p->log) || batch_crc_ok(&first))
+            a.batch = (struct offset_range){first.base_offset, first.last_offset + 1};
+    }
     return a;
 }
 
+/* Returns the epoch of the last leader that was elected uncleanly, or 0 if there is none. For a follower in
+ * the ISR the result is 0 too, because such a follower has no committed record that its leader lacks. */
 static int32_t find_unclean_epoch(const struct partitions *ps, const struct partition *p)
 {
-    const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
-    const struct image_partition *ip = topic ? image_partition(topic, p->id.index) : NULL;
+    if (p->rep.in_isr && p->rep.role == ROLE_FOLLOWER)
+        return 0;
+    const struct image_partition *ip = partition_in_image(ps, p);
 
     return ip ? ip->unclean_epoch : 0;
 }
 
 struct follow_replica follower_describe(const struct partitions *ps, const struct partition *p)
 {
-    return (struct follow_replica){
-        .log = log_claim(p->log),
-        .hw = p->rep.hw,
-        .vouched_end = log_is_verified(p->log) ? partition_followed_epoch(p).end : log_start(p->log),
-        .unclean_epoch = p->rep.in_isr && p->rep.role == ROLE_FOLLOWER ? 0 : find_unclean_epoch(ps, p),
-        .in_isr = p->rep.in_isr,
-        .is_compacted = log_settings(p->log)->cleanup_compact};
+    return (struct follow_replica){.log = log_claim(p->log),
+                                   .hw = p->rep.hw,
+                                   .vouched_end = log_is_verified(p->log) ? partition_followed_epoch(p).end
+                                                                          : log_start(p->log),
+                                   .unclean_epoch = find_unclean_epoch(ps, p),
+                                   .in_isr = p->rep.in_isr,
+                                   .is_compacted = log_settings(p->log)->cleanup_compact};
 }
 
 static struct follow_step decide(const struct partitions *ps, const struct partition *p,
@@ -148,12 +168,15 @@ static struct follow_step decide(const struct partitions *ps, const struct parti
     return follow_decide(&replica, answer);
 }
 
+/* Returns the work for a step that truncates or restarts the log, and tells the operator if records are lost.
+ * The follower then forgets what the leader has said about the old log. */
 static struct follower_work plan_truncation(struct partitions *ps, struct partition *p,
                                             const struct follow_answer *answer, struct follow_step step)
 {
     const bool is_empty = log_start(p->log) == log_end(p->log);
 
-    if (is_empty && answer->verdict == FOLLOW_MATCHES) /* it only aligns its start */
+    /* An empty log only moves its start to the leader's first batch, and then takes the same response. */
+    if (is_empty && answer->verdict == FOLLOW_MATCHES)
         return (struct follower_work){.kind = WORK_TRUNCATE, .step = step, .precedes_append = true};
     if (step.action == FOLLOW_TRUNCATE)
         TRACE(ps->io, follower_truncates, log_name(p->log), (long long)step.offset,
@@ -165,7 +188,8 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
     return (struct follower_work){.kind = WORK_TRUNCATE, .step = step, .start = answer->start};
 }
 
-/* Where the last gap ends that `batches` would leave in the log below `limit`; 0: they leave none. */
+/* Looks for gaps in the offsets that appending `batches` would leave in the log. Returns the end of the last
+ * batch that shows a gap, but at most `limit`. Returns 0 if there is no gap below `limit`. */
 static int64_t find_gaps_end(const struct log *log, struct slice batches, int64_t limit)
 {
     int64_t gaps_end = 0;
@@ -205,6 +229,8 @@ static void note_purges(struct partitions *ps, struct partition *p,
     repair_check(ps, p, false);
 }
 
+/* Appends the batches of a response, up to the first batch that can't be right (leader_batches.h). Sets
+ * `work` if the follower must then sync its log, or pause for its disk, before it fetches again. */
 static enum err append_records(struct partitions *ps, struct partition *p,
                                const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {
@@ -216,10 +242,11 @@ static enum err append_records(struct partitions *ps, struct partition *p,
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(ps->io),
                            .base_offset = -1};
-    enum err err;
+    enum err err = E_CORRUPT_MESSAGE; /* unless at least the first batch is usable */
 
     note_purges(ps, p, in, a.bytes);
-    err = a.bytes.len > 0 ? log_append(p->log, &a) : E_CORRUPT_MESSAGE;
+    if (a.bytes.len > 0)
+        err = log_append(p->log, &a);
     partition_advance_hw(ps, p); /* even after an error: earlier batches stay appended */
     if (a.base_offset >= 0) {
         ps->follower.replicated_bytes += a.bytes.len;
@@ -228,34 +255,42 @@ static enum err append_records(struct partitions *ps, struct partition *p,
     }
     if (err == E_CORRUPT_MESSAGE)
         repair_alert_leader(ps, p);
-    if (!err && a.flush_due)
+    if (err)
+        return err;
+    if (a.flush_due) {
         work->kind = WORK_FLUSH;
-    else if (!err && (work->pause_ms = partition_pause_ms(p, a.bytes.len)) > 0)
+        return E_OK;
+    }
+    work->pause_ms = partition_pause_ms(p, a.bytes.len);
+    if (work->pause_ms > 0)
         work->kind = WORK_PAUSE;
-    return err;
+    return E_OK;
 }
 
-/* Takes over a high watermark and a log start, as far as this log reaches. It writes nothing, so it works on
- * a full disk. */
+/* Takes over the leader's high watermark and log start, as far as this log reaches. The function writes
+ * nothing, so it frees space even on a full disk. */
 static enum err follow_offsets(struct partitions *ps, struct partition *p, int64_t hw, int64_t start)
 {
-    struct follow_step step;
-
     if (replication_follow_leader_hw(&p->rep, hw))
         partition_hw_rose(ps, p); /* consumers may read from a follower */
-    step = decide(ps, p, &(struct follow_answer){.verdict = FOLLOW_MATCHES, .start = start});
-    return step.action == FOLLOW_RAISE_START ? store_delete_records(ps->store, p->open, step.offset) : E_OK;
+    const struct follow_step step =
+        decide(ps, p, &(struct follow_answer){.verdict = FOLLOW_MATCHES, .start = start});
+
+    if (step.action != FOLLOW_RAISE_START)
+        return E_OK;
+    return store_delete_records(ps->store, p->open, step.offset);
 }
 
-/* With log.durable the log reaches further after a flush, and a fetch session doesn't repeat the leader's
- * offsets. */
+/* Applies the offsets from the leader's last response. That is worth repeating after a job: with log.durable
+ * the log reaches further after a flush, and a fetch session doesn't send unchanged offsets again. */
 static enum err follow_leader_offsets(struct partitions *ps, struct partition *p)
 {
     return follow_offsets(ps, p, p->follower.leader_hw, p->follower.leader_start);
 }
 
-/* A truncation needs space for the records that it sets aside. The part of the log that stays takes over the
- * leader's start meanwhile, as it would afterwards. All offsets before a leader's start are committed. */
+/* Frees space after a truncation has found no room for the records that it sets aside. The part of the log
+ * that stays takes over the leader's start now, as it would after the truncation. That start also serves as
+ * the high watermark, because all offsets before a leader's start are committed. */
 static void free_space_for_truncation(struct partitions *ps, struct partition *p,
                                       const struct follower_work *work)
 {
@@ -265,13 +300,19 @@ static void free_space_for_truncation(struct partitions *ps, struct partition *p
         (void)!follow_offsets(ps, p, start, start);
 }
 
-/* The logs match, and nothing has to be removed. */
+/* Returns E_OK if the log can take `bytes` now. E_FULL makes the fetcher ask for the records again after a
+ * back-off. */
+static enum err check_room(struct partitions *ps, struct partition *p, size_t bytes)
+{
+    return store_lacks_files(ps->store, p->open, 0) || write_back_holds_log(p->open, bytes) ? E_FULL : E_OK;
+}
+
+/* Applies a response that has found no difference between the logs: appends its records, if any, and takes
+ * over the leader's offsets. `may_append` is false if the response has no batch that continues the log. */
 static enum err apply_records(struct partitions *ps, struct partition *p,
                               const struct FetchResponse_PartitionData *in, bool may_append,
                               struct follower_work *work)
 {
-    enum err err = E_OK;
-
     if (is_old_format(in->records))
         return E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
     if (in->records.len > 0 && !may_append) {
@@ -282,32 +323,43 @@ static enum err apply_records(struct partitions *ps, struct partition *p,
         *work = (struct follower_work){.kind = WORK_PREPARE, .precedes_append = true};
         return E_OK;
     }
-    if (may_append &&
-        (store_lacks_files(ps->store, p->open, 0) || write_back_holds_log(p->open, in->records.len)))
-        return E_FULL; /* they are fetched again after a back-off */
-    if (may_append && (err = append_records(ps, p, in, work)))
-        return err;
+    if (may_append) {
+        enum err err = check_room(ps, p, in->records.len);
+
+        if (!err)
+            err = append_records(ps, p, in, work);
+        if (err)
+            return err;
+    }
     move_note_leader_end(p, p->follower.leader_hw);
     p->follower.lags = p->follower.leader_hw > log_end(p->log);
     return follow_leader_offsets(ps, p);
 }
 
-/* This precedes the append, because the leader hasn't compared the epochs of the new batches yet. Kafka
- * doesn't say where its epoch begins, but its first batch does. */
+/* Returns true if the log has reached the start of the leader's epoch, and the follower has yet to store that
+ * epoch (followed_epoch.c). The follower does so before it appends the response, because the leader hasn't
+ * compared the epochs of the new batches yet. Kafka doesn't say where its epoch begins, so with Kafka the
+ * epoch's first batch in the log is the sign. */
 static bool must_store_epoch(const struct partition *p, const struct FetchResponse_PartitionData *in)
 {
-    return partition_owes_epoch(p, p->rep.leader_epoch) &&
-           (in->has_reached_epoch || epochs_latest(log_epochs(p->log)) == p->rep.leader_epoch);
+    if (!partition_owes_epoch(p, p->rep.leader_epoch))
+        return false;
+    return in->has_reached_epoch || epochs_latest(log_epochs(p->log)) == p->rep.leader_epoch;
 }
 
-/* If the offset is out of range, the leader has deleted or offloaded all before it. */
+/* Returns true if the leader's response to a probe shows no difference in the leader epochs. Three errors
+ * count as well. The leader compares the logs before it meets damage. And if the leader has deleted or
+ * offloaded the offset, there is nothing left to compare. */
 static bool passes_probe(const struct FetchResponse_PartitionData *in, enum err err)
 {
-    return err ? err == E_CORRUPT_MESSAGE || err == E_OFFSET_OUT_OF_RANGE ||
-                     err == E_OFFSET_MOVED_TO_TIERED_STORAGE
-               : in->diverging_epoch.epoch < 0;
+    if (!err)
+        return in->diverging_epoch.epoch < 0;
+    return err == E_CORRUPT_MESSAGE || err == E_OFFSET_OUT_OF_RANGE ||
+           err == E_OFFSET_MOVED_TO_TIERED_STORAGE;
 }
 
+/* Compares the batches that a probe has brought with the log, and plans a truncation if they differ.
+ * Otherwise the next probe goes to the log's next leader epoch, if there is one. */
 static void end_probe(struct partitions *ps, struct partition *p,
                       const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {
@@ -325,13 +377,21 @@ static void end_probe(struct partitions *ps, struct partition *p,
         *work = plan_truncation(ps, p, &answer, step);
 }
 
+/* Returns true if the leader's error leaves the follower nothing to do but to fetch again later. Two errors
+ * instead say that the log must begin at another offset. If the leader has offloaded the next record, the
+ * follower first gives tiered storage some time to restart the log with what the bucket knows. */
+static bool must_retry_later(struct partition *p, enum err err)
+{
+    if (err == E_OFFSET_MOVED_TO_TIERED_STORAGE)
+        return local_tier_awaits_past(p);
+    return err && err != E_OFFSET_OUT_OF_RANGE;
+}
+
 enum err follower_apply(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {
     const int64_t offset = follower_fetch_offset(p);
     const enum err err = in->error_code ? err_of_wire(in->error_code) : E_OK;
-    struct follow_answer answer;
-    struct follow_step step;
 
     ASSERT(p->rep.role == ROLE_FOLLOWER && p->n_truncations == 0);
     *work = (struct follower_work){.kind = WORK_NONE};
@@ -341,11 +401,12 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     }
     if (err == E_CORRUPT_MESSAGE) /* the leader compares the logs before it reads */
         note_agreement(ps, p);
-    if (err == E_OFFSET_MOVED_TO_TIERED_STORAGE ? local_tier_awaits_past(p)
-                                                : err && err != E_OFFSET_OUT_OF_RANGE)
+    if (must_retry_later(p, err))
         return err;
-    answer = read_answer(p, in);
-    step = decide(ps, p, &answer);
+
+    const struct follow_answer answer = read_answer(p, in);
+    const struct follow_step step = decide(ps, p, &answer);
+
     p->follower.asked_start = -1;
     if (answer.verdict == FOLLOW_MATCHES) {
         p->follower.leader_hw = in->high_watermark;
@@ -363,7 +424,8 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     if (answer.verdict != FOLLOW_MATCHES)
         return E_OFFSET_OUT_OF_RANGE;
     note_agreement(ps, p);
-    /* Freeing space precedes all writes. If the log is lent, the call after the append tries again. */
+    /* The follower deletes old records before it writes anything, so that a full disk gets space. An error
+     * doesn't matter here, because apply_records() follows the offsets again. */
     if (step.action != FOLLOW_WAIT)
         (void)!follow_leader_offsets(ps, p);
     if (must_store_epoch(p, in)) {
@@ -380,6 +442,8 @@ uint64_t partitions_replicated_bytes(const struct partitions *ps)
 
 /* ---- asking for the leader's log start offset ---- */
 
+/* A ListOffsets request to the leader. A follower needs it after OFFSET_OUT_OF_RANGE from Kafka, which sends
+ * no offsets with an error. */
 struct start_query {
     struct node_call call;
     struct heap *heap;
@@ -388,6 +452,40 @@ struct start_query {
     struct msg *done;
 };
 
+static void on_start_listed(struct node_call *call);
+
+static void ask_for_start(struct partitions *ps, const struct partition *p, struct follower_work *work,
+                          struct channel *to_leader, struct msg *done)
+{
+    enum { EARLIEST = -2, VERSION_WITH_EPOCH = 4 };
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
+    struct start_query *q = heap_alloc(ps->heap, sizeof(*q));
+
+    *q = (struct start_query){.heap = ps->heap, .work = work, .done = done};
+    arena_init(&q->arena, ps->heap, SIZE_MAX);
+
+    struct ListOffsetsRequest *in = proto_new(&ListOffsetsRequest_type, &q->arena, 1);
+
+    in->replica_id = p->rep.self;
+    PROTO_ARRAY_NEW(&q->arena, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&q->arena, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].name = arena_copy(&q->arena, topic->name);
+
+    struct ListOffsetsRequest_ListOffsetsPartition *asked = in->topics.v[0].partitions.v;
+
+    asked->partition_index = p->id.index;
+    asked->current_leader_epoch = p->rep.leader_epoch;
+    asked->timestamp = EARLIEST;
+    q->call = (struct node_call){.to = to_node(p->rep.leader),
+                                 .api_key = API_ListOffsets,
+                                 .version_min = VERSION_WITH_EPOCH,
+                                 .in = in,
+                                 .arena = &q->arena,
+                                 .done = on_start_listed};
+    channel_send(to_leader, &q->call);
+}
+
+/* Puts the leader's start into the work's result. Without a usable offset, the fetch's own error stands. */
 static void on_start_listed(struct node_call *call)
 {
     struct start_query *q = container_of(call, struct start_query, call);
@@ -406,35 +504,6 @@ static void on_start_listed(struct node_call *call)
     loop_return(q->done);
     arena_drop(&q->arena);
     heap_free(q->heap, q);
-}
-
-static void ask_for_start(struct partitions *ps, const struct partition *p, struct follower_work *work,
-                          struct channel *to_leader, struct msg *done)
-{
-    enum { EARLIEST = -2, VERSION_WITH_EPOCH = 4 };
-    const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
-    struct start_query *q = heap_alloc(ps->heap, sizeof(*q));
-    struct ListOffsetsRequest_ListOffsetsPartition *asked;
-    struct ListOffsetsRequest *in;
-
-    *q = (struct start_query){.heap = ps->heap, .work = work, .done = done};
-    arena_init(&q->arena, ps->heap, SIZE_MAX);
-    in = proto_new(&ListOffsetsRequest_type, &q->arena, 1);
-    in->replica_id = p->rep.self;
-    PROTO_ARRAY_NEW(&q->arena, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-    PROTO_ARRAY_NEW(&q->arena, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].name = arena_copy(&q->arena, topic->name);
-    asked = in->topics.v[0].partitions.v;
-    asked->partition_index = p->id.index;
-    asked->current_leader_epoch = p->rep.leader_epoch;
-    asked->timestamp = EARLIEST;
-    q->call = (struct node_call){.to = to_node(p->rep.leader),
-                                 .api_key = API_ListOffsets,
-                                 .version_min = VERSION_WITH_EPOCH,
-                                 .in = in,
-                                 .arena = &q->arena,
-                                 .done = on_start_listed};
-    channel_send(to_leader, &q->call);
 }
 
 /* ---- work ---- */
@@ -458,6 +527,16 @@ void follower_work_start(struct partitions *ps, struct partition *p, struct foll
         partition_truncate(ps, p, &work->step, &work->err, call);
 }
 
+/* Returns true if preparing or syncing the log has failed. These jobs have no result, so the log's state must
+ * tell. */
+static bool has_disk_work_failed(struct partitions *ps, const struct partition *p,
+                                 const struct follower_work *work)
+{
+    if (work->kind == WORK_PREPARE)
+        return !partition_is_ready(ps, &p->id, FOR_APPENDING);
+    return work->kind == WORK_FLUSH && follower_must_flush(p);
+}
+
 enum err follower_work_end(struct partitions *ps, struct partition *p, const struct follower_work *work)
 {
     if (work->kind == WORK_ASK_START) {
@@ -473,8 +552,7 @@ enum err follower_work_end(struct partitions *ps, struct partition *p, const str
         free_space_for_truncation(ps, p, work);
         return work->err;
     }
-    if ((work->kind == WORK_PREPARE && !partition_is_ready(ps, &p->id, FOR_APPENDING)) ||
-        (work->kind == WORK_FLUSH && follower_must_flush(p)))
+    if (has_disk_work_failed(ps, p, work))
         return log_directory(p->log)->full ? E_FULL : E_KAFKA_STORAGE_ERROR;
     return follow_leader_offsets(ps, p);
 }

@@ -35,9 +35,9 @@ static void check_handovers(struct timer *timer);
 
 /* ---- whether a replica waits ---- */
 
-/* A controller that deposes a dead or unhealthy leader takes that leader out of the ISR. Nobody waits then.
- * But an unhealthy leader stays in the ISR if min.insync.replicas needs it. Its followers then wait only if
- * they can reach it. */
+/* Returns true if the old leader still works, so that it is worth waiting for. A controller that deposes a
+ * dead or unhealthy leader takes that leader out of the ISR, and then nobody waits. But an unhealthy leader
+ * stays in the ISR if min.insync.replicas needs it. Its followers then wait only if they can reach it. */
 static bool leaves_by_plan(const struct image *image, const struct image_partition *ip, int32_t old_leader)
 {
     const struct image_broker *broker = image_broker(image, old_leader);
@@ -48,7 +48,9 @@ static bool leaves_by_plan(const struct image *image, const struct image_partiti
         return false;
     if (broker->reg.in_controlled_shutdown)
         return true;
-    return !broker->reg.fenced && (stays_in_sync || was_reassigned);
+    if (broker->reg.fenced)
+        return false;
+    return stays_in_sync || was_reassigned;
 }
 
 /* A replica on Kafka turns to the new leader at once, so the others would wait for that replica in vain. */
@@ -70,8 +72,8 @@ static bool is_planned_change(const struct partitions *ps, const struct partitio
     return has_new_leader && leaves_by_plan(image, ip, p->rep.leader) && !has_replica_on_kafka(image, p);
 }
 
-/* A coordinator starts and stops with the metadata, and its clients can repeat their requests without
- * harm. */
+/* The partition of a coordinator needs no handover. The coordinator starts and stops with the metadata, and
+ * its clients can repeat their requests without harm. */
 static bool has_coordinator(const struct image_topic *topic)
 {
     return topic_is_internal(topic->name) || slice_eq(topic->name, SLICE(REGISTRY_TOPIC));
@@ -112,7 +114,9 @@ bool handover_delays_metadata(struct partitions *ps, struct partition *p, const 
 
 bool handover_refuses_appends(const struct partition *p)
 {
-    return p->handover.state == HANDOVER_WAITING || (p->all->handovers.is_stopping && p->rep.n > 0);
+    const bool stops_with_followers = p->all->handovers.is_stopping && p->rep.n > 0;
+
+    return p->handover.state == HANDOVER_WAITING || stops_with_followers;
 }
 
 bool handovers_are_waiting(const struct partitions *ps)
@@ -122,27 +126,28 @@ bool handovers_are_waiting(const struct partitions *ps)
 
 bool handover_holds_producers(const struct partition *p)
 {
-    const struct image_partition *ip;
-
     if (p->handover.state != HANDOVER_WAITING || p->rep.role != ROLE_FOLLOWER)
         return false;
     const int64_t began = p->handover.deadline - FOLLOWER_WAIT_MS * NS_PER_MS;
 
     if (loop_now(p->all->owner->loop) - began >= HOLD_PRODUCERS_MS * NS_PER_MS)
         return false;
-    ip = partition_in_image(p->all, p);
+    const struct image_partition *ip = partition_in_image(p->all, p);
+
     return ip && ip->leader == p->rep.self;
 }
 
 /* ---- the end of the wait ---- */
 
-/* A broker that stops waits for its followers even if the metadata names no successor yet. */
+/* Returns true if the old leader's epoch is still to be finished. A broker that stops waits for its followers
+ * even if the metadata names no successor yet. */
 static bool has_reason_to_wait(const struct partitions *ps, const struct partition *p)
 {
     const struct image_partition *ip = partition_in_image(ps, p);
     const bool stops_as_leader = ps->handovers.is_stopping && ip->leader == p->rep.self;
+    const bool changes_leader = stops_as_leader || is_planned_change(ps, p, ip);
 
-    return (stops_as_leader || is_planned_change(ps, p, ip)) && !is_epoch_finished(ps, p);
+    return changes_leader && !is_epoch_finished(ps, p);
 }
 
 /* Applies the metadata that the replica has delayed. That may free `p`. */
@@ -164,8 +169,9 @@ void handovers_check(struct partitions *ps)
     const int64_t now = loop_now(ps->owner->loop);
     struct partition *p;
     struct list unchecked;
-    int n_late = 0;
+    int n_late = 0; /* only the first leader that times out is logged */
 
+    /* Ending one handover may change the list, so the walk works on a list of its own. */
     list_init(&unchecked);
     list_take(&unchecked, &all->waiting);
     while ((p = list_first(&unchecked, struct partition, handover.link))) {

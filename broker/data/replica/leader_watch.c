@@ -4,11 +4,32 @@
 #include "broker/node/reports.h"
 #include "proto/schema/ApiVersions.h"
 
-enum { UNREACHABLE_MS = 2000 + LEADER_CHECK_MS }; /* of silence, beyond replica.fetch.wait.max.ms */
+/* A leader is unreachable after this much silence beyond replica.fetch.wait.max.ms. */
+enum { UNREACHABLE_MS = 2000 + LEADER_CHECK_MS };
 
 static int64_t now_ms(const struct leader_watch *w)
 {
     return loop_now(w->owner->loop) / NS_PER_MS;
+}
+
+static void on_probe_done(struct node_call *call);
+
+static void send_probe(struct leader_watch *w, struct channel *probes)
+{
+    arena_init(&w->arena, w->owner->node->heap, SIZE_MAX);
+
+    struct ApiVersionsRequest *in = proto_new(&ApiVersionsRequest_type, &w->arena, 1);
+
+    in->client_software_name = SLICE("weir");
+    in->client_software_version = SLICE(WEIR_VERSION_TEXT);
+    w->probe = (struct node_call){.to = to_node(w->leader),
+                                  .api_key = API_ApiVersions,
+                                  .in = in,
+                                  .arena = &w->arena,
+                                  .timeout_ms = PROBE_TIMEOUT_MS,
+                                  .done = on_probe_done};
+    w->probing = true;
+    channel_send(probes, &w->probe);
 }
 
 static void on_probe_done(struct node_call *call)
@@ -22,36 +43,22 @@ static void on_probe_done(struct node_call *call)
     arena_drop(&w->arena);
 }
 
-static void send_probe(struct leader_watch *w, struct channel *probes)
-{
-    struct ApiVersionsRequest *in;
-
-    arena_init(&w->arena, w->owner->node->heap, SIZE_MAX);
-    in = proto_new(&ApiVersionsRequest_type, &w->arena, 1);
-    in->client_software_name = SLICE("weir");
-    in->client_software_version = SLICE(WEIR_VERSION_TEXT);
-    w->probe = (struct node_call){.to = to_node(w->leader),
-                                  .api_key = API_ApiVersions,
-                                  .in = in,
-                                  .arena = &w->arena,
-                                  .timeout_ms = PROBE_TIMEOUT_MS,
-                                  .done = on_probe_done};
-    w->probing = true;
-    channel_send(probes, &w->probe);
-}
-
+/* Notes whether the leader is unreachable now, and tells the controller when that problem begins or ends. */
 static void observe(struct leader_watch *w, bool unreachable)
 {
     if (health_problem_observe(&w->unreachable, unreachable, now_ms(w)))
         report_leader_health(w->owner->node, (struct leader_health){w->leader, unreachable});
 }
 
-/* A fenced broker owes no answer: the controller knows already that it is gone. */
+/* Returns true if the leader's silence counts: something is fetched from it, or it is reported as
+ * unreachable. A fenced broker owes no answer, because the controller knows already that it is gone. */
 static bool is_answer_due(const struct leader_watch *w, enum fetch_progress progress)
 {
     const struct image_broker *b = image_broker(w->owner->image, w->leader);
 
-    return b && !b->reg.fenced && (progress != FETCH_IDLE || w->unreachable.present);
+    if (!b || b->reg.fenced)
+        return false;
+    return progress != FETCH_IDLE || w->unreachable.present;
 }
 
 /* Returns true if a probe of any loop has got a response since the last check. */
@@ -76,17 +83,21 @@ bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, in
     const int64_t wait_ms = config_int(w->owner->config, C_replica_fetch_wait_max_ms);
     const bool was_unreachable = leader_watch_is_unreachable(w);
     const bool probe_answered = take_probe_result(w);
-    const bool answered = progress == FETCH_ANSWERED || (probe_answered && progress != FETCH_FAILING);
+    /* A probe's response doesn't excuse fetches that fail. */
+    const bool is_only_slow = probe_answered && progress != FETCH_FAILING;
+    const bool answered = progress == FETCH_ANSWERED || is_only_slow;
     /* While this loop didn't run, its requests may have timed out before they were even sent. */
     const bool has_slept = late_ms >= LEADER_CHECK_MS;
-    bool needs_probe;
+    const bool is_own_fault = has_slept && !was_unreachable;
 
-    if (answered || !is_answer_due(w, progress) || (has_slept && !was_unreachable))
+    if (answered || !is_answer_due(w, progress) || is_own_fault)
         w->silent_ms = 0;
     else
         w->silent_ms += LEADER_CHECK_MS;
     observe(w, leader_watch_is_unreachable(w));
-    needs_probe = w->silent_ms > wait_ms && progress != FETCH_FAILING && !w->probing;
+
+    const bool needs_probe = w->silent_ms > wait_ms && progress != FETCH_FAILING && !w->probing;
+
     if (needs_probe && shared_probes_begin(w->owner->node->shared_probes, w->leader, now_ms(w)))
         send_probe(w, probes);
     return was_unreachable && w->silent_ms == 0;

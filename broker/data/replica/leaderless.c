@@ -1,10 +1,10 @@
 /* Reports the logs of partitions without a leader, so that the controller can compare them
  * (metadata/election/election.h).
  *
- * 1. A log is reported when it is loaded, and the replica has taken on the leader epoch without a leader. So
- *    its end can't change before the next epoch, in which the report no longer counts.
- * 2. Reports are repeated until there is a leader. That also brings the news of damage and repairs, and
- *    retries a load that has failed. */
+ * 1. A log is reported once it is loaded, and the replica has applied the leader epoch that has no leader. So
+ *    the log's end can't change before the next epoch, in which the report no longer counts.
+ * 2. Reports are repeated until there is a leader. The repetition also brings the news of damage and repairs,
+ *    and retries a load that has failed. */
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/node/reports.h"
 #include "log/damage/gaps.h"
@@ -13,8 +13,8 @@
 
 enum { REPEAT_MS = 2000 };
 
-/* An unverified log may have its end from the name of an empty file. So the offsets after its last batch
- * count as damaged. */
+/* Lists the log's first damaged ranges that reach the high watermark or lie beyond it. An unverified log may
+ * have its end only from the name of an empty file. So the offsets after its last batch count as damaged. */
 static void summarize_damage(const struct partitions *ps, const struct log *log, struct log_summary *out)
 {
     struct ranges damage = {0};
@@ -28,10 +28,13 @@ static void summarize_damage(const struct partitions *ps, const struct log *log,
     vector_drop(ps->heap, &damage);
 }
 
+/* Describes the log for the controller's comparison: its offsets, how far it can be trusted, and its newest
+ * leader epochs. */
 static void summarize(const struct partitions *ps, const struct partition *p, struct log_summary *out)
 {
     const struct epochs *epochs = log_epochs(p->log);
-    int n = log_start(p->log) < log_end(p->log) && log_size(p->log) > 0 ? epochs->n : 0;
+    const bool has_records = log_start(p->log) < log_end(p->log) && log_size(p->log) > 0;
+    int n = has_records ? epochs->n : 0;
 
     out->start = log_start(p->log);
     followed_epoch_summarize(p, out);
@@ -49,6 +52,14 @@ static void summarize(const struct partitions *ps, const struct partition *p, st
     summarize_damage(ps, p->log, out);
 }
 
+/* Returns true if nothing can change the log's end until the partition has a leader again (rule 1). */
+static bool is_settled(const struct partition *p)
+{
+    return p->rep.role == ROLE_NONE && p->n_truncations == 0 && !log_is_lent(p->log);
+}
+
+/* Reports the replica's log, or that the log is offline. A replica that isn't loaded is loaded now, and
+ * reported afterwards. */
 static void report_if_settled(struct partitions *ps, const struct image_topic *topic,
                               const struct image_partition *ip)
 {
@@ -61,7 +72,7 @@ static void report_if_settled(struct partitions *ps, const struct image_topic *t
     log.offline = store_has_failed(ps->store, topic, id.index);
     if (log.offline) {
         report_log(ps->owner->node, id, &log);
-    } else if (p && p->rep.role == ROLE_NONE && p->n_truncations == 0 && !log_is_lent(p->log)) {
+    } else if (p && is_settled(p)) {
         summarize(ps, p, &log);
         report_log(ps->owner->node, id, &log);
     }
@@ -69,9 +80,12 @@ static void report_if_settled(struct partitions *ps, const struct image_topic *t
         store_load_later(ps->store, topic, id.index);
 }
 
+/* Returns true if the partition has no leader, and this broker has one of its several replicas. */
 static bool lacks_leader(const struct partitions *ps, const struct image_partition *ip)
 {
-    return ip && ip->leader < 0 && ip->n_replicas > 1 && ids_has(partition_replicas(ip), ps->owner->node->id);
+    if (!ip || ip->leader >= 0)
+        return false;
+    return ip->n_replicas > 1 && ids_has(partition_replicas(ip), ps->owner->node->id);
 }
 
 static void schedule_repeat(struct partitions *ps)
@@ -79,6 +93,7 @@ static void schedule_repeat(struct partitions *ps)
     timer_set(ps->owner->loop, &ps->leaderless.repeat, loop_now(ps->owner->loop) + REPEAT_MS * NS_PER_MS);
 }
 
+/* Repeats the reports (rule 2), and withdraws the report of each partition that no longer needs one. */
 static void repeat_reports(struct timer *timer)
 {
     struct partitions *ps = container_of(timer, struct partitions, leaderless.repeat);

@@ -17,14 +17,26 @@ struct log_mark partition_mark(const struct partition *p)
                              .is_trusted = log_is_verified(p->log)};
 }
 
+/* Returns true if a partition that isn't loaded has never had a record: no other replica has led it, nothing
+ * is tiered, and this broker has no files of it. */
+static bool has_always_been_empty(struct partitions *ps, const struct image_topic *topic,
+                                  const struct image_partition *ip)
+{
+    const struct partition_id id = partition_id_of(topic, partition_index(ip));
+    const bool has_had_no_other_leader = ip->n_replicas == 1 || ip->leader_epoch == 0;
+    struct replica_location location;
+
+    if (!has_had_no_other_leader || partition_find_loaded(ps, &id))
+        return false;
+    return !image_tier(ps->owner->image, id.topic_id, id.index) &&
+           store_locate(ps->store, topic, id.index, &location);
+}
+
 enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,
                          const struct image_partition *ip, struct log_mark *out)
 {
     const struct partition_id id = partition_id_of(topic, partition_index(ip));
     const struct image_topic *current = image_topic_by_id(ps->owner->image, topic->id);
-    struct replica_location location;
-    struct partition *p;
-    enum err err;
 
     *out = (struct log_mark){.leader_epoch = ip->leader_epoch, .is_trusted = true};
     if (!partitions_registered(ps))
@@ -32,13 +44,14 @@ enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,
     if (!partition_find_loaded(ps, &id) && current && image_partition(current, id.index) == ip) {
         if (store_load_for_locate(ps->store, current, id.index))
             return E_LEADER_NOT_AVAILABLE;
-        /* Only its own replica can have had records, and that has no files. */
-        if ((ip->n_replicas == 1 || ip->leader_epoch == 0) && !partition_find_loaded(ps, &id) &&
-            !image_tier(ps->owner->image, id.topic_id, id.index) &&
-            store_locate(ps->store, current, id.index, &location))
+        if (has_always_been_empty(ps, current, ip))
             return E_OK;
     }
-    if ((err = partition_find(ps, &id, &p)))
+
+    struct partition *p;
+    const enum err err = partition_find(ps, &id, &p);
+
+    if (err)
         return err;
     *out = partition_mark(p);
     if (!replication_hw_known(&p->rep))
@@ -56,15 +69,19 @@ void partition_delay_compaction(struct partition *p, int64_t ms)
     store_hold_compaction(p->all->store, p->open, ms);
 }
 
-/* Each purge leaves a gap. The purge offset alone says too little: a log that has lost its manifest takes its
- * end for that. */
+/* Each purge leaves a gap, so this function looks for one in each segment below the purge offset. The purge
+ * offset alone says too little: a log that has lost its manifest takes its end for that offset. */
 bool partition_may_have_purged_from(const struct partition *p, int64_t offset)
 {
     const struct log *log = p->log;
 
-    for (; offset < partition_purged_below(p); offset = log_segment_row(log, offset)->end)
-        if (log_is_lent(log) || !log_is_verified(log) || offset < log_start(log) || offset >= log_end(log) ||
-            log_may_have_gap_near(log, offset))
+    for (; offset < partition_purged_below(p); offset = log_segment_row(log, offset)->end) {
+        if (log_is_lent(log) || !log_is_verified(log))
             return true;
+        if (offset < log_start(log) || offset >= log_end(log))
+            return true;
+        if (log_may_have_gap_near(log, offset))
+            return true;
+    }
     return false;
 }

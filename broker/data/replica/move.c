@@ -1,7 +1,7 @@
 /* What a reassignment changes for the replicas of its partition, and what the balancer needs to know of them.
  *
- * balancer.bytes.per.second applies to the *backlog* of a move that the balancer has begun
- * (metadata/balancing.h): the records that existed when this broker learned of the move. Later ones are
+ * balancer.bytes.per.second applies to the "backlog" of a move that the balancer has begun
+ * (metadata/balancing.h): the records that existed when this broker learned of the move. Later records are
  * copied at full speed, or a busy partition's move would never end. Nothing is backlog for a member of the
  * ISR. */
 #include "broker/data/replica/partitions_internal.h"
@@ -32,10 +32,12 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
         move_note_leader_end(p, log_end(p->log));
 }
 
-/* A write needs no more replicas than the partition has. A new one counts only once it could be elected, or a
- * topic with a single replica would refuse writes while it is copied. The controller counts it from the
- * start, as Kafka's does. Its ELR is right all the same: a write that fewer than min.insync.replicas have is
- * on every replica that could be elected. */
+/* Returns min.insync.replicas (`setting`), but at most the number of replicas, because a write can't reach
+ * more. A replica that a reassignment adds counts only once it could be elected. Otherwise a topic with a
+ * single replica would refuse writes while that replica is copied.
+ *
+ * The controller counts a new replica from the start, as Kafka's does. The controller's ELR is right all the
+ * same: a write that fewer than min.insync.replicas have is on every replica that could be elected. */
 int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_partition *ip, int32_t setting)
 {
     struct meta_record record;
@@ -43,18 +45,21 @@ int32_t move_limit_min_isr(const struct image_topic *topic, const struct image_p
     int32_t counted = 0;
 
     partition_record(topic, ip, &record);
-    for (const int32_t *id = r->replicas.v; id < r->replicas.v + r->replicas.n; id++)
-        counted += !ids_has(r->adding, *id) || *id == r->leader || is_witness_of(r, *id);
+    each_value (id, r->replicas)
+        if (!ids_has(r->adding, id) || id == r->leader || is_witness_of(r, id))
+            counted++;
     return min(setting, counted);
 }
 
+/* Only the first end that this broker learns during a move ends the backlog. */
 void move_note_leader_end(struct partition *p, int64_t end)
 {
     if (p->move.backlog_end == INT64_MAX)
         p->move.backlog_end = end;
 }
 
-/* What a replica copies before it is first in sync is a backlog, and says nothing about its producers. */
+/* What a replica copies before it is first in sync is old records, and says nothing about the traffic of the
+ * partition's producers. */
 void move_count_traffic(struct partition *p, size_t bytes)
 {
     if (!p->was_in_sync)
@@ -66,7 +71,7 @@ void move_count_traffic(struct partition *p, size_t bytes)
 
 struct traffic partition_traffic(struct partition *p)
 {
-    move_count_traffic(p, 0);
+    move_count_traffic(p, 0); /* takes the samples that are due */
     return traffic_meter_read(&p->move.meter, partitions_now_ms(p->all));
 }
 
@@ -75,8 +80,8 @@ bool move_is_joining(const struct partition *p)
     return p->move.is_joining;
 }
 
-/* A new replica begins at the tier's end. So the move would delete the leader's copy of tiered records
- * without a replacement. */
+/* A new replica's log begins at the end of the tiered records. So if the bucket has lost some of these
+ * records, the move would delete the leader's copy without a replacement. */
 void move_bar_new_replicas(struct partition *p)
 {
     const bool is_delayed = p->move.is_leaving && p->rep.role == ROLE_LEADER && local_tier_delays_move(p);

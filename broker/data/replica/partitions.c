@@ -10,15 +10,16 @@
 
 /* ---- the table of loaded partitions ---- */
 
-/* A request may name thousands of partitions of one topic. So each topic has an array, and the last topic is
- * remembered. */
+/* The loaded partitions of one topic. A request may name thousands of partitions of the same topic, so a
+ * lookup must be cheap: each topic has an array of its partitions, and the loop remembers the last topic. */
 struct loaded_topic {
     struct uuid id;
     int n_loaded;
     VECTOR(struct partition *) slots; /* NULL: that partition isn't loaded */
 };
 
-/* Of n neighbouring partitions, each of the n loops has one. */
+/* Returns the partition's place in loaded_topic.slots. A topic's partitions go to the serving loops in turn.
+ * So with four loops, one loop has for example the partitions 1, 5 and 9, in the slots 0, 1 and 2. */
 static uint32_t slot_of(const struct partitions *ps, int32_t index)
 {
     return (uint32_t)index / (uint32_t)ps->owner->node->serving->n;
@@ -94,8 +95,9 @@ void partition_configure(struct partitions *ps, struct partition *p, struct slic
     fetchers_report_sync(p);
 }
 
-/* Decides how far a log without a manifest is in doubt. Kafka notes its compaction only at the end of a pass,
- * and a stop interrupts the pass. So any closed segment from Kafka counts as compacted. */
+/* Tells a log that was just loaded what the broker knows of its history, which decides how far a log without
+ * a manifest is in doubt. A gap is harmless only where compaction has run. Kafka notes its compaction only at
+ * the end of a pass, and a stop interrupts the pass. So any closed segment from Kafka counts as compacted. */
 static void judge_unverified_log(struct partitions *ps, struct partition *p)
 {
     const bool is_from_kafka = partition_is_written_by_kafka(p);
@@ -106,6 +108,7 @@ static void judge_unverified_log(struct partitions *ps, struct partition *p)
         log_note_written_by_kafka(p->log);
 }
 
+/* Creates the partition for a log that the store has just opened, and gives the partition its role. */
 static void on_loaded(struct serving_loop *owner, struct open_log *o, const struct partition_id *id)
 {
     struct partitions *ps = owner->partitions;
@@ -120,11 +123,12 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     p->log = open_log_current(p->open);
     p->from_disk = (struct offset_range){log_start(p->log), log_end(p->log)};
     read_throttle_settings(ps, p, topic->name);
-    replication_init(
-        &p->rep, ps->owner->node->id, log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log),
-        open_log_checkpointed_hw(p->open), (int32_t)config_int(ps->owner->config, C_replica_lag_time_max_ms));
-    if (p->rep.hw < log_start(p->log))
-        p->rep.hw = log_start(p->log);
+
+    const int64_t end = log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log);
+
+    replication_init(&p->rep, owner->node->id, end, open_log_checkpointed_hw(p->open),
+                     (int32_t)config_int(owner->config, C_replica_lag_time_max_ms));
+    p->rep.hw = max(p->rep.hw, log_start(p->log)); /* only committed records were deleted */
     followed_epoch_load(ps, p);
     judge_unverified_log(ps, p);
     move_init_partition(p);
@@ -137,12 +141,11 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     repair_check(ps, p, false);
 }
 
-/* The fetches that are woken don't find the partition any more. */
 void partition_unload(struct partitions *ps, struct partition *p, enum err err)
 {
     waits_end(p, err);
     handover_forget(p);
-    watchers_wake_all(p);
+    watchers_wake_all(p); /* the fetches run later, and then find the partition gone */
     table_remove(ps, p);
     fetchers_forget(p);
     repair_forget(ps, p);
@@ -165,12 +168,14 @@ static const struct image_topic *topic_of_replica(struct partitions *ps, const s
 
     if (!ip)
         return NULL;
-    return ids_has(partition_replicas(ip), ps->owner->node->id) || partition_find_loaded(ps, id) ? topic
-                                                                                                 : NULL;
+    const bool has_replica =
+        ids_has(partition_replicas(ip), ps->owner->node->id) || partition_find_loaded(ps, id);
+
+    return has_replica ? topic : NULL;
 }
 
-/* Loads a partition that this broker leads, if that takes no job. The result is the error for the case that
- * *out stays NULL. */
+/* Loads a partition that this broker leads, if that needs no job in the pool, and sets *out. Always returns
+ * an error, which the caller uses only if *out has stayed NULL. */
 static enum err find_unloaded(struct partitions *ps, const struct partition_id *id, struct partition **out)
 {
     const struct image_topic *topic = image_topic_by_id(ps->owner->image, id->topic_id);
@@ -187,10 +192,13 @@ static enum err find_unloaded(struct partitions *ps, const struct partition_id *
 
 enum err partition_find(struct partitions *ps, const struct partition_id *id, struct partition **out)
 {
-    enum err err = (*out = partition_find_loaded(ps, id)) ? E_OK : find_unloaded(ps, id, out);
+    *out = partition_find_loaded(ps, id);
+    if (!*out) {
+        const enum err err = find_unloaded(ps, id, out);
 
-    if (!*out)
-        return err;
+        if (!*out)
+            return err;
+    }
     if (log_is_offline((*out)->log))
         return E_KAFKA_STORAGE_ERROR;
     return (*out)->rep.role == ROLE_LEADER ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
@@ -198,9 +206,10 @@ enum err partition_find(struct partitions *ps, const struct partition_id *id, st
 
 enum err partition_find_replica(struct partitions *ps, const struct partition_id *id, struct partition **out)
 {
-    enum err err = partition_find(ps, id, out);
+    const enum err err = partition_find(ps, id, out);
+    const bool is_follower = err == E_NOT_LEADER_OR_FOLLOWER && *out && (*out)->rep.role == ROLE_FOLLOWER;
 
-    return err == E_NOT_LEADER_OR_FOLLOWER && *out && (*out)->rep.role == ROLE_FOLLOWER ? E_OK : err;
+    return is_follower ? E_OK : err;
 }
 
 /* ---- work in the pool ---- */
@@ -218,15 +227,18 @@ bool partition_is_ready(struct partitions *ps, const struct partition_id *id, en
     }
     if (!p || log_is_offline(p->log))
         return true;
-    return p->n_truncations == 0 && !log_is_lent(p->log) &&
-           (use == FOR_READING ? !open_log_is_reindexing(p->open) : log_is_prepared(p->log));
+    if (p->n_truncations > 0 || log_is_lent(p->log))
+        return false;
+    return use == FOR_READING ? !open_log_is_reindexing(p->open) : log_is_prepared(p->log);
 }
 
 void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
                        struct msg *call)
 {
-    const struct image_topic *topic = partition_is_ready(ps, id, use) ? NULL : topic_of_replica(ps, id);
+    const struct image_topic *topic = NULL;
 
+    if (!partition_is_ready(ps, id, use))
+        topic = topic_of_replica(ps, id);
     if (topic)
         store_prepare(ps->store, topic, id->index, use, call);
     else if (call)
@@ -245,63 +257,21 @@ enum err partition_check_prepared(struct partitions *ps, struct partition *p)
     return E_FULL;
 }
 
+/* ---- truncating ---- */
+
+/* One run of partition_truncate(). The pool has exclusive use of the log meanwhile. */
 struct truncation_job {
     struct exclusive_job job;
     struct partitions *ps;
     struct follow_step step;
-    int64_t set_aside_room;
+    int64_t set_aside_room; /* how many bytes of removed records the job may save in a separate file */
     int64_t now_ms;
     enum err *result;
     struct msg *call;
 };
 
-static enum err restart_log(struct log *log, const struct follow_step *step, int64_t now_ms)
-{
-    enum err err;
-
-    if (!step->offloads)
-        return log_restart_at(log, step->offset, now_ms);
-    err = log_restart_offloaded(log, step->offset, now_ms);
-    return err || !step->past ? err : log_adopt_past(log, step->past);
-}
-
-static enum err truncate_log(struct exclusive_job *job, struct log *log)
-{
-    const struct truncation_job *t = container_of(job, struct truncation_job, job);
-    const bool restarts = t->step.action == FOLLOW_RESTART;
-    /* Retention may have moved the start meanwhile. */
-    const int64_t from = restarts || t->step.offset < log_start(log) ? log_start(log) : t->step.offset;
-    const int64_t unsaved = max(from, t->step.saved_end);
-    enum err err = E_OK;
-
-    if (t->step.sets_aside)
-        err = log_set_aside(log, (struct offset_range){unsaved, log_end(log)}, t->step.committed_end,
-                            t->set_aside_room);
-    if (!err)
-        err = restarts ? restart_log(log, &t->step, t->now_ms) : log_truncate(log, from);
-    return err ? err : log_prepare_appends(log);
-}
-
-static void on_truncated(struct exclusive_job *job, enum err err)
-{
-    struct truncation_job *t = container_of(job, struct truncation_job, job);
-    struct partition *p = open_log_user(job->open);
-
-    *t->result = err;
-    if (p) {
-        ASSERT(p->n_truncations > 0 && p->rep.role != ROLE_LEADER);
-        p->n_truncations--;
-        if (p->from_disk.end > log_end(p->log))
-            p->from_disk.end = log_end(p->log);
-        store_truncated(t->ps->store, p->open, t->call);
-        if (replication_follow_leader_hw(&p->rep, log_start(p->log))) /* it may lead from now on */
-            partition_hw_rose(t->ps, p);
-        partition_apply_metadata(t->ps, p);
-    } else {
-        loop_return(t->call);
-    }
-    heap_free(t->ps->heap, t);
-}
+static enum err truncate_log(struct exclusive_job *job, struct log *log);
+static void on_truncated(struct exclusive_job *job, enum err err);
 
 void partition_truncate(struct partitions *ps, struct partition *p, const struct follow_step *step,
                         enum err *result, struct msg *call)
@@ -319,6 +289,66 @@ void partition_truncate(struct partitions *ps, struct partition *p, const struct
     t->job.truncates_to = &t->step.offset;
     p->n_truncations++;
     exclusive_job_start(&t->job, p->open);
+}
+
+/* Empties the log, and lets it begin at step->offset. If the earlier records are in the bucket, the log takes
+ * over their leader epochs and producers, provided that the step has them. */
+static enum err restart_log(struct log *log, const struct follow_step *step, int64_t now_ms)
+{
+    if (!step->offloads)
+        return log_restart_at(log, step->offset, now_ms);
+    const enum err err = log_restart_offloaded(log, step->offset, now_ms);
+
+    if (err || !step->past)
+        return err;
+    return log_adopt_past(log, step->past);
+}
+
+/* Runs in the pool. Saves the records that the step removes, if the step asks for that, and then removes
+ * them. Also prepares the log's files, so that the next append needn't wait for another job. */
+static enum err truncate_log(struct exclusive_job *job, struct log *log)
+{
+    const struct truncation_job *t = container_of(job, struct truncation_job, job);
+    const bool restarts = t->step.action == FOLLOW_RESTART;
+    /* Retention may have moved the log's start past the step's offset since the step was decided. */
+    const int64_t from = restarts ? log_start(log) : max(t->step.offset, log_start(log));
+    const struct offset_range unsaved = {max(from, t->step.saved_end), log_end(log)};
+    enum err err = E_OK;
+
+    if (t->step.sets_aside)
+        err = log_set_aside(log, unsaved, t->step.committed_end, t->set_aside_room);
+    if (err)
+        return err;
+    if (restarts)
+        err = restart_log(log, &t->step, t->now_ms);
+    else
+        err = log_truncate(log, from);
+    if (err)
+        return err;
+    return log_prepare_appends(log);
+}
+
+/* Back on the loop. The partition has kept its role during the truncation, so it now catches up with the
+ * metadata. */
+static void on_truncated(struct exclusive_job *job, enum err err)
+{
+    struct truncation_job *t = container_of(job, struct truncation_job, job);
+    struct partition *p = open_log_user(job->open);
+
+    *t->result = err;
+    if (p) {
+        ASSERT(p->n_truncations > 0 && p->rep.role != ROLE_LEADER);
+        p->n_truncations--;
+        p->from_disk.end = min(p->from_disk.end, log_end(p->log));
+        store_truncated(t->ps->store, p->open, t->call);
+        /* The replica may lead next, and a leader's high watermark is never below its log's start. */
+        if (replication_follow_leader_hw(&p->rep, log_start(p->log)))
+            partition_hw_rose(t->ps, p);
+        partition_apply_metadata(t->ps, p);
+    } else {
+        loop_return(t->call);
+    }
+    heap_free(t->ps->heap, t);
 }
 
 /* ---- a partition's state ---- */
@@ -424,8 +454,7 @@ struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch)
 
 void partition_note_deleted(struct partition *p, int64_t offset)
 {
-    if (offset > p->deleted_below)
-        p->deleted_below = offset;
+    p->deleted_below = max(p->deleted_below, offset);
 }
 
 int64_t partition_proven_hw(const struct partition *p)
@@ -435,8 +464,9 @@ int64_t partition_proven_hw(const struct partition *p)
     return is_from_start ? log_start(p->log) : p->rep.hw;
 }
 
-/* The log hasn't lost any record before this offset. A start that has changed since the load was set on
- * purpose. */
+/* Returns the offset before which all records have left this log on purpose. That is the log's start, unless
+ * the log has no manifest and may have lost its first files. Even then the start is explained if it has
+ * changed since the log was loaded, or if the bucket has all earlier records. */
 static int64_t explained_start(const struct partition *p)
 {
     const int64_t start = log_start(p->log);
@@ -454,7 +484,7 @@ int64_t partition_confirmed_start(const struct partition *p)
     const int64_t start = explained_start(p);
     const bool may_be_offloaded = log_past_state(p->log) != PAST_NONE || !log_is_verified(p->log);
 
-    return tier && may_be_offloaded && tier->start < start ? tier->start : start;
+    return tier && may_be_offloaded ? min(tier->start, start) : start;
 }
 
 bool partition_start_is_unconfirmed(const struct partition *p)
@@ -462,8 +492,6 @@ bool partition_start_is_unconfirmed(const struct partition *p)
     return p->rep.n > 0 && explained_start(p) < log_start(p->log);
 }
 
-/* A member of the ISR is never kept waiting: it differs from its leader only in records that weren't
- * committed. */
 struct follow_answer partition_answer_follower(const struct partition *p, int32_t replica, int64_t offset,
                                                int32_t last_epoch)
 {
@@ -472,6 +500,8 @@ struct follow_answer partition_answer_follower(const struct partition *p, int32_
                                    .confirmed_start = explained_start(p),
                                    .unverified_end = -1};
 
+    /* No follower may truncate because of a log that is still in doubt. But a member of the ISR is never kept
+     * waiting, because its log differs from the leader's only in records that weren't committed. */
     if (partition_holds_back_followers(p)) {
         const struct replica *f = replication_follower(&p->rep, replica);
 
@@ -508,6 +538,7 @@ static void on_log_damaged(struct serving_loop *owner, struct partition *p)
     repair_check(owner->partitions, p, true);
 }
 
+/* The partition stays loaded, but serves nothing more. */
 static void on_log_failed(struct partition *p)
 {
     waits_end(p, E_KAFKA_STORAGE_ERROR);
@@ -541,7 +572,7 @@ static const struct store_ops STORE_OPS = {.loaded = on_loaded,
 struct partitions *partitions_new(struct serving_loop *owner)
 {
     struct partitions *ps = heap_alloc(owner->node->heap, sizeof(*ps));
-    uint64_t seed;
+    uint64_t seed; /* for hash tables, so that clients can't cause collisions */
 
     ps->owner = owner;
     ps->io = owner->node->io;

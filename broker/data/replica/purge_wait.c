@@ -10,15 +10,15 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "config/settings.h"
 
-/* A restore point has no records of __transaction_state. */
+/* Returns true if the backup copies this partition. A restore point has no records of __transaction_state. */
 static bool is_backed_up(const struct partition *p)
 {
     const struct serving_loop *owner = p->all->owner;
-    const struct image_topic *topic;
 
     if (!owner->node->bucket || config_int(owner->config, C_backup_interval_ms) == 0)
         return false;
-    topic = image_topic_by_id(owner->image, p->id.topic_id);
+    const struct image_topic *topic = image_topic_by_id(owner->image, p->id.topic_id);
+
     return topic && !slice_eq(topic->name, SLICE("__transaction_state")) &&
            setting_bool(settings_of(owner->config, owner->image, topic->name), T_backup_enable);
 }
@@ -28,6 +28,8 @@ void partition_note_backup(struct partition *p, int64_t end)
     p->purge_wait.backup_end = max(end, 0);
 }
 
+/* Returns the copy of the log that has got least far: a follower or the backup. A follower knows only the
+ * offset that its leader has told it. */
 struct slowest_copy partition_slowest_copy(const struct partition *p)
 {
     struct slowest_copy slowest = {.end = INT64_MAX, .broker = -1};
@@ -50,6 +52,5 @@ int64_t partition_copied_below(const struct partition *p)
     if (!log_settings(p->log)->cleanup_compact)
         return 0;
 
-    const int64_t own = log_synced(p->log), others = partition_slowest_copy(p).end;
-    return min(own, others);
+    return min(log_synced(p->log), partition_slowest_copy(p).end);
 }

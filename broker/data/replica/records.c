@@ -16,8 +16,8 @@ static const struct record_source *const SOURCES[] = {
 };
 enum { N_SOURCES = sizeof(SOURCES) / sizeof(*SOURCES), LOCAL = N_SOURCES - 1 };
 
-/* Returns the last source that starts at or before the offset. Without one, the local log reports it as out
- * of range. */
+/* Returns the index of the source that serves `offset`, which is the last source that starts at or before it.
+ * If there is none, returns the local log, which reports the offset as out of range. */
 static int source_of(const struct partition *p, int64_t offset)
 {
     for (int i = LOCAL; i >= 0; i--)
@@ -45,16 +45,20 @@ enum err partition_delete_records(struct partition *p, int64_t offset)
     return E_OK;
 }
 
-/* The ages of tiered records are in the bucket. But once retention has moved the start, the records span
- * about the retention. */
+/* For a tiered topic the result is an estimate, because the ages of the tiered records are in the bucket.
+ * Once retention has moved the partition's start, the records span about one retention period. So a record's
+ * position between the start and the end then stands in for its age. */
 int partition_retention_used(const struct partition *p, int64_t offset, int64_t age_ms, int64_t now_ms)
 {
     const struct log_config *c = log_settings(p->log);
-    const int64_t start = partition_start(p), end = partition_end(p), from = max(offset, start);
+    const int64_t start = partition_start(p);
+    const int64_t end = partition_end(p);
+    const int64_t from = max(offset, start);
+    const bool has_limit = c->retention_ms >= 0 || c->retention_bytes >= 0;
 
     if (!c->tiered)
         return log_retention_used(p->log, offset, now_ms);
-    if (!c->cleanup_delete || (c->retention_ms < 0 && c->retention_bytes < 0))
+    if (!c->cleanup_delete || !has_limit)
         return 0;
     if (start > 0 && from < partition_local_start(p))
         return retention_thousandths(end - from, end - start);
@@ -79,11 +83,15 @@ static void end_wait(struct record_reader *r, void (*then)(struct record_reader 
     then(r); /* may free the reader */
 }
 
+/* Returns the reader whose job has ended with `call`, and turns the job's result into record_reader.err. */
 static struct record_reader *take_read_result(struct msg *call)
 {
     struct record_reader *r = container_of(call, struct record_reader, job.pool.call);
 
-    r->err = r->job.err == E_CANCELED ? E_REQUEST_TIMED_OUT : r->job.err ? E_KAFKA_STORAGE_ERROR : E_OK;
+    if (r->job.err == E_CANCELED)
+        r->err = E_REQUEST_TIMED_OUT;
+    else
+        r->err = r->job.err ? E_KAFKA_STORAGE_ERROR : E_OK;
     return r;
 }
 
@@ -104,7 +112,9 @@ static enum err await_log(struct record_reader *r, const struct partition_id *id
 
 static bool is_too_late(const struct record_reader *r, struct loop *loop)
 {
-    return atomic_load(&r->is_canceled) || (r->deadline && loop_now(loop) > r->deadline);
+    if (atomic_load(&r->is_canceled))
+        return true;
+    return r->deadline && loop_now(loop) > r->deadline;
 }
 
 static enum err await_source(struct record_reader *r, const struct partition *p)
@@ -121,14 +131,17 @@ static struct read_terms terms_of(const struct record_reader *r)
     return (struct read_terms){.user = r->user, .gives_up = r->deadline != 0};
 }
 
-/* Takes a source's result, and gets what the source lacks for a better one. */
+/* Takes the result `err` of a source. If the source lacks something, starts to get that and returns
+ * E_PENDING: a download, the log itself, or the bytes `cold` from the disk. */
 static enum err await_if_needed(struct record_reader *r, const struct partition *p, enum err err,
                                 struct log_range *cold)
 {
     if (err == E_REMOTE)
         return await_source(r, p);
+    if (err == E_PENDING)
+        return await_log(r, &p->id);
     if (err != E_COLD)
-        return err == E_PENDING ? await_log(r, &p->id) : err;
+        return err;
     begin_wait(r);
     read_job_start(&r->job, r->owner->loop, cold, on_ready);
     log_range_drop(cold);
@@ -142,7 +155,9 @@ bool records_are_pending(const struct record_reader *r)
 
 enum err records_await_partition(struct record_reader *r, const struct partition_id *id)
 {
-    return partition_is_ready(r->owner->partitions, id, FOR_READING) ? E_OK : await_log(r, id);
+    if (partition_is_ready(r->owner->partitions, id, FOR_READING))
+        return E_OK;
+    return await_log(r, id);
 }
 
 /* ---- finding records by offset ---- */
@@ -160,6 +175,8 @@ bool records_may_be_lost(const struct partition *p, int64_t offset, bool is_for_
            log_may_have_lost(p->log, offset, is_for_consumer && partition_holds_back_readers(p));
 }
 
+/* Asks the source of `offset` for the batches. If compaction has left none in that source, goes on at the
+ * start of the next source. Sets *source to the source that has given the result. */
 static enum err find_in_sources(const struct partition *p, struct read_terms terms, int64_t offset,
                                 const struct log_limits *limits, struct log_range *out,
                                 const struct record_source **source)
@@ -185,26 +202,34 @@ enum err records_try_find(const struct partition *p, uint64_t user, int64_t offs
 enum err records_find(struct record_reader *r, const struct partition *p, int64_t offset,
                       const struct log_limits *limits)
 {
-    enum err err;
-
     ASSERT(!r->is_pending && !r->range.file);
-    err = find_in_sources(p, terms_of(r), offset, limits, &r->range, &r->source);
-    return err == E_PENDING && r->has_others_waiting ? E_LENT : await_if_needed(r, p, err, &r->range);
+    const enum err err = find_in_sources(p, terms_of(r), offset, limits, &r->range, &r->source);
+
+    if (err == E_PENDING && r->has_others_waiting)
+        return E_LENT;
+    return await_if_needed(r, p, err, &r->range);
 }
 
 /* ---- reading them on the loop ---- */
 
-enum err records_copy(struct record_reader *r, const struct partition *p, struct bytes *to)
+static bool begins_with_good_batch(struct slice batches)
 {
     struct batch_view first;
+
+    return batch_view(batches, &first) == E_OK && batch_crc_ok(&first);
+}
+
+enum err records_copy(struct record_reader *r, const struct partition *p, struct bytes *to)
+{
     size_t got;
-    enum err err;
 
     ASSERT(r->range.file);
     to->len = 0;
-    err = file_peek(r->range.file, r->range.at, bytes_more(to, r->range.len), r->range.len, &got);
+
+    enum err err = file_peek(r->range.file, r->range.at, bytes_more(to, r->range.len), r->range.len, &got);
+
     to->len = err ? 0 : batches_trim_partial(slice_of(to->p, got)).len;
-    if (!err && (batch_view(bytes_slice(to), &first) || !batch_crc_ok(&first))) {
+    if (!err && !begins_with_good_batch(bytes_slice(to))) {
         r->source->note_bad_batch(p, &r->range);
         err = E_CORRUPT_MESSAGE;
     }
@@ -216,16 +241,40 @@ enum err records_copy(struct record_reader *r, const struct partition *p, struct
 enum err records_walk(struct record_reader *r, const struct partition *p, log_header_fn visit, void *arg)
 {
     struct log_range cold = {0};
-    enum err err;
 
     ASSERT(r->range.file);
-    err = r->source->walk(p, &r->range, visit, arg, &cold);
+    const enum err err = r->source->walk(p, &r->range, visit, arg, &cold);
+
     log_range_drop(&r->range);
     return await_if_needed(r, p, err, &cold);
 }
 
+static enum err process_at_disk(struct read_job *job);
+static void on_range_read(struct msg *call);
+static void process_at_unpacker(struct unpack_job *job, struct codec_cache *codecs);
+static void on_range_unpacked(struct msg *call);
+static void end_processing(struct record_reader *r);
+static void on_batch_read(struct msg *call);
+static void search_at_unpacker(struct unpack_job *job, struct codec_cache *codecs);
+static void on_batch_searched(struct msg *call);
+
 /* ---- reading them in the pool ---- */
 
+void records_process(struct record_reader *r, const struct partition *p, records_fn process,
+                     void (*done)(struct record_reader *r))
+{
+    ASSERT(r->range.file);
+    begin_wait(r);
+    r->id = p->id;
+    r->truncations = log_truncations(p->log);
+    r->process = process;
+    r->processed = done;
+    r->job.read = r->decompresses ? NULL : process_at_disk;
+    read_job_start(&r->job, r->owner->loop, &r->range, on_range_read);
+}
+
+/* Runs in the pool. Reads the range, shortens it to its intact batches, and passes these to the caller's
+ * function. */
 static enum err read_and_process(struct record_reader *r, struct codec_cache *codecs)
 {
     struct heap *heap = r->owner->node->heap;
@@ -247,6 +296,19 @@ static enum err process_at_disk(struct read_job *job)
     return read_and_process(container_of(job, struct record_reader, job), NULL);
 }
 
+/* A reader that decompresses has only brought the range into the page cache so far. It goes to the unpacker
+ * now, which a slow disk therefore doesn't hold up. */
+static void on_range_read(struct msg *call)
+{
+    struct record_reader *r = take_read_result(call);
+
+    if (!r->err && r->decompresses)
+        unpacker_call(r->owner->loop, r->owner->node->unpacker, &r->unpack, process_at_unpacker,
+                      on_range_unpacked);
+    else
+        end_processing(r);
+}
+
 static void process_at_unpacker(struct unpack_job *job, struct codec_cache *codecs)
 {
     struct record_reader *r = container_of(job, struct record_reader, unpack);
@@ -254,6 +316,13 @@ static void process_at_unpacker(struct unpack_job *job, struct codec_cache *code
     r->err = read_and_process(r, codecs) ? E_KAFKA_STORAGE_ERROR : E_OK;
 }
 
+static void on_range_unpacked(struct msg *call)
+{
+    end_processing(container_of(call, struct record_reader, unpack.pooled.call));
+}
+
+/* Notes for repair that the range's first batch is damaged, and returns the reader's error. But after a
+ * truncation the pool may have read other bytes than were found, which is no damage. */
 static enum err note_bad_first_batch(const struct record_reader *r)
 {
     const struct partition *p = partition_find_loaded(r->owner->partitions, &r->id);
@@ -273,52 +342,72 @@ static void end_processing(struct record_reader *r)
     end_wait(r, r->processed);
 }
 
-static void on_range_unpacked(struct msg *call)
-{
-    end_processing(container_of(call, struct record_reader, unpack.pooled.call));
-}
-
-/* The directory's queue has waited for the disk, so a slow disk doesn't hold up the unpacker. */
-static void on_range_read(struct msg *call)
-{
-    struct record_reader *r = take_read_result(call);
-
-    if (!r->err && r->decompresses)
-        unpacker_call(r->owner->loop, r->owner->node->unpacker, &r->unpack, process_at_unpacker,
-                      on_range_unpacked);
-    else
-        end_processing(r);
-}
-
-void records_process(struct record_reader *r, const struct partition *p, records_fn process,
-                     void (*done)(struct record_reader *r))
-{
-    ASSERT(r->range.file);
-    begin_wait(r);
-    r->id = p->id;
-    r->truncations = log_truncations(p->log);
-    r->process = process;
-    r->processed = done;
-    r->job.read = r->decompresses ? NULL : process_at_disk;
-    read_job_start(&r->job, r->owner->loop, &r->range, on_range_read);
-}
-
 /* ---- finding a record by timestamp ---- */
 
-static void search_at_unpacker(struct unpack_job *job, struct codec_cache *codecs)
+/* Returns true if the record that the current source has found is the best result so far. */
+static bool is_best_result(const struct record_reader *r, struct log_at found)
 {
-    struct record_reader *r = container_of(job, struct record_reader, unpack);
-
-    r->err = is_too_late(r, job->pooled.loop) ? E_REQUEST_TIMED_OUT
-                                              : log_search_batch(&r->search, r->owner->node->heap, codecs);
-    log_range_drop(&r->search.batch);
+    if (r->n_searched == 0 || r->best.offset < 0)
+        return true;
+    return found.offset >= 0 && found.timestamp > r->best.timestamp;
 }
 
-static void on_batch_searched(struct msg *call)
+/* Continues the search in the sources, the oldest first, and puts the result into r->best. The first source
+ * with a match has the result. Only a search for the largest timestamp has to ask all sources. */
+static enum err search_sources(struct record_reader *r, const struct partition *p, int64_t timestamp,
+                               int64_t up_to)
 {
-    struct record_reader *r = container_of(call, struct record_reader, unpack.pooled.call);
+    const struct read_terms terms = terms_of(r);
+    struct log_search *s = &r->search;
 
-    end_wait(r, r->resume);
+    /* Records may have moved from the log to a source that the search has passed. It then begins anew. */
+    if (r->local_start != partition_local_start(p) && partition_start(p) < partition_local_start(p))
+        records_end_search(r);
+    r->local_start = partition_local_start(p);
+    for (;; r->n_searched++) {
+        if (s->phase == SEARCH_NEW)
+            *s = (struct log_search){.timestamp = timestamp,
+                                     .largest = timestamp == LARGEST_TIMESTAMP,
+                                     .up_to = up_to,
+                                     .short_on = r->owner->loop};
+        r->source = SOURCES[r->n_searched];
+
+        const enum err err = r->source->search(p, &terms, s);
+
+        if (err)
+            return err;
+        if (is_best_result(r, s->found))
+            r->best = s->found;
+
+        const bool has_first_match = r->best.offset >= 0 && !s->largest;
+
+        if (has_first_match || r->n_searched == LOCAL)
+            return E_OK;
+        s->phase = SEARCH_NEW;
+    }
+}
+
+enum err records_search(struct record_reader *r, const struct partition *p, int64_t timestamp, int64_t up_to,
+                        struct log_at *at)
+{
+    struct log_search *s = &r->search;
+
+    if (r->err)
+        return r->err;
+    if (is_too_late(r, r->owner->loop))
+        return E_REQUEST_TIMED_OUT;
+    if (records_await_partition(r, &p->id))
+        return E_PENDING;
+
+    const enum err err = search_sources(r, p, timestamp, up_to);
+
+    *at = err ? s->found : r->best;
+    if (!s->batch.file)
+        return await_if_needed(r, p, err, &s->cold);
+    begin_wait(
+        r); /* the source has found a batch that may have the record, and the pool searches that batch */
+    read_job_start(&r->job, r->owner->loop, &s->batch, on_batch_read);
+    return E_PENDING;
 }
 
 static void on_batch_read(struct msg *call)
@@ -334,55 +423,23 @@ static void on_batch_read(struct msg *call)
     }
 }
 
-/* The first source with a match has the result. Only a search for the largest timestamp has to ask all. */
-static enum err search_sources(struct record_reader *r, const struct partition *p, int64_t timestamp,
-                               int64_t up_to)
+/* Runs in the pool. Looks for the timestamp among the records of one batch, which may need decompression. */
+static void search_at_unpacker(struct unpack_job *job, struct codec_cache *codecs)
 {
-    const struct read_terms terms = terms_of(r);
-    struct log_search *s = &r->search;
+    struct record_reader *r = container_of(job, struct record_reader, unpack);
 
-    if (r->local_start != partition_local_start(p) && partition_start(p) < partition_local_start(p))
-        records_end_search(r); /* records have moved to a source that it may have passed */
-    r->local_start = partition_local_start(p);
-    for (;; r->n_searched++) {
-        enum err err;
-
-        if (s->phase == SEARCH_NEW)
-            *s = (struct log_search){.timestamp = timestamp,
-                                     .largest = timestamp == LARGEST_TIMESTAMP,
-                                     .up_to = up_to,
-                                     .short_on = r->owner->loop};
-        r->source = SOURCES[r->n_searched];
-        if ((err = r->source->search(p, &terms, s)))
-            return err;
-        if (r->n_searched == 0 || r->best.offset < 0 ||
-            (s->found.offset >= 0 && s->found.timestamp > r->best.timestamp))
-            r->best = s->found;
-        if (r->n_searched == LOCAL || (r->best.offset >= 0 && !s->largest))
-            return E_OK;
-        s->phase = SEARCH_NEW;
-    }
+    if (is_too_late(r, job->pooled.loop))
+        r->err = E_REQUEST_TIMED_OUT;
+    else
+        r->err = log_search_batch(&r->search, r->owner->node->heap, codecs);
+    log_range_drop(&r->search.batch);
 }
 
-enum err records_search(struct record_reader *r, const struct partition *p, int64_t timestamp, int64_t up_to,
-                        struct log_at *at)
+static void on_batch_searched(struct msg *call)
 {
-    struct log_search *s = &r->search;
-    enum err err;
+    struct record_reader *r = container_of(call, struct record_reader, unpack.pooled.call);
 
-    if (r->err)
-        return r->err;
-    if (is_too_late(r, r->owner->loop))
-        return E_REQUEST_TIMED_OUT;
-    if (records_await_partition(r, &p->id))
-        return E_PENDING;
-    err = search_sources(r, p, timestamp, up_to);
-    *at = err ? s->found : r->best;
-    if (!s->batch.file)
-        return await_if_needed(r, p, err, &s->cold);
-    begin_wait(r);
-    read_job_start(&r->job, r->owner->loop, &s->batch, on_batch_read);
-    return E_PENDING;
+    end_wait(r, r->resume);
 }
 
 void records_end_search(struct record_reader *r)

@@ -3,8 +3,15 @@
 #include "base/cover.h"
 #include "net/backoff.h"
 
-enum { REFUSED_BACKOFF_MS = 500, REFUSED_BACKOFF_MAX_MS = 4000, PROBATION_LAG_SHARE = 100 };
-enum { CONFIRMING_FETCHES = 2 };
+enum {
+    REFUSED_BACKOFF_MS = 500, /* rule 7: the first back-off after a refusal, which doubles */
+    REFUSED_BACKOFF_MAX_MS = 4000,
+    PROBATION_LAG_SHARE = 100, /* rule 6 */
+    CONFIRMING_FETCHES = 2     /* see replication_confirm_end() */
+};
+
+/* A time that is longer ago than any lag limit, and that can be subtracted without an overflow. */
+#define LONG_AGO_MS (INT64_MIN / 2)
 
 void replication_init(struct replication *r, int32_t self, int64_t end, int64_t hw, int32_t lag_max_ms)
 {
@@ -62,7 +69,8 @@ int64_t replication_unacknowledged_offset(const struct replication *r, int64_t o
     return min(offset, harmless);
 }
 
-/* The follower must not have restarted since it fetched: it may have lost records. */
+/* Returns true if the follower's broker is active, and is still the process that has fetched (rule 4). A
+ * follower that has restarted since its fetch may have lost records. */
 static bool may_join_isr(const struct replica *f)
 {
     return f->active && f->broker_epoch >= 0 && f->broker_epoch == f->image_epoch;
@@ -73,7 +81,8 @@ static bool is_caught_up(const struct replication *r, const struct replica *f, i
     return f->end == r->end || now_ms - f->caught_up_ms <= r->lag_max_ms;
 }
 
-/* Rule 8. */
+/* Returns true if the follower has left the ISR, but the controller still believes that it has all committed
+ * records (rule 8). */
 static bool is_witness_outside_isr(const struct replica *f)
 {
     return f->witness && !f->in_isr && !f->released;
@@ -89,19 +98,28 @@ bool replication_awaits_release(const struct replication *r)
 
 /* ---- the high watermark ---- */
 
-/* Rule 6. */
+/* Returns true if the controller has removed or refused the follower, and the follower hasn't shown yet that
+ * it is quick enough to hold up writes again (rule 6). */
 static bool is_on_probation(const struct replica *f, int64_t now_ms)
 {
     return f->probation_ms > 0 &&
            now_ms - f->caught_up_ms >= (now_ms - f->probation_ms) / PROBATION_LAG_SHARE;
 }
 
-/* A follower that is about to join the ISR counts, too. Otherwise the high watermark of a busy leader would
- * always be ahead of it, and it could never join. */
+/* Returns true if a record is committed only once this follower has it (rule 2). A follower that is about to
+ * join the ISR counts too. Otherwise the high watermark of a busy leader would always be ahead of that
+ * follower, which could then never join. */
 static bool hw_waits_for(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
-    return f->in_isr || f->proposed || is_witness_outside_isr(f) ||
-           (may_join_isr(f) && !is_on_probation(f, now_ms) && is_caught_up(r, f, now_ms));
+    if (f->in_isr || f->proposed || is_witness_outside_isr(f))
+        return true;
+    return may_join_isr(f) && !is_on_probation(f, now_ms) && is_caught_up(r, f, now_ms);
+}
+
+/* Returns true if the follower is in the ISR, or may be at any moment because the leader has proposed it. */
+static bool may_be_in_isr(const struct replica *f)
+{
+    return f->in_isr || f->proposed;
 }
 
 bool replication_commits_alone(const struct replication *r, int64_t now_ms)
@@ -124,12 +142,12 @@ bool replication_is_drained(const struct replication *r, int64_t log_end)
     if (r->hw >= log_end)
         return true;
     for (const struct replica *f = r->followers; f < r->followers + r->n; f++)
-        if ((f->in_isr || f->proposed) && f->end < log_end)
+        if (may_be_in_isr(f) && f->end < log_end)
             return false;
     return !replication_enough(r); /* rule 5 stops the high watermark for good */
 }
 
-/* Returns true if the high watermark rose. */
+/* Raises a leader's high watermark as far as rules 2, 5 and 9 allow. Returns true if it has risen. */
 static bool hw_advance(struct replication *r, int64_t now_ms)
 {
     const int64_t tiered = min(r->tiered_end, r->end);
@@ -149,21 +167,23 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
 
 /* ---- events ---- */
 
-/* Rule 6 counts from the end of the back-off, so that the high watermark waits only for a follower that can
- * be proposed. The follower's last fetch is forgotten, because an unhealthy follower may not fetch again for
- * a long time. */
+/* Begins the follower's probation (rule 6) at `from_ms`, which is the end of its back-off. So the high
+ * watermark waits only for a follower that can be proposed. The follower's last fetch is forgotten, because
+ * an unhealthy follower may not fetch again for a long time. */
 static void begin_probation(struct replica *f, int64_t from_ms)
 {
     f->probation_ms = from_ms;
     f->broker_epoch = -1;
 }
 
-/* Applies what the image says about a follower. */
+/* Applies `now`, which is what the metadata says about the follower `f`. */
 static void update_follower(const struct replication *r, struct replica *f, const struct replica *now,
                             int64_t now_ms)
 {
-    bool removed_by_controller = f->in_isr && f->proposed && !now->in_isr;
+    const bool removed_by_controller =
+        f->in_isr && f->proposed && !now->in_isr; /* the leader didn't ask for it */
 
+    /* Earlier refusals say nothing about a follower whose state has changed. */
     if (f->in_isr != now->in_isr || f->active != now->active || f->image_epoch != now->image_epoch) {
         f->probation_ms = f->retry_ms = 0;
         f->refusals = 0;
@@ -172,7 +192,7 @@ static void update_follower(const struct replication *r, struct replica *f, cons
     if (f->image_epoch != now->image_epoch && !now->in_isr) {
         if (f->end >= 0)
             COVER(restarted_follower_catches_up_again);
-        f->caught_up_ms = INT64_MIN / 2;
+        f->caught_up_ms = LONG_AGO_MS;
         f->leader_end = INT64_MAX;
         f->dropped_at = -1;
     }
@@ -188,47 +208,61 @@ static void update_follower(const struct replication *r, struct replica *f, cons
         f->proposed = now->in_isr;
 }
 
-/* Keeps the followers' state within a leader epoch. New followers that are in the ISR count as caught up,
- * which gives them replica.lag.time.max.ms to begin fetching. Who was in the ISR is kept beyond the epoch, so
- * rule 6 covers a leader that gave way. */
+/* Returns the state of a follower that hasn't fetched in this leader epoch. A member of the ISR counts as
+ * caught up, which gives it replica.lag.time.max.ms to begin fetching. `was_in_isr` comes from the previous
+ * epoch, so that rule 6 also covers a leader that has given way. */
+static struct replica new_follower(const struct replica *now, bool was_in_isr, int64_t now_ms)
+{
+    return (struct replica){.id = now->id,
+                            .in_isr = was_in_isr,
+                            .proposed = was_in_isr,
+                            .broker_epoch = -1,
+                            .end = -1,
+                            .start = -1,
+                            .dropped_at = -1,
+                            .leader_end = INT64_MAX,
+                            .caught_up_ms = now->in_isr ? now_ms : LONG_AGO_MS};
+}
+
+/* Replaces r->followers by the replicas of the metadata. What the leader knows of a follower lasts for one
+ * leader epoch. */
 static void update_followers(struct replication *r, struct heap *h, const struct replication_state *s,
                              bool new_epoch, int64_t now_ms)
 {
-    struct replica *v = heap_array(h, struct replica, s->n + 1);
+    struct replica *followers = heap_array(h, struct replica, s->n + 1);
 
     for (int i = 0; i < s->n; i++) {
         const struct replica *now = &s->replicas[i];
         const struct replica *known = replication_follower(r, now->id);
-        const bool was_in_isr = known && known->in_isr;
 
-        v[i] = known && !new_epoch ? *known
-                                   : (struct replica){.id = now->id,
-                                                      .in_isr = was_in_isr,
-                                                      .proposed = was_in_isr,
-                                                      .broker_epoch = -1,
-                                                      .end = -1,
-                                                      .start = -1,
-                                                      .dropped_at = -1,
-                                                      .leader_end = INT64_MAX,
-                                                      .caught_up_ms = now->in_isr ? now_ms : INT64_MIN / 2};
-        update_follower(r, &v[i], now, now_ms);
-        if (s->partition_epoch > r->partition_epoch) /* min.insync.replicas may need it now */
-            v[i].retry_ms = 0;
+        if (known && !new_epoch)
+            followers[i] = *known;
+        else
+            followers[i] = new_follower(now, known && known->in_isr, now_ms);
+        update_follower(r, &followers[i], now, now_ms);
+        /* The back-off ends, because min.insync.replicas may need the follower now (rule 7). */
+        if (s->partition_epoch > r->partition_epoch)
+            followers[i].retry_ms = 0;
     }
     heap_free(h, r->followers);
-    r->followers = v;
+    r->followers = followers;
     r->n = s->n;
 }
 
-/* Another leader counts as a new epoch, because an image may keep the number (metadata/image.h). */
+static enum partition_role role_in(const struct replication_state *s, int32_t self)
+{
+    if (s->leader == self)
+        return ROLE_LEADER;
+    return s->leader >= 0 && s->is_replica ? ROLE_FOLLOWER : ROLE_NONE;
+}
+
 bool replication_apply_state(struct replication *r, struct heap *h, const struct replication_state *s,
                              int64_t now_ms)
 {
-    enum partition_role role = s->leader == r->self              ? ROLE_LEADER
-                               : s->leader >= 0 && s->is_replica ? ROLE_FOLLOWER
-                                                                 : ROLE_NONE;
-    bool new_epoch = s->leader_epoch != r->leader_epoch || s->leader != r->leader;
-    bool changed = new_epoch || role != r->role;
+    const enum partition_role role = role_in(s, r->self);
+    /* Another leader counts as a new epoch, because an image may keep the number (metadata/image.h). */
+    const bool new_epoch = s->leader_epoch != r->leader_epoch || s->leader != r->leader;
+    const bool changed = new_epoch || role != r->role;
 
     if (s->leader_epoch < r->leader_epoch || s->partition_epoch < r->partition_epoch)
         return false;
@@ -262,7 +296,6 @@ void replication_on_epoch_stored(struct replication *r)
     r->owes_epoch = false;
 }
 
-/* Returns true if the high watermark rose. */
 bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms)
 {
     ASSERT(end >= r->end || r->role != ROLE_LEADER);
@@ -274,11 +307,12 @@ bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms)
     return hw_advance(r, now_ms);
 }
 
-/* Returns true if the high watermark rose. */
 bool replication_on_follower_fetch(struct replication *r, struct replica *f, int64_t broker_epoch,
                                    int64_t log_start, int64_t offset, int64_t now_ms)
 {
     ASSERT(r->role == ROLE_LEADER);
+    /* A follower of a busy leader may never reach the log's end. But if the follower has reached the end that
+     * the log had at its previous fetch, it counts as caught up at that time. */
     if (offset >= r->end)
         f->caught_up_ms = now_ms;
     else if (offset >= f->leader_end && f->fetched_ms > f->caught_up_ms)
@@ -288,11 +322,11 @@ bool replication_on_follower_fetch(struct replication *r, struct replica *f, int
     f->end = offset;
     f->leader_end = r->end;
     f->fetched_ms = now_ms;
-    f->fetches_owed -= f->fetches_owed > 0;
+    if (f->fetches_owed > 0)
+        f->fetches_owed--;
     return hw_advance(r, now_ms);
 }
 
-/* Returns true if the high watermark rose. */
 bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw)
 {
     int64_t to = min(leader_hw, r->end);
@@ -309,7 +343,7 @@ bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw)
 static bool awaits_fetches(const struct replication *r)
 {
     for (int i = 0; i < r->n; i++)
-        if ((r->followers[i].in_isr || r->followers[i].proposed) && r->followers[i].fetches_owed > 0)
+        if (may_be_in_isr(&r->followers[i]) && r->followers[i].fetches_owed > 0)
             return true;
     return false;
 }
@@ -328,22 +362,26 @@ bool replication_confirm_end(struct replication *r, int64_t offset, int64_t vali
 
 /* ---- the ISR ---- */
 
-/* The second half of rule 4. A follower that stands still holds the high watermark at its own end, so it has
- * always reached the high watermark. Without this rule it would join the ISR, and be dropped for its lag,
- * over and over. */
+/* Returns true if the follower was dropped for its lag, and has copied nothing since (rule 4). Such a
+ * follower may hold the high watermark at its own end, and so has always reached the high watermark. Without
+ * this rule it would join the ISR, and be dropped again, over and over. */
 static bool stands_still(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
     return f->end == f->dropped_at && !is_caught_up(r, f, now_ms);
 }
 
+/* A member stays as long as it keeps up. Any other follower joins by rule 4. */
 static bool belongs_in_isr(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
     if (f->in_isr)
         return is_caught_up(r, f, now_ms);
-    return may_join_isr(f) && f->end >= r->hw && f->end >= r->epoch_start && !stands_still(r, f, now_ms);
+    const bool has_committed_records = f->end >= r->hw && f->end >= r->epoch_start;
+
+    return may_join_isr(f) && has_committed_records && !stands_still(r, f, now_ms);
 }
 
-/* Rule 8. */
+/* Returns true if the leader should propose its ISR even if nothing has changed (rule 8): either to release a
+ * witness, or because the metadata still lists a witness that was released. */
 static bool is_release_due(const struct replication *r, int64_t now_ms)
 {
     if (replication_awaits_release(r))
@@ -354,20 +392,23 @@ static bool is_release_due(const struct replication *r, int64_t now_ms)
     return false;
 }
 
-/* Rule 3. */
+/* Returns true if the leader may propose nothing, because it owes its epoch (rule 3). But if its disk can't
+ * store the epoch, the leader admits a follower that could take over. */
 static bool awaits_stored_epoch(const struct replication *r, int64_t now_ms)
 {
     for (int i = 0; i < r->n && r->cannot_store_epoch; i++) {
         const struct replica *f = &r->followers[i];
+        const bool could_join = !f->in_isr && now_ms >= f->retry_ms && belongs_in_isr(r, f, now_ms);
 
-        if (!f->in_isr && now_ms >= f->retry_ms && belongs_in_isr(r, f, now_ms))
+        if (could_join)
             return false;
     }
     return r->owes_epoch;
 }
 
-/* When a member of the ISR lags, the lagging followers outside the ISR count as dropped too. They would be no
- * better in its place. */
+/* Remembers where each lagging follower stands when the leader is about to shrink the ISR, for
+ * stands_still(). The lagging followers outside the ISR count as dropped too, because they would be no better
+ * in the member's place. */
 static void note_dropped_followers(struct replication *r, int64_t now_ms)
 {
     bool has_lagging_member = false;
@@ -379,7 +420,6 @@ static void note_dropped_followers(struct replication *r, int64_t now_ms)
             r->followers[i].dropped_at = r->followers[i].end;
 }
 
-/* Returns true if a new ISR is to be sent to the controller. */
 bool replication_propose_isr(struct replication *r, int64_t now_ms)
 {
     if (r->role != ROLE_LEADER || r->proposing || awaits_stored_epoch(r, now_ms))
@@ -387,9 +427,10 @@ bool replication_propose_isr(struct replication *r, int64_t now_ms)
     note_dropped_followers(r, now_ms);
     for (int i = 0; i < r->n; i++) {
         struct replica *f = &r->followers[i];
+        const bool is_in_back_off = now_ms < f->retry_ms;
+        const bool is_kept_out = f->is_barred && !f->in_isr;
 
-        f->proposed =
-            now_ms < f->retry_ms || (f->is_barred && !f->in_isr) ? f->in_isr : belongs_in_isr(r, f, now_ms);
+        f->proposed = is_in_back_off || is_kept_out ? f->in_isr : belongs_in_isr(r, f, now_ms);
         r->proposing |= f->proposed != f->in_isr;
         f->released &= !f->proposed;
     }
@@ -421,7 +462,8 @@ void replication_on_proposal_refused(struct replication *r, int64_t now_ms)
 
         if (f->proposed == f->in_isr)
             continue;
-        r->release_retry_ms = 0; /* this change may have been the reason */
+        /* The controller may have refused only this follower's change, so a release needn't wait. */
+        r->release_retry_ms = 0;
         f->proposed = f->in_isr;
         f->retry_ms = now_ms + backoff_ms(f->refusals++, REFUSED_BACKOFF_MS, REFUSED_BACKOFF_MAX_MS);
         if (!f->in_isr)

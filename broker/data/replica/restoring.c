@@ -3,9 +3,12 @@
 #include "log/producers/marker.h"
 #include "proto/restore_codes.h"
 
-#define GOAL_MAX (INT64_C(1) << 60) /* a log can go on from there */
+/* The highest offset that a restore may ask for. It leaves a log room to grow without an overflow. */
+#define GOAL_MAX (INT64_C(1) << 60)
+/* The most that one request appends, so that it doesn't block the loop. */
 enum { STEP_BYTES = 4 << 20, STEP_MARKERS = 256 };
 
+/* A restart of the log whose result nobody needs: if it fails, the next request restarts the log again. */
 struct restart {
     struct msg call;
     struct heap *heap;
@@ -19,7 +22,8 @@ static void on_restarted(struct msg *call)
     heap_free(r->heap, r);
 }
 
-/* The replica leads again when the pool is done. Its followers then find that they end before its start. */
+/* Lets the empty log begin at `offset`. A leader never truncates, so the replica gives up its role until the
+ * pool is done. Its followers then find that their logs end before the leader's start, and restart too. */
 static enum err restart_at(struct partitions *ps, struct partition *p, int64_t offset)
 {
     struct restart *r = heap_alloc(ps->heap, sizeof(*r));
@@ -32,7 +36,17 @@ static enum err restart_at(struct partitions *ps, struct partition *p, int64_t o
     return E_NOT_LEADER_OR_FOLLOWER;
 }
 
-/* Finds the batches that continue a log which ends at missing.first. */
+/* Returns true if the batch can be restored as the first of the offsets `missing`. A restored producer id
+ * must have the bit RESTORED_PRODUCER, so that it collides with no id of this cluster. */
+static bool is_restorable(const struct batch_view *v, struct offset_range missing)
+{
+    if (v->base_offset != missing.first || v->last_offset >= missing.end || !batch_crc_ok(v))
+        return false;
+    return v->producer_id < 0 || (v->producer_id & RESTORED_PRODUCER);
+}
+
+/* Sets *out to the batches in `rest` that continue a log which ends at missing.first. Skips the batches
+ * before them, which a repeated request may have. */
 static enum err find_next_batches(struct slice rest, struct offset_range missing, struct slice *out)
 {
     struct batch_view v;
@@ -43,8 +57,7 @@ static enum err find_next_batches(struct slice rest, struct offset_range missing
             return E_INVALID_RECORD;
         if (!out->p && v.base_offset != missing.first)
             continue;
-        if (v.base_offset != missing.first || v.last_offset >= missing.end || !batch_crc_ok(&v) ||
-            (v.producer_id >= 0 && !(v.producer_id & RESTORED_PRODUCER)))
+        if (!is_restorable(&v, missing))
             return E_INVALID_RECORD;
         *out = slice_of(out->p ? out->p : v.p, out->len + v.len);
         missing.first = v.last_offset + 1;
@@ -56,39 +69,43 @@ static enum err append_batches(struct partitions *ps, struct partition *p, struc
 {
     struct log_append a = {.bytes = batches, .origin = LOG_FROM_BACKUP, .now_ms = io_wall_ms(ps->io)};
 
-    return batches.len > 0 ? partition_append(ps, p, &a) : E_OK;
+    if (batches.len == 0)
+        return E_OK;
+    return partition_append(ps, p, &a);
 }
 
+/* Appends an abort marker for up to STEP_MARKERS transactions that were open at the restore point. No
+ * coordinator knows these transactions, so they would block read_committed consumers for ever. */
 static enum err abort_open_transactions(struct partitions *ps, struct partition *p)
 {
     const struct producers *all = log_producers(p->log);
     struct bytes markers = {.heap = ps->heap};
-    enum err err;
 
     for (uint32_t i = 0, n = 0; i < all->n && n < all->open_n && n < STEP_MARKERS; i++) {
         const struct producer *row = &all->rows[i];
 
         if (row->txn_first < 0)
             continue;
-        marker_build(
-            &(struct marker){.producer_id = row->id,
-                             .producer_epoch = row->epoch,
-                             .coordinator_epoch = row->coordinator_epoch > 0 ? row->coordinator_epoch : 0},
-            io_wall_ms(ps->io), &markers);
+        marker_build(&(struct marker){.producer_id = row->id,
+                                      .producer_epoch = row->epoch,
+                                      .coordinator_epoch = max(row->coordinator_epoch, 0)},
+                     io_wall_ms(ps->io), &markers);
         n++;
     }
-    err = append_batches(ps, p, bytes_slice(&markers));
+
+    const enum err err = append_batches(ps, p, bytes_slice(&markers));
+
     bytes_drop(&markers);
     return err;
 }
 
+/* Completes a log that has all records of the restore: aborts its open transactions, and syncs it. */
 static enum err finish(struct partitions *ps, struct partition *p)
 {
-    enum err err;
-
-    if (log_damage(p->log)->n > 0) /* it may hide a transaction, or its marker */
+    if (log_damage(p->log)->n > 0) /* the damage may hide a transaction, or its marker */
         return E_KAFKA_STORAGE_ERROR;
-    err = abort_open_transactions(ps, p);
+    const enum err err = abort_open_transactions(ps, p);
+
     if (!err && log_synced(p->log) < log_end(p->log))
         partition_flush(ps, p, NULL);
     return err;
@@ -98,7 +115,6 @@ enum err partition_restore(struct partitions *ps, struct partition *p, struct of
                            struct slice batches)
 {
     const int64_t end = log_end(p->log);
-    enum err err;
 
     if (goal.first < 0 || goal.end < goal.first || goal.end > GOAL_MAX)
         return E_INVALID_REQUEST;
@@ -108,10 +124,13 @@ enum err partition_restore(struct partitions *ps, struct partition *p, struct of
         return E_NOT_ENOUGH_REPLICAS;
     if (log_start(p->log) == end && end < goal.first)
         return restart_at(ps, p, goal.first);
-    err = find_next_batches(batches, (struct offset_range){end, goal.end}, &batches);
+    enum err err = find_next_batches(batches, (struct offset_range){end, goal.end}, &batches);
+
     if (!err)
         err = append_batches(ps, p, batches);
-    return !err && log_end(p->log) >= goal.end ? finish(ps, p) : err;
+    if (err || log_end(p->log) < goal.end)
+        return err;
+    return finish(ps, p);
 }
 
 bool partition_is_restored(const struct partition *p, struct offset_range goal)
@@ -120,9 +139,12 @@ bool partition_is_restored(const struct partition *p, struct offset_range goal)
 
     if (!log_settings(p->log)->restoring)
         return end >= goal.end;
+    /* If the goal has no records, only a follower's start shows that the follower has restarted its log. */
     for (int i = 0; i < p->rep.n && goal.first > 0; i++)
         if (p->rep.followers[i].in_isr && p->rep.followers[i].start < goal.first)
             return false;
-    return end >= goal.end && log_start(p->log) >= goal.first && partition_last_stable(p) == end &&
-           log_synced(p->log) == end;
+
+    const bool has_goal = log_start(p->log) >= goal.first && end >= goal.end;
+
+    return has_goal && partition_last_stable(p) == end && log_synced(p->log) == end;
 }

@@ -1,8 +1,8 @@
 #include "broker/data/replica/shared_probes.h"
 
 enum { ENTRIES = 256 };
-/* A response is looked for in this span only, so that one from 49 days ago hardly ever passes for a new
- * one. */
+/* A response counts only if its time lies within this span. The times repeat after 49 days, so an old
+ * response would otherwise pass for a new response. */
 enum { ANSWER_SPAN_MS = 10000 };
 
 /* A broker's id and a time in one word, so that loops read and write both at once. The word has the low 32

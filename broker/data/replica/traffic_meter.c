@@ -5,6 +5,7 @@
 /* A burst just after the start is spread over at least this part of the window: ten minutes of a day. */
 enum { SHORTEST_FRACTION = 144 };
 
+/* Appends a sample. If the samples already span a whole window, the oldest sample makes room. */
 static void add_sample(struct traffic_meter *m, int64_t size)
 {
     if (m->n > TRAFFIC_STEPS)
@@ -24,6 +25,7 @@ void traffic_meter_advance(struct traffic_meter *m, int64_t now_ms, int64_t wind
         return;
     const int64_t due = (now_ms - m->sampled_ms) / step_ms;
 
+    /* An idle replica may have missed several steps, in which nothing was received. */
     for (int i = 0; i < due && i <= TRAFFIC_STEPS; i++)
         add_sample(m, size);
     m->sampled_ms += due * step_ms;
@@ -33,7 +35,9 @@ struct traffic traffic_meter_read(const struct traffic_meter *m, int64_t now_ms)
 {
     if (m->n == 0)
         return (struct traffic){0};
-    const struct traffic_sample *oldest = &m->v[0], *newest = &m->v[m->n - 1];
+    const struct traffic_sample *oldest = &m->v[0];
+    const struct traffic_sample *newest = &m->v[m->n - 1];
+    /* Once the samples span a whole window, exactly that window counts. Before, all bytes so far count. */
     const bool is_full = m->n > TRAFFIC_STEPS;
     const int64_t bytes = (is_full ? newest->received : m->received) - oldest->received;
     const int64_t ms = is_full ? m->window_ms : now_ms - m->began_ms;

@@ -1,13 +1,14 @@
 #include "broker/data/replica/transaction_gate.h"
 #include "broker/data/replica/partitions_internal.h"
 
-/* Clients retry a failed batch within seconds. After this time the producer has given it up, and its later
- * batches are accepted. */
+/* How long an entry outlives its check. Clients retry a failed batch within seconds. After this time the
+ * producer has given that batch up, so its later batches are accepted. */
 #define REMEMBERED_NS (10 * NS_PER_S)
 
-enum { FEW_ENTRIES = 8 }; /* of a partition */
+enum { FEW_ENTRIES = 8 }; /* a partition may keep this many settled entries even if the loop has too many */
 
-/* A producer that begins to write to the partition in a transaction. */
+/* A producer that begins to write to the partition in a transaction. The entry is "settled" while no check of
+ * it is pending. */
 struct gate_entry {
     struct list link;    /* in the partition's list */
     struct list settled; /* in the loop's list, unless a request is pending */
@@ -15,7 +16,7 @@ struct gate_entry {
     uint64_t transactional_id_hash;
     int64_t producer_id;
     int16_t producer_epoch;
-    bool add;
+    bool add;               /* as in struct transaction_gate_wait */
     int32_t first_sequence; /* the lowest sequence seen; that batch must be appended first */
     int64_t settled_ns;
     uint64_t check_id; /* identifies the pending request to the coordinator; 0: none */
@@ -38,17 +39,18 @@ int transaction_gate_count(const struct partitions *ps)
     return ps->gate.count;
 }
 
-static void entry_end(struct gate_entry *v, enum err err)
+/* Frees the entry, and then ends the waits of its batches with `err`. */
+static void entry_end(struct gate_entry *entry, enum err err)
 {
     struct list waits;
 
-    ASSERT(v->ps->gate.count > 0 && (v->check_id || list_empty(&v->waits)));
+    ASSERT(entry->ps->gate.count > 0 && (entry->check_id || list_empty(&entry->waits)));
     list_init(&waits);
-    list_take(&waits, &v->waits);
-    list_remove(&v->link);
-    list_remove(&v->settled);
-    v->ps->gate.count--;
-    heap_free(v->ps->heap, v);
+    list_take(&waits, &entry->waits);
+    list_remove(&entry->link);
+    list_remove(&entry->settled);
+    entry->ps->gate.count--;
+    heap_free(entry->ps->heap, entry);
     while (!list_empty(&waits)) {
         struct transaction_gate_wait *w = list_first(&waits, struct transaction_gate_wait, link);
 
@@ -72,44 +74,50 @@ static bool has_open_transaction(const struct partition *p, const struct transac
 
 static void forget_expired(struct partitions *ps)
 {
-    struct gate_entry *v;
+    struct gate_entry *entry;
 
-    while ((v = list_first(&ps->gate.settled, struct gate_entry, settled)) &&
-           loop_now(ps->owner->loop) - v->settled_ns > REMEMBERED_NS)
-        entry_end(v, E_OK);
+    while ((entry = list_first(&ps->gate.settled, struct gate_entry, settled)) &&
+           loop_now(ps->owner->loop) - entry->settled_ns > REMEMBERED_NS)
+        entry_end(entry, E_OK);
 }
 
+/* Returns the entry of the batch's producer (invariant 3). If the loop has too many entries, a new entry
+ * replaces the partition's oldest settled entry. */
 static struct gate_entry *find_or_add_entry(struct partitions *ps, struct partition *p,
                                             const struct transaction_gate_wait *w)
 {
     const uint64_t hash = map_hash(ps->gate.seed, w->transactional_id);
-    struct gate_entry *v, *oldest = NULL;
+    struct gate_entry *oldest = NULL;
     int n_settled = 0;
 
     list_each (it, &p->gate.producers) {
-        v = container_of(it, struct gate_entry, link);
-        if (v->transactional_id_hash == hash && v->producer_id == w->producer_id &&
-            v->producer_epoch == w->producer_epoch)
-            return v;
-        if (!v->check_id && n_settled++ == 0)
-            oldest = v;
+        struct gate_entry *known = container_of(it, struct gate_entry, link);
+
+        if (known->transactional_id_hash == hash && known->producer_id == w->producer_id &&
+            known->producer_epoch == w->producer_epoch)
+            return known;
+        if (!known->check_id && n_settled++ == 0)
+            oldest = known;
     }
     if (ps->gate.count >= GATE_ENTRIES_MAX && n_settled >= FEW_ENTRIES)
         entry_end(oldest, E_OK);
     ps->gate.count++;
-    v = heap_alloc(ps->heap, sizeof(*v));
-    v->ps = ps;
-    v->transactional_id_hash = hash;
-    v->producer_id = w->producer_id;
-    v->producer_epoch = w->producer_epoch;
-    v->first_sequence = w->sequence;
-    list_init(&v->waits);
-    list_init(&v->settled);
-    list_add(&p->gate.producers, &v->link);
-    return v;
+
+    struct gate_entry *entry = heap_alloc(ps->heap, sizeof(*entry));
+
+    entry->ps = ps;
+    entry->transactional_id_hash = hash;
+    entry->producer_id = w->producer_id;
+    entry->producer_epoch = w->producer_epoch;
+    entry->first_sequence = w->sequence;
+    list_init(&entry->waits);
+    list_init(&entry->settled);
+    list_add(&p->gate.producers, &entry->link);
+    return entry;
 }
 
-/* Checks the order of the producer's batches, after the coordinator has confirmed the partition. */
+/* Returns E_OK if the batch may be appended, now that the coordinator has confirmed the partition. A batch
+ * must not overtake the producer's batch with `first_sequence` (invariant 2). */
 static enum err check_batch_order(const struct partition *p, const struct transaction_gate_wait *w,
                                   int32_t first_sequence)
 {
@@ -118,53 +126,54 @@ static enum err check_batch_order(const struct partition *p, const struct transa
     if (w->sequence > first_sequence)
         return E_NOT_ENOUGH_REPLICAS;
     /* With transaction version 2, a producer's first batch must have sequence 0. */
-    return w->add && w->sequence > 0 && !producers_get(log_producers(p->log), w->producer_id)
-               ? E_OUT_OF_ORDER_SEQUENCE_NUMBER
-               : E_OK;
+    if (w->add && w->sequence > 0 && !producers_get(log_producers(p->log), w->producer_id))
+        return E_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    return E_OK;
 }
 
-/* A commit of offsets is checked even in an open transaction. All users share the partitions of
- * __consumer_offsets, and the log doesn't say to which user a producer id belongs. */
 bool transaction_gate_enter(struct partitions *ps, struct partition *p, struct transaction_gate_wait *w)
 {
-    struct gate_entry *v;
-
+    /* A commit of offsets, which has no sequence, is checked even in an open transaction. All users share the
+     * partitions of __consumer_offsets, and the log doesn't say to which user a producer id belongs. */
     if (w->sequence >= 0 && has_open_transaction(p, w)) {
         w->done(w, E_OK);
         return false;
     }
     forget_expired(ps);
-    v = find_or_add_entry(ps, p, w);
-    if (w->sequence < v->first_sequence)
-        v->first_sequence = w->sequence;
-    if (v->check_id) {
-        list_add(&v->waits, &w->link);
-    } else if (w->sequence > v->first_sequence) {
-        w->done(w, E_NOT_ENOUGH_REPLICAS);
-    } else {
-        list_remove(&v->settled);
-        v->add = w->add;
-        v->check_id = w->check_id = ++ps->gate.last_check_id;
-        list_add(&v->waits, &w->link);
-        return true;
+
+    struct gate_entry *entry = find_or_add_entry(ps, p, w);
+
+    entry->first_sequence = min(entry->first_sequence, w->sequence);
+    if (entry->check_id) { /* the batch shares the pending check */
+        list_add(&entry->waits, &w->link);
+        return false;
     }
-    return false;
+    if (w->sequence > entry->first_sequence) { /* an earlier batch has failed, and must come again first */
+        w->done(w, E_NOT_ENOUGH_REPLICAS);
+        return false;
+    }
+    list_remove(&entry->settled);
+    entry->add = w->add;
+    entry->check_id = w->check_id = ++ps->gate.last_check_id;
+    list_add(&entry->waits, &w->link);
+    return true;
 }
 
-/* Ends the pending request. All that is remembered of it is the sequence that must come first. */
-static void entry_settle(struct gate_entry *v, const struct partition *p, enum err err)
+/* Ends the entry's pending check, and passes the result `err` to the batches that wait. The entry stays only
+ * to remember which sequence must come first, so a commit of offsets needs no entry any more. */
+static void entry_settle(struct gate_entry *entry, const struct partition *p, enum err err)
 {
-    const int32_t first_sequence = v->first_sequence;
+    const int32_t first_sequence = entry->first_sequence;
     struct list waits;
 
-    ASSERT(v->check_id && list_empty(&v->settled));
+    ASSERT(entry->check_id && list_empty(&entry->settled));
     list_init(&waits);
-    list_take(&waits, &v->waits);
-    v->check_id = 0;
-    v->settled_ns = loop_now(v->ps->owner->loop);
-    list_add(&v->ps->gate.settled, &v->settled);
+    list_take(&waits, &entry->waits);
+    entry->check_id = 0;
+    entry->settled_ns = loop_now(entry->ps->owner->loop);
+    list_add(&entry->ps->gate.settled, &entry->settled);
     if (first_sequence < 0)
-        entry_end(v, E_OK);
+        entry_end(entry, E_OK);
     while (!list_empty(&waits)) {
         struct transaction_gate_wait *w = list_first(&waits, struct transaction_gate_wait, link);
 
@@ -181,29 +190,33 @@ void transaction_gate_on_checked(struct partitions *ps, const struct partition_i
     if (!p)
         return;
     list_each (it, &p->gate.producers) {
-        struct gate_entry *v = container_of(it, struct gate_entry, link);
+        struct gate_entry *entry = container_of(it, struct gate_entry, link);
 
-        if (v->check_id == check_id) {
-            entry_settle(v, p, err);
+        if (entry->check_id == check_id) {
+            entry_settle(entry, p, err);
             return;
         }
     }
 }
 
-/* A marker that has raised the epoch has that of the producer's next transaction, whose batches keep waiting
- * until their partition is added. Any other marker may have ended their own transaction, because a client can
- * mix the versions. Then they must come again. */
-static void apply_marker(struct gate_entry *v, const struct partition *p, int16_t epoch,
+/* Applies a transaction marker with the producer epoch `epoch` to an entry of the same producer (invariant
+ * 1). If the marker has raised the epoch, an entry with that epoch belongs to the producer's next
+ * transaction, and its batches keep waiting until their partition is added. Any other marker may have ended
+ * the transaction of the waiting batches, because a client can mix the transaction versions. These batches
+ * must then come again. */
+static void apply_marker(struct gate_entry *entry, const struct partition *p, int16_t epoch,
                          int8_t transaction_version)
 {
     const bool has_raised_epoch = transaction_version >= 2 && epoch < INT16_MAX;
 
-    if (epoch > v->producer_epoch || !v->add)
-        entry_end(v, E_INVALID_TXN_STATE);
-    else if (v->check_id && !has_raised_epoch)
-        entry_settle(v, p, E_NOT_ENOUGH_REPLICAS);
+    if (epoch > entry->producer_epoch || !entry->add)
+        entry_end(entry, E_INVALID_TXN_STATE);
+    else if (entry->check_id && !has_raised_epoch)
+        entry_settle(entry, p, E_NOT_ENOUGH_REPLICAS);
 }
 
+/* Updates the entries of the producer whose batch or marker was just appended. After a batch, the log itself
+ * knows the transaction, so a settled entry is no longer needed. */
 void transaction_gate_appended(struct partitions *ps, struct partition *p, const struct log_append *a)
 {
     struct batch_view b;
@@ -212,13 +225,13 @@ void transaction_gate_appended(struct partitions *ps, struct partition *p, const
         return;
     forget_expired(ps);
     list_each_safe (it, &p->gate.producers) {
-        struct gate_entry *v = container_of(it, struct gate_entry, link);
+        struct gate_entry *entry = container_of(it, struct gate_entry, link);
 
-        if (v->producer_id != b.producer_id || v->producer_epoch > b.producer_epoch)
+        if (entry->producer_id != b.producer_id || entry->producer_epoch > b.producer_epoch)
             continue;
         if (b.attributes & BATCH_CONTROL)
-            apply_marker(v, p, b.producer_epoch, a->transaction_version);
-        else if (!v->check_id)
-            entry_end(v, E_OK);
+            apply_marker(entry, p, b.producer_epoch, a->transaction_version);
+        else if (!entry->check_id)
+            entry_end(entry, E_OK);
     }
 }

@@ -23,7 +23,8 @@ static void wait_end(struct hw_wait *w, enum err err)
 static void waits_expire(struct timer *t)
 {
     struct partitions *ps = container_of(t, struct partitions, waits.timer);
-    int64_t now = loop_now(ps->owner->loop), next = INT64_MAX;
+    const int64_t now = loop_now(ps->owner->loop);
+    int64_t next = INT64_MAX;
     struct list expired;
 
     list_init(&expired);
@@ -42,6 +43,7 @@ static void waits_expire(struct timer *t)
     ps->waits.timer_due = next;
     if (next != INT64_MAX)
         timer_set(ps->owner->loop, t, next);
+    /* The waits end only now, because their callbacks may begin or end other waits. */
     while (!list_empty(&expired)) {
         struct hw_wait *w = list_first(&expired, struct hw_wait, all);
 
@@ -51,7 +53,7 @@ static void waits_expire(struct timer *t)
 
 static void timeout_start(struct partitions *ps, struct hw_wait *w)
 {
-    if (ps->stopping) /* nothing commits any more */
+    if (ps->stopping) /* nothing commits any more, so the wait times out at once */
         w->deadline = loop_now(ps->owner->loop);
     list_add(&ps->waits.all, &w->all);
     if (w->deadline < ps->waits.timer_due) {
@@ -65,8 +67,8 @@ static void timeout_start(struct partitions *ps, struct hw_wait *w)
 void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw_wait *w)
 {
     ASSERT(p->rep.role == ROLE_LEADER);
-    /* The retry of an older batch goes to the end, too. Sorting would take long, because a request may have
-     * thousands. */
+    /* The list is in the order of arrival, so the retry of an older batch goes to the end too. Sorting would
+     * take long, because a request may have thousands of batches. */
     list_add(&p->waits.for_hw, &w->link);
     timeout_start(ps, w);
 }
@@ -76,6 +78,7 @@ void waits_hw_rose(struct partition *p)
     struct hw_wait *w;
 
     while ((w = list_first(&p->waits.for_hw, struct hw_wait, link)) && w->last_offset < p->rep.hw) {
+        /* A request with acks=1, which waits only for the lease, doesn't need min.insync.replicas. */
         const bool has_enough_copies = w->lease_for || replication_enough(&p->rep);
 
         wait_end(w, has_enough_copies ? E_OK : E_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
@@ -96,7 +99,8 @@ void waits_isr_changed(struct partition *p)
 
 /* ---- for the lease ---- */
 
-/* The loop's own clock stands still during a callback, and the process may have been paused in this one. */
+/* The lease is checked with the real clock. The loop's own clock stands still during a callback, and the
+ * process may have been paused in this very callback. */
 bool partition_may_acknowledge_alone(const struct partition *p)
 {
     const struct serving_loop *owner = p->all->owner;
@@ -126,11 +130,10 @@ void partition_wait_deleted(struct partitions *ps, struct partition *p, struct h
 
 void waits_follower_fetched(struct partition *p)
 {
-    int64_t low;
-
     if (list_empty(&p->waits.for_deletion))
         return;
-    low = replication_low_watermark(&p->rep, partition_start(p));
+    const int64_t low = replication_low_watermark(&p->rep, partition_start(p));
+
     list_each_safe (it, &p->waits.for_deletion) {
         struct hw_wait *w = container_of(it, struct hw_wait, link);
 
@@ -157,7 +160,8 @@ void waits_init_partition(struct partition *p)
 
 void waits_end(struct partition *p, enum err err)
 {
-    transaction_gate_end(p, err); /* first: its requests may begin to wait for the high watermark */
+    /* The gate goes first, because the requests that it releases may begin to wait for the high watermark. */
+    transaction_gate_end(p, err);
     while (!list_empty(&p->waits.for_hw))
         wait_end(list_first(&p->waits.for_hw, struct hw_wait, link), err);
     while (!list_empty(&p->waits.for_deletion))

@@ -10,8 +10,9 @@ void watcher_init(struct watcher *w)
     w->waiting = NULL;
 }
 
-/* A fetch may name a partition thousands of times, which must not multiply the cost of an append. It adds
- * those watches in a row, so a duplicate is the last in the partition's list. */
+/* A fetch may name a partition thousands of times, which must not multiply the cost of an append. So a
+ * watcher gets only one watch for each partition. A fetch adds its watches in a row, so an earlier watch of
+ * the same fetch would be the last in the partition's list. */
 void watcher_add(struct watcher *w, struct watch *watch, struct partition *p, enum watch_kind kind)
 {
     struct list *watches = &p->watchers.watches[kind];
@@ -66,6 +67,7 @@ void watcher_clear(struct watcher *w)
 
 /* ---- events of a partition ---- */
 
+/* Hands each of the partition's watches to its watcher as changed, and wakes the watcher's fetch. */
 static void mark_changed(struct list *watches)
 {
     list_each_safe (it, watches) {

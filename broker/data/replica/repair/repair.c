@@ -11,53 +11,55 @@
 enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
-    /* A leader that blocks a follower is elected again if it may have the last copy of later records. It then
-     * stays for this long. */
+    /* A leader whose damage blocks a follower gives up its leadership. But it is elected again if it may have
+     * the last copy of later records, and then stays for this long. */
     REELECTED_MS = 30000,
-    /* After a costly round, the back-off may grow to this multiple of the round's duration. */
+    /* After a costly attempt, the back-off may grow to this multiple of the attempt's duration. */
     COSTLY_ROUND_FACTOR = 10
 };
 
-/* A replica that is damaged or unverified, or whose leader is damaged. */
+/* A replica that is damaged or unverified, or that has to tell its leader of a bad batch. */
 struct damaged_replica {
     struct repairer *repairer;
     struct partition *partition;
-    struct list due;             /* in a queue, unless it waits for `backoff` or for its scan */
-    struct round_queue *running; /* the one that has its round; or NULL */
-    bool is_due_again;           /* after that round */
+    struct list due;             /* in a queue, unless the replica waits for `backoff` or for its scan */
+    struct round_queue *running; /* the queue that runs the replica's attempt now, or NULL */
+    bool is_due_again;           /* true if another attempt must follow the running attempt at once */
     struct backoff backoff;
-    struct round_options next;
-    int64_t found_ms;
-    int64_t deposed_ms; /* when this damage has last cost it the leadership; 0: never */
+    struct round_options next; /* for the next attempt */
+    int64_t found_ms;          /* when the damage was found */
+    int64_t deposed_ms;        /* when this damage has last cost the replica its leadership; 0 if never */
     enum repair_state state;
-    bool has_stalled; /* a whole round has brought no progress, and nothing has changed since it began */
+    bool has_stalled; /* a whole attempt has brought no progress, and nothing has changed since it began */
     enum replica_damage reported;
     enum { REPORT_NEW, REPORT_AWAITED, REPORT_DELIVERED } delivery;
-    enum repair_obstacle logged;
+    enum repair_obstacle logged; /* the obstacle that the operator was last told of */
 
     /* For an unverified log. */
     int64_t waiting_since_ms; /* for log.verification.timeout.ms */
     bool is_waiting;
     bool wants_copy;
-    bool may_be_followed; /* partition_holds_back_followers() */
+    bool may_be_followed; /* see partition_holds_back_followers() */
     int32_t leader_epoch;
     int64_t epoch_began_ms;    /* readers have waited since then */
-    struct better_logs better; /* as the last round of that epoch has found them */
-    bool has_given_way;        /* once is enough: if it leads again, the controller knows no better leader */
+    struct better_logs better; /* as the last attempt in that leader epoch has found them */
+    /* True if this replica has handed its leadership to a better log. It does so only once: if it leads
+     * again, the controller knows no better leader. */
+    bool has_given_way;
 };
 
-/* Each runs one round at a time. A repair or a copy may take hours, and must not delay the decisions for
- * which readers wait. */
+/* Each queue runs one attempt at a time. A repair or a copy may take hours, and must not delay the decisions
+ * about unverified logs, for which readers wait. */
 enum queue_kind { QUEUE_REPAIRS, QUEUE_DECISIONS, QUEUE_COPIES, QUEUES };
 
 struct round_queue {
     struct repairer *repairer;
-    struct list due;
+    struct list due; /* the replicas that wait for their attempt */
     struct msg step;
     struct msg *stopped;
-    bool is_busy;
-    struct damaged_replica *replica; /* of the round; NULL: its partition is gone */
-    int64_t began;                   /* loop time */
+    bool is_busy;                    /* true while `step` is posted, or an attempt runs */
+    struct damaged_replica *replica; /* of the running attempt; NULL if its partition is gone */
+    int64_t began;                   /* when that attempt began, by the loop's clock */
     struct repair_round round;
 };
 
@@ -67,8 +69,6 @@ struct repairer {
     bool is_stopping;
     uint64_t n_found; /* partitions_damage_found() */
 };
-
-static void update_replica(struct damaged_replica *d);
 
 static bool is_damaged(const struct partition *p)
 {
@@ -99,7 +99,9 @@ static bool has_elapsed(const struct damaged_replica *d, int64_t since_ms, enum 
     return partitions_now_ms(ps) - since_ms >= config_int(ps->owner->config, setting);
 }
 
-/* The scan takes a segment's row from the disk, even for what was appended since the load. */
+/* Remembers where an unverified log ended when its scan ended. The batches before that offset are in doubt,
+ * even those appended since the load, because the scan has taken their checksums from the disk. The end of
+ * the scan also ends the back-off, because the log can be judged now. */
 static void note_scanned_end(struct damaged_replica *d)
 {
     const struct log *log = d->partition->log;
@@ -115,126 +117,17 @@ static void note_scanned_end(struct damaged_replica *d)
     }
 }
 
-/* ---- rounds ---- */
+static void begin_round(struct msg *step);
+static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result);
+static void log_failure(struct damaged_replica *d, enum repair_state state, enum repair_obstacle obstacle);
+static void note_unverified_result(struct damaged_replica *d, const struct round_result *result);
+static void note_waiting(struct damaged_replica *d, const struct round_result *result);
+static void update_replica(struct damaged_replica *d);
 
-/* The time runs only while rounds could succeed, and change nothing. It begins again when another replica
- * stops answering. */
-static void note_waiting(struct damaged_replica *d, const struct round_result *result)
-{
-    if (!d->is_waiting || result->n_silent > d->next.n_silent)
-        d->waiting_since_ms = partitions_now_ms(d->repairer->ps);
-    if (result->has_asked)
-        d->next.n_silent = result->n_silent;
-    d->is_waiting =
-        d->partition->rep.role != ROLE_NONE && log_is_scanned(d->partition->log) && !result->has_progressed;
-}
+/* ---- attempts ---- */
 
-static bool has_timed_out(const struct damaged_replica *d)
-{
-    return d->is_waiting && d->backoff.failures >= AGREEMENT_ROUNDS &&
-           has_elapsed(d, d->waiting_since_ms, C_log_verification_timeout_ms);
-}
-
-static void begin_round(struct msg *step)
-{
-    struct round_queue *q = container_of(step, struct round_queue, step);
-    struct damaged_replica *d = list_first(&q->due, struct damaged_replica, due);
-    struct round_options options;
-
-    q->is_busy = d && !q->stopped;
-    if (q->stopped)
-        loop_return(q->stopped);
-    if (!q->is_busy)
-        return;
-    ASSERT(!q->replica && !d->running); /* each has one round at a time */
-    list_remove(&d->due);
-    d->running = q;
-    d->is_due_again = false;
-    q->replica = d;
-    q->began = loop_now(q->repairer->ps->owner->loop);
-    note_scanned_end(d);
-    options = d->next;
-    options.n_failed = d->backoff.failures;
-    options.is_reelected = is_reelected(d);
-    options.has_timed_out = has_timed_out(d);
-    options.may_copy = q == &q->repairer->queues[QUEUE_COPIES];
-    d->next.alerts_leader = false;
-    d->next.is_retry = true;
-    repair_round_begin(&q->round, d->partition, &options);
-}
-
-static void log_failure(struct damaged_replica *d, enum repair_state state, enum repair_obstacle obstacle)
-{
-    const struct log *log = d->partition->log;
-    const struct offset_range first = ranges_next(log_damage(log), 0);
-    struct io *io = d->repairer->ps->io;
-
-    if (state == REPAIR_IMPOSSIBLE && d->state != state)
-        TRACE(io, damage_unrepairable, log_name(log), (long long)first.first, (long long)first.end - 1);
-    if (state == REPAIR_IMPOSSIBLE || !obstacle || obstacle == d->logged)
-        return;
-    d->logged = obstacle;
-    TRACE(io, damage_not_repaired, log_name(log),
-          obstacle == OBSTACLE_NO_SPACE ? "the disk has no room for the new segments"
-                                        : "it needs a replica that runs, is verified and has no damage");
-}
-
-static void note_unverified_result(struct damaged_replica *d, const struct round_result *result)
-{
-    if (result->checked_below > 0 && !is_damaged(d->partition))
-        d->next.checked_below = result->checked_below;
-    if (result->set_aside_below > 0)
-        d->next.set_aside_below = result->set_aside_below;
-    if (result->has_asked)
-        d->better = result->better;
-    d->may_be_followed |= result->may_be_followed;
-    d->wants_copy = result->wants_copy && !d->is_due_again;
-}
-
-static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result)
-{
-    struct loop *loop = rr->ps->owner->loop;
-    const int64_t pause_ms =
-        result->was_costly ? (loop_now(loop) - d->running->began) / NS_PER_MS * COSTLY_ROUND_FACTOR : 0;
-    enum repair_state state =
-        result->may_succeed_later || local_tier_may_repair(d->partition) ? REPAIR_WAITING : REPAIR_IMPOSSIBLE;
-
-    if (!is_damaged(d->partition))
-        state = REPAIR_NONE;
-    else if (d->is_due_again && d->state == REPAIR_RUNNING) /* more was found meanwhile */
-        state = REPAIR_RUNNING;
-    else if (result->has_repairing_source &&
-             d->state != REPAIR_IMPOSSIBLE) /* records reported as lost stay so until repaired */
-        state = REPAIR_WAITING;
-    log_failure(d, state, result->obstacle);
-    d->state = state;
-    d->next.is_retry &= !result->was_interrupted;
-    d->has_stalled = d->next.is_retry && !result->has_progressed;
-    note_unverified_result(d, result);
-    note_waiting(d, result);
-    if (result->has_progressed)
-        backoff_reset(&d->backoff);
-    d->backoff.max_ms = max(pause_ms, RETRY_MAX_MS);
-    if (!d->is_due_again && needs_round(d))
-        backoff_wait(&d->backoff, loop);
-}
-
-static void on_round_ended(struct repair_round *round)
-{
-    struct round_queue *q = container_of(round, struct round_queue, round);
-    struct damaged_replica *d = q->replica;
-
-    ASSERT(q->is_busy && (!d || d->running == q));
-    q->replica = NULL;
-    if (d) {
-        note_result(q->repairer, d, &round->result);
-        d->running = NULL;
-        local_tier_check_soon(d->partition);
-        update_replica(d);
-    }
-    loop_post(q->repairer->ps->owner->loop, &q->step, begin_round);
-}
-
+/* Queues the replica for an attempt, without a back-off. If an attempt is running, the next follows when it
+ * has ended. */
 static void schedule_round(struct damaged_replica *d)
 {
     struct repairer *rr = d->repairer;
@@ -256,6 +149,141 @@ static void on_backoff_ended(struct timer *t)
     schedule_round(container_of(t, struct damaged_replica, backoff.timer));
 }
 
+/* Returns true if the replica has waited long enough for a better log. A short timeout still leaves the other
+ * replicas time to agree with the leader. */
+static bool has_timed_out(const struct damaged_replica *d)
+{
+    return d->is_waiting && d->backoff.failures >= AGREEMENT_ROUNDS &&
+           has_elapsed(d, d->waiting_since_ms, C_log_verification_timeout_ms);
+}
+
+/* Begins an attempt for the queue's first replica, or lets the queue fall idle. */
+static void begin_round(struct msg *step)
+{
+    struct round_queue *q = container_of(step, struct round_queue, step);
+    struct damaged_replica *d = list_first(&q->due, struct damaged_replica, due);
+
+    q->is_busy = d && !q->stopped;
+    if (q->stopped)
+        loop_return(q->stopped);
+    if (!q->is_busy)
+        return;
+    ASSERT(!q->replica && !d->running); /* a queue and a replica each have one attempt at a time */
+    list_remove(&d->due);
+    d->running = q;
+    d->is_due_again = false;
+    q->replica = d;
+    q->began = loop_now(q->repairer->ps->owner->loop);
+    note_scanned_end(d);
+
+    struct round_options options = d->next;
+
+    options.n_failed = d->backoff.failures;
+    options.is_reelected = is_reelected(d);
+    options.has_timed_out = has_timed_out(d);
+    options.may_copy = q == &q->repairer->queues[QUEUE_COPIES];
+    d->next.alerts_leader = false;
+    d->next.is_retry = true;
+    repair_round_begin(&q->round, d->partition, &options);
+}
+
+static void on_round_ended(struct repair_round *round)
+{
+    struct round_queue *q = container_of(round, struct round_queue, round);
+    struct damaged_replica *d = q->replica;
+
+    ASSERT(q->is_busy);
+    ASSERT(!d || d->running == q);
+    q->replica = NULL;
+    if (d) {
+        note_result(q->repairer, d, &round->result);
+        d->running = NULL;
+        local_tier_check_soon(d->partition); /* the bucket may repair what the other replicas couldn't */
+        update_replica(d);
+    }
+    loop_post(q->repairer->ps->owner->loop, &q->step, begin_round);
+}
+
+/* Returns the state of the repair after an attempt with this result. */
+static enum repair_state state_after(const struct damaged_replica *d, const struct round_result *result)
+{
+    if (!is_damaged(d->partition))
+        return REPAIR_NONE;
+    if (d->is_due_again && d->state == REPAIR_RUNNING) /* more damage was found meanwhile */
+        return REPAIR_RUNNING;
+    /* Another replica's repair may still uncover the records. But records that were reported as lost stay so
+     * until they are repaired. */
+    if (result->has_repairing_source && d->state != REPAIR_IMPOSSIBLE)
+        return REPAIR_WAITING;
+    return result->may_succeed_later || local_tier_may_repair(d->partition) ? REPAIR_WAITING
+                                                                            : REPAIR_IMPOSSIBLE;
+}
+
+/* Updates the replica's state from the attempt that has just ended, and begins the back-off before the next
+ * attempt. */
+static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result)
+{
+    struct loop *loop = rr->ps->owner->loop;
+    const int64_t pause_ms =
+        result->was_costly ? (loop_now(loop) - d->running->began) / NS_PER_MS * COSTLY_ROUND_FACTOR : 0;
+    const enum repair_state state = state_after(d, result);
+
+    log_failure(d, state, result->obstacle);
+    d->state = state;
+    d->next.is_retry &= !result->was_interrupted;
+    d->has_stalled = d->next.is_retry && !result->has_progressed;
+    note_unverified_result(d, result);
+    note_waiting(d, result);
+    if (result->has_progressed)
+        backoff_reset(&d->backoff);
+    d->backoff.max_ms = max(pause_ms, RETRY_MAX_MS);
+    if (!d->is_due_again && needs_round(d))
+        backoff_wait(&d->backoff, loop);
+}
+
+/* Tells the operator why an attempt has failed, but doesn't repeat the same reason. */
+static void log_failure(struct damaged_replica *d, enum repair_state state, enum repair_obstacle obstacle)
+{
+    const struct log *log = d->partition->log;
+    const struct offset_range first = ranges_next(log_damage(log), 0);
+    struct io *io = d->repairer->ps->io;
+
+    if (state == REPAIR_IMPOSSIBLE && d->state != state)
+        TRACE(io, damage_unrepairable, log_name(log), (long long)first.first, (long long)first.end - 1);
+    if (state == REPAIR_IMPOSSIBLE || !obstacle || obstacle == d->logged)
+        return;
+    d->logged = obstacle;
+    TRACE(io, damage_not_repaired, log_name(log),
+          obstacle == OBSTACLE_NO_SPACE ? "the disk has no room for the new segments"
+                                        : "it needs a replica that runs, is verified and has no damage");
+}
+
+/* Keeps what an attempt has learned about an unverified log, for the next attempt and for the log's
+ * readers. */
+static void note_unverified_result(struct damaged_replica *d, const struct round_result *result)
+{
+    if (result->checked_below > 0 && !is_damaged(d->partition))
+        d->next.checked_below = result->checked_below;
+    if (result->set_aside_below > 0)
+        d->next.set_aside_below = result->set_aside_below;
+    if (result->has_asked)
+        d->better = result->better;
+    d->may_be_followed |= result->may_be_followed;
+    d->wants_copy = result->wants_copy && !d->is_due_again;
+}
+
+/* Keeps the clock for log.verification.timeout.ms. That clock runs only while attempts could succeed, but
+ * change nothing. It begins again when one more replica stops answering. */
+static void note_waiting(struct damaged_replica *d, const struct round_result *result)
+{
+    if (!d->is_waiting || result->n_silent > d->next.n_silent)
+        d->waiting_since_ms = partitions_now_ms(d->repairer->ps);
+    if (result->has_asked)
+        d->next.n_silent = result->n_silent;
+    d->is_waiting =
+        d->partition->rep.role != ROLE_NONE && log_is_scanned(d->partition->log) && !result->has_progressed;
+}
+
 /* ---- replicas ---- */
 
 static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct partition *p)
@@ -273,12 +301,14 @@ static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct
     return d;
 }
 
+/* Tells the controller of the replica's state, if that has changed. */
 static void report(struct damaged_replica *d, enum replica_damage damage)
 {
-    if (d->reported != damage && !d->repairer->is_stopping)
+    if (d->reported == damage)
+        return;
+    if (!d->repairer->is_stopping)
         report_replica_damage(d->repairer->ps->owner->node, d->partition->id, damage);
-    if (d->reported != damage)
-        d->delivery = REPORT_NEW;
+    d->delivery = REPORT_NEW;
     d->reported = damage;
 }
 
@@ -317,16 +347,21 @@ void repair_forget(struct partitions *ps, struct partition *p)
     p->damaged = NULL;
 }
 
-/* The copy of a compacted log may take hours, and its readers would wait for it. So its leader reports
- * damage, and the controller elects a verified replica. */
+/* Returns true if the leader of an unverified log should hand over to a replica with a better log. The copy
+ * of a compacted log may take hours, and the log's readers would wait for that copy. */
 static bool gives_way(const struct damaged_replica *d)
 {
     const struct partition *p = d->partition;
 
-    return p->rep.role == ROLE_LEADER && d->better.may_take_over && !d->has_given_way &&
-           log_doubt(p->log) > DOUBT_FROM_KAFKA && log_settings(p->log)->cleanup_compact;
+    const bool readers_would_wait =
+        log_doubt(p->log) > DOUBT_FROM_KAFKA && log_settings(p->log)->cleanup_compact;
+    const bool has_successor = p->rep.role == ROLE_LEADER && d->better.may_take_over;
+
+    return readers_would_wait && has_successor && !d->has_given_way;
 }
 
+/* In a new leader epoch, forgets what the other replicas have said about their logs. Also notes if the epoch
+ * has come because this replica has given way. */
 static void note_leader_epoch(struct damaged_replica *d)
 {
     if (d->leader_epoch == d->partition->rep.leader_epoch)
@@ -338,32 +373,53 @@ static void note_leader_epoch(struct damaged_replica *d)
     d->better = (struct better_logs){.end = INT64_MAX};
 }
 
-/* Reports the replica's state, and frees the struct if there is nothing left to do. */
+/* Reports a log without damage. A leader that gives way reports damage all the same, so that the controller
+ * elects another replica. */
+static void report_undamaged(struct damaged_replica *d)
+{
+    if (log_is_verified(d->partition->log))
+        report(d, REPLICA_WHOLE);
+    else
+        report(d, gives_way(d) ? REPLICA_DAMAGED : REPLICA_UNVERIFIED);
+}
+
+/* Reports a damaged log. The stronger report that the damage blocks a follower stands until this replica no
+ * longer leads. */
+static void report_damaged(struct damaged_replica *d)
+{
+    if (d->reported == REPLICA_BLOCKS_FOLLOWER) {
+        if (d->partition->rep.role == ROLE_LEADER)
+            return;
+        d->deposed_ms = partitions_now_ms(d->repairer->ps);
+    }
+    report(d, REPLICA_DAMAGED);
+}
+
+/* Reports the replica's state to the controller. Then schedules an attempt if one is needed, or frees `d` if
+ * there is nothing left to do. */
 static void update_replica(struct damaged_replica *d)
 {
     struct partition *p = d->partition;
 
-    ASSERT(p->damaged == d && (!d->running || list_empty(&d->due)));
+    ASSERT(p->damaged == d);
+    ASSERT(!d->running || list_empty(&d->due));
     note_scanned_end(d);
     note_leader_epoch(d);
-    if (!ranges_overlap(log_damage(p->log), d->next.skip)) /* the permission doesn't hold for later damage */
+    /* The operator's permission to skip offsets doesn't hold for later damage there. */
+    if (!ranges_overlap(log_damage(p->log), d->next.skip))
         d->next.skip = (struct offset_range){0};
-    if (!is_damaged(p)) {
+    if (is_damaged(p)) {
+        report_damaged(d);
+    } else {
         d->state = REPAIR_NONE;
         d->deposed_ms = 0;
-        report(d, log_is_verified(p->log) ? REPLICA_WHOLE
-                  : gives_way(d)          ? REPLICA_DAMAGED
-                                          : REPLICA_UNVERIFIED);
-    } else if (d->reported != REPLICA_BLOCKS_FOLLOWER || p->rep.role != ROLE_LEADER) {
-        if (d->reported == REPLICA_BLOCKS_FOLLOWER)
-            d->deposed_ms = partitions_now_ms(d->repairer->ps);
-        report(d, REPLICA_DAMAGED);
+        report_undamaged(d);
     }
     if (d->running)
         return;
     if (d->reported == REPLICA_WHOLE && !needs_round(d))
         repair_forget(d->repairer->ps, p);
-    else if (list_empty(&d->due) && !backoff_is_waiting(&d->backoff)) /* its scan may have ended */
+    else if (list_empty(&d->due) && !backoff_is_waiting(&d->backoff)) /* the log's scan may have ended */
         schedule_round(d);
 }
 
@@ -381,19 +437,25 @@ void repair_retry(struct partitions *ps, struct partition *p)
 
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
 {
-    struct damaged_replica *d =
-        is_damaged(p) || !log_is_verified(p->log) ? find_or_add_replica(ps, p) : p->damaged;
+    struct damaged_replica *d = p->damaged;
 
-    if (is_damaged(p) && (has_grown || d->state == REPAIR_NONE)) {
-        d->found_ms = d->state == REPAIR_NONE ? partitions_now_ms(ps) : d->found_ms;
-        d->state = REPAIR_RUNNING;
-        d->may_be_followed = d->is_waiting = false;
-        d->next.checked_below = 0;
-        ps->repairer->n_found++;
-        repair_retry(ps, p);
-    } else if (d) {
+    if (is_damaged(p) || !log_is_verified(p->log))
+        d = find_or_add_replica(ps, p);
+    if (!d)
+        return;
+    const bool is_damage_new = has_grown || d->state == REPAIR_NONE;
+
+    if (!is_damaged(p) || !is_damage_new) {
         update_replica(d);
+        return;
     }
+    if (d->state == REPAIR_NONE)
+        d->found_ms = partitions_now_ms(ps);
+    d->state = REPAIR_RUNNING;
+    d->may_be_followed = d->is_waiting = false;
+    d->next.checked_below = 0;
+    ps->repairer->n_found++;
+    repair_retry(ps, p);
 }
 
 void repair_alert_leader(struct partitions *ps, struct partition *p)
@@ -411,16 +473,22 @@ bool partition_may_hand_over_to(const struct partitions *ps, const struct partit
 
 void partition_blocks_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t offset)
 {
-    if (!p->damaged)
+    struct damaged_replica *d = p->damaged;
+
+    if (!d)
         return;
-    if (offset < (p->damaged->state == REPAIR_IMPOSSIBLE ? partition_proven_hw(p) : p->rep.hw))
+    /* Giving way could lose committed records. Once no repair is possible, only records that are proven to be
+     * committed count. */
+    const int64_t committed_end = d->state == REPAIR_IMPOSSIBLE ? partition_proven_hw(p) : p->rep.hw;
+    const bool was_just_reelected = is_reelected(d) && partitions_now_ms(ps) - d->deposed_ms < REELECTED_MS;
+
+    if (offset < committed_end)
         return;
-    if (is_reelected(p->damaged) && partitions_now_ms(ps) - p->damaged->deposed_ms < REELECTED_MS &&
-        !partition_may_hand_over_to(ps, p, follower))
+    if (was_just_reelected && !partition_may_hand_over_to(ps, p, follower))
         return;
-    if (p->damaged->reported == REPLICA_DAMAGED)
-        report(p->damaged, REPLICA_BLOCKS_FOLLOWER);
-    if (p->damaged->reported == REPLICA_BLOCKS_FOLLOWER)
+    if (d->reported == REPLICA_DAMAGED)
+        report(d, REPLICA_BLOCKS_FOLLOWER);
+    if (d->reported == REPLICA_BLOCKS_FOLLOWER)
         isr_resign(ps, p);
 }
 
@@ -438,7 +506,8 @@ bool partition_is_repairing(const struct partition *p)
     return is_damaged(p) && !(p->damaged && p->damaged->has_stalled);
 }
 
-/* Uncommitted damage stops read_committed consumers too. But the next leader may truncate it. */
+/* Damage among uncommitted records stops read_committed consumers too. But the next leader may truncate those
+ * records, so the consumers keep retrying. */
 enum err partition_error_for_consumer(const struct partition *p, enum err err)
 {
     if (err != E_CORRUPT_MESSAGE)
@@ -494,7 +563,7 @@ uint32_t partition_corrections(const struct partition *p)
 
 /* ---- a replica as the source ---- */
 
-/* A log that may only have wrong records has the right offsets and leader epochs. */
+/* A log with DOUBT_WRONG_RECORDS holds nobody back, because its offsets and leader epochs are right. */
 bool partition_holds_back_followers(const struct partition *p)
 {
     return !log_is_verified(p->log) && log_doubt(p->log) != DOUBT_WRONG_RECORDS &&
@@ -505,11 +574,14 @@ bool partition_withholds_offset(const struct partition *p, int64_t offset)
 {
     const struct log *log = p->log;
 
-    if (log_doubt(log) <= DOUBT_FROM_KAFKA || (p->damaged && offset >= p->damaged->better.end))
+    const bool may_better_log_reach = !p->damaged || offset < p->damaged->better.end;
+
+    if (log_doubt(log) <= DOUBT_FROM_KAFKA || !may_better_log_reach)
         return false;
-    return offset < log_missed_purges_below(log) ||
-           (log_doubt(log) >= DOUBT_NO_MANIFEST && offset < p->from_disk.end &&
-            log_may_have_gap_near(log, offset));
+    if (offset < log_missed_purges_below(log))
+        return true;
+    return log_doubt(log) >= DOUBT_NO_MANIFEST && offset < p->from_disk.end &&
+           log_may_have_gap_near(log, offset);
 }
 
 int64_t partition_purged_below_for_followers(const struct partition *p)
@@ -517,27 +589,37 @@ int64_t partition_purged_below_for_followers(const struct partition *p)
     return log_doubt(p->log) >= DOUBT_NO_MANIFEST ? 0 : partition_purged_below(p);
 }
 
-/* A leader outside the ISR is a new process, whose image still shows what the last one led. */
+/* A leader outside the ISR doesn't count. It is a new process, whose metadata still shows what the broker led
+ * before its restart. */
 bool partition_agrees_with_leader(const struct partition *p)
 {
-    return (p->rep.role == ROLE_LEADER && p->rep.in_isr) ||
-           (p->rep.role == ROLE_FOLLOWER && follower_agrees_with_leader(p));
+    if (p->rep.role == ROLE_LEADER)
+        return p->rep.in_isr;
+    return p->rep.role == ROLE_FOLLOWER && follower_agrees_with_leader(p);
 }
 
-/* An unverified log doesn't know its past. */
+/* An unverified log doesn't know whether it was compacted, so the topic's setting and the cleaner's
+ * checkpoint must tell. */
+static bool partition_may_be_compacted(const struct partitions *ps, const struct partition *p)
+{
+    const bool has_compaction =
+        log_settings(p->log)->cleanup_compact || store_compacted_below(ps->store, p->open) > 0;
+
+    if (log_was_compacted(p->log))
+        return true;
+    return !log_is_verified(p->log) && has_compaction;
+}
+
 struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p)
 {
     const struct log *log = p->log;
-    const bool has_compaction =
-        log_settings(log)->cleanup_compact || store_compacted_below(ps->store, p->open) > 0;
 
     return (struct replica_facts){.id = p->rep.self,
                                   .has_answered = true,
                                   .agrees = partition_agrees_with_leader(p),
                                   .doubt = log_doubt(log),
                                   .is_damaged = is_damaged(p),
-                                  .may_be_compacted =
-                                      log_was_compacted(log) || (!log_is_verified(log) && has_compaction),
+                                  .may_be_compacted = partition_may_be_compacted(ps, p),
                                   .start = log_start(log),
                                   .end = log_end(log)};
 }

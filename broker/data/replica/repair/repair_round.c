@@ -7,9 +7,6 @@
 #include "log/manifest.h"
 #include "log/set_aside.h"
 
-static void repair_next_segment(struct repair_round *r, int64_t from);
-static void try_next_pass(struct repair_round *r);
-
 static void end_round(struct repair_round *r)
 {
     r->partition = NULL;
@@ -49,290 +46,88 @@ int64_t round_charge_throttle(struct repair_round *r, int64_t bytes)
     return throttle_wait(throttle, &rate, loop_now(owner->loop));
 }
 
-/* ---- a pass ---- */
-
-static enum err finish_log(struct exclusive_job *job, struct log *log)
-{
-    return repair_finish(container_of(job, struct repair_round, job)->pass, log);
-}
-
-static void log_success(const struct repair_round *r, const struct log *log)
-{
-    const struct offset_range skip = r->order.skip, offsets = r->order.offsets;
-    const int64_t damage_end = min(r->repair.damage_end, offsets.end);
-
-    if (!r->repair.own.is_damaged)
-        TRACE(r->ps->io, log_copied, log_name(log), (long long)offsets.first, (long long)offsets.end - 1,
-              r->supplier);
-    else if (repair_has_skipped(r->pass) && range_is_empty(r->repair.skip))
-        TRACE(r->ps->io, unreplicated_offsets_skipped, log_name(log), (long long)skip.first,
-              (long long)skip.end - 1);
-    else if (repair_has_skipped(r->pass))
-        TRACE(r->ps->io, damage_skipped, log_name(log), (long long)skip.first, (long long)skip.end - 1);
-    else
-        TRACE(r->ps->io, damage_repaired, log_name(log), (long long)r->wanted, (long long)damage_end - 1,
-              r->supplier);
-}
-
-static void on_log_finished(struct exclusive_job *job, enum err err)
-{
-    struct repair_round *r = container_of(job, struct repair_round, job);
-
-    if (!err && r->partition)
-        log_success(r, r->partition->log);
-    if (r->partition && !r->repair.own.is_damaged)
-        r->partition->n_corrections++;
-    if (!err && r->order.method == REPAIR_COPY && (r->order.accepts_gaps || !r->repair.own.is_damaged))
-        r->result.checked_below = r->order.offsets.end;
-    r->result.has_progressed |= !err;
-    r->result.may_succeed_later = true; /* finishing reads the log, and may have found more damage */
-    repair_drop(r->pass);
-    repair_next_segment(r, r->order.offsets.end);
-}
-
-static void fail_pass(struct repair_round *r, enum repair_outcome outcome)
-{
-    if (outcome == OUTCOME_NO_SPACE)
-        r->result.obstacle = OBSTACLE_NO_SPACE;
-    r->result.was_costly |= outcome != OUTCOME_INTERRUPTED;
-    repair_note_failure(&r->attempts, outcome);
-    r->result.was_interrupted |= r->attempts.was_interrupted;
-    if (r->repair.own.is_damaged)
-        try_next_pass(r);
-    else
-        round_postpone(r);
-}
-
-/* What the pass has swapped in counts even if the leader has changed since. */
-static void end_pass(struct repair_round *r)
-{
-    const enum repair_outcome outcome = repair_outcome(r->pass);
-
-    if (r->is_task_running || r->reader.is_reading)
-        return;
-    if (outcome == OUTCOME_INSTALLED && r->partition) {
-        r->job = (struct exclusive_job){.queue = DIR_OPEN, .work = finish_log, .done = on_log_finished};
-        exclusive_job_start(&r->job, r->partition->open);
-        return;
-    }
-    repair_drop(r->pass);
-    fail_pass(r, r->partition ? outcome : OUTCOME_INTERRUPTED);
-}
-
-static void on_pass_done(struct store_task *t, enum err err)
-{
-    struct repair_round *r = container_of(t, struct repair_round, task);
-
-    r->is_task_running = false;
-    end_pass(r);
-}
-
-/* If the source was compacted between two pieces, the first may have had a value, and the second no longer
- * its tombstone. */
-bool round_accept_source(struct repair_round *r)
-{
-    const bool was_rewritten = r->generation >= 0 && r->reader.generation != r->generation;
-
-    r->generation = r->reader.generation;
-    return repair_may_use_source(&r->order, &r->reader.facts) &&
-           !(r->order.method == REPAIR_COPY && was_rewritten);
-}
-
-static void on_piece(struct replica_reader *reader)
-{
-    struct repair_round *r = container_of(reader, struct repair_round, reader);
-
-    if (!r->is_task_running) {
-        end_pass(r);
-    } else if (!round_partition(r) || store_task_is_canceled(&r->task) || !round_accept_source(r)) {
-        store_task_cancel(r->job.open);
-    } else {
-        r->supplier = reader->piece.is_lacking ? r->supplier : reader->facts.id;
-        for (struct replica_facts *other = r->others; other < r->others + r->repair.n_others; other++)
-            if (other->id == reader->facts.id) {
-                other->is_repairing |= reader->facts.is_repairing; /* this read may have found damage */
-                reader->piece.shared_below = other->shared_below;
-            }
-        repair_supply(r->pass, &reader->piece);
-        store_task_resume(&r->task);
-    }
-}
-
-/* The task pauses for the throttle, and until its piece has arrived. */
-static int64_t pause_pass(struct store_task *t)
-{
-    struct repair_round *r = container_of(t, struct repair_round, task);
-    struct replica_query query = {.max_bytes = PIECE_BYTES,
-                                  .holds_compaction = r->order.method == REPAIR_COPY};
-    const int64_t wait_ns = round_charge_throttle(r, repair_bytes_written(r->pass) - r->throttled_bytes);
-    int source;
-
-    r->throttled_bytes = repair_bytes_written(r->pass);
-    if (!repair_needs(r->pass, &source, &query.offset))
-        return repair_outcome(r->pass) == OUTCOME_INSTALLED ? 0 : wait_ns;
-    query.broker = r->sources[source];
-    if (!r->reader.is_reading)
-        replica_reader_send(&r->reader, r->partition, query, on_piece);
-    return INT64_MAX;
-}
-
-/* What is skipped without the operator's word is set aside: after a power cut, it may have the last copy of a
- * record. */
-static enum err prepare_log(struct exclusive_job *job, struct log *log)
-{
-    const struct repair_round *r = container_of(job, struct repair_round, job);
-    enum err err = repair_prepare(log, &r->order);
-
-    if (!err && r->sets_aside)
-        return log_set_aside_if_room(log, r->order.offsets, r->set_aside_room);
-    if (err || range_is_empty(r->order.skip) || !range_is_empty(r->repair.skip))
-        return err;
-    return log_set_aside(log, r->order.skip, 0, r->set_aside_room);
-}
-
-/* The job's reservation has ended any other task. If another has begun already, the next round tries
- * again. */
-static void on_log_prepared(struct exclusive_job *job, enum err err)
-{
-    struct repair_round *r = container_of(job, struct repair_round, job);
-    struct partition *p = round_partition(r);
-
-    if (!err && r->sets_aside)
-        r->result.set_aside_below = r->order.offsets.end;
-    if (err || !p || !store_task_may_start(p->open)) {
-        fail_pass(r, err == E_FULL ? OUTCOME_NO_SPACE : OUTCOME_INTERRUPTED);
-        return;
-    }
-    r->pass = repair_new(p->log, &r->order);
-    r->supplier = p->rep.self;
-    r->generation = -1;
-    r->throttled_bytes = 0;
-    /* A compacted log is copied in one pass, which may take longer than the time between two expired
-     * segments. */
-    round_start_task(
-        r, (struct store_task){.task = repair_task(r->pass),
-                               .pause_ns = pause_pass,
-                               .done = on_pass_done,
-                               .delays_retention = r->order.method == REPAIR_COPY && r->order.accepts_gaps});
-}
-
-void round_start_pass(struct repair_round *r)
-{
-    struct partition *p = r->partition;
-
-    r->order.loaded_end = p->from_disk.end;
-    r->set_aside_room = store_set_aside_room(r->ps->store, p->open);
-    r->job = (struct exclusive_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
-    exclusive_job_start(&r->job, p->open);
-}
-
-static void try_next_pass(struct repair_round *r)
-{
-    struct partition *p = round_partition(r);
-
-    if (p && repair_choose(&r->repair, &r->attempts, &r->order, r->sources)) {
-        round_start_pass(r);
-        return;
-    }
-    r->result.may_succeed_later |= repair_may_succeed_later(&r->repair, &r->attempts);
-    for (int i = 0; i < r->repair.n_others; i++)
-        r->result.has_repairing_source |= r->others[i].is_repairing;
-    if (p && r->options.n_failed >= AGREEMENT_ROUNDS && !r->result.obstacle)
-        r->result.obstacle = OBSTACLE_NO_SOURCE;
-    repair_next_segment(r, r->repair.offsets.end);
-}
-
-/* ---- asking the others what they have ---- */
-
+static void examine_log(struct replica_reader *reader);
+static void repair_next_segment(struct repair_round *r, int64_t from);
+static void find_damaged_segment(struct msg *step);
 static void ask_next_replica(struct repair_round *r);
+static void on_replica_described(struct replica_reader *reader);
+static void on_epoch_probed(struct replica_reader *reader);
+static void on_replicas_asked(struct repair_round *r, struct partition *p);
+static void try_next_pass(struct repair_round *r);
+static enum err prepare_log(struct exclusive_job *job, struct log *log);
+static void on_log_prepared(struct exclusive_job *job, enum err err);
+static int64_t pause_pass(struct store_task *t);
+static void on_piece(struct replica_reader *reader);
+static void on_pass_done(struct store_task *t, enum err err);
+static void end_pass(struct repair_round *r);
+static void fail_pass(struct repair_round *r, enum repair_outcome outcome);
+static enum err finish_log(struct exclusive_job *job, struct log *log);
+static void on_log_finished(struct exclusive_job *job, enum err err);
 
-static void on_epoch_probed(struct replica_reader *reader)
+/* ---- step 1: find the next damaged segment ---- */
+
+void repair_round_begin(struct repair_round *r, struct partition *p, const struct round_options *options)
 {
-    struct repair_round *r = container_of(reader, struct repair_round, reader);
-    const struct partition *p = round_partition(r);
-    struct batch_view v;
-
-    if (p && !batch_view(reader->piece.batches, &v) && v.leader_epoch >= 0 &&
-        v.leader_epoch == epochs_at(log_epochs(p->log), v.last_offset))
-        r->others[r->repair.n_others - 1].shared_below = v.last_offset + 1;
-    ask_next_replica(r);
-}
-
-/* Returns the offset at which the leader checks a diverged follower's epoch, or -1 if it needn't. That is the
- * first offset whose epoch the leader knows. If both have the same epoch there, the follower can supply the
- * earlier offsets. */
-static int64_t find_probe_offset(const struct repair_round *r, const struct partition *p,
-                                 const struct replica_facts *other)
-{
-    const struct epochs *known = log_epochs(p->log);
-
-    if (p->rep.role != ROLE_LEADER || other->agrees || !other->has_offset || known->n == 0)
-        return -1;
-    return known->v[0].start > r->wanted ? known->v[0].start : -1;
-}
-
-static void on_replica_described(struct replica_reader *reader)
-{
-    struct repair_round *r = container_of(reader, struct repair_round, reader);
-    const struct partition *p = round_partition(r);
-    const struct replica *other = p ? replication_follower(&p->rep, reader->facts.id) : NULL;
-    const struct replica_query probe = {.broker = reader->facts.id,
-                                        .offset = p ? find_probe_offset(r, p, &reader->facts) : -1};
-
-    reader->facts.is_running = true;
-    reader->facts.fetched_end = other && p->rep.role == ROLE_LEADER ? other->end : -1;
-    reader->facts.may_take_over = p && partition_may_hand_over_to(r->ps, p, reader->facts.id);
-    r->others[r->repair.n_others++] = reader->facts;
-    if (probe.offset >= 0)
-        replica_reader_send(reader, p, probe, on_epoch_probed);
+    ASSERT(!r->partition && !r->is_task_running);
+    r->result = (struct round_result){0};
+    r->partition = p;
+    r->options = *options;
+    r->leader_epoch = p->rep.leader_epoch;
+    r->truncations = log_truncations(p->log);
+    /* A read at this log's end makes the leader check the batch that it has sent with a wrong CRC. */
+    if (options->alerts_leader && p->rep.role == ROLE_FOLLOWER)
+        replica_reader_send(&r->reader, p,
+                            (struct replica_query){.broker = p->rep.leader, .offset = log_end(p->log)},
+                            examine_log);
     else
-        ask_next_replica(r);
+        examine_log(&r->reader);
 }
 
-/* Returns true if the wanted offset needs no repair any more. Tiered replicas may only have offloaded it. */
-static bool delete_as_others_have(struct repair_round *r, struct partition *p)
+/* Damage is repaired first. Only a log without damage can be verified. */
+static void examine_log(struct replica_reader *reader)
 {
-    const int64_t end = repair_find_deleted_end(&r->repair);
-
-    if (end <= r->wanted || partition_tier(p) || partition_delete_local_records(p, end))
-        return false;
-    TRACE(r->ps->io, damage_deleted, log_name(p->log), (long long)end);
-    r->result.has_progressed = true;
-    return true;
-}
-
-static void ask_next_replica(struct repair_round *r)
-{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
     struct partition *p = round_partition(r);
 
-    while (p && r->repair.n_others < p->rep.n) {
-        const struct replica *other = &p->rep.followers[r->repair.n_others];
-
-        if (other->active) {
-            replica_reader_send(&r->reader, p,
-                                (struct replica_query){.broker = other->id, .offset = r->wanted},
-                                on_replica_described);
-            return;
-        }
-        r->others[r->repair.n_others++] = (struct replica_facts){.id = other->id};
-    }
-    repair_rank_sources(r->others, r->repair.n_others);
-    if (p && r->repair.own.is_damaged && !log_is_verified(p->log))
-        unverified_note_better_logs(r, p);
-    if (!r->repair.own.is_damaged)
-        unverified_on_replicas_asked(r);
-    else if (p && p->rep.role == ROLE_LEADER && delete_as_others_have(r, p))
-        round_postpone(r);
+    if (p && log_damage(p->log)->n == 0 && !log_is_verified(p->log))
+        unverified_begin_round(r);
     else
-        try_next_pass(r);
+        repair_next_segment(r, 0);
 }
+
+/* Goes on in a later callback, so that many segments that can't be repaired don't block the loop. */
+static void repair_next_segment(struct repair_round *r, int64_t from)
+{
+    r->wanted = from;
+    loop_post(r->ps->owner->loop, &r->step, find_damaged_segment);
+}
+
+/* Begins to repair the first damage from r->wanted on, or ends the attempt if there is none. */
+static void find_damaged_segment(struct msg *step)
+{
+    struct repair_round *r = container_of(step, struct repair_round, step);
+    const struct partition *p = round_partition(r);
+
+    if (!p) {
+        round_postpone(r);
+        return;
+    }
+    const int64_t first = max(ranges_next(log_damage(p->log), r->wanted).first, r->wanted);
+
+    if (first < log_end(p->log))
+        round_ask_replicas(r, repair_pass_offsets(p->log, first), first);
+    else
+        end_round(r);
+}
+
+/* ---- step 2: ask the other replicas what they have ---- */
 
 void round_ask_replicas(struct repair_round *r, struct offset_range offsets, int64_t wanted)
 {
     const struct partition *p = r->partition;
     const struct ranges *damage = log_damage(p->log);
-    const struct offset_range skip = {r->options.skip.first > wanted ? r->options.skip.first : wanted,
-                                      r->options.skip.end < offsets.end ? r->options.skip.end : offsets.end};
+    const struct offset_range skip = {max(r->options.skip.first, wanted),
+                                      min(r->options.skip.end, offsets.end)};
 
     r->repair = (struct repair_case){.own = partition_facts(r->ps, p),
                                      .others = r->others,
@@ -352,57 +147,327 @@ void round_ask_replicas(struct repair_round *r, struct offset_range offsets, int
     ask_next_replica(r);
 }
 
-static void find_damaged_segment(struct msg *step)
+/* Asks the next running replica about its log. The answer leads back here, until all replicas are asked. */
+static void ask_next_replica(struct repair_round *r)
 {
-    struct repair_round *r = container_of(step, struct repair_round, step);
-    const struct partition *p = round_partition(r);
-    int64_t first;
-
-    if (!p) {
-        round_postpone(r);
-        return;
-    }
-    first = ranges_next(log_damage(p->log), r->wanted).first;
-    first = max(first, r->wanted);
-    if (first < log_end(p->log))
-        round_ask_replicas(r, repair_pass_offsets(p->log, first), first);
-    else
-        end_round(r);
-}
-
-static void repair_next_segment(struct repair_round *r, int64_t from)
-{
-    r->wanted = from;
-    loop_post(r->ps->owner->loop, &r->step, find_damaged_segment);
-}
-
-/* ---- the round ---- */
-
-static void examine_log(struct replica_reader *reader)
-{
-    struct repair_round *r = container_of(reader, struct repair_round, reader);
     struct partition *p = round_partition(r);
 
-    if (p && log_damage(p->log)->n == 0 && !log_is_verified(p->log))
-        unverified_begin_round(r);
-    else
-        repair_next_segment(r, 0);
+    while (p && r->repair.n_others < p->rep.n) {
+        const struct replica *other = &p->rep.followers[r->repair.n_others];
+
+        if (other->active) {
+            replica_reader_send(&r->reader, p,
+                                (struct replica_query){.broker = other->id, .offset = r->wanted},
+                                on_replica_described);
+            return;
+        }
+        r->others[r->repair.n_others++] = (struct replica_facts){.id = other->id};
+    }
+    on_replicas_asked(r, p);
 }
 
-void repair_round_begin(struct repair_round *r, struct partition *p, const struct round_options *options)
+/* Returns the offset at which the leader compares its leader epoch with that of a follower whose log may have
+ * diverged, or -1 if it needn't. That is the first offset whose epoch the leader knows. If both have the same
+ * epoch there, the follower can supply the earlier offsets. */
+static int64_t find_probe_offset(const struct repair_round *r, const struct partition *p,
+                                 const struct replica_facts *other)
 {
-    ASSERT(!r->partition && !r->is_task_running);
-    r->result = (struct round_result){0};
-    r->partition = p;
-    r->options = *options;
-    r->leader_epoch = p->rep.leader_epoch;
-    r->truncations = log_truncations(p->log);
-    if (options->alerts_leader && p->rep.role == ROLE_FOLLOWER)
-        replica_reader_send(&r->reader, p,
-                            (struct replica_query){.broker = p->rep.leader, .offset = log_end(p->log)},
-                            examine_log);
+    const struct epochs *known = log_epochs(p->log);
+
+    const bool is_doubtful_source = other->has_offset && !other->agrees;
+
+    if (p->rep.role != ROLE_LEADER || !is_doubtful_source || known->n == 0)
+        return -1;
+    return known->v[0].start > r->wanted ? known->v[0].start : -1;
+}
+
+/* Keeps one replica's answer, together with what this broker knows of that replica. */
+static void on_replica_described(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    const struct partition *p = round_partition(r);
+    const struct replica *other = p ? replication_follower(&p->rep, reader->facts.id) : NULL;
+    const struct replica_query probe = {.broker = reader->facts.id,
+                                        .offset = p ? find_probe_offset(r, p, &reader->facts) : -1};
+
+    reader->facts.is_running = true;
+    reader->facts.fetched_end = other && p->rep.role == ROLE_LEADER ? other->end : -1;
+    reader->facts.may_take_over = p && partition_may_hand_over_to(r->ps, p, reader->facts.id);
+    r->others[r->repair.n_others++] = reader->facts;
+    if (probe.offset >= 0)
+        replica_reader_send(reader, p, probe, on_epoch_probed);
     else
-        examine_log(&r->reader);
+        ask_next_replica(r);
+}
+
+/* If the other replica's batch has the leader epoch that this log has at the same offset, the two logs are
+ * equal up to there. */
+static void on_epoch_probed(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    const struct partition *p = round_partition(r);
+    struct batch_view v;
+
+    const bool has_batch = p && batch_view(reader->piece.batches, &v) == E_OK;
+
+    if (has_batch && v.leader_epoch >= 0 && v.leader_epoch == epochs_at(log_epochs(p->log), v.last_offset))
+        r->others[r->repair.n_others - 1].shared_below = v.last_offset + 1;
+    ask_next_replica(r);
+}
+
+/* Deletes the records that all other replicas have deleted. Returns true if these include the wanted offset,
+ * which then needs no repair. A tiered partition deletes nothing, because its replicas may only have
+ * offloaded the records. */
+static bool delete_as_others_have(struct repair_round *r, struct partition *p)
+{
+    const int64_t end = repair_find_deleted_end(&r->repair);
+
+    if (end <= r->wanted || partition_tier(p) || partition_delete_local_records(p, end))
+        return false;
+    TRACE(r->ps->io, damage_deleted, log_name(p->log), (long long)end);
+    r->result.has_progressed = true;
+    return true;
+}
+
+/* Acts on the answers: unverified.c goes on with a log without damage, and a damaged segment gets its first
+ * rewrite. `p` is NULL if the attempt has to end. */
+static void on_replicas_asked(struct repair_round *r, struct partition *p)
+{
+    repair_rank_sources(r->others, r->repair.n_others);
+    if (p && r->repair.own.is_damaged && !log_is_verified(p->log))
+        unverified_note_better_logs(r, p);
+    if (!r->repair.own.is_damaged)
+        unverified_on_replicas_asked(r);
+    else if (p && p->rep.role == ROLE_LEADER && delete_as_others_have(r, p))
+        round_postpone(r);
+    else
+        try_next_pass(r);
+}
+
+/* ---- step 3: choose a method, and prepare the log ---- */
+
+/* Tries the next method for the damaged segment. If none is left, notes what a later attempt can hope for,
+ * and goes on to the next segment. */
+static void try_next_pass(struct repair_round *r)
+{
+    struct partition *p = round_partition(r);
+
+    if (p && repair_choose(&r->repair, &r->attempts, &r->order, r->sources)) {
+        round_start_pass(r);
+        return;
+    }
+    r->result.may_succeed_later |= repair_may_succeed_later(&r->repair, &r->attempts);
+    for (int i = 0; i < r->repair.n_others; i++)
+        r->result.has_repairing_source |= r->others[i].is_repairing;
+    if (p && r->options.n_failed >= AGREEMENT_ROUNDS && !r->result.obstacle)
+        r->result.obstacle = OBSTACLE_NO_SOURCE;
+    repair_next_segment(r, r->repair.offsets.end);
+}
+
+void round_start_pass(struct repair_round *r)
+{
+    struct partition *p = r->partition;
+
+    r->order.loaded_end = p->from_disk.end;
+    r->set_aside_room = store_set_aside_room(r->ps->store, p->open);
+    r->job = (struct exclusive_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
+    exclusive_job_start(&r->job, p->open);
+}
+
+/* Runs in the pool. Prepares the log for the rewrite, and saves the records that could otherwise be lost:
+ * segments that a copy replaces, and offsets that are skipped without the operator's word. After a power cut,
+ * the skipped bytes may be the last copy of a record. */
+static enum err prepare_log(struct exclusive_job *job, struct log *log)
+{
+    const struct repair_round *r = container_of(job, struct repair_round, job);
+    const enum err err = repair_prepare(log, &r->order);
+    const bool skips_unasked = !range_is_empty(r->order.skip) && range_is_empty(r->repair.skip);
+
+    if (err)
+        return err;
+    if (r->sets_aside)
+        return log_set_aside_if_room(log, r->order.offsets, r->set_aside_room);
+    if (skips_unasked)
+        return log_set_aside(log, r->order.skip, 0, r->set_aside_room);
+    return E_OK;
+}
+
+/* Starts the task that writes the new segments. The job before it has ended any other task on the log. If
+ * another task has begun since, the next attempt tries again. */
+static void on_log_prepared(struct exclusive_job *job, enum err err)
+{
+    struct repair_round *r = container_of(job, struct repair_round, job);
+    struct partition *p = round_partition(r);
+
+    if (!err && r->sets_aside)
+        r->result.set_aside_below = r->order.offsets.end;
+    if (err || !p || !store_task_may_start(p->open)) {
+        fail_pass(r, err == E_FULL ? OUTCOME_NO_SPACE : OUTCOME_INTERRUPTED);
+        return;
+    }
+    r->pass = repair_new(p->log, &r->order);
+    r->supplier = p->rep.self;
+    r->generation = -1;
+    r->throttled_bytes = 0;
+    /* A compacted log is copied in one rewrite, which may take longer than the time between two expired
+     * segments. So retention must wait, or it would interrupt the copy each time. */
+    round_start_task(
+        r, (struct store_task){.task = repair_task(r->pass),
+                               .pause_ns = pause_pass,
+                               .done = on_pass_done,
+                               .delays_retention = r->order.method == REPAIR_COPY && r->order.accepts_gaps});
+}
+
+/* ---- step 4: write the new segments ---- */
+
+/* Called between the steps of the rewrite's task. Returns how long the task pauses: for the throttle, or
+ * until on_piece() has brought the batches that the task needs next. */
+static int64_t pause_pass(struct store_task *t)
+{
+    struct repair_round *r = container_of(t, struct repair_round, task);
+    struct replica_query query = {.max_bytes = PIECE_BYTES,
+                                  .holds_compaction = r->order.method == REPAIR_COPY};
+    const int64_t wait_ns = round_charge_throttle(r, repair_bytes_written(r->pass) - r->throttled_bytes);
+    int source;
+
+    r->throttled_bytes = repair_bytes_written(r->pass);
+    if (!repair_needs(r->pass, &source, &query.offset))
+        return repair_outcome(r->pass) == OUTCOME_INSTALLED ? 0 : wait_ns;
+    query.broker = r->sources[source];
+    if (!r->reader.is_reading)
+        replica_reader_send(&r->reader, r->partition, query, on_piece);
+    return INT64_MAX;
+}
+
+/* If the source was compacted between two pieces of a copy, the first piece may have had a key's value, and
+ * the second piece no longer that key's tombstone. */
+bool round_accept_source(struct repair_round *r)
+{
+    const bool was_rewritten = r->generation >= 0 && r->reader.generation != r->generation;
+    const bool may_mix_versions = r->order.method == REPAIR_COPY && was_rewritten;
+
+    r->generation = r->reader.generation;
+    return repair_may_use_source(&r->order, &r->reader.facts) && !may_mix_versions;
+}
+
+/* Gives a source's response to the rewrite's task, and resumes that task. Cancels the task if the attempt has
+ * to end, or if the source no longer qualifies. */
+static void on_piece(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+
+    if (!r->is_task_running) {
+        end_pass(r);
+    } else if (!round_partition(r) || store_task_is_canceled(&r->task) || !round_accept_source(r)) {
+        store_task_cancel(r->job.open);
+    } else {
+        if (!reader->piece.is_lacking)
+            r->supplier = reader->facts.id;
+        for (struct replica_facts *other = r->others; other < r->others + r->repair.n_others; other++)
+            if (other->id == reader->facts.id) {
+                other->is_repairing |= reader->facts.is_repairing; /* this read may have found damage */
+                reader->piece.shared_below = other->shared_below;
+            }
+        repair_supply(r->pass, &reader->piece);
+        store_task_resume(&r->task);
+    }
+}
+
+static void on_pass_done(struct store_task *t, enum err err)
+{
+    struct repair_round *r = container_of(t, struct repair_round, task);
+
+    r->is_task_running = false;
+    end_pass(r);
+}
+
+/* ---- step 5: finish the rewrite ---- */
+
+/* Continues when both the rewrite's task and its last read have ended. The log must take over the segments
+ * that the task has swapped in, even if the leader has changed since. */
+static void end_pass(struct repair_round *r)
+{
+    const enum repair_outcome outcome = repair_outcome(r->pass);
+
+    if (r->is_task_running || r->reader.is_reading)
+        return;
+    if (outcome == OUTCOME_INSTALLED && r->partition) {
+        r->job = (struct exclusive_job){.queue = DIR_OPEN, .work = finish_log, .done = on_log_finished};
+        exclusive_job_start(&r->job, r->partition->open);
+        return;
+    }
+    repair_drop(r->pass);
+    fail_pass(r, r->partition ? outcome : OUTCOME_INTERRUPTED);
+}
+
+/* Goes on after a rewrite that has changed nothing. Damage may yield to another method, but the copy of an
+ * unverified log has to wait for the next attempt. */
+static void fail_pass(struct repair_round *r, enum repair_outcome outcome)
+{
+    if (outcome == OUTCOME_NO_SPACE)
+        r->result.obstacle = OBSTACLE_NO_SPACE;
+    r->result.was_costly |= outcome != OUTCOME_INTERRUPTED;
+    repair_note_failure(&r->attempts, outcome);
+    r->result.was_interrupted |= r->attempts.was_interrupted;
+    if (r->repair.own.is_damaged)
+        try_next_pass(r);
+    else
+        round_postpone(r);
+}
+
+/* Runs in the pool. Brings the log's producers and indexes in line with the new segments. */
+static enum err finish_log(struct exclusive_job *job, struct log *log)
+{
+    return repair_finish(container_of(job, struct repair_round, job)->pass, log);
+}
+
+/* Tells the operator what a rewrite has achieved. */
+static void log_success(const struct repair_round *r, const struct log *log)
+{
+    const struct offset_range skip = r->order.skip;
+    const struct offset_range offsets = r->order.offsets;
+    const int64_t damage_end = min(r->repair.damage_end, offsets.end);
+
+    if (!r->repair.own.is_damaged)
+        TRACE(r->ps->io, log_copied, log_name(log), (long long)offsets.first, (long long)offsets.end - 1,
+              r->supplier);
+    else if (repair_has_skipped(r->pass) && range_is_empty(r->repair.skip))
+        TRACE(r->ps->io, unreplicated_offsets_skipped, log_name(log), (long long)skip.first,
+              (long long)skip.end - 1);
+    else if (repair_has_skipped(r->pass))
+        TRACE(r->ps->io, damage_skipped, log_name(log), (long long)skip.first, (long long)skip.end - 1);
+    else
+        TRACE(r->ps->io, damage_repaired, log_name(log), (long long)r->wanted, (long long)damage_end - 1,
+              r->supplier);
+}
+
+/* Ends a rewrite that has replaced segments, and goes on with the damage after them. */
+static void on_log_finished(struct exclusive_job *job, enum err err)
+{
+    struct repair_round *r = container_of(job, struct repair_round, job);
+    const bool was_only_unverified = !r->repair.own.is_damaged;
+    /* After a copy of an unverified log, or of a whole compacted log, the earlier batches all equal the
+     * source's. */
+    const bool is_checked_from_start = r->order.accepts_gaps || was_only_unverified;
+
+    if (!err && r->partition)
+        log_success(r, r->partition->log);
+    if (r->partition && was_only_unverified)
+        r->partition->n_corrections++;
+    if (!err && r->order.method == REPAIR_COPY && is_checked_from_start)
+        r->result.checked_below = r->order.offsets.end;
+    r->result.has_progressed |= !err;
+    r->result.may_succeed_later = true; /* finishing reads the log, and may have found more damage */
+    repair_drop(r->pass);
+    repair_next_segment(r, r->order.offsets.end);
+}
+
+/* ---- start and stop ---- */
+
+void repair_round_init(struct repair_round *r, struct partitions *ps, void (*done)(struct repair_round *r))
+{
+    *r = (struct repair_round){.ps = ps, .done = done};
+    replica_reader_init(&r->reader, ps);
 }
 
 void repair_round_forget_partition(struct repair_round *r)
@@ -410,12 +475,6 @@ void repair_round_forget_partition(struct repair_round *r)
     if (r->is_task_running)
         store_task_cancel(r->partition->open);
     r->partition = NULL;
-}
-
-void repair_round_init(struct repair_round *r, struct partitions *ps, void (*done)(struct repair_round *r))
-{
-    *r = (struct repair_round){.ps = ps, .done = done};
-    replica_reader_init(&r->reader, ps);
 }
 
 void repair_round_stop(struct repair_round *r, struct msg *call)

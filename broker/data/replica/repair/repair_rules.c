@@ -29,9 +29,11 @@ int64_t repair_find_deleted_end(const struct repair_case *c)
     int64_t end = c->n_others > 0 ? c->hw : 0;
 
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
-        /* It may have another history. But no follower truncates for an unverified leader, so that one can't
-         * wait. */
-        if (!replica_is_verified(other) || (!other->agrees && replica_is_verified(&c->own)))
+        /* A replica that doesn't agree with the leader may have another history, so a verified log waits for
+         * it. An unverified leader can't wait, because no follower truncates for such a leader. */
+        const bool is_awaited = !other->agrees && replica_is_verified(&c->own);
+
+        if (!replica_is_verified(other) || is_awaited)
             return 0;
         end = min(other->start, end);
     }
@@ -42,16 +44,20 @@ bool repair_may_use_source(const struct repair_order *order, const struct replic
 {
     if (order->method == REPAIR_MATCH)
         return source->has_answered;
-    if (order->method == REPAIR_FILL)
-        return (order->accepts_diverged ? source->has_answered : source->agrees) &&
-               (order->accepts_gaps || !source->may_be_compacted);
-    return source->agrees &&
-           (replica_is_verified(source) || (order->accepts_kafka && replica_runs_kafka(source))) &&
-           (order->accepts_gaps ? !source->is_damaged : !source->may_be_compacted);
+    if (source->may_be_compacted && !order->accepts_gaps) /* rule 4 */
+        return false;
+    if (order->method == REPAIR_FILL) /* rule 2 */
+        return order->accepts_diverged ? source->has_answered : source->agrees;
+
+    const bool is_accepted_kafka = order->accepts_kafka && replica_runs_kafka(source);
+    const bool is_trusted = replica_is_verified(source) || is_accepted_kafka;   /* rule 3 */
+    const bool would_leave_mixture = order->accepts_gaps && source->is_damaged; /* rule 4 */
+
+    return source->agrees && is_trusted && !would_leave_mixture;
 }
 
-/* Lists the replicas that qualify, from number `first` on. Returns true if one of them has the first offset
- * that is wanted. */
+/* Writes the ids of the replicas that qualify for `order` to `sources`, beginning with c->others[first].
+ * Returns true if one of them has the first wanted offset. */
 static bool list_sources(const struct repair_case *c, int first, struct repair_order *order, int32_t *sources)
 {
     bool has_offset = false;
@@ -67,24 +73,30 @@ static bool list_sources(const struct repair_case *c, int first, struct repair_o
     return has_offset;
 }
 
-/* The segment's own bytes may be enough, for example after a crash during its repair. That is tried once. */
+/* Chooses REPAIR_MATCH. The first rewrite prefers the log's own batches. If its result doesn't match the
+ * manifest, each further rewrite prefers another replica. */
 static bool choose_match(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                          int32_t *sources)
 {
     const int n = a->n_matches;
+    const int n_repeats_max = a->has_mismatched ? c->n_others : 0;
+    /* Even without a source, the segment's own bytes may be enough, for example after a crash during its
+     * repair. That is worth one try. */
+    const bool is_first_try = n == 0 && !c->is_retry;
 
-    if (!replica_is_verified(&c->own) || n > (a->has_mismatched ? c->n_others : 0))
+    if (!replica_is_verified(&c->own) || n > n_repeats_max)
         return false;
     a->n_matches++;
     *order = (struct repair_order){.method = REPAIR_MATCH,
                                    .offsets = c->offsets,
                                    .prefers_sources = n > 0,
                                    .accepts_gaps = c->own.may_be_compacted};
-    return list_sources(c, n > 0 ? n - 1 : 0, order, sources) || (n == 0 && !c->is_retry);
+    return list_sources(c, max(n - 1, 0), order, sources) || is_first_try;
 }
 
-/* Returns the highest end offset among the replicas that have the first damaged offset, or -1.
- * `agrees` selects those whose logs are a part of the leader's, or the others. */
+/* Returns the highest end offset among the replicas that have the first damaged offset, or -1 if there is
+ * none. `agrees` says whether to look at the replicas whose logs are a part of the leader's, or at the
+ * others. */
 static int64_t find_furthest_source(const struct repair_case *c, bool agrees)
 {
     int64_t end = -1;
@@ -95,21 +107,26 @@ static int64_t find_furthest_source(const struct repair_case *c, bool agrees)
     return end;
 }
 
-/* A follower that has to truncate can't agree with an unverified leader (log/follow.h), but may have the only
- * copy of its damaged offsets. */
+/* Returns true if an unverified leader must take batches from followers whose logs may have diverged (rule
+ * 2). A follower that has to truncate can't agree with an unverified leader (log/follow.h), but may have the
+ * only copy of the leader's damaged offsets. */
 static bool needs_diverged_sources(const struct repair_case *c)
 {
-    const int64_t agreed_end = find_furthest_source(c, true), diverged_end = find_furthest_source(c, false);
+    const int64_t agreed_end = find_furthest_source(c, true);
+    const int64_t diverged_end = find_furthest_source(c, false);
+    /* The agreeing replicas suffice if they cover the damage or the segment, or if no other reaches
+     * further. */
+    const int64_t useful_end = min(diverged_end, min(c->damage_end, c->offsets.end));
 
     for (int i = 0; i < c->n_others; i++)
         if (!c->others[i].has_answered)
             return false;
-    if (agreed_end >= 0 &&
-        (agreed_end >= diverged_end || agreed_end >= c->damage_end || agreed_end >= c->offsets.end))
+    if (agreed_end >= 0 && agreed_end >= useful_end)
         return false;
     return c->own.id == c->leader && !replica_is_verified(&c->own) && !c->awaits_agreement;
 }
 
+/* Chooses REPAIR_FILL, once, for an unverified log that was never compacted. */
 static bool choose_fill(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                         int32_t *sources)
 {
@@ -122,16 +139,19 @@ static bool choose_fill(const struct repair_case *c, struct repair_attempts *a, 
     return list_sources(c, 0, order, sources);
 }
 
-/* Rule 3 of the header. Kafka compacts differently, so in a compacted log a mismatch proves nothing. */
+/* Returns true if a replica that runs Kafka may be copied (rule 3). Kafka compacts differently, so in a
+ * compacted log a mismatch with the manifest proves nothing against Kafka's batches. */
 static bool may_copy_kafka(const struct repair_case *c, const struct repair_attempts *a, bool is_compacted)
 {
     for (int i = 0; i < c->n_others; i++)
         if (!replica_runs_kafka(&c->others[i]))
             return false;
-    return !c->awaits_agreement && (is_compacted || !a->has_mismatched);
+    const bool is_proven_wrong = a->has_mismatched && !is_compacted;
+
+    return !c->awaits_agreement && !is_proven_wrong;
 }
 
-/* A follower that lags gets the rest of its log from the leader, whose compaction must fit the copy too. */
+/* Describes in `order` a REPAIR_COPY from `source`, and returns true if that source qualifies. */
 static bool may_copy(const struct repair_case *c, const struct repair_attempts *a,
                      const struct replica_facts *source, struct repair_order *order)
 {
@@ -145,13 +165,21 @@ static bool may_copy(const struct repair_case *c, const struct repair_attempts *
     if (is_whole)
         order->offsets = (struct offset_range){c->own.start, c->own.end};
     else if (!replica_is_verified(&c->own) && !source->is_damaged && source->end >= c->own.end)
-        order->offsets.end = c->own.end; /* its next segment may begin within one of the right batches */
+        /* The later segments are copied too, because the next may begin within one of the source's
+         * batches. */
+        order->offsets.end = c->own.end;
     if (!repair_may_use_source(order, source) || !source->has_offset || source->start > order->offsets.first)
         return false;
-    return !is_whole ||
-           (source->end >= c->damage_end && source->end >= c->hw && (!c->lags || source->id == c->leader));
+    if (!is_whole)
+        return true;
+    /* A follower that lags gets the rest of its log from the leader, so its copy must come from the leader
+     * too. Otherwise the log would be a mixture (rule 4). */
+    if (c->lags && source->id != c->leader)
+        return false;
+    return source->end >= c->damage_end && source->end >= c->hw;
 }
 
+/* Chooses REPAIR_COPY from the next replica that qualifies. */
 static bool choose_copy(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                         int32_t *sources)
 {
@@ -167,21 +195,27 @@ static bool choose_copy(const struct repair_case *c, struct repair_attempts *a, 
     return false;
 }
 
-/* Returns the recovered offsets that no other replica has reached. Had recovery seen their damage, the log
- * would have ended before it. A hole could break a producer's sequence. So if batches follow, the leader
- * rather gives way, and truncates. */
+/* Returns the damaged offsets that the leader may skip on its own: recovery has found them after a crash, and
+ * no other replica has reached them. Had recovery seen their damage, the log would have ended before them.
+ * But if good batches follow, a hole could break a producer's sequence. So the leader then skips nothing if
+ * another replica can take over. It rather gives way, and truncates. */
 static struct offset_range find_unreplicated(const struct repair_case *c)
 {
     struct offset_range rest = {c->hw, c->damage_end};
 
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
-        if (!other->agrees || (other->may_take_over && !other->is_damaged && c->damage_end < c->own.end))
+        const bool should_take_over =
+            other->may_take_over && !other->is_damaged && c->damage_end < c->own.end;
+
+        if (!other->agrees || should_take_over)
             return (struct offset_range){0};
         rest.first = max(other->end, rest.first);
     }
     return range_intersection(rest, range_intersection(c->recovered_tail, c->offsets));
 }
 
+/* Chooses the last resort, once, and only on the leader: a REPAIR_FILL that puts empty batches in place of
+ * lost offsets. The operator's skip waits while another replica's repair may still uncover the records. */
 static bool choose_skip(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                         int32_t *sources)
 {
@@ -190,7 +224,7 @@ static bool choose_skip(const struct repair_case *c, struct repair_attempts *a, 
     if (range_is_empty(skip) || c->own.id != c->leader || a->n_skips++ > 0)
         return false;
     for (int i = 0; i < c->n_others; i++)
-        if (c->others[i].is_repairing && !range_is_empty(c->skip)) /* it may yet show these records */
+        if (c->others[i].is_repairing && !range_is_empty(c->skip))
             return false;
     *order = (struct repair_order){.method = REPAIR_FILL,
                                    .offsets = c->offsets,
@@ -204,28 +238,36 @@ static bool choose_skip(const struct repair_case *c, struct repair_attempts *a, 
     return true;
 }
 
+/* Asserts rules 2 and 4 of the header, and that the order covers the damaged segment. */
 static void assert_order_valid(const struct repair_case *c, const struct repair_order *o)
 {
     const bool is_whole = o->offsets.first <= c->own.start && o->offsets.end == c->own.end;
+    const bool is_compacted = c->own.may_be_compacted || o->accepts_gaps;
 
     ASSERT(o->offsets.first <= c->offsets.first && o->offsets.end >= c->offsets.end);
     ASSERT(o->n_sources <= c->n_others);
-    ASSERT(o->method == REPAIR_MATCH ? replica_is_verified(&c->own) : c->own.agrees);
-    if (c->own.may_be_compacted || o->accepts_gaps)
-        ASSERT(o->method == REPAIR_MATCH || (o->method == REPAIR_COPY ? is_whole : o->skip.end > 0));
+    if (o->method == REPAIR_MATCH) {
+        ASSERT(replica_is_verified(&c->own));
+        return;
+    }
+    ASSERT(c->own.agrees);
+    if (is_compacted && o->method == REPAIR_COPY)
+        ASSERT(is_whole);
+    if (is_compacted && o->method == REPAIR_FILL)
+        ASSERT(o->skip.end > 0);
 }
 
 bool repair_choose(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                    int32_t *sources)
 {
-    bool has_chosen;
-
     ASSERT(c->offsets.first < c->offsets.end && c->offsets.end <= c->own.end);
-    if (a->was_interrupted)
+    if (a->was_interrupted) /* rule 5 */
         return false;
-    has_chosen = choose_match(c, a, order, sources) ||
-                 (c->own.agrees && (choose_fill(c, a, order, sources) || choose_copy(c, a, order, sources) ||
-                                    choose_skip(c, a, order, sources)));
+    bool has_chosen = choose_match(c, a, order, sources);
+
+    if (!has_chosen && c->own.agrees) /* rule 2 */
+        has_chosen = choose_fill(c, a, order, sources) || choose_copy(c, a, order, sources) ||
+                     choose_skip(c, a, order, sources);
     if (has_chosen)
         assert_order_valid(c, order);
     return has_chosen;
@@ -238,16 +280,20 @@ void repair_note_failure(struct repair_attempts *a, enum repair_outcome outcome)
     a->was_interrupted |= outcome == OUTCOME_INTERRUPTED || outcome == OUTCOME_NO_SPACE;
 }
 
-/* A replica that has all our committed damage may yet be verified, catch up, or become the leader. The rest
- * may be truncated then, unless an election has just refused that. */
+/* There is hope if a replica is silent, or has all committed records among the damaged ones. That replica may
+ * yet be verified, catch up, or become the leader. The uncommitted rest may be truncated then, unless the
+ * controller has just elected this replica again because of those records. */
 bool repair_may_succeed_later(const struct repair_case *c, const struct repair_attempts *a)
 {
-    const int64_t needed_end = c->damage_end < c->hw || c->is_reelected ? c->damage_end : c->hw;
+    const int64_t needed_end = c->is_reelected ? c->damage_end : min(c->damage_end, c->hw);
 
-    if (needs_diverged_sources(c) && c->own.agrees) /* they wait for this repair */
+    if (needs_diverged_sources(c) && c->own.agrees) /* the other replicas wait for this repair */
         return a->was_interrupted;
-    for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++)
-        if (!other->has_answered || (other->has_offset && !other->is_damaged && other->end >= needed_end))
+    for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
+        const bool has_needed_records = other->has_offset && !other->is_damaged && other->end >= needed_end;
+
+        if (!other->has_answered || has_needed_records)
             return true;
+    }
     return a->was_interrupted || !c->own.agrees;
 }

@@ -7,9 +7,7 @@
 
 enum { PAUSE_MAX_NS = 100 * NS_PER_MS };
 
-static void check_segment(struct repair_round *r, struct partition *p, int64_t offset);
-
-/* Ends the round if it returns NULL. */
+/* Returns the partition if its verification can go on. Otherwise ends the attempt, and returns NULL. */
 static struct partition *partition_or_end(struct repair_round *r)
 {
     struct partition *p = round_partition(r);
@@ -20,176 +18,72 @@ static struct partition *partition_or_end(struct repair_round *r)
     return NULL;
 }
 
+/* Ends the attempt so that the next attempt follows without a long back-off. */
 static void end_with_progress(struct repair_round *r)
 {
     r->result.has_progressed = true;
     round_postpone(r);
 }
 
-/* ---- the copy ---- */
-
-static bool is_copied_whole(const struct repair_round *r)
-{
-    return r->order.accepts_gaps;
-}
-
-static void copy_segment(struct repair_round *r, const struct partition *p, bool differs)
-{
-    COVER(unverified_log_is_copied);
-    r->order.offsets = is_copied_whole(r) ? (struct offset_range){log_start(p->log), log_end(p->log)}
-                                          : r->unverified.segment;
-    r->sets_aside = (differs || is_copied_whole(r)) && log_doubt(p->log) >= DOUBT_NO_MANIFEST &&
-                    r->order.offsets.first >= r->options.set_aside_below;
-    round_start_pass(r);
-}
-
+static void on_gap_searched(struct store_task *t, enum err err);
+static void ask_replicas(struct repair_round *r);
+static enum err mark_missing(struct exclusive_job *job, struct log *log);
+static void on_marked_missing(struct exclusive_job *job, enum err err);
+static void raise_start(struct repair_round *r, struct partition *p, int64_t start);
+static void believe_log(struct repair_round *r, struct partition *p);
+static void begin_copy(struct repair_round *r, struct partition *p, int64_t offset);
+static void check_segment(struct repair_round *r, struct partition *p, int64_t offset);
+static void ask_for_headers(struct timer *pause);
 static void on_headers(struct replica_reader *reader);
+static void copy_segment(struct repair_round *r, const struct partition *p, bool differs);
 
-/* Only the copy itself holds the source's compaction. These requests are repeated for as long as the disk has
- * no room for the copy. */
-static void ask_for_headers(struct timer *pause)
+/* ---- step 1: look for a gap, and ask the other replicas ---- */
+
+void unverified_begin_round(struct repair_round *r)
 {
-    struct repair_round *r = container_of(pause, struct repair_round, unverified.pause);
-    const struct unverified_round *u = &r->unverified;
-    const int64_t wait_ns = round_charge_throttle(r, 0);
-    struct loop *loop = r->ps->owner->loop;
-
-    if (!partition_or_end(r))
-        return;
-    if (wait_ns >= NS_PER_MS) {
-        timer_set(loop, pause, loop_now(loop) + min(wait_ns, PAUSE_MAX_NS));
-        return;
-    }
-    replica_reader_send(&r->reader, r->partition,
-                        (struct replica_query){.broker = r->sources[0],
-                                               .offset = u->offset,
-                                               .max_bytes = PIECE_BYTES,
-                                               .headers_end = u->segment.end,
-                                               .headers_crc = u->source_crc},
-                        on_headers);
-}
-
-static void on_headers(struct replica_reader *reader)
-{
-    struct repair_round *r = container_of(reader, struct repair_round, reader);
     struct unverified_round *u = &r->unverified;
     struct partition *p = partition_or_end(r);
 
     if (!p)
         return;
-    if (reader->piece.is_lacking || u->segment.end <= log_start(p->log) ||
-        !repair_may_use_source(&r->order, &reader->facts)) {
-        round_postpone(r);
-        return;
-    }
-    if (!round_accept_source(r) ||
-        log_rewrites(p->log) != u->rewrites) { /* a busy log may never hold still */
-        copy_segment(r, p, true);
-        return;
-    }
-    u->source_crc = reader->headers_crc;
-    u->offset = reader->piece.end;
-    if (u->offset < u->segment.end) {
-        (void)round_charge_throttle(r, PIECE_BYTES);
-        ask_for_headers(&u->pause);
-    } else if (u->source_crc == u->own_crc) {
-        check_segment(r, p, u->segment.end);
+    *u = (struct unverified_round){.pause.fire = ask_for_headers};
+    list_init(&u->pause.link);
+    /* A log that has gaps although it was never compacted is first searched for its first gap. */
+    if (partition_facts(r->ps, p).may_be_compacted || !log_shows_compaction(p->log)) {
+        ask_replicas(r);
+    } else if (store_task_may_start(p->open)) {
+        gap_search_init(&u->search, p->log, 0);
+        round_start_task(r, (struct store_task){.task = &u->search.task, .done = on_gap_searched});
     } else {
-        copy_segment(r, p, true);
+        round_postpone(r);
     }
 }
 
-/* The log has the source's batches before `offset`. In a compacted log that counts only if all the later ones
- * are equal too. */
-static void check_segment(struct repair_round *r, struct partition *p, int64_t offset)
+static void on_gap_searched(struct store_task *t, enum err err)
 {
-    struct unverified_round *u = &r->unverified;
-    const bool is_complete = offset >= r->repair.own.end;
+    struct repair_round *r = container_of(t, struct repair_round, task);
 
-    if (is_complete || !is_copied_whole(r))
-        r->result.checked_below = offset;
-    if (is_complete || offset < log_start(p->log)) {
-        end_with_progress(r);
-        return;
-    }
-    u->segment = repair_segment_offsets(p->log, offset);
-    u->offset = u->segment.first;
-    u->source_crc = 0;
-    if (log_segment_row(p->log, offset)->base <
-        u->segment.first) { /* the checksum includes deleted records */
-        copy_segment(r, p, false);
-        return;
-    }
-    u->own_crc = log_segment_row(p->log, offset)->headers_crc;
-    ask_for_headers(&u->pause);
+    r->is_task_running = false;
+    if (err)
+        round_postpone(r);
+    else if (partition_or_end(r))
+        ask_replicas(r);
 }
 
-static void begin_copy(struct repair_round *r, struct partition *p, int64_t offset)
+/* Asks the other replicas for the first offset that this log may have lost: the start of its first gap, or
+ * else the offset before the log's start. */
+static void ask_replicas(struct repair_round *r)
 {
-    const struct replica_facts *source = r->unverified.step.source;
+    const struct offset_range gap = r->unverified.search.gap;
+    const int64_t before_start = max(log_start(r->partition->log) - 1, 0);
 
-    r->result.wants_copy = true;
-    if (!r->options.may_copy) {
-        end_with_progress(r);
-        return;
-    }
-    r->order =
-        (struct repair_order){.method = REPAIR_COPY,
-                              .n_sources = 1,
-                              .accepts_gaps = r->repair.own.may_be_compacted || source->may_be_compacted,
-                              .accepts_kafka = true};
-    r->sources[0] = source->id;
-    r->generation = -1;
-    r->unverified.rewrites = log_rewrites(p->log);
-    check_segment(r, p, offset);
+    round_ask_replicas(r, gap, range_is_empty(gap) ? before_start : gap.first);
 }
 
-/* ---- the other steps ---- */
+/* ---- step 2: decide ---- */
 
-static enum err mark_missing(struct exclusive_job *job, struct log *log)
-{
-    const struct repair_round *r = container_of(job, struct repair_round, job);
-
-    if (log_start(log) == r->repair.own.start && log_truncations(log) == r->truncations)
-        log_note_hole(log, r->unverified.step.missing);
-    return E_OK;
-}
-
-static void on_marked_missing(struct exclusive_job *job, enum err err)
-{
-    struct repair_round *r = container_of(job, struct repair_round, job);
-
-    if (r->partition)
-        r->partition->n_corrections++;
-    store_offsets_changed(r->ps->store);
-    round_postpone(r);
-}
-
-/* A tiered source may only have offloaded the earlier records. Then the bucket replaces this log's copy of
- * them. */
-static void raise_start(struct repair_round *r, struct partition *p, int64_t start)
-{
-    if (partition_tier(p))
-        local_tier_note_unverified(p, start);
-    else if (start <= p->rep.hw && p->rep.role == ROLE_LEADER)
-        r->result.has_progressed = !partition_delete_local_records(p, start);
-    round_postpone(r);
-}
-
-/* No other replica shows the holes of a single one. The bucket has a better copy of its tiered records. */
-static void believe_log(struct repair_round *r, struct partition *p)
-{
-    if (p->rep.n == 0 && partition_tier(p))
-        local_tier_note_unverified(p, partition_tier(p)->end);
-    log_set_verified(p->log);
-    store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
-    watchers_wake_followers(p);
-    end_with_progress(r);
-}
-
-/* ---- the decision ---- */
-
-/* Returns the timestamp below which this log's own retention may have deleted batches. */
+/* Returns the timestamp below which this log's own retention may have deleted batches: -1 if retention
+ * deletes nothing here, and INT64_MAX if retention.bytes may have deleted batches of any age. */
 static int64_t find_expired_ms(const struct repair_round *r, const struct partition *p)
 {
     const struct log_config *config = log_settings(p->log);
@@ -210,12 +104,14 @@ static int count_silent_replicas(const struct repair_round *r)
     return n;
 }
 
-/* A purge that the log has missed since its copy makes all that was copied doubtful again. */
+/* Gathers the facts for unverified_rules.h. If the log has missed a purge since it was copied, all that was
+ * copied is in doubt again. */
 static struct unverified_case describe_case(const struct repair_round *r, const struct partition *p)
 {
     const int64_t missed_below = min(log_missed_purges_below(p->log), log_end(p->log));
     const int64_t end = max(min(r->options.scanned_end, log_end(p->log)), missed_below);
-    const int64_t start = log_start(p->log), checked_below = r->options.checked_below;
+    const int64_t start = log_start(p->log);
+    const int64_t checked_below = r->options.checked_below;
 
     return (struct unverified_case){
         .replicas = &r->repair,
@@ -243,12 +139,13 @@ void unverified_on_replicas_asked(struct repair_round *r)
 {
     struct unverified_step *step = &r->unverified.step;
     struct partition *p = partition_or_end(r);
-    struct unverified_case c;
 
     if (!p)
         return;
-    r->repair.own.doubt = log_doubt(p->log); /* it may have missed a purge meanwhile */
-    c = describe_case(r, p);
+    r->repair.own.doubt = log_doubt(p->log); /* the log may have missed a purge meanwhile */
+
+    const struct unverified_case c = describe_case(r, p);
+
     *step = unverified_decide(&c);
     unverified_note_better_logs(r, p);
     switch (step->action) {
@@ -280,40 +177,177 @@ void unverified_on_replicas_asked(struct repair_round *r)
     }
 }
 
-static void ask_replicas(struct repair_round *r)
-{
-    const struct offset_range gap = r->unverified.search.gap;
-    const int64_t start = log_start(r->partition->log);
+/* ---- step 3: carry out a short decision ---- */
 
-    round_ask_replicas(r, gap, !range_is_empty(gap) ? gap.first : start > 0 ? start - 1 : 0);
+/* Runs in the pool. Turns the missing offsets into damage, which a repair then fills. Does nothing if the log
+ * has changed since the decision. */
+static enum err mark_missing(struct exclusive_job *job, struct log *log)
+{
+    const struct repair_round *r = container_of(job, struct repair_round, job);
+
+    if (log_start(log) == r->repair.own.start && log_truncations(log) == r->truncations)
+        log_note_hole(log, r->unverified.step.missing);
+    return E_OK;
 }
 
-static void on_gap_searched(struct store_task *t, enum err err)
+static void on_marked_missing(struct exclusive_job *job, enum err err)
 {
-    struct repair_round *r = container_of(t, struct repair_round, task);
+    struct repair_round *r = container_of(job, struct repair_round, job);
 
-    r->is_task_running = false;
-    if (err)
-        round_postpone(r);
-    else if (partition_or_end(r))
-        ask_replicas(r);
+    if (r->partition)
+        r->partition->n_corrections++;
+    store_offsets_changed(r->ps->store);
+    round_postpone(r);
 }
 
-void unverified_begin_round(struct repair_round *r)
+/* Gives up the records before the source's start, which nobody can confirm. Only the leader deletes them, and
+ * the followers follow. A tiered source may only have offloaded these records. Then the bucket replaces this
+ * log's copy of them. */
+static void raise_start(struct repair_round *r, struct partition *p, int64_t start)
 {
+    if (partition_tier(p))
+        local_tier_note_unverified(p, start);
+    else if (start <= p->rep.hw && p->rep.role == ROLE_LEADER)
+        r->result.has_progressed = !partition_delete_local_records(p, start);
+    round_postpone(r);
+}
+
+/* Accepts the log as complete. If it is the only replica, nothing has confirmed its records, so the bucket's
+ * copy of the tiered records is the better one. */
+static void believe_log(struct repair_round *r, struct partition *p)
+{
+    if (p->rep.n == 0 && partition_tier(p))
+        local_tier_note_unverified(p, partition_tier(p)->end);
+    log_set_verified(p->log);
+    store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
+    watchers_wake_followers(p);
+    end_with_progress(r);
+}
+
+/* ---- step 3, for a copy: compare each segment, and copy those that differ ---- */
+
+/* Returns true if either log may be compacted, so that the log is copied as a whole or not at all. */
+static bool is_copied_whole(const struct repair_round *r)
+{
+    return r->order.accepts_gaps;
+}
+
+/* Begins to compare and copy the log from `offset` on. That may take hours, so an attempt in the queue for
+ * decisions only asks for an attempt in the queue for copies. */
+static void begin_copy(struct repair_round *r, struct partition *p, int64_t offset)
+{
+    const struct replica_facts *source = r->unverified.step.source;
+
+    r->result.wants_copy = true;
+    if (!r->options.may_copy) {
+        end_with_progress(r);
+        return;
+    }
+    r->order =
+        (struct repair_order){.method = REPAIR_COPY,
+                              .n_sources = 1,
+                              .accepts_gaps = r->repair.own.may_be_compacted || source->may_be_compacted,
+                              .accepts_kafka = true};
+    r->sources[0] = source->id;
+    r->generation = -1;
+    r->unverified.rewrites = log_rewrites(p->log);
+    check_segment(r, p, offset);
+}
+
+/* Begins to compare the segment at `offset` with the source. The batches before `offset` are known to be
+ * equal. In a compacted log that counts as progress only once all later batches are equal too. */
+static void check_segment(struct repair_round *r, struct partition *p, int64_t offset)
+{
+    struct unverified_round *u = &r->unverified;
+    const bool is_complete = offset >= r->repair.own.end;
+
+    if (is_complete || !is_copied_whole(r))
+        r->result.checked_below = offset;
+    if (is_complete || offset < log_start(p->log)) {
+        end_with_progress(r);
+        return;
+    }
+    u->segment = repair_segment_offsets(p->log, offset);
+    u->offset = u->segment.first;
+    u->source_crc = 0;
+    /* The checksum of a segment that begins with deleted records includes these, so it can't be compared. */
+    if (log_segment_row(p->log, offset)->base < u->segment.first) {
+        copy_segment(r, p, false);
+        return;
+    }
+    u->own_crc = log_segment_row(p->log, offset)->headers_crc;
+    ask_for_headers(&u->pause);
+}
+
+/* Asks the source for the checksum of the next batch headers in the current segment, once the throttle allows
+ * it. Unlike the copy itself, these requests don't hold the source's compaction, because they are repeated
+ * for as long as this disk has no room for the copy. */
+static void ask_for_headers(struct timer *pause)
+{
+    struct repair_round *r = container_of(pause, struct repair_round, unverified.pause);
+    const struct unverified_round *u = &r->unverified;
+    const int64_t wait_ns = round_charge_throttle(r, 0);
+    struct loop *loop = r->ps->owner->loop;
+
+    if (!partition_or_end(r))
+        return;
+    if (wait_ns >= NS_PER_MS) {
+        timer_set(loop, pause, loop_now(loop) + min(wait_ns, PAUSE_MAX_NS));
+        return;
+    }
+    replica_reader_send(&r->reader, r->partition,
+                        (struct replica_query){.broker = r->sources[0],
+                                               .offset = u->offset,
+                                               .max_bytes = PIECE_BYTES,
+                                               .headers_end = u->segment.end,
+                                               .headers_crc = u->source_crc},
+                        on_headers);
+}
+
+/* Continues the source's checksum. At the segment's end, goes on to the next segment if the checksums are
+ * equal, and otherwise copies the segment. */
+static void on_headers(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
     struct unverified_round *u = &r->unverified;
     struct partition *p = partition_or_end(r);
 
     if (!p)
         return;
-    *u = (struct unverified_round){.pause.fire = ask_for_headers};
-    list_init(&u->pause.link);
-    if (partition_facts(r->ps, p).may_be_compacted || !log_shows_compaction(p->log)) {
-        ask_replicas(r);
-    } else if (store_task_may_start(p->open)) {
-        gap_search_init(&u->search, p->log, 0);
-        round_start_task(r, (struct store_task){.task = &u->search.task, .done = on_gap_searched});
-    } else {
+    if (reader->piece.is_lacking || u->segment.end <= log_start(p->log) ||
+        !repair_may_use_source(&r->order, &reader->facts)) {
         round_postpone(r);
+        return;
     }
+    /* If either log has rewritten segments meanwhile, the checksums prove nothing. A busy log may never hold
+     * still, so the segment is copied instead of compared again. */
+    if (!round_accept_source(r) || log_rewrites(p->log) != u->rewrites) {
+        copy_segment(r, p, true);
+        return;
+    }
+    u->source_crc = reader->headers_crc;
+    u->offset = reader->piece.end;
+    if (u->offset < u->segment.end) {
+        (void)round_charge_throttle(r, PIECE_BYTES);
+        ask_for_headers(&u->pause);
+    } else if (u->source_crc == u->own_crc) {
+        check_segment(r, p, u->segment.end);
+    } else {
+        copy_segment(r, p, true);
+    }
+}
+
+/* Replaces the current segment, or the whole log, by the source's batches. `differs` is false if the segment
+ * merely couldn't be compared. If the log has lost its manifest, what may differ is set aside, unless an
+ * earlier attempt has done so. */
+static void copy_segment(struct repair_round *r, const struct partition *p, bool differs)
+{
+    const bool may_lose_records = differs || is_copied_whole(r);
+
+    COVER(unverified_log_is_copied);
+    r->order.offsets = is_copied_whole(r) ? (struct offset_range){log_start(p->log), log_end(p->log)}
+                                          : r->unverified.segment;
+    r->sets_aside = may_lose_records && log_doubt(p->log) >= DOUBT_NO_MANIFEST &&
+                    r->order.offsets.first >= r->options.set_aside_below;
+    round_start_pass(r);
 }

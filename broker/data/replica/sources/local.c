@@ -20,12 +20,14 @@ static enum err walk_log(const struct partition *p, const struct log_range *rang
     return err;
 }
 
-/* True if the record that was looked for may be among the damaged ones: they come just before the one that
- * was found, or end the range. */
+/* Returns true if the record that was looked for may be among damaged records. That is so if damage lies just
+ * before the record that was found. If nothing was found, or the largest timestamp is wanted, damage at the
+ * end of the searched offsets counts instead. */
 static bool may_have_missed(const struct log *log, const struct log_search *s)
 {
-    return ranges_contain(log_damage(log),
-                          (s->found.offset < 0 || s->largest ? s->up_to : s->found.offset) - 1);
+    const int64_t end = s->found.offset < 0 || s->largest ? s->up_to : s->found.offset;
+
+    return ranges_contain(log_damage(log), end - 1);
 }
 
 static enum err search_log(const struct partition *p, const struct read_terms *terms, struct log_search *s)

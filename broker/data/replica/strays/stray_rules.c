@@ -23,22 +23,27 @@ static struct stray_step take(enum stray_action action)
     return (struct stray_step){.action = action};
 }
 
-/* Rule 3. A batch from an epoch that the metadata hasn't reached shows that the metadata has gone back. */
+/* Returns true if the cluster may have lost the batch (rule 3): an unclean election has followed it, or its
+ * epoch is one that the metadata hasn't reached, which shows that the metadata has gone back. */
 static bool may_have_lost(const struct stray_partition *p, const struct batch_view *batch)
 {
     return batch->leader_epoch < p->unclean_epoch || batch->leader_epoch > p->leader_epoch;
 }
 
-/* Compaction keeps a batch's offsets and leader epoch. */
+/* Returns true if compaction may explain why two batches differ. Compaction keeps a batch's offsets, leader
+ * epoch and producer, but removes records or sets a delete horizon. */
 static bool may_be_compacted_copies(const struct batch_view *a, const struct batch_view *b)
 {
-    return a->base_offset == b->base_offset && a->last_offset == b->last_offset &&
-           a->leader_epoch == b->leader_epoch && a->producer_id == b->producer_id &&
-           (a->count != b->count || (a->attributes | b->attributes) & BATCH_DELETE_HORIZON ||
-            batch_shows_gap(a, a->base_offset));
+    const bool have_same_offsets = a->base_offset == b->base_offset && a->last_offset == b->last_offset;
+    const bool have_same_origin = a->leader_epoch == b->leader_epoch && a->producer_id == b->producer_id;
+    const bool has_delete_horizon = (a->attributes | b->attributes) & BATCH_DELETE_HORIZON;
+
+    if (!have_same_offsets || !have_same_origin)
+        return false;
+    return a->count != b->count || has_delete_horizon || batch_shows_gap(a, a->base_offset);
 }
 
-/* Rule 5. A batch without records and without a timestamp stands for offsets that compaction has removed. */
+/* Returns true if the leader has the shared batch, or has removed it by retention or compaction (rule 5). */
 static bool leader_covers(const struct replica_answer *leader, const struct batch_view *shared)
 {
     const struct batch_view *theirs = &leader->batch;
@@ -47,21 +52,30 @@ static bool leader_covers(const struct replica_answer *leader, const struct batc
         return true;
     if (leader->has_batch && batch_digest(theirs) == batch_digest(shared))
         return true;
-    return leader->may_be_compacted &&
-           (!leader->has_batch || theirs->base_offset > shared->last_offset ||
-            (theirs->count == 0 && theirs->max_timestamp < 0) || may_be_compacted_copies(theirs, shared));
+    if (!leader->may_be_compacted)
+        return false;
+    if (!leader->has_batch || theirs->base_offset > shared->last_offset)
+        return true;
+    /* A batch without records and without a timestamp stands for offsets that compaction has removed. */
+    const bool is_placeholder = theirs->count == 0 && theirs->max_timestamp < 0;
+
+    return is_placeholder || may_be_compacted_copies(theirs, shared);
 }
 
-/* Rule 6. A leader that is still in the stray's last epoch has truncated nothing, so it must have all of the
- * stray's batches. */
+/* Returns true if the stray's tail is no reason to keep the stray (rule 6). */
 static bool may_set_tail_aside(const struct stray_case *c)
 {
     const bool has_batches = c->shared.batch.last_offset < c->end.batch.last_offset;
 
-    return c->shared.bytes_after <= STRAY_TAIL_MAX && c->note.hw <= c->leader_end.end &&
-           (!has_batches || c->end.batch.leader_epoch < c->partition.leader_epoch);
+    /* A leader that is still in the stray's last epoch has truncated nothing, so it should have all of the
+     * stray's batches. */
+    if (has_batches && c->end.batch.leader_epoch >= c->partition.leader_epoch)
+        return false;
+    return c->shared.bytes_after <= STRAY_TAIL_MAX && c->note.hw <= c->leader_end.end;
 }
 
+/* Returns the next step for a stray with records: the next question to the replicas, or the decision by rules
+ * 3 to 6 once all have answered. */
 static struct stray_step compare_with_replicas(const struct stray_case *c)
 {
     const struct batch_view *shared = &c->shared.batch;
@@ -90,6 +104,8 @@ struct stray_step stray_decide(const struct stray_case *c)
 {
     const struct stray_partition *p = &c->partition;
 
+    const bool has_only_garbage = !c->end.has_batch && c->end.bytes_after > 0;
+
     if (!c->is_read)
         return take(STRAY_READ);
     if (!p->is_current)
@@ -99,7 +115,7 @@ struct stray_step stray_decide(const struct stray_case *c)
                                    "the metadata doesn't know its topic id or its partition"};
     if (c->note.cause != STRAY_MOVED)
         return keep_as(c->note.cause);
-    if (!c->has_topic_id || (!c->end.has_batch && c->end.bytes_after > 0))
+    if (!c->has_topic_id || has_only_garbage)
         return keep_as(STRAY_DAMAGED);
     if (c->end.has_batch && may_have_lost(p, &c->end.batch))
         return keep_as(STRAY_BEFORE_UNCLEAN_EPOCH);

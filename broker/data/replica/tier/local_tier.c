@@ -12,17 +12,18 @@
 
 enum {
     RETRY_FIRST_MS = 50,
-    PATIENCE_MAX_MS = 5000,
+    PATIENCE_MAX_MS = 5000, /* how long a follower waits for a bucket that doesn't respond (rule 3) */
     RESTARTS_AT_ONCE = 4,
-    SEGMENTS_PER_CHECK = 16,
-    /* Retention follows its check at once, unless the backup holds removals. That takes two minutes at
-     * most. */
+    SEGMENTS_PER_CHECK = 16, /* the most that retention offloads after one check */
+    /* How long a check allows retention to offload. Retention follows its check at once, unless the backup
+     * holds removals, which takes two minutes at most. */
     CHECK_VALID_MS = 180000,
-    RECHECKS_PER_GRACE = 8 /* twice as many as sweeps */
+    /* How often in bucket.grace.ms partition_recheck_tier() takes effect: twice as often as sweeps run. */
+    RECHECKS_PER_GRACE = 8
 };
 
-/* Why a replica needs the bucket: rules 2, 4 and 3. A later one goes first. Each has its own queue, because a
- * repair may take hours. */
+/* Why a replica needs the bucket: rules 2, 4 and 3 of local_tier.h. A later need in this list is more urgent.
+ * Each need has its own queue in the pool, because a repair may take hours. */
 enum need { NEED_NOTHING, NEED_CHECK, NEED_REPAIR, NEED_RESTART, NEEDS };
 
 struct local_tiers {
@@ -33,46 +34,52 @@ struct local_tiers {
     struct msg *stopped;
 };
 
+/* The state of one replica of a tiered partition. */
 struct local_tier {
     struct partition *partition;
     struct catalog_job *job; /* or NULL */
     struct backoff backoff;  /* before the next job */
-    struct timer patience;   /* of a follower, by rule 3 */
-    uint32_t answers_seen;   /* when `patience` was set */
+    struct timer patience;   /* runs while a follower waits for the bucket (rule 3) */
+    uint32_t answers_seen;   /* the count of the bucket's responses when `patience` was set */
 
     /* Rule 2. */
-    /* retention wants to offload the records before it, and awaits their check; 0: it doesn't */
+    /* Retention wants to offload the records before this offset, and waits for their check; 0 if it
+     * doesn't. */
     int64_t due_end;
-    int64_t checked_end;      /* the bucket had the log's records before it, */
-    int64_t checked_ns;       /* at this time */
-    int32_t checked_epoch;    /* and in this leader epoch; tiering may have been turned off and on since */
-    struct offset_range lost; /* the first object that stays lost. It is checked again and again */
+    /* The bucket had the log's records before `checked_end`, at the time `checked_ns` and in the leader epoch
+     * `checked_epoch`. In another epoch, tiering may have been turned off and on. */
+    int64_t checked_end;
+    int64_t checked_ns;
+    int32_t checked_epoch;
+    struct offset_range lost; /* the first object that stays lost, which is checked again and again */
     bool wants_full_check;
-    int64_t next_recheck_ns;  /* partition_recheck_tier() has no effect before */
+    int64_t next_recheck_ns;  /* partition_recheck_tier() has no effect before this time */
     int32_t full_check_epoch; /* the partition epoch in which the last full check began; -1: none has ended */
     struct catalog_succession succession;
 
-    int64_t unverified_end;
-    bool is_held_back, has_lost_patience;
-    /* A follower has been empty below the tier's end, or its leader has offloaded its next record. */
+    int64_t unverified_end; /* no other replica can confirm the log's batches before this offset (rule 4) */
+    bool is_held_back;      /* the last result of local_tier_holds_back() */
+    bool has_lost_patience;
+    /* True if a follower has been empty below the tier's end, or its leader has offloaded its next record. */
     bool skips_to_end;
-    bool lacks_objects; /* the bucket does, by the last attempt to repair */
-    bool has_reported;  /* to bucket_health.h */
+    bool lacks_objects; /* true if the last check has found an object missing in the bucket */
+    bool has_reported;  /* true if this replica has reported a problem to bucket_health.h */
 };
 
-/* Checks the bucket, and then changes the log. */
+/* A job first checks the bucket, and reads the past from the catalog. Unless the check was all that the
+ * replica needed, the job then restarts or repairs the log. */
 struct catalog_job {
     struct copy_check check;
     struct msg call;
     struct exclusive_job repair;
     struct local_tiers *all;
-    struct local_tier *owner; /* NULL: it is canceled */
+    struct local_tier *owner; /* NULL if the job is canceled */
     enum need need;
-    bool is_full_check; /* of all tiered records that the log has */
-    int64_t due_end;    /* of a check for retention; 0: it is none */
-    bool changes_log;   /* its second half has begun */
+    bool is_full_check; /* true if the job checks all tiered records that the log has */
+    int64_t due_end;    /* in a check for retention, the end of the records to offload; otherwise 0 */
+    bool changes_log;   /* true once the restart or the repair has begun */
     int32_t leader_epoch, partition_epoch;
-    struct image_tier tier; /* without its catalog */
+    struct image_tier tier; /* as it was when the job began, but without its catalog */
     struct log_past past;
     enum err err;
 };
@@ -84,15 +91,18 @@ static bool has_records(const struct image_tier *tier)
     return tier && tier->start < tier->end;
 }
 
-/* One leader wrote each epoch, so the epoch of the tier's last record decides. But a log may have only
- * guessed the epoch of a batch that it lacks, and a wrong verdict would cost committed records. */
+/* Returns true if the log has other records than the bucket, as after an unclean election. One leader wrote
+ * each epoch, so it suffices to compare the epochs of the tier's last record. But the log may have only
+ * guessed the epoch of a batch that it lacks, and a wrong verdict would cost committed records. So a lost
+ * batch proves nothing, and a compacted log counts as forked only after an unclean election. */
 static bool has_forked(const struct partition *p, const struct image_tier *tier)
 {
     const struct log *log = p->log;
     const int64_t last = tier->end - 1;
     const int32_t epoch = epochs_at(log_epochs(log), last);
+    const bool are_epochs_known = epoch >= 0 && tier->last_epoch >= 0;
 
-    if (!has_records(tier) || epoch < 0 || tier->last_epoch < 0 || epoch == tier->last_epoch)
+    if (!has_records(tier) || !are_epochs_known || epoch == tier->last_epoch)
         return false;
     if (!log_is_verified(log) && log_lacks_all(log, (struct offset_range){last, tier->end}))
         return false;
@@ -100,25 +110,36 @@ static bool has_forked(const struct partition *p, const struct image_tier *tier)
            partition_in_image(p->all, p)->unclean_epoch > epochs_latest(log_epochs(log));
 }
 
-/* A follower learns of a fork or a deletion from its leader, which needs no bucket for that. */
+/* Returns true if the log must begin anew at the tier's end (rule 3). Only a replica that is about to lead
+ * looks for a fork. A follower learns of a fork or a deletion from its leader, which needs no bucket for
+ * that. */
 static bool must_restart(const struct partition *p, const struct image_tier *tier)
 {
     const struct image_partition *ip = partition_in_image(p->all, p);
     const bool leads_already = p->rep.role == ROLE_LEADER && p->rep.leader_epoch == ip->leader_epoch;
+    const bool ends_before_tier = log_end(p->log) < tier->end;
 
-    if (ip->leader < 0) /* its log is being compared (leaderless.c) */
+    if (ip->leader < 0) /* the log must stay as it is while the controller compares it (leaderless.c) */
         return false;
-    if (ip->leader != p->rep.self)
-        return log_end(p->log) < tier->end && has_records(tier) &&
-               (log_start(p->log) == log_end(p->log) || (p->local_tier && p->local_tier->skips_to_end));
-    return log_end(p->log) < tier->end || (!leads_already && has_forked(p, tier));
+    if (ip->leader != p->rep.self) {
+        const bool is_empty = log_start(p->log) == log_end(p->log);
+        const bool skips_to_end = p->local_tier && p->local_tier->skips_to_end;
+
+        if (!ends_before_tier || !has_records(tier))
+            return false;
+        return is_empty || skips_to_end;
+    }
+    if (ends_before_tier)
+        return true;
+    return !leads_already && has_forked(p, tier);
 }
 
-/* True if the log's records below the tier's end are known to be those in the bucket. */
+/* Returns true if the log's records below the tier's end are known to be those in the bucket. */
 static bool may_offload(const struct partition *p, const struct image_tier *tier)
 {
-    return has_records(tier) && partition_agrees_with_leader(p) && log_start(p->log) <= tier->end &&
-           tier->end <= log_end(p->log);
+    if (!has_records(tier) || !partition_agrees_with_leader(p))
+        return false;
+    return log_start(p->log) <= tier->end && tier->end <= log_end(p->log);
 }
 
 static bool lacks_past(const struct partition *p, const struct image_tier *tier)
@@ -126,26 +147,30 @@ static bool lacks_past(const struct partition *p, const struct image_tier *tier)
     return log_start(p->log) > tier->start && log_past_state(p->log) != PAST_KEPT;
 }
 
+/* Returns true if the log has one of the flaws of rule 4. */
 static bool is_flawed(const struct partition *p, const struct image_tier *tier)
 {
-    return lacks_past(p, tier) ||
-           (log_start(p->log) < p->local_tier->unverified_end && log_start(p->log) < tier->end) ||
-           (ranges_next(log_damage(p->log), 0).first < tier->end &&
-            partition_repair_state(p) != REPAIR_RUNNING);
+    const bool has_unverified_batches = log_start(p->log) < min(p->local_tier->unverified_end, tier->end);
+    const bool has_unrepaired_damage =
+        ranges_next(log_damage(p->log), 0).first < tier->end && partition_repair_state(p) != REPAIR_RUNNING;
+
+    return lacks_past(p, tier) || has_unverified_batches || has_unrepaired_damage;
 }
 
-/* The tiered records that the log has. */
+/* Returns the offsets of the tiered records that the log has too. */
 static struct offset_range local_copy(const struct partition *p, const struct image_tier *tier)
 {
     return range_intersection((struct offset_range){log_start(p->log), log_end(p->log)},
                               (struct offset_range){tier->start, tier->end});
 }
 
+/* Returns true if the log has records that the bucket has lost. */
 static bool keeps_last_copy(const struct partition *p, const struct image_tier *tier)
 {
     return !range_is_empty(range_intersection(p->local_tier->lost, local_copy(p, tier)));
 }
 
+/* Returns the replica's most urgent need. */
 static enum need find_need(const struct partition *p, const struct image_tier *tier)
 {
     const struct local_tier *t = p->local_tier;
@@ -159,198 +184,100 @@ static enum need find_need(const struct partition *p, const struct image_tier *t
     return t->due_end > 0 || t->wants_full_check || keeps_last_copy(p, tier) ? NEED_CHECK : NEED_NOTHING;
 }
 
-/* ---- the end of a job ---- */
+static void start_job(struct local_tier *t, const struct image_tier *tier, enum need need);
+static void skip_check(struct msg *call);
+static void on_checked(struct copy_check *check);
+static void note_check(struct local_tier *t, const struct catalog_job *job);
+static void note_loss(struct local_tier *t, const struct catalog_job *job);
+static void report_loss(struct local_tier *t, const struct copy_check *check, struct offset_range kept);
+static void report_problem(struct local_tier *t, const char *why);
+static void allow_retention(struct local_tier *t, const struct catalog_job *job);
+static bool is_still_due(const struct catalog_job *job);
+static void restart_log(struct catalog_job *job, struct partition *p);
+static void on_restarted(struct msg *call);
+static bool begin_repair(struct exclusive_job *repair);
+static enum err repair_log(struct exclusive_job *repair, struct log *log);
+static void on_repaired(struct exclusive_job *repair, enum err err);
+static void end_job(struct catalog_job *job);
+static void cancel_job(struct local_tier *t);
 
-static void report_problem(struct local_tier *t, const char *why)
+/* ---- a job, step 1: check the bucket ---- */
+
+/* Starts a job for the replica's need. A more urgent need cancels the running job, unless that job is already
+ * changing the log. */
+static void start_job_if_needed(struct local_tier *t, const struct image_tier *tier)
 {
-    if (why || t->has_reported)
-        bucket_problem_set(t->partition->all->owner->node, BUCKET_READS, why);
-    t->has_reported = why != NULL;
-}
+    const struct partition *p = t->partition;
+    const enum need need = find_need(p, tier);
 
-static void end_job(struct catalog_job *job)
-{
-    struct local_tiers *all = job->all;
-    struct local_tier *t = job->owner;
-
-    if (t) {
-        t->job = NULL;
-        if (job->err)
-            backoff_wait(&t->backoff, all->ps->owner->loop);
-        else
-            backoff_reset(&t->backoff);
-        local_tier_check(t->partition);
-    }
-    log_past_drop(&job->past);
-    heap_free(all->ps->heap, job);
-    if (--all->n_jobs == 0 && all->stopped)
-        loop_return(all->stopped);
-}
-
-static void cancel_job(struct local_tier *t)
-{
-    if (!t->job)
+    if (t->job && t->job->need < need && !t->job->changes_log)
+        cancel_job(t);
+    if (need == NEED_NOTHING) {
+        report_problem(t, NULL);
         return;
-    copy_check_cancel(&t->job->check);
-    t->wants_full_check |= t->job->is_full_check;
-    t->job->owner = NULL;
-    t->job = NULL;
+    }
+    if (t->job || backoff_is_waiting(&t->backoff) || log_is_offline(p->log))
+        return;
+    /* An image from before this process has registered may show a tier that is long gone. */
+    if (partitions_is_image_current(p->all))
+        start_job(t, tier, need);
 }
 
-/* ---- changing the log ---- */
-
-static void renew_patience(struct local_tier *t)
+/* A job normally checks all tiered records of the log. A check for retention covers only the records to
+ * offload, and a repeated check only the lost object. */
+static struct offset_range offsets_to_check(const struct local_tier *t, const struct image_tier *tier,
+                                            enum need need)
 {
-    timer_stop(&t->patience);
-    t->has_lost_patience = false;
+    const struct offset_range all = local_copy(t->partition, tier);
+
+    if (need != NEED_CHECK || t->wants_full_check)
+        return all;
+    return range_intersection(all, t->due_end > 0 ? (struct offset_range){0, t->due_end} : t->lost);
 }
 
-static void on_restarted(struct msg *call)
+static void start_job(struct local_tier *t, const struct image_tier *tier, enum need need)
 {
-    struct catalog_job *job = container_of(call, struct catalog_job, call);
-
-    if (job->owner && !job->err)
-        renew_patience(job->owner);
-    end_job(job);
-}
-
-static void restart_log(struct catalog_job *job, struct partition *p)
-{
+    const struct partition *p = t->partition;
     struct partitions *ps = p->all;
-    const struct follow_replica replica = follower_describe(ps, p);
-    struct follow_step step = follow_decide_for_past(&replica, &job->past);
+    struct catalog_job *job = heap_alloc(ps->heap, sizeof(*job));
+    const bool is_full_check = need != NEED_CHECK || t->wants_full_check;
 
-    COVER(replica_restarts_at_the_tiered_end);
-    TRACE(ps->io, tier_restarts_log, log_name(p->log), (long long)step.offset, (long long)log_end(p->log));
-    step.offloads = has_records(&job->tier);
-    if (keeps_last_copy(p, &job->tier)) {
-        step.sets_aside = true;
-        step.saved_end = min(step.saved_end, job->check.lost.first);
-        step.committed_end = max(step.committed_end, min(job->tier.end, log_end(p->log)));
-    }
-    job->changes_log = true;
-    partition_apply_metadata(ps, p); /* holds back a follower that has lost its patience */
-    partition_truncate(ps, p, &step, &job->err, call_begin(ps->owner->loop, &job->call, on_restarted));
-}
-
-static bool is_within(struct offset_range inner, struct offset_range outer)
-{
-    return range_is_empty(inner) || (outer.first <= inner.first && inner.end <= outer.end);
-}
-
-/* True if the log may be changed as the job has planned. The tier may have grown meanwhile. */
-static bool is_still_due(const struct catalog_job *job)
-{
-    const struct partition *p = job->owner ? job->owner->partition : NULL;
-    const struct image_tier *now = p ? partition_tier(p) : NULL;
-
-    return now && now->end >= job->tier.end && p->rep.leader_epoch == job->leader_epoch &&
-           p->rep.leader_epoch == partition_in_image(p->all, p)->leader_epoch && p->n_truncations == 0 &&
-           !log_is_lent(p->log) && find_need(p, &job->tier) == job->need &&
-           is_within(local_copy(p, &job->tier), job->check.offsets);
-}
-
-static bool begin_repair(struct exclusive_job *repair)
-{
-    const struct catalog_job *job = container_of(repair, struct catalog_job, repair);
-    const struct partition *p = open_log_user(repair->open);
-
-    return is_still_due(job) && p->rep.hw >= job->tier.end;
-}
-
-static enum err repair_log(struct exclusive_job *repair, struct log *log)
-{
-    return log_adopt_past(log, &container_of(repair, struct catalog_job, repair)->past);
-}
-
-static void on_repaired(struct exclusive_job *repair, enum err err)
-{
-    struct catalog_job *job = container_of(repair, struct catalog_job, repair);
-    struct partition *p = job->owner ? job->owner->partition : NULL;
-
-    if (p && !err) {
-        COVER(bucket_repairs_a_log);
-        TRACE(p->all->io, tier_repairs_log, log_name(p->log), (long long)job->past.end);
-        store_check_retention(p->open);
-        repair_retry(p->all, p);
-    }
-    job->err = err;
-    end_job(job);
-}
-
-/* ---- checking the bucket ---- */
-
-static void report_loss(struct local_tier *t, const struct copy_check *check, struct offset_range kept)
-{
-    char text[BUCKET_PROBLEM_MAX];
-
-    (void)snprintf(
-        text, sizeof(text),
-        "%.130s: %.260s. The broker keeps its copy of offsets %lld to %lld. If the loss doesn't heal, "
-        "put the object back, or let that broker lead the partition and delete the records before offset "
-        "%lld",
-        log_name(t->partition->log), check->why, (long long)kept.first, (long long)kept.end - 1,
-        (long long)kept.first);
-    report_problem(t, text);
-}
-
-/* What no replica can put back, the leader uploads under new names. It begins with a loss that its own log
- * covers, if there is one. */
-static void note_loss(struct local_tier *t, const struct catalog_job *job)
-{
-    struct partition *p = t->partition;
-    const struct copy_check *check = &job->check;
-    const struct offset_range kept = range_intersection(check->lost, local_copy(p, &job->tier));
-    const int64_t first = max(check->lost.first, job->tier.start);
-
-    t->lost = check->lost;
-    t->checked_end = min(t->checked_end, check->lost.first);
-    if (range_is_empty(kept))
-        report_problem(t, check->why);
+    *job = (struct catalog_job){
+        .check = {.all = &ps->local_tiers->checks,
+                  .queue = &ps->local_tiers->queues[need],
+                  .id = p->id,
+                  .offsets = offsets_to_check(t, tier, need),
+                  .reads_records = need == NEED_REPAIR,
+                  .past = &job->past,
+                  .done = on_checked},
+        .all = ps->local_tiers,
+        .owner = t,
+        .need = need,
+        .is_full_check = is_full_check,
+        .due_end = is_full_check ? 0 : t->due_end,
+        .leader_epoch = p->rep.leader_epoch,
+        .partition_epoch = p->rep.partition_epoch,
+        .tier = {.start = tier->start, .end = tier->end, .last_epoch = tier->last_epoch}};
+    t->job = job;
+    t->wants_full_check = false;
+    if (!object_ref_decode(tier->catalog, &job->check.catalog))
+        job->check.catalog.id.kind = 0; /* the check then finds the catalog lost */
+    log_past_init(&job->past, ps->heap, tier->end);
+    job->all->n_jobs++;
+    if (has_records(tier))
+        copy_check_start(&job->check);
     else
-        report_loss(t, check, kept);
-    tier_suspect_loss(p, first < log_start(p->log) && check->next_lost > 0 ? check->next_lost : first);
+        loop_post(ps->owner->loop, &job->call, skip_check);
 }
 
-static void allow_retention(struct local_tier *t, const struct catalog_job *job)
+/* Takes the place of the check for a tier without records, which has no catalog, and an empty past. */
+static void skip_check(struct msg *call)
 {
-    const struct copy_check *check = &job->check;
-    struct partition *p = t->partition;
-    const int64_t end = range_is_empty(check->lost) ? job->tier.end : check->lost.first;
-
-    t->checked_end = min(job->due_end, end);
-    t->due_end = 0;
-    t->checked_ns = loop_now(p->all->owner->loop);
-    t->checked_epoch = job->leader_epoch;
-    store_check_retention(p->open);
+    on_checked(&container_of(call, struct catalog_job, call)->check);
 }
 
-/* The objects of an older catalog may have been removed for good reasons, so only a failure with the current
- * one is reported. */
-static void note_check(struct local_tier *t, const struct catalog_job *job)
-{
-    struct partition *p = t->partition;
-    const struct copy_check *check = &job->check;
-    const struct image_tier *now = partition_tier(p);
-    const bool is_current = now && now->start == job->tier.start && now->end == job->tier.end;
-
-    t->lacks_objects = is_current && job->err == E_NOENT;
-    if (job->err && t->backoff.failures == 0)
-        TRACE(p->all->io, tier_not_read, log_name(p->log), check->why);
-    if (job->is_full_check) {
-        t->wants_full_check |= check->err && range_is_empty(check->lost);
-        t->full_check_epoch = job->partition_epoch;
-    }
-    if (!job->err && is_within(range_intersection(t->lost, local_copy(p, &job->tier)), check->offsets))
-        t->lost = (struct offset_range){0};
-    if (!range_is_empty(check->lost))
-        note_loss(t, job);
-    else if (job->err ? is_current : range_is_empty(t->lost))
-        report_problem(t, job->err ? check->why : NULL);
-    if (!check->err && job->due_end > 0)
-        allow_retention(t, job);
-}
-
+/* Ends the job after its check, or goes on to change the log. A lost object fails a repair, but not a
+ * restart, which can't wait for the bucket to be healed (rule 3). */
 static void on_checked(struct copy_check *check)
 {
     struct catalog_job *job = container_of(check, struct catalog_job, check);
@@ -372,68 +299,215 @@ static void on_checked(struct copy_check *check)
     }
 }
 
-static struct offset_range offsets_to_check(const struct local_tier *t, const struct image_tier *tier,
-                                            enum need need)
+static bool is_within(struct offset_range inner, struct offset_range outer)
 {
-    const struct offset_range all = local_copy(t->partition, tier);
-
-    if (need != NEED_CHECK || t->wants_full_check)
-        return all;
-    return range_intersection(all, t->due_end > 0 ? (struct offset_range){0, t->due_end} : t->lost);
+    return range_is_empty(inner) || (outer.first <= inner.first && inner.end <= outer.end);
 }
 
-/* A tier without records has no catalog, and an empty past. */
-static void skip_check(struct msg *call)
+/* Takes over the result of a check. The objects of an older catalog may have been removed for good reasons,
+ * so a failure is reported only if the tier hasn't changed since the job began. */
+static void note_check(struct local_tier *t, const struct catalog_job *job)
 {
-    on_checked(&container_of(call, struct catalog_job, call)->check);
-}
+    struct partition *p = t->partition;
+    const struct copy_check *check = &job->check;
+    const struct image_tier *now = partition_tier(p);
+    const bool is_current = now && now->start == job->tier.start && now->end == job->tier.end;
 
-static void start_job(struct local_tier *t, const struct image_tier *tier, enum need need)
-{
-    const struct partition *p = t->partition;
-    struct partitions *ps = p->all;
-    struct catalog_job *job = t->job = heap_alloc(ps->heap, sizeof(*job));
-
-    *job = (struct catalog_job){
-        .check = {.all = &ps->local_tiers->checks,
-                  .queue = &ps->local_tiers->queues[need],
-                  .id = p->id,
-                  .offsets = offsets_to_check(t, tier, need),
-                  .reads_records = need == NEED_REPAIR,
-                  .past = &job->past,
-                  .done = on_checked},
-        .all = ps->local_tiers,
-        .owner = t,
-        .need = need,
-        .is_full_check = need != NEED_CHECK || t->wants_full_check,
-        .due_end = need == NEED_CHECK && !t->wants_full_check ? t->due_end : 0,
-        .leader_epoch = p->rep.leader_epoch,
-        .partition_epoch = p->rep.partition_epoch,
-        .tier = {.start = tier->start, .end = tier->end, .last_epoch = tier->last_epoch}};
-    t->wants_full_check = false;
-    if (!object_ref_decode(tier->catalog, &job->check.catalog))
-        job->check.catalog.id.kind = 0;
-    log_past_init(&job->past, ps->heap, tier->end);
-    job->all->n_jobs++;
-    if (has_records(tier))
-        copy_check_start(&job->check);
-    else
-        loop_post(ps->owner->loop, &job->call, skip_check);
-}
-
-/* An image from before this process has registered may show a tier that is long gone. */
-static void start_job_if_needed(struct local_tier *t, const struct image_tier *tier)
-{
-    const struct partition *p = t->partition;
-    const enum need need = find_need(p, tier);
-
-    if (t->job && t->job->need < need && !t->job->changes_log)
-        cancel_job(t);
-    if (need == NEED_NOTHING)
+    t->lacks_objects = is_current && job->err == E_NOENT;
+    if (job->err && t->backoff.failures == 0)
+        TRACE(p->all->io, tier_not_read, log_name(p->log), check->why);
+    if (job->is_full_check) {
+        t->wants_full_check |= check->err && range_is_empty(check->lost);
+        t->full_check_epoch = job->partition_epoch;
+    }
+    /* An earlier loss is over if this check has covered it, and has found nothing wrong. */
+    if (!job->err && is_within(range_intersection(t->lost, local_copy(p, &job->tier)), check->offsets))
+        t->lost = (struct offset_range){0};
+    if (!range_is_empty(check->lost))
+        note_loss(t, job);
+    else if (job->err && is_current)
+        report_problem(t, check->why);
+    else if (!job->err && range_is_empty(t->lost))
         report_problem(t, NULL);
-    else if (!t->job && !backoff_is_waiting(&t->backoff) && partitions_is_image_current(p->all) &&
-             !log_is_offline(p->log))
-        start_job(t, tier, need);
+    if (!check->err && job->due_end > 0)
+        allow_retention(t, job);
+}
+
+/* Notes a lost object that the check couldn't put back, and reports it. A leader then uploads the records
+ * under new names. If the first loss lies before this log's start, the leader begins with the second loss,
+ * which its own log covers. */
+static void note_loss(struct local_tier *t, const struct catalog_job *job)
+{
+    struct partition *p = t->partition;
+    const struct copy_check *check = &job->check;
+    const struct offset_range kept = range_intersection(check->lost, local_copy(p, &job->tier));
+    const int64_t first = max(check->lost.first, job->tier.start);
+
+    t->lost = check->lost;
+    t->checked_end = min(t->checked_end, check->lost.first);
+    if (range_is_empty(kept))
+        report_problem(t, check->why);
+    else
+        report_loss(t, check, kept);
+    tier_suspect_loss(p, first < log_start(p->log) && check->next_lost > 0 ? check->next_lost : first);
+}
+
+static void report_loss(struct local_tier *t, const struct copy_check *check, struct offset_range kept)
+{
+    char text[BUCKET_PROBLEM_MAX];
+
+    (void)snprintf(
+        text, sizeof(text),
+        "%.130s: %.260s. The broker keeps its copy of offsets %lld to %lld. If the loss doesn't heal, "
+        "put the object back, or let that broker lead the partition and delete the records before offset "
+        "%lld",
+        log_name(t->partition->log), check->why, (long long)kept.first, (long long)kept.end - 1,
+        (long long)kept.first);
+    report_problem(t, text);
+}
+
+/* Tells the operator of a problem with the bucket. If `why` is NULL, withdraws this replica's report. */
+static void report_problem(struct local_tier *t, const char *why)
+{
+    if (why || t->has_reported)
+        bucket_problem_set(t->partition->all->owner->node, BUCKET_READS, why);
+    t->has_reported = why != NULL;
+}
+
+/* Lets retention offload the records that the job has checked, up to the first lost object. */
+static void allow_retention(struct local_tier *t, const struct catalog_job *job)
+{
+    const struct copy_check *check = &job->check;
+    struct partition *p = t->partition;
+    const int64_t end = range_is_empty(check->lost) ? job->tier.end : check->lost.first;
+
+    t->checked_end = min(job->due_end, end);
+    t->due_end = 0;
+    t->checked_ns = loop_now(p->all->owner->loop);
+    t->checked_epoch = job->leader_epoch;
+    store_check_retention(p->open);
+}
+
+/* ---- step 2: restart or repair the log ---- */
+
+/* Returns true if the log may still be changed as the job has planned. The tier may have grown since the job
+ * began. But the leader and the replica's need must be the same, and the check must have covered all records
+ * that the log would give up. */
+static bool is_still_due(const struct catalog_job *job)
+{
+    if (!job->owner)
+        return false;
+    const struct partition *p = job->owner->partition;
+    const struct image_tier *now = partition_tier(p);
+
+    if (!now || now->end < job->tier.end)
+        return false;
+    if (p->rep.leader_epoch != job->leader_epoch ||
+        p->rep.leader_epoch != partition_in_image(p->all, p)->leader_epoch)
+        return false;
+    if (p->n_truncations > 0 || log_is_lent(p->log))
+        return false;
+    return find_need(p, &job->tier) == job->need && is_within(local_copy(p, &job->tier), job->check.offsets);
+}
+
+/* Empties the log, and lets it begin at the tier's end with the past from the catalog (rule 3). If the bucket
+ * has lost records that the log has, these are set aside as committed records. */
+static void restart_log(struct catalog_job *job, struct partition *p)
+{
+    struct partitions *ps = p->all;
+    const struct follow_replica replica = follower_describe(ps, p);
+    struct follow_step step = follow_decide_for_past(&replica, &job->past);
+
+    COVER(replica_restarts_at_the_tiered_end);
+    TRACE(ps->io, tier_restarts_log, log_name(p->log), (long long)step.offset, (long long)log_end(p->log));
+    step.offloads = has_records(&job->tier);
+    if (keeps_last_copy(p, &job->tier)) {
+        step.sets_aside = true;
+        step.saved_end = min(step.saved_end, job->check.lost.first);
+        step.committed_end = max(step.committed_end, min(job->tier.end, log_end(p->log)));
+    }
+    job->changes_log = true;
+    partition_apply_metadata(ps, p); /* holds back a follower that has lost its patience */
+    partition_truncate(ps, p, &step, &job->err, call_begin(ps->owner->loop, &job->call, on_restarted));
+}
+
+static void renew_patience(struct local_tier *t)
+{
+    timer_stop(&t->patience);
+    t->has_lost_patience = false;
+}
+
+static void on_restarted(struct msg *call)
+{
+    struct catalog_job *job = container_of(call, struct catalog_job, call);
+
+    if (job->owner && !job->err)
+        renew_patience(job->owner);
+    end_job(job);
+}
+
+/* Decides at the last moment whether the repair runs. The log's start must not pass its high watermark. */
+static bool begin_repair(struct exclusive_job *repair)
+{
+    const struct catalog_job *job = container_of(repair, struct catalog_job, repair);
+    const struct partition *p = open_log_user(repair->open);
+
+    return is_still_due(job) && p->rep.hw >= job->tier.end;
+}
+
+/* Runs in the pool. Offloads all records below the tier's end, and with them the log's flaws (rule 4). */
+static enum err repair_log(struct exclusive_job *repair, struct log *log)
+{
+    return log_adopt_past(log, &container_of(repair, struct catalog_job, repair)->past);
+}
+
+static void on_repaired(struct exclusive_job *repair, enum err err)
+{
+    struct catalog_job *job = container_of(repair, struct catalog_job, repair);
+    struct partition *p = job->owner ? job->owner->partition : NULL;
+
+    if (p && !err) {
+        COVER(bucket_repairs_a_log);
+        TRACE(p->all->io, tier_repairs_log, log_name(p->log), (long long)job->past.end);
+        store_check_retention(p->open);
+        repair_retry(p->all, p);
+    }
+    job->err = err;
+    end_job(job);
+}
+
+/* ---- the end of a job ---- */
+
+/* Frees the job, and looks for the replica's next need: at once after a success, and otherwise after a
+ * back-off. */
+static void end_job(struct catalog_job *job)
+{
+    struct local_tiers *all = job->all;
+    struct local_tier *t = job->owner;
+
+    if (t) {
+        t->job = NULL;
+        if (job->err)
+            backoff_wait(&t->backoff, all->ps->owner->loop);
+        else
+            backoff_reset(&t->backoff);
+        local_tier_check(t->partition);
+    }
+    log_past_drop(&job->past);
+    heap_free(all->ps->heap, job);
+    if (--all->n_jobs == 0 && all->stopped)
+        loop_return(all->stopped);
+}
+
+/* Detaches the replica's job, which then ends by itself. A full check is still owed afterwards. */
+static void cancel_job(struct local_tier *t)
+{
+    if (!t->job)
+        return;
+    copy_check_cancel(&t->job->check);
+    t->wants_full_check |= t->job->is_full_check;
+    t->job->owner = NULL;
+    t->job = NULL;
 }
 
 /* ---- replicas ---- */
@@ -452,7 +526,8 @@ static void begin_patience(struct local_tier *t)
     timer_set(loop, &t->patience, loop_now(loop) + min(t->backoff.max_ms, PATIENCE_MAX_MS) * NS_PER_MS);
 }
 
-/* A broker that comes back has a long queue of jobs. While that moves, the bucket isn't down. */
+/* Lets a follower stop waiting for the bucket (rule 3). But a broker that comes back has a long queue of
+ * jobs. As long as that queue moves, the bucket isn't down, and the follower keeps waiting. */
 static void on_patience_ended(struct timer *timer)
 {
     struct local_tier *t = container_of(timer, struct local_tier, patience);
@@ -465,12 +540,14 @@ static void on_patience_ended(struct timer *timer)
     local_tier_check(t->partition);
 }
 
-/* Returns NULL if the partition has neither a tier nor a past, or the node stops. */
+/* Returns the replica's state, and creates it if needed. Returns NULL if the partition has neither a tier nor
+ * a past, or if the node stops. */
 static struct local_tier *find_or_add(struct partition *p)
 {
     struct local_tier *t = p->local_tier;
+    const bool is_tiered = partition_tier(p) || log_past_state(p->log) != PAST_NONE;
 
-    if ((!partition_tier(p) && log_past_state(p->log) == PAST_NONE) || p->all->stopping)
+    if (!is_tiered || p->all->stopping)
         return NULL;
     if (t)
         return t;
@@ -497,19 +574,33 @@ void local_tier_forget(struct partition *p)
     p->local_tier = NULL;
 }
 
-/* Rule 1. Without a tier, the offloaded records are gone. */
-static void follow_start(struct partition *p, const struct image_tier *tier)
+/* Returns true if the log's past describes records before `start`, which are deleted. If the partition has no
+ * tier, or the tier begins within the log, all offloaded records are gone. */
+static bool has_outdated_past(const struct partition *p, const struct image_tier *tier, int64_t start)
 {
     const struct epochs *epochs = log_epochs(p->log);
-    const int64_t own = log_start(p->log);
-    const int64_t start = !tier ? own : tier->start < p->rep.hw ? tier->start : p->rep.hw;
-    const bool shortens_past =
-        log_past_state(p->log) != PAST_NONE &&
-        (tier ? tier->start >= own || (epochs->n > 0 && epochs->v[0].start < start) : true);
 
-    if ((start > own || shortens_past) && partition_agrees_with_leader(p) &&
-        partitions_is_image_current(p->all))
+    if (log_past_state(p->log) == PAST_NONE)
+        return false;
+    if (!tier || tier->start >= log_start(p->log))
+        return true;
+    return epochs->n > 0 && epochs->v[0].start < start;
+}
+
+/* Deletes the records before the tier's start (rule 1), as far as the high watermark allows. The deletion
+ * also shortens the log's past. */
+static void follow_start(struct partition *p, const struct image_tier *tier)
+{
+    const int64_t start = tier ? min(tier->start, p->rep.hw) : log_start(p->log);
+    const bool is_due = start > log_start(p->log) || has_outdated_past(p, tier, start);
+
+    if (is_due && partition_agrees_with_leader(p) && partitions_is_image_current(p->all))
         (void)!store_delete_records(p->all->store, p->open, start); /* the next check tries again */
+}
+
+static bool is_held_back(const struct partition *p)
+{
+    return p->local_tier && p->local_tier->is_held_back;
 }
 
 void local_tier_check(struct partition *p)
@@ -519,13 +610,13 @@ void local_tier_check(struct partition *p)
 
     if (p->all->stopping || log_is_lent(p->log) || p->n_truncations > 0)
         return;
-    if (p->local_tier && p->local_tier->is_held_back && !local_tier_holds_back(p)) {
-        partition_apply_metadata(p->all, p); /* calls this again */
+    if (is_held_back(p) && !local_tier_holds_back(p)) {
+        partition_apply_metadata(p->all, p); /* gives the replica its role, and calls this function again */
         return;
     }
     follow_start(p, tier);
     if (!t || !tier) {
-        if (!p->local_tier || !p->local_tier->is_held_back) /* or else the end of its job releases it first */
+        if (!is_held_back(p)) /* otherwise the end of the job must first give the replica its role */
             local_tier_forget(p);
         return;
     }
@@ -547,33 +638,36 @@ void local_tier_check_soon(struct partition *p)
         timer_set(loop, &t->backoff.timer, loop_now(loop));
 }
 
+/* Returns the offset below which a check that is still valid has found the records in the bucket, or 0. */
 static int64_t checked_end(const struct local_tier *t, const struct image_tier *tier)
 {
     const struct partition *p = t->partition;
     const bool is_fresh = loop_now(p->all->owner->loop) - t->checked_ns < CHECK_VALID_MS * NS_PER_MS;
+    const bool is_same_tier = t->checked_epoch == p->rep.leader_epoch && t->checked_end <= tier->end;
 
-    return is_fresh && t->checked_epoch == p->rep.leader_epoch && t->checked_end <= tier->end ? t->checked_end
-                                                                                              : 0;
+    return is_fresh && is_same_tier ? t->checked_end : 0;
 }
 
 int64_t local_tier_retention_end(struct partition *p)
 {
     const struct image_tier *tier = partition_tier(p);
     struct local_tier *t = find_or_add(p);
-    int64_t end, due_end;
 
     if (!tier && !log_settings(p->log)->tiered && log_past_state(p->log) == PAST_NONE)
-        return p->rep.hw;
+        return p->rep.hw; /* the partition has nothing to do with tiered storage */
     if (!tier)
-        local_tier_check_soon(p);
+        local_tier_check_soon(p); /* the log may have a past to forget */
     if (!t || !may_offload(p, tier))
         return log_start(p->log);
-    end = checked_end(t, tier);
-    due_end = log_retention_due_end(p->log, io_wall_ms(p->all->io), tier->end, SEGMENTS_PER_CHECK);
+
+    int64_t end = checked_end(t, tier);
+    const int64_t due_end =
+        log_retention_due_end(p->log, io_wall_ms(p->all->io), tier->end, SEGMENTS_PER_CHECK);
+
     t->due_end = due_end > max(end, log_start(p->log)) ? due_end : 0;
     start_job_if_needed(t, tier);
     end = min(end, p->rep.hw);
-    return end > log_start(p->log) ? end : log_start(p->log);
+    return max(end, log_start(p->log));
 }
 
 static void request_full_check(struct local_tier *t)
@@ -582,8 +676,8 @@ static void request_full_check(struct local_tier *t)
     local_tier_check_soon(t->partition);
 }
 
-/* A sweep that finds a new loss comes after the pause. The calls in between are about a loss that this
- * replica has already looked for. */
+/* Calls that come soon after a recheck are ignored, because they are about a loss that this replica has
+ * already looked for. A sweep that finds a new loss comes after that pause. */
 void partition_recheck_tier(struct partition *p)
 {
     const struct serving_loop *owner = p->all->owner;
@@ -597,7 +691,8 @@ void partition_recheck_tier(struct partition *p)
     request_full_check(t);
 }
 
-/* A bucket that is down delays no move: the new replica then copies all that this log has. */
+/* Each partition epoch of the move needs one full check, which may also fail. So a bucket that is down delays
+ * no move. The new replica then copies all that this log has. */
 bool local_tier_delays_move(struct partition *p)
 {
     const struct image_tier *tier = partition_tier(p);
@@ -635,8 +730,11 @@ bool local_tier_holds_back(struct partition *p)
 {
     const struct image_tier *tier = partition_tier(p);
     const struct local_tier *t = find_or_add(p);
-    bool holds = t && t->job && t->job->need == NEED_RESTART && t->job->changes_log;
+    const struct catalog_job *job = t ? t->job : NULL;
+    bool holds = job && job->need == NEED_RESTART && job->changes_log;
 
+    /* A leader waits for its restart however long that takes. A follower waits only until it loses its
+     * patience. */
     if (!holds && tier && must_restart(p, tier))
         holds = partition_in_image(p->all, p)->leader == p->rep.self || local_tier_awaits_past(p);
     if (p->local_tier)
@@ -652,49 +750,57 @@ void local_tier_describe_source(const struct partition *p, struct follow_source 
     if (!tier)
         return;
     source->offloaded = (struct offset_range){tier->start, start};
-    source->epoch_at_start = start < tier->end    ? epochs_at(log_epochs(p->log), start)
-                             : start == tier->end ? tier->last_epoch
-                                                  : -1;
+    if (start < tier->end)
+        source->epoch_at_start = epochs_at(log_epochs(p->log), start);
+    else
+        source->epoch_at_start = start == tier->end ? tier->last_epoch : -1;
+}
+
+/* Returns false if the bucket has been found to lack objects of the partition. */
+static bool may_bucket_help(const struct partition *p)
+{
+    return p->local_tier && !p->local_tier->lacks_objects;
 }
 
 bool local_tier_may_repair(const struct partition *p)
 {
     const struct image_tier *tier = partition_tier(p);
 
-    return has_records(tier) && ranges_next(log_damage(p->log), 0).first < tier->end && p->local_tier &&
-           !p->local_tier->lacks_objects;
+    return has_records(tier) && ranges_next(log_damage(p->log), 0).first < tier->end && may_bucket_help(p);
 }
 
 bool local_tier_expects_past(const struct partition *p)
 {
-    return log_past_state(p->log) == PAST_MISSING && p->local_tier && !p->local_tier->lacks_objects &&
-           may_offload(p, partition_tier(p));
+    return log_past_state(p->log) == PAST_MISSING && may_bucket_help(p) && may_offload(p, partition_tier(p));
 }
 
-/* A batch that is sent again has the same timestamps. */
+/* Returns true if the batch is a producer's first, and is newer than all tiered records. It can't be the
+ * retry of a tiered batch then, because a retry has the same timestamps. */
 static bool is_of_new_producer(const struct partition *p, const struct batch_view *v)
 {
     const struct image_tier *tier = partition_tier(p);
+    const bool can_compare_timestamps = !log_settings(p->log)->append_time && tier->oldest_end > 0;
 
-    return v->base_sequence == 0 && !log_settings(p->log)->append_time && tier->oldest_end > 0 &&
-           v->max_timestamp > tier->max_timestamp;
+    return v->base_sequence == 0 && can_compare_timestamps && v->max_timestamp > tier->max_timestamp;
 }
 
 bool local_tier_may_hide_duplicate(const struct partition *p, struct slice batch)
 {
     struct batch_view v;
 
-    return local_tier_expects_past(p) && !batch_head(batch, &v) && v.producer_id >= 0 &&
-           v.base_sequence >= 0 && !producers_get(log_producers(p->log), v.producer_id) &&
-           !is_of_new_producer(p, &v);
+    if (!local_tier_expects_past(p) || batch_head(batch, &v) != E_OK)
+        return false;
+    if (v.producer_id < 0 || v.base_sequence < 0)
+        return false;
+    return !producers_get(log_producers(p->log), v.producer_id) && !is_of_new_producer(p, &v);
 }
 
 bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch)
 {
     const struct epochs *known = log_epochs(p->log);
+    const int32_t first_known = known->n > 0 ? known->v[0].epoch : p->rep.leader_epoch;
 
-    return local_tier_expects_past(p) && epoch < (known->n > 0 ? known->v[0].epoch : p->rep.leader_epoch) &&
-           epoch < partition_tier(p)->last_epoch;
+    return local_tier_expects_past(p) && epoch < first_known && epoch < partition_tier(p)->last_epoch;
 }
 
 void local_tier_note_unverified(struct partition *p, int64_t end)

@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 enum {
-    BEGINS_MS = 2000, /* after the first failure */
-    ENDS_MS = 120000  /* after the last one */
+    BEGINS_MS = 2000, /* the operator is told if reads still fail this long after the first failure */
+    ENDS_MS = 120000  /* the problem is over this long after the last failure */
 };
 
 void read_problem_note_failure(struct read_problem *problem, const struct partition_id *id,
@@ -32,10 +32,12 @@ void read_problem_note_failure(struct read_problem *problem, const struct partit
         bucket_problem_set(node, BUCKET_READS, text);
     else if (!problem->is_reported)
         TRACE(node->io, bucket_problem_began, "reading", text);
-    *problem->loops_reporting += !problem->is_reported;
+    if (!problem->is_reported)
+        (*problem->loops_reporting)++;
     problem->is_reported = true;
 }
 
+/* Ends this loop's problem. The node's problem ends with that of the last loop. */
 static void end_problem(struct read_problem *problem)
 {
     struct node *node = problem->owner->node;
@@ -48,8 +50,10 @@ static void end_problem(struct read_problem *problem)
 void read_problem_note_success(struct read_problem *problem, const struct partition_id *id,
                                const struct span *span)
 {
-    if (slice_eq(partition_id_key(&problem->id), partition_id_key(id)) && span->kind == problem->span.kind &&
-        span->first < problem->span.end && span->end > problem->span.first)
+    const bool is_same_partition = slice_eq(partition_id_key(&problem->id), partition_id_key(id));
+    const bool overlaps = span->first < problem->span.end && span->end > problem->span.first;
+
+    if (is_same_partition && span->kind == problem->span.kind && overlaps)
         end_problem(problem);
 }
 

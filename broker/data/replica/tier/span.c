@@ -1,16 +1,21 @@
 #include "broker/data/replica/tier/span.h"
+#include "base/check.h"
 #include "broker/data/replica/tier/cache_file.h"
 #include <stdlib.h>
 
+/* A block remembers a batch's position this often, so that a search for an offset reads little of the
+ * file. */
 enum { POSITION_EVERY_BYTES = 16 << 10 };
 
 void span_content_init(struct span_content *c, struct heap *heap, const struct span *span,
                        const struct span_content *parent)
 {
     *c = (struct span_content){.span = *span, .heap = heap};
-    for (int i = 0; parent && i < parent->aborted.n; i++)
-        if (parent->aborted.v[i].last >= span->first && parent->aborted.v[i].first < span->end)
-            *vector_add(heap, &c->aborted) = parent->aborted.v[i];
+    if (!parent)
+        return;
+    each (transaction, parent->aborted)
+        if (transaction->last >= span->first && transaction->first < span->end)
+            *vector_add(heap, &c->aborted) = *transaction;
 }
 
 void span_content_drop(struct span_content *c)
@@ -28,7 +33,9 @@ static int compare_offset_to_span(const void *key, const void *element)
     const int64_t offset = *(const int64_t *)key;
     const struct span *span = element;
 
-    return offset < span->first ? -1 : offset >= span->end;
+    if (offset < span->first)
+        return -1;
+    return offset >= span->end ? 1 : 0;
 }
 
 const struct span *span_child_at(const struct span_content *c, int64_t offset)
@@ -52,9 +59,9 @@ int64_t span_position_before(const struct span_content *block, int64_t offset)
 
 static void add_runs(struct span_content *c, const struct runs *runs)
 {
-    each (r, *runs) {
+    each (run, *runs) {
         *vector_add(c->heap, &c->children) =
-            (struct span){SPAN_RUN, r->first, r->end, r->max_timestamp, r->bytes, .run = *r};
+            (struct span){SPAN_RUN, run->first, run->end, run->max_timestamp, run->bytes, .run = *run};
     }
 }
 
@@ -65,9 +72,9 @@ static enum err load_catalog(struct bucket_call *call, struct arena *a, struct s
 
     if (err)
         return err;
-    each (p, catalog.pages) {
+    each (page, catalog.pages) {
         *vector_add(c->heap, &c->children) =
-            (struct span){SPAN_PAGE, p->first, p->end, p->max_timestamp, p->bytes, .page = *p};
+            (struct span){SPAN_PAGE, page->first, page->end, page->max_timestamp, page->bytes, .page = *page};
     }
     add_runs(c, &catalog.tail);
     return E_OK;
@@ -85,11 +92,13 @@ static enum err load_page(struct bucket_call *call, struct arena *a, struct span
 
 static int compare_markers(const void *a, const void *b)
 {
-    const struct aborted *x = a, *y = b;
+    const struct aborted *x = a;
+    const struct aborted *y = b;
 
     return (x->last > y->last) - (x->last < y->last);
 }
 
+/* Reads the run's index, which lists its blocks and its aborted transactions. */
 static enum err load_run(struct bucket_call *call, struct arena *a, struct span_content *c)
 {
     struct run_index index = {0};
@@ -97,17 +106,18 @@ static enum err load_run(struct bucket_call *call, struct arena *a, struct span_
 
     if (err)
         return err;
-    each (b, index.blocks) {
-        *vector_add(c->heap, &c->children) =
-            (struct span){SPAN_BLOCK, b->first, b->end, b->max_timestamp, b->ref.len, .block = *b};
+    each (block, index.blocks) {
+        *vector_add(c->heap, &c->children) = (struct span){
+            SPAN_BLOCK, block->first, block->end, block->max_timestamp, block->ref.len, .block = *block};
     }
-    for (int i = 0; i < index.aborted.n; i++)
-        *vector_add(c->heap, &c->aborted) = index.aborted.v[i];
+    each_value (transaction, index.aborted)
+        *vector_add(c->heap, &c->aborted) = transaction;
     if (c->aborted.n > 0)
         qsort(c->aborted.v, (size_t)c->aborted.n, sizeof(*c->aborted.v), compare_markers);
     return E_OK;
 }
 
+/* Checks the invariant of span.h, because the bucket's objects aren't trusted. */
 static bool is_covered_by_children(const struct span_content *c)
 {
     const struct span *v = c->children.v;
@@ -115,9 +125,12 @@ static bool is_covered_by_children(const struct span_content *c)
 
     if (n == 0)
         return c->span.kind == SPAN_RUN && c->span.bytes == 0;
-    for (int i = 0; i < n; i++)
-        if (v[i].end < v[i].first || (i > 0 && v[i].first != v[i - 1].end))
+    for (int i = 0; i < n; i++) {
+        const bool continues = i == 0 || v[i].first == v[i - 1].end;
+
+        if (!continues || v[i].end < v[i].first)
             return false;
+    }
     return v[0].first <= c->span.first && v[n - 1].end >= c->span.end;
 }
 
@@ -127,9 +140,12 @@ static enum err load_children(struct bucket_call *call, struct span_content *c)
     enum err err;
 
     arena_init(&a, call->heap, SIZE_MAX);
-    err = c->span.kind == SPAN_CATALOG ? load_catalog(call, &a, c)
-          : c->span.kind == SPAN_PAGE  ? load_page(call, &a, c)
-                                       : load_run(call, &a, c);
+    if (c->span.kind == SPAN_CATALOG)
+        err = load_catalog(call, &a, c);
+    else if (c->span.kind == SPAN_PAGE)
+        err = load_page(call, &a, c);
+    else
+        err = load_run(call, &a, c);
     arena_drop(&a);
     if (!err && !is_covered_by_children(c))
         return bucket_fail(call, E_CORRUPT_MESSAGE, "the partition's catalog lacks some offsets");
@@ -138,6 +154,7 @@ static enum err load_children(struct bucket_call *call, struct span_content *c)
 
 /* ---- loading blocks ---- */
 
+/* Writes a block's batches to its cache file, and notes where some of them begin. */
 static enum err store_block(struct bucket_call *call, const char *dir, struct slice batches,
                             struct span_content *c)
 {
@@ -156,16 +173,19 @@ static enum err store_block(struct bucket_call *call, const char *dir, struct sl
     return E_OK;
 }
 
+/* Downloads adjacent blocks with one request, and gives each block a file of its own. */
 static enum err load_blocks(struct bucket_call *call, const char *dir, struct span_content *const *v, int n)
 {
     struct run_block blocks[SPANS_PER_LOAD] = {0};
     struct bytes batches = {.heap = call->heap};
     size_t at = 0;
-    enum err err;
 
+    ASSERT(n <= SPANS_PER_LOAD);
     for (int i = 0; i < n; i++)
         blocks[i] = v[i]->span.block;
-    err = run_read_blocks(call, blocks, n, &batches);
+
+    enum err err = run_read_blocks(call, blocks, n, &batches);
+
     for (int i = 0; i < n && !err; at += blocks[i++].ref.len)
         err = store_block(call, dir, slice_of(batches.p + at, blocks[i].ref.len), v[i]);
     bytes_drop(&batches);
@@ -174,13 +194,16 @@ static enum err load_blocks(struct bucket_call *call, const char *dir, struct sp
 
 bool spans_are_adjacent_blocks(const struct span *a, const struct span *b)
 {
-    return a->kind == SPAN_BLOCK && b->kind == SPAN_BLOCK &&
-           object_id_eq(&a->block.ref.id, &b->block.ref.id) && a->block.ref.at + a->bytes == b->block.ref.at;
+    if (a->kind != SPAN_BLOCK || b->kind != SPAN_BLOCK)
+        return false;
+    return object_id_eq(&a->block.ref.id, &b->block.ref.id) && a->block.ref.at + a->bytes == b->block.ref.at;
 }
 
 enum err spans_load(struct bucket_call *call, const char *dir, struct span_content *const *v, int n)
 {
     if (!call->bucket)
         return bucket_fail(call, E_IO, "bucket.url isn't set on this broker");
-    return v[0]->span.kind == SPAN_BLOCK ? load_blocks(call, dir, v, n) : load_children(call, v[0]);
+    if (v[0]->span.kind == SPAN_BLOCK)
+        return load_blocks(call, dir, v, n);
+    return load_children(call, v[0]);
 }

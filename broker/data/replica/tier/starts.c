@@ -2,13 +2,14 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "proto/schema/AlterTier.h"
 
-enum { CHANGES_MAX = 1000, PAUSE_MS = 100 };
+enum { CHANGES_MAX = 1000 /* in one request */, PAUSE_MS = 100 /* after each request */ };
 
+/* A start offset that the controller hasn't committed yet. */
 struct new_start {
     struct list link;
     struct partition_id id;
     int64_t offset;
-    bool is_first;
+    bool is_first; /* see tier_starts_raise() */
 };
 
 static void remove_entry(struct tier_starts *s, struct new_start *e)
@@ -24,26 +25,34 @@ static void send_after(struct tier_starts *s, int64_t ms)
     timer_set(s->owner->loop, &s->timer, loop_now(s->owner->loop) + ms * NS_PER_MS);
 }
 
-static void on_response(struct msg *m)
+void tier_starts_raise(struct tier_starts *s, const struct partition_id *id, int64_t start, bool is_first)
 {
-    struct tier_starts *s = container_of(m, struct tier_starts, call.report.call);
+    struct new_start *e = map_get(&s->by_id, partition_id_key(id));
 
-    for (int i = 0; i < s->call.in.changes.n && !s->call.err; i++) {
-        struct new_start *e = list_first(&s->entries, struct new_start, link);
-
-        list_remove(&e->link);
+    if (!e) {
+        e = heap_alloc(s->owner->node->heap, sizeof(*e));
+        e->id = *id;
+        e->is_first = true;
+        map_put(&s->by_id, partition_id_key(&e->id), e);
         list_add(&s->entries, &e->link);
-        if (!s->call.out.results.v[i] && e->offset == s->call.in.changes.v[i].start)
-            remove_entry(s, e);
     }
-    arena_drop(&s->arena);
-    s->is_sending = false;
-    if (s->stopped)
-        loop_return(s->stopped);
-    else
-        send_after(s, PAUSE_MS);
+    e->is_first &= is_first;
+    e->offset = max(start, e->offset);
+    if (!s->is_busy && !s->stopped)
+        send_after(s, 0);
 }
 
+/* Returns true if this broker may still ask for the entry's start. `p` may be NULL. */
+static bool may_send(const struct partition *p, const struct new_start *e)
+{
+    if (!p || p->rep.role != ROLE_LEADER)
+        return false;
+    return log_settings(p->log)->tiered && e->offset <= p->rep.hw;
+}
+
+static void on_response(struct msg *m);
+
+/* Sends the first entries to the controller in one AlterTier, and drops the entries that are obsolete. */
 static void send_starts(struct timer *t)
 {
     struct tier_starts *s = container_of(t, struct tier_starts, timer);
@@ -54,7 +63,7 @@ static void send_starts(struct timer *t)
         struct new_start *e = container_of(it, struct new_start, link);
         const struct partition *p = partition_find_loaded(s->owner->partitions, &e->id);
 
-        if (!p || p->rep.role != ROLE_LEADER || !log_settings(p->log)->tiered || e->offset > p->rep.hw)
+        if (!may_send(p, e))
             remove_entry(s, e);
         else
             *vector_add(&s->arena, &changes) =
@@ -76,21 +85,27 @@ static void send_starts(struct timer *t)
         report_tier_changes(s->owner->node, s->owner->loop, &s->call, on_response);
 }
 
-void tier_starts_raise(struct tier_starts *s, const struct partition_id *id, int64_t start, bool is_first)
+/* Removes the entries that the controller has committed, unless they were raised again meanwhile. The
+ * request's other entries go to the end of the list, so that they can't keep later entries out of the
+ * requests. */
+static void on_response(struct msg *m)
 {
-    struct new_start *e = map_get(&s->by_id, partition_id_key(id));
+    struct tier_starts *s = container_of(m, struct tier_starts, call.report.call);
 
-    if (!e) {
-        e = heap_alloc(s->owner->node->heap, sizeof(*e));
-        e->id = *id;
-        e->is_first = true;
-        map_put(&s->by_id, partition_id_key(&e->id), e);
+    for (int i = 0; i < s->call.in.changes.n && !s->call.err; i++) {
+        struct new_start *e = list_first(&s->entries, struct new_start, link);
+
+        list_remove(&e->link);
         list_add(&s->entries, &e->link);
+        if (!s->call.out.results.v[i] && e->offset == s->call.in.changes.v[i].start)
+            remove_entry(s, e);
     }
-    e->is_first &= is_first;
-    e->offset = max(start, e->offset);
-    if (!s->is_busy && !s->stopped)
-        send_after(s, 0);
+    arena_drop(&s->arena);
+    s->is_sending = false;
+    if (s->stopped)
+        loop_return(s->stopped);
+    else
+        send_after(s, PAUSE_MS);
 }
 
 void tier_starts_init(struct tier_starts *s, struct serving_loop *owner, uint64_t seed)

@@ -47,13 +47,16 @@ static void load_epochs(struct tier_draft *d)
         (void)epochs_assign(&d->epochs, epoch->epoch, epoch->start);
 }
 
-/* The catalog must end at `end_min` or later. */
+/* Reads the catalog `ref`, and checks it against the metadata. The catalog must end between `end_min` and the
+ * tier's end, and must not start after the tier's start. */
 static enum err read_catalog(struct tier_draft *d, struct bucket_call *c, const struct object_ref *ref,
                              int64_t end_min, struct tier_catalog *out)
 {
     const enum err err = tier_catalog_read(c, ref, &d->arena, out);
+    const bool fits =
+        !err && out->start <= d->change.start && end_min <= out->end && out->end <= d->change.end;
 
-    if (!err && (out->end < end_min || out->end > d->change.end || out->start > d->change.start))
+    if (!err && !fits)
         return bucket_fail(c, E_CORRUPT_MESSAGE, "its catalog doesn't fit the offsets in the metadata");
     out->topic = d->change.topic_id; /* a restored topic has a new id */
     return err;
@@ -68,21 +71,29 @@ static enum err read_current_catalog(struct tier_draft *d, struct bucket_call *c
     return read_catalog(d, c, &ref, d->change.end, out);
 }
 
+/* Takes over the leader epochs and the producers of d->catalog, so that further batches can be added. */
 static enum err continue_catalog(struct tier_draft *d, struct bucket_call *c)
 {
     load_epochs(d);
-    return load_producers(d) ? E_OK : bucket_fail(c, E_CORRUPT_MESSAGE, "its catalog has invalid producers");
+    if (!load_producers(d))
+        return bucket_fail(c, E_CORRUPT_MESSAGE, "its catalog has invalid producers");
+    return E_OK;
 }
 
 enum err tier_draft_open(struct tier_draft *d, struct bucket_call *c)
 {
     if (d->change.old_catalog.len == 0)
         return E_OK;
-    return read_current_catalog(d, c, &d->catalog) ?: continue_catalog(d, c);
+    const enum err err = read_current_catalog(d, c, &d->catalog);
+
+    if (err)
+        return err;
+    return continue_catalog(d, c);
 }
 
 /* ---- after a loss ---- */
 
+/* Empties the draft, so that all tiered records are uploaded again. */
 static void rewind_to_start(struct tier_draft *d)
 {
     d->catalog = (struct tier_catalog){.topic = d->change.topic_id,
@@ -92,12 +103,16 @@ static void rewind_to_start(struct tier_draft *d)
     d->is_rewound = true;
 }
 
-/* The sweep may have removed what only `previous` names. The trim leaves all that out. */
+/* Begins the draft from the catalog `previous`, because the current catalog is lost. If `previous` is unknown
+ * or lost too, begins from the tier's start. The draft is trimmed to that start, because the sweep may have
+ * removed the older objects, which only `previous` names. */
 static enum err rewind_to_previous(struct tier_draft *d, struct bucket_call *c,
                                    const struct object_ref *previous)
 {
-    enum err err = previous ? read_catalog(d, c, previous, d->change.start + 1, &d->catalog) : E_NOENT;
+    enum err err = E_NOENT;
 
+    if (previous)
+        err = read_catalog(d, c, previous, d->change.start + 1, &d->catalog);
     if (!err)
         err = tier_catalog_trim(c, d->stamp, &d->arena, &d->catalog, d->change.start);
     if (object_is_lost(err)) {
@@ -105,20 +120,22 @@ static enum err rewind_to_previous(struct tier_draft *d, struct bucket_call *c,
         return E_OK;
     }
     d->is_rewound = !err;
-    return err ? err : continue_catalog(d, c);
+    if (err)
+        return err;
+    return continue_catalog(d, c);
 }
 
-/* Makes the page with `offset` the tail, and leaves out all that follows. If that page is lost, the tail is
- * empty. */
+/* If `offset` lies in one of the catalog's pages, makes that page's runs the catalog's tail, and leaves out
+ * all later runs. If that page is lost, the tail is empty. */
 static enum err cut_after_page(struct tier_draft *d, struct bucket_call *c, int64_t offset)
 {
-    struct tier_catalog *x = &d->catalog;
+    struct tier_catalog *catalog = &d->catalog;
 
-    for (int i = 0; i < x->pages.n; i++)
-        if (x->pages.v[i].end > offset) {
-            x->pages.n = i;
-            x->end = x->pages.v[i].first;
-            return tier_page_read(c, &x->pages.v[i], &d->arena, &x->tail);
+    for (int i = 0; i < catalog->pages.n; i++)
+        if (catalog->pages.v[i].end > offset) {
+            catalog->pages.n = i;
+            catalog->end = catalog->pages.v[i].first;
+            return tier_page_read(c, &catalog->pages.v[i], &d->arena, &catalog->tail);
         }
     return E_OK;
 }
@@ -126,16 +143,16 @@ static enum err cut_after_page(struct tier_draft *d, struct bucket_call *c, int6
 /* Leaves out the run with `offset`, and all that follows. Returns the result of reading that run. */
 static enum err cut_before_run(struct tier_draft *d, struct bucket_call *c, int64_t offset)
 {
-    struct tier_catalog *x = &d->catalog;
+    struct tier_catalog *catalog = &d->catalog;
     struct bytes content = {.heap = c->heap};
     struct slice batches;
     enum err err = E_OK;
 
-    for (int i = 0; i < x->tail.n; i++)
-        if (x->tail.v[i].end > offset) {
-            x->tail.n = i;
-            x->end = x->tail.v[i].first;
-            err = runs_read(c, &x->tail.v[i], 1, &content, &batches);
+    for (int i = 0; i < catalog->tail.n; i++)
+        if (catalog->tail.v[i].end > offset) {
+            catalog->tail.n = i;
+            catalog->end = catalog->tail.v[i].first;
+            err = runs_read(c, &catalog->tail.v[i], 1, &content, &batches);
         }
     bytes_drop(&content);
     return err;
@@ -147,12 +164,16 @@ enum err tier_draft_rewind(struct tier_draft *d, struct bucket_call *c, int64_t 
     struct tier_catalog current;
     enum err err = read_current_catalog(d, c, &current);
 
+    if (object_is_lost(err))
+        return rewind_to_previous(d, c, previous);
     if (err)
-        return object_is_lost(err) ? rewind_to_previous(d, c, previous) : err;
+        return err;
     d->catalog = d->replaced = current;
-    d->catalog.epochs = (typeof(current.epochs)){0};
+    d->catalog.epochs = (typeof(current.epochs)){0}; /* new runs must not overwrite those of d->replaced */
     offset = max(offset, d->change.start);
-    err = cut_after_page(d, c, offset) ?: cut_before_run(d, c, offset);
+    err = cut_after_page(d, c, offset);
+    if (!err)
+        err = cut_before_run(d, c, offset);
     if (!object_is_lost(err))
         return err;
     if (d->catalog.end <= d->change.start)
@@ -178,6 +199,7 @@ void tier_draft_add(struct tier_draft *d, struct slice batches)
     while (!batch_next(&batches, &v)) {
         if (v.leader_epoch >= 0)
             (void)epochs_assign(&d->epochs, v.leader_epoch, max(v.base_offset, d->catalog.start));
+        /* A batch that begins before the catalog's end may have been counted already. */
         if (v.producer_id < 0 || v.last_offset < max(d->producers.end, d->catalog.end))
             continue;
         producer_batch_from_view(&v, &b);
@@ -192,7 +214,8 @@ void tier_draft_add(struct tier_draft *d, struct slice batches)
 
 static int compare_outcomes(const void *a, const void *b)
 {
-    const int64_t x = ((const struct outcome *)a)->producer_id, y = ((const struct outcome *)b)->producer_id;
+    const int64_t x = ((const struct outcome *)a)->producer_id;
+    const int64_t y = ((const struct outcome *)b)->producer_id;
 
     return (x > y) - (x < y);
 }
@@ -204,6 +227,7 @@ static struct outcome *find_outcome(const struct outcomes *all, int64_t producer
     return all->n > 0 ? bsearch(&key, all->v, (size_t)all->n, sizeof(key), compare_outcomes) : NULL;
 }
 
+/* Lists the transactions that are open at the run's end. An outcome that an earlier run has found is kept. */
 void tier_draft_end_run(struct tier_draft *d, int64_t end)
 {
     struct outcomes open = {0};
@@ -212,15 +236,16 @@ void tier_draft_end_run(struct tier_draft *d, int64_t end)
     d->n_undecided = 0;
     for (uint32_t i = 0; i < d->producers.n && (uint32_t)open.n < d->producers.open_n; i++) {
         const struct producer *r = &d->producers.rows[i];
-        const struct outcome *known;
 
         if (r->txn_first < 0)
             continue;
-        known = find_outcome(d->outcomes, r->id);
-        *vector_add(d->arena.heap, &open) = known && known->first == r->txn_first
-                                                ? *known
-                                                : (struct outcome){r->id, r->txn_first, .marker = -1};
-        d->n_undecided += open.v[open.n - 1].marker < 0;
+        const struct outcome *known = find_outcome(d->outcomes, r->id);
+        struct outcome outcome = {.producer_id = r->id, .first = r->txn_first, .marker = -1};
+
+        if (known && known->first == r->txn_first)
+            outcome = *known;
+        *vector_add(d->arena.heap, &open) = outcome;
+        d->n_undecided += outcome.marker < 0;
     }
     if (open.n > 1)
         qsort(open.v, (size_t)open.n, sizeof(*open.v), compare_outcomes);
@@ -247,9 +272,8 @@ void tier_draft_find_markers(struct tier_draft *d, struct slice batches)
 
 enum err tier_draft_upload_run(struct tier_draft *d, struct bucket_call *c)
 {
-    enum err err;
-
     ASSERT(d->n_undecided == 0);
+    /* A reader of the run must know of each transaction in it that aborts, even if the marker comes later. */
     each (o, *d->outcomes) {
         if (o->aborts)
             pack_add_aborted(
@@ -257,12 +281,16 @@ enum err tier_draft_upload_run(struct tier_draft *d, struct bucket_call *c)
                 &(struct aborted){.producer_id = o->producer_id, .first = o->first, .last = o->marker});
     }
     pack_end_run(d->pack, d->run_end);
-    if ((err = pack_upload(c, d->pack, d->stamp, &d->arena, &d->catalog.tail)))
+
+    const enum err err = pack_upload(c, d->pack, d->stamp, &d->arena, &d->catalog.tail);
+
+    if (err)
         return err;
+    /* The catalog's end, epochs and producers advance only now that the bucket has the run. */
     d->catalog.end = d->run_end;
     d->catalog.epochs.n = 0;
-    for (int i = 0; i < d->epochs.n; i++)
-        *vector_add(&d->arena, &d->catalog.epochs) = d->epochs.v[i];
+    each_value (epoch, d->epochs)
+        *vector_add(&d->arena, &d->catalog.epochs) = epoch;
     (void)producers_expire(&d->producers, d->stamp.ms, d->producer_expiration_ms);
     d->snapshot.len = 0;
     if (d->producers.n > 0)
@@ -273,12 +301,16 @@ enum err tier_draft_upload_run(struct tier_draft *d, struct bucket_call *c)
 
 /* ---- the catalog ---- */
 
+/* A walk over the catalog from its oldest run on, which raises the draft's start past all that isn't
+ * needed. */
 struct trim {
     struct tier_draft *draft;
     const struct log_config *settings;
-    int64_t bytes; /* of all that it hasn't passed */
+    int64_t bytes; /* of the runs that the walk hasn't skipped, and of the log after them */
 };
 
+/* Puts the facts about the oldest run into the metadata, so that the leader sees without the bucket when that
+ * run expires. */
 static void note_oldest(struct tier_draft *d, const struct run *run)
 {
     d->change.oldest_end = run->end;
@@ -286,7 +318,9 @@ static void note_oldest(struct tier_draft *d, const struct run *run)
     d->change.oldest_timestamp = run->bytes > 0 ? run->max_timestamp : 0;
 }
 
-static bool pass_if_unneeded(struct trim *t, int64_t end, int64_t max_timestamp, int64_t bytes)
+/* Skips the oldest remaining page or run if it has expired, or lies before the start. Returns false if it
+ * must stay. */
+static bool skip_if_unneeded(struct trim *t, int64_t end, int64_t max_timestamp, int64_t bytes)
 {
     struct tier_draft *d = t->draft;
 
@@ -297,57 +331,63 @@ static bool pass_if_unneeded(struct trim *t, int64_t end, int64_t max_timestamp,
     return true;
 }
 
-static bool pass_run(void *arg, const struct run *run)
+/* The run at which the walk stops is the new oldest run. */
+static bool skip_run_if_unneeded(void *arg, const struct run *run)
 {
     struct trim *t = arg;
 
     note_oldest(t->draft, run);
-    return pass_if_unneeded(t, run->end, t->draft->change.oldest_timestamp, run->bytes);
+    return skip_if_unneeded(t, run->end, t->draft->change.oldest_timestamp, run->bytes);
 }
 
 enum err tier_draft_trim(struct tier_draft *d, struct bucket_call *c, const struct log_config *settings,
                          int64_t local_bytes)
 {
     struct trim t = {d, settings, tier_catalog_bytes(&d->catalog) + local_bytes};
-    const struct run_page *pages = d->catalog.pages.v;
     int64_t from = 0;
-    enum err err;
 
-    for (int i = 0;
-         i < d->catalog.pages.n && pass_if_unneeded(&t, pages[i].end, pages[i].max_timestamp, pages[i].bytes);
-         i++)
-        from = pages[i].end;
-    err = tier_catalog_walk(c, &d->catalog, from, pass_run, &t);
-    return err ? err : tier_catalog_trim(c, d->stamp, &d->arena, &d->catalog, d->change.start);
+    /* Whole pages are skipped first, which needs no download. */
+    each (page, d->catalog.pages) {
+        if (!skip_if_unneeded(&t, page->end, page->max_timestamp, page->bytes))
+            break;
+        from = page->end;
+    }
+    const enum err err = tier_catalog_walk(c, &d->catalog, from, skip_run_if_unneeded, &t);
+
+    if (err)
+        return err;
+    return tier_catalog_trim(c, d->stamp, &d->arena, &d->catalog, d->change.start);
 }
 
 enum err tier_draft_write(struct tier_draft *d, struct bucket_call *c)
 {
     struct AlterTierRequest_Change *change = &d->change;
-    const struct tier_catalog *x = &d->catalog;
+    const struct tier_catalog *catalog = &d->catalog;
     struct object_ref ref;
-    enum err err;
 
-    if (change->start >= x->end)
+    if (change->start >= catalog->end) /* a tier without records needs no catalog */
         return E_OK;
     if (d->replaced.end > 0) {
-        ASSERT(x->end == d->replaced.end);
+        ASSERT(catalog->end == d->replaced.end);
         d->catalog.epochs = d->replaced.epochs;
         d->catalog.producers = d->replaced.producers;
     }
-    if (x->pages.n == 0)
-        note_oldest(d, &x->tail.v[0]);
-    if ((err = tier_catalog_write(c, d->stamp, &d->arena, &d->catalog, &ref)))
+    if (catalog->pages.n == 0)
+        note_oldest(d, &catalog->tail.v[0]);
+
+    const enum err err = tier_catalog_write(c, d->stamp, &d->arena, &d->catalog, &ref);
+
+    if (err)
         return err;
     change->catalog = slice_of(arena_alloc(&d->arena, OBJECT_REF_BYTES), OBJECT_REF_BYTES);
     object_ref_encode(&ref, change->catalog.p);
-    change->end = x->end;
-    change->bytes = tier_catalog_bytes(x);
-    change->last_epoch = x->epochs.n > 0 ? x->epochs.v[x->epochs.n - 1].epoch : -1;
+    change->end = catalog->end;
+    change->bytes = tier_catalog_bytes(catalog);
+    change->last_epoch = catalog->epochs.n > 0 ? catalog->epochs.v[catalog->epochs.n - 1].epoch : -1;
     change->max_timestamp = -1;
-    each (page, x->pages)
+    each (page, catalog->pages)
         change->max_timestamp = max(change->max_timestamp, page->max_timestamp);
-    for (int i = 0; i < x->tail.n; i++)
-        change->max_timestamp = max(change->max_timestamp, x->tail.v[i].max_timestamp);
+    each (run, catalog->tail)
+        change->max_timestamp = max(change->max_timestamp, run->max_timestamp);
     return E_OK;
 }

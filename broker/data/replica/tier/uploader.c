@@ -7,179 +7,56 @@
 #include <stdio.h>
 
 enum {
-    FAILURES_REPORTED = 2,
-    INTERVAL_MAX_MS = INT32_MAX,
+    FAILURES_REPORTED = 2,       /* the operator hears of this many failures in a row */
+    INTERVAL_MAX_MS = INT32_MAX, /* so that the timer's nanoseconds don't overflow */
     /* Users are told apart by a hash of their names. Two with the same hash share their turns and their
      * budget. */
     USER_SLOTS = 1024,
-    /* A user's budget for each look. The loops divide it, but each has at least the second number. */
+    /* A user's budget of small objects, which each look at the partitions renews. The loops divide the node's
+     * budget among them, but each loop gets a minimum. */
     SMALL_PACKS_PER_NODE = 32,
     SMALL_PACKS_PER_LOOP_MIN = 4
 };
 
+/* Hands out the node's turns. A partition asks for a turn with a job in its user's queue. The pool serves
+ * these queues in turn, and so is fair to the users across all loops. */
 struct upload_turns {
     struct heap *heap;
-    struct pool_queue gate;              /* a job here takes a turn. It is paused while all are taken */
+    struct pool_queue gate;              /* each job here takes a turn; paused while all turns are taken */
     struct pool_queue users[USER_SLOTS]; /* within the gate */
     _Atomic int n_taken;
-    struct pool_queue bucket;
-    _Atomic int n_reported; /* partitions */
+    struct pool_queue bucket; /* for the turns' requests to the bucket */
+    _Atomic int n_reported;   /* the partitions whose failures are reported */
 };
 
-/* A partition that has work. It is at the gate, has its turn, or is postponed. */
+/* A partition that has work. It waits at the gate, has its turn, or is postponed. */
 struct due_partition {
     struct upload_task task;
     struct uploader *up;
-    int user; /* its slot */
+    int user; /* the slot of the topic's owner */
     struct pool_job at_gate;
     struct list link; /* in `postponed` */
     int n_failures;   /* in a row, up to FAILURES_REPORTED */
 };
 
+/* Runs one turn at a time. */
 struct worker {
-    struct due_partition *due; /* NULL: it is idle */
+    struct due_partition *due; /* NULL if the worker is idle */
     struct upload upload;
 };
 
 struct uploader {
     struct serving_loop *owner;
     struct tier_starts starts;
-    struct map due;                      /* by partition id */
-    struct list postponed;               /* until the next look */
-    struct worker *workers[UPLOADS_MAX]; /* NULL: not needed so far */
+    struct map due;                      /* partition id → struct due_partition */
+    struct list postponed;               /* the due partitions that wait for the next look */
+    struct worker *workers[UPLOADS_MAX]; /* NULL until the worker is needed */
     int small_packs[USER_SLOTS];         /* what is left of each user's budget */
     struct timer timer;
     bool is_ticking, is_stopped, has_missed_bucket;
-    int64_t lag_bytes;   /* its part of bucket_health's */
-    struct msg *stopped; /* returned when no partition is due any more */
+    int64_t lag_bytes;   /* this loop's part of bucket_health.upload_lag_bytes */
+    struct msg *stopped; /* completed when no partition is due any more */
 };
-
-/* ---- failures ---- */
-
-static void clear_failures(struct uploader *up, struct due_partition *d)
-{
-    struct node *node = up->owner->node;
-
-    if (d->n_failures == FAILURES_REPORTED && --node->upload_turns->n_reported == 0 && !up->is_stopped)
-        bucket_problem_set(node, BUCKET_UPLOADS, NULL);
-    d->n_failures = 0;
-}
-
-static void count_failure(struct uploader *up, struct due_partition *d, const char *why)
-{
-    const struct image_topic *topic = image_topic_by_id(up->owner->image, d->task.id.topic_id);
-    char name[PARTITION_NAME_SIZE], text[PARTITION_NAME_SIZE + BUCKET_WHY_MAX + 2];
-
-    if (d->n_failures < FAILURES_REPORTED && ++d->n_failures == FAILURES_REPORTED)
-        up->owner->node->upload_turns->n_reported++;
-    if (d->n_failures < FAILURES_REPORTED || !topic)
-        return;
-    (void)partition_dir_name(topic->name, d->task.id.index, name);
-    (void)snprintf(text, sizeof(text), "%s: %s", name, why);
-    bucket_problem_set(up->owner->node, BUCKET_UPLOADS, text);
-}
-
-static void forget_partition(struct uploader *up, struct due_partition *d)
-{
-    clear_failures(up, d);
-    list_remove(&d->link);
-    map_remove(&up->due, partition_id_key(&d->task.id));
-    vector_drop(up->owner->node->heap, &d->task.outcomes);
-    heap_free(up->owner->node->heap, d);
-    if (up->stopped && up->due.count == 0)
-        loop_return(up->stopped);
-}
-
-/* ---- turns ---- */
-
-static void on_turn_taken(struct msg *m);
-
-static void take_turn(struct pool_job *job)
-{
-    struct upload_turns *turns =
-        container_of(job, struct due_partition, at_gate)->up->owner->node->upload_turns;
-
-    if (++turns->n_taken == UPLOADS_MAX)
-        pool_queue_pause(&turns->gate);
-}
-
-static void release_turn(struct upload_turns *turns)
-{
-    if (turns->n_taken-- == UPLOADS_MAX)
-        pool_queue_resume(&turns->gate);
-}
-
-static void await_turn(struct due_partition *d)
-{
-    const struct serving_loop *owner = d->up->owner;
-
-    list_remove(&d->link);
-    pool_call(owner->loop, &owner->node->upload_turns->users[d->user], &d->at_gate, take_turn, on_turn_taken);
-}
-
-/* If a turn can't heal, whoever has noticed the loss reports it. The partition's other work goes on. */
-static void on_turn_ended(struct upload *u)
-{
-    struct worker *w = container_of(u, struct worker, upload);
-    struct due_partition *d = w->due;
-    struct uploader *up = d->up;
-    const bool has_failed = u->why[0] && !u->heals;
-
-    release_turn(up->owner->node->upload_turns);
-    w->due = NULL;
-    if (up->is_stopped) {
-        forget_partition(up, d);
-    } else if (has_failed) {
-        count_failure(up, d, u->why);
-        list_add(&up->postponed, &d->link);
-    } else if (u->has_committed || u->heals) {
-        if (u->has_committed && !d->task.has_trimmed)
-            clear_failures(up, d);
-        d->task.suspect = u->heals ? -1 : d->task.suspect;
-        await_turn(d);
-    } else if (d->task.suspect >= 0) {
-        list_add(&up->postponed, &d->link);
-    } else {
-        forget_partition(up, d);
-    }
-}
-
-/* A loop has a worker for each turn of the node. */
-static struct worker *find_idle_worker(struct uploader *up)
-{
-    struct node *node = up->owner->node;
-    int i = 0;
-
-    while (up->workers[i] && up->workers[i]->due) {
-        i++;
-        ASSERT(i < UPLOADS_MAX);
-    }
-    if (!up->workers[i]) {
-        up->workers[i] = heap_alloc(node->heap, sizeof(struct worker));
-        upload_init(&up->workers[i]->upload, up->owner, &node->upload_turns->bucket, on_turn_ended);
-    }
-    return up->workers[i];
-}
-
-static void on_turn_taken(struct msg *m)
-{
-    struct due_partition *d = container_of(m, struct due_partition, at_gate.call);
-    struct uploader *up = d->up;
-    const struct partition *p = partition_find_loaded(up->owner->partitions, &d->task.id);
-
-    if (up->is_stopped) {
-        release_turn(up->owner->node->upload_turns);
-        forget_partition(up, d);
-    } else if (p && upload_must_wait(&d->task, p)) {
-        release_turn(up->owner->node->upload_turns);
-        list_add(&up->postponed, &d->link);
-    } else {
-        struct worker *w = find_idle_worker(up);
-
-        w->due = d;
-        upload_start(&w->upload, &d->task);
-    }
-}
 
 /* ---- finding work ---- */
 
@@ -199,6 +76,15 @@ static struct due_partition *add_partition(struct uploader *up, const struct par
     return d;
 }
 
+static void await_turn(struct due_partition *d);
+static void take_turn(struct pool_job *job);
+static void on_turn_taken(struct msg *m);
+static void on_turn_ended(struct upload *u);
+static void count_failure(struct uploader *up, struct due_partition *d, const char *why);
+static void clear_failures(struct uploader *up, struct due_partition *d);
+static void forget_partition(struct uploader *up, struct due_partition *d);
+
+/* Has the partition wait for a turn, unless it is due already. A broker without a bucket says so once. */
 static void queue_partition(struct uploader *up, const struct partition *p)
 {
     const struct node *node = up->owner->node;
@@ -210,29 +96,14 @@ static void queue_partition(struct uploader *up, const struct partition *p)
         await_turn(add_partition(up, p));
 }
 
-/* A reader that meets a loss calls this every second, so the partition waits for the next look. */
-void tier_suspect_loss(const struct partition *p, int64_t offset)
-{
-    struct uploader *up = p->all->owner->uploader;
-    struct due_partition *d;
-
-    if (!partition_leads_tier(p) || up->is_stopped || !up->owner->node->bucket)
-        return;
-    if (!(d = map_get(&up->due, partition_id_key(&p->id)))) {
-        d = add_partition(up, p);
-        list_add(&up->postponed, &d->link);
-    }
-    d->task.suspect = max(offset, 0);
-}
-
-/* Returns its lag. */
+/* Sends the partition's new start to the controller, or queues the partition if it has other work. Returns
+ * the bytes that are due for upload. */
 static int64_t look_at_partition(struct uploader *up, const struct partition *p)
 {
-    struct tier_plan plan;
-
     if (!partition_leads_tier(p) || log_is_lent(p->log))
         return 0;
-    plan = partition_plan_tier(p);
+    const struct tier_plan plan = partition_plan_tier(p);
+
     if (plan.start >= 0)
         tier_starts_raise(&up->starts, &p->id, plan.start, !partition_tier(p));
     else if (plan.has_hole || plan.trims || plan.upload_end)
@@ -256,6 +127,7 @@ static void renew_budgets(struct uploader *up)
         up->small_packs[i] = budget;
 }
 
+/* The periodic look. The postponed partitions queue first, so that they get the renewed budgets. */
 static void look_at_partitions(struct timer *t)
 {
     struct uploader *up = container_of(t, struct uploader, timer);
@@ -273,24 +145,31 @@ static void look_at_partitions(struct timer *t)
     set_timer(up);
 }
 
-/* A new start may end the wait of a DeleteRecords, and it may have held back an upload. */
+/* Reacts to a tier's new start. That start may end the wait of a DeleteRecords. And if the tier is empty, the
+ * first upload has waited for that start, and needn't wait for the next look too. */
 static void on_tier_changed(void *arg, const struct image_tier *before, const struct image_tier *after)
 {
     struct uploader *up = arg;
-    struct partition *p;
 
-    if (!after || (before && before->start == after->start))
+    if (!after)
         return;
-    p = partition_find_loaded(up->owner->partitions, &(struct partition_id){after->topic, after->index});
-    if (p)
-        waits_follower_fetched(p);
-    if (p && after->start == after->end)
+    if (before && before->start == after->start)
+        return;
+    struct partition *p =
+        partition_find_loaded(up->owner->partitions, &(struct partition_id){after->topic, after->index});
+
+    if (!p)
+        return;
+    waits_follower_fetched(p);
+    if (after->start == after->end)
         (void)look_at_partition(up, p);
 }
 
 void uploader_on_new_image(struct uploader *up, const struct published *old, const struct published *now)
 {
-    if (up->is_stopped || (!up->owner->node->bucket && now->image->tiers.count == 0))
+    const bool may_have_work = up->owner->node->bucket || now->image->tiers.count > 0;
+
+    if (up->is_stopped || !may_have_work)
         return;
     if (!up->is_ticking && image_feature(now->image, FEATURE_WEIR) >= WEIR_VERSION_TIERS) {
         renew_budgets(up);
@@ -300,10 +179,165 @@ void uploader_on_new_image(struct uploader *up, const struct published *old, con
         image_diff(old->image, now->image, &(struct image_diff){.tier = on_tier_changed, .arg = up});
 }
 
+/* A reader that meets a loss calls this function every second. So the partition gets no turn at once, but
+ * waits for the next look. */
+void tier_suspect_loss(const struct partition *p, int64_t offset)
+{
+    struct uploader *up = p->all->owner->uploader;
+
+    if (!partition_leads_tier(p) || up->is_stopped || !up->owner->node->bucket)
+        return;
+    struct due_partition *d = map_get(&up->due, partition_id_key(&p->id));
+
+    if (!d) {
+        d = add_partition(up, p);
+        list_add(&up->postponed, &d->link);
+    }
+    d->task.suspect = max(offset, 0);
+}
+
 void tier_delete_before(struct partition *p, int64_t offset)
 {
     if (offset > partition_start(p))
         tier_starts_raise(&p->all->owner->uploader->starts, &p->id, offset, false);
+}
+
+/* ---- turns ---- */
+
+static void await_turn(struct due_partition *d)
+{
+    const struct serving_loop *owner = d->up->owner;
+
+    list_remove(&d->link);
+    pool_call(owner->loop, &owner->node->upload_turns->users[d->user], &d->at_gate, take_turn, on_turn_taken);
+}
+
+/* Runs in the pool, when the gate lets the partition through. Closes the gate behind the last turn. */
+static void take_turn(struct pool_job *job)
+{
+    struct upload_turns *turns =
+        container_of(job, struct due_partition, at_gate)->up->owner->node->upload_turns;
+
+    if (++turns->n_taken == UPLOADS_MAX)
+        pool_queue_pause(&turns->gate);
+}
+
+static void release_turn(struct upload_turns *turns)
+{
+    if (turns->n_taken-- == UPLOADS_MAX)
+        pool_queue_resume(&turns->gate);
+}
+
+/* Returns an idle worker, and creates it if needed. There always is one, because a loop may have as many
+ * workers as the node has turns. */
+static struct worker *find_idle_worker(struct uploader *up)
+{
+    struct node *node = up->owner->node;
+    int i = 0;
+
+    while (up->workers[i] && up->workers[i]->due) {
+        i++;
+        ASSERT(i < UPLOADS_MAX);
+    }
+    if (!up->workers[i]) {
+        up->workers[i] = heap_alloc(node->heap, sizeof(struct worker));
+        upload_init(&up->workers[i]->upload, up->owner, &node->upload_turns->bucket, on_turn_ended);
+    }
+    return up->workers[i];
+}
+
+/* Starts the partition's turn, or gives the turn back if it would be of no use. */
+static void on_turn_taken(struct msg *m)
+{
+    struct due_partition *d = container_of(m, struct due_partition, at_gate.call);
+    struct uploader *up = d->up;
+    const struct partition *p = partition_find_loaded(up->owner->partitions, &d->task.id);
+
+    if (up->is_stopped) {
+        release_turn(up->owner->node->upload_turns);
+        forget_partition(up, d);
+    } else if (p && upload_must_wait(&d->task, p)) {
+        release_turn(up->owner->node->upload_turns);
+        list_add(&up->postponed, &d->link);
+    } else {
+        struct worker *w = find_idle_worker(up);
+
+        w->due = d;
+        upload_start(&w->upload, &d->task);
+    }
+}
+
+/* Decides how the partition goes on. After progress it queues again at once, and after a failure it waits for
+ * the next look. A turn that couldn't heal counts as no failure: whoever has noticed the loss reports it, and
+ * the partition's other work goes on. */
+static void on_turn_ended(struct upload *u)
+{
+    struct worker *w = container_of(u, struct worker, upload);
+    struct due_partition *d = w->due;
+    struct uploader *up = d->up;
+    const bool has_failed = u->why[0] && !u->heals;
+
+    release_turn(up->owner->node->upload_turns);
+    w->due = NULL;
+    if (up->is_stopped) {
+        forget_partition(up, d);
+    } else if (has_failed) {
+        count_failure(up, d, u->why);
+        list_add(&up->postponed, &d->link);
+    } else if (u->has_committed || u->heals) {
+        if (u->has_committed && !d->task.has_trimmed) /* a trim doesn't show that uploads work again */
+            clear_failures(up, d);
+        if (u->heals)
+            d->task.suspect = -1;
+        await_turn(d);
+    } else if (d->task.suspect >= 0) {
+        list_add(&up->postponed, &d->link);
+    } else {
+        forget_partition(up, d);
+    }
+}
+
+/* ---- failures ---- */
+
+/* Counts a failed turn, and tells the operator if the partition has failed often enough. */
+static void count_failure(struct uploader *up, struct due_partition *d, const char *why)
+{
+    const struct image_topic *topic = image_topic_by_id(up->owner->image, d->task.id.topic_id);
+    char name[PARTITION_NAME_SIZE];
+    char text[PARTITION_NAME_SIZE + BUCKET_WHY_MAX + 2];
+
+    if (d->n_failures < FAILURES_REPORTED && ++d->n_failures == FAILURES_REPORTED)
+        up->owner->node->upload_turns->n_reported++;
+    if (d->n_failures < FAILURES_REPORTED || !topic)
+        return;
+    (void)partition_dir_name(topic->name, d->task.id.index, name);
+    (void)snprintf(text, sizeof(text), "%s: %s", name, why);
+    bucket_problem_set(up->owner->node, BUCKET_UPLOADS, text);
+}
+
+/* Forgets the partition's failures. The node's problem ends when no partition of any loop fails any more. */
+static void clear_failures(struct uploader *up, struct due_partition *d)
+{
+    struct node *node = up->owner->node;
+
+    if (d->n_failures == FAILURES_REPORTED) {
+        const bool was_last = --node->upload_turns->n_reported == 0;
+
+        if (was_last && !up->is_stopped)
+            bucket_problem_set(node, BUCKET_UPLOADS, NULL);
+    }
+    d->n_failures = 0;
+}
+
+static void forget_partition(struct uploader *up, struct due_partition *d)
+{
+    clear_failures(up, d);
+    list_remove(&d->link);
+    map_remove(&up->due, partition_id_key(&d->task.id));
+    vector_drop(up->owner->node->heap, &d->task.outcomes);
+    heap_free(up->owner->node->heap, d);
+    if (up->stopped && up->due.count == 0)
+        loop_return(up->stopped);
 }
 
 /* ---- start and stop ---- */

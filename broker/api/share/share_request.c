@@ -110,7 +110,7 @@ static void on_operations_ended(struct scatter *s)
  * attempts of the others. */
 static void on_operations_settled(struct scatter *s)
 {
-    s->pass = end_operation;
+    s->finish = end_operation;
     s->done = on_operations_ended;
     scatter_send(s);
 }
@@ -167,7 +167,7 @@ static void advance(struct share_request *q)
     }
     q->is_away = true;
     q->scatter->visit = NULL;
-    q->scatter->pass = settle_operation;
+    q->scatter->finish = settle_operation;
     q->scatter->done = q->loops.n > 1 ? on_operations_settled : on_operations_ended;
     scatter_send(q->scatter);
 }

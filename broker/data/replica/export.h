@@ -69,7 +69,7 @@ struct batch_export {
     struct read_job job;
     int64_t step_end;
     /* `survey.of` is the byte range of the segment (a stretch, log/damage/stretch.h) that the current step
-     * reads. It is set even if the range is so short that it needs no survey, which is a pass that divides a
+     * reads. It is set even if the range is so short that it needs no survey, which is a read that divides a
      * long range. */
     struct survey survey;
     const struct log *log; /* the partition's log when the stretch was found; only compared, never used */

@@ -1,8 +1,9 @@
 /* The replica fetcher: copies records from the leaders to the follower replicas of one serving loop.
  * follower.h applies the responses to the logs, and leader_watch.h notices a leader that doesn't respond.
  *
- * A "stream" is a series of Fetch requests to one leader, for some of its partitions. There are five streams
- * for each leader. Each stream has a connection of its own, because responses leave a connection in order:
+ * A "stream" is a sequence of Fetch requests to one leader, for some of its partitions. There are five
+ * streams for each leader. Each stream has a connection of its own, because responses leave a connection in
+ * order:
  *
  *     steady     waits at the leader until there are records (replica.fetch.wait.max.ms). This stream has a
  *                fetch session (KIP-227): a request names only the partitions that were in the last
@@ -49,8 +50,8 @@ struct fetchers;
 /* The state of one partition that this broker fetches from a leader. Only fetcher.c uses the fields. */
 struct following {
     struct leader *leader; /* NULL if this broker doesn't fetch the partition */
-    /* The series of Fetch requests (a stream) that fetches this partition; NULL while the partition waits for
-     * `job` or for the timer `retry`. */
+    /* The sequence of Fetch requests (a stream) that fetches this partition; NULL while the partition waits
+     * for `job` or for the timer `retry`. */
     struct fetch_stream *stream;
     struct list link; /* in a list of the partition's stream */
     struct follower_job *job;

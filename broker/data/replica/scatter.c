@@ -12,7 +12,7 @@ enum {
 };
 
 struct scatter *scatter_new(struct request *r, void (*visit)(struct shard *, struct scatter_item *),
-                            void (*pass)(struct shard *), void (*done)(struct scatter *))
+                            void (*finish)(struct shard *), void (*done)(struct scatter *))
 {
     struct scatter *s = arena_alloc(&r->arena, sizeof(*s));
 
@@ -20,7 +20,7 @@ struct scatter *scatter_new(struct request *r, void (*visit)(struct shard *, str
     /* A request without a connection is its own sender, and so isn't ordered with other requests. */
     s->sender = r->conn ? (const void *)r->conn : r;
     s->visit = visit;
-    s->pass = pass;
+    s->finish = finish;
     s->done = done;
     return s;
 }
@@ -238,7 +238,7 @@ static void prepare_shard_items(struct shard *shard)
 
 /* ---- step 3: visit the items ---- */
 
-/* Visits the shard's remaining items, and then calls the handler's pass(). Returns early if an item has to
+/* Visits the shard's remaining items, and then calls the handler's finish(). Returns early if an item has to
  * wait, or after STEP_NS. This function then runs again, and continues with shard->current. */
 static void process_shard_items(struct msg *call)
 {
@@ -265,7 +265,7 @@ static void process_shard_items(struct msg *call)
     }
     if (!list_empty(&shard->link))
         leave_long_shards(shard);
-    s->pass(shard);
+    s->finish(shard);
 }
 
 /* Returns true if the shard has to wait for the item's partition again. While the shard was waiting, a job of

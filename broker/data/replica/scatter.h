@@ -3,15 +3,15 @@
  * finished.
  *
  * An "item" is one partition of the request. A "shard" is the items that one loop gets, and that loop is the
- * shard's owner. A "pass" is one trip to the owners and back. The shard of the request's own loop runs in the
+ * shard's owner. The shard of the request's own loop runs in the
  * same turn, on the same thread.
  *
  *     the request's loop:  scatter_add() for each partition ─► scatter_send()                   done()
  *                                                                 │                               ▲
  *     each owner:          load the partitions ◄──────────────────┘                               │
- *                            └─► visit(item) for all items ─► pass(shard) ─► shard_return() ───────┘
+ *                            └─► visit(item) for all items ─► finish(shard) ─► shard_return() ────┘
  *
- * Loop:   call scatter_*() on the request's loop. visit(), pass() and shard_return() run on the shard's
+ * Loop:   call scatter_*() on the request's loop. visit(), finish() and shard_return() run on the shard's
  *         owner.
  * Steps:  a shard first waits until the thread pool has prepared all its partitions (partition_prepare()). A
  *         shard with many items is processed in several callbacks, so that its loop serves other work in
@@ -71,9 +71,9 @@ struct scatter {
     void (*visit)(struct shard *shard, struct scatter_item *item);
     /* Called once on each event loop that takes part, after visit() has run for all the request's partitions
      * on that loop. The callback must lead to exactly one shard_return(), at once or later. */
-    void (*pass)(struct shard *shard);
+    void (*finish)(struct shard *shard);
     void (*done)(struct scatter *s);
-    /* If true, pass() and done() run even if the request has exceeded its memory limit, because they free
+    /* If true, finish() and done() run even if the request has exceeded its memory limit, because they free
      * other resources. */
     bool must_finish;
     enum partition_use use; /* what the partitions are prepared for; FOR_READING by default */
@@ -98,7 +98,7 @@ struct scatter {
 };
 
 struct scatter *scatter_new(struct request *r, void (*visit)(struct shard *, struct scatter_item *),
-                            void (*pass)(struct shard *), void (*done)(struct scatter *));
+                            void (*finish)(struct shard *), void (*done)(struct scatter *));
 /* Sets the item's topic id, and the serving loop that owns the item's partition. item->id.index must be set
  * already. */
 void scatter_set_destination(const struct request *r, struct scatter_item *item,
@@ -120,13 +120,13 @@ void scatter_send_to_all(struct scatter *s);
 void shard_return(struct shard *shard);
 /* shard_hold() keeps the shard (a request's work on one event loop) from counting as finished until a
  * matching shard_release(), for example while a partition waits for its followers. A shard begins with one
- * hold, which the callback pass() releases. The last release calls shard_return(), which hands the shard back
- * to the request's loop. */
+ * hold, which the callback finish() releases. The last release calls shard_return(), which hands the shard
+ * back to the request's loop. */
 void shard_hold(struct shard *shard);
 void shard_release(struct shard *shard);
 /* Calls shard_release(), and makes the metrics count the time that the shard (a request's work on one event
- * loop) still waits as TIME_REMOTE. The callback pass() uses this function if the shard's remaining waits are
- * for other nodes. */
+ * loop) still waits as TIME_REMOTE. The callback finish() uses this function if the shard's remaining waits
+ * are for other nodes. */
 void shard_await_remote(struct shard *shard);
 /* Sets the phase of the request, such as local or remote time, under which the metrics count the time that
  * `shard` spends from now on. A shard arrives on its event loop in TIME_LOCAL. */

@@ -325,7 +325,7 @@ static enum err repair_segment(struct repair_world *w, int i, struct offset_rang
                                   .leader = i,
                                   .offsets = offsets,
                                   .skip = w->skip};
-    struct repair_attempts attempts = {0};
+    struct repair_tries attempts = {0};
     struct repair_order order;
     int32_t source;
 

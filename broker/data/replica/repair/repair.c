@@ -1,6 +1,6 @@
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "broker/data/replica/repair/repair_round.h"
+#include "broker/data/replica/repair/repair_attempt.h"
 #include "broker/node/reports.h"
 #include "log/clean/clean.h"
 #include "log/clean/purges.h"
@@ -15,20 +15,20 @@ enum {
      * the last copy of later records, and then stays for this long. */
     REELECTED_MS = 30000,
     /* After a costly attempt, the back-off may grow to this multiple of the attempt's duration. */
-    COSTLY_ROUND_FACTOR = 10
+    COSTLY_ATTEMPT_FACTOR = 10
 };
 
 /* A replica that is damaged or unverified, or that has to tell its leader of a bad batch. */
 struct damaged_replica {
     struct repairer *repairer;
     struct partition *partition;
-    struct list due;             /* in a queue, unless the replica waits for `backoff` or for its scan */
-    struct round_queue *running; /* the queue that runs the replica's attempt now, or NULL */
-    bool is_due_again;           /* true if another attempt must follow the running attempt at once */
+    struct list due;               /* in a queue, unless the replica waits for `backoff` or for its scan */
+    struct attempt_queue *running; /* the queue that runs the replica's attempt now, or NULL */
+    bool is_due_again;             /* true if another attempt must follow the running attempt at once */
     struct backoff backoff;
-    struct round_options next; /* for the next attempt */
-    int64_t found_ms;          /* when the damage was found */
-    int64_t deposed_ms;        /* when this damage has last cost the replica its leadership; 0 if never */
+    struct attempt_options next; /* for the next attempt */
+    int64_t found_ms;            /* when the damage was found */
+    int64_t deposed_ms;          /* when this damage has last cost the replica its leadership; 0 if never */
     enum repair_state state;
     bool has_stalled; /* a whole attempt has brought no progress, and nothing has changed since it began */
     enum replica_damage reported;
@@ -52,7 +52,7 @@ struct damaged_replica {
  * about unverified logs, for which readers wait. */
 enum queue_kind { QUEUE_REPAIRS, QUEUE_DECISIONS, QUEUE_COPIES, QUEUES };
 
-struct round_queue {
+struct attempt_queue {
     struct repairer *repairer;
     struct list due; /* the replicas that wait for their attempt */
     struct msg step;
@@ -60,12 +60,12 @@ struct round_queue {
     bool is_busy;                    /* true while `step` is posted, or an attempt runs */
     struct damaged_replica *replica; /* of the running attempt; NULL if its partition is gone */
     int64_t began;                   /* when that attempt began, by the loop's clock */
-    struct repair_round round;
+    struct repair_attempt attempt;
 };
 
 struct repairer {
     struct partitions *ps;
-    struct round_queue queues[QUEUES];
+    struct attempt_queue queues[QUEUES];
     bool is_stopping;
     uint64_t n_found; /* partitions_damage_found() */
 };
@@ -80,7 +80,7 @@ static bool is_reelected(const struct damaged_replica *d)
     return d->deposed_ms > 0 && d->partition->rep.role == ROLE_LEADER;
 }
 
-static bool needs_round(const struct damaged_replica *d)
+static bool needs_attempt(const struct damaged_replica *d)
 {
     return is_damaged(d->partition) || d->next.alerts_leader || !log_is_verified(d->partition->log);
 }
@@ -117,50 +117,50 @@ static void note_scanned_end(struct damaged_replica *d)
     }
 }
 
-static void begin_round(struct msg *step);
-static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result);
+static void begin_attempt(struct msg *step);
+static void note_result(struct repairer *rr, struct damaged_replica *d, const struct attempt_result *result);
 static void log_failure(struct damaged_replica *d, enum repair_state state, enum repair_obstacle obstacle);
-static void note_unverified_result(struct damaged_replica *d, const struct round_result *result);
-static void note_waiting(struct damaged_replica *d, const struct round_result *result);
+static void note_unverified_result(struct damaged_replica *d, const struct attempt_result *result);
+static void note_waiting(struct damaged_replica *d, const struct attempt_result *result);
 static void update_replica(struct damaged_replica *d);
 
 /* ---- attempts ---- */
 
 /* Queues the replica for an attempt, without a back-off. If an attempt is running, the next follows when it
  * has ended. */
-static void schedule_round(struct damaged_replica *d)
+static void schedule_attempt(struct damaged_replica *d)
 {
     struct repairer *rr = d->repairer;
-    struct round_queue *q = &rr->queues[choose_queue(d)];
+    struct attempt_queue *q = &rr->queues[choose_queue(d)];
 
     timer_stop(&d->backoff.timer);
     d->is_due_again = true;
-    if (rr->is_stopping || d->running || !needs_round(d))
+    if (rr->is_stopping || d->running || !needs_attempt(d))
         return;
     list_remove(&d->due);
     list_add(&q->due, &d->due);
     if (!q->is_busy)
-        loop_post(rr->ps->owner->loop, &q->step, begin_round);
+        loop_post(rr->ps->owner->loop, &q->step, begin_attempt);
     q->is_busy = true;
 }
 
 static void on_backoff_ended(struct timer *t)
 {
-    schedule_round(container_of(t, struct damaged_replica, backoff.timer));
+    schedule_attempt(container_of(t, struct damaged_replica, backoff.timer));
 }
 
 /* Returns true if the replica has waited long enough for a better log. A short timeout still leaves the other
  * replicas time to agree with the leader. */
 static bool has_timed_out(const struct damaged_replica *d)
 {
-    return d->is_waiting && d->backoff.failures >= AGREEMENT_ROUNDS &&
+    return d->is_waiting && d->backoff.failures >= AGREEMENT_ATTEMPTS &&
            has_elapsed(d, d->waiting_since_ms, C_log_verification_timeout_ms);
 }
 
 /* Begins an attempt for the queue's first replica, or lets the queue fall idle. */
-static void begin_round(struct msg *step)
+static void begin_attempt(struct msg *step)
 {
-    struct round_queue *q = container_of(step, struct round_queue, step);
+    struct attempt_queue *q = container_of(step, struct attempt_queue, step);
     struct damaged_replica *d = list_first(&q->due, struct damaged_replica, due);
 
     q->is_busy = d && !q->stopped;
@@ -176,7 +176,7 @@ static void begin_round(struct msg *step)
     q->began = loop_now(q->repairer->ps->owner->loop);
     note_scanned_end(d);
 
-    struct round_options options = d->next;
+    struct attempt_options options = d->next;
 
     options.n_failed = d->backoff.failures;
     options.is_reelected = is_reelected(d);
@@ -184,28 +184,28 @@ static void begin_round(struct msg *step)
     options.may_copy = q == &q->repairer->queues[QUEUE_COPIES];
     d->next.alerts_leader = false;
     d->next.is_retry = true;
-    repair_round_begin(&q->round, d->partition, &options);
+    repair_attempt_begin(&q->attempt, d->partition, &options);
 }
 
-static void on_round_ended(struct repair_round *round)
+static void on_attempt_ended(struct repair_attempt *attempt)
 {
-    struct round_queue *q = container_of(round, struct round_queue, round);
+    struct attempt_queue *q = container_of(attempt, struct attempt_queue, attempt);
     struct damaged_replica *d = q->replica;
 
     ASSERT(q->is_busy);
     ASSERT(!d || d->running == q);
     q->replica = NULL;
     if (d) {
-        note_result(q->repairer, d, &round->result);
+        note_result(q->repairer, d, &attempt->result);
         d->running = NULL;
         local_tier_check_soon(d->partition); /* the bucket may repair what the other replicas couldn't */
         update_replica(d);
     }
-    loop_post(q->repairer->ps->owner->loop, &q->step, begin_round);
+    loop_post(q->repairer->ps->owner->loop, &q->step, begin_attempt);
 }
 
 /* Returns the state of the repair after an attempt with this result. */
-static enum repair_state state_after(const struct damaged_replica *d, const struct round_result *result)
+static enum repair_state state_after(const struct damaged_replica *d, const struct attempt_result *result)
 {
     if (!is_damaged(d->partition))
         return REPAIR_NONE;
@@ -221,11 +221,11 @@ static enum repair_state state_after(const struct damaged_replica *d, const stru
 
 /* Updates the replica's state from the attempt that has just ended, and begins the back-off before the next
  * attempt. */
-static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result)
+static void note_result(struct repairer *rr, struct damaged_replica *d, const struct attempt_result *result)
 {
     struct loop *loop = rr->ps->owner->loop;
     const int64_t pause_ms =
-        result->was_costly ? (loop_now(loop) - d->running->began) / NS_PER_MS * COSTLY_ROUND_FACTOR : 0;
+        result->was_costly ? (loop_now(loop) - d->running->began) / NS_PER_MS * COSTLY_ATTEMPT_FACTOR : 0;
     const enum repair_state state = state_after(d, result);
 
     log_failure(d, state, result->obstacle);
@@ -237,7 +237,7 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     if (result->has_progressed)
         backoff_reset(&d->backoff);
     d->backoff.max_ms = max(pause_ms, RETRY_MAX_MS);
-    if (!d->is_due_again && needs_round(d))
+    if (!d->is_due_again && needs_attempt(d))
         backoff_wait(&d->backoff, loop);
 }
 
@@ -260,7 +260,7 @@ static void log_failure(struct damaged_replica *d, enum repair_state state, enum
 
 /* Keeps what an attempt has learned about an unverified log, for the next attempt and for the log's
  * readers. */
-static void note_unverified_result(struct damaged_replica *d, const struct round_result *result)
+static void note_unverified_result(struct damaged_replica *d, const struct attempt_result *result)
 {
     if (result->checked_below > 0 && !is_damaged(d->partition))
         d->next.checked_below = result->checked_below;
@@ -274,7 +274,7 @@ static void note_unverified_result(struct damaged_replica *d, const struct round
 
 /* Keeps the clock for log.verification.timeout.ms. That clock runs only while attempts could succeed, but
  * change nothing. It begins again when one more replica stops answering. */
-static void note_waiting(struct damaged_replica *d, const struct round_result *result)
+static void note_waiting(struct damaged_replica *d, const struct attempt_result *result)
 {
     if (!d->is_waiting || result->n_silent > d->next.n_silent)
         d->waiting_since_ms = partitions_now_ms(d->repairer->ps);
@@ -337,7 +337,7 @@ void repair_forget(struct partitions *ps, struct partition *p)
     if (!d)
         return;
     if (d->running) {
-        repair_round_forget_partition(&d->running->round);
+        repair_attempt_forget_partition(&d->running->attempt);
         d->running->replica = NULL;
     }
     report(d, REPLICA_WHOLE);
@@ -417,10 +417,10 @@ static void update_replica(struct damaged_replica *d)
     }
     if (d->running)
         return;
-    if (d->reported == REPLICA_WHOLE && !needs_round(d))
+    if (d->reported == REPLICA_WHOLE && !needs_attempt(d))
         repair_forget(d->repairer->ps, p);
     else if (list_empty(&d->due) && !backoff_is_waiting(&d->backoff)) /* the log's scan may have ended */
-        schedule_round(d);
+        schedule_attempt(d);
 }
 
 void repair_retry(struct partitions *ps, struct partition *p)
@@ -431,7 +431,7 @@ void repair_retry(struct partitions *ps, struct partition *p)
         return;
     d->has_stalled = d->next.is_retry = d->wants_copy = false;
     backoff_reset(&d->backoff);
-    schedule_round(d);
+    schedule_attempt(d);
     update_replica(d);
 }
 
@@ -461,7 +461,7 @@ void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
 void repair_alert_leader(struct partitions *ps, struct partition *p)
 {
     find_or_add_replica(ps, p)->next.alerts_leader = true;
-    schedule_round(p->damaged);
+    schedule_attempt(p->damaged);
 }
 
 bool partition_may_hand_over_to(const struct partitions *ps, const struct partition *p, int32_t replica)
@@ -636,10 +636,10 @@ struct repairer *repairer_new(struct partitions *ps)
     struct repairer *rr = heap_alloc(ps->heap, sizeof(*rr));
 
     rr->ps = ps;
-    for (struct round_queue *q = rr->queues; q < rr->queues + QUEUES; q++) {
+    for (struct attempt_queue *q = rr->queues; q < rr->queues + QUEUES; q++) {
         q->repairer = rr;
         list_init(&q->due);
-        repair_round_init(&q->round, ps, on_round_ended);
+        repair_attempt_init(&q->attempt, ps, on_attempt_ended);
     }
     return rr;
 }
@@ -651,11 +651,11 @@ void repairer_stop(struct repairer *rr, struct msg *call)
     rr->is_stopping = true;
     list_each (it, &rr->ps->loaded)
         repair_forget(rr->ps, container_of(it, struct partition, link));
-    for (struct round_queue *q = rr->queues; q < rr->queues + QUEUES; q++) {
+    for (struct attempt_queue *q = rr->queues; q < rr->queues + QUEUES; q++) {
         q->stopped = call_group_add(g, NULL);
         if (!q->is_busy)
             loop_return(q->stopped);
-        repair_round_stop(&q->round, call_group_add(g, NULL));
+        repair_attempt_stop(&q->attempt, call_group_add(g, NULL));
     }
     call_group_close(g);
 }

@@ -4,17 +4,17 @@
  * accepted as complete, or copied from another replica. Both states are reported to the controller, which
  * then prefers other replicas as leaders.
  *
- * A "round" is one attempt to heal one replica. A round that doesn't succeed is repeated after a back-off, or
+ * An attempt to heal a replica that doesn't succeed is repeated after a back-off, or
  * at once when the partition's metadata changes or more damage is found.
  *
- *     repair.c           chooses the replica for the next round, and reports to the controller
- *     repair_round.h     runs one round
+ *     repair.c           chooses the replica for the next attempt, and reports to the controller
+ *     repair_attempt.h   runs one attempt
  *     repair_rules.h     decides how a damaged segment is repaired, and says why that is safe
- *     unverified.h       runs the round of an unverified log, as unverified_rules.h decides
- *     replica_reader.h   sends a round's requests to the other replicas
+ *     unverified.h       runs the attempt for an unverified log, as unverified_rules.h decides
+ *     replica_reader.h   sends an attempt's requests to the other replicas
  *
  * Loop:   the partitions' serving loop.
- * Memory: a small struct for each damaged or unverified replica, and one round for each of three queues. */
+ * Memory: a small struct for each damaged or unverified replica, and one attempt for each of three queues. */
 #pragma once
 #include "base/io.h"
 #include "broker/data/replica/repair/repair_rules.h"

@@ -75,18 +75,18 @@ static bool list_sources(const struct repair_case *c, int first, struct repair_o
 
 /* Chooses REPAIR_MATCH. The first rewrite prefers the log's own batches. If its result doesn't match the
  * manifest, each further rewrite prefers another replica. */
-static bool choose_match(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
+static bool choose_match(const struct repair_case *c, struct repair_tries *tries, struct repair_order *order,
                          int32_t *sources)
 {
-    const int n = a->n_matches;
-    const int n_repeats_max = a->has_mismatched ? c->n_others : 0;
+    const int n = tries->n_matches;
+    const int n_repeats_max = tries->has_mismatched ? c->n_others : 0;
     /* Even without a source, the segment's own bytes may be enough, for example after a crash during its
      * repair. That is worth one try. */
     const bool is_first_try = n == 0 && !c->is_retry;
 
     if (!replica_is_verified(&c->own) || n > n_repeats_max)
         return false;
-    a->n_matches++;
+    tries->n_matches++;
     *order = (struct repair_order){.method = REPAIR_MATCH,
                                    .offsets = c->offsets,
                                    .prefers_sources = n > 0,
@@ -127,10 +127,10 @@ static bool needs_diverged_sources(const struct repair_case *c)
 }
 
 /* Chooses REPAIR_FILL, once, for an unverified log that was never compacted. */
-static bool choose_fill(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
+static bool choose_fill(const struct repair_case *c, struct repair_tries *tries, struct repair_order *order,
                         int32_t *sources)
 {
-    if (replica_is_verified(&c->own) || c->own.may_be_compacted || a->n_fills++ > 0)
+    if (replica_is_verified(&c->own) || c->own.may_be_compacted || tries->n_fills++ > 0)
         return false;
     *order = (struct repair_order){.method = REPAIR_FILL,
                                    .offsets = c->offsets,
@@ -141,18 +141,18 @@ static bool choose_fill(const struct repair_case *c, struct repair_attempts *a, 
 
 /* Returns true if a replica that runs Kafka may be copied (rule 3). Kafka compacts differently, so in a
  * compacted log a mismatch with the manifest proves nothing against Kafka's batches. */
-static bool may_copy_kafka(const struct repair_case *c, const struct repair_attempts *a, bool is_compacted)
+static bool may_copy_kafka(const struct repair_case *c, const struct repair_tries *tries, bool is_compacted)
 {
     for (int i = 0; i < c->n_others; i++)
         if (!replica_runs_kafka(&c->others[i]))
             return false;
-    const bool is_proven_wrong = a->has_mismatched && !is_compacted;
+    const bool is_proven_wrong = tries->has_mismatched && !is_compacted;
 
     return !c->awaits_agreement && !is_proven_wrong;
 }
 
 /* Describes in `order` a REPAIR_COPY from `source`, and returns true if that source qualifies. */
-static bool may_copy(const struct repair_case *c, const struct repair_attempts *a,
+static bool may_copy(const struct repair_case *c, const struct repair_tries *tries,
                      const struct replica_facts *source, struct repair_order *order)
 {
     const bool is_whole = c->own.may_be_compacted || source->may_be_compacted;
@@ -161,7 +161,7 @@ static bool may_copy(const struct repair_case *c, const struct repair_attempts *
                                    .offsets = c->offsets,
                                    .n_sources = 1,
                                    .accepts_gaps = is_whole,
-                                   .accepts_kafka = may_copy_kafka(c, a, is_whole)};
+                                   .accepts_kafka = may_copy_kafka(c, tries, is_whole)};
     if (is_whole)
         order->offsets = (struct offset_range){c->own.start, c->own.end};
     else if (!replica_is_verified(&c->own) && !source->is_damaged && source->end >= c->own.end)
@@ -180,13 +180,13 @@ static bool may_copy(const struct repair_case *c, const struct repair_attempts *
 }
 
 /* Chooses REPAIR_COPY from the next replica that qualifies. */
-static bool choose_copy(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
+static bool choose_copy(const struct repair_case *c, struct repair_tries *tries, struct repair_order *order,
                         int32_t *sources)
 {
-    while (a->n_copies < c->n_others) {
-        const struct replica_facts *source = &c->others[a->n_copies++];
+    while (tries->n_copies < c->n_others) {
+        const struct replica_facts *source = &c->others[tries->n_copies++];
 
-        if (may_copy(c, a, source, order)) {
+        if (may_copy(c, tries, source, order)) {
             COVER(repair_copies_a_replica);
             sources[0] = source->id;
             return true;
@@ -216,12 +216,12 @@ static struct offset_range find_unreplicated(const struct repair_case *c)
 
 /* Chooses the last resort, once, and only on the leader: a REPAIR_FILL that puts empty batches in place of
  * lost offsets. The operator's skip waits while another replica's repair may still uncover the records. */
-static bool choose_skip(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
+static bool choose_skip(const struct repair_case *c, struct repair_tries *tries, struct repair_order *order,
                         int32_t *sources)
 {
     const struct offset_range skip = range_is_empty(c->skip) ? find_unreplicated(c) : c->skip;
 
-    if (range_is_empty(skip) || c->own.id != c->leader || a->n_skips++ > 0)
+    if (range_is_empty(skip) || c->own.id != c->leader || tries->n_skips++ > 0)
         return false;
     for (int i = 0; i < c->n_others; i++)
         if (c->others[i].is_repairing && !range_is_empty(c->skip))
@@ -257,43 +257,43 @@ static void assert_order_valid(const struct repair_case *c, const struct repair_
         ASSERT(o->skip.end > 0);
 }
 
-bool repair_choose(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
+bool repair_choose(const struct repair_case *c, struct repair_tries *tries, struct repair_order *order,
                    int32_t *sources)
 {
     ASSERT(c->offsets.first < c->offsets.end && c->offsets.end <= c->own.end);
-    if (a->was_interrupted) /* rule 5 */
+    if (tries->was_interrupted) /* rule 5 */
         return false;
-    bool has_chosen = choose_match(c, a, order, sources);
+    bool has_chosen = choose_match(c, tries, order, sources);
 
     if (!has_chosen && c->own.agrees) /* rule 2 */
-        has_chosen = choose_fill(c, a, order, sources) || choose_copy(c, a, order, sources) ||
-                     choose_skip(c, a, order, sources);
+        has_chosen = choose_fill(c, tries, order, sources) || choose_copy(c, tries, order, sources) ||
+                     choose_skip(c, tries, order, sources);
     if (has_chosen)
         assert_order_valid(c, order);
     return has_chosen;
 }
 
-void repair_note_failure(struct repair_attempts *a, enum repair_outcome outcome)
+void repair_note_failure(struct repair_tries *tries, enum repair_outcome outcome)
 {
     ASSERT(outcome != OUTCOME_INSTALLED);
-    a->has_mismatched |= outcome == OUTCOME_MISMATCH;
-    a->was_interrupted |= outcome == OUTCOME_INTERRUPTED || outcome == OUTCOME_NO_SPACE;
+    tries->has_mismatched |= outcome == OUTCOME_MISMATCH;
+    tries->was_interrupted |= outcome == OUTCOME_INTERRUPTED || outcome == OUTCOME_NO_SPACE;
 }
 
 /* There is hope if a replica is silent, or has all committed records among the damaged ones. That replica may
  * yet be verified, catch up, or become the leader. The uncommitted rest may be truncated then, unless the
  * controller has just elected this replica again because of those records. */
-bool repair_may_succeed_later(const struct repair_case *c, const struct repair_attempts *a)
+bool repair_may_succeed_later(const struct repair_case *c, const struct repair_tries *tries)
 {
     const int64_t needed_end = c->is_reelected ? c->damage_end : min(c->damage_end, c->hw);
 
     if (needs_diverged_sources(c) && c->own.agrees) /* the other replicas wait for this repair */
-        return a->was_interrupted;
+        return tries->was_interrupted;
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
         const bool has_needed_records = other->has_offset && !other->is_damaged && other->end >= needed_end;
 
         if (!other->has_answered || has_needed_records)
             return true;
     }
-    return a->was_interrupted || !c->own.agrees;
+    return tries->was_interrupted || !c->own.agrees;
 }

@@ -1,5 +1,5 @@
 /* Decides how a damaged segment is repaired with batches from the other replicas, which are called sources.
- * The functions are pure. A "pass" is one try by one method of log/damage/repair.h. A repair tries the
+ * The functions are pure. A "rewrite" is one try by one method of log/damage/repair.h. A repair tries the
  * methods in this order, until one has worked:
  *
  * - REPAIR_MATCH, in a verified log: rebuild the segment from its good batches and from any source, and
@@ -24,7 +24,7 @@
  * 4. If either log may have been compacted, the whole log is copied, from a replica without damage. A mixture
  *    of two logs could bring a deleted key back: one replica may have the key's value, and the other may have
  *    removed the key's tombstone. Only the operator may accept that risk.
- * 5. After an interrupted pass nothing else is tried, because the same pass may succeed at the next
+ * 5. After an interrupted rewrite nothing else is tried, because the same rewrite may succeed at the next
  *    attempt. */
 #pragma once
 #include "log/damage/repair.h"
@@ -88,7 +88,7 @@ struct repair_case {
 
 /* Counts the methods that were already tried for one damaged segment. Zero the struct before the first
  * try. */
-struct repair_attempts {
+struct repair_tries {
     int n_matches, n_fills, n_copies, n_skips;
     bool has_mismatched, was_interrupted;
 };
@@ -101,12 +101,12 @@ void repair_rank_sources(struct replica_facts *others, int n);
 int64_t repair_find_deleted_end(const struct repair_case *c);
 /* Chooses the next method to try for the damaged segment, and describes it in `order`. Writes the ids of the
  * replicas to read from, at most c->n_others, to `sources`. Returns false if nothing is left to try. */
-bool repair_choose(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
+bool repair_choose(const struct repair_case *c, struct repair_tries *tries, struct repair_order *order,
                    int32_t *sources);
-void repair_note_failure(struct repair_attempts *a, enum repair_outcome outcome);
+void repair_note_failure(struct repair_tries *tries, enum repair_outcome outcome);
 /* Returns true if a later attempt to repair the segment may succeed without the operator's help, for example
  * because a replica hasn't answered yet. Call it when repair_choose() has no method left to try. */
-bool repair_may_succeed_later(const struct repair_case *c, const struct repair_attempts *a);
+bool repair_may_succeed_later(const struct repair_case *c, const struct repair_tries *tries);
 /* Returns true if the replica `source` qualifies to supply batches for `order`. A running repair calls it
  * again, to notice a source that no longer qualifies. */
 bool repair_may_use_source(const struct repair_order *order, const struct replica_facts *source);

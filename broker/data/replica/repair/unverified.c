@@ -1,6 +1,6 @@
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "broker/data/replica/repair/repair_round.h"
+#include "broker/data/replica/repair/repair_attempt.h"
 #include "broker/data/replica/tier/tier.h"
 #include "log/clean/purges.h"
 #include "log/damage/scrub.h"
@@ -8,83 +8,83 @@
 enum { PAUSE_MAX_NS = 100 * NS_PER_MS };
 
 /* Returns the partition if its verification can go on. Otherwise ends the attempt, and returns NULL. */
-static struct partition *partition_or_end(struct repair_round *r)
+static struct partition *partition_or_end(struct repair_attempt *r)
 {
-    struct partition *p = round_partition(r);
+    struct partition *p = attempt_partition(r);
 
     if (p && log_damage(p->log)->n == 0 && partition_agrees_with_leader(p))
         return p;
-    round_postpone(r);
+    attempt_postpone(r);
     return NULL;
 }
 
 /* Ends the attempt so that the next attempt follows without a long back-off. */
-static void end_with_progress(struct repair_round *r)
+static void end_with_progress(struct repair_attempt *r)
 {
     r->result.has_progressed = true;
-    round_postpone(r);
+    attempt_postpone(r);
 }
 
 static void on_gap_searched(struct store_task *t, enum err err);
-static void ask_replicas(struct repair_round *r);
+static void ask_replicas(struct repair_attempt *r);
 static enum err mark_missing(struct exclusive_job *job, struct log *log);
 static void on_marked_missing(struct exclusive_job *job, enum err err);
-static void raise_start(struct repair_round *r, struct partition *p, int64_t start);
-static void believe_log(struct repair_round *r, struct partition *p);
-static void begin_copy(struct repair_round *r, struct partition *p, int64_t offset);
-static void check_segment(struct repair_round *r, struct partition *p, int64_t offset);
+static void raise_start(struct repair_attempt *r, struct partition *p, int64_t start);
+static void believe_log(struct repair_attempt *r, struct partition *p);
+static void begin_copy(struct repair_attempt *r, struct partition *p, int64_t offset);
+static void check_segment(struct repair_attempt *r, struct partition *p, int64_t offset);
 static void ask_for_headers(struct timer *pause);
 static void on_headers(struct replica_reader *reader);
-static void copy_segment(struct repair_round *r, const struct partition *p, bool differs);
+static void copy_segment(struct repair_attempt *r, const struct partition *p, bool differs);
 
 /* ---- step 1: look for a gap, and ask the other replicas ---- */
 
-void unverified_begin_round(struct repair_round *r)
+void unverified_begin_attempt(struct repair_attempt *r)
 {
-    struct unverified_round *u = &r->unverified;
+    struct unverified_attempt *u = &r->unverified;
     struct partition *p = partition_or_end(r);
 
     if (!p)
         return;
-    *u = (struct unverified_round){.pause.fire = ask_for_headers};
+    *u = (struct unverified_attempt){.pause.fire = ask_for_headers};
     list_init(&u->pause.link);
     /* A log that has gaps although it was never compacted is first searched for its first gap. */
     if (partition_facts(r->ps, p).may_be_compacted || !log_shows_compaction(p->log)) {
         ask_replicas(r);
     } else if (store_task_may_start(p->open)) {
         gap_search_init(&u->search, p->log, 0);
-        round_start_task(r, (struct store_task){.task = &u->search.task, .done = on_gap_searched});
+        attempt_start_task(r, (struct store_task){.task = &u->search.task, .done = on_gap_searched});
     } else {
-        round_postpone(r);
+        attempt_postpone(r);
     }
 }
 
 static void on_gap_searched(struct store_task *t, enum err err)
 {
-    struct repair_round *r = container_of(t, struct repair_round, task);
+    struct repair_attempt *r = container_of(t, struct repair_attempt, task);
 
     r->is_task_running = false;
     if (err)
-        round_postpone(r);
+        attempt_postpone(r);
     else if (partition_or_end(r))
         ask_replicas(r);
 }
 
 /* Asks the other replicas for the first offset that this log may have lost: the start of its first gap, or
  * else the offset before the log's start. */
-static void ask_replicas(struct repair_round *r)
+static void ask_replicas(struct repair_attempt *r)
 {
     const struct offset_range gap = r->unverified.search.gap;
     const int64_t before_start = max(log_start(r->partition->log) - 1, 0);
 
-    round_ask_replicas(r, gap, range_is_empty(gap) ? before_start : gap.first);
+    attempt_ask_replicas(r, gap, range_is_empty(gap) ? before_start : gap.first);
 }
 
 /* ---- step 2: decide ---- */
 
 /* Returns the timestamp below which this log's own retention may have deleted batches: -1 if retention
  * deletes nothing here, and INT64_MAX if retention.bytes may have deleted batches of any age. */
-static int64_t find_expired_ms(const struct repair_round *r, const struct partition *p)
+static int64_t find_expired_ms(const struct repair_attempt *r, const struct partition *p)
 {
     const struct log_config *config = log_settings(p->log);
 
@@ -95,7 +95,7 @@ static int64_t find_expired_ms(const struct repair_round *r, const struct partit
     return config->retention_ms >= 0 ? io_wall_ms(r->ps->io) - config->retention_ms : -1;
 }
 
-static int count_silent_replicas(const struct repair_round *r)
+static int count_silent_replicas(const struct repair_attempt *r)
 {
     int n = 0;
 
@@ -106,7 +106,7 @@ static int count_silent_replicas(const struct repair_round *r)
 
 /* Gathers the facts for unverified_rules.h. If the log has missed a purge since it was copied, all that was
  * copied is in doubt again. */
-static struct unverified_case describe_case(const struct repair_round *r, const struct partition *p)
+static struct unverified_case describe_case(const struct repair_attempt *r, const struct partition *p)
 {
     const int64_t missed_below = min(log_missed_purges_below(p->log), log_end(p->log));
     const int64_t end = max(min(r->options.scanned_end, log_end(p->log)), missed_below);
@@ -126,7 +126,7 @@ static struct unverified_case describe_case(const struct repair_round *r, const 
         .expired_ms = find_expired_ms(r, p)};
 }
 
-void unverified_note_better_logs(struct repair_round *r, const struct partition *p)
+void unverified_note_better_logs(struct repair_attempt *r, const struct partition *p)
 {
     const struct unverified_case c = describe_case(r, p);
 
@@ -135,7 +135,7 @@ void unverified_note_better_logs(struct repair_round *r, const struct partition 
     r->result.better = unverified_find_better_logs(&c);
 }
 
-void unverified_on_replicas_asked(struct repair_round *r)
+void unverified_on_replicas_asked(struct repair_attempt *r)
 {
     struct unverified_step *step = &r->unverified.step;
     struct partition *p = partition_or_end(r);
@@ -151,7 +151,7 @@ void unverified_on_replicas_asked(struct repair_round *r)
     switch (step->action) {
     case UNVERIFIED_WAIT:
         r->result.may_be_followed = c.doubted_end >= 0 && !r->repair.awaits_agreement;
-        round_postpone(r);
+        attempt_postpone(r);
         break;
     case UNVERIFIED_ACCEPT_START:
         partition_note_deleted(p, r->repair.own.start);
@@ -183,7 +183,7 @@ void unverified_on_replicas_asked(struct repair_round *r)
  * has changed since the decision. */
 static enum err mark_missing(struct exclusive_job *job, struct log *log)
 {
-    const struct repair_round *r = container_of(job, struct repair_round, job);
+    const struct repair_attempt *r = container_of(job, struct repair_attempt, job);
 
     if (log_start(log) == r->repair.own.start && log_truncations(log) == r->truncations)
         log_note_hole(log, r->unverified.step.missing);
@@ -192,29 +192,29 @@ static enum err mark_missing(struct exclusive_job *job, struct log *log)
 
 static void on_marked_missing(struct exclusive_job *job, enum err err)
 {
-    struct repair_round *r = container_of(job, struct repair_round, job);
+    struct repair_attempt *r = container_of(job, struct repair_attempt, job);
 
     if (r->partition)
         r->partition->n_corrections++;
     store_offsets_changed(r->ps->store);
-    round_postpone(r);
+    attempt_postpone(r);
 }
 
 /* Gives up the records before the source's start, which nobody can confirm. Only the leader deletes them, and
  * the followers follow. A tiered source may only have offloaded these records. Then the bucket replaces this
  * log's copy of them. */
-static void raise_start(struct repair_round *r, struct partition *p, int64_t start)
+static void raise_start(struct repair_attempt *r, struct partition *p, int64_t start)
 {
     if (partition_tier(p))
         local_tier_note_unverified(p, start);
     else if (start <= p->rep.hw && p->rep.role == ROLE_LEADER)
         r->result.has_progressed = !partition_delete_local_records(p, start);
-    round_postpone(r);
+    attempt_postpone(r);
 }
 
 /* Accepts the log as complete. If it is the only replica, nothing has confirmed its records, so the bucket's
  * copy of the tiered records is the better one. */
-static void believe_log(struct repair_round *r, struct partition *p)
+static void believe_log(struct repair_attempt *r, struct partition *p)
 {
     if (p->rep.n == 0 && partition_tier(p))
         local_tier_note_unverified(p, partition_tier(p)->end);
@@ -227,14 +227,14 @@ static void believe_log(struct repair_round *r, struct partition *p)
 /* ---- step 3, for a copy: compare each segment, and copy those that differ ---- */
 
 /* Returns true if either log may be compacted, so that the log is copied as a whole or not at all. */
-static bool is_copied_whole(const struct repair_round *r)
+static bool is_copied_whole(const struct repair_attempt *r)
 {
     return r->order.accepts_gaps;
 }
 
 /* Begins to compare and copy the log from `offset` on. That may take hours, so an attempt in the queue for
  * decisions only asks for an attempt in the queue for copies. */
-static void begin_copy(struct repair_round *r, struct partition *p, int64_t offset)
+static void begin_copy(struct repair_attempt *r, struct partition *p, int64_t offset)
 {
     const struct replica_facts *source = r->unverified.step.source;
 
@@ -256,9 +256,9 @@ static void begin_copy(struct repair_round *r, struct partition *p, int64_t offs
 
 /* Begins to compare the segment at `offset` with the source. The batches before `offset` are known to be
  * equal. In a compacted log that counts as progress only once all later batches are equal too. */
-static void check_segment(struct repair_round *r, struct partition *p, int64_t offset)
+static void check_segment(struct repair_attempt *r, struct partition *p, int64_t offset)
 {
-    struct unverified_round *u = &r->unverified;
+    struct unverified_attempt *u = &r->unverified;
     const bool is_complete = offset >= r->repair.own.end;
 
     if (is_complete || !is_copied_whole(r))
@@ -284,9 +284,9 @@ static void check_segment(struct repair_round *r, struct partition *p, int64_t o
  * for as long as this disk has no room for the copy. */
 static void ask_for_headers(struct timer *pause)
 {
-    struct repair_round *r = container_of(pause, struct repair_round, unverified.pause);
-    const struct unverified_round *u = &r->unverified;
-    const int64_t wait_ns = round_charge_throttle(r, 0);
+    struct repair_attempt *r = container_of(pause, struct repair_attempt, unverified.pause);
+    const struct unverified_attempt *u = &r->unverified;
+    const int64_t wait_ns = attempt_charge_throttle(r, 0);
     struct loop *loop = r->ps->owner->loop;
 
     if (!partition_or_end(r))
@@ -308,27 +308,27 @@ static void ask_for_headers(struct timer *pause)
  * equal, and otherwise copies the segment. */
 static void on_headers(struct replica_reader *reader)
 {
-    struct repair_round *r = container_of(reader, struct repair_round, reader);
-    struct unverified_round *u = &r->unverified;
+    struct repair_attempt *r = container_of(reader, struct repair_attempt, reader);
+    struct unverified_attempt *u = &r->unverified;
     struct partition *p = partition_or_end(r);
 
     if (!p)
         return;
     if (reader->piece.is_lacking || u->segment.end <= log_start(p->log) ||
         !repair_may_use_source(&r->order, &reader->facts)) {
-        round_postpone(r);
+        attempt_postpone(r);
         return;
     }
     /* If either log has rewritten segments meanwhile, the checksums prove nothing. A busy log may never hold
      * still, so the segment is copied instead of compared again. */
-    if (!round_accept_source(r) || log_rewrites(p->log) != u->rewrites) {
+    if (!attempt_accept_source(r) || log_rewrites(p->log) != u->rewrites) {
         copy_segment(r, p, true);
         return;
     }
     u->source_crc = reader->headers_crc;
     u->offset = reader->piece.end;
     if (u->offset < u->segment.end) {
-        (void)round_charge_throttle(r, PIECE_BYTES);
+        (void)attempt_charge_throttle(r, PIECE_BYTES);
         ask_for_headers(&u->pause);
     } else if (u->source_crc == u->own_crc) {
         check_segment(r, p, u->segment.end);
@@ -340,7 +340,7 @@ static void on_headers(struct replica_reader *reader)
 /* Replaces the current segment, or the whole log, by the source's batches. `differs` is false if the segment
  * merely couldn't be compared. If the log has lost its manifest, what may differ is set aside, unless an
  * earlier attempt has done so. */
-static void copy_segment(struct repair_round *r, const struct partition *p, bool differs)
+static void copy_segment(struct repair_attempt *r, const struct partition *p, bool differs)
 {
     const bool may_lose_records = differs || is_copied_whole(r);
 
@@ -349,5 +349,5 @@ static void copy_segment(struct repair_round *r, const struct partition *p, bool
                                           : r->unverified.segment;
     r->sets_aside = may_lose_records && log_doubt(p->log) >= DOUBT_NO_MANIFEST &&
                     r->order.offsets.first >= r->options.set_aside_below;
-    round_start_pass(r);
+    attempt_start_rewrite(r);
 }

@@ -1,5 +1,5 @@
-/* Runs one attempt (a round, see repair_round.h) to verify a log that has no known damage, but that no
- * manifest proves to be complete. The round carries out what unverified_rules.h decides. It looks for a gap
+/* Runs one attempt (repair_attempt.h) to verify a log that has no known damage, but that no
+ * manifest proves to be complete. The attempt carries out what unverified_rules.h decides. It looks for a gap
  * in the log, and asks the other replicas. Then it waits, marks offsets as missing, accepts the log as
  * complete ("believes" it), or copies the log from another replica, the source.
  *
@@ -17,9 +17,9 @@
 #include "log/damage/gaps.h"
 
 struct partition;
-struct repair_round;
+struct repair_attempt;
 
-struct unverified_round {
+struct unverified_attempt {
     struct gap_search search;
     struct unverified_step step;
     /* The offsets of the segment that is being compared with the other replica's log. */
@@ -31,10 +31,10 @@ struct unverified_round {
     struct timer pause;
 };
 
-void unverified_begin_round(struct repair_round *r);
-void unverified_on_replicas_asked(struct repair_round *r);
+void unverified_begin_attempt(struct repair_attempt *r);
+void unverified_on_replicas_asked(struct repair_attempt *r);
 /* Notes in r->result whether other replicas have more trustworthy logs than the log of `p`, which no manifest
  * proves complete. Uses the answers that the other replicas have already given to `r`. The repair of a
  * damaged unverified log calls this too, because the replica that it copies from may first have to catch
  * up. */
-void unverified_note_better_logs(struct repair_round *r, const struct partition *p);
+void unverified_note_better_logs(struct repair_attempt *r, const struct partition *p);

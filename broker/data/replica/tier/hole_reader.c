@@ -52,7 +52,7 @@ static void take_batches(struct hole_reader *c, struct slice batches)
 }
 
 /* Moves the replica that has just failed to the end of the list, where it also stays for later fetches. */
-static void pass_over_replica(struct hole_reader *c)
+static void skip_replica(struct hole_reader *c)
 {
     const int32_t first = c->replicas[0];
 
@@ -70,7 +70,7 @@ static void on_fetched(struct replica_reader *r)
     if (r->facts.start > c->left.first) /* that replica has deleted the offset too */
         c->n_excused++;
     if (c->fetched->len == 0)
-        pass_over_replica(c);
+        skip_replica(c);
     replica_reader_release(r);
     fetch_from_next(c);
 }

@@ -33,7 +33,8 @@ static void check_order(const struct repair_case *c, const struct repair_order *
         CHECK(!source->is_damaged && source->end == 50 && o->offsets.first == 10 && o->offsets.end == 50);
 }
 
-/* In every state of two replicas, the attempts end and keep the rules. A verified log always tries to match its manifest first. */
+/* In every state of two replicas, the attempts end and keep the rules. A verified log always tries to match
+ * its manifest first. */
 TEST(repair_rules, every_attempt_keeps_the_rules)
 {
     for (unsigned bits = 0; bits < 16 << FACT_BITS; bits++) {
@@ -43,7 +44,7 @@ TEST(repair_rules, every_attempt_keeps_the_rules)
                                       .n_others = 1,
                                       .offsets = {20, 30},
                                       .damage_end = 30};
-        struct repair_attempts a = {0};
+        struct repair_tries a = {0};
         struct repair_order order;
         int32_t source;
         int n = 0;
@@ -57,13 +58,14 @@ TEST(repair_rules, every_attempt_keeps_the_rules)
     }
 }
 
-/* A folder that was put back may have a segment that begins within a batch of the leader. No pass can end there. */
+/* A folder that was put back may have a segment that begins within a batch of the leader. No pass can end
+ * there. */
 TEST(repair_rules, an_unverified_log_that_cannot_be_filled_is_copied_to_its_end)
 {
     const struct replica_facts other = facts_of_bits(2, 3);
     const struct repair_case c = {
         .own = facts_of_bits(1, 5), .others = &other, .n_others = 1, .offsets = {20, 30}};
-    struct repair_attempts a = {0};
+    struct repair_tries a = {0};
     struct repair_order order;
     int32_t source;
 
@@ -73,7 +75,8 @@ TEST(repair_rules, an_unverified_log_that_cannot_be_filled_is_copied_to_its_end)
     CHECK(order.offsets.first == 20 && order.offsets.end == c.own.end);
 }
 
-/* A damaged log deletes only committed records that all other replicas have deleted, and only on the word of verified ones. */
+/* A damaged log deletes only committed records that all other replicas have deleted, and only on the word of
+ * verified ones. */
 TEST(repair_rules, damage_is_deleted_only_if_all_others_start_later)
 {
     struct replica_facts others[] = {{.has_answered = true, .start = 30},
@@ -100,7 +103,7 @@ TEST(repair_rules, nothing_is_skipped_after_an_interruption)
         .own = facts_of_bits(1, 3), .leader = 1, .offsets = {20, 30}, .skip = {20, 30}};
 
     for (int is_interrupted = 0; is_interrupted < 2; is_interrupted++) {
-        struct repair_attempts a = {0};
+        struct repair_tries a = {0};
         struct repair_order order;
 
         CHECK(repair_choose(&c, &a, &order, NULL));
@@ -109,7 +112,8 @@ TEST(repair_rules, nothing_is_skipped_after_an_interruption)
     }
 }
 
-/* An unverified leader is damaged, and its follower waits for it to be verified. They don't wait for each other for ever. */
+/* An unverified leader is damaged, and its follower waits for it to be verified. They don't wait for each
+ * other for ever. */
 TEST(repair_rules, a_follower_that_waits_to_truncate_is_the_last_source)
 {
     const struct replica_facts others[] = {facts_of_bits(2, 0), {.id = 3}};
@@ -118,15 +122,14 @@ TEST(repair_rules, a_follower_that_waits_to_truncate_is_the_last_source)
     struct repair_order order;
     int32_t sources[2];
 
-    CHECK(
-        !repair_choose(&c, &(struct repair_attempts){0}, &order, sources)); /* the third replica may agree */
+    CHECK(!repair_choose(&c, &(struct repair_tries){0}, &order, sources)); /* the third replica may agree */
     c.n_others = 1;
-    CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources));
+    CHECK(repair_choose(&c, &(struct repair_tries){0}, &order, sources));
     CHECK(order.method == REPAIR_FILL && sources[0] == 2);
 }
 
-/* A compacted leader is damaged twice, and no follower has reached the second place. Unless that is committed, the operator isn't asked to
- * give up the first. */
+/* A compacted leader is damaged twice, and no follower has reached the second place. Unless that is
+ * committed, the operator isn't asked to give up the first. */
 TEST(repair_rules, uncommitted_damage_makes_no_repair_impossible)
 {
     const struct replica_facts other = facts_of_bits(2, 32 + 11);
@@ -138,9 +141,9 @@ TEST(repair_rules, uncommitted_damage_makes_no_repair_impossible)
                             .offsets = {10, 20},
                             .damage_end = 50};
 
-    CHECK(repair_may_succeed_later(&c, &(struct repair_attempts){0}));
+    CHECK(repair_may_succeed_later(&c, &(struct repair_tries){0}));
     c.hw = c.damage_end;
-    CHECK(!repair_may_succeed_later(&c, &(struct repair_attempts){0}));
+    CHECK(!repair_may_succeed_later(&c, &(struct repair_tries){0}));
 }
 
 /* A leader makes no hole in its log if it can hand over to a replica that ends before the damage. */
@@ -159,18 +162,19 @@ TEST(repair_rules, giving_way_goes_before_a_hole)
     struct repair_order order;
     int32_t source;
 
-    CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, &source) && order.skip.end == 20);
+    CHECK(repair_choose(&c, &(struct repair_tries){0}, &order, &source) && order.skip.end == 20);
     other.may_take_over = true;
-    CHECK(!repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
+    CHECK(!repair_choose(&c, &(struct repair_tries){0}, &order, &source));
 }
 
-/* A compacted leader can't copy a follower that waits to truncate. The operator is asked, and a skip takes that follower's batches. */
+/* A compacted leader can't copy a follower that waits to truncate. The operator is asked, and a skip takes
+ * that follower's batches. */
 TEST(repair_rules, a_follower_that_waits_to_truncate_is_not_awaited)
 {
     const struct replica_facts other = facts_of_bits(2, 10);
     struct repair_case c = {
         .own = facts_of_bits(1, 13), .others = &other, .n_others = 1, .leader = 1, .offsets = {20, 30}};
-    struct repair_attempts a = {0};
+    struct repair_tries a = {0};
     struct repair_order order;
     int32_t source;
 
@@ -191,9 +195,9 @@ TEST(repair_rules, a_short_follower_does_not_hide_a_longer_source)
     int32_t sources[2];
 
     c.damage_end = others[0].end;
-    CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources) && order.n_sources == 1);
+    CHECK(repair_choose(&c, &(struct repair_tries){0}, &order, sources) && order.n_sources == 1);
     c.damage_end++;
-    CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources) && order.n_sources == 2);
+    CHECK(repair_choose(&c, &(struct repair_tries){0}, &order, sources) && order.n_sources == 2);
     CHECK(order.needs_known_epoch);
 }
 
@@ -207,20 +211,21 @@ TEST(repair_rules, a_compacted_log_is_replaced_from_a_kafka_replica)
     int32_t source;
 
     kafka.end = INT64_MAX;
-    CHECK(repair_choose(&c, &(struct repair_attempts){.n_matches = 1}, &order, &source));
+    CHECK(repair_choose(&c, &(struct repair_tries){.n_matches = 1}, &order, &source));
     CHECK_EQ(order.method, REPAIR_COPY);
     c.own.doubt = DOUBT_FROM_KAFKA;
-    CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
+    CHECK(repair_choose(&c, &(struct repair_tries){0}, &order, &source));
 }
 
-/* REPAIR_MATCH fails if no replica has the deleted records of a segment. The broker then copies the segment from a replica that runs Kafka.
- * But the broker doesn't do so if that replica's batches have already failed to match the manifest's checksum. */
+/* REPAIR_MATCH fails if no replica has the deleted records of a segment. The broker then copies the segment
+ * from a replica that runs Kafka. But the broker doesn't do so if that replica's batches have already failed
+ * to match the manifest's checksum. */
 TEST(repair_rules, a_segment_is_copied_from_kafka_unless_the_manifest_contradicts_it)
 {
     struct replica_facts kafka = facts_of_bits(2, 1);
     const struct repair_case c = {
         .own = facts_of_bits(1, 7), .others = &kafka, .n_others = 1, .offsets = {10, 30}};
-    struct repair_attempts lacking = {.n_matches = 1}, mismatched = {.n_matches = 2};
+    struct repair_tries lacking = {.n_matches = 1}, mismatched = {.n_matches = 2};
     struct repair_order order;
     int32_t source;
 
@@ -241,5 +246,5 @@ TEST(repair_rules, kafka_is_not_copied_while_a_replica_is_down)
     int32_t sources[2];
 
     others[0].end = INT64_MAX;
-    CHECK(!repair_choose(&c, &(struct repair_attempts){.n_matches = 1}, &order, sources));
+    CHECK(!repair_choose(&c, &(struct repair_tries){.n_matches = 1}, &order, sources));
 }

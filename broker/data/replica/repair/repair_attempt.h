@@ -1,32 +1,32 @@
-/* A "round" is one attempt to make a replica undamaged and verified. The round carries out what
- * repair_rules.h decides. A "pass" is one try to rewrite a segment by one method (log/damage/repair.h), and a
- * "source" is another replica that supplies batches.
+/* Runs one "attempt" to make a replica undamaged and verified. The attempt carries out what repair_rules.h
+ * decides. A "rewrite" is one try to replace a segment by one method (log/damage/repair.h), and a "source" is
+ * another replica that supplies batches.
  *
- *     each damaged segment:   ask the others ──► choose a pass ──► prepare ──► write and swap ──► finish
- *                                                      ▲──────── the pass has failed ──┘
+ *     each damaged segment:   ask the others ──► choose a method ──► prepare ──► write and swap ──► finish
+ *                                                      ▲──────── the rewrite has failed ──┘
  *     a log without damage:   see unverified.h
  *
  * Loop:   the partitions' serving loop.
  * Order:  exactly one read, job or task is under way, but a task may wait for a read. A new leader epoch ends
- *         the round.
- * Memory: the struct is embedded in its owner, who runs one round at a time. */
+ *         the attempt.
+ * Memory: the struct is embedded in its owner, who runs one attempt at a time. */
 #pragma once
 #include "broker/data/replica/repair/replica_reader.h"
 #include "broker/data/replica/repair/unverified.h"
 #include "broker/data/replica/replication.h"
 #include "broker/data/storage/tasks.h"
 
-/* For this many failed attempts (rounds), about 3 s, a repair waits until the leader has confirmed that the
+/* For this many failed attempts, about 3 s, a repair waits until the leader has confirmed that the
  * other replicas' logs match the leader's log. After that the repair stops waiting, because a replica that
  * isn't confirmed by then may itself be waiting until this log is verified. */
-enum { AGREEMENT_ROUNDS = 6 };
+enum { AGREEMENT_ATTEMPTS = 6 };
 enum { PIECE_BYTES = 1 << 20 }; /* the size of one read from another replica */
 
 /* Why an attempt to repair a replica hasn't succeeded, if the operator should know: the disk has no space, or
  * no replica can supply the records. */
 enum repair_obstacle { OBSTACLE_NONE, OBSTACLE_NO_SPACE, OBSTACLE_NO_SOURCE };
 
-struct round_options {
+struct attempt_options {
     struct offset_range skip; /* the offsets that the operator has given up as lost; normally empty */
     int n_failed;             /* how many attempts to repair the replica have failed since anything changed */
     /* True if one of the `n_failed` failed attempts ran to its end without an interruption. */
@@ -48,7 +48,7 @@ struct round_options {
     int n_silent;       /* the number of replicas that haven't answered within log.verification.timeout.ms */
 };
 
-struct round_result {
+struct attempt_result {
     bool may_succeed_later;
     /* True if a segment stays damaged, and a replica that may supply it is still being repaired itself. */
     bool has_repairing_source;
@@ -57,7 +57,7 @@ struct round_result {
     bool was_costly; /* true if a try to rewrite a segment has failed */
     enum repair_obstacle obstacle;
     /* The remaining fields apply only to an unverified log, which no manifest proves complete. */
-    /* New values for the fields of the same names in struct round_options, for the next attempt; 0 if they
+    /* New values for the fields of the same names in struct attempt_options, for the next attempt; 0 if they
      * haven't changed. */
     int64_t checked_below, set_aside_below;
     bool wants_copy;
@@ -71,18 +71,18 @@ struct round_result {
     struct better_logs better;
 };
 
-struct repair_round {
-    struct round_result result;
-    /* For repair_round.c and unverified.c. */
+struct repair_attempt {
+    struct attempt_result result;
+    /* For repair_attempt.c and unverified.c. */
     struct partitions *ps;
     struct replica_reader reader;
     struct partition *partition; /* NULL if the partition was removed */
-    struct round_options options;
+    struct attempt_options options;
     uint32_t truncations;
     int64_t set_aside_room; /* how many bytes of replaced records `job` may save in a separate file */
     struct exclusive_job job;
     bool is_task_running;
-    struct unverified_round unverified;
+    struct unverified_attempt unverified;
     struct repair_case repair;
     /* `order`, `sources`, `sets_aside` and `generation` describe the next try to rewrite segments. */
     struct repair_order order;
@@ -92,45 +92,47 @@ struct repair_round {
      * -1 if not known yet. */
     int64_t generation;
 
-    /* ---- repair_round.c's own ---- */
-    void (*done)(struct repair_round *r);
+    /* ---- repair_attempt.c's own ---- */
+    void (*done)(struct repair_attempt *r);
     int32_t leader_epoch;
     struct msg step;
     struct store_task task;
     int64_t wanted; /* the offset that the other replicas are asked for */
     struct replica_facts others[REPLICAS_MAX];
-    struct repair_attempts attempts;
-    struct repair *pass;
+    struct repair_tries tries;
+    struct repair *rewrite;
     int32_t supplier; /* the last replica that has sent batches */
     int64_t throttled_bytes;
 };
 
-void repair_round_init(struct repair_round *r, struct partitions *ps, void (*done)(struct repair_round *r));
-/* Begins one attempt to repair or verify the replica `p`. The round's callback `done` may run inside this
+void repair_attempt_init(struct repair_attempt *r, struct partitions *ps,
+                         void (*done)(struct repair_attempt *r));
+/* Begins one attempt to repair or verify the replica `p`. The callback `done` may run inside this
  * call. */
-void repair_round_begin(struct repair_round *r, struct partition *p, const struct round_options *options);
-/* Detaches the running attempt at a repair (the round) from its partition, and cancels the round's task. The
- * round then ends soon. Call it when the partition is removed. */
-void repair_round_forget_partition(struct repair_round *r);
-/* Stops the repair's reads from other replicas for good, and then completes `call`. If an attempt (a round)
- * is running, call repair_round_forget_partition() first. */
-void repair_round_stop(struct repair_round *r, struct msg *call);
+void repair_attempt_begin(struct repair_attempt *r, struct partition *p,
+                          const struct attempt_options *options);
+/* Detaches the running attempt from its partition, and cancels its task. The attempt then ends soon. Call it
+ * when the partition is removed. */
+void repair_attempt_forget_partition(struct repair_attempt *r);
+/* Stops the repair's reads from other replicas for good, and then completes `call`. If an attempt is running,
+ * call repair_attempt_forget_partition() first. */
+void repair_attempt_stop(struct repair_attempt *r, struct msg *call);
 
-/* ---- between repair_round.c and unverified.c ---- */
+/* ---- between repair_attempt.c and unverified.c ---- */
 
-/* Returns the partition that this attempt (round) repairs. Returns NULL if the attempt has to end: the
+/* Returns the partition that this attempt repairs. Returns NULL if the attempt has to end: the
  * partition is gone, has a new leader epoch, or its log was truncated or can't be used now. */
-struct partition *round_partition(const struct repair_round *r);
-void round_postpone(struct repair_round *r);
-void round_start_task(struct repair_round *r, struct store_task task);
+struct partition *attempt_partition(const struct repair_attempt *r);
+void attempt_postpone(struct repair_attempt *r);
+void attempt_start_task(struct repair_attempt *r, struct store_task task);
 /* Asks the other replicas about their logs and about the offset `wanted`, and fills in r->repair with the
  * answers. For a log without damage, then calls unverified_on_replicas_asked(). */
-void round_ask_replicas(struct repair_round *r, struct offset_range offsets, int64_t wanted);
-void round_start_pass(struct repair_round *r);
+void attempt_ask_replicas(struct repair_attempt *r, struct offset_range offsets, int64_t wanted);
+void attempt_start_rewrite(struct repair_attempt *r);
 /* Returns true if the repair may go on copying from the replica that has just answered a read (r->reader).
  * Returns false if that replica no longer qualifies as a source for r->order, or if whole segments are being
  * copied and that replica has rewritten a segment since the previous read. Call it after each read. */
-bool round_accept_source(struct repair_round *r);
-/* Counts `bytes` against log.repair.io.max.bytes.per.second. Returns for how many nanoseconds the round has
+bool attempt_accept_source(struct repair_attempt *r);
+/* Counts `bytes` against log.repair.io.max.bytes.per.second. Returns for how many nanoseconds the attempt has
  * to pause. */
-int64_t round_charge_throttle(struct repair_round *r, int64_t bytes);
+int64_t attempt_charge_throttle(struct repair_attempt *r, int64_t bytes);

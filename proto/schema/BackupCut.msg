@@ -1,5 +1,5 @@
 # The broker that writes restore points takes all leaders through the steps of a cut. broker/services/backup/cut.h has the steps.
-# Attempt is random, and not 0. The fields of a Partition are those of struct log_mark in broker/data/replica/log_mark.h.
+# Attempt is random, and not 0. The fields of a Partition are those of struct log_status in broker/data/replica/log_status.h.
 api BackupCut key=28687 versions=0 flexible=0+ listeners=broker
 
 request

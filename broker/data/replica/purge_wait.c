@@ -6,7 +6,7 @@
  * A replica counts with what it has synced, because a power cut may take the rest. Nothing here is stored:
  * whoever hasn't reported counts with offset 0. So a new leader purges nothing while a follower is down,
  * until the wait reaches its limit. */
-#include "broker/data/replica/log_mark.h"
+#include "broker/data/replica/log_status.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "config/settings.h"
 

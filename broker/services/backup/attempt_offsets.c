@@ -41,7 +41,7 @@ static const struct image_tier *find_tier(const struct attempt *a, const struct 
  * The point takes a tiered partition's first records from tiered storage, as the attempt's image describes
  * it. That image is older than the reported offsets. So the image's catalog still has all tiered records that
  * existed at the cut, and has none beyond the cut. */
-static const char *set_goal(struct attempt *a, struct draft_entry *e, const struct log_mark *log)
+static const char *set_goal(struct attempt *a, struct draft_entry *e, const struct log_status *log)
 {
     struct series *s = &e->series;
     const struct image_tier *tier = find_tier(a, e);
@@ -85,13 +85,14 @@ static void take_partition(struct attempt *a, struct draft_entry *e, enum cut_st
 
     /* The start offset stays that of CUT_KEEP, which was read before the groups' offsets. A later start could
      * be beyond a group's offset in the point, if the application deletes what it has consumed. */
-    const struct log_mark log = {.start = step > CUT_KEEP ? e->series.goal.log.start : reported->start_offset,
-                                 .end = reported->end_offset,
-                                 .bytes = reported->bytes,
-                                 .leader_epoch = reported->leader_epoch,
-                                 .compactions = reported->compactions,
-                                 .amendments = reported->amendments,
-                                 .is_trusted = reported->is_trusted};
+    const struct log_status log = {.start =
+                                       step > CUT_KEEP ? e->series.goal.log.start : reported->start_offset,
+                                   .end = reported->end_offset,
+                                   .bytes = reported->bytes,
+                                   .leader_epoch = reported->leader_epoch,
+                                   .compactions = reported->compactions,
+                                   .amendments = reported->amendments,
+                                   .is_trusted = reported->is_trusted};
     const char *why = find_fault(e, reported);
 
     e->may_copy = true;
@@ -188,7 +189,7 @@ static void confirm_partition(struct attempt *a, struct draft_entry *e)
     if (was_created_after_cut(a, e, end) || !point_needs(e)) {
         /* The point gets no records from this partition's log, only its last known end offset. */
         e->is_cut = false;
-        set_goal(a, e, &(struct log_mark){.start = end, .end = end, .leader_epoch = e->leader_epoch});
+        set_goal(a, e, &(struct log_status){.start = end, .end = end, .leader_epoch = e->leader_epoch});
     } else if (!e->is_cut) {
         attempt_fail_partition(a, e, SLICE("its leader or its backup.enable has changed"));
     } else if (s->goal.log.leader_epoch != e->leader_epoch) {

@@ -7,7 +7,7 @@
  *     pool                          └► upload_pack() ───────────────────────────────► on_pack_uploaded() ────┘ */
 #include "broker/services/backup/copy.h"
 #include "broker/data/replica/export.h"
-#include "broker/data/replica/log_mark.h"
+#include "broker/data/replica/log_status.h"
 #include "broker/request/request.h"
 #include "bucket/format/pack.h"
 #include "log/manifest.h"
@@ -243,7 +243,7 @@ static enum err find_leader(const struct piece *piece, struct partition **p)
  * so the chain isn't given up before the log is verified. */
 static enum err refuse_series(const struct partition *p)
 {
-    return partition_mark(p).is_trusted ? E_SERIES_BROKEN : E_OFFSET_NOT_AVAILABLE;
+    return partition_log_status(p).is_trusted ? E_SERIES_BROKEN : E_OFFSET_NOT_AVAILABLE;
 }
 
 /* Returns true if compaction may have purged a tombstone or a marker that the chain doesn't have yet, since
@@ -251,7 +251,7 @@ static enum err refuse_series(const struct partition *p)
  * transaction open. */
 static bool may_miss_purge(const struct piece *piece, const struct partition *p, int32_t rewrites)
 {
-    return partition_mark(p).rewrites != rewrites &&
+    return partition_log_status(p).rewrites != rewrites &&
            partition_may_have_purged_from(p, piece->rest.start_offset);
 }
 
@@ -310,7 +310,7 @@ static void continue_piece(struct record_reader *reader)
         end_piece(piece, err, explain_refusal(err));
         return;
     }
-    piece->rewrites = partition_mark(p).rewrites;
+    piece->rewrites = partition_log_status(p).rewrites;
     pack_begin_run(piece->export.pack, piece->rest.topic_id, piece->rest.index, (uint64_t)piece->rest.series,
                    piece->rest.start_offset);
     export_start(&piece->export);
@@ -320,7 +320,7 @@ static void continue_piece(struct record_reader *reader)
  * useless (copy.h). */
 static bool has_log_changed(const struct piece *piece, const struct partition *p)
 {
-    const struct log_mark now = partition_mark(p);
+    const struct log_status now = partition_log_status(p);
     const bool was_repaired = now.amendments != piece->rest.amendments;
     const bool was_compacted_since_cut =
         piece->rest.compactions >= 0 && now.compactions != piece->rest.compactions;

@@ -1,6 +1,6 @@
 #include "broker/services/backup/cut.h"
 #include "base/text/text.h"
-#include "broker/data/replica/log_mark.h"
+#include "broker/data/replica/log_status.h"
 #include "broker/data/replica/scatter.h"
 #include "broker/node/bucket_health.h"
 #include "broker/services/coordinator/coordinator.h"
@@ -304,7 +304,7 @@ static void report_next_partitions(struct shard_turn *turn)
 static void report_partition(struct cut_shard *s, const struct image_partition *ip)
 {
     struct serving_loop *owner = s->shard->owner;
-    struct log_mark log = {.leader_epoch = ip->leader_epoch};
+    struct log_status log = {.leader_epoch = ip->leader_epoch};
     enum err err;
 
     if (cut_step_of(s->topic->name) == CUT_HOLD) {
@@ -314,7 +314,7 @@ static void report_partition(struct cut_shard *s, const struct image_partition *
         if (!err)
             log.leader_epoch = coordinator->leader_epoch;
     } else {
-        err = partitions_mark(owner->partitions, s->topic, ip, &log);
+        err = partitions_log_status(owner->partitions, s->topic, ip, &log);
     }
     *vector_add(&s->shard->arena, &s->reported) =
         (struct BackupCutResponse_Partition){.topic_id = s->topic->id,

@@ -44,7 +44,7 @@ bool series_is_complete(const struct series *s)
 
 int64_t series_backlog_bytes(const struct series *s)
 {
-    const struct log_mark *log = &s->goal.log;
+    const struct log_status *log = &s->goal.log;
 
     if (s->saved.end >= log->end)
         return 0;
@@ -74,7 +74,7 @@ void series_begin_base(struct series *s, struct series_source *source)
 /* Returns true if the leader's log no longer has the records that the chain has uploaded. Either the log has
  * become shorter than the chain, or a repair has changed its records. The counts of repairs can be compared
  * only within one leader epoch. */
-static bool has_log_lost_records(const struct series *s, const struct log_mark *log)
+static bool has_log_lost_records(const struct series *s, const struct log_status *log)
 {
     const bool is_amended = s->proven_epoch == log->leader_epoch && s->goal.log.amendments != log->amendments;
     const bool is_shorter = log->end < s->saved.end;

@@ -11,14 +11,14 @@
  *    epoch, that its log has the series' last batch.
  * 3. No id is used for two series, so the runs of an old series never count for a new one. */
 #pragma once
-#include "broker/data/replica/log_mark.h"
+#include "broker/data/replica/log_status.h"
 #include "bucket/format/point.h"
 #include "log/log.h"
 #include "metadata/kinds/tiers.h"
 
 /* The offsets that a restore point must have of one partition: from `start` to log.end. */
 struct series_goal {
-    struct log_mark log;
+    struct log_status log;
     /* Tiered storage has the offsets from `start` up to `runs_from`. The backup uploads the offsets from
      * `runs_from` on. */
     int64_t start, runs_from;
@@ -30,8 +30,8 @@ struct series {
     /* The leader epoch in which the leader has shown that its log still has the last uploaded batch, so that
      * the uploads can continue from there (rule 2). -1 if no leader has shown that. */
     int32_t proven_epoch;
-    /* How often compaction or a repair had replaced segments of the leader's log (log_mark.rewrites), at the
-     * last upload in the leader epoch `proven_epoch`. -1 if that count is unknown. */
+    /* How often compaction or a repair had replaced segments of the leader's log (log_status.rewrites), at
+     * the last upload in the leader epoch `proven_epoch`. -1 if that count is unknown. */
     int32_t rewrites;
     /* The uploads have reached the end offset of a `goal` at least once since the series began. */
     bool has_caught_up;

@@ -1,6 +1,6 @@
 #include "broker/data/replica/tier/local_tier.h"
 #include "base/cover.h"
-#include "broker/data/replica/log_mark.h"
+#include "broker/data/replica/log_status.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/copy_check.h"
 #include "broker/data/replica/tier/tier.h"

@@ -1,6 +1,7 @@
-/* Tests the rules of log/clean/purges.h on whole nodes. Node 0 leads at first, and node 2 is the replica that is away, slow or new. */
+/* Tests the rules of log/clean/purges.h on whole nodes. Node 0 leads at first, and node 2 is the replica that
+ * is away, slow or new. */
 #include "base/compression/codec.h"
-#include "broker/data/replica/log_mark.h"
+#include "broker/data/replica/log_status.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "log/clean/purges.h"
 #include "proto/schema/DescribeProducers.h"
@@ -230,7 +231,8 @@ static void stay_away(struct world *w, const struct absence *a)
     compact(w);
 }
 
-/* Neither a leader nor its follower purges what a third replica lacks, also after a restart. So that replica needs no new copy. */
+/* Neither a leader nor its follower purges what a third replica lacks, also after a restart. So that replica
+ * needs no new copy. */
 TEST_LONG_EACH(missed_purges, purges_wait_for_a_replica_that_is_away, absences)
 {
     struct world w;
@@ -250,7 +252,8 @@ TEST_LONG_EACH(missed_purges, purges_wait_for_a_replica_that_is_away, absences)
     three_nodes_drop(&w.nodes);
 }
 
-/* The wait ends at its limit, although no process has run that long. The replica then copies the log once, and raises no alarm. */
+/* The wait ends at its limit, although no process has run that long. The replica then copies the log once,
+ * and raises no alarm. */
 TEST_LONG_EACH(missed_purges, a_replica_that_is_away_beyond_the_limit_is_copied_anew, absences)
 {
     struct world w;
@@ -270,7 +273,8 @@ TEST_LONG_EACH(missed_purges, a_replica_that_is_away_beyond_the_limit_is_copied_
     three_nodes_drop(&w.nodes);
 }
 
-/* An operator removes the manifests of the two running replicas. The third one's log is verified but outdated, and must not replace theirs. */
+/* An operator removes the manifests of the two running replicas. The third one's log is verified but
+ * outdated, and must not replace theirs. */
 TEST_LONG(missed_purges, an_outdated_replica_is_no_better_log)
 {
     struct world w;
@@ -296,10 +300,10 @@ TEST_LONG(missed_purges, a_held_purge_is_reported_and_costs_no_work)
     BEGIN(&w, N, NULL);
     stay_away(&w, &absences[0]);
     CHECK_EQ(leader_status(&w)->purges_awaiting_followers, 0);
-    const int32_t compactions = partition_mark(find_replica(&w, 0)).compactions;
+    const int32_t compactions = partition_log_status(find_replica(&w, 0)).compactions;
     run(&w, REPORTED_MS);
     CHECK(compactions > 0);
-    CHECK_EQ(partition_mark(find_replica(&w, 0)).compactions, compactions);
+    CHECK_EQ(partition_log_status(find_replica(&w, 0)).compactions, compactions);
     CHECK_EQ(leader_status(&w)->purges_awaiting_followers, 1);
     CHECK_EQ(leader_status(&w)->awaited_follower, 3);
     start_nodes(&w, 2, 2);
@@ -307,7 +311,8 @@ TEST_LONG(missed_purges, a_held_purge_is_reported_and_costs_no_work)
     three_nodes_drop(&w.nodes);
 }
 
-/* A record counts as copied when no power cut can take it. All replicas learn of that, although the partition is idle. */
+/* A record counts as copied when no power cut can take it. All replicas learn of that, although the partition
+ * is idle. */
 TEST_LONG(missed_purges, only_synced_records_count_as_copied)
 {
     struct world w;
@@ -356,7 +361,8 @@ TEST_LONG_EACH(missed_purges, a_new_replica_needs_no_earlier_tombstones, limits)
     three_nodes_drop(&w.nodes);
 }
 
-/* No replica purges a tombstone while the bucket is down, so the backup needs a new base only if the wait has reached its limit. */
+/* No replica purges a tombstone while the bucket is down, so the backup needs a new base only if the wait has
+ * reached its limit. */
 TEST_LONG_EACH(missed_purges, purges_wait_for_the_backup, limits)
 {
     const bool waits = *row == NULL;
@@ -384,7 +390,8 @@ TEST_LONG_EACH(missed_purges, purges_wait_for_the_backup, limits)
 
 static const char *const compaction_lags_ms[] = {"0", "86400000"};
 
-/* The manifest is lost while the backup is behind. The backup needs a new base only if compaction has left a gap in what the backup lacks. */
+/* The manifest is lost while the backup is behind. The backup needs a new base only if compaction has left a
+ * gap in what the backup lacks. */
 TEST_LONG_EACH(missed_purges, a_log_without_gaps_continues_its_backup, compaction_lags_ms)
 {
     const bool purges = strcmp(*row, "0") == 0;
@@ -410,7 +417,8 @@ TEST_LONG_EACH(missed_purges, a_log_without_gaps_continues_its_backup, compactio
     s3_server_drop(server);
 }
 
-/* A log loses a record that the backup has, and grows beyond that offset again. No purge shows that, but the last batch's digest does. */
+/* A log loses a record that the backup has, and grows beyond that offset again. No purge shows that, but the
+ * last batch's digest does. */
 TEST_LONG(missed_purges, a_log_with_another_last_batch_gets_a_new_base)
 {
     struct world w;
@@ -434,8 +442,8 @@ TEST_LONG(missed_purges, a_log_with_another_last_batch_gets_a_new_base)
     s3_server_drop(server);
 }
 
-/* Kafka has purged a key on node 1, but not on node 0, and both logs get their end as their purge offset. A new replica copies the value
- * from node 0, and the rest from node 1. */
+/* Kafka has purged a key on node 1, but not on node 0, and both logs get their end as their purge offset. A
+ * new replica copies the value from node 0, and the rest from node 1. */
 TEST_LONG(missed_purges, an_equal_purge_offset_of_another_leader_proves_nothing)
 {
     static const uint8_t value[300];

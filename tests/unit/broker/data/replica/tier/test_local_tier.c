@@ -1,5 +1,6 @@
-/* The logs of a tiered partition, on whole nodes. Node 0 leads at first. Each batch is the first of another producer. */
-#include "broker/data/replica/log_mark.h"
+/* The logs of a tiered partition, on whole nodes. Node 0 leads at first. Each batch is the first of another
+ * producer. */
+#include "broker/data/replica/log_status.h"
 #include "broker/data/replica/tier/tier.h"
 #include "broker/node/bucket_health.h"
 #include "bucket/format/object.h"
@@ -185,7 +186,8 @@ TEST(local_tier, new_replica_copies_only_the_tail)
     end(&w);
 }
 
-/* Without the bucket a new replica copies the leader's disk. It takes no batch that may be a duplicate until it has its past. */
+/* Without the bucket a new replica copies the leader's disk. It takes no batch that may be a duplicate until
+ * it has its past. */
 TEST(local_tier, new_replica_does_without_the_bucket)
 {
     struct world w;
@@ -203,7 +205,8 @@ TEST(local_tier, new_replica_does_without_the_bucket)
 
 static const char *const LOST_FILES[] = {"t-0/00000000000000000003.log", "t-0/weir-manifest", "t-0"};
 
-/* A single replica that has lost files is made whole by the bucket, but gives nothing up before it has read the bucket. */
+/* A single replica that has lost files is made whole by the bucket, but gives nothing up before it has read
+ * the bucket. */
 TEST_EACH(local_tier, bucket_repairs_a_single_replica, LOST_FILES)
 {
     struct world w;
@@ -239,7 +242,8 @@ TEST(local_tier, repair_checks_the_packs)
     end(&w);
 }
 
-/* An uncleanly elected replica whose longer log has forked below the tiered end sets its branch aside, and continues the bucket. */
+/* An uncleanly elected replica whose longer log has forked below the tiered end sets its branch aside, and
+ * continues the bucket. */
 TEST(local_tier, forked_leader_continues_the_bucket)
 {
     struct world w;
@@ -342,7 +346,8 @@ static void replace_tier(struct world *w, struct slice old_catalog, struct Alter
     three_nodes_run(&w->nodes, SETTLE_MS);
 }
 
-/* If the tier is put back before the local start, nothing is deleted, and the partition can still move and take records. */
+/* If the tier is put back before the local start, nothing is deleted, and the partition can still move and
+ * take records. */
 TEST(local_tier, older_metadata_deletes_nothing)
 {
     uint8_t catalogs[2][TIER_CATALOG_MAX];
@@ -386,7 +391,8 @@ TEST_EACH(local_tier, restarted_follower_keeps_its_records, ABSENCES)
     end(&w);
 }
 
-/* A leader without its past and without the bucket takes a producer whose first batch is newer than all tiered ones. */
+/* A leader without its past and without the bucket takes a producer whose first batch is newer than all
+ * tiered ones. */
 TEST(local_tier, new_producers_need_no_past)
 {
     struct world w;
@@ -403,7 +409,8 @@ TEST(local_tier, new_producers_need_no_past)
     end(&w);
 }
 
-/* A new leader has only the last of a producer's batches. A retry of an earlier one waits for the bucket, and then gets its offset. */
+/* A new leader has only the last of a producer's batches. A retry of an earlier one waits for the bucket, and
+ * then gets its offset. */
 TEST(local_tier, a_retry_waits_for_the_past)
 {
     enum { SENT = 3 };
@@ -471,8 +478,8 @@ static uint64_t fetch_hash(struct world *w, int i, int64_t offset)
     return sim_hash(out->responses.v->partitions.v->records);
 }
 
-/* Byte 200 of a batch is in its record, and byte 10 in its length. A wrong length hides the next batches too, so those above the tiered end
- * need another replica. That one has offloaded the damaged batch. */
+/* Byte 200 of a batch is in its record, and byte 10 in its length. A wrong length hides the next batches too,
+ * so those above the tiered end need another replica. That one has offloaded the damaged batch. */
 static const struct {
     int byte, replicas;
 } FLIPS[] = {{200, 1}, {200, 2}, {10, 2}};
@@ -571,7 +578,8 @@ static void check_bucket_serves(struct world *w, int64_t first, int64_t end)
 
 static const enum loss { MISSING, CUT_SHORT, ARCHIVED } LOSSES[] = {MISSING, CUT_SHORT, ARCHIVED};
 
-/* Before local retention deletes a segment, a lost pack is back under its name, with the same bytes and without a new catalog. */
+/* Before local retention deletes a segment, a lost pack is back under its name, with the same bytes and
+ * without a new catalog. */
 TEST_EACH(local_tier, retention_puts_a_lost_pack_back, LOSSES)
 {
     char key[KEY_MAX];
@@ -616,7 +624,8 @@ TEST(local_tier, follower_puts_lost_packs_back)
     end(&w);
 }
 
-/* A read that meets a lost pack has the leader upload the records again, from the replica that still has them. */
+/* A read that meets a lost pack has the leader upload the records again, from the replica that still has
+ * them. */
 TEST(local_tier, a_read_heals_from_a_follower)
 {
     struct world w;
@@ -674,7 +683,8 @@ TEST(local_tier, move_heals_before_it_ends)
 
 static const char *const LOST_FOLDERS[] = {"/catalogs/", "/pages/", "/"};
 
-/* The leader uploads the records of a lost catalog or page again. The catalog still knows the producers afterwards. */
+/* The leader uploads the records of a lost catalog or page again. The catalog still knows the producers
+ * afterwards. */
 TEST_EACH(local_tier, leader_replaces_lost_lists, LOST_FOLDERS)
 {
     const int batches = strstr(*row, "pages") ? 260 * PER_RUN : 0;
@@ -723,7 +733,8 @@ static void delete_before(struct world *w, int64_t offset)
     three_nodes_run(&w->nodes, 3 * SETTLE_MS);
 }
 
-/* A loss that can't heal keeps the records on the disk, and their replica in its place. The way out that the broker names ends both. */
+/* A loss that can't heal keeps the records on the disk, and their replica in its place. The way out that the
+ * broker names ends both. */
 TEST(local_tier, unhealed_loss_keeps_the_last_copy)
 {
     struct world w;
@@ -792,7 +803,8 @@ TEST(local_tier, recheck_heals_and_is_cheap_to_repeat)
 
 static const char *const BACKUPS[] = {"backup.interval.ms=0", "backup.interval.ms=1000"};
 
-/* A loss that a sweep finds heals, with and without the backup, even if only a follower has the records and no reason of its own to look. */
+/* A loss that a sweep finds heals, with and without the backup, even if only a follower has the records and
+ * no reason of its own to look. */
 TEST_EACH(local_tier, sweep_heals_from_a_follower, BACKUPS)
 {
     char key[KEY_MAX];

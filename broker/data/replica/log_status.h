@@ -1,12 +1,12 @@
-/* What the backup needs from a leader's log besides the batches. A "mark" says how far the log reaches at one
- * moment, and has counters that show later whether the log's segments have changed since. The backup can also
- * delay retention and compaction, to get time for copying.
+/* What the backup needs from a leader's log besides the batches. A log's "status" says how far the log
+ * reaches at one moment, and has counters that show later whether the log's segments have changed since. The
+ * backup can also delay retention and compaction, to get time for copying.
  *
  * Loop: the partition's serving loop. No function here waits, or reads a file. */
 #pragma once
 #include "broker/data/replica/partitions.h"
 
-struct log_mark {
+struct log_status {
     int64_t start; /* the start of the log on this broker's disk */
     int64_t end;   /* the high watermark */
     int64_t bytes;
@@ -20,7 +20,7 @@ struct log_mark {
     bool is_trusted;     /* true if a manifest proves the log to be complete (log/manifest.h) */
 };
 
-struct log_mark partition_mark(const struct partition *p);
+struct log_status partition_log_status(const struct partition *p);
 /* Fills `out` with the log's current offsets and its counters of changes, for the backup. The partition's
  * metadata `ip` must name this broker as the leader. A partition that has never had a record needn't be
  * loaded for that. The errors:
@@ -29,8 +29,8 @@ struct log_mark partition_mark(const struct partition *p);
  * - E_REPLICA_NOT_AVAILABLE: the log may have lost its first segments, and the other replicas haven't said
  *   yet whether it has.
  * Other errors are those of partition_find(). */
-enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,
-                         const struct image_partition *ip, struct log_mark *out);
+enum err partitions_log_status(struct partitions *ps, const struct image_topic *topic,
+                               const struct image_partition *ip, struct log_status *out);
 
 /* Pauses the removal of records, so that the backup has time to copy them. While `is_on` is set, no
  * retention, compaction or DeleteRecords begins for the partitions of the event loop `owner`. The caller must

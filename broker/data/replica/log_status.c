@@ -1,20 +1,20 @@
-#include "broker/data/replica/log_mark.h"
+#include "broker/data/replica/log_status.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "log/damage/gaps.h"
 #include "metadata/kinds/tiers.h"
 
-struct log_mark partition_mark(const struct partition *p)
+struct log_status partition_log_status(const struct partition *p)
 {
     const struct log_changes changes = open_log_changes(p->open);
 
-    return (struct log_mark){.start = log_start(p->log),
-                             .end = p->rep.hw,
-                             .bytes = log_size(p->log),
-                             .leader_epoch = p->rep.leader_epoch,
-                             .compactions = (int32_t)(changes.compactions & INT32_MAX),
-                             .rewrites = (int32_t)(changes.rewrites & INT32_MAX),
-                             .amendments = (int32_t)(changes.amendments & INT32_MAX),
-                             .is_trusted = log_is_verified(p->log)};
+    return (struct log_status){.start = log_start(p->log),
+                               .end = p->rep.hw,
+                               .bytes = log_size(p->log),
+                               .leader_epoch = p->rep.leader_epoch,
+                               .compactions = (int32_t)(changes.compactions & INT32_MAX),
+                               .rewrites = (int32_t)(changes.rewrites & INT32_MAX),
+                               .amendments = (int32_t)(changes.amendments & INT32_MAX),
+                               .is_trusted = log_is_verified(p->log)};
 }
 
 /* Returns true if a partition that isn't loaded has never had a record: no other replica has led it, nothing
@@ -32,13 +32,13 @@ static bool has_always_been_empty(struct partitions *ps, const struct image_topi
            store_locate(ps->store, topic, id.index, &location);
 }
 
-enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,
-                         const struct image_partition *ip, struct log_mark *out)
+enum err partitions_log_status(struct partitions *ps, const struct image_topic *topic,
+                               const struct image_partition *ip, struct log_status *out)
 {
     const struct partition_id id = partition_id_of(topic, partition_index(ip));
     const struct image_topic *current = image_topic_by_id(ps->owner->image, topic->id);
 
-    *out = (struct log_mark){.leader_epoch = ip->leader_epoch, .is_trusted = true};
+    *out = (struct log_status){.leader_epoch = ip->leader_epoch, .is_trusted = true};
     if (!partitions_registered(ps))
         return E_NOT_LEADER_OR_FOLLOWER;
     if (!partition_find_loaded(ps, &id) && current && image_partition(current, id.index) == ip) {
@@ -53,7 +53,7 @@ enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,
 
     if (err)
         return err;
-    *out = partition_mark(p);
+    *out = partition_log_status(p);
     if (!replication_hw_known(&p->rep))
         return E_OFFSET_NOT_AVAILABLE;
     return partition_start_is_unconfirmed(p) ? E_REPLICA_NOT_AVAILABLE : E_OK;

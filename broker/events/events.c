@@ -9,18 +9,19 @@
 
 enum { WAITING_MAX = 4096, SERIES_TICK_MS = 2000, RETRY_MS = 60000 };
 
-/* No file is larger, even if it was written with the highest events.max.bytes. */
+/* The file is never larger than this, even if it was written with the highest events.max.bytes. */
 enum { FILE_BYTES_MAX = 3 * (64 << 20) };
 
-/* The last free bytes of the disk are for the metadata log, above all those of its reserve. */
+/* The file isn't written if that would leave less than this free. The disk's last bytes are for the metadata
+ * log and its reserve. */
 enum { DISK_ROOM = 4 * LOG_RESERVE_BYTES };
 
-/* One write of the file. Only the pool uses it while it runs. */
+/* One write of the file. While the write runs, only the pool uses this struct. */
 struct save {
     struct pool_job job;
     bool is_running;
     struct bytes bytes;
-    int64_t at; /* 0: it replaces the file */
+    int64_t at; /* where the bytes are appended, or 0 if they replace the whole file */
     int64_t last_id;
     enum err err;
 };
@@ -38,13 +39,14 @@ struct events {
     struct save save;
     struct timer save_due;
     int64_t saved_id;   /* the file has the events up to this id */
-    int64_t file_bytes; /* 0: the file is missing, or its end is unknown */
+    int64_t file_bytes; /* the file's size, or 0 if the file is missing or its end is unknown */
     struct msg stop, *stop_call;
     struct msg *stopped; /* stop_call, once no more events are expected */
 };
 
 /* ---- the file ---- */
 
+/* Runs in the pool. */
 static void write_file(struct pool_job *job)
 {
     struct events *all = container_of(job, struct events, save.job);
@@ -55,8 +57,8 @@ static void write_file(struct pool_job *job)
     struct file *file;
     int64_t free_bytes, all_bytes;
 
-    if (!(s->err = path_space(io, dir, &free_bytes, &all_bytes)) &&
-        free_bytes < (int64_t)bytes.len + DISK_ROOM)
+    s->err = path_space(io, dir, &free_bytes, &all_bytes);
+    if (!s->err && free_bytes < (int64_t)bytes.len + DISK_ROOM)
         s->err = E_FULL;
     if (s->err)
         return;
@@ -65,7 +67,9 @@ static void write_file(struct pool_job *job)
         return;
     }
     char *path = path_join(all->node->heap, dir, EVENTS_FILE);
-    if (!(s->err = file_open(io, path, FILE_WRITE, &file))) {
+
+    s->err = file_open(io, path, FILE_WRITE, &file);
+    if (!s->err) {
         s->err = file_write(file, s->at, &bytes, 1);
         file_unref(file);
     }
@@ -87,7 +91,8 @@ static void on_saved(struct msg *call)
 
     s->is_running = false;
     all->file_bytes = s->err ? 0 : s->at + (int64_t)s->bytes.len;
-    all->saved_id = s->err && !all->stopped ? all->saved_id : s->last_id; /* a stop doesn't try again */
+    if (!s->err || all->stopped) /* a stopping node doesn't try again */
+        all->saved_id = s->last_id;
     bytes_drop(&s->bytes);
     if (all->stopped)
         save_or_finish_stop(all);
@@ -95,7 +100,8 @@ static void on_saved(struct msg *call)
         schedule_save(all, s->err ? RETRY_MS : EVENTS_SAVE_MS);
 }
 
-/* Appends the new events. When half of the file has left the history, the file is written anew. */
+/* Appends the new events to the file. Once the file is twice as large as the history can be, the file is
+ * written anew instead. */
 static void begin_save(struct timer *timer)
 {
     struct events *all = container_of(timer, struct events, save_due);
@@ -110,6 +116,8 @@ static void begin_save(struct timer *timer)
     pool_call(all->loop, &all->queue, &s->job, write_file, on_saved);
 }
 
+/* Loads the events of the previous run. After a damaged file, file_bytes stays 0, so the next save replaces
+ * the file. */
 static void load_file(struct events *all)
 {
     char *path = path_join(all->node->heap, config_metadata_dir(all->node->config), EVENTS_FILE);
@@ -172,7 +180,10 @@ void events_add_about(struct events *all, const struct event *e, const struct ev
     struct posted_event *p = heap_alloc(all->node->heap, sizeof(*p));
 
     p->all = all;
-    p->source = e->source ?: e->series ?: event_key(0, SLICE(e->kind));
+    /* An event that names no source counts for its streak, or else for its kind. */
+    p->source = e->source ?: e->series;
+    if (!p->source)
+        p->source = event_key(0, SLICE(e->kind));
     p->series = e->series;
     bytes_init(&p->encoded, all->node->heap);
     event_encode(e, topics, io_wall_ms(all->node->io), &p->encoded);
@@ -193,7 +204,8 @@ void events_read(const struct events *all, const struct NodeEventsRequest *in, s
 
 /* ---- events and the log ---- */
 
-/* NULL: the line is no event. */
+/* Returns the kind of event that a log line causes, or NULL if the line is no event. Every warning and error
+ * is an event. */
 static const char *kind_of_line(enum trace_id id)
 {
     switch (id) {
@@ -225,7 +237,8 @@ static void on_log_line(struct trace_listener *listener, enum trace_id id, const
     arena_drop(&a);
 }
 
-/* A client can cause rebalances at will, so the log gets them from the history, which counts repetitions. */
+/* Logs a rebalance when it gets a line in the history. A client can cause rebalances at will, so the log
+ * relies on the history to count the repetitions. */
 static void log_if_rebalance(struct event_history *h, const recorded_event *e)
 {
     const struct slice member = e->names.n > 0 ? e->names.v[0] : SLICE("");
@@ -270,7 +283,8 @@ static void save_or_finish_stop(struct events *all)
         loop_return(all->stopped);
 }
 
-/* It runs after the events that were on their way. */
+/* Runs after all events that were already on their way to the loop, and saves them with the counted
+ * repetitions. */
 static void stop_recording(struct msg *msg)
 {
     struct events *all = container_of(msg, struct events, stop);

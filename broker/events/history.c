@@ -14,6 +14,7 @@ enum { FRAME_CRC = 4, FRAME_SOURCE = 8, FRAME_EVENT = 16 }; /* positions in a fr
 enum { US_PER_MS = 1000, DECODED_MAX = 64 << 10 };
 #define ID_MAX (INT64_MAX / 2)
 
+/* One event in the history, as the frame that also goes into the file. */
 struct line {
     struct list link;
     struct cache_entry entry;
@@ -25,20 +26,24 @@ struct line {
 struct series {
     uint64_t key, source;
     int64_t began_ms, last_ms, due_ms;
-    /* The repetitions since its last line, as one encoded event; empty: there were none. */
+    /* The repetitions since the last line of this series, summed up in one encoded event. Empty if there were
+     * none. */
     struct bytes counted;
 };
 
 /* ---- one event ---- */
 
-/* A client's string may have any bytes. */
-static struct slice printable(struct arena *a, struct slice text, size_t max)
+/* Returns a copy of `text` that is safe on a terminal, and has at most `limit` bytes and an ellipsis. A
+ * client's string may have any bytes. */
+static struct slice printable(struct arena *a, struct slice text, size_t limit)
 {
-    const struct slice s = arena_copy(a, text.p ? slice_head(text, max) : SLICE(""));
+    const struct slice s = arena_copy(a, text.p ? slice_head(text, limit) : SLICE(""));
 
     for (size_t i = 0; (i += utf8_printable_len(slice_of(s.p + i, s.len - i))) < s.len;)
         s.p[i] = '?';
-    return text.len > max ? SLICE(arena_printf(a, "%.*s...", STR(s))) : s;
+    if (text.len <= limit)
+        return s;
+    return SLICE(arena_printf(a, "%.*s...", STR(s)));
 }
 
 static void encode(const recorded_event *e, struct bytes *out)
@@ -46,7 +51,7 @@ static void encode(const recorded_event *e, struct bytes *out)
     ASSERT(!proto_encode(&NodeEventsResponse_Event_type, 0, e, out, NULL));
 }
 
-/* For bytes that are known to be valid. The result points into them. */
+/* Decodes bytes that this process has encoded or checked. The result points into those bytes. */
 static recorded_event decode(struct slice encoded, struct arena *a)
 {
     recorded_event e;
@@ -55,7 +60,7 @@ static recorded_event decode(struct slice encoded, struct arena *a)
     return e;
 }
 
-static bool is_of_name(uint8_t c)
+static bool is_topic_character(uint8_t c)
 {
     return isalnum(c) || c == '.' || c == '_' || c == '-';
 }
@@ -64,10 +69,11 @@ struct event_topics event_topics_of_text(struct slice text, struct arena *a)
 {
     struct event_topics topics = {0};
 
+    /* Looks at each word, and takes a word such as orders-12 for a partition of the topic orders. */
     for (size_t begin = 0, end; begin < text.len; begin = end + 1) {
-        for (end = begin; end < text.len && is_of_name(text.p[end]);)
+        for (end = begin; end < text.len && is_topic_character(text.p[end]);)
             end++;
-        const size_t last = end > begin && text.p[end - 1] == '.' ? end - 1 : end; /* it ends a sentence */
+        const size_t last = end > begin && text.p[end - 1] == '.' ? end - 1 : end; /* without a full stop */
         size_t digits = last;
 
         while (digits > begin && isdigit(text.p[digits - 1]))
@@ -111,6 +117,8 @@ static void free_line(struct event_history *h, struct line *l)
     heap_free(h->heap, l);
 }
 
+/* Adds a line to the history, and removes old lines of the largest source if the history is then too
+ * large. */
 static void keep_frame(struct event_history *h, struct slice frame, const recorded_event *e)
 {
     struct line *l = heap_alloc(h->heap, sizeof(*l) + frame.len);
@@ -127,6 +135,7 @@ static void keep_frame(struct event_history *h, struct slice frame, const record
         free_line(h, container_of(old, struct line, entry));
 }
 
+/* Gives the event its id and its frame, and keeps it. */
 static void add_line(struct event_history *h, struct slice encoded, uint64_t source, bool is_of_series)
 {
     struct arena a;
@@ -134,7 +143,7 @@ static void add_line(struct event_history *h, struct slice encoded, uint64_t sou
 
     arena_init(&a, h->heap, SIZE_MAX);
     recorded_event e = decode(encoded, &a);
-    e.id = e.last_ms * US_PER_MS > h->last_id ? e.last_ms * US_PER_MS : h->last_id + 1;
+    e.id = max(e.last_ms * US_PER_MS, h->last_id + 1);
 
     bytes_init(&frame, h->heap);
     put_be64(bytes_more(&frame, FRAME_EVENT) + FRAME_SOURCE, source);
@@ -148,8 +157,8 @@ static void add_line(struct event_history *h, struct slice encoded, uint64_t sou
     arena_drop(&a);
 }
 
-/* Returns the link of the first line after that id, or the head of the list. Most readers want only the
- * newest lines. */
+/* Returns the link of the first line after that id, or the head of the list. The search goes backwards,
+ * because most readers want only the newest lines. */
 static const struct list *first_line_after(const struct event_history *h, int64_t id)
 {
     const struct list *it = h->lines.prev;
@@ -163,13 +172,14 @@ static const struct list *first_line_after(const struct event_history *h, int64_
 
 static bool has_name(const recorded_event *e, struct slice name)
 {
-    for (int i = 0; i < e->names.n; i++)
-        if (slice_eq(e->names.v[i], name))
+    each_value (other, e->names)
+        if (slice_eq(other, name))
             return true;
     return false;
 }
 
-/* The sum has the text of the newest repetition, the names of the first ones, and the topics of all. */
+/* Adds a repetition to the series' counted event. That event has the text of the newest repetition, the names
+ * of the first repetitions, and the topics of all. */
 static void count_repetition(struct event_history *h, struct series *s, struct slice encoded)
 {
     struct slice names[EVENT_NAMES_MAX];
@@ -185,7 +195,7 @@ static void count_repetition(struct event_history *h, struct series *s, struct s
 
     e.time_ms = before.time_ms;
     e.count += before.count;
-    e.group = before.group.len > 0 ? before.group : newest.group; /* as for the names */
+    e.group = before.group.len > 0 ? before.group : newest.group; /* the first group, like the first names */
     e.names.v = names;
     for (e.names.n = 0; e.names.n < before.names.n; e.names.n++)
         names[e.names.n] = before.names.v[e.names.n];
@@ -286,6 +296,7 @@ void event_history_read(const struct event_history *h, const struct NodeEventsRe
         bytes += l->len;
     }
     out->has_more = it != &h->lines;
+    /* The last page also shows the repetitions that have no line yet. */
     map_each (const struct series, s, &h->series) {
         if (out->has_more || s->counted.len == 0)
             continue;
@@ -311,17 +322,20 @@ void event_history_write(const struct event_history *h, int64_t after_id, struct
     }
 }
 
-/* Takes one frame from the front of `rest`. False: it is incomplete or damaged. */
+/* Takes one frame from the front of `rest`. Returns false if the frame is incomplete or damaged. */
 static bool load_frame(struct event_history *h, struct slice *rest, struct arena *a)
 {
     const size_t len = rest->len < FRAME_EVENT ? 0 : (size_t)get_be32(rest->p) + FRAME_CRC;
     recorded_event e;
 
-    if (len < FRAME_EVENT || len > rest->len ||
-        get_be32(rest->p + FRAME_CRC) != crc32c(0, rest->p + FRAME_SOURCE, len - FRAME_SOURCE) ||
-        proto_decode(&NodeEventsResponse_Event_type, 0, slice_of(rest->p + FRAME_EVENT, len - FRAME_EVENT), a,
-                     &e) ||
-        e.id <= h->last_id || e.id > ID_MAX)
+    if (len < FRAME_EVENT || len > rest->len)
+        return false;
+    if (get_be32(rest->p + FRAME_CRC) != crc32c(0, rest->p + FRAME_SOURCE, len - FRAME_SOURCE))
+        return false;
+    if (proto_decode(&NodeEventsResponse_Event_type, 0, slice_of(rest->p + FRAME_EVENT, len - FRAME_EVENT), a,
+                     &e))
+        return false;
+    if (e.id <= h->last_id || e.id > ID_MAX)
         return false;
     keep_frame(h, slice_of(rest->p, len), &e);
     *rest = slice_of(rest->p + len, rest->len - len);

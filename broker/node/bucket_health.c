@@ -1,4 +1,3 @@
-/* The problems of this node's work with the bucket. */
 #include "broker/node/bucket_health.h"
 #include "base/trace.h"
 #include "broker/node/node.h"
@@ -41,6 +40,7 @@ struct bucket_problem bucket_problem_get(const struct node *node, enum bucket_ta
 void complete_point_set(struct node *node, struct complete_point point)
 {
     io_lock(node->io);
+    /* A caller that knows nothing of the newest point doesn't erase the time that is known. */
     if (point.state == POINT_UNKNOWN && !point.ms)
         point.ms = node->bucket_health->point.ms;
     node->bucket_health->point = point;

@@ -1,6 +1,8 @@
 #include "broker/node/health_problem.h"
 #include "base/words.h"
 
+/* Returns the hold time for a problem that begins now. The time doubles if the previous problem has ended
+ * only recently. */
 static int64_t next_hold_ms(const struct health_problem *a, int64_t now_ms)
 {
     if (a->hold_ms == 0 || now_ms - a->since_ms > PROBLEM_RELAPSE_MS)

@@ -2,16 +2,16 @@
 
 /* If a lost broker isn't fenced within this time, it is alive after all, or no new leader can be elected. */
 static const int64_t LOST_MAX_NS = 1000000000;
-enum {
-    SLOTS = 64
-}; /* if two brokers with the same slot are lost at once, responses wait only for the later one */
+/* A broker's slot follows from its id. If two brokers with the same slot are lost at once, responses wait
+ * only for the later broker. */
+enum { SLOTS = 64 };
 
 struct lost_brokers {
     struct slot {
         _Atomic int32_t id;
-        _Atomic int64_t since; /* 0: the slot is free */
+        _Atomic int64_t since; /* when the broker was lost, or 0 if the slot is free */
     } slots[SLOTS];
-    _Atomic int64_t last;
+    _Atomic int64_t last; /* The time of the latest loss. Usually that spares a look at the slots. */
 };
 
 struct lost_brokers *lost_brokers_new(struct heap *h)
@@ -43,10 +43,13 @@ bool lost_brokers_any_unfenced(struct lost_brokers *l, const struct image *image
     if (last == 0 || now - last > LOST_MAX_NS)
         return false;
     for (int i = 0; i < SLOTS; i++) {
-        int64_t since = atomic_load(&l->slots[i].since);
-        const struct image_broker *b = since ? image_broker(image, atomic_load(&l->slots[i].id)) : NULL;
+        const int64_t since = atomic_load(&l->slots[i].since);
 
-        if (b && !b->reg.fenced && !b->reg.in_controlled_shutdown && now - since <= LOST_MAX_NS)
+        if (since == 0 || now - since > LOST_MAX_NS)
+            continue;
+        const struct image_broker *b = image_broker(image, atomic_load(&l->slots[i].id));
+
+        if (b && !b->reg.fenced && !b->reg.in_controlled_shutdown)
             return true;
     }
     return false;

@@ -3,13 +3,12 @@
 
 struct slice partition_dir_name(struct slice topic, int32_t index, char buffer[PARTITION_NAME_SIZE])
 {
-    int len = topic.len < TOPIC_NAME_MAX ? (int)topic.len : TOPIC_NAME_MAX;
+    const int len = snprintf(buffer, PARTITION_NAME_SIZE, "%.*s-%d", STR_HEAD(topic, TOPIC_NAME_MAX), index);
 
-    len = snprintf(buffer, PARTITION_NAME_SIZE, "%.*s-%d", len, (const char *)topic.p, index);
     return slice_of(buffer, (size_t)len);
 }
 
-/* Neighbouring partitions go to neighbouring loops. */
+/* Consecutive partitions go to consecutive loops, so that the partitions of one busy topic use all loops. */
 struct serving_loop *partition_loop_from(const struct serving_loop *first, int32_t index)
 {
     const struct serving_loops *all = first->node->serving;

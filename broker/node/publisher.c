@@ -7,14 +7,14 @@
 #include "metadata/holds.h"
 #include <stdio.h>
 
-/* An idle loop is woken for new images at most this often. That is safe because a request is posted after any
- * image that it needs. Only work that a loop starts by itself is delayed. */
+/* An idle loop is woken for new images at most this often. That is safe, because a request is posted to a
+ * loop after any image that the request needs. Only work that a loop starts by itself is delayed. */
 enum { WAKE_MS = 5 };
 
-/* Settings in force, shared by images that don't change them. */
+/* The broker's settings in force. All images that don't change the settings share one such struct. */
 struct shared_config {
     int refs;
-    struct config *config; /* NULL: the settings of the start */
+    struct config *config; /* NULL if there are no dynamic settings, so that those of the start apply */
 };
 
 struct publisher {
@@ -23,7 +23,7 @@ struct publisher {
     struct free_list *free_list;
     const struct config *base;
     struct shared_config *config;
-    struct image *last; /* the newest published one, with a reference */
+    struct image *last; /* The newest published image. The publisher holds a reference to it. */
     uint32_t possible_restores;
     VECTOR(struct image_slot *) slots;
     int64_t woken; /* when all loops were woken last */
@@ -39,9 +39,9 @@ struct copy {
     struct image *image;
     struct shared_config *config;
     struct image_slot *slot;
-    struct msg adopted_msg; /* reports the adoption; posted before `back` */
-    struct msg back;
-    int holds; /* references, counted by the slot's loop */
+    struct msg adopted_msg; /* tells the control loop that the slot's loop has adopted the image */
+    struct msg back;        /* returns this struct to the control loop, after `adopted_msg` */
+    int holds; /* the calls of slot_hold() that aren't released yet; only the slot's loop counts */
 };
 
 struct publisher *publisher_new(struct node *node, struct loop *control, struct free_list *free_list,
@@ -124,6 +124,8 @@ void slot_release(struct image_slot *s, struct published *p)
         copy_return(c);
 }
 
+/* Switches the loop to the newest image in its slot. The old image goes back to the control loop once no
+ * request holds it. */
 static void slot_adopt(struct msg *msg)
 {
     struct image_slot *s = container_of(msg, struct image_slot, adopt);
@@ -140,8 +142,9 @@ static void slot_adopt(struct msg *msg)
 
 /* ---- settings ---- */
 
-/* The balancer's lists change with each move, and new settings make a broker reconfigure all its
- * partitions. */
+/* Returns true if the entry is a real setting of a broker. The balancer also stores its lists as broker
+ * settings, but those change with each move, and each change of the settings makes a broker reconfigure all
+ * its partitions. */
 static bool is_broker_setting(const struct image_config *c)
 {
     return c->type == CONFIG_BROKER && !slice_is(c->name, SETTING_BALANCER_MOVES) &&
@@ -155,7 +158,8 @@ static void note_broker_config_change(void *arg, const struct image_config *befo
         *(bool *)arg = true;
 }
 
-/* The settings of one broker, or of all (""). */
+/* Returns the dynamic settings of one broker. If `resource` is empty, returns the defaults for all
+ * brokers. */
 static struct config_entry *collect_broker_settings(const struct image *image, struct slice resource,
                                                     struct arena *a, int *n)
 {
@@ -170,7 +174,7 @@ static struct config_entry *collect_broker_settings(const struct image *image, s
     return all.v;
 }
 
-/* config_with_dynamic() skips these values. */
+/* Warns of values that refer to a config provider, because config_with_dynamic() silently skips them. */
 static void warn_of_references(struct publisher *p, const struct config_entry *v, int n)
 {
     for (int i = 0; i < n; i++)
@@ -180,17 +184,19 @@ static void warn_of_references(struct publisher *p, const struct config_entry *v
                   "applies");
 }
 
+/* Computes the settings in force anew, from the settings of the start and the image's dynamic settings. */
 static void config_renew(struct publisher *p, const struct image *image)
 {
-    const struct config_entry *cluster, *broker;
     struct arena a;
     char id[16];
-    int n_cluster, n_broker;
+    int n_cluster;
+    int n_broker;
 
     snprintf(id, sizeof(id), "%d", p->node->id);
     arena_init(&a, p->node->heap, SIZE_MAX);
-    cluster = collect_broker_settings(image, SLICE(""), &a, &n_cluster);
-    broker = collect_broker_settings(image, SLICE(id), &a, &n_broker);
+    const struct config_entry *cluster = collect_broker_settings(image, SLICE(""), &a, &n_cluster);
+    const struct config_entry *broker = collect_broker_settings(image, SLICE(id), &a, &n_broker);
+
     warn_of_references(p, cluster, n_cluster);
     warn_of_references(p, broker, n_broker);
     config_unref(p, p->config);
@@ -201,10 +207,11 @@ static void config_renew(struct publisher *p, const struct image *image)
     arena_drop(&a);
 }
 
+/* Puts the image into the slot. If the slot's loop hasn't taken the previous image yet, the loop skips that
+ * image, and the message that is already posted adopts this one. */
 static void publish_to_slot(struct publisher *p, struct image_slot *slot, struct image *image)
 {
     struct copy *c = heap_alloc(p->node->heap, sizeof(*c));
-    struct published *stale;
 
     c->publisher = p;
     c->slot = slot;
@@ -214,18 +221,21 @@ static void publish_to_slot(struct publisher *p, struct image_slot *slot, struct
     c->pub.image = image;
     c->pub.config = publisher_config(p);
     c->pub.possible_restores = p->possible_restores;
-    stale = atomic_exchange_explicit(&slot->newest, &c->pub, memory_order_acq_rel);
+    struct published *stale = atomic_exchange_explicit(&slot->newest, &c->pub, memory_order_acq_rel);
+
     if (stale)
         copy_free(container_of(stale, struct copy, pub));
     else
         loop_post_quietly(slot->loop, &slot->adopt, slot_adopt);
 }
 
+/* Wakes the loops that have an image waiting in their slot. Without `all`, only loops that serve requests are
+ * woken. */
 static void wake_loops(struct publisher *p, bool all)
 {
-    each (slot, p->slots)
-        if ((all || (*slot)->serves_requests) && atomic_load_explicit(&(*slot)->newest, memory_order_relaxed))
-            loop_wake((*slot)->loop);
+    each_value (slot, p->slots)
+        if ((all || slot->serves_requests) && atomic_load_explicit(&slot->newest, memory_order_relaxed))
+            loop_wake(slot->loop);
 }
 
 static void wake_all(struct timer *timer)
@@ -295,15 +305,14 @@ static void note_controller_change(void *arg, const struct image_controller *bef
     *(bool *)arg |= !before || !after || !uuid_eq(before->reg.incarnation, after->reg.incarnation);
 }
 
-/* A restore restarts the controllers. So a snapshot may be from a backup if it has another Raft epoch or
- * controller incarnation. */
+/* Counts a snapshot that may come from a backup. A restore restarts the controllers, so such a snapshot has
+ * another Raft epoch or another incarnation of a controller. */
 void publisher_note_snapshot(struct publisher *p, const struct image *snapshot)
 {
-    bool restarted;
-
     if (!p->last)
         return;
-    restarted = snapshot->epoch != p->last->epoch;
+    bool restarted = snapshot->epoch != p->last->epoch;
+
     image_diff(p->last, snapshot,
                &(struct image_diff){.controller = note_controller_change, .arg = &restarted});
     p->possible_restores += restarted;
@@ -336,12 +345,13 @@ void publisher_stop(struct publisher *p)
 
 void publisher_drop(struct publisher *p)
 {
-    each (slot, p->slots) {
-        struct published *left = atomic_exchange_explicit(&(*slot)->newest, NULL, memory_order_acq_rel);
+    each_value (slot, p->slots) {
+        struct published *left = atomic_exchange_explicit(&slot->newest, NULL, memory_order_acq_rel);
+
         if (left)
             copy_free(container_of(left, struct copy, pub));
-        if ((*slot)->now)
-            copy_free(container_of((*slot)->now, struct copy, pub));
+        if (slot->now)
+            copy_free(container_of(slot->now, struct copy, pub));
     }
     if (p->last)
         image_unref(p->last, p->free_list);

@@ -1,7 +1,10 @@
 #include "broker/node/state_memory.h"
 #include "base/trace.h"
 
-enum { QUIET_S = 60, ID_SHOWN_MAX = 200 };
+enum {
+    QUIET_S = 60
+}; /* A refusal is logged at most this often, because a client can cause refusals at will. */
+enum { ID_SHOWN_MAX = 200 };
 
 /* Each kind of state may use 1/divisor of the memory. The coordinators' shares are small, because a node must
  * also load the state of failed brokers. */

@@ -1,5 +1,6 @@
 #include "broker/node/state_users.h"
 
+/* The limit that applies to each kind of a user's stored state. */
 static const enum state_kind LIMITS[STORED_KINDS] = {[ACCOUNT_GROUPS] = STATE_GROUPS,
                                                      [ACCOUNT_TRANSACTIONS] = STATE_TRANSACTIONS,
                                                      [ACCOUNT_SHARE_FETCHES] = STATE_SHARE_FETCHES,
@@ -20,7 +21,7 @@ static void add_entry(struct collection *c, struct slice user, enum account_kind
 static void add_account(const struct account *a, void *arg)
 {
     for (enum account_kind kind = 0; kind < (enum account_kind)STORED_KINDS; kind++)
-        if (kind != ACCOUNT_METADATA) /* the image has that */
+        if (kind != ACCOUNT_METADATA) /* state_entries() takes the metadata's bytes from the image */
             add_entry(arg, account_user(a), kind, account_used(a, kind));
 }
 
@@ -46,6 +47,8 @@ void state_use_read(const struct node *node, const struct image *image, struct a
 
     for (int kind = 0; kind < STORED_KINDS; kind++)
         out[kind] = (struct state_use){.max = state_memory_max(node->io, LIMITS[kind])};
+    /* The controller enforces the limit on the metadata, so this broker's own memory doesn't determine that
+     * limit. */
     if (!config_is_controller(node->config))
         out[ACCOUNT_METADATA].max = node->state_memory.metadata_max;
     each (e, entries) {

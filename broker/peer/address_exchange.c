@@ -6,7 +6,7 @@
 enum { EVERY_MS = 500, CALL_MS = 2000, JUST_STARTED_MS = 120000, QUERIES_MAX = 16 };
 
 struct address_query {
-    struct address_exchange *exchange; /* NULL: the query isn't in progress */
+    struct address_exchange *exchange; /* NULL while the query isn't in progress */
     struct node_call call;
     struct arena arena;
     int64_t sent_at;
@@ -22,6 +22,8 @@ struct address_exchange {
     struct address_query queries[QUERIES_MAX];
 };
 
+/* Adds the controller's table to this node's table. An entry's age counts from the time of the request, so
+ * that the entry never seems newer than it is. */
 static void on_response(struct node_call *call)
 {
     struct address_query *q = container_of(call, struct address_query, call);
@@ -42,6 +44,7 @@ static void on_response(struct node_call *call)
     q->exchange = NULL;
 }
 
+/* Sends a request to one controller, unless the previous request to that controller is still under way. */
 static void ask_controller(struct address_exchange *x, int index, struct target to)
 {
     if (index >= QUERIES_MAX || x->queries[index].exchange || to.node == x->net->node->id)
@@ -60,7 +63,8 @@ static void ask_controller(struct address_exchange *x, int index, struct target 
     channel_send(x->channel, &q->call);
 }
 
-/* Asks those of controller.quorum.voters, or else the registered ones, or else the bootstrap servers. */
+/* Asks the controllers of controller.quorum.voters. Without that setting, asks the controllers that are
+ * registered in the metadata, or, as long as none is known, controller.quorum.bootstrap.servers. */
 static void ask_controllers(struct timer *timer)
 {
     struct address_exchange *x = container_of(timer, struct address_exchange, repeat);
@@ -91,6 +95,8 @@ static void begin_exchange(struct msg *msg)
     ask_controllers(&x->repeat);
 }
 
+/* Returns true if the settings name another controller by a host name. An IP address can't change, so then no
+ * exchange is needed. */
 static bool has_named_controller(const struct node *node)
 {
     const struct config_list servers = config_list(node->config, C_controller_quorum_bootstrap_servers);

@@ -11,12 +11,13 @@ struct channel {
     char client_id[48];
     struct msg stop;
     struct msg *stopped; /* the call of channel_stop() */
-    /* used by the loop of the connections */
+    /* Only the loop of the connections uses the remaining fields. */
     struct client *client; /* NULL before the first call */
     struct list link;      /* in serving_loop.broker_channels, or in no list */
     int n_calls;
 };
 
+/* Returns true if the caller's loop also has the connections, so that a call needn't change loops. */
 static bool is_home_net(const struct channel *ch)
 {
     return ch->o.home == ch->o.net->loop;
@@ -24,6 +25,7 @@ static bool is_home_net(const struct channel *ch)
 
 /* ---- on the loop of the connections ---- */
 
+/* Creates the channel's Kafka client, at the channel's first call. */
 static void client_open(struct channel *ch)
 {
     struct net_loop *net = ch->o.net;
@@ -44,21 +46,24 @@ static void client_open(struct channel *ch)
         .ready_arg = ch->o.ready_arg,
         .ended = ch->o.ended,
         .ended_arg = ch->o.ended_arg};
-    enum err err;
 
+    /* A call to this broker itself needs no socket, and goes straight to a loop that runs request handlers.
+     * The monitor's loop runs none, so it uses the first serving loop. */
     if (ch->o.to == DIAL_BROKERS && (net->net || node->serving)) {
-        struct net_loop *server =
-            net->net ? net : node->serving->v[0]->net; /* the monitor's loop runs no handlers */
+        struct net_loop *server = net->net ? net : node->serving->v[0]->net;
 
         o.local = (struct local_server){
             .node = node->id, .loop = server->loop, .run = request_run_local, .server = server};
     }
-    err = client_new(&o, &ch->client);
+    const enum err err = client_new(&o, &ch->client);
+
     ASSERT(!err); /* only a bootstrap list can be invalid, and there is none */
     if (ch->o.to == DIAL_BROKERS && net->serving)
         list_add(&net->serving->broker_channels, &ch->link);
 }
 
+/* Tells the client where the target is. An open connection stays in use, even if the metadata no longer has
+ * the node's address. */
 static enum err route_find(struct channel *ch, struct target to, struct client_route *out)
 {
     struct slice host;
@@ -86,6 +91,8 @@ static void call_deliver(struct msg *msg)
     call->done(call);
 }
 
+/* Hands the response to the caller's loop. A transient channel closes its connections when its last call has
+ * ended. */
 static void on_client_call_done(struct client_call *sent)
 {
     struct node_call *call = container_of(sent, struct node_call, client_call);
@@ -118,12 +125,11 @@ static void call_send(struct msg *msg)
     if (!call->err && call->prepare)
         call->err = call->prepare(call);
     if (call->err) {
-        loop_return(msg);
+        loop_return(msg); /* also on the home loop, so that `done` doesn't run inside channel_send() */
         return;
     }
     client_call_init(sent, call->api_key, route, call->in, call->arena);
-    if (call->version_min > sent->version_min)
-        sent->version_min = call->version_min;
+    sent->version_min = max(sent->version_min, call->version_min);
     sent->timeout_ns = call->timeout_ms * NS_PER_MS;
     sent->is_patient = call->is_patient;
     sent->response_more = call->response_more;

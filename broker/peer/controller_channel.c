@@ -10,14 +10,14 @@
 struct controller_channel {
     struct node *node;
     struct loop *control;
-    int32_t leader; /* -1: unknown */
+    int32_t leader; /* the id of the active controller, or -1 if it is unknown */
     int32_t epoch;
-    struct list waiting; /* for a leader or for a retry */
-    struct list sent;    /* handed to the NET loop */
+    struct list waiting; /* the calls that wait for a leader or for their retry */
+    struct list sent;    /* the calls that were handed to the NET loop */
     struct timer former_leader_timer;
     bool ending;
-    struct net_loop *net;          /* NULL: not open yet */
-    struct user_channels channels; /* each attempt holds one */
+    struct net_loop *net;          /* NULL until controller_channel_open() */
+    struct user_channels channels; /* Each attempt holds the channel of its call's user. */
 };
 
 /* ---- on the NET loop ---- */
@@ -27,7 +27,7 @@ static int32_t time_left_ms(const struct controller_call *c)
 {
     int64_t ms = (c->deadline - loop_now(c->channel->net->loop)) / NS_PER_MS;
 
-    return ms < 1 ? 1 : ms > INT32_MAX ? INT32_MAX : (int32_t)ms;
+    return (int32_t)min(max(ms, 1), INT32_MAX);
 }
 
 /* Returns the timeout of one attempt. When it expires, the call is sent again to the current leader. */
@@ -41,6 +41,8 @@ static int64_t attempt_timeout_ms(const struct controller_call *c)
     return max(left, 1);
 }
 
+/* Runs before each attempt. The request is built only once, but each attempt tells the controller the time
+ * that is left. */
 static enum err attempt_prepare(struct node_call *attempt)
 {
     struct controller_call *c = container_of(attempt, struct controller_call, attempt);
@@ -92,7 +94,8 @@ static void on_call_timer(struct timer *timer)
     send_or_wait(container_of(timer, struct controller_call, timer));
 }
 
-/* Waits for another leader, for the retry delay, or for the call's deadline. */
+/* Lets the call wait until the time `until`, or until its deadline if `until` is 0 or later. A change of the
+ * leader ends the wait early. */
 static void call_wait(struct controller_call *c, int64_t until)
 {
     int64_t due = until > 0 && until < c->deadline ? until : c->deadline;
@@ -102,6 +105,8 @@ static void call_wait(struct controller_call *c, int64_t until)
     timer_set(c->channel->control, &c->timer, due);
 }
 
+/* Takes the call's next step: sends it to the leader, lets it wait, or ends it. If this node is the leader,
+ * the call ends with `here` set, and the caller decides the request locally. */
 static void send_or_wait(struct controller_call *c)
 {
     struct controller_channel *u = c->channel;
@@ -136,7 +141,8 @@ static void send_or_wait(struct controller_call *c)
     }
 }
 
-/* True if the call must be sent again, because there was no response or the node isn't the controller. */
+/* Returns true if the call must be sent again, because there was no response or the node isn't the
+ * controller. */
 static bool is_retriable(enum err err)
 {
     return err == E_NOT_CONTROLLER || err == E_REFUSED || err == E_RESET || err == E_EOF ||
@@ -175,9 +181,9 @@ void controller_channel_send(struct controller_channel *u, struct controller_cal
 
 /* ---- changes of the leader ---- */
 
-/* A former leader that doesn't respond is disconnected after FORMER_LEADER_WAIT_MS. Its calls are sent again.
- * That holds even if it leads again: it may have lost power meanwhile, and then nothing ends its old
- * connections. */
+/* Disconnects from former leaders that haven't responded within FORMER_LEADER_WAIT_MS of the change, so that
+ * their calls are sent again. That includes a node that leads again in a new epoch: the node may have lost
+ * power meanwhile, and then nothing would end the old connections. */
 static void on_former_leader_silent(struct timer *timer)
 {
     struct controller_channel *u = container_of(timer, struct controller_channel, former_leader_timer);
@@ -188,7 +194,9 @@ static void on_former_leader_silent(struct timer *timer)
     list_each (it, &u->sent) {
         const struct controller_call *c = container_of(it, struct controller_call, link);
 
-        if ((c->to != u->leader || c->epoch != u->epoch) && c->to != last)
+        const bool went_to_former_leader = c->to != u->leader || c->epoch != u->epoch;
+
+        if (went_to_former_leader && c->to != last)
             for (int i = 0; i < USER_CHANNELS; i++)
                 channel_cancel(u->channels.v[i], c->to);
         last = c->to;
@@ -197,6 +205,7 @@ static void on_former_leader_silent(struct timer *timer)
 
 static void retry_waiting_calls(struct controller_channel *u)
 {
+    /* A call may return to `waiting`, so the loop works on a list of its own. */
     struct list all;
 
     list_init(&all);

@@ -37,6 +37,7 @@ enum err dial_load_credentials(struct node *node, const struct config *c, char *
     if (err)
         return err;
     err = dial_read_credentials(node, c, DIAL_BROKERS, why, why_size, &node->to_brokers);
+    /* A node that is only a controller can do its main work without calling brokers. */
     if (!err || config_is_broker(c))
         return err;
     TRACE(node->io, controller_lacks_login, why);
@@ -59,8 +60,9 @@ void dial_renew_credentials(struct node *node, const struct config *c, enum dial
 void dial_format_address(char to[DIAL_TEXT_MAX], struct slice host, uint16_t port)
 {
     ASSERT(host.len <= DIAL_HOST_MAX);
-    (void)snprintf(to, DIAL_TEXT_MAX, memchr(host.p, ':', host.len) ? "[%.*s]:%u" : "%.*s:%u", STR(host),
-                   port);
+    const bool is_ipv6 = memchr(host.p, ':', host.len) != NULL;
+
+    (void)snprintf(to, DIAL_TEXT_MAX, is_ipv6 ? "[%.*s]:%u" : "%.*s:%u", STR(host), port);
 }
 
 const struct endpoint *dial_broker_endpoint(const struct node *node, const struct image_broker *b)
@@ -73,6 +75,7 @@ const struct endpoint *dial_broker_endpoint(const struct node *node, const struc
     return b->reg.n_endpoints > 0 ? &b->reg.endpoints[0] : NULL;
 }
 
+/* Returns the controller's registered endpoint for the first of controller.listener.names, or NULL. */
 static const struct endpoint *controller_endpoint(const struct net_loop *net, int32_t id)
 {
     const struct config_list names = config_list(net->node->config, C_controller_listener_names);
@@ -98,6 +101,7 @@ bool dial_find_address(const struct net_loop *net, enum dial_to to, int32_t id, 
     const struct config_voter *voters = config_voters(net->node->config, &n);
     const struct endpoint *e = to == DIAL_BROKERS ? broker_endpoint(net, id) : controller_endpoint(net, id);
 
+    /* controller.quorum.voters counts before the controller's registration. */
     for (int i = 0; to == DIAL_CONTROLLERS && i < n; i++)
         if (voters[i].id == id) {
             *host = SLICE(voters[i].host);

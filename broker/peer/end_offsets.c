@@ -3,7 +3,7 @@
 #include "broker/node/node.h"
 #include "proto/schema/ListOffsets.h"
 
-enum { LATEST = -1 };
+enum { LATEST = -1 }; /* the timestamp with which ListOffsets asks for the end offset */
 
 /* ---- partitions ---- */
 
@@ -61,12 +61,9 @@ static void store_end_offsets(struct end_offsets *e, const struct ListOffsetsRes
     each (topic, out->topics) {
         struct topic_ends *t = map_get(&e->topics, topic->name);
 
-        each (partition, topic->partitions) {
-            const struct ListOffsetsResponse_ListOffsetsPartitionResponse *p = partition;
-
+        each (p, topic->partitions)
             if (topic_ends_has(t, p->partition_index) && !p->error_code && p->offset >= 0)
                 t->end[p->partition_index] = p->offset;
-        }
     }
 }
 
@@ -77,17 +74,20 @@ static void finish(struct msg *msg)
     e->done(e);
 }
 
-/* The request for one leader. Its arrays are NULL while their elements are counted. */
+/* The request for one leader. The partitions are added twice: first only to count them, while the arrays are
+ * NULL, and then to fill the arrays. */
 struct ends_request {
     struct node_call call;
     struct end_offsets *all;
     struct ListOffsetsRequest_ListOffsetsTopic *topics;
     struct ListOffsetsRequest_ListOffsetsPartition *partitions;
     int32_t n_topics, n_partitions;
-    const struct topic_ends *topic; /* of the last entry */
-    int32_t in_topic;               /* partitions in that entry */
+    const struct topic_ends *topic; /* the topic of the last entry in `topics` */
+    int32_t in_topic;               /* the number of partitions in that entry */
 };
 
+/* A topic with very many partitions gets several entries, so that the client can send the request in
+ * portions. */
 static void add_partition_to_request(struct ends_request *r, const struct topic_ends *t, int32_t partition)
 {
     if (r->topic != t || r->in_topic == CLIENT_PORTION) {
@@ -106,7 +106,8 @@ static void add_partition_to_request(struct ends_request *r, const struct topic_
     r->partitions[r->n_partitions - 1].timestamp = LATEST;
 }
 
-/* Adds each wanted partition to the request for its leader. leaders: broker id → struct ends_request */
+/* Adds each wanted partition to the request for its leader. `leaders` maps a broker's id to its struct
+ * ends_request. */
 static void ends_distribute(struct end_offsets *e, const struct map *leaders)
 {
     map_each (struct topic_ends, t, &e->topics) {
@@ -114,9 +115,9 @@ static void ends_distribute(struct end_offsets *e, const struct map *leaders)
         const struct image_partition *p;
 
         while ((p = image_partitions_next(&all))) {
-            bool wanted = topic_ends_has(t, partition_index(p)) && t->wanted[partition_index(p)];
-            struct ends_request *r =
-                wanted ? map_get(leaders, slice_of(&p->leader, sizeof(p->leader))) : NULL;
+            if (!topic_ends_has(t, partition_index(p)) || !t->wanted[partition_index(p)])
+                continue;
+            struct ends_request *r = map_get(leaders, slice_of(&p->leader, sizeof(p->leader)));
 
             if (r)
                 add_partition_to_request(r, t, partition_index(p));
@@ -165,12 +166,12 @@ void end_offsets_request(struct end_offsets *e, const struct image *image, struc
     while ((b = image_brokers_next(&brokers)))
         (void)map_put(&leaders, slice_of(&b->reg.id, sizeof(b->reg.id)),
                       arena_alloc(a, sizeof(struct ends_request)));
-    ends_distribute(e, &leaders);
+    ends_distribute(e, &leaders); /* counts */
     map_each (struct ends_request, r, &leaders)
         *r = (struct ends_request){
             .topics = proto_new(&ListOffsetsRequest_ListOffsetsTopic_type, a, r->n_topics),
             .partitions = proto_new(&ListOffsetsRequest_ListOffsetsPartition_type, a, r->n_partitions)};
-    ends_distribute(e, &leaders);
+    ends_distribute(e, &leaders); /* fills in */
     brokers = image_brokers_all(image);
     while ((b = image_brokers_next(&brokers))) {
         struct ends_request *r = map_get(&leaders, slice_of(&b->reg.id, sizeof(b->reg.id)));

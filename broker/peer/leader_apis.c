@@ -9,7 +9,7 @@ struct entry {
     struct api_ranges has;
 };
 
-/* Used by the control loop. */
+/* Only the control loop uses this struct. */
 struct leader_apis {
     struct node *node;
     struct loop *control;
@@ -22,23 +22,25 @@ struct leader_apis {
 
 static const struct api_range *find_api_range(const struct api_ranges *c, int16_t key)
 {
-    for (int i = 0; i < c->n; i++)
-        if (c->v[i].key == key)
-            return &c->v[i];
+    each (range, *c)
+        if (range->key == key)
+            return range;
     return NULL;
 }
 
-/* Narrows *min and *max to the versions that the active controller supports. Returns false if none is
- * left. */
-bool leader_apis_intersect(const struct api_ranges *c, int16_t key, int16_t *min, int16_t *max)
+/* Narrows *lowest and *highest to the versions that the active controller supports. Returns false if no
+ * version is left. */
+bool leader_apis_intersect(const struct api_ranges *c, int16_t key, int16_t *lowest, int16_t *highest)
 {
+    if (!c->known)
+        return true;
     const struct api_range *has = find_api_range(c, key);
 
-    if (!c->known || !has)
-        return !c->known;
-    *min = has->min > *min ? has->min : *min;
-    *max = has->max < *max ? has->max : *max;
-    return *min <= *max;
+    if (!has)
+        return false;
+    *lowest = (int16_t)max(*lowest, has->min);
+    *highest = (int16_t)min(*highest, has->max);
+    return *lowest <= *highest;
 }
 
 /* ---- updates for the loops of node.net ---- */
@@ -63,6 +65,7 @@ static bool api_ranges_equal(const struct api_ranges *a, const struct api_ranges
            memcmp(a->v, b->v, (size_t)a->n * sizeof(struct api_range)) == 0;
 }
 
+/* Sends the leader's versions to all loops with connections, if the versions have changed. */
 static void post_api_ranges(struct leader_apis *r, const struct api_ranges *has)
 {
     struct node *n = r->node;
@@ -93,7 +96,7 @@ struct api_ranges leader_apis_current(const struct leader_apis *r)
 
 void leader_apis_set_leader(struct leader_apis *r, int32_t leader)
 {
-    static const struct api_ranges ours;
+    static const struct api_ranges ours; /* not `known`, so that this node's own versions count */
     const struct entry *e = find_known_controller(r, leader);
 
     r->leader = leader;
@@ -111,6 +114,7 @@ struct learned {
     struct entry entry;
 };
 
+/* Remembers a controller's versions. If the table is full, they replace the oldest entry. */
 static void store_learned_apis(struct msg *msg)
 {
     struct learned *learned = container_of(msg, struct learned, msg);

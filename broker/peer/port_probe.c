@@ -9,10 +9,10 @@ struct port_prober {
     int n_running;
     struct msg *stopped;
     struct msg close;
-    /* used by the NET loop */
+    /* Only the NET loop uses the remaining fields. */
     struct loop *net;
     struct pool_queue *dialing;
-    struct list dialling;
+    struct list open_probes;
     bool closing;
 };
 
@@ -46,9 +46,10 @@ static void socket_received(struct sock *s, size_t len)
 {
     (void)s;
     (void)len;
-    ASSERT(false); /* nothing is ever sent */
+    ASSERT(false); /* socket_buffer() offers no buffer, so nothing is ever read */
 }
 
+/* The second call closes the socket at once, without waiting for the other side. */
 static void socket_close(struct sock *s)
 {
     sock_close(s);
@@ -57,6 +58,8 @@ static void socket_close(struct sock *s)
 
 static void dial_address(struct port_probe *probe);
 
+/* Ends the probe. But if the host name's address has refused, and the node was last seen at another address,
+ * the probe tries that address too. */
 static void on_socket_closed(struct sock *s, enum err why)
 {
     struct port_probe *probe = container_of(s, struct port_probe, sock);
@@ -65,9 +68,10 @@ static void on_socket_closed(struct sock *s, enum err why)
     probe->refused = why == E_REFUSED;
     timer_stop(&probe->timer);
     list_remove(&probe->link);
-    if (probe->refused && !k->closing && host_may_move(SLICE(probe->host)) &&
-        seen_addresses_find_other(k->node->seen_addresses, probe->node, loop_now(k->net), &probe->at, 1,
-                                  probe->at.ip))
+    const bool may_have_moved = probe->refused && !k->closing && host_may_move(SLICE(probe->host));
+
+    if (may_have_moved && seen_addresses_find_other(k->node->seen_addresses, probe->node, loop_now(k->net),
+                                                    &probe->at, 1, probe->at.ip))
         dial_address(probe);
     else
         loop_return(&probe->msg);
@@ -87,7 +91,7 @@ static void dial_address(struct port_probe *probe)
 {
     struct port_prober *k = probe->prober;
 
-    list_add(&k->dialling, &probe->link);
+    list_add(&k->open_probes, &probe->link);
     probe->timer.fire = on_timeout;
     timer_set(k->net, &probe->timer, loop_now(k->net) + probe->timeout_ms * NS_PER_MS);
     sock_dial(k->net, &probe->sock, &ops, &probe->at);
@@ -130,7 +134,7 @@ static void close_all_probes(struct msg *msg)
     struct port_prober *k = container_of(msg, struct port_prober, close);
 
     k->closing = true;
-    list_each_safe (it, &k->dialling)
+    list_each_safe (it, &k->open_probes)
         socket_close(&container_of(it, struct port_probe, link)->sock);
     loop_return(msg);
 }
@@ -163,7 +167,7 @@ struct port_prober *port_prober_new(struct node *node, struct loop *control)
 
     k->node = node;
     k->control = control;
-    list_init(&k->dialling);
+    list_init(&k->open_probes);
     return k;
 }
 

@@ -1,8 +1,9 @@
 #include "broker/peer/record_ages.h"
 #include "proto/schema/RecordAges.h"
 
-enum { RESULT_BYTES = 96 }; /* encoded and decoded */
+enum { RESULT_BYTES = 96 }; /* the memory for one result of a response, encoded and decoded */
 
+/* The request for one leader. ages.v[i] gets the result of queries.v[i]. */
 struct ages_of_leader {
     struct node_call call;
     struct record_ages *all;
@@ -17,7 +18,9 @@ static struct ages_of_leader *find_or_add_leader(struct record_ages *a, int32_t 
     each_value (leader, a->leaders)
         if (leader->id == id)
             return leader;
-    struct ages_of_leader *l = *vector_add(a->arena, &a->leaders) = arena_alloc(a->arena, sizeof(*l));
+    struct ages_of_leader *l = arena_alloc(a->arena, sizeof(*l));
+
+    *vector_add(a->arena, &a->leaders) = l;
     l->all = a;
     l->id = id;
     return l;
@@ -33,7 +36,9 @@ const struct record_age *record_ages_want(struct record_ages *a, const struct im
         return NULL;
     *vector_add(a->arena, &l->queries) =
         (struct RecordAgesRequest_Query){.topic_id = topic->id, .partition = partition, .offset = offset};
-    struct record_age *age = *vector_add(a->arena, &l->ages) = arena_alloc(a->arena, sizeof(*age));
+    struct record_age *age = arena_alloc(a->arena, sizeof(*age));
+
+    *vector_add(a->arena, &l->ages) = age;
     age->age_ms = -1;
     return age;
 }
@@ -49,8 +54,9 @@ static void on_response(struct node_call *call)
 {
     struct ages_of_leader *l = container_of(call, struct ages_of_leader, call);
     const struct RecordAgesResponse *out = call->out;
+    const bool is_usable = !call->err && out->results.n == l->ages.n;
 
-    for (int i = 0; !call->err && out->results.n == l->ages.n && i < l->ages.n; i++) {
+    for (int i = 0; is_usable && i < l->ages.n; i++) {
         const struct RecordAgesResponse_Result *r = &out->results.v[i];
 
         if (!r->error_code && r->age_ms >= 0 && r->deleted >= 0)

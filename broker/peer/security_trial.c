@@ -12,13 +12,14 @@ struct trial {
     char reason[REASON_MAX];
 };
 
-/* Both ends of a connection between nodes, under one config. */
+/* Both ends of a connection between nodes, as one set of settings configures them. */
 struct ends {
     struct client_security *client;
     struct listener_security *server;
 };
 
-/* It checks no host name: other nodes may know this one by any name. */
+/* Runs a TLS handshake in memory, by handing each end's output to the other end. No host name is checked,
+ * because other nodes may know this node by any name. */
 static bool handshake_succeeds(struct trial *t, struct tls_context *client, struct tls_context *server)
 {
     struct tls *ends[2] = {tls_new(client, t->node->io, NULL), tls_new(server, t->node->io, NULL)};
@@ -43,6 +44,7 @@ static bool handshake_succeeds(struct trial *t, struct tls_context *client, stru
     return !failed;
 }
 
+/* Returns true if a node with the settings `from` could connect to a node with the settings `to`. */
 static bool can_connect(struct trial *t, const struct ends *from, const struct ends *to)
 {
     const struct sasl_login *login = client_security_login(from->client);
@@ -56,8 +58,8 @@ static bool can_connect(struct trial *t, const struct ends *from, const struct e
     return !to->server->tls || handshake_succeeds(t, client_security_tls(from->client), to->server->tls);
 }
 
-/* PLAIN has its passwords in the settings. A user has only one, so a new one needn't work with the old
- * settings. */
+/* Returns true unless nodes log in with PLAIN, and the listener would refuse this node's own password. A user
+ * has only one PLAIN password, so a new password needn't work with the old settings. */
 static bool accepts_own_password(struct trial *t, const struct ends *e)
 {
     const struct sasl_login *login = client_security_login(e->client);
@@ -76,7 +78,8 @@ static bool ends_match(struct trial *t, const struct ends *e)
     return e->server && can_connect(t, e, e) && accepts_own_password(t, e);
 }
 
-/* out->server stays NULL if this node doesn't have the listener that it connects to on others. */
+/* Loads the client's and the listener's security from the settings `c`. out->server stays NULL if this node
+ * doesn't have the listener to which it connects on other nodes. */
 static bool read_ends(struct trial *t, const struct config *c, enum dial_to to, struct ends *out)
 {
     const char *name = dial_peer_settings(t->node, to)->listener;
@@ -108,13 +111,17 @@ bool security_connects_to_itself(const struct node *node, const struct config *c
     return connects;
 }
 
+/* Rule 2 of security_trial.h. Settings that didn't work before only have to load, or nobody could mend
+ * them. */
 static bool try_connections(struct trial *t, enum dial_to to)
 {
-    struct ends old = {0}, new = {0};
+    struct ends old = {0};
+    struct ends new = {0};
     const bool worked = read_ends(t, t->before, to, &old) && ends_match(t, &old);
-    const bool passes =
-        read_ends(t, t->after, to, &new) &&
-        (!worked || (ends_match(t, &new) && can_connect(t, &old, &new) && can_connect(t, &new, &old)));
+    bool passes = read_ends(t, t->after, to, &new);
+
+    if (passes && worked)
+        passes = ends_match(t, &new) && can_connect(t, &old, &new) && can_connect(t, &new, &old);
 
     ends_drop(&old);
     ends_drop(&new);
@@ -128,7 +135,8 @@ static struct slice listener_text(const struct config *c, const struct config_li
     return SLICE(value ? value : "");
 }
 
-/* A store in the settings counts before one in a file, so a new file would have no effect. */
+/* Returns true if the change sets a new path in the setting `file`, although the setting `text` has the store
+ * itself. A store in the settings counts before a store in a file, so the new file would have no effect. */
 static bool is_new_file_hidden(struct trial *t, const struct config_listener *l, const char *file,
                                const char *text)
 {

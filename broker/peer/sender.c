@@ -3,7 +3,9 @@
 #include "metadata/program.h"
 #include "net/backoff.h"
 
-enum { STEP_NS = NS_PER_MS, STEP_ITEMS = 10000 }; /* limits of one step of routing or sending */
+/* One step of routing or sending takes at most this time and these items, so that the loop stays
+ * responsive. */
+enum { STEP_NS = NS_PER_MS, STEP_ITEMS = 10000 };
 
 struct send_queue {
     struct list link;
@@ -11,7 +13,7 @@ struct send_queue {
     int32_t broker;
     int channel;
     struct turns turns; /* struct send_item.link */
-    int64_t weight;     /* in flight */
+    int64_t weight;     /* the sum of the weights of the requests in flight */
 };
 
 /* ---- queues ---- */
@@ -42,7 +44,8 @@ int64_t sender_room(const struct send_queue *q)
     return s->kind->weight_max - q->weight;
 }
 
-/* Finding a broker may hash a long key, so it is done once for each image. */
+/* Returns true if item->broker was found in the current image. Finding a broker may hash a long key, so that
+ * is done only once for each image. */
 static bool knows_broker(const struct send_item *item)
 {
     return item->image_offset == item->sender->net->image->offset;
@@ -56,6 +59,7 @@ static int32_t find_broker(struct send_item *item)
     return item->broker;
 }
 
+/* Finds the brokers of some items that have none yet, and moves the items to those brokers' queues. */
 static void route_some_items(struct sender *s)
 {
     const int64_t until = loop_spent(s->net->loop) + STEP_NS;
@@ -65,8 +69,10 @@ static void route_some_items(struct sender *s)
         struct send_item *item = container_of(turn, struct send_item, link);
 
         item->state = SEND_IDLE;
-        if (s->has_stopped || find_broker(item) < 0)
-            s->kind->failed(item, s->has_stopped ? E_CANCELED : E_LEADER_NOT_AVAILABLE);
+        if (s->has_stopped)
+            s->kind->failed(item, E_CANCELED);
+        else if (find_broker(item) < 0)
+            s->kind->failed(item, E_LEADER_NOT_AVAILABLE);
         else
             sender_queue(item);
         if (loop_spent(s->net->loop) > until)
@@ -74,8 +80,8 @@ static void route_some_items(struct sender *s)
     }
 }
 
-/* Gives each queue one turn. Returns true if any has sent something. */
-static bool send_round(struct sender *s)
+/* Lets each queue that has items and room send one request. Returns true if any queue has. */
+static bool send_from_each_queue(struct sender *s)
 {
     bool has_sent = false;
 
@@ -90,11 +96,11 @@ static bool send_round(struct sender *s)
     return has_sent;
 }
 
-/* Returns true if there may be more to do. */
+/* Routes and sends items for a limited time. Returns true if there may be more to do. */
 static bool flush_some(struct sender *s)
 {
     route_some_items(s);
-    for (const int64_t until = loop_spent(s->net->loop) + STEP_NS; send_round(s);)
+    for (const int64_t until = loop_spent(s->net->loop) + STEP_NS; send_from_each_queue(s);)
         if (loop_spent(s->net->loop) > until)
             return true;
     return !turns_empty(&s->unrouted);
@@ -129,12 +135,14 @@ static int64_t now_ms(const struct sender *s)
     return loop_now(s->net->loop) / NS_PER_MS;
 }
 
+/* Makes the timer fire no later than the first deadline. A timer that is due earlier stays. */
 static void set_timer(struct sender *s)
 {
     const int64_t due_ms = deadlines_due(&s->deadlines);
 
-    if (due_ms != INT64_MAX && !s->has_stopped &&
-        (list_empty(&s->timer.link) || due_ms * NS_PER_MS < s->timer.due))
+    if (due_ms == INT64_MAX || s->has_stopped)
+        return;
+    if (list_empty(&s->timer.link) || due_ms * NS_PER_MS < s->timer.due)
         timer_set(s->net->loop, &s->timer, due_ms * NS_PER_MS);
 }
 
@@ -144,6 +152,7 @@ static void set_due(struct send_item *item, int64_t retry_at_ms)
     set_timer(item->sender);
 }
 
+/* Fails the items whose timeout has passed, and queues the items whose back-off is over. */
 static void on_timer(struct timer *timer)
 {
     struct sender *s = container_of(timer, struct sender, timer);
@@ -231,16 +240,16 @@ void sender_retry(struct send_item *item, int64_t first_ms, int64_t max_ms)
 struct send_item *sender_take(struct send_queue *q)
 {
     struct list *turn = turns_take(&q->turns);
-    struct send_item *item;
 
     if (!turn)
         return NULL;
-    item = container_of(turn, struct send_item, link);
+    struct send_item *item = container_of(turn, struct send_item, link);
+
     ASSERT(item->state == SEND_QUEUED);
     item->state = SEND_IDLE;
     if (find_broker(item) == q->broker)
         return item;
-    sender_queue(item);
+    sender_queue(item); /* a newer image names another broker */
     return NULL;
 }
 
@@ -306,6 +315,7 @@ void sender_stop(struct sender *s, struct msg *call)
 {
     s->has_stopped = true;
     timer_stop(&s->timer);
+    /* After the stop, queueing an item puts it among the unrouted items, which fail at the next flush. */
     list_each_safe (it, &s->backing_off)
         sender_queue(container_of(it, struct send_item, link));
     list_each (it, &s->queues)

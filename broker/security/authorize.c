@@ -37,6 +37,8 @@ bool authorizer_allows_some(const struct authorizer *a, const struct image *imag
 {
     struct acl_question none = *q;
 
-    none.name = SLICE("hardcode"); /* as in Kafka, for super users and allow.everyone.if.no.acl.found */
+    /* Like Kafka, this first asks about an arbitrary name, which covers super users and
+     * allow.everyone.if.no.acl.found. */
+    none.name = SLICE("hardcode");
     return authorizer_allows(a, image, &none) || (image && acl_allows_some(image, q));
 }

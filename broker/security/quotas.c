@@ -3,9 +3,12 @@
 #include "base/text/ip.h"
 #include <stdatomic.h>
 
-enum { METERS = 8192, SPARE_METERS = 1024, PROBES = 16, WINDOWS_MAX = 1000, NS_A_PERCENT = 10000000 };
+enum { METERS = 8192, SPARE_METERS = 1024, WINDOWS_MAX = 1000 };
+enum { PROBES = 16 };             /* A client's meter is one of this many, from its hash on. */
+enum { CLAIM_ATTEMPTS = 4 };      /* An attempt fails only if another loop claims the same meter meanwhile. */
+enum { NS_A_PERCENT = 10000000 }; /* 1 % of request_percentage, in nanoseconds per second */
 
-/* A sample has the number of its window and the amount used in it in one word, so that both change
+/* A sample is one word with the number of a window and the amount used in that window, so that both change
  * atomically. */
 #define AMOUNT_BITS 40
 #define AMOUNT_MAX  (((uint64_t)1 << AMOUNT_BITS) - 1)
@@ -22,7 +25,7 @@ struct quotas {
     int windows;
     uint64_t seed;
     size_t stride;
-    uint8_t *meters; /* METERS of them, and then the spare ones */
+    uint8_t *meters; /* METERS meters, and then the spare meters, `stride` bytes apart */
 };
 
 struct quotas *quotas_new(struct heap *h, const struct config *c, uint64_t seed)
@@ -31,11 +34,11 @@ struct quotas *quotas_new(struct heap *h, const struct config *c, uint64_t seed)
     int64_t windows = config_int(c, C_quota_window_num);
 
     q->window_ms = config_int(c, C_quota_window_size_seconds) * 1000;
-    q->windows = windows < WINDOWS_MAX ? (int)windows : WINDOWS_MAX;
+    q->windows = (int)min(windows, WINDOWS_MAX);
     q->seed = seed;
     q->stride = sizeof(struct meter) + (size_t)q->windows * sizeof(_Atomic uint64_t);
-    q->meters =
-        heap_alloc(h, (METERS + SPARE_METERS) * q->stride); /* pages that are never used take no RAM */
+    /* Pages that are never used take no RAM. */
+    q->meters = heap_alloc(h, (METERS + SPARE_METERS) * q->stride);
     return q;
 }
 
@@ -57,35 +60,41 @@ static uint64_t amount_in_recent_windows(const struct quotas *q, const struct me
     uint64_t sum = 0;
 
     for (int i = 0; i < q->windows; i++) {
-        uint64_t s = atomic_load_explicit(&a->samples[i], memory_order_relaxed);
+        const uint64_t sample = atomic_load_explicit(&a->samples[i], memory_order_relaxed);
+        const uint64_t windows_ago = ((uint64_t)window - (sample >> AMOUNT_BITS)) & WINDOW_MASK;
 
-        if ((((uint64_t)window - (s >> AMOUNT_BITS)) & WINDOW_MASK) < (uint64_t)q->windows)
-            sum += s & AMOUNT_MAX;
+        if (windows_ago < (uint64_t)q->windows)
+            sum += sample & AMOUNT_MAX;
     }
     return sum;
 }
 
+/* Adds `amount` to the window's sample, without overflow. If the sample still belongs to an older window, the
+ * count starts at 0. */
 static void add_to_window(const struct quotas *q, struct meter *a, int64_t window, uint64_t amount)
 {
-    _Atomic uint64_t *at = &a->samples[window % q->windows];
-    uint64_t is = atomic_load_explicit(at, memory_order_relaxed), sum, then;
+    _Atomic uint64_t *sample = &a->samples[window % q->windows];
+    const uint64_t number = (uint64_t)window & WINDOW_MASK;
+    uint64_t before = atomic_load_explicit(sample, memory_order_relaxed);
+    uint64_t after;
 
     do {
-        sum = is >> AMOUNT_BITS == ((uint64_t)window & WINDOW_MASK) ? is & AMOUNT_MAX : 0;
-        sum = amount < AMOUNT_MAX - sum ? sum + amount : AMOUNT_MAX;
-        then = ((uint64_t)window & WINDOW_MASK) << AMOUNT_BITS | sum;
-    } while (!atomic_compare_exchange_weak(at, &is, then));
+        const uint64_t used = before >> AMOUNT_BITS == number ? before & AMOUNT_MAX : 0;
+
+        after = number << AMOUNT_BITS | (used + min(amount, AMOUNT_MAX - used));
+    } while (!atomic_compare_exchange_weak(sample, &before, after));
 }
 
 /* ---- meters ---- */
 
-/* If two loops open the same meter at once, one of them succeeds and the other finds it. If a meter is given
- * to a new client while a loop still adds to it, that amount counts for the new client. It is too small to
- * matter. */
+/* Returns the meter for `key`. A client without a meter gets one that is free or idle, or else its user's
+ * spare meter. If two loops claim a meter for the same key at once, one loop succeeds, and the other finds
+ * that meter. If a meter is given to a new client while a loop still adds to it, that amount counts for the
+ * new client, but is too small to matter. */
 static struct meter *find_or_claim_meter(const struct quotas *q, uint64_t key, struct slice user,
                                          int64_t window)
 {
-    for (int round = 0; round < 4; round++) {
+    for (int attempt = 0; attempt < CLAIM_ATTEMPTS; attempt++) {
         struct meter *free = NULL;
         uint64_t was = 0;
 
@@ -108,6 +117,7 @@ static struct meter *find_or_claim_meter(const struct quotas *q, uint64_t key, s
     return meter_at(q, METERS + map_hash(q->seed, user) % SPARE_METERS);
 }
 
+/* Returns a hash of the quota's name and its client. The hash is never 0, which marks a free meter. */
 static uint64_t meter_key(const struct quotas *q, const char *name, struct slice user, struct slice client_id)
 {
     uint64_t parts[3] = {map_hash(q->seed, SLICE(name)), map_hash(q->seed + 1, user),
@@ -116,6 +126,8 @@ static uint64_t meter_key(const struct quotas *q, const char *name, struct slice
     return map_hash(q->seed, slice_of(parts, sizeof(parts))) | 1;
 }
 
+/* Counts `amount` in the client's meter, and returns the throttle time that brings the client back to its
+ * quota. With QUOTA_IF_FITS, an amount that would exceed the quota isn't counted. */
 static int32_t charge_and_get_delay_ms(struct quotas *q, uint64_t key, struct slice user, double per_second,
                                        double amount, enum quota_use how, int64_t now_ns)
 {
@@ -138,16 +150,16 @@ int32_t quotas_use(struct quotas *q, const struct image *i, const struct quota_c
 {
     bool is_time = strcmp(name, QUOTA_REQUESTS) == 0;
     struct quota_limit limit;
-    int32_t delay;
-    uint64_t key;
 
     if (!quota_of_client(i, c, name, &limit))
         return 0;
-    key = meter_key(q, name, limit.of_user ? c->user : SLICE_NULL,
-                    limit.of_client_id ? c->client_id : SLICE_NULL);
-    delay = charge_and_get_delay_ms(q, key, c->user, limit.per_second * (is_time ? NS_A_PERCENT : 1), amount,
-                                    how, now_ns);
-    return is_time && delay > q->window_ms ? (int32_t)q->window_ms : delay; /* as in Kafka */
+    const uint64_t key = meter_key(q, name, limit.of_user ? c->user : SLICE_NULL,
+                                   limit.of_client_id ? c->client_id : SLICE_NULL);
+    const double per_second = limit.per_second * (is_time ? NS_A_PERCENT : 1);
+    const int32_t delay = charge_and_get_delay_ms(q, key, c->user, per_second, amount, how, now_ns);
+
+    /* As in Kafka, request_percentage throttles for at most one window. */
+    return is_time ? (int32_t)min(delay, q->window_ms) : delay;
 }
 
 int32_t quotas_charge_schemas(struct quotas *q, const struct image *i, struct slice user, size_t bytes,
@@ -179,12 +191,14 @@ int32_t quotas_charge_connection(struct quotas *q, const struct image *i, const 
 int64_t quotas_max_amount(const struct quotas *q, const struct image *i, const struct quota_client *c,
                           const char *name)
 {
-    int windows = q->windows > 1 ? q->windows - 1 : 1;
+    const int windows = max(q->windows - 1, 1);
     struct quota_limit limit;
-    double most;
 
     if (!quota_of_client(i, c, name, &limit))
         return INT64_MAX;
-    most = limit.per_second * (double)(windows * q->window_ms) / 1000;
-    return most < 0 ? 0 : most < 9e18 ? (int64_t)most : INT64_MAX;
+    const double most = limit.per_second * (double)(windows * q->window_ms) / 1000;
+
+    if (most < 0)
+        return 0;
+    return most < 9e18 ? (int64_t)most : INT64_MAX; /* a larger number wouldn't fit */
 }

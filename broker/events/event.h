@@ -25,15 +25,15 @@ struct event {
     int n_names;
 
     /* Identifies who has caused the event, usually a user (see event_key()). When the history is full, the
-     * source whose events take the most bytes loses its oldest events. If this field is 0, the field `series`
-     * serves as the source, or `kind` if `series` is 0 too. */
+     * source whose events take the most bytes loses its oldest events. If this field is 0, the field `streak`
+     * serves as the source, or `kind` if `streak` is 0 too. */
     uint64_t source;
-    /* Events with the same `series` are repetitions of each other, and the history merges them into a few
+    /* Events with the same `streak` are repetitions of each other, and the history merges them into a few
      * lines with counts. If this is 0, the event always gets its own line. */
-    uint64_t series;
+    uint64_t streak;
 };
 
-/* Returns a hash, never 0, for the fields `source` and `series` of an event. Nest calls to combine several
+/* Returns a hash, never 0, for the fields `source` and `streak` of an event. Nest calls to combine several
  * parts, as in event_key(event_key(0, group), cause). */
 static inline uint64_t event_key(uint64_t key, struct slice part)
 {

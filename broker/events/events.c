@@ -7,7 +7,7 @@
 #include "broker/events/history.h"
 #include "log/dir/reserve.h"
 
-enum { WAITING_MAX = 4096, SERIES_TICK_MS = 2000, RETRY_MS = 60000 };
+enum { WAITING_MAX = 4096, STREAK_TICK_MS = 2000, RETRY_MS = 60000 };
 
 /* The file is never larger than this, even if it was written with the highest events.max.bytes. */
 enum { FILE_BYTES_MAX = 3 * (64 << 20) };
@@ -30,7 +30,7 @@ struct events {
     struct node *node;
     struct loop *loop;
     struct event_history history;
-    struct timer series_due;
+    struct timer streak_due;
     struct trace_listener listener;
     atomic_int waiting; /* messages on their way to the loop */
     atomic_bool is_closed;
@@ -137,7 +137,7 @@ static void load_file(struct events *all)
 struct posted_event {
     struct msg msg;
     struct events *all;
-    uint64_t source, series;
+    uint64_t source, streak;
     struct bytes encoded;
 };
 
@@ -145,14 +145,14 @@ static void set_timers(struct events *all)
 {
     if (all->stopped)
         return;
-    if (list_empty(&all->series_due.link) && all->history.series.count > 0)
-        timer_set(all->loop, &all->series_due, loop_now(all->loop) + SERIES_TICK_MS * NS_PER_MS);
+    if (list_empty(&all->streak_due.link) && all->history.streaks.count > 0)
+        timer_set(all->loop, &all->streak_due, loop_now(all->loop) + STREAK_TICK_MS * NS_PER_MS);
     schedule_save(all, EVENTS_SAVE_MS);
 }
 
-static void on_series_due(struct timer *timer)
+static void on_streak_due(struct timer *timer)
 {
-    struct events *all = container_of(timer, struct events, series_due);
+    struct events *all = container_of(timer, struct events, streak_due);
 
     event_history_tick(&all->history, loop_now(all->loop) / NS_PER_MS);
     set_timers(all);
@@ -164,7 +164,7 @@ static void receive_event(struct msg *msg)
     struct events *all = p->all;
 
     atomic_fetch_sub(&all->waiting, 1);
-    event_history_add(&all->history, bytes_slice(&p->encoded), p->source, p->series,
+    event_history_add(&all->history, bytes_slice(&p->encoded), p->source, p->streak,
                       loop_now(all->loop) / NS_PER_MS);
     set_timers(all);
     bytes_drop(&p->encoded);
@@ -181,10 +181,10 @@ void events_add_about(struct events *all, const struct event *e, const struct ev
 
     p->all = all;
     /* An event that names no source counts for its streak, or else for its kind. */
-    p->source = e->source ?: e->series;
+    p->source = e->source ?: e->streak;
     if (!p->source)
         p->source = event_key(0, SLICE(e->kind));
-    p->series = e->series;
+    p->streak = e->streak;
     bytes_init(&p->encoded, all->node->heap);
     event_encode(e, topics, io_wall_ms(all->node->io), &p->encoded);
     atomic_fetch_add(&all->waiting, 1);
@@ -232,7 +232,7 @@ static void on_log_line(struct trace_listener *listener, enum trace_id id, const
                      &(struct event){.kind = kind,
                                      .is_warning = trace_level_of(id) <= TRACE_WARN,
                                      .text = text,
-                                     .series = event_key(0, SLICE(trace_name(id)))},
+                                     .streak = event_key(0, SLICE(trace_name(id)))},
                      &topics);
     arena_drop(&a);
 }
@@ -259,10 +259,10 @@ struct events *events_new(struct node *node, struct loop *loop)
     all->loop = loop;
     io_random(node->io, &seed, sizeof(seed));
     event_history_init(&all->history, node->heap, seed, (size_t)config_int(node->config, C_events_max_bytes));
-    all->history.on_series_line = log_if_rebalance;
-    all->series_due.fire = on_series_due;
+    all->history.on_streak_line = log_if_rebalance;
+    all->streak_due.fire = on_streak_due;
     all->save_due.fire = begin_save;
-    list_init(&all->series_due.link);
+    list_init(&all->streak_due.link);
     list_init(&all->save_due.link);
     pool_queue_init(&all->queue, node->pool, 1);
     load_file(all);
@@ -290,7 +290,7 @@ static void stop_recording(struct msg *msg)
     struct events *all = container_of(msg, struct events, stop);
 
     all->stopped = all->stop_call;
-    timer_stop(&all->series_due);
+    timer_stop(&all->streak_due);
     timer_stop(&all->save_due);
     event_history_tick(&all->history, INT64_MAX);
     save_or_finish_stop(all);

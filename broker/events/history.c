@@ -23,10 +23,10 @@ struct line {
     uint8_t frame[];
 };
 
-struct series {
+struct streak {
     uint64_t key, source;
     int64_t began_ms, last_ms, due_ms;
-    /* The repetitions since the last line of this series, summed up in one encoded event. Empty if there were
+    /* The repetitions since the last line of this streak, summed up in one encoded event. Empty if there were
      * none. */
     struct bytes counted;
 };
@@ -136,7 +136,7 @@ static void keep_frame(struct event_history *h, struct slice frame, const record
 }
 
 /* Gives the event its id and its frame, and keeps it. */
-static void add_line(struct event_history *h, struct slice encoded, uint64_t source, bool is_of_series)
+static void add_line(struct event_history *h, struct slice encoded, uint64_t source, bool is_of_streak)
 {
     struct arena a;
     struct bytes frame;
@@ -151,8 +151,8 @@ static void add_line(struct event_history *h, struct slice encoded, uint64_t sou
     put_be32(frame.p, (uint32_t)(frame.len - FRAME_CRC));
     put_be32(frame.p + FRAME_CRC, crc32c(0, frame.p + FRAME_SOURCE, frame.len - FRAME_SOURCE));
     keep_frame(h, bytes_slice(&frame), &e);
-    if (is_of_series && h->on_series_line)
-        h->on_series_line(h, &e);
+    if (is_of_streak && h->on_streak_line)
+        h->on_streak_line(h, &e);
     bytes_drop(&frame);
     arena_drop(&a);
 }
@@ -168,7 +168,7 @@ static const struct list *first_line_after(const struct event_history *h, int64_
     return it->next;
 }
 
-/* ---- series ---- */
+/* ---- streak ---- */
 
 static bool has_name(const recorded_event *e, struct slice name)
 {
@@ -178,9 +178,9 @@ static bool has_name(const recorded_event *e, struct slice name)
     return false;
 }
 
-/* Adds a repetition to the series' counted event. That event has the text of the newest repetition, the names
+/* Adds a repetition to the streak' counted event. That event has the text of the newest repetition, the names
  * of the first repetitions, and the topics of all. */
-static void count_repetition(struct event_history *h, struct series *s, struct slice encoded)
+static void count_repetition(struct event_history *h, struct streak *s, struct slice encoded)
 {
     struct slice names[EVENT_NAMES_MAX];
     struct event_topics topics = {0};
@@ -215,66 +215,66 @@ static void count_repetition(struct event_history *h, struct series *s, struct s
     arena_drop(&a);
 }
 
-static struct slice series_key(const uint64_t *key)
+static struct slice streak_key(const uint64_t *key)
 {
     return slice_of(key, sizeof(*key));
 }
 
-static void end_series(struct event_history *h, struct series *s)
+static void end_streak(struct event_history *h, struct streak *s)
 {
-    (void)map_remove(&h->series, series_key(&s->key));
+    (void)map_remove(&h->streaks, streak_key(&s->key));
     bytes_drop(&s->counted);
     heap_free(h->heap, s);
 }
 
-static bool has_room_for_series(const struct event_history *h, uint64_t source)
+static bool has_room_for_streak(const struct event_history *h, uint64_t source)
 {
     int n = 0;
 
-    map_each (const struct series, s, &h->series)
+    map_each (const struct streak, s, &h->streaks)
         n += s->source == source;
-    return n < SOURCE_SERIES_MAX && h->series.count < SERIES_MAX;
+    return n < SOURCE_STREAKS_MAX && h->streaks.count < STREAKS_MAX;
 }
 
-void event_history_add(struct event_history *h, struct slice encoded, uint64_t source, uint64_t series,
+void event_history_add(struct event_history *h, struct slice encoded, uint64_t source, uint64_t streak,
                        int64_t now_ms)
 {
-    struct series *s = series ? map_get(&h->series, series_key(&series)) : NULL;
+    struct streak *s = streak ? map_get(&h->streaks, streak_key(&streak)) : NULL;
 
     if (s) {
         s->last_ms = now_ms;
         count_repetition(h, s, encoded);
         return;
     }
-    if (series && has_room_for_series(h, source)) {
+    if (streak && has_room_for_streak(h, source)) {
         s = heap_alloc(h->heap, sizeof(*s));
-        *s = (struct series){.key = series,
+        *s = (struct streak){.key = streak,
                              .source = source,
                              .began_ms = now_ms,
                              .last_ms = now_ms,
-                             .due_ms = now_ms + SERIES_FIRST_MS};
+                             .due_ms = now_ms + STREAK_FIRST_MS};
         bytes_init(&s->counted, h->heap);
-        (void)map_put(&h->series, series_key(&s->key), s);
+        (void)map_put(&h->streaks, streak_key(&s->key), s);
     }
     add_line(h, encoded, source, s != NULL);
 }
 
 void event_history_tick(struct event_history *h, int64_t now_ms)
 {
-    map_each (struct series, s, &h->series) {
+    map_each (struct streak, s, &h->streaks) {
         const bool goes_on =
-            now_ms < INT64_MAX && (s->counted.len > 0 || now_ms - s->last_ms < SERIES_QUIET_MS);
+            now_ms < INT64_MAX && (s->counted.len > 0 || now_ms - s->last_ms < STREAK_QUIET_MS);
 
         if (s->due_ms > now_ms)
             continue;
         if (s->counted.len > 0)
             add_line(h, bytes_slice(&s->counted), s->source, true);
         if (!goes_on) {
-            end_series(h, s);
+            end_streak(h, s);
             continue;
         }
         bytes_drop(&s->counted);
-        s->due_ms = now_ms + min(now_ms - s->began_ms, SERIES_LONGEST_MS);
+        s->due_ms = now_ms + min(now_ms - s->began_ms, STREAK_LONGEST_MS);
     }
 }
 
@@ -297,7 +297,7 @@ void event_history_read(const struct event_history *h, const struct NodeEventsRe
     }
     out->has_more = it != &h->lines;
     /* The last page also shows the repetitions that have no line yet. */
-    map_each (const struct series, s, &h->series) {
+    map_each (const struct streak, s, &h->streaks) {
         if (out->has_more || s->counted.len == 0)
             continue;
         const recorded_event e = decode(arena_copy(a, bytes_slice(&s->counted)), a);
@@ -363,14 +363,14 @@ void event_history_init(struct event_history *h, struct heap *heap, uint64_t see
     *h = (struct event_history){.heap = heap, .bytes_max = bytes_max};
     list_init(&h->lines);
     fair_cache_init(&h->sources, heap, seed);
-    map_init(&h->series, heap, seed);
+    map_init(&h->streaks, heap, seed);
 }
 
 void event_history_drop(struct event_history *h)
 {
-    map_each (struct series, s, &h->series)
-        end_series(h, s);
-    map_drop(&h->series);
+    map_each (struct streak, s, &h->streaks)
+        end_streak(h, s);
+    map_drop(&h->streaks);
     for (struct line *l; (l = list_first(&h->lines, struct line, link));) {
         fair_cache_remove(&h->sources, &l->entry);
         free_line(h, l);

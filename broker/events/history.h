@@ -1,15 +1,15 @@
 /* Keeps a node's events for `weir events`, the oldest first, in a limited amount of memory. This code does no
  * I/O and reads no clock.
  *
- * A "series" is a set of events that repeat each other, such as the rebalances of one group for one reason.
- * The first event of a series gets its own line. The events of the next 10 s are only counted, and then get
- * one line together. Each further line covers as much time as the series has lasted so far, up to 10 minutes.
- * So a group that rebalances all night takes about 75 lines. A series ends when it has had no event for 90 s.
+ * A "streak" is a set of events that repeat each other, such as the rebalances of one group for one reason.
+ * The first event of a streak gets its own line. The events of the next 10 s are only counted, and then get
+ * one line together. Each further line covers as much time as the streak has lasted so far, up to 10 minutes.
+ * So a group that rebalances all night takes about 75 lines. A streak ends when it has had no event for 90 s.
  *
  * A "source" is whoever causes events, usually a user. When the history is full, the source with the most
  * bytes loses its oldest event. So a user who changes a setting a million times pushes out only its own
- * events. Likewise, a source has at most SOURCE_SERIES_MAX series at a time. The source's further events get
- * a line each.
+ * events. Likewise, a source has at most SOURCE_STREAKS_MAX streaks at a time. The source's further events
+ * get a line each.
  *
  * The history's file has the line "weir events 1\n", and then one "frame" for each event. Numbers are
  * big-endian:
@@ -30,11 +30,11 @@
 #include "proto/schema/NodeEvents.h"
 
 enum {
-    SERIES_FIRST_MS = 10000,
-    SERIES_QUIET_MS = 90000,
-    SERIES_LONGEST_MS = 600000,
-    SERIES_MAX = 4096,
-    SOURCE_SERIES_MAX = 128,
+    STREAK_FIRST_MS = 10000,
+    STREAK_QUIET_MS = 90000,
+    STREAK_LONGEST_MS = 600000,
+    STREAKS_MAX = 4096,
+    SOURCE_STREAKS_MAX = 128,
     HISTORY_PAGE_BYTES = 128 << 10
 };
 
@@ -43,14 +43,14 @@ typedef struct NodeEventsResponse_Event recorded_event;
 struct event_history {
     struct heap *heap;
     size_t bytes_max;
-    /* If set, this callback runs for each line that the history adds for a series, which is a set of events
-     * that repeat each other. The callback doesn't run for an event whose series can't be tracked because the
-     * table of series is full. */
-    void (*on_series_line)(struct event_history *h, const recorded_event *e);
+    /* If set, this callback runs for each line that the history adds for a streak, which is a set of events
+     * that repeat each other. The callback doesn't run for an event whose streak can't be tracked because the
+     * table of streaks is full. */
+    void (*on_streak_line)(struct event_history *h, const recorded_event *e);
     /* Only history.c changes the following fields. */
     struct list lines;
     struct fair_cache sources;
-    struct map series;
+    struct map streaks;
     int64_t last_id;
 };
 
@@ -66,10 +66,10 @@ void event_encode(const struct event *e, const struct event_topics *topics, int6
                   struct bytes *out);
 /* Adds an event that event_encode() has encoded. Here and in event_history_tick(), now_ms is from a monotonic
  * clock. */
-void event_history_add(struct event_history *h, struct slice encoded, uint64_t source, uint64_t series,
+void event_history_add(struct event_history *h, struct slice encoded, uint64_t source, uint64_t streak,
                        int64_t now_ms);
-/* Adds a summary line for each series of repeated events whose counting period is over. With now_ms =
- * INT64_MAX, does so for all series. Call it every few seconds while the history has series. */
+/* Adds a summary line for each streak of repeated events whose counting period is over. With now_ms =
+ * INT64_MAX, does so for all streaks. Call it every few seconds while the history has streaks. */
 void event_history_tick(struct event_history *h, int64_t now_ms);
 
 /* Finds the events that the request `in` asks for, and sets out->events and out->has_more. The events are

@@ -42,6 +42,6 @@ void leader_apis_end(struct leader_apis *r);
 /* Frees the struct. Call it after the event loops in node.net have stopped. */
 void leader_apis_drop(struct leader_apis *r);
 
-/* Narrows the range [*min, *max] of versions of the API `key` to the versions that the active controller
+/* Narrows the range [*lowest, *highest] of versions of the API `key` to the versions that the active controller
  * supports. Returns false if no version is left. May be called on any loop. */
 bool leader_apis_intersect(const struct api_ranges *c, int16_t key, int16_t *lowest, int16_t *highest);

@@ -38,7 +38,7 @@ static void add_partition(struct change *c, struct slice topic, int32_t index, c
 }
 
 /* The name of the group follows `deed`, unless it is null. A program may repeat a change all day, so the same
- * text is one series. */
+ * text is one streak. */
 static void tell(struct change *c, const char *deed, struct slice group)
 {
     const struct request *r = c->request;
@@ -53,7 +53,7 @@ static void tell(struct change *c, const char *deed, struct slice group)
     e->user = r->principal->name;
     e->group = group;
     e->source = event_key(0, user_or_address(e->user, r->peer->ip));
-    e->series = event_key(0, SLICE(e->text));
+    e->streak = event_key(0, SLICE(e->text));
     events_add_about(r->net->node->events, e, &c->topics);
 }
 

@@ -98,7 +98,7 @@ static void tell_of_quota(const struct net_request *q)
                                .text = text,
                                .user = user,
                                .source = event_key(0, user_or_address(user, q->peer.ip)),
-                               .series = event_key(0, key)});
+                               .streak = event_key(0, key)});
 }
 
 /* A healthy client gets these two: at its first join, and when it finds out which protocol a group uses. */

@@ -40,7 +40,7 @@ void tell_failed_login(const struct failed_login *f)
     (void)snprintf(name, sizeof(name), "%s%sfrom %s with %s", is_known ? user : "", is_known ? " " : "", ip,
                    f->mechanism);
     event_add_name(&e, SLICE(name));
-    e.series = event_key(0, SLICE(e.text));
+    e.streak = event_key(0, SLICE(e.text));
     events_add(f->net->node->events, &e);
 }
 
@@ -64,6 +64,6 @@ void tell_denial(const struct caller_identity *c, enum acl_operation op, enum ac
     (void)snprintf(resource, sizeof(resource), "%s%s%s from %s", acl_resource_name((int)type),
                    is_named ? " " : "", is_named ? client_name_text(buffer, name) : "", ip);
     event_add_name(&e, SLICE(resource));
-    e.series = event_key(0, SLICE(text));
+    e.streak = event_key(0, SLICE(text));
     events_add_about(c->net->node->events, &e, &(struct event_topics){{.v = &hash, .n = is_topic}});
 }

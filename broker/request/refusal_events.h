@@ -3,7 +3,7 @@
  *
  * 1. A refusal becomes an event only if it passes the log's rate limit for the client's address
  *    (client_log.h). So an event's count is a lower bound.
- * 2. Repeated events are merged into a fixed number of series (events/history.h): two for failed logins, and
+ * 2. Repeated events are merged into a fixed number of streaks (events/history.h): two for failed logins, and
  *    one for each user and operation. All refusals of clients without a login count as one source in the
  *    history, however many addresses those clients have.
  * 3. No text that such a client has chosen is recorded. A failed login names its user only if that user

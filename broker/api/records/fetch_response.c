@@ -134,7 +134,7 @@ static void tell_of_deleted_records(const struct request *r, const struct fetch_
                                .user = user,
                                .topic = topic->name,
                                .source = request_user_hash(r),
-                               .series = event_key(event_key(0, topic->name), r->client_id)});
+                               .streak = event_key(event_key(0, topic->name), r->client_id)});
 }
 
 static void fill_partition(struct response *x, const struct fetch_part *part,

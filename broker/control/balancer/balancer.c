@@ -124,7 +124,7 @@ static const char *partition_name(struct round *r, const struct own_move *m)
     return t ? arena_printf(&r->arena, "%.*s-%d", STR(t->name), m->index) : "a deleted partition";
 }
 
-/* Moves between the same brokers for the same reason are one series, so that thousands take a few lines. */
+/* Moves between the same brokers for the same reason are one streak, so that thousands take a few lines. */
 static void tell_move(struct round *r, const struct own_move *m)
 {
     struct node *node = r->balancer->o.node;
@@ -138,7 +138,7 @@ static void tell_move(struct round *r, const struct own_move *m)
                       .source = event_key(0, SLICE(EVENT_BALANCER))};
 
     TRACE(node->io, balancer_moves, name, m->from, m->to, reason);
-    e.series = event_key(0, SLICE(e.text));
+    e.streak = event_key(0, SLICE(e.text));
     event_add_name(&e, SLICE(name));
     if (topic)
         event_topics_add(&topics, &r->arena, event_topic_hash(topic->name));

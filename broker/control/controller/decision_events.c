@@ -400,7 +400,7 @@ static void finish_line(struct told_decision *d, struct line *l, const struct ct
     if (strcmp(l->event.kind, EVENT_CHANGE) == 0)
         name_user(d, &l->event, r);
     else
-        l->event.series = event_key(0, SLICE(l->key));
+        l->event.streak = event_key(0, SLICE(l->key));
 }
 
 static void free_decision(struct decision_events *all, struct told_decision *d)

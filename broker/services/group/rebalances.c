@@ -171,7 +171,7 @@ static void add_event(struct step *s, struct group *g, const char *what)
         .user = has_login ? arena_copy(a, owner) : SLICE_NULL,
         .group = arena_copy(a, slice_head(g->id, EVENT_NAME_BYTES + 1)),
         .source = event_key(0, has_login ? owner : reason->client_host),
-        .series = event_key(event_key(reason->cause, g->id), SLICE(what))};
+        .streak = event_key(event_key(reason->cause, g->id), SLICE(what))};
     if (reason->client_host.len > 0)
         event_add_name(e, member_text(a, reason));
     count_trouble(&g->rebalances, reason, s->now.ms);

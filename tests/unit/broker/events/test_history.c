@@ -34,7 +34,7 @@ static void add(struct world *w, struct event e)
     e.kind = EVENT_CHANGE;
     bytes_init(&encoded, w->heap);
     event_encode(&e, &w->topics, WALL_MS + w->now_ms, &encoded);
-    event_history_add(&w->history, bytes_slice(&encoded), e.source, e.series, w->now_ms);
+    event_history_add(&w->history, bytes_slice(&encoded), e.source, e.streak, w->now_ms);
     bytes_drop(&encoded);
 }
 
@@ -73,7 +73,7 @@ TEST(history, a_noisy_user_pushes_out_only_its_own_events)
 }
 
 /* A group that rebalances every two seconds for twelve hours takes few lines, and their counts add up. */
-TEST(history, a_series_takes_few_lines_and_loses_no_count)
+TEST(history, a_streak_takes_few_lines_and_loses_no_count)
 {
     int64_t added = 0, counted = 0;
     struct world w;
@@ -83,7 +83,7 @@ TEST(history, a_series_takes_few_lines_and_loses_no_count)
         event_history_tick(&w.history, w.now_ms);
         add(&w,
             (struct event){
-                .text = "g rebalances", .series = 7, .names = {SLICE(added % 2 ? "a" : "b")}, .n_names = 1});
+                .text = "g rebalances", .streak = 7, .names = {SLICE(added % 2 ? "a" : "b")}, .n_names = 1});
     }
     const struct NodeEventsResponse out = read_after(&w, 0);
     for (int i = 0; i < out.events.n; i++)
@@ -95,12 +95,12 @@ TEST(history, a_series_takes_few_lines_and_loses_no_count)
     CHECK_EQ(out.events.v[out.events.n - 1].id, 0);
     event_history_tick(&w.history, w.now_ms + HOUR_MS);
     event_history_tick(&w.history, w.now_ms + 2 * HOUR_MS);
-    CHECK_EQ(w.history.series.count, 0);
+    CHECK_EQ(w.history.streaks.count, 0);
     world_drop(&w);
 }
 
-/* Repetitions are counted even if they come more slowly than the first lines of their series. */
-TEST(history, a_slow_series_is_counted_too)
+/* Repetitions are counted even if they come more slowly than the first lines of their streak. */
+TEST(history, a_slow_streak_is_counted_too)
 {
     struct world w;
 
@@ -108,7 +108,7 @@ TEST(history, a_slow_series_is_counted_too)
     for (; w.now_ms < HOUR_MS; w.now_ms += 1000) {
         event_history_tick(&w.history, w.now_ms);
         if (w.now_ms % 21000 == 0)
-            add(&w, (struct event){.text = "a member missed max.poll.interval.ms", .series = 7});
+            add(&w, (struct event){.text = "a member missed max.poll.interval.ms", .streak = 7});
     }
     CHECK(read_after(&w, 0).events.n < 15);
     world_drop(&w);
@@ -126,7 +126,7 @@ static void check_topics_of_repetitions(int n)
     world_init(&w, 1 << 20);
     for (int i = 0; i < n; i++) {
         w.topics = event_topics_of_text(SLICE(arena_printf(&w.arena, "t%d-0 has no leader", i)), &w.arena);
-        add(&w, (struct event){.text = "no leader", .series = 7});
+        add(&w, (struct event){.text = "no leader", .streak = 7});
     }
     event_history_tick(&w.history, INT64_MAX);
     world_init(&again, 1 << 20);
@@ -139,7 +139,8 @@ static void check_topics_of_repetitions(int n)
     world_drop(&w);
 }
 
-/* A line concerns the topics of all its repetitions. If these are too many, it concerns every topic, and still survives a restart. */
+/* A line concerns the topics of all its repetitions. If these are too many, it concerns every topic, and
+ * still survives a restart. */
 TEST(history, a_line_keeps_the_topics_of_its_repetitions)
 {
     check_topics_of_repetitions(50);
@@ -237,17 +238,17 @@ TEST(history, damage_ends_the_file)
     world_drop(&w);
 }
 
-/* A user with countless series leaves room for those of others. */
-TEST(history, one_source_does_not_take_all_series)
+/* A user with countless streaks leaves room for those of others. */
+TEST(history, one_source_does_not_take_all_streaks)
 {
     struct world w;
 
     world_init(&w, 8 << 20);
-    for (uint64_t i = 1; i <= 2 * SERIES_MAX; i++)
-        add(&w, (struct event){.text = "one of eve's groups rebalances", .source = 1, .series = i});
+    for (uint64_t i = 1; i <= 2 * STREAKS_MAX; i++)
+        add(&w, (struct event){.text = "one of eve's groups rebalances", .source = 1, .streak = i});
     const int64_t id = w.history.last_id;
     for (int i = 0; i < 10; i++)
-        add(&w, (struct event){.text = "billing rebalances", .source = 2, .series = UINT64_MAX});
+        add(&w, (struct event){.text = "billing rebalances", .source = 2, .streak = UINT64_MAX});
     CHECK_EQ(read_after(&w, id).events.n, 2);
     world_drop(&w);
 }

@@ -246,11 +246,11 @@ enum err quorum_files_read_entries(struct quorum_files *d, int32_t epoch, struct
 
 enum err quorum_files_record_error(struct quorum_files *d, enum err err, const char *what)
 {
+    if (!err || d->err)
+        return d->err;
     const struct log_dir *dir = log_env_dir(d->env, d->settings->dir);
     char *file = NULL;
 
-    if (!err || d->err)
-        return d->err;
     d->err = err;
     /* The log has only one error code for a failed disk. The operator needs the real cause, and the file. */
     if (err == E_KAFKA_STORAGE_ERROR && dir->offline) {

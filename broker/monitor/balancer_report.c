@@ -8,7 +8,8 @@
 static const char *const mode_names[] = {
     [BALANCER_OFF] = "off", [BALANCER_PROPOSE] = "propose", [BALANCER_ON] = "on"};
 
-/* A move goes on when its drain is cancelled. */
+/* Returns why the replica moves. A move continues even if the operator has cancelled the drain that caused
+ * it, and the text then says so. */
 static const char *reason_text(const struct balancer_move *m, struct ids leaving)
 {
     if (m->reason == BALANCE_LEAVING && !ids_has(leaving, m->from))
@@ -16,6 +17,7 @@ static const char *reason_text(const struct balancer_move *m, struct ids leaving
     return balance_reason_text(m->reason);
 }
 
+/* Lists the running moves, and then the proposed moves. */
 static void add_moves(struct arena *a, struct BalancerStatus *out, const struct balancer_state *s,
                       int64_t now_ms)
 {

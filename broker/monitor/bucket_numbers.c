@@ -1,7 +1,8 @@
 #include "broker/monitor/bucket_numbers.h"
 #include "broker/node/node.h"
 
-/* Whoever needs the bucket tries again sooner. */
+/* A failure of the bucket is shown for at most this long. Work that still needs the bucket tries again
+ * sooner, and so renews the failure. */
 enum { FAILURE_SHOWN_MS = 15 * 60 * 1000 };
 
 const struct bucket_numbers *bucket_numbers_read(const struct node *node, const struct config *config,

@@ -7,8 +7,8 @@
 
 void certificates_add(struct certificates *all, struct arena *arena, struct certificate_numbers row)
 {
-    for (int i = 0; i < all->rows.n; i++)
-        if (strcmp(all->rows.v[i].listener, row.listener) == 0)
+    each (known, all->rows)
+        if (strcmp(known->listener, row.listener) == 0)
             return;
     *vector_add(arena, &all->rows) = row;
 }

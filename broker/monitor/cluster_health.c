@@ -7,12 +7,14 @@ bool partition_is_moving(const struct image_partition *p)
     return p->n_adding > 0 || p->n_removing > 0;
 }
 
-/* True if a replica is out of sync. Replicas that a move is adding don't count. */
+/* Returns true if a replica is out of sync. Replicas that a reassignment is adding don't count. */
 static bool partition_is_under_replicated(const struct image_partition *p)
 {
     return is_under_replicated(p->n_isr, p->n_replicas, p->n_adding);
 }
 
+/* Returns true if the broker's replica is out of the ISR, and has a leader to catch up with. A replica that a
+ * reassignment is adding doesn't count, because its copy may take hours. */
 static bool must_catch_up(const struct image_topic *t, const struct image_partition *p, int32_t broker)
 {
     struct meta_record record;
@@ -42,21 +44,19 @@ bool broker_is_caught_up(const struct image *image, int32_t broker, struct uuid 
 struct cluster_counts cluster_count(const struct image *image)
 {
     struct cluster_counts c = {0};
-    struct image_brokers brokers;
-    struct image_topics topics;
     const struct image_broker *b;
     const struct image_topic *t;
     const struct image_partition *p;
 
     if (!image)
         return c;
-    brokers = image_brokers_all(image);
+    struct image_brokers brokers = image_brokers_all(image);
     while ((b = image_brokers_next(&brokers))) {
         c.brokers++;
         c.kafka_brokers += program_of_node(image, b->reg.id) == PROGRAM_KAFKA;
         c.fenced += b->reg.fenced;
     }
-    topics = image_topics_from(image, SLICE_NULL);
+    struct image_topics topics = image_topics_from(image, SLICE_NULL);
     while ((t = image_topics_next(&topics))) {
         struct image_partitions all = image_partitions_from(t, 0);
         c.topics++;
@@ -79,10 +79,13 @@ static int64_t health_fenced_since(const struct health *h, int32_t broker)
     return 0;
 }
 
-/* When a problem began: `before` if it existed already, else now. 0: there is no problem. */
+/* Returns when a problem began, or 0 if there is no problem now. `before` is the result of the previous
+ * update. */
 static int64_t trouble_start_ms(int64_t before, bool trouble, int64_t now_ms)
 {
-    return !trouble ? 0 : before ? before : now_ms;
+    if (!trouble)
+        return 0;
+    return before ? before : now_ms;
 }
 
 void health_update(struct health *h, const struct image *image, int64_t now_ms)

@@ -33,16 +33,16 @@ enum {
 struct share {
     struct msg msg;
     struct list link;     /* in collection.shares */
-    struct collector *of; /* constant */
-    /* Only for the monitor's loop; NULL: the collection has timed out. */
+    struct collector *of; /* never changes, so any loop may read it */
+    /* Only the monitor's loop uses this field. NULL if the collection has ended without this share. */
     struct collection *collection;
     void (*returned)(struct share *s);
     struct loop *loop;
     struct net_loop *net;
-    struct serving_loop *owner; /* NULL: the loop has no partitions */
+    struct serving_loop *owner; /* NULL if the loop has no partitions */
     char name[24];
     int64_t posted_ns, waited_ns;
-    bool back;
+    bool back;   /* true once the loop has returned the share */
     uint32_t at; /* where the next step continues */
     struct arena arena;
 
@@ -53,14 +53,14 @@ struct share {
     bool lacks_quorum, lacks_vote;
     struct health_summary health;
     struct slice balancer_report;
-    /* NULL: none. Only a port's own loop may read its certificate */
+    /* The HTTP ports, or NULL. Only a port's own loop may read the port's certificate. */
     const struct http_port *metrics_port, *registry_port;
 
     /* filled in by a loop with connections */
     struct net_counts counts; /* without the topics */
     int64_t connections;
     VECTOR(struct topic_reads) reads;
-    struct certificates certificates; /* only by the acceptor's, and by the registry's */
+    struct certificates certificates; /* only the loops of the acceptor and of the registry have some */
 
     /* filled in by a serving loop */
     VECTOR(struct partition_numbers) partitions;
@@ -84,11 +84,11 @@ struct collector {
     struct loop *loop;
     struct net_loop *net;
     _Atomic bool quorum_lost;
-    struct image_slot *slot;      /* NULL: the serving loops are skipped */
-    struct system_reader *system; /* NULL if `slot` is */
+    struct image_slot *slot;      /* NULL for a collector that skips the serving loops */
+    struct system_reader *system; /* NULL if `slot` is NULL */
     struct collection *current;   /* the collection in progress */
-    struct collection *newest;    /* the last finished one, with a reference */
-    int shares_out;
+    struct collection *newest;    /* the last finished collection, to which the collector holds a reference */
+    int shares_out;               /* the shares that their loops haven't returned yet */
     /* One lag query at a time, so that copies of offsets don't pile up if a serving loop hangs. */
     bool finds_lag;
     struct msg again; /* serves waiting requests with `newest`, and completes a stop */
@@ -111,11 +111,13 @@ static void share_free(struct share *s)
 
 /* ---- on the other loops ---- */
 
+/* Notes how long the share has waited for its loop, which shows how busy that loop is. */
 static void record_queue_wait(struct share *s)
 {
     s->waited_ns = loop_now(s->loop) - s->posted_ns;
 }
 
+/* The first share of a collection. It also tells the monitor which other loops there are. */
 static void collect_on_control_loop(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
@@ -135,12 +137,14 @@ static void collect_on_control_loop(struct msg *msg)
     loop_return(&s->msg);
 }
 
-/* A follower that hasn't fetched from this leader yet may lack everything. */
+/* Returns by how many offsets the follower lags. A follower that hasn't fetched from this leader yet may lack
+ * the whole log. */
 static int64_t follower_lag(const struct partition *p, const struct replica *r)
 {
     return partition_end(p) - (r->end < 0 ? partition_start(p) : r->end);
 }
 
+/* Adds one partition's follower to the sums of that follower's broker. */
 static void follower_add(struct share *s, const struct replica *r, int64_t lag)
 {
     struct follower_numbers *f = s->followers;
@@ -204,6 +208,8 @@ static void partition_add(struct share *s, const struct stored_summary *stored)
     const struct partition_numbers *last = s->partitions.n ? &s->partitions.v[s->partitions.n - 1] : NULL;
     struct partition_numbers row = {.index = stored->index};
 
+    /* Consecutive rows of a topic share one copy of its name. topics_merge() relies on that to skip
+     * lookups. */
     row.topic =
         last && slice_eq(last->topic, stored->topic) ? last->topic : arena_copy(&s->arena, stored->topic);
     if (stored->user)
@@ -214,6 +220,7 @@ static void partition_add(struct share *s, const struct stored_summary *stored)
     *vector_add(s->owner->node->heap, &s->partitions) = row;
 }
 
+/* Adds the next few partitions to the share, and lets the loop do other work before the next step. */
 static void collect_partitions(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
@@ -244,6 +251,7 @@ static void collect_on_serving_loop(struct share *s)
     loop_post(s->loop, &s->msg, collect_partitions);
 }
 
+/* Copies the next few topics' counts of bytes read. A serving loop then goes on with its partitions. */
 static void collect_topic_reads(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
@@ -267,11 +275,12 @@ static void collect_on_net_loop(struct msg *msg)
 
     record_queue_wait(s);
     s->counts = *from;
-    s->counts.apis.v =
-        (void *)arena_copy(&s->arena, slice_of(from->apis.v, (size_t)from->apis.n * sizeof(*from->apis.v))).p;
-    s->counts.errors.v = (void *)arena_copy(&s->arena, slice_of(from->errors.v, (size_t)from->errors.n *
-                                                                                    sizeof(*from->errors.v)))
-                             .p;
+    /* The loop goes on counting, so the monitor needs copies of the two arrays. */
+    const struct slice apis = slice_of(from->apis.v, (size_t)from->apis.n * sizeof(*from->apis.v));
+    const struct slice errors = slice_of(from->errors.v, (size_t)from->errors.n * sizeof(*from->errors.v));
+
+    s->counts.apis.v = (void *)arena_copy(&s->arena, apis).p;
+    s->counts.errors.v = (void *)arena_copy(&s->arena, errors).p;
     s->connections = net_connections(s->net->net);
     if (s->net->index == ACCEPTOR_LOOP)
         s->certificates = certificates_collect(s->of->node, &s->arena);
@@ -282,7 +291,8 @@ static void collect_on_net_loop(struct msg *msg)
 
 /* ---- merging, on the monitor's loop ---- */
 
-/* cpu_seconds: negative if the loop has a thread of its own, whose time merge_system_numbers() takes. */
+/* Adds a row for one loop. `cpu_seconds` is negative for a loop with a thread of its own;
+ * merge_system_numbers() then fills in that thread's time. */
 static void add_loop(struct numbers *n, const char *name, int64_t waited_ns, double cpu_seconds)
 {
     struct loop_numbers *l = &n->loops[n->n_loops];
@@ -296,6 +306,7 @@ static void add_loop(struct numbers *n, const char *name, int64_t waited_ns, dou
     l->cpu_seconds = cpu_seconds;
 }
 
+/* Adds a loop's counts of requests and errors to the node's, which have one row for each API or error. */
 static void merge_request_counts(struct collection *c, const struct share *s)
 {
     struct numbers *n = &c->numbers;
@@ -359,6 +370,7 @@ static void merge_replicas(struct numbers *n, const struct share *s)
     }
 }
 
+/* Returns how many replicas a reassignment is adding to the partition. */
 static int count_adding(const struct image *image, const struct partition_numbers *p)
 {
     const struct image_topic *t = image ? image_topic_by_name(image, p->topic) : NULL;
@@ -367,6 +379,8 @@ static int count_adding(const struct image *image, const struct partition_number
     return ip ? ip->n_adding : 0;
 }
 
+/* Links the partition into its topic's list, and adds it to the sums. Apart from the size, only a partition
+ * that this broker leads counts, so that the brokers' metrics can be added up. */
 static void add_partition_to_totals(struct numbers *n, struct topic_numbers *t, struct partition_numbers *p)
 {
     p->next = t->replicas ? t->first : -1;
@@ -390,11 +404,11 @@ static void add_partition_to_totals(struct numbers *n, struct topic_numbers *t, 
 static struct topic_numbers *find_or_add_topic(struct collection *c, struct map *names, struct slice name)
 {
     struct topic_numbers *t = map_get(names, name);
-    const struct image_topic *it;
 
     if (t)
         return t;
-    it = c->numbers.image ? image_topic_by_name(c->numbers.image, name) : NULL;
+    const struct image_topic *it = c->numbers.image ? image_topic_by_name(c->numbers.image, name) : NULL;
+
     t = &c->numbers.topics[c->numbers.n_topics++];
     t->name = name;
     if (it)
@@ -403,7 +417,8 @@ static struct topic_numbers *find_or_add_topic(struct collection *c, struct map 
     return t;
 }
 
-/* Adds partitions of the topic that have never been used: their serving loop doesn't know them yet. */
+/* Adds this broker's replicas of the topic that no serving loop has reported, because they have never been
+ * used. */
 static void add_unused_partitions(struct collection *c, struct map *names, const struct image_topic *t)
 {
     struct numbers *n = &c->numbers;
@@ -427,31 +442,60 @@ static void add_unused_partitions(struct collection *c, struct map *names, const
                                         .n = (uint8_t)ip->n_replicas,
                                         .isr = (uint8_t)ip->n_isr,
                                         .min = 1};
-        known = known ? known : find_or_add_topic(c, names, t->name);
+        if (!known)
+            known = find_or_add_topic(c, names, t->name);
         add_partition_to_totals(n, known, p);
     }
     heap_free(heap, seen);
 }
 
+/* Adds the bytes that the loops have sent to their topics. The loops count by topic id. */
+static void merge_topic_reads(struct collection *c)
+{
+    struct numbers *n = &c->numbers;
+    struct map ids;
+
+    map_init(&ids, c->of->node->heap, (uint64_t)c->began_ns);
+    for (int i = 0; i < n->n_topics; i++)
+        (void)map_put(&ids, slice_of(&n->topics[i].id, sizeof(struct uuid)), &n->topics[i]);
+    list_each (it, &c->shares) {
+        const struct share *s = container_of(it, struct share, link);
+
+        if (!s->back)
+            continue;
+        each (reads, s->reads) {
+            struct topic_numbers *t = map_get(&ids, slice_of(&reads->topic_id, sizeof(struct uuid)));
+
+            if (t) {
+                t->read_bytes += reads->by_consumers;
+                t->replicated_bytes += reads->by_followers;
+            }
+        }
+    }
+    map_drop(&ids);
+}
+
+/* Builds the node's lists of partitions and topics. `partitions` is at least the number of rows in all
+ * shares. */
 static void topics_merge(struct collection *c, int partitions)
 {
     struct numbers *n = &c->numbers;
-    struct heap *heap = c->of->node->heap;
     struct topic_numbers *t = NULL;
-    struct map names, ids;
+    struct map names;
 
-    partitions += n->image ? (int)n->image->n_partitions : 0;
+    partitions += n->image ? (int)n->image->n_partitions : 0; /* room for the unused partitions */
     n->partitions = arena_array(&c->arena, *n->partitions, partitions);
     n->topics = arena_array(&c->arena, *n->topics, partitions);
-    map_init(&names, heap, (uint64_t)c->began_ns);
-    map_init(&ids, heap, (uint64_t)c->began_ns);
+    map_init(&names, c->of->node->heap, (uint64_t)c->began_ns);
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
-        if (!s->back || s->partitions.n == 0)
+
+        if (!s->back)
             continue;
-        each_value (partition, s->partitions) {
+        each (row, s->partitions) {
             struct partition_numbers *p = &n->partitions[n->n_partitions++];
-            *p = partition;
+
+            *p = *row;
             if (!t || t->name.p != p->topic.p)
                 t = find_or_add_topic(c, &names, p->topic);
             add_partition_to_totals(n, t, p);
@@ -460,26 +504,16 @@ static void topics_merge(struct collection *c, int partitions)
     if (n->image) {
         struct image_topics topics = image_topics_from(n->image, SLICE_NULL);
         const struct image_topic *it;
+
         while ((it = image_topics_next(&topics)))
             add_unused_partitions(c, &names, it);
     }
-    for (int i = 0; i < n->n_topics; i++)
-        (void)map_put(&ids, slice_of(&n->topics[i].id, sizeof(struct uuid)), &n->topics[i]);
-    list_each (it, &c->shares) {
-        const struct share *s = container_of(it, struct share, link);
-        for (int i = 0; s->back && i < s->reads.n; i++) {
-            t = map_get(&ids, slice_of(&s->reads.v[i].topic_id, sizeof(struct uuid)));
-            if (t) {
-                t->read_bytes += s->reads.v[i].by_consumers;
-                t->replicated_bytes += s->reads.v[i].by_followers;
-            }
-        }
-    }
+    merge_topic_reads(c);
     map_drop(&names);
-    map_drop(&ids);
 }
 
-/* The metrics show the pool as one loop. It is reported as late while a log directory doesn't respond. */
+/* Adds the process's numbers and the directories' space. The metrics show the pool as one loop, which is late
+ * while a log directory doesn't respond. */
 static void merge_system_numbers(struct numbers *n, const struct system_numbers *s)
 {
     add_loop(n, "pool", s->slowest_ns, -1);
@@ -503,6 +537,7 @@ static void merge_problems(struct numbers *n, const struct health_summary *a)
             }
 }
 
+/* Lists how often each of the program's log lines has occurred. */
 static void events_read(struct node *node, struct numbers *n)
 {
     const struct trace *t = io_trace(node->io);
@@ -513,55 +548,89 @@ static void events_read(struct node *node, struct numbers *n)
                 (struct event_numbers){trace_name((enum trace_id)i), trace_count(t, (enum trace_id)i)};
 }
 
+static void merge_group_lag(struct numbers *n, const struct group_lag *lag)
+{
+    n->share_groups = lag->shares.result;
+    n->groups = lag->groups;
+    n->n_groups = lag->n;
+    n->activities = lag->activities.v;
+    n->n_activities = lag->activities.n;
+}
+
+static void merge_control_share(struct collection *c, const struct share *control)
+{
+    struct numbers *n = &c->numbers;
+
+    certificates_add_port(&n->certificates, &c->arena, control->metrics_port);
+    n->quorum = control->quorum;
+    n->balancer_report = control->balancer_report;
+    n->balancer = balancer_status_decode(&c->arena, control->balancer_report);
+    n->vote_is_settled = !control->lacks_vote;
+    n->lacks_quorum = control->lacks_quorum;
+}
+
+/* Allocates the node's arrays for the rows of all returned shares. Returns how many partitions' rows there
+ * may be. */
+static int allocate_rows(struct collection *c)
+{
+    struct numbers *n = &c->numbers;
+    int apis = 1;
+    int errors = 1;
+    int partitions = 1;
+
+    list_each (it, &c->shares) {
+        const struct share *s = container_of(it, struct share, link);
+
+        if (!s->back)
+            continue;
+        apis += s->counts.apis.n;
+        errors += s->counts.errors.n;
+        partitions += s->partitions.n;
+    }
+    n->syncs = arena_array(&c->arena, *n->syncs, config_log_dirs(c->of->node->config).n + 1);
+    n->apis = arena_array(&c->arena, *n->apis, apis);
+    n->errors = arena_array(&c->arena, *n->errors, errors);
+    return partitions;
+}
+
+/* Fills c->numbers from the shares that have come back. A loop whose share is missing is reported as late. */
 static void merge_shares(struct collection *c)
 {
     struct numbers *n = &c->numbers;
     struct node *node = c->of->node;
-    int apis = 1, errors = 1, partitions = 1;
-    const struct share *owner = NULL, *control = NULL;
+    const int partitions = allocate_rows(c);
+    const struct share *owner = NULL; /* of any serving loop: all know the same of the log directories */
+    const struct share *control = NULL;
 
+    n->set_aside_bytes = node->set_aside_bytes;
+    n->set_aside_committed_bytes = node->set_aside_committed_bytes;
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
-        apis += s->back ? s->counts.apis.n : 0;
-        errors += s->back ? s->counts.errors.n : 0;
-        partitions += s->back ? s->partitions.n : 0;
-    }
-    n->set_aside_bytes = c->of->node->set_aside_bytes;
-    n->set_aside_committed_bytes = c->of->node->set_aside_committed_bytes;
-    n->syncs = arena_array(&c->arena, *n->syncs, config_log_dirs(node->config).n + 1);
-    n->apis = arena_array(&c->arena, *n->apis, apis);
-    n->errors = arena_array(&c->arena, *n->errors, errors);
-    list_each (it, &c->shares) {
-        const struct share *s = container_of(it, struct share, link);
-        if (s->loop != c->of->loop)
-            add_loop(n, s->name, s->back ? s->waited_ns : COLLECT_NS,
-                     s->owner ? (double)loop_cpu_ns(s->loop) / NS_PER_S : -1);
+
+        if (s->loop != c->of->loop) {
+            const double cpu_seconds = s->owner ? (double)loop_cpu_ns(s->loop) / NS_PER_S : -1;
+
+            add_loop(n, s->name, s->back ? s->waited_ns : COLLECT_NS, cpu_seconds);
+        }
         if (!s->back)
             continue;
-        if (s->lag.image) {
-            n->share_groups = s->lag.shares.result;
-            n->groups = s->lag.groups;
-            n->n_groups = s->lag.n;
-            n->activities = s->lag.activities.v;
-            n->n_activities = s->lag.activities.n;
-        }
+        if (s->lag.image)
+            merge_group_lag(n, &s->lag);
         merge_request_counts(c, s);
         merge_replicas(n, s);
-        for (int i = 0; i < s->certificates.rows.n; i++)
-            certificates_add(&n->certificates, &c->arena, s->certificates.rows.v[i]);
-        if (s->owner && (!owner || s->scrub.completed_ms < n->scrub_completed_ms))
-            n->scrub_completed_ms = s->scrub.completed_ms;
-        owner = s->owner ? s : owner;
-        control = s->n_nets ? s : control;
+        each_value (row, s->certificates.rows)
+            certificates_add(&n->certificates, &c->arena, row);
+        if (s->owner) {
+            /* The scrub has read all logs only when the slowest loop has. */
+            if (!owner || s->scrub.completed_ms < n->scrub_completed_ms)
+                n->scrub_completed_ms = s->scrub.completed_ms;
+            owner = s;
+        }
+        if (s->n_nets > 0)
+            control = s;
     }
-    if (control) {
-        certificates_add_port(&n->certificates, &c->arena, control->metrics_port);
-        n->quorum = control->quorum;
-        n->balancer_report = control->balancer_report;
-        n->balancer = balancer_status_decode(&c->arena, control->balancer_report);
-        n->vote_is_settled = !control->lacks_vote;
-        n->lacks_quorum = control->lacks_quorum;
-    }
+    if (control)
+        merge_control_share(c, control);
     if (n->lacks_quorum || atomic_load(&c->of->quorum_lost))
         n->quorum.leader = -1;
     topics_merge(c, partitions);
@@ -633,6 +702,7 @@ static void collection_end(struct collection *c)
     timer_stop(&c->deadline);
     of->current = NULL;
     merge_shares(c);
+    /* A late loop may still write its share, so on_share_returned() frees that share. */
     list_each_safe (it, &c->shares) {
         struct share *s = container_of(it, struct share, link);
         if (s->back)
@@ -702,6 +772,8 @@ static void on_group_lag_done(struct group_lag *lag)
     on_share_returned(&s->msg);
 }
 
+/* Starts to measure the groups' lag. The measurement counts as a share, so that the collection waits for
+ * it. */
 static void group_lag_request(struct collection *c)
 {
     struct share *s = share_new(c, c->of->loop, "groups");
@@ -713,7 +785,7 @@ static void group_lag_request(struct collection *c)
     group_lag_start(&s->lag);
 }
 
-/* The control loop has reported which loops exist. Requests a share from each of them. */
+/* Requests a share from each loop, once the control loop has reported which loops exist. */
 static void request_loop_shares(struct share *control)
 {
     struct collection *c = control->collection;
@@ -737,7 +809,6 @@ static struct collection *collection_new(struct collector *of)
 {
     struct collection *c = heap_alloc(of->node->heap, sizeof(*c));
     const struct node *node = of->node;
-    struct share *s;
 
     c->of = of;
     c->refs = 1;
@@ -754,7 +825,8 @@ static struct collection *collection_new(struct collector *of)
                                   .image = c->held ? c->held->image : NULL,
                                   .config = c->held ? c->held->config : NULL,
                                   .serves = config_is_broker(node->config)};
-    s = share_new(c, control_loop(node->control), "control");
+    struct share *s = share_new(c, control_loop(node->control), "control");
+
     s->returned = request_loop_shares;
     share_request(s, collect_on_control_loop);
     if (of->system)
@@ -782,7 +854,10 @@ static void schedule_serving(struct collector *c)
 void collect(struct collector *c, struct collect_wait *w)
 {
     ASSERT(!c->stopping);
-    if (!c->current && c->newest && loop_now(c->loop) - c->newest->ended_ns < (int64_t)FRESH_MS * NS_PER_MS) {
+    const bool is_fresh =
+        !c->current && c->newest && loop_now(c->loop) - c->newest->ended_ns < (int64_t)FRESH_MS * NS_PER_MS;
+
+    if (is_fresh) {
         list_add(&c->served, &w->link);
         schedule_serving(c);
         return;
@@ -814,7 +889,9 @@ void collector_stop(struct collector *c, struct msg *call)
 {
     c->stopping = true;
     c->stopped = call;
-    schedule_serving(c); /* not inline: the caller may be a callback of a collection that is ending */
+    /* The stop ends in a later turn, because the caller may be the callback of a collection that is
+     * ending. */
+    schedule_serving(c);
 }
 
 void collector_drop(struct collector *c)

@@ -1,5 +1,5 @@
 /* Collects the metrics of this node, which are spread over the node's event loops. A "collection" is one
- * round of asking all loops. A "share" is the part of the numbers that one loop fills in.
+ * request to all loops for their numbers. A "share" is the part of the numbers that one loop fills in.
  *
  *     monitor ──► control loop: the list of loops, the state of the quorum
  *        ├──────► the pool: the process and the space of the directories (system.h)

@@ -8,6 +8,7 @@ void damage_numbers_add(struct damage_numbers *d, struct slice topic, const stru
     enum repair_state state = partition_repair_state(p);
 
     d->unverified_replicas += !partition_is_verified(p);
+    /* Records are lost only if the leader has found that no replica can repair them. */
     if (state != REPAIR_IMPOSSIBLE || partition_replication(p)->role != ROLE_LEADER) {
         d->replicas_in_repair += state != REPAIR_NONE;
         return;

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 enum metric_type { COUNTER, GAUGE, HISTOGRAM };
+/* What a metric has one series for. The scope decides the series' labels. */
 enum metric_scope {
     NODE,
     BUCKET,
@@ -52,7 +53,7 @@ static const struct metric {
 #undef METRIC
 };
 
-/* How many series a metric of that scope has. */
+/* Returns how many series a metric of that scope has. */
 static int series_count(const struct exposition *e, enum metric_scope scope)
 {
     const struct numbers *n = e->numbers;
@@ -96,26 +97,28 @@ static const struct histogram *if_used(const struct histogram *h)
     return h->sum_ns > 0 ? h : NULL;
 }
 
+/* Returns NAN for INT64_MAX, which leaves the series out. */
 static double if_known(int64_t expiry)
 {
     return expiry == INT64_MAX ? (double)NAN : (double)expiry;
 }
 
-/* Only these APIs get a histogram for each phase, which keeps a scrape small. */
+/* Returns true for Produce, and for the Fetch of records. Only these requests get a histogram for each phase,
+ * which keeps a scrape small. */
 static bool carries_records(const struct api_counts *a)
 {
     return a->key == API_Produce || a->origin == FETCH_OF_CONSUMER || a->origin == FETCH_OF_FOLLOWER;
 }
 
-/* The value of series `i` of a metric. The expressions in metrics.def use the variables below. */
+/* Returns the value of the series `i` of a metric. The expressions in metrics.def use the variables below, of
+ * which only those of the metric's scope are set. */
 static union value series_value(const struct exposition *e, enum metric_id id, int i)
 {
     const enum metric_scope scope = metrics[id].scope;
     const struct numbers *n = e->numbers;
     const struct cluster_counts *c = &e->cluster;
-    const struct api_counts *a = scope == API     ? &n->apis[i]
-                                 : scope == PHASE ? &n->apis[i / REQUEST_PHASES]
-                                                  : NULL;
+    const int api = scope == PHASE ? i / REQUEST_PHASES : i;
+    const struct api_counts *a = scope == API || scope == PHASE ? &n->apis[api] : NULL;
     const struct histogram *phase = scope == PHASE ? &a->phases[i % REQUEST_PHASES] : NULL;
     const struct error_counts *err = scope == ERROR ? &n->errors[i] : NULL;
     const struct loop_numbers *l = scope == LOOP ? &n->loops[i] : NULL;
@@ -266,6 +269,7 @@ static void begin_line(const struct exposition *e, const char *suffix, struct by
     write_labels(e, m->scope, e->at, to);
 }
 
+/* Closes the labels, or removes the opening brace if the series has none, and writes the value. */
 static void end_line(struct bytes *to, double value)
 {
     if (to->p[to->len - 1] == '{')
@@ -327,6 +331,8 @@ bool exposition_write_next(struct exposition *e, struct bytes *to, size_t len)
         if (e->at == 0 && n > 0)
             bytes_printf(to, "# HELP %s %s\n# TYPE %s %s\n", m->name, m->help, m->name, types[m->type]);
         for (; e->at < n; e->at++) {
+            /* A piece never ends before a metric's first series, or the next piece would repeat the HELP
+             * line. */
             if (to->len >= end && e->at > 0)
                 return true;
             write_series(e, to);

@@ -38,6 +38,7 @@ static void on_lag_found(struct group_lag *lag)
     count_response(container_of(lag, struct group_details, lag));
 }
 
+/* Sends a request to this broker itself, so that the page shows just what a client would be told. */
 static void describe(struct group_details *d, struct details_call *c, int16_t api_key, const void *in)
 {
     d->pending++;
@@ -68,6 +69,7 @@ void group_details_read(struct group_details *d)
     d->lag = (struct group_lag){
         .net = d->net, .image = d->image, .arena = d->arena, .only = d->id, .done = on_lag_found};
     d->pending = 1;
+    /* The group's type is unknown, so the requests for all types are sent at once. */
     describe(d, &d->consumer, API_ConsumerGroupDescribe, consumer);
     describe(d, &d->classic, API_DescribeGroups, classic);
     describe(d, &d->streams, API_StreamsGroupDescribe, streams);
@@ -84,19 +86,21 @@ struct member {
     int64_t lag;
 };
 
+/* One partition that the group reads. */
 struct row {
     struct partition_lag offsets;
     int64_t lag;
-    struct slice member, client; /* null: it isn't assigned */
-    int readers;                 /* members that it is assigned to */
+    struct slice member, client; /* null if the partition isn't assigned */
+    int readers;                 /* the number of members to which the partition is assigned */
 };
 
+/* What the page shows of a group, whatever its type. */
 struct group {
     struct arena *arena;
     struct slice state, protocol, assignor;
     VECTOR(struct member) members;
     VECTOR(struct row) rows;
-    int64_t task_partitions; /* that the tasks so far read */
+    int64_t task_partitions; /* how many partitions the Streams tasks seen so far read */
 };
 
 static int by_partition(const void *a, const void *b)
@@ -111,14 +115,18 @@ static int rows_by_lag(const void *a, const void *b)
 {
     const struct row *x = a, *y = b;
 
-    return x->lag != y->lag ? (x->lag < y->lag) - (x->lag > y->lag) : by_partition(a, b);
+    if (x->lag != y->lag)
+        return x->lag > y->lag ? -1 : 1;
+    return by_partition(a, b);
 }
 
 static int members_by_lag(const void *a, const void *b)
 {
     const struct member *x = a, *y = b;
 
-    return x->lag != y->lag ? (x->lag < y->lag) - (x->lag > y->lag) : slice_cmp(x->id, y->id);
+    if (x->lag != y->lag)
+        return x->lag > y->lag ? -1 : 1;
+    return slice_cmp(x->id, y->id);
 }
 
 static void sort(void *v, int n, size_t size, int (*order)(const void *, const void *))
@@ -127,7 +135,8 @@ static void sort(void *v, int n, size_t size, int (*order)(const void *, const v
         qsort(v, (size_t)n, size, order);
 }
 
-/* The rows must be sorted by partition. */
+/* Notes that the member reads these partitions, and adds their lag to the member's. The rows must be sorted
+ * by partition. */
 static void assign(struct group *g, struct member *m, struct slice topic, const int32_t *partitions, int n)
 {
     m->partitions += n;
@@ -157,16 +166,13 @@ static void add_consumer_members(struct group *g,
                              .instance = in->instance_id,
                              .client = in->client_id,
                              .host = in->client_host};
-        each (topic_partition, in->assignment.topic_partitions) {
-            const struct ConsumerGroupDescribeResponse_TopicPartitions *t = topic_partition;
-
+        each (t, in->assignment.topic_partitions)
             assign(g, m, t->topic_name, t->partitions.v, t->partitions.n);
-        }
     }
 }
 
-/* An assignment is two bytes of version, then partitions. Its bytes are a client's, so its memory is
- * limited. */
+/* Decodes a classic member's assignment, which has two bytes of version and then the partitions. A client has
+ * written those bytes, so their decoding gets limited memory, and may fail. */
 static void add_classic_assignment(struct group *g, struct member *m, struct slice bytes)
 {
     struct ConsumerProtocolAssignment in;
@@ -176,9 +182,8 @@ static void add_classic_assignment(struct group *g, struct member *m, struct sli
     arena_init(&scratch, g->arena->heap, STATUS_BYTES_MAX);
     if (bytes.len >= 2 && !proto_decode_prefix(&ConsumerProtocolAssignment_type, 0,
                                                slice_of(bytes.p + 2, bytes.len - 2), &scratch, &in, &used))
-        each (assigned_partition, in.assigned_partitions)
-            assign(g, m, assigned_partition->topic, assigned_partition->partitions.v,
-                   assigned_partition->partitions.n);
+        each (t, in.assigned_partitions)
+            assign(g, m, t->topic, t->partitions.v, t->partitions.n);
     arena_drop(&scratch);
 }
 
@@ -204,9 +209,7 @@ static void add_share_rows(
     const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseGroup *from)
 {
     each (topic, from->topics)
-        each (partition, topic->partitions) {
-            const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponsePartition *p =
-                partition;
+        each (p, topic->partitions) {
             const bool known = !p->error_code && p->lag >= 0;
 
             *vector_add(g->arena, &g->rows) =
@@ -227,11 +230,8 @@ static void add_share_members(struct group *g, const struct ShareGroupDescribeRe
         struct member *m = vector_add(g->arena, &g->members);
 
         *m = (struct member){.id = in->member_id, .client = in->client_id, .host = in->client_host};
-        each (topic_partition, in->assignment.topic_partitions) {
-            const struct ShareGroupDescribeResponse_TopicPartitions *t = topic_partition;
-
+        each (t, in->assignment.topic_partitions)
             assign(g, m, t->topic_name, t->partitions.v, t->partitions.n);
-        }
     }
 }
 
@@ -242,7 +242,8 @@ static int by_subtopology_id(const void *a, const void *b)
     return slice_cmp(((const subtopology *)a)->subtopology_id, ((const subtopology *)b)->subtopology_id);
 }
 
-/* A task reads one partition of each source topic of its subtopology. `all` is sorted by id. */
+/* Assigns to the member what its Streams tasks read: each task reads one partition of each source topic of
+ * its subtopology. `all` is sorted by id. */
 static void assign_tasks(struct group *g, struct member *m, const subtopology *all, int n,
                          const struct StreamsGroupDescribeResponse_TaskIds *tasks)
 {
@@ -283,6 +284,7 @@ static void add_streams_members(struct group *g,
     }
 }
 
+/* Fills `g` from the response that fits the group's type, and sorts the members and partitions by lag. */
 static enum err group_join_responses(struct group *g, const struct group_details *d)
 {
     const struct ConsumerGroupDescribeResponse *consumer = d->consumer.call.out;
@@ -296,8 +298,7 @@ static enum err group_join_responses(struct group *g, const struct group_details
         return d->share_offsets.call.err;
     if (is_share_group && share_offsets->groups.n == 1)
         add_share_rows(g, &share_offsets->groups.v[0]);
-    for (const struct partition_lag *p = d->lag.partitions.v; p < d->lag.partitions.v + d->lag.partitions.n;
-         p++)
+    each (p, d->lag.partitions)
         *vector_add(g->arena, &g->rows) =
             (struct row){.offsets = *p, .lag = p->end > p->committed ? p->end - p->committed : 0};
     sort(g->rows.v, g->rows.n, sizeof(struct row), by_partition);

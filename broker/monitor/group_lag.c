@@ -5,28 +5,27 @@
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/group/group.h"
 
-enum {
-    PIECE_OFFSETS = 1000,
-    PIECE_COST = 10,  /* a piece takes about as long as this many offsets */
-    STEP_COST = 20000 /* in offsets */
-};
+enum { PIECE_OFFSETS = 1000 };
+/* One step on a serving loop does as much work as copying STEP_COST offsets. A piece itself costs about as
+ * much as PIECE_COST offsets. */
+enum { STEP_COST = 20000, PIECE_COST = 10 };
 
-/* Offsets of one group for one topic, or the end of a group. */
+/* Some committed offsets of one group for one topic. A last piece without offsets ends each group. */
 struct piece {
     struct piece *next;
     struct slice group, state;
     struct uuid topic_id;
     bool continues;                   /* the previous piece has the same group and topic */
-    const struct topic_ends *ends;    /* NULL: the topic is unknown */
-    const struct record_age **ages;   /* as `v`; NULL: none was asked for */
-    const struct walked_group *facts; /* not NULL: this piece ends its group, and has no offsets */
+    const struct topic_ends *ends;    /* the topic's end offsets, or NULL if the topic is unknown */
+    const struct record_age **ages;   /* one for each element of `v`, or NULL if no age was asked for */
+    const struct walked_group *facts; /* set only in the piece that ends a group */
     int32_t n;
     struct partition_offset v[];
 };
 
-/* The committed offsets in one partition of __consumer_offsets. It goes back and forth between its serving
- * loop, which adds pieces, and the monitor's loop, which notes the partitions whose end offsets are
- * needed. */
+/* A copy of the committed offsets in one partition of __consumer_offsets. The copy goes back and forth
+ * between two loops: the partition's serving loop adds pieces, and the monitor's loop notes the partitions
+ * whose end offsets are needed. */
 struct offsets_copy {
     struct msg msg;
     struct group_lag *lag;
@@ -40,259 +39,17 @@ struct offsets_copy {
     struct piece *noted; /* the last piece that the monitor's loop has seen */
 };
 
-/* ---- the fourth step: lags ---- */
-
-static void add_piece_lag(const struct piece *p, struct group_numbers *g, int64_t wall_ms)
-{
-    for (int32_t i = 0; i < p->n; i++) {
-        const struct partition_offset *c = &p->v[i];
-        int64_t end = end_offset(p->ends, c->partition);
-
-        g->has_unknown_age |= end < 0 && topic_ends_has(p->ends, c->partition);
-        if (end < 0)
-            continue;
-        g->partitions++;
-        g->end += (uint64_t)end;
-        g->moved_ms = max(c->moved_ms, g->moved_ms);
-        if (end <= c->offset)
-            continue;
-        if (__builtin_add_overflow(g->lag, end - c->offset, &g->lag))
-            g->lag = INT64_MAX;
-        lag_add_partition(g, c, p->ages ? p->ages[i] : NULL, wall_ms);
-    }
-}
-
-static void list_piece_partitions(struct group_lag *l, const struct piece *p)
-{
-    for (const struct partition_offset *c = p->v; c < p->v + p->n; c++)
-        if (topic_ends_has(p->ends, c->partition))
-            *vector_add(l->arena, &l->partitions) =
-                (struct partition_lag){.topic = p->ends->topic->name,
-                                       .partition = c->partition,
-                                       .committed = c->offset,
-                                       .end = end_offset(p->ends, c->partition)};
-}
-
-/* The group's topics are the last rows so far. */
-static void add_activity(struct group_lag *l, const struct piece *end, bool lacks_topic)
-{
-    int first = l->n;
-
-    while (first > 0 && slice_eq(l->groups[first - 1].group, end->group))
-        first--;
-    for (int i = 0; i < end->facts->n_left_over; i++) {
-        const struct image_topic *t = image_topic_by_id(l->image, end->facts->left_over[i]);
-
-        for (struct group_numbers *g = l->groups + first; t && g < l->groups + l->n; g++)
-            g->is_left_over |= slice_eq(g->topic, t->name);
-    }
-    *vector_add(l->arena, &l->activities) = (struct group_activity){
-        .group = first < l->n ? l->groups[first].group : arena_copy(l->arena, end->group),
-        .first_topic = first,
-        .n_topics = l->n - first,
-        .lacks_topic = lacks_topic,
-        .members = end->facts->members,
-        .chooses_partitions = end->facts->chooses_partitions,
-        .rebalances = end->facts->rebalances,
-        .keeps_rebalancing = end->facts->keeps_rebalancing};
-}
-
-static void sum_group_lags(struct group_lag *l, const struct offsets_copy *c)
-{
-    const int64_t wall_ms = io_wall_ms(l->net->node->io);
-    bool lacks_topic = false;
-
-    for (const struct piece *p = c->first, *next; p; p = next) {
-        struct group_numbers g = {.state = p->state};
-        const struct group_numbers *before = l->n ? &l->groups[l->n - 1] : NULL;
-
-        for (next = p; next == p || (next && next->continues); next = next->next) {
-            add_piece_lag(next, &g, wall_ms);
-            if (l->only.p)
-                list_piece_partitions(l, next);
-        }
-        if (p->facts)
-            add_activity(l, p, lacks_topic);
-        lacks_topic = !p->facts && (lacks_topic || (g.partitions == 0 && g.has_unknown_age));
-        if (g.partitions == 0 || !p->ends)
-            continue;
-        g.group =
-            before && slice_eq(before->group, p->group) ? before->group : arena_copy(l->arena, p->group);
-        g.topic = p->ends->topic->name;
-        l->groups[l->n++] = g;
-    }
-}
-
-static void on_channel_stopped(struct msg *call)
-{
-    struct group_lag *l = container_of(call, struct group_lag, step);
-
-    end_offsets_drop(&l->ends);
-    arena_drop(&l->scratch);
-    l->done(l);
-}
-
-static void stop_channel(struct msg *call)
-{
-    struct group_lag *l = container_of(call, struct group_lag, step);
-
-    channel_stop(l->channel, call_begin(l->net->loop, &l->step, on_channel_stopped));
-}
-
-static void survey_share_groups(struct group_lag *l)
-{
-    if (l->only.p)
-        stop_channel(&l->step);
-    else
-        share_survey_start(&l->shares, call_begin(l->net->loop, &l->step, stop_channel));
-}
-
-/* Adds up one copy, and lets the loop do other work. */
-static void sum_next_copy(struct msg *msg)
-{
-    struct group_lag *l = container_of(msg, struct group_lag, step);
-
-    if (l->next_copy == l->n_copies) {
-        survey_share_groups(l);
-        return;
-    }
-    sum_group_lags(l, &l->copies[l->next_copy]);
-    arena_drop(&l->copies[l->next_copy++].arena);
-    loop_post(l->net->loop, &l->step, sum_next_copy);
-}
-
-static void start_summing_lags(struct record_ages *ages)
-{
-    struct group_lag *l = container_of(ages, struct group_lag, ages);
-    size_t series = 0;
-
-    l->next_copy = 0;
-    for (int i = 0; i < l->n_copies; i++)
-        series += (size_t)l->copies[i].series;
-    l->groups = arena_array(l->arena, *l->groups, series);
-    loop_post(l->net->loop, &l->step, sum_next_copy);
-}
-
-/* ---- the third step: ages ---- */
-
-static void want_ages(struct group_lag *l, struct offsets_copy *c, struct piece *p)
-{
-    for (int32_t i = 0; i < p->n; i++) {
-        const struct partition_offset *at = &p->v[i];
-        const struct record_age *age =
-            end_offset(p->ends, at->partition) > at->offset
-                ? record_ages_want(&l->ages, p->ends->topic, at->partition, at->offset)
-                : NULL;
-
-        if (age && !p->ages)
-            p->ages = arena_array(&c->arena, *p->ages, p->n);
-        if (age)
-            p->ages[i] = age;
-    }
-}
-
-/* Goes through one copy, and lets the loop do other work. */
-static void want_ages_of_next_copy(struct msg *msg)
-{
-    struct group_lag *l = container_of(msg, struct group_lag, step);
-
-    if (l->only.p || l->next_copy == l->n_copies) {
-        record_ages_request(&l->ages, l->net->loop, l->channel);
-        return;
-    }
-    struct offsets_copy *c = &l->copies[l->next_copy++];
-    for (struct piece *p = c->first; p; p = p->next)
-        want_ages(l, c, p);
-    loop_post(l->net->loop, &l->step, want_ages_of_next_copy);
-}
-
-static void on_end_offsets_known(struct end_offsets *ends)
-{
-    struct group_lag *l = container_of(ends, struct group_lag, ends);
-
-    l->ages = (struct record_ages){.arena = &l->scratch, .done = start_summing_lags};
-    want_ages_of_next_copy(&l->step);
-}
-
-/* ---- the first step: committed offsets ---- */
-
 static void copy_committed_offsets(struct msg *msg);
+static void on_offsets_copied(struct msg *msg);
+static void on_end_offsets_known(struct end_offsets *ends);
+static void want_ages_of_next_copy(struct msg *msg);
+static void start_summing_lags(struct record_ages *ages);
+static void sum_next_copy(struct msg *msg);
+static void survey_share_groups(struct group_lag *l);
+static void stop_channel(struct msg *call);
+static void on_channel_stopped(struct msg *call);
 
-/* On the monitor's loop. */
-static void on_offsets_copied(struct msg *msg)
-{
-    struct offsets_copy *c = container_of(msg, struct offsets_copy, msg);
-    struct group_lag *l = c->lag;
-
-    for (struct piece *p = c->noted ? c->noted->next : c->first; p; p = p->next) {
-        struct topic_ends *t = end_offsets_topic(&l->ends, image_topic_by_id(l->image, p->topic_id));
-
-        p->ends = t;
-        for (int32_t i = 0; i < p->n; i++)
-            end_offsets_want(t, p->v[i].partition);
-    }
-    c->noted = c->last;
-    if (!c->complete)
-        loop_call(l->net->loop, c->owner->loop, &c->msg, copy_committed_offsets, on_offsets_copied);
-    else if (--l->copying == 0)
-        end_offsets_request(&l->ends, l->image, l->channel);
-}
-
-static const struct walked_group *copy_facts(struct arena *a, struct walked_group facts)
-{
-    facts.left_over =
-        (void *)arena_copy(a, slice_of(facts.left_over, (size_t)facts.n_left_over * sizeof(struct uuid))).p;
-    return (void *)arena_copy(a, slice_of(&facts, sizeof(facts))).p;
-}
-
-/* False: the copy has reached its limit of series. */
-static bool piece_add(struct offsets_copy *c, const struct walked_offsets *from)
-{
-    const bool same_group = c->last && slice_eq(c->last->group, from->group);
-    const bool continues = same_group && !from->ends_group && uuid_eq(c->last->topic_id, from->topic_id);
-    struct piece *p;
-
-    if (!continues && c->series == c->series_max)
-        return false;
-    c->series += !continues;
-    p = arena_alloc(&c->arena, sizeof(*p) + (size_t)from->n * sizeof(*p->v));
-    *p = (struct piece){.group = same_group ? c->last->group : arena_copy(&c->arena, from->group),
-                        .state = from->ends_group ? SLICE_NULL : SLICE(from->state),
-                        .topic_id = from->topic_id,
-                        .continues = continues,
-                        .n = from->n};
-    memcpy(p->v, from->v, (size_t)from->n * sizeof(*p->v));
-    if (from->ends_group)
-        p->facts = copy_facts(&c->arena, from->facts);
-    *(c->last ? &c->last->next : &c->first) = p;
-    c->last = p;
-    return true;
-}
-
-static bool is_group_wanted(const struct group_lag *l, struct slice group)
-{
-    return group.len <= GROUP_LAG_ID_MAX && (!l->only.p || slice_eq(group, l->only));
-}
-
-/* On the serving loop. */
-static void copy_committed_offsets(struct msg *msg)
-{
-    struct offsets_copy *c = container_of(msg, struct offsets_copy, msg);
-    struct coordinator *led;
-    const struct groups *gs =
-        coordinator_find(c->owner, &group_coordinator, c->partition, &led) ? NULL : led->core;
-    struct partition_offset buffer[PIECE_OFFSETS];
-
-    for (int cost = 0; cost < STEP_COST && !c->complete;) {
-        struct walked_offsets got = {.v = buffer, .capacity = PIECE_OFFSETS};
-
-        c->complete = !gs || !groups_walk_offsets(gs, &c->walk, loop_now(c->owner->loop) / NS_PER_MS, &got);
-        if ((got.n > 0 || got.ends_group) && is_group_wanted(c->lag, got.group) && !piece_add(c, &got))
-            c->complete = true;
-        cost += PIECE_COST + got.seen;
-    }
-    loop_return(msg);
-}
+/* ---- 1. copy the committed offsets ---- */
 
 void group_lag_start(struct group_lag *l)
 {
@@ -330,4 +87,274 @@ void group_lag_start(struct group_lag *l)
     }
     if (l->n_copies == 0)
         end_offsets_request(&l->ends, l->image, l->channel);
+}
+
+static const struct walked_group *copy_facts(struct arena *a, struct walked_group facts)
+{
+    facts.left_over =
+        (void *)arena_copy(a, slice_of(facts.left_over, (size_t)facts.n_left_over * sizeof(struct uuid))).p;
+    return (void *)arena_copy(a, slice_of(&facts, sizeof(facts))).p;
+}
+
+/* Appends a piece to the copy. Returns false if the copy already has as many pairs of a group and a topic as
+ * it may. */
+static bool piece_add(struct offsets_copy *c, const struct walked_offsets *from)
+{
+    const bool same_group = c->last && slice_eq(c->last->group, from->group);
+    const bool continues = same_group && !from->ends_group && uuid_eq(c->last->topic_id, from->topic_id);
+
+    if (!continues && c->series == c->series_max)
+        return false;
+    c->series += !continues;
+    struct piece *p = arena_alloc(&c->arena, sizeof(*p) + (size_t)from->n * sizeof(*p->v));
+
+    *p = (struct piece){.group = same_group ? c->last->group : arena_copy(&c->arena, from->group),
+                        .state = from->ends_group ? SLICE_NULL : SLICE(from->state),
+                        .topic_id = from->topic_id,
+                        .continues = continues,
+                        .n = from->n};
+    memcpy(p->v, from->v, (size_t)from->n * sizeof(*p->v));
+    if (from->ends_group)
+        p->facts = copy_facts(&c->arena, from->facts);
+    if (c->last)
+        c->last->next = p;
+    else
+        c->first = p;
+    c->last = p;
+    return true;
+}
+
+static bool is_group_wanted(const struct group_lag *l, struct slice group)
+{
+    return group.len <= GROUP_LAG_ID_MAX && (!l->only.p || slice_eq(group, l->only));
+}
+
+/* Runs on the partition's serving loop, and copies the next few thousand offsets. */
+static void copy_committed_offsets(struct msg *msg)
+{
+    struct offsets_copy *c = container_of(msg, struct offsets_copy, msg);
+    struct coordinator *led;
+    const struct groups *gs =
+        coordinator_find(c->owner, &group_coordinator, c->partition, &led) ? NULL : led->core;
+    struct partition_offset buffer[PIECE_OFFSETS];
+
+    for (int cost = 0; cost < STEP_COST && !c->complete;) {
+        struct walked_offsets got = {.v = buffer, .capacity = PIECE_OFFSETS};
+
+        c->complete = !gs || !groups_walk_offsets(gs, &c->walk, loop_now(c->owner->loop) / NS_PER_MS, &got);
+        if ((got.n > 0 || got.ends_group) && is_group_wanted(c->lag, got.group) && !piece_add(c, &got))
+            c->complete = true;
+        cost += PIECE_COST + got.seen;
+    }
+    loop_return(msg);
+}
+
+/* ---- 2. get the end offsets ---- */
+
+/* Runs on the monitor's loop, and notes which end offsets the new pieces need. When all copies are complete,
+ * requests those end offsets. */
+static void on_offsets_copied(struct msg *msg)
+{
+    struct offsets_copy *c = container_of(msg, struct offsets_copy, msg);
+    struct group_lag *l = c->lag;
+
+    for (struct piece *p = c->noted ? c->noted->next : c->first; p; p = p->next) {
+        struct topic_ends *t = end_offsets_topic(&l->ends, image_topic_by_id(l->image, p->topic_id));
+
+        p->ends = t;
+        for (int32_t i = 0; i < p->n; i++)
+            end_offsets_want(t, p->v[i].partition);
+    }
+    c->noted = c->last;
+    if (!c->complete)
+        loop_call(l->net->loop, c->owner->loop, &c->msg, copy_committed_offsets, on_offsets_copied);
+    else if (--l->copying == 0)
+        end_offsets_request(&l->ends, l->image, l->channel);
+}
+
+/* ---- 3. get the ages of unread records ---- */
+
+static void on_end_offsets_known(struct end_offsets *ends)
+{
+    struct group_lag *l = container_of(ends, struct group_lag, ends);
+
+    l->ages = (struct record_ages){.arena = &l->scratch, .done = start_summing_lags};
+    want_ages_of_next_copy(&l->step);
+}
+
+/* Asks for the age of the first unread record in each of the piece's partitions that has a lag. */
+static void want_ages(struct group_lag *l, struct offsets_copy *c, struct piece *p)
+{
+    for (int32_t i = 0; i < p->n; i++) {
+        const struct partition_offset *at = &p->v[i];
+
+        if (end_offset(p->ends, at->partition) <= at->offset)
+            continue;
+        const struct record_age *age = record_ages_want(&l->ages, p->ends->topic, at->partition, at->offset);
+
+        if (!age)
+            continue;
+        if (!p->ages)
+            p->ages = arena_array(&c->arena, *p->ages, p->n);
+        p->ages[i] = age;
+    }
+}
+
+/* Goes through one copy, and lets the loop do other work before the next copy. The page of a single group
+ * shows no ages. */
+static void want_ages_of_next_copy(struct msg *msg)
+{
+    struct group_lag *l = container_of(msg, struct group_lag, step);
+
+    if (l->only.p || l->next_copy == l->n_copies) {
+        record_ages_request(&l->ages, l->net->loop, l->channel);
+        return;
+    }
+    struct offsets_copy *c = &l->copies[l->next_copy++];
+    for (struct piece *p = c->first; p; p = p->next)
+        want_ages(l, c, p);
+    loop_post(l->net->loop, &l->step, want_ages_of_next_copy);
+}
+
+/* ---- 4. add up the lags ---- */
+
+static void start_summing_lags(struct record_ages *ages)
+{
+    struct group_lag *l = container_of(ages, struct group_lag, ages);
+    size_t series = 0;
+
+    l->next_copy = 0;
+    for (int i = 0; i < l->n_copies; i++)
+        series += (size_t)l->copies[i].series;
+    l->groups = arena_array(l->arena, *l->groups, series);
+    loop_post(l->net->loop, &l->step, sum_next_copy);
+}
+
+/* Adds the lag of the piece's partitions to `g`, the numbers of one group for one topic. */
+static void add_piece_lag(const struct piece *p, struct group_numbers *g, int64_t wall_ms)
+{
+    for (int32_t i = 0; i < p->n; i++) {
+        const struct partition_offset *c = &p->v[i];
+        int64_t end = end_offset(p->ends, c->partition);
+
+        g->has_unknown_age |= end < 0 && topic_ends_has(p->ends, c->partition);
+        if (end < 0)
+            continue;
+        g->partitions++;
+        g->end += (uint64_t)end;
+        g->moved_ms = max(c->moved_ms, g->moved_ms);
+        if (end <= c->offset)
+            continue;
+        if (__builtin_add_overflow(g->lag, end - c->offset, &g->lag))
+            g->lag = INT64_MAX;
+        lag_add_partition(g, c, p->ages ? p->ages[i] : NULL, wall_ms);
+    }
+}
+
+/* Lists each partition by itself, for the page of a single group. */
+static void list_piece_partitions(struct group_lag *l, const struct piece *p)
+{
+    for (const struct partition_offset *c = p->v; c < p->v + p->n; c++)
+        if (topic_ends_has(p->ends, c->partition))
+            *vector_add(l->arena, &l->partitions) =
+                (struct partition_lag){.topic = p->ends->topic->name,
+                                       .partition = c->partition,
+                                       .committed = c->offset,
+                                       .end = end_offset(p->ends, c->partition)};
+}
+
+/* Adds the facts about a whole group, at the group's last piece. The group's topics are the last rows of
+ * l->groups. */
+static void add_activity(struct group_lag *l, const struct piece *end, bool lacks_topic)
+{
+    int first = l->n;
+
+    while (first > 0 && slice_eq(l->groups[first - 1].group, end->group))
+        first--;
+    for (int i = 0; i < end->facts->n_left_over; i++) {
+        const struct image_topic *t = image_topic_by_id(l->image, end->facts->left_over[i]);
+
+        for (struct group_numbers *g = l->groups + first; t && g < l->groups + l->n; g++)
+            g->is_left_over |= slice_eq(g->topic, t->name);
+    }
+    *vector_add(l->arena, &l->activities) = (struct group_activity){
+        .group = first < l->n ? l->groups[first].group : arena_copy(l->arena, end->group),
+        .first_topic = first,
+        .n_topics = l->n - first,
+        .lacks_topic = lacks_topic,
+        .members = end->facts->members,
+        .chooses_partitions = end->facts->chooses_partitions,
+        .rebalances = end->facts->rebalances,
+        .keeps_rebalancing = end->facts->keeps_rebalancing};
+}
+
+/* Adds a row to l->groups for each group and topic of the copy. */
+static void sum_group_lags(struct group_lag *l, const struct offsets_copy *c)
+{
+    const int64_t wall_ms = io_wall_ms(l->net->node->io);
+    bool lacks_topic = false;
+
+    for (const struct piece *p = c->first, *next; p; p = next) {
+        struct group_numbers g = {.state = p->state};
+        const struct group_numbers *before = l->n ? &l->groups[l->n - 1] : NULL;
+
+        for (next = p; next == p || (next && next->continues); next = next->next) {
+            add_piece_lag(next, &g, wall_ms);
+            if (l->only.p)
+                list_piece_partitions(l, next);
+        }
+        if (p->facts)
+            add_activity(l, p, lacks_topic);
+        const bool is_unmeasured = g.partitions == 0 && g.has_unknown_age;
+
+        lacks_topic = !p->facts && (lacks_topic || is_unmeasured);
+        if (g.partitions == 0 || !p->ends)
+            continue;
+        if (before && slice_eq(before->group, p->group))
+            g.group = before->group;
+        else
+            g.group = arena_copy(l->arena, p->group);
+        g.topic = p->ends->topic->name;
+        l->groups[l->n++] = g;
+    }
+}
+
+/* Adds up the lags of one copy, and lets the loop do other work before the next copy. */
+static void sum_next_copy(struct msg *msg)
+{
+    struct group_lag *l = container_of(msg, struct group_lag, step);
+
+    if (l->next_copy == l->n_copies) {
+        survey_share_groups(l);
+        return;
+    }
+    sum_group_lags(l, &l->copies[l->next_copy]);
+    arena_drop(&l->copies[l->next_copy++].arena);
+    loop_post(l->net->loop, &l->step, sum_next_copy);
+}
+
+/* ---- 5. survey the share groups, and end ---- */
+
+static void survey_share_groups(struct group_lag *l)
+{
+    if (l->only.p)
+        stop_channel(&l->step);
+    else
+        share_survey_start(&l->shares, call_begin(l->net->loop, &l->step, stop_channel));
+}
+
+static void stop_channel(struct msg *call)
+{
+    struct group_lag *l = container_of(call, struct group_lag, step);
+
+    channel_stop(l->channel, call_begin(l->net->loop, &l->step, on_channel_stopped));
+}
+
+static void on_channel_stopped(struct msg *call)
+{
+    struct group_lag *l = container_of(call, struct group_lag, step);
+
+    end_offsets_drop(&l->ends);
+    arena_drop(&l->scratch);
+    l->done(l);
 }

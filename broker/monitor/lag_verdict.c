@@ -6,18 +6,11 @@
 #include "cluster/findings.h"
 #include "proto/lag_codes.h"
 
-enum {
-    STEADY_MS = 10000, /* commits come in steps, so a smaller change is no trend */
-    OVERDUE_PACES = 3,
-    SPAN_MS = 30000, /* the shortest time over which a speed is measured */
-    SPAN_PAUSES =
-        5 /* several consumers don't commit together, so their span must also be as long as this many pauses */
-};
-
-static int64_t larger(int64_t x, int64_t y)
-{
-    return max(x, y);
-}
+enum { STEADY_MS = 10000 }; /* Commits come in steps, so a smaller change of the lag in time is no trend. */
+enum { OVERDUE_PACES = 3 };
+/* A speed is measured over a "span" of at least SPAN_MS. Several consumers don't commit together, so their
+ * span must also be SPAN_PAUSES times as long as the longest pause between their commits. */
+enum { SPAN_MS = 30000, SPAN_PAUSES = 5 };
 
 /* ---- partitions and topics ---- */
 
@@ -25,9 +18,9 @@ static void add_behind(struct partitions_behind *sum, const struct partitions_be
 {
     sum->n += more->n;
     sum->n_overdue += more->n_overdue;
-    sum->due_ms = larger(sum->due_ms, more->due_ms);
-    sum->pace_ms = larger(sum->pace_ms, more->pace_ms);
-    sum->retention_used = (int16_t)larger(sum->retention_used, more->retention_used);
+    sum->due_ms = max(sum->due_ms, more->due_ms);
+    sum->pace_ms = max(sum->pace_ms, more->pace_ms);
+    sum->retention_used = (int16_t)max(sum->retention_used, more->retention_used);
 }
 
 static void add_lost(struct lost_records *sum, const struct lost_records *more)
@@ -38,10 +31,13 @@ static void add_lost(struct lost_records *sum, const struct lost_records *more)
     sum->partitions += more->partitions;
 }
 
+/* Returns how long a partition's committed offset may stay the same before the partition is overdue. A pace
+ * of 0 is unknown. */
 static int64_t overdue_after_ms(int64_t pace_ms)
 {
-    return pace_ms == 0 || pace_ms > STUCK_MS / OVERDUE_PACES ? STUCK_MS
-                                                              : larger(OVERDUE_PACES * pace_ms, BEHIND_MS);
+    if (pace_ms == 0 || pace_ms > STUCK_MS / OVERDUE_PACES)
+        return STUCK_MS;
+    return max(OVERDUE_PACES * pace_ms, BEHIND_MS);
 }
 
 void lag_add_partition(struct group_numbers *g, const struct partition_offset *c,
@@ -51,7 +47,8 @@ void lag_add_partition(struct group_numbers *g, const struct partition_offset *c
         g->has_unknown_age = true;
         return;
     }
-    const int64_t unmoved_ms = now_ms - larger(c->moved_ms, now_ms - age->age_ms);
+    /* An offset counts as unmoved only from the time at which there was a record to read. */
+    const int64_t unmoved_ms = now_ms - max(c->moved_ms, now_ms - age->age_ms);
     const int64_t due_ms = now_ms - unmoved_ms + overdue_after_ms(c->pace_ms);
 
     if (age->age_ms > g->oldest.age_ms)
@@ -64,7 +61,7 @@ void lag_add_partition(struct group_numbers *g, const struct partition_offset *c
                    &(struct partitions_behind){1, due_ms <= now_ms, due_ms, c->pace_ms, age->retention_used});
 }
 
-/* What the topics of a group have together. */
+/* The sums over all topics of a group. */
 struct overview {
     struct lag_sample sample;
     struct oldest_record oldest;
@@ -88,7 +85,7 @@ static struct overview survey(const struct group_activity *group, const struct g
         o.sample.committed += t->end - (uint64_t)t->lag;
         o.sample.end += t->end;
         o.sample.partitions += t->partitions;
-        o.sample.moved_ms = larger(o.sample.moved_ms, t->moved_ms);
+        o.sample.moved_ms = max(o.sample.moved_ms, t->moved_ms);
         o.is_partial |= t->has_unknown_age;
         if (t->oldest.age_ms > o.oldest.age_ms) {
             o.oldest = t->oldest;
@@ -99,24 +96,30 @@ static struct overview survey(const struct group_activity *group, const struct g
         add_lost(&o.lost, &t->lost);
         add_behind(&o.behind, &t->behind);
     }
+    /* If the measured partitions are fine, a partition that wasn't measured may still be behind. */
     o.sample.age_ms = o.is_partial && o.oldest.age_ms < BEHIND_MS ? -1 : o.oldest.age_ms;
     return o;
 }
 
 /* ---- trend and speed ---- */
 
+/* Compares the newest lag in time with the oldest sample's. Returns "" if either is unknown. */
 static const char *trend(const struct lag_verdict *v)
 {
     const int64_t now = v->samples[0].age_ms, first = v->samples[v->n_samples - 1].age_ms;
 
     if (v->n_samples < 2 || now < 0 || first < 0)
         return "";
-    return now - first >= STEADY_MS ? "growing" : first - now >= STEADY_MS ? "shrinking" : "steady";
+    if (now - first >= STEADY_MS)
+        return "growing";
+    return first - now >= STEADY_MS ? "shrinking" : "steady";
 }
 
+/* Adds a measurement to the current span. When the span is long enough, computes how fast the group reads and
+ * the producers write, and begins the next span. */
 static void speed_advance(struct lag_speed *s, const struct lag_sample *now, int32_t members)
 {
-    /* An old move begins no span, because the group may have been idle since. */
+    /* Only a new and recent commit counts, because the group may have been idle since an old commit. */
     if (now->moved_ms <= s->last.moved_ms || now->at_ms - now->moved_ms > BEHIND_MS)
         return;
     if (s->last.moved_ms == 0) {
@@ -124,7 +127,7 @@ static void speed_advance(struct lag_speed *s, const struct lag_sample *now, int
         return;
     }
     s->has_moved_twice = true;
-    s->longest_pause_ms = larger(s->longest_pause_ms, now->moved_ms - s->last.moved_ms);
+    s->longest_pause_ms = max(s->longest_pause_ms, now->moved_ms - s->last.moved_ms);
     s->last = *now;
 
     const int64_t span_ms = now->moved_ms - s->first.moved_ms;
@@ -132,7 +135,7 @@ static void speed_advance(struct lag_speed *s, const struct lag_sample *now, int
         return;
     s->read = 1000 * (double)(int64_t)(now->committed - s->first.committed) / (double)span_ms;
     s->written =
-        1000 * (double)(int64_t)(now->end - s->first.end) / (double)larger(now->at_ms - s->first.at_ms, 1);
+        1000 * (double)(int64_t)(now->end - s->first.end) / (double)max(now->at_ms - s->first.at_ms, 1);
     s->is_known = s->read > 0 && s->written >= 0;
     s->first = *now;
     s->longest_pause_ms = 0;
@@ -155,13 +158,16 @@ static void set_cause(struct lag_verdict *v, const char *cause, const char *deta
     v->row.detail = SLICE(detail);
 }
 
-static bool is_passed_over(const struct overview *o)
+/* Returns true if the consumers work on most partitions, but have long left out the partition with the oldest
+ * record. */
+static bool is_oldest_skipped(const struct overview *o)
 {
     return o->oldest.unmoved_ms >= STUCK_MS && o->oldest.unmoved_ms / OVERDUE_PACES >= o->behind.pace_ms &&
            2 * o->behind.n_overdue < o->behind.n;
 }
 
-/* Returns false if the group isn't busy with a backlog, so that it has no speed to measure. */
+/* Sets the verdict's cause, in the order that lag_verdict.h lists. Returns false if the group isn't working
+ * on a backlog, so that it has no speed to measure. */
 static bool find_cause(struct arena *a, struct lag_verdict *v, const struct group_activity *group,
                        const struct overview *o)
 {
@@ -179,7 +185,7 @@ static bool find_cause(struct arena *a, struct lag_verdict *v, const struct grou
         set_cause(
             v, LAG_OPEN_TRANSACTION,
             "a producer's transaction is still open, and consumers with read_committed wait for its end");
-    else if (all_are_overdue || is_passed_over(o))
+    else if (all_are_overdue || is_oldest_skipped(o))
         set_cause(
             v, LAG_STUCK_PARTITION,
             arena_printf(a, "its offset has stayed the same for %s in %s", text_of_duration(a, unmoved_s),
@@ -194,28 +200,38 @@ static bool find_cause(struct arena *a, struct lag_verdict *v, const struct grou
 
 /* ---- retention ---- */
 
-/* A member may have fetched the records before they were deleted. */
+/* Describes the records that retention has deleted before the group committed them. A group with members only
+ * "may have lost" them, because a member may have fetched the records in time. */
 static const char *loss_text(struct arena *a, const struct group_activity *group, const struct overview *o)
 {
-    return arena_printf(
-        a, "%s %lld unread record%s of %s-%d%s", group->members > 0 ? "may have lost" : "lost",
-        (long long)o->lost.n, o->lost.n == 1 ? "" : "s", arena_str(a, o->lost_topic), o->lost.first_partition,
-        o->lost.partitions > 1 ? arena_printf(a, " and other partitions, %d in all", o->lost.partitions)
-                               : "");
+    const char *verb = group->members > 0 ? "may have lost" : "lost";
+    const char *others = "";
+
+    if (o->lost.partitions > 1)
+        others = arena_printf(a, " and other partitions, %d in all", o->lost.partitions);
+    return arena_printf(a, "%s %lld unread record%s of %s-%d%s", verb, (long long)o->lost.n,
+                        o->lost.n == 1 ? "" : "s", arena_str(a, o->lost_topic), o->lost.first_partition,
+                        others);
 }
 
+/* Decides whether to warn that retention threatens or has deleted the group's unread records. A loss is told
+ * once, at the second measurement that shows it. `before` is the previous verdict, or NULL. */
 static void judge_retention(struct arena *a, struct lag_verdict *v, const struct group_activity *group,
                             const struct overview *o, const struct lag_verdict *before)
 {
     const bool loss_goes_on = before && before->lost_since_ms && (o->lost.n > 0 || o->is_partial);
 
-    v->lost_since_ms = loss_goes_on ? before->lost_since_ms : o->lost.n > 0 ? o->sample.at_ms : 0;
+    if (loss_goes_on)
+        v->lost_since_ms = before->lost_since_ms;
+    else
+        v->lost_since_ms = o->lost.n > 0 ? o->sample.at_ms : 0;
     v->has_told_loss = loss_goes_on && before->has_told_loss;
     v->row.lost_records = loss_goes_on ? o->lost.n : 0;
     if (v->row.lost_records > 0 && !v->has_told_loss) {
         v->new_loss = (struct new_loss){loss_text(a, group, o), arena_copy(a, o->lost_topic)};
         v->has_told_loss = true;
     }
+    /* A group that nobody uses any more mustn't cause a warning for ever. */
     if (v->has_told_loss && group->members == 0 && o->sample.at_ms - v->lost_since_ms >= LOSS_WARNING_MS)
         return;
     if (v->has_told_loss)
@@ -243,8 +259,8 @@ struct lag_verdict lag_judge(struct arena *a, const struct group_activity *group
                             .n_behind = o.behind.n,
                             .due_ms = o.behind.due_ms};
 
-    /* If other partitions were measured, perhaps because a leader didn't respond, the sums can't be
-     * compared. */
+    /* The earlier samples are kept only if they cover as many partitions. Otherwise, as after a leader didn't
+     * respond, the sums can't be compared. */
     if (before && before->samples[0].partitions == o.sample.partitions) {
         for (; v.n_samples <= before->n_samples && v.n_samples < LAG_SAMPLES; v.n_samples++)
             v.samples[v.n_samples] = before->samples[v.n_samples - 1];
@@ -254,13 +270,13 @@ struct lag_verdict lag_judge(struct arena *a, const struct group_activity *group
      * next one. */
     if (before && o.behind.n > 0 &&
         (o.behind.n < before->n_behind || o.sample.moved_ms == before->samples[0].moved_ms))
-        v.due_ms = larger(v.due_ms, before->due_ms);
+        v.due_ms = max(v.due_ms, before->due_ms);
     v.row.trend = SLICE(trend(&v));
     speed_advance(&v.speed, &o.sample, group->members);
     if (!find_cause(a, &v, group, &o))
         v.speed = (struct lag_speed){0};
-    if (group->members == 0 &&
-        !group->chooses_partitions) /* a consumer that starts needs time for its first commit */
+    /* A consumer that joins the empty group needs time for its first commit. */
+    if (group->members == 0 && !group->chooses_partitions)
         v.due_ms = now_ms + overdue_after_ms(o.behind.pace_ms);
     judge_retention(a, &v, group, &o, before);
     return v;

@@ -6,7 +6,7 @@
 #include "cluster/findings.h"
 #include "proto/wire.h"
 
-/* Of one group in one topic. */
+/* The last few measurements of one group's lag in one topic. */
 struct lag_history {
     struct slice group, topic;
     int32_t partitions;
@@ -18,7 +18,7 @@ struct lag_history {
 };
 
 struct lag_histories {
-    VECTOR(struct lag_history); /* those of one group are adjacent */
+    VECTOR(struct lag_history); /* The histories of one group are adjacent. */
     struct arena arena;
 };
 
@@ -34,16 +34,17 @@ struct lag_watch {
     VECTOR(struct NodeStatusResponse_ShareGroup) share_groups; /* in the arena of share_histories */
     struct verdicts verdicts;
     struct timer timer;
-    struct published *held; /* NULL: no measurement is in progress */
+    struct published *held; /* the image of the measurement in progress, or NULL */
     struct group_lag measurement;
-    struct arena arena; /* of the measurement */
+    struct arena arena; /* the memory of the measurement in progress */
     struct msg *stopped;
 };
 
 /* ---- the histories ---- */
 
-/* If other partitions were measured, perhaps because a leader didn't respond, the sums can't be compared and
- * the history begins anew. */
+/* Returns the history that the measurement `g` continues, or NULL. If another number of partitions was
+ * measured, perhaps because a leader didn't respond, the sums can't be compared, and the history begins
+ * anew. */
 static const struct lag_history *history_find(const struct lag_histories *all, const struct group_numbers *g)
 {
     for (const struct lag_history *h = all->v; h < all->v + all->n; h++)
@@ -52,6 +53,8 @@ static const struct lag_history *history_find(const struct lag_histories *all, c
     return NULL;
 }
 
+/* Replaces the histories by new ones that begin with the measurements in `v`. A lag below the threshold of
+ * `finding` ends its history (rule 1 of lag_watch.h). */
 static void histories_advance(struct lag_histories *all, const struct group_numbers *v, int n,
                               enum finding_id finding)
 {
@@ -78,14 +81,18 @@ static void histories_advance(struct lag_histories *all, const struct group_numb
     *all = next;
 }
 
+/* Rules 2 and 3 of lag_watch.h. */
 static bool falls_behind(const struct lag_history *h)
 {
-    const struct topic_sample *now = &h->samples[0], *first = &h->samples[LAG_SAMPLES - 1];
+    const struct topic_sample *now = &h->samples[0];
+    const struct topic_sample *first = &h->samples[LAG_SAMPLES - 1];
+    const uint64_t written_since = now->end - first->end;
 
-    return h->n == LAG_SAMPLES && now->lag > first->lag && (uint64_t)now->lag > now->end - first->end;
+    return h->n == LAG_SAMPLES && now->lag > first->lag && (uint64_t)now->lag > written_since;
 }
 
-/* Says what an error of share/leader/dead_letters.c means. */
+/* Explains to the operator why dead letters can't be written, from an error of
+ * share/leader/dead_letters.c. */
 static const char *stuck_reason(enum err err)
 {
     switch (err) {
@@ -102,6 +109,8 @@ static const char *stuck_reason(enum err err)
     }
 }
 
+/* Builds the share groups' rows for NodeStatus: first the lags of the groups that this broker coordinates,
+ * and then the deliveries in the partitions that it leads. */
 static void share_groups_advance(struct lag_watch *w, const struct share_group_numbers *n)
 {
     struct arena *a = &w->share_histories.arena;
@@ -151,7 +160,8 @@ static void verdicts_drop(struct verdicts *all)
     arena_drop(&all->arena);
 }
 
-/* Each run of Kafka's console consumer leaves a group behind, which nobody needs again. */
+/* Each run of Kafka's console consumer leaves a group behind. Nobody needs such a group again, so its losses
+ * cause no warning. */
 static bool is_abandoned_console(struct slice id, int32_t members)
 {
     return slice_starts_with(id, "console-consumer-") && members == 0;
@@ -172,6 +182,7 @@ static void tell_of_loss(struct lag_watch *w, const struct lag_verdict *v)
                         .group = v->row.group_id});
 }
 
+/* Judges each measured group, from the measurement and the group's previous verdict. */
 static void verdicts_advance(struct lag_watch *w, const struct group_lag *l)
 {
     struct verdicts next;

@@ -24,23 +24,23 @@ enum {
 
 struct monitor {
     struct node *node;
-    struct net_loop net; /* for its channels: only node, loop, image, config and names are set */
+    struct net_loop net; /* For the monitor's channels. Only node, loop, image, config and names are set. */
     struct loop *loop;
     struct http_port port;
     struct image_slot slot; /* the metadata */
     struct health health;
     struct timer recount;
     _Atomic enum node_stage stage;
-    int64_t name_is_known_at; /* dns.cache.ms after the start */
-    bool has_caught_up;       /* it was in sync after that time; fencing resets this */
-    bool vote_is_settled;     /* at some time since the start */
+    int64_t name_is_known_at; /* when DNS caches have the node's address: dns.cache.ms after the start */
+    bool has_caught_up;   /* The broker's replicas have been in sync after that time. Fencing resets this. */
+    bool vote_is_settled; /* The controller has had its vote, or needed none, at some time since the start. */
     bool stopping;
     struct collector *collector; /* for /metrics and the status page */
     struct collector *pulse;     /* for /health: asks only the loops that never wait for a disk */
     struct lag_watch *lag_watch;
-    int group_reads; /* in progress */
-    int reports;     /* in progress for other nodes */
-    /* It is returned when no report is under way. NULL: the monitor isn't waiting for that. */
+    int group_reads; /* how many groups are being read for status pages */
+    int reports;     /* how many NodeStatus responses are being collected */
+    /* A stop's call that is returned when the last report has ended, or NULL. */
     struct msg *reports_done;
     enum err listen_err;
     void (*failed)(void *arg, enum err err);
@@ -65,7 +65,7 @@ struct metrics_response {
     struct exposition exposition;
 };
 
-/* True: more pieces follow. */
+/* Writes the next piece of the response. Returns true if more pieces follow. */
 static bool write_next_metrics(struct http_body *body, struct bytes *to)
 {
     return exposition_write_next(&container_of(body, struct metrics_response, body)->exposition, to,
@@ -94,11 +94,11 @@ static void on_metrics_collected(struct collect_wait *w, struct collection *c)
 static void serve_metrics(struct http_request *r)
 {
     struct monitor *m = monitor_of(r);
-    struct metrics_response *a;
 
     if (port_refuse_if_busy(r))
         return;
-    a = heap_alloc(m->node->heap, sizeof(*a));
+    struct metrics_response *a = heap_alloc(m->node->heap, sizeof(*a));
+
     a->monitor = m;
     a->request = r;
     a->wait.done = on_metrics_collected;
@@ -143,8 +143,8 @@ struct health_check {
     struct http_request *request;
 };
 
-/* Serving loops aren't checked: a slow disk can hold up their writes for seconds, and a restart doesn't help
- * against that. */
+/* The node counts as alive unless one of its loops is late. The serving loops weren't asked: a slow disk can
+ * hold up their writes for seconds, and a restart wouldn't help against that. */
 static void on_liveness_collected(struct collect_wait *w, struct collection *c)
 {
     struct health_check *a = container_of(w, struct health_check, wait);
@@ -182,7 +182,8 @@ static bool awaits_dns_caches(const struct monitor *m)
     return config_is_broker(m->node->config) && loop_now(m->loop) < m->name_is_known_at;
 }
 
-/* Once is enough. Otherwise one slow leader would make all its followers unready. */
+/* Notes that all the broker's replicas are in sync. For readiness, that needs to be so only once. Otherwise
+ * one slow leader would make all its followers unready. */
 static void note_if_caught_up(struct monitor *m)
 {
     if (!m->has_caught_up && m->slot.now && !awaits_dns_caches(m))
@@ -194,7 +195,7 @@ static bool awaits_vote(const struct monitor *m)
     return config_is_controller(m->node->config) && !m->vote_is_settled;
 }
 
-/* Returns the reason why this node can't serve clients now; NULL: it can. */
+/* Returns the reason why this node can't serve clients now, or NULL if the node is ready. */
 static const char *not_ready_reason(const struct monitor *m)
 {
     const struct published *now = m->slot.now;
@@ -249,6 +250,8 @@ static void serve_readiness(struct http_request *r)
 {
     struct monitor *m = monitor_of(r);
 
+    /* Only the control loop knows of the vote. That loop is asked until the vote is settled, and never
+     * again. */
     if (awaits_vote(m) && atomic_load(&m->stage) == NODE_SERVES)
         begin_health_check(m, r, on_vote_collected);
     else
@@ -273,6 +276,8 @@ struct node_query {
     struct DescribeLogDirsRequest dirs; /* without topics; for a broker of Kafka's */
 };
 
+/* A request for /status.json. The node collects its own numbers, asks all other nodes for theirs, and then
+ * responds. */
 struct status_get {
     struct collect_wait wait;
     struct monitor *monitor;
@@ -309,6 +314,7 @@ static void send_combined_status(struct msg *call)
     heap_free(g->monitor->node->heap, g);
 }
 
+/* After the last node has responded, closes the channels and then sends the page's data. */
 static void count_node_response(struct status_get *g)
 {
     struct monitor *m = g->monitor;
@@ -331,8 +337,8 @@ static void on_kafka_dirs_response(struct node_call *call)
     count_node_response(g);
 }
 
-/* A node of Kafka's has no NodeStatus. But it has just responded to ApiVersions, and as a broker it describes
- * its disks. */
+/* A node that runs Kafka doesn't support NodeStatus. But such a node is alive, since it has responded to
+ * ApiVersions, and a broker can still be asked for its disks. */
 static void on_node_status_response(struct node_call *call)
 {
     struct node_query *q = container_of(call, struct node_query, call);
@@ -420,12 +426,12 @@ static void on_own_status_collected(struct collect_wait *w, struct collection *c
 static void serve_status_json(struct http_request *r)
 {
     struct monitor *m = monitor_of(r);
-    struct status_get *g;
     int64_t from;
 
     if (port_refuse_if_busy(r))
         return;
-    g = heap_alloc(m->node->heap, sizeof(*g));
+    struct status_get *g = heap_alloc(m->node->heap, sizeof(*g));
+
     g->monitor = m;
     g->request = r;
     g->wait.done = on_own_status_collected;
@@ -479,6 +485,8 @@ static void on_report_collected(struct collect_wait *w, struct collection *colle
     report_numbers(c->monitor, c->report, collection);
 }
 
+/* Runs on the monitor's loop. A brief report gets only the groups' lag, which is known without asking other
+ * loops. */
 static void begin_report(struct msg *msg)
 {
     struct report_call *c = container_of(msg, struct report_call, msg);
@@ -597,16 +605,20 @@ static void on_new_image(struct image_slot *slot, const struct published *old, c
     const struct image_broker *self = image_broker(now->image, m->node->id);
 
     m->net.image = now->image;
-    /* A broker that was paused may be fenced and unfenced between two images. The two then don't share its
-     * entry. */
-    m->has_caught_up &= old && self && self == image_broker(old->image, m->node->id) && !self->reg.fenced;
+    /* A broker that was paused may have been fenced and unfenced between two images. Then the two images
+     * don't share the broker's entry, and the broker has to catch up again. */
+    const bool has_stayed_unfenced =
+        old && self && self == image_broker(old->image, m->node->id) && !self->reg.fenced;
+
+    m->has_caught_up &= has_stayed_unfenced;
     if (!old)
         health_update(&m->health, now->image, io_wall_ms(m->node->io));
     else if (list_empty(&m->recount.link) && !m->stopping)
         timer_set(m->loop, &m->recount, loop_now(m->loop) + (int64_t)HEALTH_MS * NS_PER_MS);
 }
 
-/* Responses to clients don't wait until the monitor has adopted an image. */
+/* The slot doesn't count as one that serves requests, so that no response to a client waits until the monitor
+ * has adopted an image. */
 void monitor_subscribe_to_images(struct monitor *m)
 {
     control_add_image_slot(m->node->control, &m->slot, m->loop, false, on_new_image);
@@ -634,6 +646,8 @@ static void on_requests_ended(struct msg *call)
     call_group_close(g);
 }
 
+/* The first step of the stop: ends all requests and measurements. The collectors stop afterwards, because the
+ * requests use them. */
 static void monitor_close(struct msg *msg)
 {
     struct monitor *m = container_of(msg, struct monitor, stop);

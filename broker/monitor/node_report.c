@@ -22,6 +22,7 @@ void node_report_init(struct node_report *r, struct heap *heap, const struct Nod
 
 /* ---- the brief part ---- */
 
+/* Returns the limits that this node has reached in the last LIMITS_RECENT_MINUTES, as bits. */
 static int32_t limits_reached(const struct node *node, int64_t now)
 {
     const struct state_memory *state = &node->state_memory;
@@ -44,6 +45,7 @@ static int32_t limits_reached(const struct node *node, int64_t now)
     return reached;
 }
 
+/* `partitions` has names such as orders-3, separated by slashes. */
 static void add_set_aside(struct node_report *r, struct slice partitions)
 {
     VECTOR(struct slice) names = {0};
@@ -80,8 +82,8 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
         if (s->dirs[i].hanging)
             out->hanging_log_dirs.v[out->hanging_log_dirs.n++] = SLICE(s->dirs[i].path);
     }
-    /* The journal blocks all directories. It is named unless one of them has a fault that may be the
-     * cause. */
+    /* A blocked epoch journal blocks all directories. The report names the journal, unless a directory is
+     * full or hangs, which is then the likelier cause. */
     if (s->n_dirs > 0 && s->dirs[0].blocked_journal_dir &&
         out->full_log_dirs.n + out->hanging_log_dirs.n == 0) {
         const char *files =
@@ -95,7 +97,8 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
     out->cut_wait = s->cut_wait;
 }
 
-/* Without a list of voters in the settings, controllers beyond the third may be spares. `image` may be
+/* Returns how many voters the quorum should have. Without a list of voters in the settings, that is the
+ * number of registered controllers, but at most 3, because further controllers may be spares. `image` may be
  * NULL. */
 static int expected_voters(const struct node *node, const struct image *image)
 {
@@ -104,7 +107,7 @@ static int expected_voters(const struct node *node, const struct image *image)
     (void)config_voters(node->config, &listed);
     if (listed > 0 || !image)
         return listed;
-    return image->controllers.count < 3 ? (int)image->controllers.count : 3;
+    return (int)min(image->controllers.count, 3);
 }
 
 static void add_quorum(struct node_report *r, const struct quorum_view *q, bool lacks_quorum)
@@ -127,7 +130,8 @@ struct quorum_view node_report_quorum(const struct node *node)
     return q;
 }
 
-/* The full report goes to the status page, which must not name users. */
+/* Only the brief report, for `weir status`, names the largest user. The full report goes to the status page,
+ * which must not name users. */
 static void add_state_use(struct node_report *r, const struct state_use use[STORED_KINDS])
 {
     PROTO_ARRAY_NEW(&r->arena, NodeStatusResponse_StateUse, r->out.state_memory, STORED_KINDS);
@@ -152,7 +156,7 @@ static void add_bucket(struct node_report *r, const struct node *node, const str
         r->out.bucket.failure = SLICE("it has no bucket.url, but the cluster has tiered topics");
 }
 
-/* `image` may be NULL. */
+/* Counts the topics that are being restored from a backup. `image` may be NULL. */
 static void add_restoring_topics(struct node_report *r, const struct image *image)
 {
     if (!image)
@@ -245,10 +249,10 @@ static void on_group_read(struct group_details *d)
 
 void node_report_add_numbers(struct node_report *r, struct net_loop *net, const struct numbers *n)
 {
+    const bool may_coordinate = n->serves && n->image && r->in->group.p;
+    /* The leader of this partition of __consumer_offsets coordinates the group that the page shows. */
     const struct image_partition *offsets =
-        n->serves && n->image && r->in->group.p
-            ? coordinator_partition(n->image, &group_coordinator, r->in->group)
-            : NULL;
+        may_coordinate ? coordinator_partition(n->image, &group_coordinator, r->in->group) : NULL;
 
     r->numbers = n;
     r->net = net;

@@ -8,7 +8,7 @@
 #include "config/settings.h"
 #include "proto/schema/BalancerStatus.h"
 
-enum { PROTOCOL_PLAINTEXT = 0 }; /* of struct endpoint */
+enum { PROTOCOL_PLAINTEXT = 0 }; /* a value of endpoint.security_protocol */
 
 const char *node_response_error(const struct node_response *r)
 {
@@ -37,8 +37,8 @@ static void nodes_fill(struct arena *a, struct view *v, const struct image *imag
     view_sort(v);
 }
 
-/* Only the active controller knows how far the voters are. Elsewhere, a voter counts as caught up if it
- * responds. */
+/* Lists the voters. Only the active controller knows how far each voter has got. On any other node, a voter
+ * counts as caught up if it responds. */
 static void voters_fill(struct arena *a, struct view *v, const struct numbers *n)
 {
     const struct quorum_view *q = &n->quorum;
@@ -54,7 +54,8 @@ static void voters_fill(struct arena *a, struct view *v, const struct numbers *n
     }
 }
 
-static bool is_as_it_should_be(const struct view *v, const struct image_partition *p)
+/* Returns true if the partition has its preferred leader, and all replicas are in sync on running brokers. */
+static bool is_fully_healthy(const struct view *v, const struct image_partition *p)
 {
     for (int i = 0; i < p->n_replicas; i++) {
         const struct view_broker *b = view_broker(v, p->ids[i]);
@@ -65,7 +66,8 @@ static bool is_as_it_should_be(const struct view *v, const struct image_partitio
     return p->leader == p->ids[0] && p->n_isr == p->n_replicas;
 }
 
-/* Saves the copy of most partitions. Their brokers are in the view. */
+/* A quick test that no rack is vital to the partition, which spares most partitions their copy into the view.
+ * All brokers of the partition must be in the view. */
 static bool has_own_rack_for_each_replica(const struct view *v, const struct image_partition *p)
 {
     for (int i = 1; i < p->n_replicas; i++)
@@ -75,6 +77,7 @@ static bool has_own_rack_for_each_replica(const struct view *v, const struct ima
     return true;
 }
 
+/* Adds only the partitions that may cause a finding, so that a large healthy cluster gives a small view. */
 static void partitions_fill(struct arena *a, struct view *v, const struct numbers *n)
 {
     struct image_topics topics = image_topics_from(n->image, SLICE_NULL);
@@ -89,7 +92,7 @@ static void partitions_fill(struct arena *a, struct view *v, const struct number
 
         while ((p = image_partitions_next(&partitions))) {
             v->moving += partition_is_moving(p);
-            const bool is_healthy = is_as_it_should_be(v, p);
+            const bool is_healthy = is_fully_healthy(v, p);
 
             if (is_healthy && (!has_racks || has_own_rack_for_each_replica(v, p)))
                 continue;
@@ -105,8 +108,8 @@ static void partitions_fill(struct arena *a, struct view *v, const struct number
     v->n_partitions = all.n;
 }
 
-/* Only the active controller knows the plan. Without its report, this node's has at least the mode and the
- * moves. */
+/* Returns the balancer's status from the active controller, which alone knows the plan. If that node hasn't
+ * responded, returns this node's own status, which has at least the mode and the moves. */
 static const struct BalancerStatus *balancer_of(struct arena *a, const struct numbers *n,
                                                 const struct node_response *nodes, int n_nodes)
 {
@@ -129,7 +132,7 @@ struct view page_view(struct arena *a, const struct numbers *n, const struct nod
     return v;
 }
 
-/* The first listener of a broker that runs; this node's if possible. NULL: there is none. */
+/* Returns the first listener of a running broker, preferably of this node. Returns NULL if no broker runs. */
 static const struct endpoint *bootstrap_endpoint(const struct numbers *n, const struct view *v)
 {
     const struct endpoint *found = NULL;
@@ -137,8 +140,9 @@ static const struct endpoint *bootstrap_endpoint(const struct numbers *n, const 
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
         const struct image_broker *registered = image_broker(n->image, b->id);
 
-        if (registered && registered->reg.n_endpoints > 0 && !is_broker_down(v, b) &&
-            (!found || b->id == n->node_id))
+        if (!registered || registered->reg.n_endpoints == 0 || is_broker_down(v, b))
+            continue;
+        if (!found || b->id == n->node_id)
             found = &registered->reg.endpoints[0];
     }
     return found;
@@ -152,9 +156,9 @@ const char *page_connection_flags(struct arena *a, const struct numbers *n, cons
     if (!e || e->host.len > DIAL_HOST_MAX || !slice_is_shell_word(e->host))
         return "";
     dial_format_address(address, e->host, e->port);
-    const char *quote =
-        slice_is_shell_word(SLICE(address)) ? "" : "'"; /* for the brackets of an IPv6 address */
-    return arena_printf(a, " --bootstrap-server %s%s%s%s", quote, address, quote,
-                        e->security_protocol == PROTOCOL_PLAINTEXT ? ""
-                                                                   : " --command-config client.properties");
+    const char *quote = slice_is_shell_word(SLICE(address)) ? "" : "'"; /* for an IPv6 address's brackets */
+    const char *login =
+        e->security_protocol == PROTOCOL_PLAINTEXT ? "" : " --command-config client.properties";
+
+    return arena_printf(a, " --bootstrap-server %s%s%s%s", quote, address, quote, login);
 }

@@ -6,7 +6,7 @@
 
 struct port_access {
     enum other_names other_names;
-    bool needs_login; /* if the port has one */
+    bool needs_login; /* applies only if the port has logins */
     bool shows_settings;
 };
 
@@ -25,7 +25,8 @@ bool port_refuse_if_busy(struct http_request *r)
     return true;
 }
 
-/* A response has all topics and groups. */
+/* Checks the ACLs of a user who has logged in. A response shows all topics and groups, so the user needs
+ * Describe on all of them. */
 static void admit_user(struct http_request *r, const struct principal *user)
 {
     struct http_port *p = r->arg;
@@ -47,6 +48,8 @@ static void admit_user(struct http_request *r, const struct principal *user)
         http_admit(r);
 }
 
+/* Decides whether a request may reach its route: first by the host name that the request names, and then by
+ * its login. */
 static void admit(struct http_request *r)
 {
     struct http_port *p = r->arg;

@@ -8,7 +8,7 @@ enum {
     FILE_BYTES = 1024
 };
 
-/* The file's first bytes as text; "" if it can't be read. */
+/* Reads the file's first bytes into `text`, which is empty if the file can't be read. */
 static void read_text(struct io *io, const char *path, char text[FILE_BYTES])
 {
     struct file *f;
@@ -23,8 +23,8 @@ static void read_text(struct io *io, const char *path, char text[FILE_BYTES])
     file_unref(f);
 }
 
-/* Field n of a `stat` file, counted from 1 as in proc(5). The second one is a name in parentheses, which may
- * hold anything. */
+/* Returns the field `n` of a `stat` file, counted from 1 as in proc(5). The second field is a name in
+ * parentheses, which may contain blanks, so the count begins after it. */
 static double stat_field(const char *text, int n)
 {
     const char *at = strrchr(text, ')');
@@ -36,7 +36,7 @@ static double stat_field(const char *text, int n)
 
 static double cpu_seconds_from_stat(const char *stat)
 {
-    return (stat_field(stat, 14) + stat_field(stat, 15)) / TICKS_A_SECOND;
+    return (stat_field(stat, 14) + stat_field(stat, 15)) / TICKS_A_SECOND; /* user and system time */
 }
 
 struct task_walk {
@@ -44,17 +44,21 @@ struct task_walk {
     struct process_reading *out;
 };
 
+/* Adds the processor time of one thread. Threads with the same name, such as those of the pool, are added
+ * up. */
 static void read_thread_cpu(void *arg, const char *name, bool is_dir)
 {
     const struct task_walk *w = arg;
     struct process_reading *out = w->out;
-    char path[64], text[FILE_BYTES], *open, *close;
+    char path[64];
+    char text[FILE_BYTES];
     struct thread_reading *t = out->threads;
 
     snprintf(path, sizeof(path), "/proc/self/task/%.20s/stat", name);
     read_text(w->io, path, text);
-    open = strchr(text, '(');
-    close = strrchr(text, ')');
+    const char *open = strchr(text, '(');
+    const char *close = strrchr(text, ')');
+
     if (!open || !close || close < open)
         return;
     struct slice thread = slice_of(open + 1, (size_t)(close - open - 1));

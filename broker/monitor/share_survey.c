@@ -7,18 +7,19 @@
 #include <stdlib.h>
 
 enum { STEP_PARTITIONS = 400, RESPONSE_MAX = 16 << 20 };
-/* Calls at a time. Their handlers go on after a timeout, so this limits what can pile up. */
+/* The most calls at a time. A call's handler goes on after the call's timeout, so this limits the work that
+ * can pile up. */
 enum { CALLS_MAX = 32 };
 
 /* A survey in progress. */
 struct run {
     struct share_survey *survey;
     struct msg *call;
-    int pending; /* the calls in progress, and the visit */
+    int pending; /* the calls in progress, plus 1 while the serving loops are visited */
     struct arena scratch;
     struct node_call list;
-    int next_group; /* in its response */
-    /* The serving loop that is being visited owns these. */
+    int next_group; /* an index into the response to `list` */
+    /* The remaining fields belong to the serving loop that is being visited. */
     struct msg visit;
     int loop;
     uint32_t at;
@@ -26,6 +27,7 @@ struct run {
     struct arena rows_arena;
 };
 
+/* Ends the survey when the last call and the visit of the serving loops have both ended. */
 static void finish_part(struct run *r)
 {
     if (--r->pending > 0)
@@ -52,15 +54,12 @@ static void add_topic_lag(
     const struct image_topic *topic = image_topic_by_id(s->image, from->topic_id);
     struct group_numbers g = {0};
 
-    each (partition, from->partitions) {
-        const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponsePartition *p =
-            partition;
-
+    each (p, from->partitions) {
         if (p->error_code || p->lag < 0)
             continue;
         g.partitions++;
         g.lag = count_add(g.lag, p->lag);
-        /* This is too low by the finished records beyond the start offset. */
+        /* This estimate of the end offset is too low by the acknowledged records beyond the start offset. */
         g.end += (uint64_t)p->start_offset + (uint64_t)p->lag;
     }
     if (!topic || g.partitions == 0 || s->result.lags.n == SHARE_SURVEY_SERIES_MAX)
@@ -91,7 +90,7 @@ const struct DescribeShareGroupOffsetsRequest *share_offsets_request(struct aren
 
     PROTO_ARRAY_NEW(a, DescribeShareGroupOffsetsRequest_DescribeShareGroupOffsetsRequestGroup, in->groups, 1);
     in->groups.v[0].group_id = group;
-    in->groups.v[0].topics.n = -1;
+    in->groups.v[0].topics.n = -1; /* null asks for all topics */
     return in;
 }
 
@@ -104,6 +103,7 @@ static void call_this_broker(struct run *r, struct node_call *call)
     channel_send(r->survey->channel, call);
 }
 
+/* Asks for the lag of the next groups, as far as CALLS_MAX and the deadline allow. */
 static void describe_more_groups(struct run *r)
 {
     const struct ListGroupsResponse *out = r->list.out;
@@ -174,6 +174,7 @@ struct delivery_numbers share_deliveries_of_group(const struct share_group_numbe
     return sum;
 }
 
+/* Adds one share partition's counts to the row of its group and topic. */
 static void add_share_partition(struct run *r, const struct share_numbers *p)
 {
     const struct image_topic *topic = image_topic_by_id(r->survey->image, p->id.topic_id);
@@ -199,7 +200,7 @@ static void add_share_partition(struct run *r, const struct share_numbers *p)
                                                    .stuck_err = p->dead_letter_err});
 }
 
-/* On a serving loop. */
+/* Runs on a serving loop, and counts that loop's next few share partitions. */
 static void count_deliveries(struct msg *msg)
 {
     struct run *r = container_of(msg, struct run, visit);
@@ -223,6 +224,7 @@ static int by_group(const void *a, const void *b)
                      ((const struct delivery_numbers *)b)->group);
 }
 
+/* Sends the visit to the next serving loop. After the last loop, sorts the rows into the result. */
 static void continue_visit(struct msg *msg)
 {
     struct run *r = container_of(msg, struct run, visit);

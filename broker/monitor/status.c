@@ -9,7 +9,7 @@
 
 void status_write_short(struct json *j, const char *name, struct slice text)
 {
-    json_text(j, name, text.len > STATUS_TEXT_MAX ? slice_of(text.p, STATUS_TEXT_MAX) : text);
+    json_text(j, name, slice_of(text.p, min(text.len, STATUS_TEXT_MAX)));
 }
 
 static void ids_write(struct json *j, const char *name, const int32_t *v, int n)
@@ -22,6 +22,8 @@ static void ids_write(struct json *j, const char *name, const int32_t *v, int n)
 
 /* ---- findings ---- */
 
+/* Writes the findings, with the time since which this node has seen each problem, if the metadata shows
+ * that. */
 static void findings_write(struct json *j, const struct diagnosis *d, const struct health *health)
 {
     int64_t since[FINDING_KINDS] = {[FINDING_PARTITIONS_OFFLINE] = health->offline_since,
@@ -132,14 +134,14 @@ static void topics_write(struct json *j, const struct image *image, const struct
     int n = 0;
 
     json_open(j, "topics", '[');
-    for (enum trouble pass = v->n_partitions ? OFFLINE : HEALTHY; pass <= HEALTHY; pass++) {
+    for (enum trouble listed = v->n_partitions ? OFFLINE : HEALTHY; listed <= HEALTHY; listed++) {
         struct image_topics topics = image_topics_from(image, SLICE_NULL);
         const struct image_topic *t;
 
         while (n < STATUS_TOPICS_MAX && (t = image_topics_next(&topics))) {
             const struct troubles troubles = topic_troubles(v, t);
 
-            if (troubles.worst != pass)
+            if (troubles.worst != listed)
                 continue;
             json_open(j, NULL, '{');
             topic_summary_write(j, t, &troubles);
@@ -162,6 +164,7 @@ static void moves_write(struct json *j, const struct image *image)
         const struct image_partition *p;
 
         while (n < OVERVIEW_MOVES_MAX && (p = image_partitions_next(&all))) {
+            /* p->ids has the replicas, then the ISR, then the replicas to remove, and then those to add. */
             const int32_t *removing = p->ids + p->n_replicas + p->n_isr;
             if (!partition_is_moving(p))
                 continue;
@@ -355,14 +358,17 @@ struct NodeStatusResponse *status_of_kafka_node(struct arena *a, int32_t node,
     return out;
 }
 
-/* If there are too many topics, those with the most traffic are written. */
+/* Sorts the topics with the most traffic first, because a long list is truncated. */
 static int by_traffic(const void *a, const void *b)
 {
-    const struct topic_numbers *x = *(const struct topic_numbers *const *)a,
-                               *y = *(const struct topic_numbers *const *)b;
-    uint64_t n = x->received_bytes + x->read_bytes, m = y->received_bytes + y->read_bytes;
+    const struct topic_numbers *x = *(const struct topic_numbers *const *)a;
+    const struct topic_numbers *y = *(const struct topic_numbers *const *)b;
+    const uint64_t x_bytes = x->received_bytes + x->read_bytes;
+    const uint64_t y_bytes = y->received_bytes + y->read_bytes;
 
-    return n != m ? (n < m) - (n > m) : slice_cmp(x->name, y->name);
+    if (x_bytes != y_bytes)
+        return x_bytes > y_bytes ? -1 : 1;
+    return slice_cmp(x->name, y->name);
 }
 
 static void topic_traffic_write(struct json *j, const struct topic_numbers *t)
@@ -392,7 +398,8 @@ static void traffic_write(struct json *j, const struct numbers *n)
     heap_free(heap, v);
 }
 
-/* Relies on the rows of each group being adjacent. */
+/* Writes one object for each group, with the group's lag over all its topics. The rows of each group must be
+ * adjacent. */
 static void groups_write(struct json *j, const char *key, const struct group_numbers *v, int n)
 {
     json_open(j, key, '[');
@@ -491,6 +498,8 @@ void status_write_clients(struct json *j, const struct telemetry *t, int64_t now
     arena_drop(&arena);
 }
 
+/* Writes the offsets and sizes of the partitions that this broker leads, among those that the page shows from
+ * `first` on. */
 static void led_partitions_write(struct json *j, const struct numbers *n, const struct topic_numbers *t,
                                  int32_t first)
 {

@@ -1,6 +1,7 @@
 #include "broker/monitor/system.h"
 #include "base/check.h"
 
+/* One question to the kernel, as a job of the pool. */
 struct probe {
     struct pool_job job;
     struct system_reader *of;
@@ -12,10 +13,10 @@ struct probe {
 struct system_reader {
     struct node *node;
     struct loop *loop;
-    struct pool_queue queue; /* has a turn for each probe */
+    struct pool_queue queue; /* lets all probes run at once, so that a hanging probe blocks no other */
     struct system_numbers numbers;
     struct process_reading process; /* the result of probes[0] */
-    struct msg *call;               /* of system_read() or system_reader_stop() */
+    struct msg *call;               /* the waiting call of system_read() or system_reader_stop(), or NULL */
     int64_t awaited_since_ns;       /* the call waits for the probes that began at this time or later */
     struct timer deadline;
     int n_probes;
@@ -33,6 +34,7 @@ static void run_probe(struct pool_job *job)
         process_read(io, &p->of->process);
 }
 
+/* Ends the waiting call. slowest_ns also counts a probe that has been hanging since an earlier call. */
 static void return_call(struct system_reader *r)
 {
     int64_t since = r->awaited_since_ns;
@@ -127,7 +129,7 @@ void system_reader_stop(struct system_reader *r, struct msg *call)
 {
     ASSERT(!r->call);
     r->call = call;
-    r->awaited_since_ns = 0;
+    r->awaited_since_ns = 0; /* the stop waits for every running probe */
     return_call_if_done(r);
 }
 

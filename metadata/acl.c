@@ -3,17 +3,24 @@
 #include "metadata/kinds/kinds.h"
 #include "proto/bigend.h"
 
-/* Three maps hold an ACL. The keys of the second and third are suffixes of the first one's:
+/* Three maps of the image hold each ACL. The keys of the second and third map are suffixes of the first map's
+ * key:
  *
  *   acl_rules   hash of the principal's name (8 bytes)  type  pattern  resource  id
  *   acl_names                                           type  pattern  resource  id
  *   acls                                                                         id
  *
  * The keys encode a resource's name so that names sort in reverse order: "abc" comes before "ab" and "a". So
- * one walk from "abc" on finds all ACLs that cover the name, and skips others in between: first the literal
- * ones, then the prefixes of the name, and last "*", which has the key of an empty prefix. */
-enum { HASH_BYTES = 8, KINDS = 2, ID_BYTES = sizeof(struct uuid), NAME_SOUGHT = 400 };
-enum { SEED = 1 }; /* of the hash; a collision of two principals only costs time */
+ * one walk from "abc" on finds all ACLs that cover that name, and skips the other ACLs in between. The walk
+ * finds first the literal ACLs, then those for prefixes of the name, and last those for "*", which has the
+ * key of an empty prefix. */
+enum { HASH_BYTES = 8, TYPE_AND_PATTERN_BYTES = 2, ID_BYTES = sizeof(struct uuid) };
+enum { NAME_END = 0xff }; /* follows the resource's name in a key */
+/* A search puts at most this many bytes of a name into its key, so that the key fits on the stack. The rest
+ * of a longer name is compared with each ACL that the search finds. */
+enum { NAME_SOUGHT = 400 };
+/* The seed for the hash of a principal's name needn't be secret, because a collision only costs time. */
+enum { SEED = 1 };
 
 static const char *const operations[] = {[OP_ANY] = "ANY",
                                          [OP_ALL] = "ALL",
@@ -80,25 +87,31 @@ struct slice principal_join(struct slice type, struct slice name, struct arena *
 struct principal principal_split(struct slice text)
 {
     const uint8_t *colon = text.len ? memchr(text.p, ':', text.len) : NULL;
-    size_t at = colon ? (size_t)(colon - text.p) : 0;
 
-    return colon ? (struct principal){.type = slice_of(text.p, at),
-                                      .name = slice_of(colon + 1, text.len - at - 1)}
-                 : (struct principal){.type = slice_of(text.p, 0), .name = text};
+    if (!colon)
+        return (struct principal){.type = slice_of(text.p, 0), .name = text};
+    const size_t type_len = (size_t)(colon - text.p);
+
+    return (struct principal){.type = slice_of(text.p, type_len),
+                              .name = slice_of(colon + 1, text.len - type_len - 1)};
 }
 
 /* ---- keys ---- */
 
-/* Encodes a name with one or two bytes for each of its bytes.
- * No encoded byte is 0xff, which marks the end of the name. */
+/* Writes a resource's name as a part of a key, and returns the number of bytes written. Each byte is
+ * inverted, so that names sort in reverse order. No encoded byte may be NAME_END, so the two highest values,
+ * 0xfe and 0xff, take two bytes each. */
 static size_t encode_name(uint8_t *to, struct slice name)
 {
     uint8_t *at = to;
 
     for (size_t i = 0; i < name.len; i++) {
-        if (name.p[i] >= 0xfe)
+        if (name.p[i] < 0xfe) {
+            *at++ = (uint8_t)(0xfe - name.p[i]);
+        } else {
             *at++ = 0;
-        *at++ = name.p[i] >= 0xfe ? (uint8_t)(0xff - name.p[i]) : (uint8_t)(0xfe - name.p[i]);
+            *at++ = (uint8_t)(0xff - name.p[i]);
+        }
     }
     return (size_t)(at - to);
 }
@@ -112,6 +125,7 @@ static size_t encoded_name_len(struct slice name)
     return len;
 }
 
+/* Copies `text` to *at, advances *at, and returns the copy. */
 static struct slice copy_text(uint8_t **at, struct slice text)
 {
     struct slice out = slice_of(*at, text.len);
@@ -124,29 +138,37 @@ static struct slice copy_text(uint8_t **at, struct slice text)
 
 struct image_acl *image_acl_make(struct free_list *fl, const struct AccessControlEntryRecord *r)
 {
-    const bool any = r->pattern_type == ACL_LITERAL && slice_eq(r->resource_name, SLICE("*"));
-    struct slice name = any ? SLICE_NULL : r->resource_name;
-    size_t folded = encoded_name_len(name), key = HASH_BYTES + KINDS + folded + 1 + ID_BYTES;
+    const bool is_wildcard = r->pattern_type == ACL_LITERAL && slice_eq(r->resource_name, SLICE("*"));
+    const struct slice name = is_wildcard ? SLICE_NULL : r->resource_name;
+    const size_t key_len = HASH_BYTES + TYPE_AND_PATTERN_BYTES + encoded_name_len(name) + 1 + ID_BYTES;
     struct image_acl *a =
-        heap_alloc(fl->heap, sizeof(*a) + key + r->resource_name.len + r->principal.len + r->host.len);
-    uint8_t *start = (uint8_t *)(a + 1), *at = start + HASH_BYTES;
+        heap_alloc(fl->heap, sizeof(*a) + key_len + r->resource_name.len + r->principal.len + r->host.len);
+    uint8_t *key = (uint8_t *)(a + 1);
+    uint8_t *at = key + HASH_BYTES;
 
-    a->ref.refs = 3;
+    a->ref.refs = 3; /* one for each map */
     a->acl = *r;
+
+    /* The three keys share their bytes, which follow the struct. The hash is written below, once the
+     * principal is parsed. */
     *at++ = (uint8_t)r->resource_type;
-    *at++ = any ? ACL_PREFIXED : (uint8_t)r->pattern_type;
+    *at++ = is_wildcard ? ACL_PREFIXED : (uint8_t)r->pattern_type;
     at += encode_name(at, name);
-    *at++ = 0xff;
+    *at++ = NAME_END;
     memcpy(at, r->id.b, ID_BYTES);
     a->id_key = slice_of(at, ID_BYTES);
-    a->rule_key = slice_of(start, key);
-    a->name_key = slice_of(start + HASH_BYTES, key - HASH_BYTES);
+    a->rule_key = slice_of(key, key_len);
+    a->name_key = slice_of(key + HASH_BYTES, key_len - HASH_BYTES);
     at += ID_BYTES;
+
+    /* The ACL outlives its record, so the texts are copied behind the key. */
     a->acl.resource_name = copy_text(&at, r->resource_name);
     a->acl.principal = copy_text(&at, r->principal);
     a->acl.host = copy_text(&at, r->host);
+
+    /* The principal and the host are parsed once here, and not for each request. */
     a->who = principal_split(a->acl.principal);
-    put_be64(start, map_hash(SEED, a->who.name));
+    put_be64(key, map_hash(SEED, a->who.name));
     a->any_host = slice_eq(a->acl.host, SLICE("*"));
     a->host_known = !a->any_host && ip_range_parse(a->acl.host, &a->hosts);
     return a;
@@ -154,97 +176,109 @@ struct image_acl *image_acl_make(struct free_list *fl, const struct AccessContro
 
 /* ---- searching ---- */
 
-/* Walks the ACLs that cover a name: in acl_rules those of one hash, or all in acl_names. */
+/* An iterator over the ACLs that cover one resource. In the map acl_rules, the iterator finds the ACLs whose
+ * principal has one hash. In the map acl_names, it finds the ACLs of all principals. */
 struct acl_search {
     const struct pmap *map;
-    bool prefixed; /* the walk has passed the literal ACLs */
-    struct slice name;
+    bool is_past_literals; /* only ACLs for prefixes and for "*" are left */
+    struct slice name;     /* of the resource */
     struct pmap_iter it;
-    uint8_t key[HASH_BYTES + KINDS + 2 * NAME_SOUGHT + 1];
-    size_t head, len; /* lengths of the part of `key` before the pattern, and of the whole key */
+    uint8_t key[HASH_BYTES + TYPE_AND_PATTERN_BYTES + 2 * NAME_SOUGHT + 1];
+    size_t head_len; /* of the part of `key` before the pattern, which is the same for the whole search */
+    size_t key_len;
 };
 
-/* Returns the first key of the ACLs whose name is the first `len` bytes of the resource's name. The key has
- * at most NAME_SOUGHT of these bytes. */
-static struct slice search_key(struct acl_search *c, size_t len)
+/* Sets s->key to the lowest key of the ACLs whose name is the first `len` bytes of the resource's name, and
+ * returns that key. The key has at most NAME_SOUGHT of these bytes. */
+static struct slice search_key(struct acl_search *s, size_t len)
 {
-    c->key[c->head] = c->prefixed ? ACL_PREFIXED : ACL_LITERAL;
-    c->len = c->head + 1;
-    c->len += encode_name(c->key + c->len, slice_of(c->name.p, min(len, NAME_SOUGHT)));
+    s->key[s->head_len] = s->is_past_literals ? ACL_PREFIXED : ACL_LITERAL;
+    s->key_len = s->head_len + 1;
+    s->key_len += encode_name(s->key + s->key_len, slice_of(s->name.p, min(len, NAME_SOUGHT)));
     if (len <= NAME_SOUGHT)
-        c->key[c->len++] = 0xff;
-    return slice_of(c->key, c->len);
+        s->key[s->key_len++] = NAME_END;
+    return slice_of(s->key, s->key_len);
 }
 
-/* Starts the search. With from = ACL_PREFIXED it skips literal ACLs, except "*". */
-static void search_begin(struct acl_search *c, const struct pmap *map, const uint64_t *hash,
+/* Starts a search for the ACLs that cover the resource `name`. `hash` is that of a principal for the map
+ * acl_rules, and NULL for acl_names. If `from` is ACL_PREFIXED, the search skips the literal ACLs, except
+ * those for "*". */
+static void search_begin(struct acl_search *s, const struct pmap *map, const uint64_t *hash,
                          enum acl_resource type, enum acl_pattern from, struct slice name)
 {
-    c->map = map;
-    c->prefixed = from == ACL_PREFIXED;
-    c->name = name;
-    c->head = 0;
+    s->map = map;
+    s->is_past_literals = from == ACL_PREFIXED;
+    s->name = name;
+    s->head_len = 0;
     if (hash) {
-        put_be64(c->key, *hash);
-        c->head = HASH_BYTES;
+        put_be64(s->key, *hash);
+        s->head_len = HASH_BYTES;
     }
-    c->key[c->head++] = (uint8_t)type;
-    c->it = pmap_from(map, search_key(c, name.len));
+    s->key[s->head_len++] = (uint8_t)type;
+    s->it = pmap_from(map, search_key(s, name.len));
 }
 
 static size_t common_prefix_len(struct slice a, struct slice b)
 {
-    size_t n = min(a.len, b.len), i = 0;
+    const size_t n = min(a.len, b.len);
+    size_t i = 0;
 
     while (i < n && a.p[i] == b.p[i])
         i++;
     return i;
 }
 
-static const struct image_acl *search_next(struct acl_search *c)
+/* Returns the next ACL that covers the resource, or NULL at the end. The search jumps over the ACLs of other
+ * resources, so that thousands of those don't slow a request down. */
+static const struct image_acl *search_next(struct acl_search *s)
 {
-    const struct image_acl *a;
+    for (const struct image_acl *a; (a = (const struct image_acl *)pmap_next(&s->it));) {
+        const struct slice key = s->map->kind->key(&a->ref);
 
-    while ((a = (const struct image_acl *)pmap_next(&c->it))) {
-        struct slice key = c->map->kind->key(&a->ref), prefix = a->acl.resource_name;
-        size_t same;
-
-        if (memcmp(key.p, c->key, c->head) != 0)
-            return NULL;
-        if (!c->prefixed) {
-            if (key.len >= c->len && memcmp(key.p, c->key, c->len) == 0) {
-                if (slice_eq(a->acl.resource_name, c->name))
+        if (memcmp(key.p, s->key, s->head_len) != 0)
+            return NULL; /* the ACLs of another principal or resource type begin here */
+        if (!s->is_past_literals) {
+            if (key_has_prefix(key, slice_of(s->key, s->key_len))) {
+                if (slice_eq(a->acl.resource_name, s->name))
                     return a;
-                continue;
+                continue; /* the names differ only after NAME_SOUGHT bytes */
             }
-            c->prefixed = true;
-            if (slice_cmp(key, search_key(c, c->name.len)) < 0) {
-                pmap_skip_to(&c->it, slice_of(c->key, c->len));
+            /* The resource has no further literal ACL. Jump to the longest prefix of its name, unless the
+             * iterator is already there. */
+            s->is_past_literals = true;
+            if (slice_cmp(key, search_key(s, s->name.len)) < 0) {
+                pmap_skip_to(&s->it, slice_of(s->key, s->key_len));
                 continue;
             }
         }
-        if (a->acl.pattern_type == ACL_LITERAL) /* "*" */
-            prefix.len = 0;
-        same = common_prefix_len(prefix, c->name);
-        if (same == prefix.len)
+        const bool is_wildcard = a->acl.pattern_type == ACL_LITERAL;
+        const struct slice prefix = is_wildcard ? SLICE_NULL : a->acl.resource_name;
+        const size_t common = common_prefix_len(prefix, s->name);
+
+        if (common == prefix.len)
             return a;
-        if (same < NAME_SOUGHT)
-            pmap_skip_to(&c->it, search_key(c, same));
+        /* This ACL is for other resources, and the next prefix that can match is the common part. For
+         * example, if the search for "orders" finds the prefix "orb", it jumps to "or". */
+        if (common < NAME_SOUGHT)
+            pmap_skip_to(&s->it, search_key(s, common));
     }
     return NULL;
 }
 
 /* ---- deciding ---- */
 
+/* Returns true if the ACL is for the operation `op`, or allows an operation that includes `op`. */
 static bool operation_covers(const struct AccessControlEntryRecord *a, enum acl_operation op)
 {
     if (a->operation == OP_ALL || a->operation == (int)op)
         return true;
     if (a->permission_type != ACL_ALLOW)
         return false;
+    const bool includes_describe = a->operation == OP_READ || a->operation == OP_WRITE ||
+                                   a->operation == OP_DELETE || a->operation == OP_ALTER;
+
     if (op == OP_DESCRIBE)
-        return a->operation == OP_READ || a->operation == OP_WRITE || a->operation == OP_DELETE ||
-               a->operation == OP_ALTER;
+        return includes_describe;
     return op == OP_DESCRIBE_CONFIGS && a->operation == OP_ALTER_CONFIGS;
 }
 
@@ -253,11 +287,17 @@ static bool principal_eq(struct principal a, struct principal b)
     return slice_eq(a.name, b.name) && slice_eq(a.type, b.type);
 }
 
+/* Returns true if the ACL counts for a client at the address `ip`. A NULL `ip` asks for at least one address:
+ * then a permission for any host counts, but a denial only if it is for all hosts. */
 static bool host_matches(const struct image_acl *a, const uint8_t *ip)
 {
+    if (a->any_host)
+        return true;
+    if (!a->host_known)
+        return false;
     if (!ip)
-        return a->any_host || (a->host_known && a->acl.permission_type == ACL_ALLOW);
-    return a->any_host || (a->host_known && ip_range_has(&a->hosts, ip));
+        return a->acl.permission_type == ACL_ALLOW;
+    return ip_range_has(&a->hosts, ip);
 }
 
 static bool acl_applies(const struct image_acl *a, const struct acl_question *q)
@@ -265,16 +305,16 @@ static bool acl_applies(const struct image_acl *a, const struct acl_question *q)
     return operation_covers(&a->acl, q->operation) && principal_eq(a->who, q->who) && host_matches(a, q->ip);
 }
 
-/* Checks the ACLs of one principal. Returns `result` unchanged if none of them applies. */
+/* Decides by the ACLs that name exactly the principal q->who. Returns `result`, the outcome so far, if none
+ * of those ACLs applies. */
 static enum acl_result decide_for_principal(const struct image *i, const struct acl_question *q,
                                             enum acl_result result)
 {
-    uint64_t hash = map_hash(SEED, q->who.name);
-    const struct image_acl *a;
-    struct acl_search c;
+    const uint64_t hash = map_hash(SEED, q->who.name);
+    struct acl_search search;
 
-    search_begin(&c, &i->acl_rules, &hash, q->type, ACL_LITERAL, q->name);
-    while ((a = search_next(&c))) {
+    search_begin(&search, &i->acl_rules, &hash, q->type, ACL_LITERAL, q->name);
+    for (const struct image_acl *a; (a = search_next(&search));) {
         if (!acl_applies(a, q))
             continue;
         if (a->acl.permission_type != ACL_ALLOW)
@@ -284,70 +324,83 @@ static enum acl_result decide_for_principal(const struct image *i, const struct 
     return result;
 }
 
+/* The ACLs of "User:*" apply to every client. */
 static const struct principal everybody = {.type = {.p = (uint8_t *)"User", .len = sizeof("User") - 1},
                                            .name = {.p = (uint8_t *)"*", .len = 1}};
 
 enum acl_result acl_decide(const struct image *i, const struct acl_question *q)
 {
-    struct acl_question all = *q;
-    enum acl_result result = decide_for_principal(i, q, ACL_NO_MATCH);
+    const enum acl_result result = decide_for_principal(i, q, ACL_NO_MATCH);
+    struct acl_question for_everybody = *q;
 
-    all.who = everybody;
-    return result == ACL_DENIED ? result : decide_for_principal(i, &all, result);
+    if (result == ACL_DENIED)
+        return ACL_DENIED;
+    for_everybody.who = everybody;
+    return decide_for_principal(i, &for_everybody, result);
 }
 
 bool acl_exists(const struct image *i, enum acl_resource type, struct slice name)
 {
-    struct acl_search c;
+    struct acl_search search;
 
-    search_begin(&c, &i->acl_names, NULL, type, ACL_LITERAL, name);
-    return search_next(&c) != NULL;
+    search_begin(&search, &i->acl_names, NULL, type, ACL_LITERAL, name);
+    return search_next(&search) != NULL;
 }
 
 /* ---- any resource of a type ---- */
 
-/* Returns true if a denial covers everything that the permission `allowed` covers. */
-static bool is_denied(const struct image *i, const struct acl_question *q, struct principal who,
-                      const struct AccessControlEntryRecord *allowed)
+/* Returns true if one denial for the principal `who` covers all resources that the permission `allowed`
+ * covers. */
+static bool is_denied_for(const struct image *i, const struct acl_question *q, struct principal who,
+                          const struct AccessControlEntryRecord *allowed)
 {
-    uint64_t hash = map_hash(SEED, who.name);
+    const uint64_t hash = map_hash(SEED, who.name);
     struct acl_question asked = *q;
-    const struct image_acl *a;
-    struct acl_search c;
+    struct acl_search search;
 
     asked.who = who;
-    search_begin(&c, &i->acl_rules, &hash, q->type, (enum acl_pattern)allowed->pattern_type,
+    search_begin(&search, &i->acl_rules, &hash, q->type, (enum acl_pattern)allowed->pattern_type,
                  allowed->resource_name);
-    while ((a = search_next(&c)))
+    for (const struct image_acl *a; (a = search_next(&search));)
         if (a->acl.permission_type != ACL_ALLOW && acl_applies(a, &asked))
             return true;
     return false;
 }
 
+/* Returns true if a denial, for the client or for everybody, makes the permission `allowed` worthless. */
+static bool is_denied(const struct image *i, const struct acl_question *q,
+                      const struct AccessControlEntryRecord *allowed)
+{
+    return is_denied_for(i, q, q->who, allowed) || is_denied_for(i, q, everybody, allowed);
+}
+
+/* Returns true if the principal `who`, which is the client or everybody, has a permission for some resource
+ * of the type q->type, and no denial outweighs that permission. */
 static bool allows_some_resource(const struct image *i, const struct acl_question *q, struct principal who)
 {
     uint8_t head[HASH_BYTES + 1];
     struct acl_question asked = *q;
-    const struct image_acl *a;
-    struct pmap_iter it;
 
     asked.who = who;
     put_be64(head, map_hash(SEED, who.name));
     head[HASH_BYTES] = (uint8_t)q->type;
-    it = pmap_from(&i->acl_rules, slice_of(head, sizeof(head)));
-    while ((a = (const struct image_acl *)pmap_next(&it)) && memcmp(a->rule_key.p, head, sizeof(head)) == 0)
-        if (a->acl.permission_type == ACL_ALLOW && acl_applies(a, &asked) &&
-            !is_denied(i, q, q->who, &a->acl) && !is_denied(i, q, everybody, &a->acl))
+    struct pmap_iter it = pmap_from(&i->acl_rules, slice_of(head, sizeof(head)));
+
+    for (const struct image_acl *a; (a = (const struct image_acl *)pmap_next(&it));) {
+        if (memcmp(a->rule_key.p, head, sizeof(head)) != 0)
+            break; /* the ACLs of another principal or resource type begin here */
+        if (a->acl.permission_type == ACL_ALLOW && acl_applies(a, &asked) && !is_denied(i, q, &a->acl))
             return true;
+    }
     return false;
 }
 
-/* A denial for "*" outweighs everything. */
 bool acl_allows_some(const struct image *i, const struct acl_question *q)
 {
-    const struct AccessControlEntryRecord all = {.pattern_type = ACL_LITERAL, .resource_name = SLICE("*")};
+    const struct AccessControlEntryRecord all_resources = {.pattern_type = ACL_LITERAL,
+                                                           .resource_name = SLICE("*")};
 
-    if (is_denied(i, q, q->who, &all) || is_denied(i, q, everybody, &all))
+    if (is_denied(i, q, &all_resources)) /* a denial for "*" outweighs every permission */
         return false;
     return allows_some_resource(i, q, q->who) || allows_some_resource(i, q, everybody);
 }
@@ -359,8 +412,9 @@ static bool text_matches(struct slice wanted, struct slice text)
     return !wanted.p || slice_eq(wanted, text);
 }
 
-/* A filter with MATCH finds all ACLs that apply to the resource.
- * Other filters compare the names as they were written. */
+/* Compares an ACL's resource with a filter. A filter with the pattern type MATCH finds all ACLs that apply to
+ * the filter's resource, including those for prefixes and for "*". Other filters compare the names as they
+ * were written. */
 static bool resource_matches(const struct acl_filter *f, const struct AccessControlEntryRecord *a)
 {
     if (f->resource_type != RES_ANY && f->resource_type != a->resource_type)
@@ -376,23 +430,33 @@ static bool resource_matches(const struct acl_filter *f, const struct AccessCont
 
 bool acl_matches(const struct acl_filter *f, const struct AccessControlEntryRecord *a)
 {
+    if (f->operation != OP_ANY && f->operation != a->operation)
+        return false;
+    if (f->permission != ACL_ANY_PERMISSION && f->permission != a->permission_type)
+        return false;
     return resource_matches(f, a) && text_matches(f->principal, a->principal) &&
-           text_matches(f->host, a->host) && (f->operation == OP_ANY || f->operation == a->operation) &&
-           (f->permission == ACL_ANY_PERMISSION || f->permission == a->permission_type);
+           text_matches(f->host, a->host);
+}
+
+bool acl_equal(const struct AccessControlEntryRecord *a, const struct AccessControlEntryRecord *b)
+{
+    if (a->resource_type != b->resource_type || a->pattern_type != b->pattern_type)
+        return false;
+    if (a->operation != b->operation || a->permission_type != b->permission_type)
+        return false;
+    return slice_eq(a->resource_name, b->resource_name) && slice_eq(a->principal, b->principal) &&
+           slice_eq(a->host, b->host);
 }
 
 bool acl_has_duplicate(const struct image *i, const struct AccessControlEntryRecord *r)
 {
-    uint64_t hash = map_hash(SEED, principal_split(r->principal).name);
-    const struct image_acl *a;
-    struct acl_search c;
+    const uint64_t hash = map_hash(SEED, principal_split(r->principal).name);
+    struct acl_search search;
 
-    search_begin(&c, &i->acl_rules, &hash, (enum acl_resource)r->resource_type,
+    search_begin(&search, &i->acl_rules, &hash, (enum acl_resource)r->resource_type,
                  (enum acl_pattern)r->pattern_type, r->resource_name);
-    while ((a = search_next(&c)))
-        if (a->acl.pattern_type == r->pattern_type && slice_eq(a->acl.resource_name, r->resource_name) &&
-            slice_eq(a->acl.principal, r->principal) && slice_eq(a->acl.host, r->host) &&
-            a->acl.operation == r->operation && a->acl.permission_type == r->permission_type)
+    for (const struct image_acl *a; (a = search_next(&search));)
+        if (acl_equal(&a->acl, r))
             return true;
     return false;
 }

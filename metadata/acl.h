@@ -106,5 +106,7 @@ struct acl_filter {
     struct slice resource, principal, host;
 };
 bool acl_matches(const struct acl_filter *f, const struct AccessControlEntryRecord *a);
+/* Returns true if the two ACLs differ at most in their ids. */
+bool acl_equal(const struct AccessControlEntryRecord *a, const struct AccessControlEntryRecord *b);
 /* Returns true if the image already has an ACL that equals `a`. */
 bool acl_has_duplicate(const struct image *i, const struct AccessControlEntryRecord *a);

@@ -3,10 +3,10 @@
 
 bool principal_is_listed(const char *list, const struct principal *who)
 {
-    struct slice rest = list ? SLICE(list) : SLICE_NULL, one;
+    struct slice rest = list ? SLICE(list) : SLICE_NULL;
 
-    while (slice_cut(&rest, ';', &one)) {
-        struct principal p = principal_split(slice_trim(one));
+    for (struct slice entry; slice_cut(&rest, ';', &entry);) {
+        const struct principal p = principal_split(slice_trim(entry));
 
         if (p.type.len > 0 && slice_eq(p.name, who->name) && slice_eq(p.type, who->type))
             return true;
@@ -18,6 +18,8 @@ bool acl_allows(const struct image *i, const struct acl_question *q, bool allows
 {
     const enum acl_result result = acl_decide(i, q);
 
-    return result == ACL_NO_MATCH ? allows_everyone && !acl_exists(i, q->type, q->name)
-                                  : result == ACL_ALLOWED;
+    if (result != ACL_NO_MATCH)
+        return result == ACL_ALLOWED;
+    /* allow.everyone.if.no.acl.found opens only those resources that have no ACL for any principal. */
+    return allows_everyone && !acl_exists(i, q->type, q->name);
 }

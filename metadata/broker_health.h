@@ -69,10 +69,10 @@ struct BrokerHeartbeatRequest;
 struct broker_health;
 
 struct broker_health *health_new(struct heap *h);
-void health_drop(struct broker_health *a);
+void health_drop(struct broker_health *all);
 /* Forgets all health reports of the brokers. Also forgets which brokers exist, until the next
  * health_set_image(). */
-void health_clear(struct broker_health *a);
+void health_clear(struct broker_health *all);
 
 enum health_news {
     NEWS_NONE,
@@ -83,48 +83,48 @@ enum health_news {
 /* Updates this module's list of registered brokers from the metadata. Call it with each committed image.
  * Returns true if the set of active brokers (unfenced, and not shutting down) has changed, or if the number
  * of a broker's log directories has changed. */
-bool health_set_image(struct broker_health *a, const struct image *image);
+bool health_set_image(struct broker_health *all, const struct image *image);
 /* Stores the health problems that a broker's heartbeat lists. Returns the most urgent kind of change since
  * that broker's previous heartbeat. Ignores a heartbeat whose broker epoch differs from the epoch in the
  * image of the last health_set_image(). Each heartbeat also accepts the cuts whose wait is over. */
-enum health_news health_note(struct broker_health *a, const struct BrokerHeartbeatRequest *beat,
+enum health_news health_note(struct broker_health *all, const struct BrokerHeartbeatRequest *beat,
                              int64_t now_ms);
 /* Notes that `n_partitions` partitions were changed because of cuts (rule 5). */
-void health_charge_moves(struct broker_health *a, int32_t n_partitions, int64_t now_ms);
+void health_charge_moves(struct broker_health *all, int32_t n_partitions, int64_t now_ms);
 /* Marks each broker that hasn't yet sent a health report to this controller as overdue. The controller then
  * treats the log directories of such a broker as if their disks hung. */
-void health_set_overdue(struct broker_health *a);
+void health_set_overdue(struct broker_health *all);
 
 /* ---- queries ---- */
 
-bool health_has_problems(const struct broker_health *a);
+bool health_has_problems(const struct broker_health *all);
 /* Returns true if this controller has had no health report from the broker yet. */
-bool health_await_report(const struct broker_health *a, int32_t broker);
-bool health_has_writable_dir(const struct broker_health *a, int32_t broker);
+bool health_await_report(const struct broker_health *all, int32_t broker);
+bool health_has_writable_dir(const struct broker_health *all, int32_t broker);
 /* Returns the health of the replica of partition `p` that `broker` keeps in the log directory `dir`. Reads
  * only p->topic, p->index and p->replicas. */
-enum replica_health health_of_replica(const struct broker_health *a, const struct record_partition *p,
+enum replica_health health_of_replica(const struct broker_health *all, const struct record_partition *p,
                                       int32_t broker, struct uuid dir);
 /* Returns true if the broker has sent a health report, and that report lists no damage of its replica of `p`.
  * If the report's list of damaged replicas is full, the list may be incomplete, so the result is false for
  * all replicas of the broker. */
-bool health_is_whole(const struct broker_health *a, const struct record_partition *p, int32_t broker);
+bool health_is_whole(const struct broker_health *all, const struct record_partition *p, int32_t broker);
 /* Returns a copy, in `arena`, of the list of the broker's damaged and offline replicas, so that another loop
  * can read it. */
-struct listed_replicas health_copy_damaged(const struct broker_health *a, int32_t broker,
+struct listed_replicas health_copy_damaged(const struct broker_health *all, int32_t broker,
                                            struct arena *arena);
 /* Returns true if the broker reports its replica of `p` as unverified: no manifest (log/manifest.h) proves
  * yet that the log is complete. If the report's list is full, all replicas of the broker count as unverified.
  * An unverified replica isn't unhealthy: after an upgrade, all replicas are unverified. */
-bool health_is_unverified(const struct broker_health *a, const struct record_partition *p, int32_t broker);
+bool health_is_unverified(const struct broker_health *all, const struct record_partition *p, int32_t broker);
 /* True if `follower` reports that it can't fetch from `leader`, and that cut is accepted. */
-bool health_has_cut(const struct broker_health *a, int32_t follower, int32_t leader);
+bool health_has_cut(const struct broker_health *all, int32_t follower, int32_t leader);
 /* Returns the number of reports "I can't fetch from that broker" that involve `broker`: those that it makes,
  * and those that others make about it. Cuts that aren't accepted count too, so that an election which has to
  * take place anyway avoids the broker. */
-int health_count_cuts(const struct broker_health *a, int32_t broker);
+int health_count_cuts(const struct broker_health *all, int32_t broker);
 
 /* Why a cut isn't accepted. BrokerHeartbeat and NodeStatus carry these numbers. */
 enum cut_wait { CUT_WAIT_NONE = 0, CUT_WAIT_BUDGET = 1, CUT_WAIT_MOST_ACCUSED = 2 };
 /* Returns why a cut that the broker reports isn't accepted, or CUT_WAIT_NONE if all of them are. */
-enum cut_wait health_cut_wait(const struct broker_health *a, int32_t broker);
+enum cut_wait health_cut_wait(const struct broker_health *all, int32_t broker);

@@ -15,9 +15,10 @@ const struct feature_row FEATURES[] = {
     {FEATURE_WEIR, 0, WEIR_VERSION, INITIAL(weir), .default_from = {0}},
 };
 
+/* The levels of metadata.version, with Kafka's names. */
 static const struct {
     const char *name;
-    bool adds_metadata; /* it has new records or fields */
+    bool adds_metadata; /* the level has new records or fields */
 } METADATA_VERSIONS[METADATA_VERSION + 1] = {
     [7] = {"3.3-IV3", true},
     [8] = {"3.4-IV0", true},
@@ -56,12 +57,15 @@ int16_t feature_default_level(const struct feature_row *f, int metadata_version)
 
 int metadata_version_find(const char *text)
 {
-    size_t len = strlen(text);
+    const size_t len = strlen(text);
 
+    /* The search goes downwards, so that a release such as "4.4" finds its last level. */
     for (int level = METADATA_VERSION; level >= METADATA_VERSION_MIN; level--) {
         const char *name = METADATA_VERSIONS[level].name;
 
-        if (strncmp(name, text, len) == 0 && (name[len] == 0 || name[len] == '-'))
+        if (strncmp(name, text, len) != 0)
+            continue;
+        if (name[len] == 0 || name[len] == '-')
             return level;
     }
     return -1;
@@ -102,6 +106,6 @@ struct initial_features initial_features_of(int16_t metadata_version)
 
     for (int i = 0; i < FEATURE_COUNT; i++)
         initial_level_set(&levels, &FEATURES[i], feature_default_level(&FEATURES[i], metadata_version));
-    levels.kraft = 0; /* it follows from how the first voters are named */
+    levels.kraft = 0; /* kraft.version follows from how the first voters are named */
     return levels;
 }

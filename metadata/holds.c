@@ -5,10 +5,16 @@
 
 #define VERSION_WORD "v1"
 
-/* What a broker has of the partitions that a request names. */
+/* Whether a broker has any replica, and is any preferred leader, among the partitions that a request
+ * names. */
+struct broker_roles {
+    bool has_replica, leads;
+};
+
+/* A broker's roles before the request, and after its reassignments. */
 struct broker_share {
     int32_t broker;
-    bool has_replica[2], leads[2]; /* before the request, and after it */
+    struct broker_roles before, after;
 };
 
 /* ---- the list ---- */
@@ -18,6 +24,7 @@ struct slice holds_text(const struct image *image)
     return image_config(image, CONFIG_BROKER, SLICE(""), SETTING_BALANCER_HOLDS);
 }
 
+/* Parses TOPIC_ID:BEGIN_MS, *:BEGIN_MS or BROKER_ID:BEGIN_MS. Returns false if the entry is malformed. */
 static bool decode_entry(struct slice word, struct hold *out)
 {
     struct slice what;
@@ -28,11 +35,13 @@ static bool decode_entry(struct slice word, struct hold *out)
         return false;
     if (what.len == UUID_TEXT_LEN)
         return uuid_parse(what, &out->topic);
-    out->kind = slice_is(what, "*") ? HOLD_ALL_TOPICS : HOLD_BROKER;
-    if (out->kind == HOLD_ALL_TOPICS)
+    if (slice_is(what, "*")) {
+        out->kind = HOLD_ALL_TOPICS;
         return true;
+    }
     if (!slice_int(what, 0, INT32_MAX, &broker))
         return false;
+    out->kind = HOLD_BROKER;
     out->broker = (int32_t)broker;
     return true;
 }
@@ -60,7 +69,7 @@ struct slice holds_encode(struct arena *a, struct holds holds)
         return SLICE_NULL;
     bytes_init(&all, a->heap);
     bytes_printf(&all, VERSION_WORD);
-    for (const struct hold *h = holds.v; h < holds.v + holds.n; h++) {
+    each (h, holds) {
         uuid_text(h->topic, id);
         if (h->kind == HOLD_BROKER)
             bytes_printf(&all, " %d:%lld", h->broker, (long long)h->begin_ms);
@@ -89,7 +98,7 @@ int64_t hold_ms_left(const struct hold *h, int64_t now_ms, int64_t hold_ms)
 
     if (age_ms >= hold_ms || -age_ms >= hold_ms)
         return 0;
-    return age_ms > 0 ? hold_ms - age_ms : hold_ms;
+    return hold_ms - max(age_ms, 0);
 }
 
 /* ---- decisions ---- */
@@ -104,34 +113,50 @@ struct hold_changes holds_begin(const struct image *tip, struct ctl_out *o)
     return c;
 }
 
+static bool have_same_subject(const struct hold *a, const struct hold *b)
+{
+    return a->kind == b->kind && a->broker == b->broker && uuid_eq(a->topic, b->topic);
+}
+
+/* Adds the hold `h`, which begins now, in place of any older hold of the same topic or broker. */
 static void begin_hold(struct hold_changes *c, struct hold h)
 {
     h.begin_ms = max(c->out->now_ms, 0);
     for (int i = c->holds.n - 1; i >= 0; i--)
-        if (c->holds.v[i].kind == h.kind && c->holds.v[i].broker == h.broker &&
-            uuid_eq(c->holds.v[i].topic, h.topic))
+        if (have_same_subject(&c->holds.v[i], &h))
             vector_remove(&c->holds, i, 1);
     *vector_add(c->out->work, &c->holds) = h;
     if (c->holds.n <= HOLDS_MAX)
         return;
-    /* Invariant 2. The oldest holds of brokers go too, if that isn't enough. */
+    /* The list is too long, so one hold of all topics replaces the holds of single topics (invariant 2). If
+     * that isn't enough, the oldest holds of brokers go too. */
     for (int i = c->holds.n - 1; i >= 0; i--)
         if (c->holds.v[i].kind != HOLD_BROKER || c->holds.n - i >= HOLDS_MAX)
             vector_remove(&c->holds, i, 1);
     *vector_add(c->out->work, &c->holds) = (struct hold){.kind = HOLD_ALL_TOPICS, .begin_ms = h.begin_ms};
 }
 
+static struct broker_share *find_or_add_share(struct hold_changes *c, int32_t broker)
+{
+    each (share, c->shares)
+        if (share->broker == broker)
+            return share;
+    struct broker_share *added = vector_add(c->out->work, &c->shares);
+
+    added->broker = broker;
+    return added;
+}
+
+/* Notes the roles of the brokers in one partition's list of replicas, before or after the reassignment. The
+ * first replica is the preferred leader. */
 static void note_replicas(struct hold_changes *c, struct ids replicas, bool is_after)
 {
     for (int i = 0; i < replicas.n; i++) {
-        int at = 0;
+        struct broker_share *share = find_or_add_share(c, replicas.v[i]);
+        struct broker_roles *roles = is_after ? &share->after : &share->before;
 
-        while (at < c->shares.n && c->shares.v[at].broker != replicas.v[i])
-            at++;
-        if (at == c->shares.n)
-            *vector_add(c->out->work, &c->shares) = (struct broker_share){.broker = replicas.v[i]};
-        c->shares.v[at].has_replica[is_after] = true;
-        c->shares.v[at].leads[is_after] |= i == 0;
+        roles->has_replica = true;
+        roles->leads |= i == 0;
     }
 }
 
@@ -143,10 +168,12 @@ static bool is_cluster_growing(const struct image *image)
 
 void holds_note_reassignment(struct hold_changes *c, struct uuid topic, struct ids had, struct ids target)
 {
-    if (c->out->rules->hold_ms == 0 || (had.n == 1 && is_cluster_growing(c->tip)))
+    if (c->out->rules->hold_ms == 0) /* the cluster doesn't use the balancer */
         return;
-    for (int i = 0; i < had.n; i++)
-        if (!ids_has(target, had.v[i]) && broker_is_leaving(c->tip, had.v[i]))
+    if (had.n == 1 && is_cluster_growing(c->tip))
+        return;
+    each_value (id, had)
+        if (!ids_has(target, id) && broker_is_leaving(c->tip, id))
             return;
     begin_hold(c, (struct hold){.kind = HOLD_TOPIC, .topic = topic});
     note_replicas(c, had, false);
@@ -155,9 +182,13 @@ void holds_note_reassignment(struct hold_changes *c, struct uuid topic, struct i
 
 void holds_emit(struct hold_changes *c)
 {
-    for (const struct broker_share *s = c->shares.v; s < c->shares.v + c->shares.n; s++)
-        if (s->has_replica[0] > s->has_replica[1] || s->leads[0] > s->leads[1])
-            begin_hold(c, (struct hold){.kind = HOLD_BROKER, .broker = s->broker});
+    each (share, c->shares) {
+        const bool loses_all_replicas = share->before.has_replica && !share->after.has_replica;
+        const bool loses_all_leaderships = share->before.leads && !share->after.leads;
+
+        if (loses_all_replicas || loses_all_leaderships)
+            begin_hold(c, (struct hold){.kind = HOLD_BROKER, .broker = share->broker});
+    }
     const struct slice text = holds_encode(c->out->work, c->holds);
 
     if (!slice_eq(text, holds_text(c->tip)))

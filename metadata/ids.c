@@ -2,8 +2,8 @@
 
 bool ids_has(struct ids ids, int32_t id)
 {
-    for (int i = 0; i < ids.n; i++)
-        if (ids.v[i] == id)
+    each_value (member, ids)
+        if (member == id)
             return true;
     return false;
 }
@@ -15,8 +15,8 @@ bool ids_equal(struct ids a, struct ids b)
 
 bool ids_is_subset(struct ids small, struct ids large)
 {
-    for (int i = 0; i < small.n; i++)
-        if (!ids_has(large, small.v[i]))
+    each_value (id, small)
+        if (!ids_has(large, id))
             return false;
     return true;
 }
@@ -35,8 +35,8 @@ struct ids ids_except(struct arena *a, struct ids from, struct ids gone)
     int32_t *to = arena_array(a, int32_t, from.n + 1);
     int n = 0;
 
-    for (int i = 0; i < from.n; i++)
-        if (!ids_has(gone, from.v[i]))
-            to[n++] = from.v[i];
+    each_value (id, from)
+        if (!ids_has(gone, id))
+            to[n++] = id;
     return (struct ids){to, n};
 }

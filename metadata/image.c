@@ -26,6 +26,7 @@ struct image *image_ref(struct image *i)
     return i;
 }
 
+/* Releases the image's maps, and the image from before its open transaction. */
 static void content_drop(struct image *i, struct free_list *fl)
 {
     for (int m = 0; m < IMAGE_MAPS; m++)
@@ -34,7 +35,7 @@ static void content_drop(struct image *i, struct free_list *fl)
         image_unref(i->before, fl);
 }
 
-/* A draft that shares all of `base`. */
+/* Overwrites `i` with a draft that shares all maps with `base`. What `i` has held before isn't released. */
 static void content_share(struct image *i, const struct image *base)
 {
     *i = *base;
@@ -66,6 +67,7 @@ struct image *image_draft(const struct image *base, struct free_list *fl)
 
 void image_roll_back(struct image *draft, const struct image *base, struct free_list *fl)
 {
+    /* The old contents are released last, because they may hold the only reference to `base`. */
     struct image was = *draft;
 
     ASSERT(!draft->sealed && draft->refs == 1);

@@ -10,7 +10,6 @@
 
 /* ---- does a record fit the image? ---- */
 
-/* Returns why the record can't be applied to the image, or NULL if it can. */
 const char *image_check_record(const struct image *i, const struct meta_record *r, struct arena *a)
 {
     switch (r->type) {
@@ -46,6 +45,18 @@ enum err image_check_complete(const struct image *i, struct arena *a, char why[R
     return E_OK;
 }
 
+/* Calls `removing` with the topic that the record is about to remove. Does nothing for any other record. */
+static void announce_removal(const struct image *i, const struct meta_record *r, image_topic_fn removing,
+                             void *arg)
+{
+    if (!removing || r->type != RECORD_REMOVE_TOPIC)
+        return;
+    const struct image_topic *t = image_topic_by_id(i, r->remove_topic.topic_id);
+
+    if (t)
+        removing(arg, t);
+}
+
 enum err image_replay_batch_with(struct image *draft, struct free_list *fl, struct slice batch,
                                  struct arena *a, image_topic_fn removing, void *arg,
                                  char why[REFUSAL_TEXT_MAX])
@@ -62,19 +73,22 @@ enum err image_replay_batch_with(struct image *draft, struct free_list *fl, stru
         draft->opening = (struct epoch_opening){c.epoch, c.base_offset, c.append_ms};
     draft->epoch = c.epoch;
     draft->append_ms = c.append_ms;
-    for (int i = 0; i < c.n && !c.is_control && !err; i++) {
-        /* A batch may have more records than offsets. */
-        int64_t offset = i < c.last_offset - c.base_offset ? c.base_offset + i : c.last_offset;
-        const struct image_topic *t;
+    const int n_records = c.is_control ? 0 : c.n; /* a control batch only advances the offset */
 
-        if (removing && c.records[i].type == RECORD_REMOVE_TOPIC &&
-            (t = image_topic_by_id(draft, c.records[i].remove_topic.topic_id)))
-            removing(arg, t);
+    for (int i = 0; i < n_records && !err; i++) {
+        /* A batch may have more records than offsets. The surplus records all get its last offset. */
+        const int64_t offset = i < c.last_offset - c.base_offset ? c.base_offset + i : c.last_offset;
+
+        announce_removal(draft, &c.records[i], removing, arg);
         err = image_replay_checked(draft, fl, &c.records[i], offset, a, why);
         draft->offset = offset;
     }
     draft->offset = c.last_offset;
-    return err ? err : image_check_complete(image_settled(draft), a, why);
+    if (err)
+        return err;
+    /* An open transaction may still fill a gap in its partitions, so only what readers see must be
+     * complete. */
+    return image_check_complete(image_settled(draft), a, why);
 }
 
 enum err image_replay_batch(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
@@ -103,10 +117,9 @@ static const char *partition_epoch_regression(const struct image *i, const struc
 
 const char *image_check_regression(const struct image *i, const struct meta_record *r, struct arena *a)
 {
-    const struct image_broker *b;
-
     if (r->type == RECORD_REGISTER_BROKER) {
-        b = image_broker(i, r->register_broker.id);
+        const struct image_broker *b = image_broker(i, r->register_broker.id);
+
         if (b && r->register_broker.epoch < b->reg.epoch)
             return arena_printf(a, "the epoch of broker %d goes back from %" PRId64 " to %" PRId64, b->reg.id,
                                 b->reg.epoch, r->register_broker.epoch);
@@ -121,31 +134,36 @@ const char *image_check_regression(const struct image *i, const struct meta_reco
 
 /* ---- faults of an image ---- */
 
+/* The state of image_report_faults(). */
 struct faults {
     const struct image *image;
-    struct arena arena;
+    struct arena arena; /* for the sentences */
     image_fault_fn visit;
     void *arg;
-    const struct image_topic *topic;
+    const struct image_topic *topic; /* `topic` and `index` are the partition that is being checked */
     int32_t index;
-    int64_t stranded, leaving; /* numbers of partitions, for the notes */
+    int64_t stranded; /* partitions without a leader, in which exactly one broker could lead */
+    int64_t leaving;  /* partitions whose leader is about to shut down, while another broker could lead */
 };
 
+/* Report a fault, or a harmless note, about the partition that is being checked. */
 #define FAULT(f, fmt, ...) report_partition_fault(f, false, arena_printf(&(f)->arena, fmt, __VA_ARGS__))
 #define NOTE(f, fmt, ...)  report_partition_fault(f, true, arena_printf(&(f)->arena, fmt, __VA_ARGS__))
 
 static void report_partition_fault(struct faults *f, bool note, const char *what)
 {
-    f->visit(
-        f->arg,
-        arena_printf(&f->arena, "%.*s-%d: %s", STR_HEAD(f->topic->name, SHOWN_BYTES_MAX), f->index, what),
-        note);
+    const char *sentence =
+        arena_printf(&f->arena, "%.*s-%d: %s", STR_HEAD(f->topic->name, SHOWN_BYTES_MAX), f->index, what);
+
+    f->visit(f->arg, sentence, note);
 }
 
+/* Checks that the ELR or the last known ELR, `ids`, names only replicas, and none twice (rules 1 and 2).
+ * `name` is what the sentences call that list. */
 static void check_eligible(struct faults *f, const char *name, struct ids ids, struct ids replicas)
 {
     for (int n = 0; n < ids.n; n++) {
-        struct ids before = {.v = ids.v, .n = n};
+        const struct ids before = {.v = ids.v, .n = n};
 
         if (ids_has(before, ids.v[n]))
             FAULT(f, "%s names broker %d twice", name, ids.v[n]);
@@ -154,6 +172,7 @@ static void check_eligible(struct faults *f, const char *name, struct ids ids, s
     }
 }
 
+/* Returns true if the broker is active, and the directory of its replica is online. */
 static bool could_lead(const struct image *i, const struct record_partition *p, int32_t id)
 {
     const struct image_broker *b = image_broker(i, id);
@@ -166,35 +185,44 @@ static bool could_lead(const struct image *i, const struct record_partition *p, 
     return true;
 }
 
-/* Returns how many brokers could lead a partition that has no leader; *first is the first of them. */
+/* Returns how many brokers could lead a partition that has no leader, and sets *first to the first of those
+ * brokers. The candidates are the ISR, or the ELR if the ISR is empty. */
 static int count_candidates(const struct faults *f, const struct record_partition *p, int32_t *first)
 {
-    const struct ids *v = p->isr.n == 0 && image_feature(f->image, FEATURE_ELR) > 0 ? &p->elr : &p->isr;
+    const bool uses_elr = p->isr.n == 0 && image_feature(f->image, FEATURE_ELR) > 0;
+    const struct ids candidates = uses_elr ? p->elr : p->isr;
     int count = 0;
 
-    if (p->isr.n == 0 && witnesses_are_kept(f->image, p->replicas)) /* that depends on their logs */
+    /* Such an election compares the replicas' logs, so the image doesn't show who could lead. */
+    if (p->isr.n == 0 && witnesses_are_kept(f->image, p->replicas))
         return 0;
-    for (int n = v->n - 1; n >= 0; n--)
-        if (ids_has(p->replicas, v->v[n]) && could_lead(f->image, p, v->v[n])) {
-            *first = v->v[n];
-            count++;
-        }
+    each_value (id, candidates) {
+        if (!ids_has(p->replicas, id) || !could_lead(f->image, p, id))
+            continue;
+        if (count == 0)
+            *first = id;
+        count++;
+    }
     return count;
 }
 
-/* While a broker is being fenced or unfenced, it may be the only one that could lead a partition, and the ISR
- * then names no other. That is only a note. */
+/* Checks that a partition has no leader only because no broker could lead (rule 4). While a broker is being
+ * fenced or unfenced, that broker may be the only one that could lead, and the ISR then names no other
+ * broker. That case is only counted for a note. */
 static void check_leaderless(struct faults *f, const struct record_partition *p)
 {
     int32_t candidate = -1;
-    int n = count_candidates(f, p, &candidate);
+    const int n = count_candidates(f, p, &candidate);
 
-    if (n > 1 || (n == 1 && p->isr.n > 1))
+    if (n == 1 && p->isr.n <= 1)
+        f->stranded++;
+    else if (n > 0)
         FAULT(f, "it has no leader, but broker %d %s could lead", candidate,
               p->isr.n ? "of the ISR" : "of the eligible leaders");
-    f->stranded += n == 1 && p->isr.n <= 1;
 }
 
+/* Checks that the leader is registered, and is fenced only if no broker of the ISR could lead instead (rule
+ * 3). A leader that is shutting down is only counted for a note. */
 static void check_leader(struct faults *f, const struct record_partition *p)
 {
     const struct image_broker *b = image_broker(f->image, p->leader);
@@ -211,6 +239,7 @@ static void check_leader(struct faults *f, const struct record_partition *p)
         f->leaving++;
 }
 
+/* Reports the faults of one partition of f->topic: in its lists of brokers, and in its choice of a leader. */
 static void check_partition(struct faults *f, const struct image_partition *p)
 {
     struct meta_record all;
@@ -239,55 +268,68 @@ static void check_topic(struct faults *f)
         check_partition(f, p);
         arena_reset(&f->arena);
     }
-    if (f->index == 0)
-        f->visit(
-            f->arg,
-            arena_printf(&f->arena, "topic %.*s has no partition", STR_HEAD(f->topic->name, SHOWN_BYTES_MAX)),
-            false);
+    if (f->index == 0) {
+        const char *sentence =
+            arena_printf(&f->arena, "topic %.*s has no partition", STR_HEAD(f->topic->name, SHOWN_BYTES_MAX));
+
+        f->visit(f->arg, sentence, false);
+    }
 }
 
-/* Reports states that are allowed only while a decision is still visiting the partitions. */
+/* Reports the states that are normal while the controller is still changing the partitions of one broker.
+ * Each state gets one note for all partitions together. */
 static void report_notes(struct faults *f)
 {
-    if (f->stranded)
-        f->visit(
-            f->arg,
+    if (f->stranded) {
+        const char *sentence =
             arena_printf(&f->arena,
-                         "%" PRId64
-                         " partitions have no leader, but one broker could lead: this is normal while it "
-                         "is being fenced, stopped or unfenced",
-                         f->stranded),
-            true);
-    if (f->leaving)
-        f->visit(
-            f->arg,
+                         "%" PRId64 " partitions have no leader, but one broker could lead: "
+                         "this is normal while it is being fenced, stopped or unfenced",
+                         f->stranded);
+
+        f->visit(f->arg, sentence, true);
+    }
+    if (f->leaving) {
+        const char *sentence =
             arena_printf(&f->arena,
-                         "%" PRId64
-                         " partitions are led by a broker that is about to shut down, but others could lead: "
-                         "this is normal while it shuts down",
-                         f->leaving),
-            true);
+                         "%" PRId64 " partitions are led by a broker that is about to "
+                         "shut down, but others could lead: this is normal while it shuts down",
+                         f->leaving);
+
+        f->visit(f->arg, sentence, true);
+    }
+}
+
+/* Reports the settings of topics that don't exist (rule 6). */
+static void check_topic_settings(struct faults *f)
+{
+    struct image_configs configs = image_configs_all(f->image);
+
+    for (const struct image_config *c; (c = image_configs_next(&configs));) {
+        if (c->type == CONFIG_TOPIC && !image_topic_by_name(f->image, c->resource)) {
+            const char *sentence =
+                arena_printf(&f->arena, "%.*s is set on topic %.*s, which doesn't exist",
+                             STR_HEAD(c->name, SHOWN_BYTES_MAX), STR_HEAD(c->resource, SHOWN_BYTES_MAX));
+
+            f->visit(f->arg, sentence, false);
+        }
+        arena_reset(&f->arena);
+    }
 }
 
 void image_report_faults(const struct image *i, struct heap *h, image_fault_fn visit, void *arg)
 {
     struct faults f = {.image = i, .visit = visit, .arg = arg};
     struct image_topics topics = image_topics_from(i, SLICE_NULL);
-    struct image_configs configs = image_configs_all(i);
-    const struct image_config *c;
-    const char *gap;
 
     arena_init(&f.arena, h, SIZE_MAX);
-    if ((gap = image_find_partition_gap(i, &f.arena)))
+    const char *gap = image_find_partition_gap(i, &f.arena);
+
+    if (gap)
         visit(arg, gap, false);
     while ((f.topic = image_topics_next(&topics)))
         check_topic(&f);
-    for (; (c = image_configs_next(&configs)); arena_reset(&f.arena))
-        if (c->type == CONFIG_TOPIC && !image_topic_by_name(i, c->resource))
-            visit(arg,
-                  arena_printf(&f.arena, "%.*s is set on topic %.*s, which doesn't exist",
-                               STR_HEAD(c->name, SHOWN_BYTES_MAX), STR_HEAD(c->resource, SHOWN_BYTES_MAX)),
-                  false);
+    check_topic_settings(&f);
     report_notes(&f);
     arena_drop(&f.arena);
 }

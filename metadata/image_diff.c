@@ -8,7 +8,8 @@
 
 /* ---- what changed ---- */
 
-/* report_broker() and so on pass a difference to the callback of its kind. */
+/* This macro defines report_broker() and so on. Each of these functions hands a difference that pmap_diff()
+ * has found to the caller's callback for that kind of metadata. */
 #define KIND(name, map)                                                                                      \
     static void report_##name(void *arg, const struct pval *before, const struct pval *after)                \
     {                                                                                                        \
@@ -19,6 +20,7 @@
 #define INDEX(name, map)
 #include "metadata/kinds/kinds.def"
 
+/* The topic whose partitions are being compared. */
 struct topic_diff {
     const struct image_diff *ops;
     const struct image_topic *topic;
@@ -32,14 +34,18 @@ static void report_partition(void *arg, const struct pval *before, const struct 
                       (const struct image_partition *)after);
 }
 
+/* Reports a topic that is new, changed or removed, and then the differences in its partitions. */
 static void report_topic_and_partitions(void *arg, const struct pval *before, const struct pval *after)
 {
     static const struct pmap none;
-    const struct image_topic *old = (const struct image_topic *)before,
-                             *now = (const struct image_topic *)after;
+    const struct image_topic *old = (const struct image_topic *)before;
+    const struct image_topic *now = (const struct image_topic *)after;
+    const struct pmap *old_partitions = old ? &old->partitions : &none;
+    const struct pmap *new_partitions = now ? &now->partitions : &none;
     struct topic_diff d = {.ops = arg, .topic = now ? now : old};
 
-    if (old && now && !slice_eq(old->name, now->name)) { /* the id was reused for another topic */
+    /* If the id was reused for a topic with another name, one topic was removed and another was created. */
+    if (old && now && !slice_eq(old->name, now->name)) {
         report_topic_and_partitions(arg, before, NULL);
         report_topic_and_partitions(arg, NULL, after);
         return;
@@ -47,7 +53,7 @@ static void report_topic_and_partitions(void *arg, const struct pval *before, co
     if (d.ops->topic)
         report_topic(arg, before, after);
     if (d.ops->partition)
-        pmap_diff(old ? &old->partitions : &none, now ? &now->partitions : &none, report_partition, &d);
+        pmap_diff(old_partitions, new_partitions, report_partition, &d);
 }
 
 void image_diff(const struct image *before, const struct image *after, const struct image_diff *ops)
@@ -70,6 +76,8 @@ void image_diff(const struct image *before, const struct image *after, const str
 
 /* ---- as records ---- */
 
+/* Returns the record that restores the next producer id. An image doesn't remember which broker got the last
+ * block of ids. */
 static struct meta_record producer_ids_record(const struct image *i)
 {
     return (struct meta_record){
@@ -82,15 +90,18 @@ struct image_records image_records(const struct image *i)
     return (struct image_records){.image = i, .values = pmap_first(&i->maps[0])};
 }
 
-/* The next value of any kind; NULL: there is none. Topics come in the order of their names. */
+/* Returns the next value that has a record, going on to the next map where one map ends. Returns NULL after
+ * the last map. Topics are listed through the map of their names, so that they come in the order of the
+ * names. A topic also starts the iterator over its partitions. */
 static const struct pval *next_value(struct image_records *w)
 {
     const struct pval *v;
 
     while (!(v = pmap_next(&w->values))) {
-        if (++w->map >= IMAGE_MAPS)
+        w->map++;
+        if (w->map >= IMAGE_MAPS)
             return NULL;
-        if (IMAGE_KINDS[w->map]->record)
+        if (IMAGE_KINDS[w->map]->record) /* a map that is only an index has no records */
             w->values = pmap_first(w->map == IMAGE_MAP_topics ? &w->image->names : &w->image->maps[w->map]);
     }
     if (w->map != IMAGE_MAP_topics)
@@ -102,18 +113,26 @@ static const struct pval *next_value(struct image_records *w)
 
 bool image_records_next(struct image_records *w, struct meta_record *out)
 {
-    const struct image_partition *p = w->topic ? image_partitions_next(&w->partitions) : NULL;
-    const struct pval *v;
+    if (w->topic) { /* a topic's partitions follow the topic */
+        const struct image_partition *p = image_partitions_next(&w->partitions);
 
-    if (p)
-        partition_record(w->topic, p, out);
-    else if ((v = next_value(w)))
+        if (p) {
+            partition_record(w->topic, p, out);
+            return true;
+        }
+    }
+    const struct pval *v = next_value(w);
+
+    if (v) {
         *out = IMAGE_KINDS[w->map]->record(v);
-    else if (w->map == IMAGE_MAPS && w->image->next_producer_id > 0)
+        return true;
+    }
+    /* The next producer id comes last. It is listed only once, because each further call raises w->map. */
+    if (w->map == IMAGE_MAPS && w->image->next_producer_id > 0) {
         *out = producer_ids_record(w->image);
-    else
-        return false;
-    return true;
+        return true;
+    }
+    return false;
 }
 
 /* ---- comparing ---- */
@@ -124,17 +143,18 @@ _Static_assert(offsetof(struct endpoint, name) == 0 && offsetof(struct feature_r
 static const void *sorted_copy(struct arena *a, const void *v, int n, size_t size,
                                int (*compare)(const void *, const void *))
 {
-    void *copy;
-
     if (n < 2)
         return v;
-    copy = memcpy(arena_alloc(a, (size_t)n * size), v, (size_t)n * size);
+    void *copy = memcpy(arena_alloc(a, (size_t)n * size), v, (size_t)n * size);
+
     qsort(copy, (size_t)n, size, compare);
     return copy;
 }
 #define SORT(a, v, n, compare) ((v) = sorted_copy(a, v, n, sizeof(*(v)), compare))
 
-/* Kafka's snapshots have the lists of a registration in another order than its log, and no owners. */
+/* Encodes the record so that equal metadata gives equal bytes. Kafka's snapshots have the lists of a
+ * registration in another order than Kafka's log, and have no owners. So the lists are sorted, and the owners
+ * are left out. */
 static void encode_for_comparison(struct meta_record *r, struct bytes *out)
 {
     struct record_register_broker *b = &r->register_broker;
@@ -161,26 +181,38 @@ static void encode_for_comparison(struct meta_record *r, struct bytes *out)
     arena_drop(&a);
 }
 
-bool image_equal(const struct image *x, const struct image *y, struct heap *h)
+/* Replaces the contents of `out` by the iterator's next record, encoded for a comparison. Returns false at
+ * the end. */
+static bool encode_next_record(struct image_records *records, struct bytes *out)
 {
-    struct image_records wx = image_records(x), wy = image_records(y);
     struct meta_record r;
-    struct bytes bx, by;
+
+    out->len = 0;
+    if (!image_records_next(records, &r))
+        return false;
+    encode_for_comparison(&r, out);
+    return true;
+}
+
+bool image_equal(const struct image *a, const struct image *b, struct heap *h)
+{
+    struct image_records records_a = image_records(a);
+    struct image_records records_b = image_records(b);
+    struct bytes encoded_a, encoded_b;
     bool equal = true;
 
-    bytes_init(&bx, h);
-    bytes_init(&by, h);
-    for (bool more = true; more && equal; bx.len = by.len = 0) {
-        more = image_records_next(&wx, &r);
-        if (more)
-            encode_for_comparison(&r, &bx);
-        equal = image_records_next(&wy, &r) == more;
-        if (equal && more)
-            encode_for_comparison(&r, &by);
-        equal = equal && slice_eq(bytes_slice(&bx), bytes_slice(&by));
-    }
-    bytes_drop(&bx);
-    bytes_drop(&by);
+    bytes_init(&encoded_a, h);
+    bytes_init(&encoded_b, h);
+    while (equal && encode_next_record(&records_a, &encoded_a))
+        equal = encode_next_record(&records_b, &encoded_b) &&
+                slice_eq(bytes_slice(&encoded_a), bytes_slice(&encoded_b));
+
+    struct meta_record surplus;
+
+    if (equal && image_records_next(&records_b, &surplus))
+        equal = false;
+    bytes_drop(&encoded_a);
+    bytes_drop(&encoded_b);
     return equal;
 }
 
@@ -189,15 +221,15 @@ bool image_equal(const struct image *x, const struct image *y, struct heap *h)
 /* An image's hash is the sum of its records' hashes. So a change subtracts the old record's hash and adds the
  * new one's. */
 struct hash_walk {
-    struct bytes b;
+    struct bytes encoded; /* room for one record */
     uint64_t sum;
 };
 
 static uint64_t record_hash(struct hash_walk *w, struct meta_record r)
 {
-    w->b.len = 0;
-    record_encode(&r, &w->b);
-    return map_hash(1, bytes_slice(&w->b));
+    w->encoded.len = 0;
+    record_encode(&r, &w->encoded);
+    return map_hash(1, bytes_slice(&w->encoded));
 }
 
 /* hash_broker() and so on are the callbacks of image_diff(). */
@@ -206,8 +238,10 @@ static uint64_t record_hash(struct hash_walk *w, struct meta_record r)
     {                                                                                                        \
         struct hash_walk *w = arg;                                                                           \
                                                                                                              \
-        w->sum -= before ? record_hash(w, name##_kind.record(&before->ref)) : 0;                             \
-        w->sum += after ? record_hash(w, name##_kind.record(&after->ref)) : 0;                               \
+        if (before)                                                                                          \
+            w->sum -= record_hash(w, name##_kind.record(&before->ref));                                      \
+        if (after)                                                                                           \
+            w->sum += record_hash(w, name##_kind.record(&after->ref));                                       \
     }
 #define INDEX(name, map)
 #include "metadata/kinds/kinds.def"
@@ -240,13 +274,13 @@ uint64_t image_hash_after(uint64_t hash, const struct image *before, const struc
 #include "metadata/kinds/kinds.def"
     };
 
-    bytes_init(&w.b, h);
+    bytes_init(&w.encoded, h);
     image_diff(before, after, &ops);
     if (before && before->next_producer_id > 0)
         w.sum -= record_hash(&w, producer_ids_record(before));
     if (after->next_producer_id > 0)
         w.sum += record_hash(&w, producer_ids_record(after));
-    bytes_drop(&w.b);
+    bytes_drop(&w.encoded);
     return w.sum;
 }
 

@@ -1,6 +1,6 @@
 /* image_replay() applies a metadata record to a draft image. No other code changes an image. A record that
  * doesn't fit the image fails an ASSERT, so records from disk or network are checked first (image_check.h).
- * Here are the records that belong to no map; the others are in kinds/. */
+ * This file has the records that belong to none of the image's maps. The other records are in kinds/. */
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"
 #include <inttypes.h>
@@ -16,12 +16,12 @@ void replay_no_op(struct image *i, struct free_list *fl, const struct meta_recor
 
 const char *refuse_producer_ids(const struct image *i, const struct meta_record *r, struct arena *a)
 {
-    int64_t next = r->producer_ids.next_producer_id;
+    const int64_t next = r->producer_ids.next_producer_id;
 
-    return next >= i->next_producer_id
-               ? NULL
-               : arena_printf(a, "the next producer id goes back from %" PRId64 " to %" PRId64,
-                              i->next_producer_id, next);
+    if (next < i->next_producer_id)
+        return arena_printf(a, "the next producer id goes back from %" PRId64 " to %" PRId64,
+                            i->next_producer_id, next);
+    return NULL;
 }
 
 void replay_producer_ids(struct image *i, struct free_list *fl, const struct meta_record *r)
@@ -35,13 +35,14 @@ const char *refuse_begin_transaction(const struct image *i, const struct meta_re
     return i->before ? "a transaction begins inside another" : NULL;
 }
 
+/* Keeps a sealed copy of the draft in i->before. Readers see that copy until the transaction ends, and an
+ * abort returns to it. */
 void replay_begin_transaction(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
-    struct image *before;
-
     ASSERT(!i->before);
-    image_seal(i);
-    before = image_draft(i, fl);
+    image_seal(i); /* only for a moment: image_draft() copies only a sealed image */
+    struct image *before = image_draft(i, fl);
+
     i->sealed = false;
     image_seal(before);
     i->before = before;

@@ -14,26 +14,30 @@ static bool are_distinct(struct ids v)
 
 static bool none_negative(struct ids v)
 {
-    for (int i = 0; i < v.n; i++)
-        if (v.v[i] < 0)
+    each_value (id, v)
+        if (id < 0)
             return false;
     return true;
 }
 
 static bool are_disjoint(struct ids a, struct ids b)
 {
-    for (int i = 0; i < a.n; i++)
-        if (ids_has(b, a.v[i]))
+    each_value (id, a)
+        if (ids_has(b, id))
             return false;
     return true;
 }
 
 const char *partition_basic_fault(const struct record_partition *p)
 {
-    if (p->replicas.n == 0 || !none_negative(p->replicas) || !are_distinct(p->replicas) ||
-        p->dirs.n != p->replicas.n)
+    const bool are_replicas_valid =
+        p->replicas.n != 0 && none_negative(p->replicas) && are_distinct(p->replicas);
+
+    if (!are_replicas_valid || p->dirs.n != p->replicas.n)
         return "1: there are replicas, each on another broker and with a directory";
-    return p->leader_epoch < 0 || p->partition_epoch < 0 ? "7: epochs aren't negative" : NULL;
+    if (p->leader_epoch < 0 || p->partition_epoch < 0)
+        return "7: epochs aren't negative";
+    return NULL;
 }
 
 const char *partition_list_fault(const struct record_partition *p)
@@ -77,23 +81,24 @@ static const char *check_liveness(const struct image *i, const struct record_par
     return NULL;
 }
 
+/* Checks a topic and each of its partitions, and adds the number of those partitions to *partitions. Returns
+ * the first violated invariant, or NULL. */
 static const char *check_topic(const struct image *i, const struct image_topic *t, uint64_t *partitions)
 {
     struct image_partitions w = image_partitions_from(t, 0);
     const struct image_topic *named = image_topic_by_name(i, t->name);
-    const struct image_partition *p;
     int32_t n = 0;
 
     if (!named || !uuid_eq(named->id, t->id))
         return "9: topics and names match";
-    for (; (p = image_partitions_next(&w)); n++) {
+    for (const struct image_partition *p; (p = image_partitions_next(&w)); n++) {
         struct meta_record r;
-        const char *fault;
 
         partition_record(t, p, &r);
         if (partition_index(p) != n)
             return "8: partitions are 0 … n-1";
-        fault = partition_fault(&r.partition);
+        const char *fault = partition_fault(&r.partition);
+
         if (!fault)
             fault = check_liveness(i, &r.partition);
         if (fault)
@@ -103,34 +108,37 @@ static const char *check_topic(const struct image *i, const struct image_topic *
     return n ? NULL : "8: a topic has a partition";
 }
 
+/* Checks all topics, and that the two indexes of their names and the count of partitions agree with those
+ * topics. */
 static const char *check_topics(const struct image *i)
 {
-    struct image_topics w = image_topics_from(i, SLICE_NULL);
-    struct pmap_iter it = pmap_first(&i->collisions);
-    const struct image_topic *t;
-    const struct image_name *n;
-    const char *fault = NULL;
+    struct image_topics topics = image_topics_from(i, SLICE_NULL);
+    struct pmap_iter collisions = pmap_first(&i->collisions);
     uint64_t partitions = 0;
-    uint8_t buffer[NAME_KEY_MAX];
-    struct slice key;
     uint32_t may_collide = 0;
 
     if (i->names.count != i->topics.count)
         return "9: as many names as topics";
-    while (!fault && (t = image_topics_next(&w))) {
+    for (const struct image_topic *t; (t = image_topics_next(&topics));) {
+        const char *fault = check_topic(i, t, &partitions);
+        uint8_t buffer[NAME_KEY_MAX];
+        struct slice key;
+
+        if (fault)
+            return fault;
         may_collide += image_collision_prefix(t->name, buffer, &key);
-        fault = check_topic(i, t, &partitions);
     }
-    while (!fault && (n = (const struct image_name *)pmap_next(&it)))
+    for (const struct image_name *n; (n = (const struct image_name *)pmap_next(&collisions));)
         if (!image_topic_by_name(i, n->name))
-            fault = "9: each name in collisions belongs to a topic";
-    if (!fault && may_collide != i->collisions.count)
-        fault = "9: each name that may collide is in collisions";
-    if (!fault && partitions != i->n_partitions)
-        fault = "8: n_partitions is the sum over all topics";
-    return fault;
+            return "9: each name in collisions belongs to a topic";
+    if (may_collide != i->collisions.count)
+        return "9: each name that may collide is in collisions";
+    if (partitions != i->n_partitions)
+        return "8: n_partitions is the sum over all topics";
+    return NULL;
 }
 
+/* Checks that no id of a log directory is registered twice. */
 static const char *check_brokers(const struct image *i, struct heap *h)
 {
     struct image_brokers w = image_brokers_all(i);
@@ -147,16 +155,18 @@ static const char *check_brokers(const struct image *i, struct heap *h)
     return fault;
 }
 
+/* Checks the settings and the feature levels (invariants 12 to 14). */
 static const char *check_settings(const struct image *i)
 {
     struct image_configs w = image_configs_all(i);
-    const struct image_config *c;
-    bool elr = image_feature(i, FEATURE_ELR) > 0;
+    const bool elr = image_feature(i, FEATURE_ELR) > 0;
 
-    while ((c = image_configs_next(&w))) {
+    for (const struct image_config *c; (c = image_configs_next(&w));) {
+        const bool is_of_one_broker = c->type == CONFIG_BROKER && c->resource.len > 0;
+
         if (c->type == CONFIG_TOPIC && !image_topic_by_name(i, c->resource))
             return "12: topic settings belong to an existing topic";
-        if (elr && c->type == CONFIG_BROKER && c->resource.len && slice_eq(c->name, SLICE(SETTING_MIN_ISR)))
+        if (elr && is_of_one_broker && slice_eq(c->name, SLICE(SETTING_MIN_ISR)))
             return "13: no broker has its own min.insync.replicas";
     }
     if (elr && !image_config(i, CONFIG_BROKER, SLICE(""), SETTING_MIN_ISR).p)
@@ -166,6 +176,7 @@ static const char *check_settings(const struct image *i)
 
 /* ---- invariants between two images ---- */
 
+/* Where the callbacks of image_diff() leave a violation of invariant 15. */
 struct successor_check {
     const char *fault;
 };
@@ -173,37 +184,38 @@ struct successor_check {
 static void check_partition_epochs(void *arg, const struct image_topic *topic,
                                    const struct image_partition *before, const struct image_partition *after)
 {
-    struct successor_check *l = arg;
+    struct successor_check *check = arg;
 
-    if (before && after &&
-        (after->leader_epoch < before->leader_epoch || after->partition_epoch < before->partition_epoch))
-        l->fault = "15: epochs of partitions only rise";
+    if (!before || !after)
+        return;
+    if (after->leader_epoch < before->leader_epoch || after->partition_epoch < before->partition_epoch)
+        check->fault = "15: epochs of partitions only rise";
 }
 
 static void check_partition_count(void *arg, const struct image_topic *before,
                                   const struct image_topic *after)
 {
-    struct successor_check *l = arg;
+    struct successor_check *check = arg;
 
     if (before && after && after->partitions.count < before->partitions.count)
-        l->fault = "15: partitions only grow";
+        check->fault = "15: partitions only grow";
 }
 
 static void check_broker_epoch(void *arg, const struct image_broker *before, const struct image_broker *after)
 {
-    struct successor_check *l = arg;
+    struct successor_check *check = arg;
 
     if (before && after && after->reg.epoch < before->reg.epoch)
-        l->fault = "15: epochs of brokers only rise";
+        check->fault = "15: epochs of brokers only rise";
 }
 
 const char *image_check_invariants(const struct image *before, const struct image *after, struct heap *h)
 {
-    struct successor_check l = {0};
+    struct successor_check check = {0};
     struct image_diff ops = {.partition = check_partition_epochs,
                              .topic = check_partition_count,
                              .broker = check_broker_epoch,
-                             .arg = &l};
+                             .arg = &check};
     const char *fault = check_topics(after);
 
     if (!fault)
@@ -214,6 +226,6 @@ const char *image_check_invariants(const struct image *before, const struct imag
         return fault;
     image_diff(before, after, &ops);
     if (after->next_producer_id < before->next_producer_id)
-        l.fault = "15: producer ids only rise";
-    return l.fault;
+        check.fault = "15: producer ids only rise";
+    return check.fault;
 }

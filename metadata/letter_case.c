@@ -20,15 +20,21 @@ static bool has_replica(const struct image_topic *t, int32_t broker, int32_t ind
     return p && ids_has(partition_replicas(p), broker);
 }
 
+static bool differ_only_in_case(struct slice a, struct slice b)
+{
+    return a.len == b.len && strncasecmp((const char *)a.p, (const char *)b.p, a.len) == 0 && !slice_eq(a, b);
+}
+
 const struct image_topic *topic_in_other_case(const struct image *i, struct slice name, int32_t broker,
                                               int32_t index)
 {
     struct image_topics all = image_topics_from(i, SLICE_NULL);
 
-    for (const struct image_topic *t; (t = image_topics_next(&all));)
-        if (t->name.len == name.len &&
-            strncasecmp((const char *)t->name.p, (const char *)name.p, name.len) == 0 &&
-            !slice_eq(t->name, name) && (broker < 0 || has_replica(t, broker, index)))
+    for (const struct image_topic *t; (t = image_topics_next(&all));) {
+        if (!differ_only_in_case(t->name, name))
+            continue;
+        if (broker < 0 || has_replica(t, broker, index))
             return t;
+    }
     return NULL;
 }

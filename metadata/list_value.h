@@ -1,5 +1,5 @@
 /* Adds elements to the value of a setting of type LIST, or removes elements from it. These are the operations
- * APPEND and SUBTRACT of IncrementalAlterConfigs. Each operation takes one pass over the list.
+ * APPEND and SUBTRACT of IncrementalAlterConfigs. Each operation reads the list only once.
  * Loop:   any.
  * Memory: the result is in the arena. */
 #pragma once

@@ -3,9 +3,11 @@
 #include "metadata/pmap_node.h"
 #include "proto/bigend.h"
 
-/* A node may be changed if it has one reference and so do all nodes above it. make_exclusive() makes that
- * true of one node by copying it, which takes a reference to everything that the node holds. A leaf begins
- * with capacity for CAPACITY_MIN values, which is doubled up to the limit. */
+/* A node is *exclusive* if it has one reference, and so have all nodes above it. No other map can see such a
+ * node, so only such a node may be changed. Every change therefore calls make_exclusive() for each node on
+ * its way down from the root.
+ *
+ * A leaf begins with room for CAPACITY_MIN values, and that room is doubled as needed, up to VALUES_MAX. */
 enum { VALUES_MAX = PNODE_VALUES_MAX, VALUES_MIN = VALUES_MAX / 2, CAPACITY_MIN = 3 };
 
 /* ---- nodes ---- */
@@ -17,14 +19,17 @@ static size_t node_size(int height, int capacity)
     return sizeof(struct pnode) + slots * sizeof(void *);
 }
 
+/* Allocates an empty node with room for at least `n` values. A node that isn't a leaf always has the full
+ * size. */
 static struct pnode *node_new(struct free_list *fl, const struct pmap_kind *kind, int height, int n)
 {
-    int capacity = CAPACITY_MIN;
-    struct pnode *node;
+    int capacity = height ? VALUES_MAX : CAPACITY_MIN;
 
-    while (capacity < n || (height && capacity < VALUES_MAX))
+    ASSERT(n <= VALUES_MAX);
+    while (capacity < n)
         capacity = min(capacity * 2 + 1, VALUES_MAX);
-    node = heap_alloc(fl->heap, node_size(height, capacity));
+    struct pnode *node = heap_alloc(fl->heap, node_size(height, capacity));
+
     node->refs = 1;
     node->capacity = (uint8_t)capacity;
     node->height = (uint8_t)height;
@@ -40,22 +45,25 @@ static void copy_slots(struct pnode *to, const struct pnode *from)
         memcpy(pnode_children(to), pnode_children(from), (from->n + 1u) * sizeof(struct pnode *));
 }
 
-/* Makes *at a node that only its parent holds, with capacity for `more` further values in a leaf. */
+/* Returns the node *at, ready to be changed, and with room for `more` further values unless that exceeds
+ * VALUES_MAX. If the node is shared or too small, a copy replaces it in *at. The node's parent must already
+ * be exclusive. */
 static struct pnode *make_exclusive(struct free_list *fl, struct pnode **at, int more)
 {
     struct pnode *old = *at;
-    int want = min(old->n + more, VALUES_MAX);
-    struct pnode *node;
+    const int want = min(old->n + more, VALUES_MAX);
 
     if (old->refs == 1 && old->capacity >= want)
         return old;
-    node = node_new(fl, old->kind, old->height, want);
+    struct pnode *node = node_new(fl, old->kind, old->height, want);
+
     copy_slots(node, old);
     *at = node;
-    if (old->refs == 1) {
+    if (old->refs == 1) { /* the node has only grown, and the copy takes over its references */
         heap_free(fl->heap, old);
         return node;
     }
+    /* Another map keeps the old node, so the values and children now have one more holder each. */
     old->refs--;
     for (int i = 0; i < node->n; i++)
         node->val[i]->refs++;
@@ -64,6 +72,7 @@ static struct pnode *make_exclusive(struct free_list *fl, struct pnode **at, int
     return node;
 }
 
+/* Drops a reference to the node. A node without references goes to the free list. */
 static void node_unref(struct free_list *fl, struct pnode *node)
 {
     ASSERT(node->refs > 0);
@@ -73,7 +82,8 @@ static void node_unref(struct free_list *fl, struct pnode *node)
     fl->first = node;
 }
 
-/* Drops a reference. Returns true if it was the last one and the value was freed. */
+/* Drops a reference to the value. Returns true if that was the last reference, so that the value was
+ * freed. */
 static bool release_value(const struct pmap_kind *kind, struct free_list *fl, struct pval *v)
 {
     ASSERT(v->refs > 0);
@@ -92,10 +102,10 @@ void pval_unref(const struct pmap_kind *kind, struct free_list *fl, struct pval 
 }
 
 enum {
-    TIDY_NODES = 32,
-    TIDY_BYTES = 2048,
-    NODE_VALUES = 8 /* freeing this many values costs as much as freeing a node */,
-    EMPTY_STEP = 1000
+    TIDY_NODES = 32,          /* consolidate_heap() runs each time that this many nodes were freed */
+    TIDY_BYTES = 2048,        /* an allocation that the C library counts as large */
+    VALUES_PER_NODE_COST = 8, /* freeing this many values costs as much as freeing a node */
+    DRAIN_STEP = 1000
 };
 
 void free_list_init(struct free_list *fl, struct heap *h)
@@ -103,40 +113,39 @@ void free_list_init(struct free_list *fl, struct heap *h)
     *fl = (struct free_list){.heap = h};
 }
 
-/* The C library sorts all freed memory at the next larger allocation, which takes 5 ms after 250,000
- * partitions. Making such an allocation here spreads that work over the steps. */
+/* The C library sorts all freed memory at the next large allocation, which takes 5 ms after 250,000
+ * partitions were freed. Making such an allocation here spreads that work over the steps of freeing. */
 static void consolidate_heap(struct heap *h)
 {
     heap_free(h, heap_alloc(h, TIDY_BYTES));
 }
 
-/* Frees about `max` nodes. Returns true if more are left. */
 bool free_list_free_some(struct free_list *fl, int max)
 {
-    int since = 0;
+    int freed_nodes = 0;
 
-    for (int n = 0; fl->first && n < max; n++) {
+    for (int cost = 0; fl->first && cost < max; cost++) {
         struct pnode *node = fl->first;
-        int freed = 0;
+        int freed_values = 0;
 
         fl->first = node->next;
         for (int i = 0; i < node->n; i++)
-            freed += release_value(node->kind, fl, node->val[i]);
-        n += freed / NODE_VALUES;
+            freed_values += release_value(node->kind, fl, node->val[i]);
+        cost += freed_values / VALUES_PER_NODE_COST;
+        /* The children only join the list, so that a large tree too is freed in short steps. */
         for (int i = 0; node->height && i <= node->n; i++)
             node_unref(fl, pnode_children(node)[i]);
         heap_free(fl->heap, node);
-        if (++since >= TIDY_NODES) {
+        freed_nodes++;
+        if (freed_nodes % TIDY_NODES == 0)
             consolidate_heap(fl->heap);
-            since = 0;
-        }
     }
     return fl->first != NULL;
 }
 
 void free_list_drain(struct free_list *fl)
 {
-    while (free_list_free_some(fl, EMPTY_STEP))
+    while (free_list_free_some(fl, DRAIN_STEP))
         ;
 }
 
@@ -158,7 +167,8 @@ void pmap_drop(struct pmap *m, struct free_list *fl)
 
 /* ---- search ---- */
 
-/* As slice_cmp(). Most keys differ in their first bytes, and these are compared without a call. */
+/* Compares like slice_cmp(), but faster: most keys differ in their first 8 bytes, which are compared without
+ * a call. */
 static int key_cmp(struct slice a, struct slice b)
 {
     if (a.len >= 8 && b.len >= 8 && get_be64(a.p) != get_be64(b.p))
@@ -166,21 +176,23 @@ static int key_cmp(struct slice a, struct slice b)
     return slice_cmp(a, b);
 }
 
-/* The index of the first value whose key isn't smaller; *found: it is equal. */
+/* Returns the index of the node's first value whose key isn't smaller than `key`. Sets *found if that value
+ * has exactly this key. Otherwise the key can only be in the child with that index. */
 static int search_node(const struct pnode *node, struct slice key, bool *found)
 {
-    int low = 0, high = node->n;
+    int low = 0;
+    int high = node->n;
 
     *found = false;
     while (low < high) {
         int mid = (low + high) / 2;
-        int c = key_cmp(node->kind->key(node->val[mid]), key);
+        int order = key_cmp(node->kind->key(node->val[mid]), key);
 
-        if (c == 0) {
+        if (order == 0) {
             *found = true;
             return mid;
         }
-        if (c < 0)
+        if (order < 0)
             low = mid + 1;
         else
             high = mid;
@@ -205,8 +217,10 @@ const struct pval *pmap_get(const struct pmap *m, struct slice key)
 
 /* ---- put ---- */
 
+/* Makes room for a value at index i, and for a child to the right of that value. */
 static void open_slot(struct pnode *node, int i)
 {
+    ASSERT(node->refs == 1 && node->n < node->capacity);
     memmove(&node->val[i + 1], &node->val[i], (size_t)(node->n - i) * sizeof(node->val[0]));
     if (node->height)
         memmove(&pnode_children(node)[i + 2], &pnode_children(node)[i + 1],
@@ -214,6 +228,7 @@ static void open_slot(struct pnode *node, int i)
     node->n++;
 }
 
+/* Removes value i, and the child to the right of that value. Releases neither. */
 static void close_slot(struct pnode *node, int i)
 {
     node->n--;
@@ -223,8 +238,10 @@ static void close_slot(struct pnode *node, int i)
                 (size_t)(node->n - i) * sizeof(struct pnode *));
 }
 
-/* Splits the full child i of `parent` (both owned). If the new key goes at its end, the child stays nearly
- * full, so ascending keys fill the nodes. */
+/* Splits the full child i of `parent` in two, and moves the value between the two parts up into `parent`.
+ * Both nodes must be exclusive. `at_end` says that the new key is higher than all of the child's keys. The
+ * child then stays nearly full, so that keys which arrive in rising order don't leave half-empty nodes
+ * behind. */
 static void split_child(struct free_list *fl, struct pnode *parent, int i, bool at_end)
 {
     struct pnode *left = pnode_children(parent)[i];
@@ -244,22 +261,27 @@ static void split_child(struct free_list *fl, struct pnode *parent, int i, bool 
     left->n = (uint8_t)keep;
 }
 
-/* Creates the root, or splits a full one, so that every later split finds a free slot in the parent. */
+/* Splits the full child i of the exclusive node `parent`, to make room for `key`. */
+static void split_child_for_key(struct free_list *fl, struct pnode *parent, int i, struct slice key)
+{
+    const struct pnode *child = make_exclusive(fl, &pnode_children(parent)[i], 0);
+    bool found;
+
+    split_child(fl, parent, i, search_node(child, key, &found) == VALUES_MAX);
+}
+
+/* Creates the root, or splits a full root, so that every later split finds a free slot in the parent. */
 static void make_root_insertable(struct pmap *m, struct free_list *fl, struct slice key)
 {
-    struct pnode *top;
-    bool found;
-    int i;
-
     if (!m->root)
         m->root = node_new(fl, m->kind, 0, 1);
     if (m->root->n < VALUES_MAX)
         return;
-    top = node_new(fl, m->kind, m->root->height + 1, 1);
+    struct pnode *top = node_new(fl, m->kind, m->root->height + 1, 1);
+
     pnode_children(top)[0] = m->root;
     m->root = top;
-    i = search_node(make_exclusive(fl, &pnode_children(top)[0], 0), key, &found);
-    split_child(fl, top, 0, i == VALUES_MAX);
+    split_child_for_key(fl, top, 0, key);
 }
 
 static size_t value_size(const struct pmap *m, const struct pval *v)
@@ -279,11 +301,10 @@ void pmap_put(struct pmap *m, struct free_list *fl, struct pval *v)
         bool found;
         int i = search_node(node, key, &found);
 
+        /* A full node is split before it is entered, so that no split ever has to go back up. */
         if (!found && node->height && pnode_children(node)[i]->n == VALUES_MAX) {
-            struct pnode *child = make_exclusive(fl, &pnode_children(node)[i], 0);
-
-            split_child(fl, node, i, search_node(child, key, &found) == VALUES_MAX);
-            i = search_node(node, key, &found); /* the value that moved up may be the one */
+            split_child_for_key(fl, node, i, key);
+            i = search_node(node, key, &found); /* the value that has moved up may have the key */
         }
         if (found) {
             m->bytes -= value_size(m, node->val[i]);
@@ -305,7 +326,7 @@ struct pval *pmap_edit(struct pmap *m, struct free_list *fl, struct slice key)
 {
     struct pnode **at = &m->root;
 
-    if (!pmap_get(m, key))
+    if (!pmap_get(m, key)) /* copy no nodes for a key that isn't there */
         return NULL;
     for (;;) {
         struct pnode *node = make_exclusive(fl, at, 0);
@@ -316,7 +337,7 @@ struct pval *pmap_edit(struct pmap *m, struct free_list *fl, struct slice key)
             at = &pnode_children(node)[i];
             continue;
         }
-        if (node->val[i]->refs > 1) {
+        if (node->val[i]->refs > 1) { /* another map shares the value, and must not see the change */
             struct pval *copy = m->kind->copy(fl, node->val[i]);
 
             pval_unref(m->kind, fl, node->val[i]);
@@ -345,7 +366,8 @@ static void merge_children(struct free_list *fl, struct pnode *node, int i)
     heap_free(fl->heap, right);
 }
 
-/* One value moves over `node`'s value i, from the right child to the left one. */
+/* Gives child i one more value: value i of `node` moves down into that child, and the first value of child i
+ * + 1 moves up in its place. */
 static void rotate_left(struct free_list *fl, struct pnode *node, int i)
 {
     struct pnode *left = make_exclusive(fl, &pnode_children(node)[i], 1);
@@ -362,6 +384,8 @@ static void rotate_left(struct free_list *fl, struct pnode *node, int i)
         memmove(pnode_children(right), &pnode_children(right)[1], (right->n + 1u) * sizeof(struct pnode *));
 }
 
+/* Gives child i + 1 one more value: value i of `node` moves down into that child, and the last value of child
+ * i moves up in its place. */
 static void rotate_right(struct free_list *fl, struct pnode *node, int i)
 {
     struct pnode *left = make_exclusive(fl, &pnode_children(node)[i], 0);
@@ -377,17 +401,17 @@ static void rotate_right(struct free_list *fl, struct pnode *node, int i)
     node->val[i] = left->val[--left->n];
 }
 
-/* Rebalances child i after it lost a value. If it is too small, it merges with a sibling or takes a value
- * from one. */
+/* Rebalances child i of `node` after that child has lost a value. A child that is too small merges with a
+ * sibling if both fit into one node, and otherwise takes a value from a sibling. */
 static void rebalance(struct free_list *fl, struct pnode *node, int i)
 {
-    struct pnode **kids = pnode_children(node);
+    struct pnode **children = pnode_children(node);
 
-    if (kids[i]->n >= VALUES_MIN)
+    if (children[i]->n >= VALUES_MIN)
         return;
-    if (i > 0 && kids[i - 1]->n + 1 + kids[i]->n <= VALUES_MAX)
+    if (i > 0 && children[i - 1]->n + 1 + children[i]->n <= VALUES_MAX)
         merge_children(fl, node, i - 1);
-    else if (i < node->n && kids[i]->n + 1 + kids[i + 1]->n <= VALUES_MAX)
+    else if (i < node->n && children[i]->n + 1 + children[i + 1]->n <= VALUES_MAX)
         merge_children(fl, node, i);
     else if (i > 0)
         rotate_right(fl, node, i - 1);
@@ -395,19 +419,22 @@ static void rebalance(struct free_list *fl, struct pnode *node, int i)
         rotate_left(fl, node, i);
 }
 
-/* Takes the largest value out of the subtree. */
+/* Takes the value with the highest key out of the subtree. The caller gets the subtree's reference to that
+ * value. */
 static struct pval *take_last(struct free_list *fl, struct pnode **at)
 {
     struct pnode *node = make_exclusive(fl, at, 0);
-    struct pval *v;
 
     if (!node->height)
         return node->val[--node->n];
-    v = take_last(fl, &pnode_children(node)[node->n]);
+    struct pval *v = take_last(fl, &pnode_children(node)[node->n]);
+
     rebalance(fl, node, node->n);
     return v;
 }
 
+/* Removes the value with this key, which the subtree must have, and rebalances the nodes on the way back
+ * up. */
 static void remove_from_subtree(struct free_list *fl, struct pnode **at, struct slice key)
 {
     struct pnode *node = make_exclusive(fl, at, 0);
@@ -420,7 +447,7 @@ static void remove_from_subtree(struct free_list *fl, struct pnode **at, struct 
         close_slot(node, i);
         return;
     }
-    if (found) {
+    if (found) { /* the value separates two children, so the next lower value takes its place */
         pval_unref(node->kind, fl, node->val[i]);
         node->val[i] = take_last(fl, &pnode_children(node)[i]);
     } else {
@@ -432,15 +459,18 @@ static void remove_from_subtree(struct free_list *fl, struct pnode **at, struct 
 bool pmap_remove(struct pmap *m, struct free_list *fl, struct slice key)
 {
     const struct pval *v = pmap_get(m, key);
-    struct pnode *root;
 
     if (!v)
         return false;
     m->bytes -= value_size(m, v);
     remove_from_subtree(fl, &m->root, key);
     m->count--;
-    root = m->root;
-    if (root->n == 0) { /* owned: remove_from_subtree() has changed it */
+
+    /* A root without values gives way to its only child. remove_from_subtree() has made the root exclusive,
+     * so it can be freed at once. */
+    struct pnode *root = m->root;
+
+    if (root->n == 0) {
         m->root = root->height ? pnode_children(root)[0] : NULL;
         heap_free(fl->heap, root);
     }
@@ -471,7 +501,7 @@ struct pmap_iter pmap_first(const struct pmap *m)
     return it;
 }
 
-/* Goes down from `node` to the first key that isn't smaller. */
+/* Extends the iterator's path from `node` down to the first key that isn't smaller than `key`. */
 static void descend_to_key(struct pmap_iter *it, const struct pnode *node, struct slice key)
 {
     while (node) {
@@ -494,6 +524,8 @@ struct pmap_iter pmap_from(const struct pmap *m, struct slice key)
 
 void pmap_skip_to(struct pmap_iter *it, struct slice key)
 {
+    /* The search starts again only from the highest node of the path whose next value is still below
+     * `key`. */
     for (int depth = 0; depth < it->depth; depth++) {
         const struct pnode *node = it->node[depth];
         int i = it->at[depth];
@@ -506,7 +538,8 @@ void pmap_skip_to(struct pmap_iter *it, struct slice key)
     }
 }
 
-/* `at` is the next value of each node on the stack. The child to the left of that value has been visited. */
+/* For each node of the iterator's path, it->at has the index of the next value. The child to the left of that
+ * value is done, or is the next node of the path. */
 const struct pval *pmap_next(struct pmap_iter *it)
 {
     while (it->depth > 0) {
@@ -540,7 +573,9 @@ size_t pmap_count_nodes(const struct pmap *m)
 
 static bool is_subtree_valid(const struct pnode *node)
 {
-    if (node->refs == 0 || node->n == 0 || node->n > node->capacity || node->capacity > VALUES_MAX)
+    const bool is_size_valid = node->n > 0 && node->n <= node->capacity && node->capacity <= VALUES_MAX;
+
+    if (node->refs == 0 || !is_size_valid)
         return false;
     for (int i = 0; node->height && i <= node->n; i++) {
         const struct pnode *child = pnode_children(node)[i];

@@ -8,9 +8,18 @@
 
 const char *node_program_name(enum node_program p)
 {
-    return p == PROGRAM_KAFKA ? "Kafka" : p == PROGRAM_WEIR ? "weir" : NULL;
+    switch (p) {
+    case PROGRAM_KAFKA:
+        return "Kafka";
+    case PROGRAM_WEIR:
+        return "weir";
+    default:
+        return NULL;
+    }
 }
 
+/* The features that tell the programs and their releases apart: whether a node supports them, and up to which
+ * level. */
 struct supported {
     bool weir, transaction, share;
     int16_t weir_max, metadata_max;

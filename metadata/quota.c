@@ -6,15 +6,17 @@
 bool quota_of_client(const struct image *i, const struct quota_client *c, const char *name,
                      struct quota_limit *out)
 {
+    /* The eight kinds of quota, in the order of quota.h. */
     static const struct {
         uint8_t user, client_id;
     } order[] = {{QUOTA_NAMED, QUOTA_NAMED},   {QUOTA_NAMED, QUOTA_DEFAULT},   {QUOTA_NAMED, QUOTA_ANY},
                  {QUOTA_DEFAULT, QUOTA_NAMED}, {QUOTA_DEFAULT, QUOTA_DEFAULT}, {QUOTA_DEFAULT, QUOTA_ANY},
                  {QUOTA_ANY, QUOTA_NAMED},     {QUOTA_ANY, QUOTA_DEFAULT}};
 
-    for (size_t n = 0; i->quotas.count > 0 && n < sizeof(order) / sizeof(order[0]); n++) {
+    if (i->quotas.count == 0)
+        return false;
+    for (size_t n = 0; n < sizeof(order) / sizeof(order[0]); n++) {
         struct quota_part of[QUOTA_ENTITIES] = {{0}};
-        const struct image_quota *q;
 
         of[QUOTA_USER].how = order[n].user;
         if (order[n].user == QUOTA_NAMED)
@@ -22,7 +24,8 @@ bool quota_of_client(const struct image *i, const struct quota_client *c, const 
         of[QUOTA_CLIENT].how = order[n].client_id;
         if (order[n].client_id == QUOTA_NAMED)
             of[QUOTA_CLIENT].name = c->client_id;
-        q = image_quota(i, of, SLICE(name));
+        const struct image_quota *q = image_quota(i, of, SLICE(name));
+
         if (!q)
             continue;
         *out = (struct quota_limit){.per_second = q->quota.value,
@@ -33,35 +36,44 @@ bool quota_of_client(const struct image *i, const struct quota_client *c, const 
     return false;
 }
 
-/* Kafka's controllers store an address as the operator has written it, such as "2001:db8::1". The quotas of
- * addresses come first in an image, because they name no user and no client id. */
+/* Returns the quota `name` of the IPv6 address `ip` if that quota is stored under another notation of the
+ * address, or else NULL. Kafka's controllers store an address as the operator has written it, such as
+ * "2001:db8::1". */
 static const struct image_quota *find_other_ipv6_notation(const struct image *i, struct slice ip,
                                                           const char *name)
 {
     struct image_quotas all = image_quotas_all(i);
-    uint8_t wanted[IP_BYTES], stored[IP_BYTES];
-    const struct image_quota *q;
+    uint8_t wanted[IP_BYTES];
 
     if (!ip_parse(ip, wanted) || ip_is_v4(wanted))
         return NULL;
-    while ((q = image_quotas_next(&all)) && q->quota.of[QUOTA_USER].how == QUOTA_ANY &&
-           q->quota.of[QUOTA_CLIENT].how == QUOTA_ANY)
-        if (q->quota.of[QUOTA_IP].how == QUOTA_NAMED && slice_eq(q->quota.name, SLICE(name)) &&
-            ip_parse(q->quota.of[QUOTA_IP].name, stored) && memcmp(stored, wanted, IP_BYTES) == 0)
+    for (const struct image_quota *q; (q = image_quotas_next(&all));) {
+        const struct quota_part *of = q->quota.of;
+        uint8_t stored[IP_BYTES];
+
+        /* The quotas of addresses come first in an image, because they name no user and no client id. */
+        if (of[QUOTA_USER].how != QUOTA_ANY || of[QUOTA_CLIENT].how != QUOTA_ANY)
+            break;
+        if (of[QUOTA_IP].how != QUOTA_NAMED || !slice_eq(q->quota.name, SLICE(name)))
+            continue;
+        if (ip_parse(of[QUOTA_IP].name, stored) && memcmp(stored, wanted, IP_BYTES) == 0)
             return q;
+    }
     return NULL;
 }
 
 bool quota_of_ip(const struct image *i, struct slice ip, const char *name, struct quota_limit *out)
 {
-    struct quota_part of[QUOTA_ENTITIES] = {[QUOTA_IP] = {.how = QUOTA_NAMED, .name = ip}};
-    const struct image_quota *q = i->quotas.count > 0 ? image_quota(i, of, SLICE(name)) : NULL;
+    if (i->quotas.count == 0)
+        return false;
+    const struct quota_part this_ip[QUOTA_ENTITIES] = {[QUOTA_IP] = {.how = QUOTA_NAMED, .name = ip}};
+    const struct quota_part default_ip[QUOTA_ENTITIES] = {[QUOTA_IP] = {.how = QUOTA_DEFAULT}};
+    const struct image_quota *q = image_quota(i, this_ip, SLICE(name));
 
     if (!q)
         q = find_other_ipv6_notation(i, ip, name);
-    of[QUOTA_IP] = (struct quota_part){.how = QUOTA_DEFAULT};
-    if (!q && i->quotas.count > 0)
-        q = image_quota(i, of, SLICE(name));
+    if (!q)
+        q = image_quota(i, default_ip, SLICE(name));
     if (q)
         *out = (struct quota_limit){.per_second = q->quota.value};
     return q != NULL;
@@ -70,7 +82,9 @@ bool quota_of_ip(const struct image *i, struct slice ip, const char *name, struc
 /* Rounds a delay up to whole milliseconds. NaN, which an infinite quota produces, becomes 0. */
 static int32_t whole_ms(double ms)
 {
-    return !(ms > 0) ? 0 : ms >= INT32_MAX ? INT32_MAX : (int32_t)ceil(ms);
+    if (isnan(ms) || ms <= 0)
+        return 0;
+    return ms >= INT32_MAX ? INT32_MAX : (int32_t)ceil(ms);
 }
 
 int32_t quota_delay_ms(double used, double per_second, int64_t elapsed_ms)
@@ -96,33 +110,53 @@ int32_t quota_bucket_delay_ms(const struct quota_bucket *b, double per_second)
     return whole_ms(-b->tokens / per_second * 1000);
 }
 
-struct quota_bucket *quota_bucket_of(struct quota_buckets *all, const struct quota_client *c,
-                                     const struct quota_limit *limit, double burst_s, int64_t now_ms)
+/* Returns the key that identifies the clients which share a token bucket. The key is never 0, which stands
+ * for a free slot. */
+static uint64_t bucket_key(const struct quota_client *c, const struct quota_limit *limit)
 {
-    enum { PROBES = 16 };
-    uint64_t parts[2] = {limit->of_user ? map_hash(1, c->user) : 0,
-                         limit->of_client_id ? map_hash(2, c->client_id) : 0};
-    uint64_t key = map_hash(3, slice_of(parts, sizeof(parts))) | 1;
-    struct quota_slot *free = NULL;
+    uint64_t parts[2] = {0, 0};
+
+    if (limit->of_user)
+        parts[0] = map_hash(1, c->user);
+    if (limit->of_client_id)
+        parts[1] = map_hash(2, c->client_id);
+    return map_hash(3, slice_of(parts, sizeof(parts))) | 1;
+}
+
+/* Returns the slot of the bucket with this key. If no slot has the key, a new bucket takes the first slot
+ * that is free or whose bucket is full again. If there is no such slot nearby, the client gets the last slot,
+ * which it shares with others. */
+static struct quota_slot *find_or_take_slot(struct quota_buckets *all, uint64_t key, double burst_s,
+                                            int64_t now_ms)
+{
+    enum { PROBES = 16 }; /* a key is in one of this many neighbouring slots */
+    struct quota_slot *available = NULL;
 
     for (uint64_t i = 0; i < PROBES; i++) {
         struct quota_slot *slot = &all->v[(key + i) % QUOTA_BUCKETS];
 
-        if (slot->key != key && slot->key != 0) {
+        if (slot->key == key)
+            return slot;
+        if (slot->key != 0) {
             quota_bucket_fill(&slot->bucket, slot->per_second, burst_s, now_ms);
             if (slot->bucket.tokens < slot->per_second * burst_s)
                 continue;
         }
-        if (slot->key == key || !free)
-            free = slot;
-        if (slot->key == key)
-            break;
+        if (!available)
+            available = slot;
     }
-    if (!free)
-        free = &all->v[QUOTA_BUCKETS];
-    if (free->key != key && free != &all->v[QUOTA_BUCKETS])
-        *free = (struct quota_slot){.key = key};
-    free->per_second = limit->per_second;
-    quota_bucket_fill(&free->bucket, limit->per_second, burst_s, now_ms);
-    return &free->bucket;
+    if (!available)
+        return &all->v[QUOTA_BUCKETS];
+    *available = (struct quota_slot){.key = key};
+    return available;
+}
+
+struct quota_bucket *quota_bucket_of(struct quota_buckets *all, const struct quota_client *c,
+                                     const struct quota_limit *limit, double burst_s, int64_t now_ms)
+{
+    struct quota_slot *slot = find_or_take_slot(all, bucket_key(c, limit), burst_s, now_ms);
+
+    slot->per_second = limit->per_second;
+    quota_bucket_fill(&slot->bucket, limit->per_second, burst_s, now_ms);
+    return &slot->bucket;
 }

@@ -11,21 +11,26 @@
 #include "proto/records/UnfenceBrokerRecord.h"
 #include "proto/varint.h"
 
-/* For the rows CONVERTED of record.def: write_…() fills a message from our struct, and read_…() does the
- * reverse. The message points into the struct. write_…() returns the oldest version that holds the content;
- * read_…() returns false if the arena is full. */
+/* Each row CONVERTED of record.def has two functions here. write_…() fills Kafka's message from our struct,
+ * and returns the oldest version of the message that holds the content. The message then points into the
+ * struct. read_…() does the reverse, and returns false if the arena has reached its limit. */
 
+/* These macros convert between our lists and the arrays of a message, in which n == -1 is null. IDS() and
+ * UUIDS() turn null into an empty list. IDS_MAYBE() and UUIDS_MAYBE() keep null, which in a change record
+ * means "unchanged". */
 #define LIST_WRITE(to, from)         ((to).v = (void *)(from).v, (to).n = (from).n)
+#define IDS(list)                    ((struct ids){.v = (list).v, .n = max((list).n, 0)})
+#define IDS_MAYBE(list)              ((struct ids){.v = (list).v, .n = (list).n})
+#define UUIDS(list)                  ((struct uuids){.v = (list).v, .n = max((list).n, 0)})
+#define UUIDS_MAYBE(list)            ((struct uuids){.v = (list).v, .n = (list).n})
 /* Kafka writes null where a list that may be null is empty. */
 #define LIST_WRITE_OR_NULL(to, from) ((to).v = (void *)(from).v, (to).n = (from).n ? (from).n : -1)
-#define IDS(list)                    ((struct ids){.v = (list).v, .n = (list).n > 0 ? (list).n : 0})
-#define IDS_MAYBE(list)              ((struct ids){.v = (list).v, .n = (list).n})
-#define UUIDS(list)                  ((struct uuids){.v = (list).v, .n = (list).n > 0 ? (list).n : 0})
-#define UUIDS_MAYBE(list)            ((struct uuids){.v = (list).v, .n = (list).n})
 
 /* ---- brokers and controllers ---- */
 
-/* Both messages have the same fields in structs of different names. */
+/* The registrations of brokers and of controllers have the same lists, but in structs of different names. So
+ * macros convert those lists. The two for reading declare the variables `endpoints` and `features`, which are
+ * NULL if the arena has reached its limit. */
 #define ENDPOINTS_WRITE(a, r, m, type)                                                                       \
     PROTO_ARRAY_NEW(a, type, (m)->end_points, (r)->n_endpoints);                                             \
     for (int32_t i = 0; i < (r)->n_endpoints; i++)                                                           \
@@ -43,7 +48,7 @@
             .max_supported_version = (r)->features[i].max                                                    \
         }
 #define ENDPOINTS_READ(a, m, r)                                                                              \
-    struct endpoint *endpoints = arena_alloc(a, (size_t)(m)->end_points.n * sizeof(*endpoints));             \
+    struct endpoint *endpoints = arena_array(a, struct endpoint, (m)->end_points.n);                         \
     for (int32_t i = 0; endpoints && i < (m)->end_points.n; i++)                                             \
         endpoints[i] = (struct endpoint){.name = (m)->end_points.v[i].name,                                  \
                                          .host = (m)->end_points.v[i].host,                                  \
@@ -52,7 +57,7 @@
     (r)->endpoints = endpoints;                                                                              \
     (r)->n_endpoints = (m)->end_points.n
 #define FEATURES_READ(a, m, r)                                                                               \
-    struct feature_range *features = arena_alloc(a, (size_t)(m)->features.n * sizeof(*features));            \
+    struct feature_range *features = arena_array(a, struct feature_range, (m)->features.n);                  \
     for (int32_t i = 0; features && i < (m)->features.n; i++)                                                \
         features[i] = (struct feature_range){.name = (m)->features.v[i].name,                                \
                                              .min = (m)->features.v[i].min_supported_version,                \
@@ -73,7 +78,9 @@ static int16_t write_register_broker(const struct record_register_broker *r, str
     LIST_WRITE_OR_NULL(m->cordoned_log_dirs, r->cordoned);
     ENDPOINTS_WRITE(a, r, m, RegisterBrokerRecord_BrokerEndpoint);
     FEATURES_WRITE(a, r, m, RegisterBrokerRecord_BrokerFeature);
-    return r->cordoned.n > 0 ? 4 : r->dirs.n > 0 ? 3 : 1;
+    if (r->cordoned.n > 0)
+        return 4;
+    return r->dirs.n > 0 ? 3 : 1;
 }
 
 static bool read_register_broker(const struct RegisterBrokerRecord *m, struct record_register_broker *r,
@@ -121,7 +128,9 @@ static int16_t write_broker_change(const struct record_broker_change *r,
     if (r->dirs.n > 0)
         LIST_WRITE(m->log_dirs, r->dirs);
     LIST_WRITE(m->cordoned_log_dirs, r->cordoned);
-    return r->cordoned.n >= 0 ? 3 : r->dirs.n > 0 ? 2 : 1;
+    if (r->cordoned.n >= 0)
+        return 3;
+    return r->dirs.n > 0 ? 2 : 1;
 }
 
 static bool read_broker_change(const struct BrokerRegistrationChangeRecord *m, struct record_broker_change *r,
@@ -138,7 +147,8 @@ static bool read_broker_change(const struct BrokerRegistrationChangeRecord *m, s
 
 /* ---- topics and partitions ---- */
 
-/* If a record has no directories, they are Kafka's DirectoryId.MIGRATING, all zeros. */
+/* Sets *out to the log directories of a partition's replicas. If the record names no directories, each
+ * replica gets Kafka's DirectoryId.MIGRATING, which is all zeros. */
 static bool read_dirs(struct uuids dirs, int32_t replicas, struct arena *a, struct uuids *out)
 {
     *out = dirs;
@@ -156,9 +166,17 @@ static bool has_nonzero_dir(struct uuids dirs)
     return false;
 }
 
+/* Version 1 of a PartitionRecord has added the directories, and version 2 the ELR. */
+static int16_t oldest_partition_version(const struct record_partition *r)
+{
+    if (r->elr.n > 0 || r->last_elr.n > 0)
+        return 2;
+    return has_nonzero_dir(r->dirs) ? 1 : 0;
+}
+
 static int16_t write_partition(const struct record_partition *r, struct PartitionRecord *m, struct arena *a)
 {
-    int16_t version = r->elr.n > 0 || r->last_elr.n > 0 ? 2 : has_nonzero_dir(r->dirs) ? 1 : 0;
+    const int16_t version = oldest_partition_version(r);
 
     m->topic_id = r->topic;
     m->partition_id = r->index;
@@ -216,7 +234,9 @@ static int16_t write_partition_change(const struct record_partition_change *r,
     LIST_WRITE(m->last_known_elr, r->last_elr);
     if (has_dirs)
         LIST_WRITE(m->directories, r->dirs);
-    return r->elr.n >= 0 || r->last_elr.n >= 0 ? 2 : has_dirs ? 1 : 0;
+    if (r->elr.n >= 0 || r->last_elr.n >= 0)
+        return 2;
+    return has_dirs ? 1 : 0;
 }
 
 static bool read_partition_change(const struct PartitionChangeRecord *m, struct record_partition_change *r,
@@ -234,8 +254,11 @@ static bool read_partition_change(const struct PartitionChangeRecord *m, struct 
                                           .elr = IDS_MAYBE(m->eligible_leader_replicas),
                                           .last_elr = IDS_MAYBE(m->last_known_elr),
                                           .dirs = UUIDS_MAYBE(m->directories)};
+    /* Below metadata.version 3.7-IV2, a record changes the replicas without naming their directories. */
     r->omits_dirs = m->replicas.n >= 0 && m->directories.n <= 0;
-    return !r->omits_dirs || read_dirs(UUIDS(m->directories), m->replicas.n, a, &r->dirs);
+    if (!r->omits_dirs)
+        return true;
+    return read_dirs(UUIDS(m->directories), m->replicas.n, a, &r->dirs);
 }
 
 /* ---- quotas ---- */
@@ -271,8 +294,8 @@ static int16_t write_quota(const struct record_quota *r, struct ClientQuotaRecor
     return 0;
 }
 
-/* If a record names a kind of entity that this node doesn't
- * know, the quota gets no entity, and image_check.h refuses it. */
+/* If a record names a kind of entity that this node doesn't know, the quota gets no entity at all.
+ * image_check_record() then refuses the record. */
 static bool read_quota(const struct ClientQuotaRecord *m, struct record_quota *r, struct arena *a)
 {
     *r = (struct record_quota){.name = m->key, .value = m->value, .remove = m->remove};
@@ -305,15 +328,19 @@ const char *record_name(enum record_type type)
 
 static int partition_metadata_version(bool has_elr, struct uuids dirs)
 {
-    return has_elr ? METADATA_VERSION_ELR : has_nonzero_dir(dirs) ? METADATA_VERSION_DIRECTORIES : 0;
+    if (has_elr)
+        return METADATA_VERSION_ELR;
+    return has_nonzero_dir(dirs) ? METADATA_VERSION_DIRECTORIES : 0;
 }
 
 static int broker_metadata_version(bool has_cordoned, struct uuids dirs)
 {
-    return has_cordoned ? METADATA_VERSION_CORDONED : dirs.n > 0 ? METADATA_VERSION_DIRECTORIES : 0;
+    if (has_cordoned)
+        return METADATA_VERSION_CORDONED;
+    return dirs.n > 0 ? METADATA_VERSION_DIRECTORIES : 0;
 }
 
-/* The switch has no default, so that the compiler asks for each new type. */
+/* The switch has no default, so that the compiler warns if a new type of record is missing. */
 int record_metadata_version(const struct meta_record *r)
 {
     switch (r->type) {
@@ -360,6 +387,7 @@ int record_metadata_version(const struct meta_record *r)
     return 0;
 }
 
+/* Room for Kafka's message of any record that needs a conversion. */
 union converted {
 #define RECORD(NAME, name, message, number)
 #define CONVERTED(NAME, name, message, number) struct message name;
@@ -395,42 +423,51 @@ static struct record_message record_to_message(const struct meta_record *r, unio
 
 void record_encode(const struct meta_record *r, struct bytes *out)
 {
-    uint8_t head[3 * VARINT32_MAX], *end = head;
-    struct record_message m;
     union converted converted;
     struct arena a;
 
     arena_init(&a, out->heap, SIZE_MAX);
-    m = record_to_message(r, &converted, &a);
-    end = varint_write(end, RECORD_FRAME);
+    const struct record_message m = record_to_message(r, &converted, &a);
+    uint8_t head[3 * VARINT32_MAX];
+    uint8_t *end = varint_write(head, RECORD_FRAME);
+
     end = varint_write(end, (uint64_t)r->type);
     end = varint_write(end, (uint64_t)m.version);
     bytes_add(out, head, (size_t)(end - head));
-    ASSERT(!proto_encode(m.schema, m.version, m.v, out, NULL));
+    const enum err err = proto_encode(m.schema, m.version, m.v, out, NULL);
+
+    ASSERT(!err);
     arena_drop(&a);
 }
 
 enum err record_message_decode(struct slice value, struct arena *a, struct record_message *out)
 {
-    const uint8_t *p = value.p, *end = value.p + value.len;
-    uint64_t head[3]; /* frame, type, version */
-    void *v;
+    const uint8_t *p = value.p;
+    const uint8_t *end = value.p + value.len;
+    uint64_t frame, type, version;
 
-    for (int i = 0; i < 3; i++)
-        if (!varint64_read(&p, end, &head[i]))
-            return E_MALFORMED;
+    if (!varint64_read(&p, end, &frame) || !varint64_read(&p, end, &type) ||
+        !varint64_read(&p, end, &version))
+        return E_MALFORMED;
     *out = (struct record_message){0};
-    for (int i = 0; i < proto_metadata_n && head[0] == RECORD_FRAME; i++)
-        if ((uint64_t)proto_metadata[i].key == head[1])
-            *out = (struct record_message){.type = proto_metadata[i].key, .schema = proto_metadata[i].type};
-    if (!out->schema || head[2] > (uint64_t)out->schema->versions.last)
+    if (frame != RECORD_FRAME)
         return E_UNSUPPORTED_VERSION;
-    out->version = (int16_t)head[2];
-    out->v = v = proto_new(out->schema, a, 1);
-    return v ? proto_decode(out->schema, out->version, slice_of(p, (size_t)(end - p)), a, v) : E_NOMEM;
+    for (int i = 0; i < proto_metadata_n; i++)
+        if ((uint64_t)proto_metadata[i].key == type)
+            *out = (struct record_message){.type = proto_metadata[i].key, .schema = proto_metadata[i].type};
+    if (!out->schema || version > (uint64_t)out->schema->versions.last)
+        return E_UNSUPPORTED_VERSION;
+    void *message = proto_new(out->schema, a, 1);
+
+    out->version = (int16_t)version;
+    out->v = message;
+    if (!message)
+        return E_NOMEM;
+    return proto_decode(out->schema, out->version, slice_of(p, (size_t)(end - p)), a, message);
 }
 
-/* Converts Kafka's older FenceBrokerRecord and UnfenceBrokerRecord to a broker change. */
+/* Converts Kafka's older FenceBrokerRecord and UnfenceBrokerRecord to a broker change. `fenced` is 1 for the
+ * first, and -1 for the second. */
 static enum err convert_fence_record(int32_t id, int64_t epoch, int8_t fenced, struct meta_record *r)
 {
     r->type = RECORD_BROKER_CHANGE;
@@ -473,17 +510,19 @@ enum err record_decode(struct slice value, struct arena *a, struct meta_record *
     struct record_message m;
     enum err err = record_message_decode(value, a, &m);
 
-    return err ? err : record_of_message(&m, a, out);
+    if (err)
+        return err;
+    return record_of_message(&m, a, out);
 }
 
 void record_message_name(const struct record_message *m, struct bytes *out)
 {
-    for (const char *c = m->schema->name; *c; c++) {
-        bool upper = *c >= 'A' && *c <= 'Z';
-        char up = (char)(upper ? *c : *c - 'a' + 'A');
+    for (const char *c = m->schema->name; *c; c++) { /* "TopicRecord" becomes "TOPIC_RECORD" */
+        const bool begins_word = *c >= 'A' && *c <= 'Z';
+        const char capital = (char)(begins_word ? *c : *c - 'a' + 'A');
 
-        if (upper && c != m->schema->name)
+        if (begins_word && c != m->schema->name)
             bytes_add(out, "_", 1);
-        bytes_add(out, &up, 1);
+        bytes_add(out, &capital, 1);
     }
 }

@@ -1,24 +1,41 @@
 #include "metadata/record_text.h"
 #include "metadata/image.h"
 
+/* Returns NULL for a type of resource that this node doesn't know. */
+static const char *resource_type_text(int8_t type)
+{
+    switch (type) {
+    case CONFIG_TOPIC:
+        return "topic";
+    case CONFIG_BROKER:
+        return "broker";
+    case CONFIG_BROKER_LOGGER:
+        return "loggers of broker";
+    case CONFIG_CLIENT_METRICS:
+        return "client metrics";
+    case CONFIG_GROUP:
+        return "group";
+    default:
+        return NULL;
+    }
+}
+
 const char *meta_resource_text(int8_t type, struct slice name, struct arena *a)
 {
-    const char *kind = type == CONFIG_TOPIC            ? "topic"
-                       : type == CONFIG_BROKER         ? "broker"
-                       : type == CONFIG_BROKER_LOGGER  ? "loggers of broker"
-                       : type == CONFIG_CLIENT_METRICS ? "client metrics"
-                       : type == CONFIG_GROUP          ? "group"
-                                                       : NULL;
+    const char *kind = resource_type_text(type);
 
     if (type == CONFIG_BROKER && name.len == 0)
         return "all brokers";
-    return kind ? arena_printf(a, "%s %.*s", kind, STR(name))
-                : arena_printf(a, "resource %d %.*s", type, STR(name));
+    if (!kind)
+        return arena_printf(a, "resource %d %.*s", type, STR(name));
+    return arena_printf(a, "%s %.*s", kind, STR(name));
 }
 
 static const char *name_or_number(const char *name, int number, struct arena *a)
 {
-    return name ? name : arena_printf(a, "%d", number);
+    if (name)
+        return name;
+    return arena_printf(a, "%d", number);
 }
 
 const char *meta_acl_text(const struct AccessControlEntryRecord *acl, struct arena *a)
@@ -36,10 +53,13 @@ const char *meta_quota_entity_text(const struct record_quota *q, struct arena *a
 {
     const char *text = "";
 
-    for (int i = 0; i < QUOTA_ENTITIES; i++)
-        if (q->of[i].how != QUOTA_ANY)
-            text = arena_printf(a, "%s%s%s %.*s", text, *text ? ", " : "",
-                                quota_entity_name((enum quota_entity)i),
-                                STR(q->of[i].how == QUOTA_NAMED ? q->of[i].name : SLICE("default")));
+    for (enum quota_entity entity = 0; entity < QUOTA_ENTITIES; entity++) {
+        const struct quota_part *part = &q->of[entity];
+        const struct slice name = part->how == QUOTA_NAMED ? part->name : SLICE("default");
+        const char *separator = *text ? ", " : "";
+
+        if (part->how != QUOTA_ANY)
+            text = arena_printf(a, "%s%s%s %.*s", text, separator, quota_entity_name(entity), STR(name));
+    }
     return text;
 }

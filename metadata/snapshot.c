@@ -41,6 +41,7 @@ static void write_control_batch(struct snapshot_writer *w, enum control_type typ
     w->offset++;
 }
 
+/* Appends the header's batch to `out`, and then the batch with the voters, if there are any. */
 static void write_header(struct snapshot_writer *w, struct bytes *out)
 {
     struct SnapshotHeaderRecord head;
@@ -66,7 +67,8 @@ static void write_footer(struct snapshot_writer *w, struct bytes *out)
     write_control_batch(w, CONTROL_SNAPSHOT_FOOTER, &SnapshotFooterRecord_type, &foot, out);
 }
 
-/* false: no record was left. */
+/* Appends a batch of the image's next records to `out`, at most `max` records. Returns false if no record was
+ * left. */
 static bool write_data(struct snapshot_writer *w, int max, struct bytes *out)
 {
     struct batch_place at = next_batch_place(w);
@@ -75,9 +77,9 @@ static bool write_data(struct snapshot_writer *w, int max, struct bytes *out)
     int n = 0;
 
     w->values.len = 0;
-    for (; n < max && w->values.len < SNAPSHOT_BATCH_BYTES && image_records_next(&w->records, &r); n++) {
+    while (n < max && w->values.len < SNAPSHOT_BATCH_BYTES && image_records_next(&w->records, &r)) {
         record_encode(&r, &w->values);
-        ends[n] = w->values.len;
+        ends[n++] = w->values.len;
     }
     if (n == 0)
         return false;
@@ -86,10 +88,10 @@ static bool write_data(struct snapshot_writer *w, int max, struct bytes *out)
     return true;
 }
 
-/* Appends the next batch, with at most `max` records. Returns false after it has written the footer. */
 bool snapshot_write_batch(struct snapshot_writer *w, int max, struct bytes *out)
 {
-    ASSERT(max > 0 && max <= SNAPSHOT_BATCH_MAX && w->stage != SNAPSHOT_DONE);
+    ASSERT(max > 0 && max <= SNAPSHOT_BATCH_MAX);
+    ASSERT(w->stage != SNAPSHOT_DONE);
     arena_reset(&w->arena);
     if (w->stage == SNAPSHOT_HEAD) {
         write_header(w, out);
@@ -110,6 +112,8 @@ void snapshot_read_start(struct snapshot_reader *r, struct free_list *fl)
     r->codecs = codec_cache_new(fl->heap);
 }
 
+/* Reads the SnapshotHeader, which is the batch's first record. The header has the Raft indexes of the
+ * snapshot, unless Kafka has written it. */
 static enum err read_header(struct snapshot_reader *r, const struct batch_content *c)
 {
     struct SnapshotHeaderRecord head;
@@ -128,12 +132,18 @@ static enum err read_header(struct snapshot_reader *r, const struct batch_conten
     return E_OK;
 }
 
+/* Reads the voters, in weir's form or in Kafka's. Kafka's batch may name no voters, which is no error. */
 static enum err read_voters(struct snapshot_reader *r, const struct batch_content *c)
 {
-    int64_t index = r->voters.index, configuration_index = r->voters.configuration_index;
-    enum err err = is_kafka_voters_batch(c, &r->arena) ? voters_read_kafka(c, &r->arena, &r->voters)
-                                                       : voters_read(c, &r->arena, &r->voters);
+    /* Reading overwrites all of r->voters, but the Raft indexes come from the header and must stay. */
+    const int64_t index = r->voters.index;
+    const int64_t configuration_index = r->voters.configuration_index;
+    enum err err;
 
+    if (is_kafka_voters_batch(c, &r->arena))
+        err = voters_read_kafka(c, &r->arena, &r->voters);
+    else
+        err = voters_read(c, &r->arena, &r->voters);
     r->voters.index = index;
     r->voters.configuration_index = configuration_index;
     return err == E_NOENT ? E_OK : err;
@@ -150,35 +160,52 @@ struct batch_content snapshot_skip_header(const struct batch_content *c)
     return rest;
 }
 
-static enum err read_control_batch(struct snapshot_reader *r, const struct batch_content *c)
+/* Reads the snapshot's first batch. Kafka puts the voters into that batch too, behind the header. */
+static enum err read_first_batch(struct snapshot_reader *r, const struct batch_content *c)
 {
-    if (!r->header && c->n > 0 && c->control[0].type == CONTROL_SNAPSHOT_HEADER) {
-        const struct batch_content rest = snapshot_skip_header(c);
-        enum err err = read_header(r, c);
-
-        return err || rest.n == 0 ? err : read_voters(r, &rest);
-    }
-    if (r->header && r->voters.n == 0 && is_voters_batch(c))
-        return read_voters(r, c);
-    if (c->n != 1)
+    if (c->n <= 0 || c->control[0].type != CONTROL_SNAPSHOT_HEADER)
         return E_MALFORMED;
-    if (!r->header || c->control[0].type != CONTROL_SNAPSHOT_FOOTER ||
-        r->draft->before /* in a transaction */ || image_check_complete(r->draft, &r->arena, r->why))
+    const struct batch_content rest = snapshot_skip_header(c);
+    const enum err err = read_header(r, c);
+
+    if (err || rest.n == 0)
+        return err;
+    return read_voters(r, &rest);
+}
+
+/* Reads the footer. The image must be complete by then: no transaction is open, and no topic lacks a
+ * partition. */
+static enum err read_footer(struct snapshot_reader *r, const struct batch_content *c)
+{
+    const bool is_in_transaction = r->draft->before != NULL;
+
+    if (c->n != 1 || c->control[0].type != CONTROL_SNAPSHOT_FOOTER)
+        return E_MALFORMED;
+    if (is_in_transaction || image_check_complete(r->draft, &r->arena, r->why))
         return E_MALFORMED;
     r->footer = true;
     return E_OK;
 }
 
+static enum err read_control_batch(struct snapshot_reader *r, const struct batch_content *c)
+{
+    if (!r->header)
+        return read_first_batch(r, c);
+    if (r->voters.n == 0 && is_voters_batch(c))
+        return read_voters(r, c);
+    return read_footer(r, c);
+}
+
 enum err snapshot_read_batch(struct snapshot_reader *r, struct slice in, size_t *used)
 {
     struct batch_content c;
-    enum err err;
 
     arena_reset(&r->arena);
-    err = batches_read_packed(in, r->codecs, &r->arena, &c, used);
+    enum err err = batches_read_packed(in, r->codecs, &r->arena, &c, used);
+
     if (err)
         return err;
-    if (r->footer)
+    if (r->footer) /* nothing may follow the footer */
         return E_MALFORMED;
     if (c.is_control) {
         r->offset += c.n;

@@ -19,21 +19,13 @@ static bool is_being_added(const struct image_partition *p, int32_t broker)
 
 enum replica_state replica_state(const struct image *i, const struct image_partition *p, int32_t broker)
 {
-    struct ids replicas = p ? partition_replicas(p) : (struct ids){.n = 0};
-
-    for (int n = 0; n < replicas.n; n++) {
-        struct uuid dir;
-
-        if (replicas.v[n] != broker)
-            continue;
-        memcpy(&dir, partition_dirs(p).v + n, sizeof(dir));
-        if (!broker_is_unfenced(i, broker) || uuid_eq(dir, DIR_LOST))
-            return REPLICA_OFFLINE;
-        if (is_being_added(p, broker) || partition_state(i, p) == PARTITION_NEW)
-            return REPLICA_NEW;
-        return REPLICA_ONLINE;
-    }
-    return REPLICA_NONEXISTENT;
+    if (!p || !ids_has(partition_replicas(p), broker))
+        return REPLICA_NONEXISTENT;
+    if (!broker_is_unfenced(i, broker) || uuid_eq(partition_dir_of(p, broker), DIR_LOST))
+        return REPLICA_OFFLINE;
+    if (is_being_added(p, broker) || partition_state(i, p) == PARTITION_NEW)
+        return REPLICA_NEW;
+    return REPLICA_ONLINE;
 }
 
 const char *partition_state_name(enum partition_state s)

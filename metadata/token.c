@@ -24,35 +24,41 @@ bool token_may_renew(const struct DelegationTokenRecord *t, struct slice princip
     return slice_eq(t->owner, principal);
 }
 
-/* A client may ask for less time than the setting allows. With 0 or less it asks for all of it. */
+/* Returns the time that a client gets. A client may ask for less time than the setting allows. A request for
+ * 0 or less asks for all of that time. */
 static int64_t granted_ms(int64_t requested_ms, int64_t setting_ms)
 {
     return requested_ms > 0 && requested_ms < setting_ms ? requested_ms : setting_ms;
 }
 
-/* Returns now + period, but at most `latest_ms`, which must not be in the past. */
+/* Returns now_ms + period_ms, but at most `latest_ms`, which must not be in the past. The sum can't
+ * overflow. */
 static int64_t time_after(int64_t now_ms, int64_t period_ms, int64_t latest_ms)
 {
     return period_ms < latest_ms - now_ms ? now_ms + period_ms : latest_ms;
 }
 
-/* Returns the next token of a decision that looks at all of them in steps. NULL: there are no more, or this
- * step is over (o->more). */
+/* The progress of a decision that visits all tokens. An iterator doesn't outlive a step's tip, so between the
+ * steps only an id is kept. */
+struct token_position {
+    struct slice id; /* the token at which the next step begins; null during a step */
+    struct image_tokens walk;
+};
+
+/* Returns the next token for a decision that visits all tokens in steps, and keeps the position in o->state.
+ * Returns NULL after the last token, and also when the step has done enough work; o->more is then set. */
 static const struct DelegationTokenRecord *next_token(const struct image *tip, struct ctl_out *o)
 {
-    struct position {
-        struct slice id; /* where the next step begins; null during a step */
-        struct image_tokens walk;
-    } *at = o->state;
-    const struct image_token *t;
+    struct token_position *at = o->state;
 
     if (!at) {
         at = o->state = arena_alloc(o->arena, sizeof(*at));
         at->id = SLICE("");
     }
-    if (at->id.p)
-        *at = (struct position){.walk.it = pmap_from(&tip->tokens, at->id)};
-    t = image_tokens_next(&at->walk);
+    if (at->id.p) /* a step begins */
+        *at = (struct token_position){.walk.it = pmap_from(&tip->tokens, at->id)};
+    const struct image_token *t = image_tokens_next(&at->walk);
+
     if (t && ctl_pause(o)) {
         at->id = arena_copy(o->arena, t->token.token_id);
         return NULL;
@@ -87,44 +93,49 @@ static void index_add(struct token_index *index, struct slice key, struct slice 
     (void)map_put(&index->ids, token_hmac(key, id, arena_alloc(&index->arena, TOKEN_HMAC_BYTES)), copy);
 }
 
-/* NULL: there is none, or the index needs another step, which then writes the response again. */
+/* Returns the token with this HMAC, or NULL if there is no such token. The first search fills the index,
+ * which may take several steps. Until the index is complete, the result is NULL and o->more is set. The
+ * decision's next step then overwrites the error in the response. */
 static const struct DelegationTokenRecord *find_by_hmac(const struct image *tip,
                                                         const struct token_request *ask, struct slice hmac,
                                                         struct ctl_out *o)
 {
     struct token_index *index = ask->index;
-    const struct DelegationTokenRecord *t;
-    const struct image_token *found;
-    const struct slice *id;
 
     if (index->ids.count == 0) /* only an empty map can get a new seed */
         index->ids.seed = ctl_random(o);
-    while (!index->is_complete && (t = next_token(tip, o)))
-        index_add(index, ask->key, t->token_id);
+    if (!index->is_complete) {
+        for (const struct DelegationTokenRecord *t; (t = next_token(tip, o));)
+            index_add(index, ask->key, t->token_id);
+    }
     if (o->more)
         return NULL;
     index->is_complete = true;
-    id = map_get(&index->ids, hmac);
-    found = id ? image_token(tip, *id) : NULL;
+    const struct slice *id = map_get(&index->ids, hmac);
+    const struct image_token *found = id ? image_token(tip, *id) : NULL; /* it may have been removed */
+
     return found ? &found->token : NULL;
 }
 
 /* ---- creating ---- */
 
+/* Returns true if the user `requester` may create another token. A user may have half of what the other users
+ * leave of TOKENS_MAX, so the user's own tokens count twice. */
 static bool has_room_for_token(const struct image *tip, struct slice requester, struct ctl_out *o)
 {
     struct image_tokens w = image_tokens_all(tip);
-    const struct image_token *t;
     size_t own = 0;
 
-    if (tip->tokens.count < TOKENS_MAX / 2)
+    if (tip->tokens.count < TOKENS_MAX / 2) /* there is room even if all tokens are this user's */
         return true;
-    while ((t = image_tokens_next(&w)))
+    for (const struct image_token *t; (t = image_tokens_next(&w));)
         own += slice_eq(t->token.requester, requester);
     o->cost += CTL_STEP_MAX;
     return tip->tokens.count + own < TOKENS_MAX;
 }
 
+/* Fills `t` with the record of the new token that the request asks for. Returns an error if the cluster's
+ * metadata.version has no tokens, or if there is no room for the token. */
 static enum err make_token(const struct image *tip, const struct token_request *ask, struct ctl_out *o,
                            struct DelegationTokenRecord *t)
 {
@@ -148,12 +159,12 @@ static enum err make_token(const struct image *tip, const struct token_request *
             principal_join(req->renewers.v[i].principal_type, req->renewers.v[i].principal_name, o->work);
     if (!has_room_for_token(tip, ask->requester, o))
         return E_POLICY_VIOLATION;
-    /* Any user may create tokens. Together they count as one item, so they leave most of the memory to
-     * topics. */
-    return reserve_memory(tip, o,
-                          (struct growth){
-                              .bytes = image_token_bytes(t), .item_bytes = tip->tokens.bytes, .is_new = true})
-        .err;
+    /* Any user may create tokens. All tokens together count as one item (base/fairness/growth.h), so they
+     * leave most of the memory to topics. */
+    const struct growth growth = {
+        .bytes = image_token_bytes(t), .item_bytes = tip->tokens.bytes, .is_new = true};
+
+    return reserve_memory(tip, o, growth).err;
 }
 
 void decide_create_token(const struct image *tip, const void *in, void *out, struct ctl_out *o)
@@ -167,7 +178,8 @@ void decide_create_token(const struct image *tip, const void *in, void *out, str
     if (err)
         return;
     ctl_emit(o, RECORD_TOKEN, false)->token = t;
-    if (ask->index->ids.count >= 2 * TOKENS_MAX) /* at least half of its tokens are gone */
+    /* The index keeps removed tokens. Once those are at least half of its entries, it is built anew. */
+    if (ask->index->ids.count >= 2 * TOKENS_MAX)
         token_index_clear(ask->index);
     if (ask->index->is_complete)
         index_add(ask->index, ask->key, t.token_id);
@@ -180,7 +192,8 @@ void decide_create_token(const struct image *tip, const void *in, void *out, str
 
 /* ---- renewing and expiring ---- */
 
-/* Lets the token expire `period_ms` from now, and returns that time. */
+/* Writes a record that lets the token expire `period_ms` from now, but not after its maximum lifetime.
+ * Returns the new time of expiry. */
 static int64_t emit_expiry(const struct DelegationTokenRecord *t, int64_t period_ms, struct ctl_out *o)
 {
     struct DelegationTokenRecord *changed = &ctl_emit(o, RECORD_TOKEN, false)->token;
@@ -226,7 +239,7 @@ void decide_expire_token(const struct image *tip, const void *in, void *out, str
         err = E_DELEGATION_TOKEN_NOT_FOUND;
     } else if (!token_may_renew(t, ask->requester)) {
         err = E_DELEGATION_TOKEN_OWNER_MISMATCH;
-    } else if (req->expiry_time_period_ms < 0) {
+    } else if (req->expiry_time_period_ms < 0) { /* a negative period removes the token at once */
         emit_removal(t, o);
         resp->expiry_timestamp_ms = o->now_ms;
     } else if (token_is_expired(t, o->now_ms)) {

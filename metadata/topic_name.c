@@ -2,8 +2,13 @@
 
 static bool is_legal_char(uint8_t c)
 {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
-           c == '_' || c == '-';
+    const bool is_lower = c >= 'a' && c <= 'z';
+    const bool is_upper = c >= 'A' && c <= 'Z';
+    const bool is_digit = c >= '0' && c <= '9';
+    const bool is_alphanumeric = is_lower || is_upper || is_digit;
+    const bool is_separator = c == '.' || c == '_' || c == '-';
+
+    return is_alphanumeric || is_separator;
 }
 
 enum topic_name_fault topic_name_fault(struct slice name)
@@ -29,9 +34,10 @@ bool topic_is_internal(struct slice name)
 int32_t topic_partitions_max(struct slice name)
 {
     enum { FILE_NAME_MAX = 255 };
-    int64_t max = 1;
+    int64_t partitions = 1;
 
-    for (size_t len = name.len + strlen("-"); len < FILE_NAME_MAX && max < INT32_MAX; len++)
-        max *= 10;
-    return max < INT32_MAX ? (int32_t)max : INT32_MAX;
+    /* Each byte that "<topic>-" leaves of a file name is one more digit for the partition's number. */
+    for (size_t len = name.len + strlen("-"); len < FILE_NAME_MAX && partitions < INT32_MAX; len++)
+        partitions *= 10;
+    return (int32_t)min(partitions, INT32_MAX);
 }

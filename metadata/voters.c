@@ -7,7 +7,8 @@
 #include "proto/schema/LeaderChangeMessage.h"
 #include "proto/schema/VotersRecord.h"
 
-enum { KRAFT_VERSION_MAX = 1, ADDED_BIT = 1 << 30 };
+enum { KRAFT_VERSION_MAX = 1 };
+enum { ADDED_BIT = 1 << 30 }; /* is set in the server id of each voter that was added later */
 
 static bool is_valid_name(struct slice name)
 {
@@ -30,7 +31,9 @@ struct voter_endpoint registered_voter_endpoint(const struct image *image, int32
 {
     const struct image_controller *found = image_controller(image, node);
 
-    for (int i = 0; found && i < found->reg.n_endpoints; i++) {
+    if (!found)
+        return (struct voter_endpoint){0};
+    for (int i = 0; i < found->reg.n_endpoints; i++) {
         const struct endpoint *e = &found->reg.endpoints[i];
 
         if (slice_is_caseless(e->name, listener))
@@ -71,12 +74,13 @@ int voters_index_by_node(const struct voters *voters, int32_t node)
 
 int voters_index_by_directory(const struct voters *voters, int32_t node, const struct uuid *directory_id)
 {
-    int i = voters_index_by_node(voters, node);
+    const int i = voters_index_by_node(voters, node);
 
-    return i >= 0 && (uuid_is_zero(voters->v[i].directory_id) ||
-                      uuid_eq(voters->v[i].directory_id, *directory_id))
-               ? i
-               : -1;
+    if (i < 0)
+        return -1;
+    const struct uuid recorded = voters->v[i].directory_id;
+
+    return uuid_is_zero(recorded) || uuid_eq(recorded, *directory_id) ? i : -1;
 }
 
 int voters_count_voting(const struct voters *voters)
@@ -102,6 +106,8 @@ int voters_record_count(const struct voters *voters)
     return voters->kraft_version > 0 ? 2 : 1;
 }
 
+/* Returns the KRaftVersion record, whose tagged fields hold weir's whole configuration. A list of voters that
+ * came from Kafka is left out of those fields, so that a reader doesn't take it for weir's own. */
 static struct control_record version_record(const struct voters *voters, struct arena *a)
 {
     struct KRaftVersionRecord r;
@@ -125,15 +131,17 @@ static struct control_record version_record(const struct voters *voters, struct 
     return control_record_of(CONTROL_KRAFT_VERSION, &KRaftVersionRecord_type, &r, a);
 }
 
+/* Returns the KRaftVoters record, which repeats the configuration for Kafka's nodes. It lists only the voters
+ * whose votes count. */
 static struct control_record voters_record(const struct voters *voters, struct arena *a)
 {
     struct VotersRecord r;
-    struct VotersRecord_Voter *to;
 
     proto_defaults(&VotersRecord_type, &r);
     PROTO_ARRAY_NEW(a, VotersRecord_Voter, r.voters, voters_count_voting(voters));
-    to = r.voters.v;
-    for (const struct voter *from = voters->v; from < voters->v + voters->n; from++) {
+    struct VotersRecord_Voter *to = r.voters.v;
+
+    each (from, *voters) {
         if (from->role != VOTER_VOTES)
             continue;
         to->voter_id = from->node;
@@ -166,13 +174,12 @@ void barrier_write_batch(const struct batch_place *at, int32_t leader, const str
                          struct arena *a, struct bytes *out)
 {
     struct LeaderChangeMessage m;
-    struct control_record v;
     int n = 0;
 
     proto_defaults(&LeaderChangeMessage_type, &m);
     m.leader_id = -1;
     PROTO_ARRAY_NEW(a, LeaderChangeMessage_Voter, m.voters, voters_count_voting(voters));
-    for (const struct voter *from = voters->v; from < voters->v + voters->n; from++) {
+    each (from, *voters) {
         if (from->server_id == leader)
             m.leader_id = from->node;
         if (from->role == VOTER_VOTES)
@@ -180,27 +187,36 @@ void barrier_write_batch(const struct batch_place *at, int32_t leader, const str
     }
     m.granting_voters.v = m.voters.v; /* the raft library doesn't report who voted */
     m.granting_voters.n = m.voters.n;
-    v = control_record_of(CONTROL_LEADER_CHANGE, &LeaderChangeMessage_type, &m, a);
-    batches_write_control(at, &v, 1, a, out);
+    const struct control_record record =
+        control_record_of(CONTROL_LEADER_CHANGE, &LeaderChangeMessage_type, &m, a);
+
+    batches_write_control(at, &record, 1, a, out);
 }
 
 /* ---- reading ---- */
 
+static bool begins_with(const struct batch_content *c, enum control_type type)
+{
+    return c->is_control && c->n > 0 && c->control[0].type == type;
+}
+
 bool is_voters_batch(const struct batch_content *c)
 {
-    return c->is_control && c->n > 0 &&
-           (c->control[0].type == CONTROL_KRAFT_VERSION || c->control[0].type == CONTROL_KRAFT_VOTERS);
+    return begins_with(c, CONTROL_KRAFT_VERSION) || begins_with(c, CONTROL_KRAFT_VOTERS);
 }
 
 bool is_barrier_batch(const struct batch_content *c)
 {
-    return c->is_control && c->n > 0 && c->control[0].type == CONTROL_LEADER_CHANGE;
+    return begins_with(c, CONTROL_LEADER_CHANGE);
 }
 
+/* Checks one voter of a record, and appends that voter to `out`, which must have room. */
 static enum err voter_read(const struct KRaftVersionRecord_Server *r, struct voters *out)
 {
-    if (r->server_id < 1 || r->node_id < 0 || voters_index_by_server(out, r->server_id) >= 0 ||
-        voters_index_by_node(out, r->node_id) >= 0)
+    const bool is_duplicate =
+        voters_index_by_server(out, r->server_id) >= 0 || voters_index_by_node(out, r->node_id) >= 0;
+
+    if (r->server_id < 1 || r->node_id < 0 || is_duplicate)
         return E_MALFORMED;
     if (r->role < VOTER_VOTES || r->role > VOTER_SPARE)
         return E_UNSUPPORTED_VERSION;
@@ -215,24 +231,32 @@ static enum err voter_read(const struct KRaftVersionRecord_Server *r, struct vot
 enum err voters_read(const struct batch_content *c, struct arena *a, struct voters *out)
 {
     struct KRaftVersionRecord r;
-    enum err err;
 
     if (c->n < 1 || c->control[0].type != CONTROL_KRAFT_VERSION)
         return E_MALFORMED;
-    err = proto_decode(&KRaftVersionRecord_type, 0, c->control[0].value, a, &r);
+    enum err err = proto_decode(&KRaftVersionRecord_type, 0, c->control[0].value, a, &r);
+
     if (err)
         return err;
-    if (r.version != 0 || r.kraft_version < 0 || r.kraft_version > KRAFT_VERSION_MAX || r.servers.n < 1 ||
-        r.servers.n > VOTERS_MAX)
+    if (r.version != 0 || r.kraft_version < 0 || r.kraft_version > KRAFT_VERSION_MAX)
+        return E_UNSUPPORTED_VERSION;
+    if (r.servers.n < 1 || r.servers.n > VOTERS_MAX) /* a record that Kafka has written has no servers */
         return E_UNSUPPORTED_VERSION;
     if (r.awaited_node_id < -1 || r.awaited_node_id == INT32_MAX)
         return E_MALFORMED;
     *out = (struct voters){.kraft_version = r.kraft_version, .awaited = r.awaited_node_id + 1};
-    if (c->n != voters_record_count(out) || (c->n > 1 && c->control[1].type != CONTROL_KRAFT_VOTERS))
+
+    /* From kraft.version 1 on, a KRaftVoters record must follow. Only Kafka reads what that record says. */
+    if (c->n != voters_record_count(out))
         return E_MALFORMED;
-    for (int i = 0; i < r.servers.n && !err; i++)
-        err = voter_read(&r.servers.v[i], out);
-    return !err && voters_count_voting(out) == 0 ? E_MALFORMED : err;
+    if (c->n > 1 && c->control[1].type != CONTROL_KRAFT_VOTERS)
+        return E_MALFORMED;
+    each (server, r.servers) {
+        err = voter_read(server, out);
+        if (err)
+            return err;
+    }
+    return voters_count_voting(out) > 0 ? E_OK : E_MALFORMED;
 }
 
 enum err voters_parse_batch(struct slice batch, struct heap *h, struct voters *out)
@@ -258,19 +282,38 @@ bool is_kafka_voters_batch(const struct batch_content *c, struct arena *a)
 
     if (!is_voters_batch(c))
         return false;
-    return c->control[0].type == CONTROL_KRAFT_VOTERS ||
-           (!proto_decode(&KRaftVersionRecord_type, 0, c->control[0].value, a, &r) && r.servers.n <= 0);
+    if (c->control[0].type == CONTROL_KRAFT_VOTERS) /* weir's batches never begin with this record */
+        return true;
+    /* Kafka's KRaftVersion record lacks weir's tagged field with the servers. */
+    return !proto_decode(&KRaftVersionRecord_type, 0, c->control[0].value, a, &r) && r.servers.n <= 0;
+}
+
+/* Converts one of Kafka's voters, with its first endpoint, to the form in which weir's record lists a
+ * voter. */
+static struct KRaftVersionRecord_Server server_of_kafka_voter(const struct VotersRecord_Voter *voter)
+{
+    struct KRaftVersionRecord_Server server = {.node_id = voter->voter_id,
+                                               .server_id = voter_initial_server_id(voter->voter_id),
+                                               .directory_id = voter->voter_directory_id};
+
+    if (voter->endpoints.n > 0) {
+        server.listener = voter->endpoints.v[0].name;
+        server.host = voter->endpoints.v[0].host;
+        server.port = voter->endpoints.v[0].port;
+    }
+    return server;
 }
 
 enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struct voters *out)
 {
-    /* Only kraft.version 1 has this record. */
+    /* Kafka writes a KRaftVoters record only with kraft.version 1. */
     struct voters found = {.kraft_version = 1, .written_by_kafka = true};
     struct VotersRecord r;
     int at = c->n - 1;
 
     if (!is_barrier_batch(c) && !is_kafka_voters_batch(c, a))
         return E_NOENT;
+    /* Other control records may precede the list of voters in the batch. The last list counts. */
     while (at >= 0 && c->control[at].type != CONTROL_KRAFT_VOTERS)
         at--;
     if (at < 0)
@@ -280,17 +323,9 @@ enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struc
     if (r.version != 0)
         return E_UNSUPPORTED_VERSION;
     found.is_partial = r.voters.n > VOTERS_MAX;
-    for (const struct VotersRecord_Voter *v = r.voters.v; v < r.voters.v + r.voters.n && found.n < VOTERS_MAX;
-         v++) {
-        struct KRaftVersionRecord_Server server = {.node_id = v->voter_id,
-                                                   .server_id = voter_initial_server_id(v->voter_id),
-                                                   .directory_id = v->voter_directory_id};
+    for (int i = 0; i < min(r.voters.n, VOTERS_MAX); i++) {
+        const struct KRaftVersionRecord_Server server = server_of_kafka_voter(&r.voters.v[i]);
 
-        if (v->endpoints.n > 0) {
-            server.listener = v->endpoints.v[0].name;
-            server.host = v->endpoints.v[0].host;
-            server.port = v->endpoints.v[0].port;
-        }
         if (voter_read(&server, &found))
             return E_MALFORMED;
     }
@@ -300,5 +335,8 @@ enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struc
 
 bool voters_have_raft_place(const struct voters *voters)
 {
-    return voters->index > 0 && voters->configuration_index > 0 && voters->n > 0 && !voters->written_by_kafka;
+    const bool has_raft_indexes = voters->index > 0 && voters->configuration_index > 0;
+    const bool has_own_list = voters->n > 0 && !voters->written_by_kafka;
+
+    return has_raft_indexes && has_own_list;
 }

@@ -11,6 +11,7 @@ static const char *name_or_unknown(const char *name)
     return name ? name : "UNKNOWN";
 }
 
+/* Refuses a new ACL whose enums have an unknown value, or a value that only a filter may use, such as ANY. */
 static struct api_error check_enums(struct ctl_out *o, const struct AccessControlEntryRecord *a)
 {
     if (!acl_resource_name(a->resource_type) || a->resource_type == RES_ANY)
@@ -28,6 +29,8 @@ static struct api_error check_enums(struct ctl_out *o, const struct AccessContro
     return API_OK;
 }
 
+/* Checks the host of a new ACL. Only a range of addresses is parsed; any other text is accepted, and at worst
+ * matches no client. */
 static struct api_error check_host(const struct image *tip, struct ctl_out *o, struct slice host)
 {
     struct ip_range range;
@@ -36,7 +39,8 @@ static struct api_error check_host(const struct image *tip, struct ctl_out *o, s
         return api_error(o, E_INVALID_REQUEST, "The host is empty. Name an address, a range, or *.");
     if (!memchr(host.p, '/', host.len))
         return API_OK;
-    if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_CIDR) /* older nodes would ignore it */
+    /* An older node would ignore an ACL for a range, even a denial. */
+    if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_CIDR)
         return api_error(o, E_UNSUPPORTED_VERSION,
                          "A range of hosts needs metadata.version %s. Name a single address, or *.",
                          metadata_version_name(METADATA_VERSION_CIDR));
@@ -87,53 +91,58 @@ static struct AccessControlEntryRecord acl_from_creation(const struct CreateAcls
                                              .permission_type = c->permission_type};
 }
 
-static bool acl_equal(const struct AccessControlEntryRecord *a, const struct AccessControlEntryRecord *b)
-{
-    return a->resource_type == b->resource_type && a->pattern_type == b->pattern_type &&
-           a->operation == b->operation && a->permission_type == b->permission_type &&
-           slice_eq(a->resource_name, b->resource_name) && slice_eq(a->principal, b->principal) &&
-           slice_eq(a->host, b->host);
-}
-
-/* Returns false if the ACL exists already. Creating it again succeeds and changes nothing. */
+/* Returns false if the ACL exists already, in the tip or among the at most CTL_STEP_MAX records of this
+ * step. */
 static bool is_new_acl(const struct image *tip, const struct ctl_out *o,
                        const struct AccessControlEntryRecord *a)
 {
-    each (record, o->records) /* of this step, at most CTL_STEP_MAX */
-        if (acl_equal(&record->record.acl, a))
+    each (emitted, o->records)
+        if (acl_equal(&emitted->record.acl, a))
             return false;
     return !acl_has_duplicate(tip, a);
+}
+
+/* Writes the record of one new ACL, or returns why that ACL is refused. Creating an ACL that exists succeeds,
+ * and writes nothing. */
+static struct api_error create_acl(const struct image *tip, struct ctl_out *o,
+                                   struct AccessControlEntryRecord acl)
+{
+    struct api_error e = check_acl(tip, o, &acl);
+
+    if (e.err || !is_new_acl(tip, o, &acl))
+        return e;
+    /* The image holds the resource's name twice: as a text, and in the ACL's key. */
+    const size_t bytes =
+        sizeof(struct image_acl) + 2 * acl.resource_name.len + acl.principal.len + acl.host.len;
+
+    e = reserve_memory(tip, o, (struct growth){.bytes = bytes});
+    if (e.err)
+        return e;
+    acl.id = unused_acl_id(tip, o);
+    ctl_emit(o, RECORD_ACL, false)->acl = acl;
+    return API_OK;
 }
 
 void decide_create_acls(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct CreateAclsRequest *req = in;
     struct CreateAclsResponse *resp = out;
-    int *at = o->state;
+    int *next = o->state; /* the index of the request's next ACL */
 
-    if (!at) {
-        at = o->state = arena_alloc(o->arena, sizeof(*at));
+    if (!next) {
+        next = o->state = arena_alloc(o->arena, sizeof(*next));
         o->together = "CreateAcls";
         PROTO_ARRAY_NEW(o->arena, CreateAclsResponse_AclCreationResult, resp->results, req->creations.n);
     }
-    for (; *at < req->creations.n && !ctl_pause(o); ++*at) {
-        struct CreateAclsResponse_AclCreationResult *r = &resp->results.v[*at];
-        struct AccessControlEntryRecord acl = acl_from_creation(&req->creations.v[*at]);
-        struct api_error e = check_acl(tip, o, &acl);
-        bool adds = !e.err && is_new_acl(tip, o, &acl);
+    for (; *next < req->creations.n && !ctl_pause(o); ++*next) {
+        struct CreateAclsResponse_AclCreationResult *result = &resp->results.v[*next];
+        const int records_before = o->records.n;
+        const struct api_error e = create_acl(tip, o, acl_from_creation(&req->creations.v[*next]));
 
-        if (adds)
-            e = reserve_memory(tip, o,
-                               (struct growth){.bytes = sizeof(struct image_acl) + 2 * acl.resource_name.len +
-                                                        acl.principal.len + acl.host.len});
         if (e.err)
-            api_error_set(e, &r->error_code, &r->error_message);
-        if (e.err || !adds) {
+            api_error_set(e, &result->error_code, &result->error_message);
+        if (o->records.n == records_before) /* the checks are work too, so that the step still ends in time */
             o->cost++;
-            continue;
-        }
-        acl.id = unused_acl_id(tip, o);
-        ctl_emit(o, RECORD_ACL, false)->acl = acl;
     }
 }
 
@@ -141,12 +150,12 @@ void decide_create_acls(const struct image *tip, const void *in, void *out, stru
 
 typedef struct DeleteAclsResponse_DeleteAclsMatchingAcl matching;
 
-/* Compares each ACL with all filters of the request. An ACL is
- * removed once, but reported for every filter that it matches. */
+/* The progress of a DeleteAcls decision, which compares each ACL with all filters of the request. An ACL is
+ * removed once, but is reported for every filter that it matches. */
 struct deletion {
     struct acl_filter *filters;
-    VECTOR(matching) * matches; /* of each filter; the response points to them */
-    struct uuid at;             /* the next ACL */
+    VECTOR(matching) * matches; /* one vector for each filter; the response points into these */
+    struct uuid at;             /* the id of the ACL at which the next step begins */
 };
 
 static struct api_error check_filter(struct ctl_out *o, const struct acl_filter *f)
@@ -158,6 +167,8 @@ static struct api_error check_filter(struct ctl_out *o, const struct acl_filter 
     return API_OK;
 }
 
+/* Converts and checks the request's filters, and puts the error of an invalid filter into the response.
+ * Returns the decision's state. */
 static struct deletion *deletion_begin(const struct DeleteAclsRequest *req, struct DeleteAclsResponse *resp,
                                        struct ctl_out *o)
 {
@@ -195,30 +206,41 @@ static matching copy_matching_acl(struct ctl_out *o, const struct AccessControlE
                       .permission_type = a->permission_type};
 }
 
+/* Adds the ACL to the result of each valid filter that it matches. Returns true if there is such a filter. */
+static bool report_matches(struct deletion *d, const struct AccessControlEntryRecord *acl,
+                           struct DeleteAclsResponse *resp, struct ctl_out *o)
+{
+    bool has_match = false;
+
+    for (int i = 0; i < resp->filter_results.n; i++) {
+        struct DeleteAclsResponse_DeleteAclsFilterResult *result = &resp->filter_results.v[i];
+
+        if (result->error_code || !acl_matches(&d->filters[i], acl))
+            continue;
+        *vector_add(o->arena, &d->matches[i]) = copy_matching_acl(o, acl);
+        result->matching_acls.v = d->matches[i].v;
+        result->matching_acls.n = d->matches[i].n;
+        has_match = true;
+    }
+    return has_match;
+}
+
 void decide_delete_acls(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct DeleteAclsRequest *req = in;
     struct DeleteAclsResponse *resp = out;
-    struct deletion *d = o->state ? o->state : (o->state = deletion_begin(req, resp, o));
+
+    if (!o->state)
+        o->state = deletion_begin(req, resp, o);
+    struct deletion *d = o->state;
     struct pmap_iter it = pmap_from(&tip->acls, slice_of(d->at.b, sizeof(d->at.b)));
-    const struct image_acl *a;
-    int compared = 0;
+    int compared = 0; /* comparisons that o->cost doesn't include yet */
 
-    while ((a = (const struct image_acl *)pmap_next(&it))) {
-        bool matched = false;
-
+    for (const struct image_acl *a; (a = (const struct image_acl *)pmap_next(&it));) {
         d->at = a->acl.id;
         if (ctl_pause(o))
             return;
-        for (int i = 0; i < req->filters.n; i++) {
-            if (resp->filter_results.v[i].error_code || !acl_matches(&d->filters[i], &a->acl))
-                continue;
-            *vector_add(o->arena, &d->matches[i]) = copy_matching_acl(o, &a->acl);
-            resp->filter_results.v[i].matching_acls.v = d->matches[i].v;
-            resp->filter_results.v[i].matching_acls.n = d->matches[i].n;
-            matched = true;
-        }
-        if (matched)
+        if (report_matches(d, &a->acl, resp, o))
             ctl_emit(o, RECORD_REMOVE_ACL, false)->remove_acl.id = a->acl.id;
         compared += req->filters.n;
         o->cost += compared / COMPARED_PER_COST;

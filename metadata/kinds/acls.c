@@ -1,4 +1,5 @@
-/* ACLs in an image. Each is in three maps; acl.c builds their keys and searches the two indexes. */
+/* The ACLs in an image. Each ACL is in three maps. metadata/acl.c builds the keys, and searches the two maps
+ * that are indexes. */
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"
 #include "proto/records/AccessControlEntryRecord.h"
@@ -45,17 +46,29 @@ const struct image_acl *image_acl(const struct image *i, struct uuid id)
 
 /* ---- records ---- */
 
+/* Returns true if the ACL's four enums have known values, and none that only a filter may use, such as ANY.
+ * Kafka 3.9 writes an operation that it lacks as 0, UNKNOWN. Such an ACL is accepted, and matches no
+ * request. */
+static bool has_valid_enums(const struct AccessControlEntryRecord *acl)
+{
+    if (!acl_resource_name(acl->resource_type) || acl->resource_type == RES_ANY)
+        return false;
+    if (acl->pattern_type != ACL_LITERAL && acl->pattern_type != ACL_PREFIXED)
+        return false;
+    if (acl->permission_type != ACL_ALLOW && acl->permission_type != ACL_DENY)
+        return false;
+    if (acl->operation == 0)
+        return true;
+    return acl_operation_name(acl->operation) && acl->operation != OP_ANY;
+}
+
 const char *refuse_acl(const struct image *i, const struct meta_record *r, struct arena *a)
 {
     const struct AccessControlEntryRecord *acl = &r->acl;
 
     if (image_acl(i, acl->id))
         return arena_printf(a, "ACL %s is created, but it exists", id_text(acl->id, a));
-    /* Kafka 3.9 writes an operation that it lacks as 0, UNKNOWN. Such an ACL matches no request. */
-    if (!acl_resource_name(acl->resource_type) || acl->resource_type == RES_ANY ||
-        (acl->pattern_type != ACL_LITERAL && acl->pattern_type != ACL_PREFIXED) ||
-        (acl->operation != 0 && !acl_operation_name(acl->operation)) || acl->operation == OP_ANY ||
-        (acl->permission_type != ACL_ALLOW && acl->permission_type != ACL_DENY))
+    if (!has_valid_enums(acl))
         return arena_printf(a, "ACL %s has resource type %d, pattern type %d, operation %d and permission %d",
                             id_text(acl->id, a), acl->resource_type, acl->pattern_type, acl->operation,
                             acl->permission_type);
@@ -76,8 +89,9 @@ const char *refuse_remove_acl(const struct image *i, const struct meta_record *r
 {
     struct uuid id = r->remove_acl.id;
 
-    return image_acl(i, id) ? NULL
-                            : arena_printf(a, "ACL %s, which doesn't exist, is removed", id_text(id, a));
+    if (!image_acl(i, id))
+        return arena_printf(a, "ACL %s, which doesn't exist, is removed", id_text(id, a));
+    return NULL;
 }
 
 void replay_remove_acl(struct image *i, struct free_list *fl, const struct meta_record *r)
@@ -86,7 +100,7 @@ void replay_remove_acl(struct image *i, struct free_list *fl, const struct meta_
     const struct image_acl *acl = image_acl(i, r->remove_acl.id);
 
     ASSERT(acl != NULL);
-    ASSERT(pmap_remove(&i->acl_rules, fl, acl->rule_key));
-    ASSERT(pmap_remove(&i->acl_names, fl, acl->name_key));
-    ASSERT(pmap_remove(&i->acls, fl, id)); /* the last reference: `acl` is gone */
+    image_remove_existing(&i->acl_rules, fl, acl->rule_key);
+    image_remove_existing(&i->acl_names, fl, acl->name_key);
+    image_remove_existing(&i->acls, fl, id); /* this may free `acl` */
 }

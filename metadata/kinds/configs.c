@@ -3,10 +3,11 @@
 #include "metadata/kinds/kinds.h"
 #include "proto/records/ConfigRecord.h"
 
-enum { CONFIG_KEY_HEAD = 3 };
+enum { CONFIG_KEY_HEAD = 3 }; /* the resource's type, and two bytes for the length of its name */
 
-/* Builds a key from the resource's type, the length of its name, its name and the setting's name. Null: the
- * buffer is too small. */
+/* Writes a setting's key to `to`, and returns it. The key has the resource's type, the length of the
+ * resource's name, that name, and the setting's name. So the settings of one resource follow each other.
+ * Returns a null slice if the key doesn't fit. */
 static struct slice config_key_write(uint8_t *to, size_t capacity, enum config_resource type,
                                      struct slice resource, struct slice name)
 {
@@ -23,22 +24,24 @@ static struct slice config_key_write(uint8_t *to, size_t capacity, enum config_r
     return slice_of(to, len);
 }
 
+/* Allocates the image's value for a setting, in one block: the struct, the key, the value and the owner. The
+ * names of the resource and of the setting point into the key. */
 static struct image_config *config_make(struct free_list *fl, const struct ConfigRecord *r)
 {
-    size_t key = CONFIG_KEY_HEAD + r->resource_name.len + r->name.len;
-    struct image_config *c = heap_alloc(fl->heap, sizeof(*c) + key + r->value.len + r->owner.len);
+    const size_t key_len = CONFIG_KEY_HEAD + r->resource_name.len + r->name.len;
+    struct image_config *c = heap_alloc(fl->heap, sizeof(*c) + key_len + r->value.len + r->owner.len);
     uint8_t *at = (uint8_t *)(c + 1);
 
     c->ref.refs = 1;
     c->type = r->resource_type;
-    c->key = config_key_write(at, key, (enum config_resource)r->resource_type, r->resource_name, r->name);
-    ASSERT(c->key.p != NULL);
+    c->key = config_key_write(at, key_len, (enum config_resource)r->resource_type, r->resource_name, r->name);
+    ASSERT(c->key.p != NULL); /* refuse_config() has checked the length of the resource's name */
     c->resource = slice_of(at + CONFIG_KEY_HEAD, r->resource_name.len);
     c->name = slice_of(at + CONFIG_KEY_HEAD + r->resource_name.len, r->name.len);
-    c->value = slice_of(at + key, r->value.len);
+    c->value = slice_of(at + key_len, r->value.len);
     if (r->value.len)
-        memcpy(at + key, r->value.p, r->value.len);
-    c->owner = pack_slice(&(struct packer){.to = at, .len = key + r->value.len}, r->owner);
+        memcpy(at + key_len, r->value.p, r->value.len);
+    c->owner = pack_slice(&(struct packer){.to = at, .len = key_len + r->value.len}, r->owner);
     return c;
 }
 
@@ -72,16 +75,17 @@ struct slice image_config_slice(const struct image *i, enum config_resource type
                                 struct slice name)
 {
     uint8_t buffer[1024];
-    struct slice key = config_key_write(buffer, sizeof(buffer), type, resource, name);
-    struct image_configs w;
-    const struct image_config *c;
+    const struct slice key = config_key_write(buffer, sizeof(buffer), type, resource, name);
 
     if (key.p) {
-        c = (const struct image_config *)pmap_get(&i->configs, key);
+        const struct image_config *c = (const struct image_config *)pmap_get(&i->configs, key);
+
         return c ? c->value : SLICE_NULL;
     }
-    w = image_configs_of(i, type, resource); /* too long for the buffer, which is rare: search */
-    while ((c = image_configs_next(&w)))
+    /* The key is too long for the buffer, which is rare. So all settings of the resource are compared. */
+    struct image_configs w = image_configs_of(i, type, resource);
+
+    for (const struct image_config *c; (c = image_configs_next(&w));)
         if (slice_eq(c->name, name))
             return c->value;
     return SLICE_NULL;
@@ -119,22 +123,30 @@ struct image_configs image_configs_from_key(const struct image *i, struct slice 
     return (struct image_configs){.it = pmap_from(&i->configs, key)};
 }
 
+/* Compares the setting's resource with the iterator's resource, in the order of the keys: by type, by the
+ * length of the name, and by name. */
+static int compare_resources(const struct image_config *c, const struct image_configs *w)
+{
+    if (c->type != w->type)
+        return c->type - w->type;
+    if (c->resource.len != w->resource.len)
+        return c->resource.len > w->resource.len ? 1 : -1;
+    return slice_cmp(c->resource, w->resource);
+}
+
 const struct image_config *image_configs_next(struct image_configs *w)
 {
-    const struct image_config *c;
+    for (const struct image_config *c; (c = (const struct image_config *)pmap_next(&w->it));) {
+        if (w->type == 0) /* the iterator is for all resources */
+            return c;
+        const int order = compare_resources(c, w);
 
-    while ((c = (const struct image_config *)pmap_next(&w->it))) {
-        int order = w->type ? c->type - w->type : 0;
-
-        if (w->type && order == 0)
-            order = c->resource.len != w->resource.len ? (c->resource.len > w->resource.len ? 1 : -1)
-                                                       : slice_cmp(c->resource, w->resource);
         if (order == 0)
             return c;
         if (order > 0)
             break;
     }
-    w->it.depth = 0;
+    w->it.depth = 0; /* further calls return NULL too */
     return NULL;
 }
 
@@ -142,15 +154,17 @@ const struct image_config *image_configs_next(struct image_configs *w)
 
 const char *refuse_config(const struct image *i, const struct meta_record *r, struct arena *a)
 {
-    size_t len = r->config.resource_name.len;
+    const size_t len = r->config.resource_name.len;
 
-    return len > UINT16_MAX ? arena_printf(a, "a resource's name has %zu bytes", len) : NULL;
+    if (len > UINT16_MAX)
+        return arena_printf(a, "a resource's name has %zu bytes", len);
+    return NULL;
 }
 
 void image_remove_config(struct image *i, struct free_list *fl, const struct image_config *c)
 {
     owner_subtract(i, fl, c->owner, config_amount(c));
-    ASSERT(pmap_remove(&i->configs, fl, c->key));
+    image_remove_existing(&i->configs, fl, c->key);
 }
 
 void replay_config(struct image *i, struct free_list *fl, const struct meta_record *r)
@@ -163,7 +177,7 @@ void replay_config(struct image *i, struct free_list *fl, const struct meta_reco
     if (r->config.value.p) {
         owner_add(i, fl, made->owner, config_amount(made));
         pmap_put(&i->configs, fl, &made->ref);
-    } else {
+    } else { /* a null value only removes the setting; `made` was needed for its key */
         pval_unref(&config_kind.map, fl, &made->ref);
     }
 }

@@ -46,15 +46,14 @@ int16_t image_feature(const struct image *i, const char *name)
 const struct image_feature *image_unsupported_feature(const struct image *i)
 {
     struct image_features w = image_features_all(i);
-    const struct image_feature *f;
 
-    while ((f = image_features_next(&w))) {
+    for (const struct image_feature *f; (f = image_features_next(&w));) {
         const struct feature_row *row = feature_find(f->name);
 
         if (!row || f->level < row->min || f->level > row->max)
-            break;
+            return f;
     }
-    return f;
+    return NULL;
 }
 
 /* ---- records ---- */

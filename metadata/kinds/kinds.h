@@ -2,6 +2,7 @@
  * what the files of this folder provide for each kind, and the helpers that those files share. Private to
  * metadata/. */
 #pragma once
+#include "base/check.h"
 #include "metadata/image.h"
 #include "proto/bigend.h"
 #include "proto/records/AccessControlEntryRecord.h"
@@ -57,6 +58,20 @@ static inline struct slice image_int_key(uint8_t to[4], int32_t n)
 {
     put_be32(to, (uint32_t)n);
     return slice_of(to, 4);
+}
+
+static inline bool key_has_prefix(struct slice key, struct slice prefix)
+{
+    return key.len >= prefix.len && memcmp(key.p, prefix.p, prefix.len) == 0;
+}
+
+/* Removes a value that the map is known to have. A record may name anything, so replay calls this function
+ * only with a key that replay itself, or refuse_NAME(), has found in the image. */
+static inline void image_remove_existing(struct pmap *m, struct free_list *fl, struct slice key)
+{
+    const bool was_there = pmap_remove(m, fl, key);
+
+    ASSERT(was_there);
 }
 
 /* owner_add() and owner_subtract() update the total amount of metadata that is charged to `user`. They are

@@ -3,32 +3,36 @@
 #include "metadata/kinds/kinds.h"
 #include <inttypes.h>
 
+/* Packs the array of endpoints, and then their texts. Returns the copy, or NULL while the packer only
+ * measures. */
 static const struct endpoint *pack_endpoints(struct packer *p, const struct endpoint *v, int32_t n)
 {
-    struct endpoint *e = pack(p, v, (size_t)n * sizeof(*e), _Alignof(struct endpoint));
+    struct endpoint *copy = pack(p, v, (size_t)n * sizeof(*copy), _Alignof(struct endpoint));
 
     for (int32_t i = 0; i < n; i++) {
-        struct slice name = pack_slice(p, v[i].name), host = pack_slice(p, v[i].host);
+        const struct slice name = pack_slice(p, v[i].name);
+        const struct slice host = pack_slice(p, v[i].host);
 
-        if (e) {
-            e[i].name = name;
-            e[i].host = host;
+        if (copy) {
+            copy[i].name = name;
+            copy[i].host = host;
         }
     }
-    return e;
+    return copy;
 }
 
+/* Like pack_endpoints(), for the features that a node supports. */
 static const struct feature_range *pack_features(struct packer *p, const struct feature_range *v, int32_t n)
 {
-    struct feature_range *f = pack(p, v, (size_t)n * sizeof(*f), _Alignof(struct feature_range));
+    struct feature_range *copy = pack(p, v, (size_t)n * sizeof(*copy), _Alignof(struct feature_range));
 
     for (int32_t i = 0; i < n; i++) {
         struct slice name = pack_slice(p, v[i].name);
 
-        if (f)
-            f[i].name = name;
+        if (copy)
+            copy[i].name = name;
     }
-    return f;
+    return copy;
 }
 
 /* ---- brokers ---- */
@@ -42,13 +46,16 @@ static void broker_pack(struct packer *p, struct image_broker *b, const struct r
     b->reg.cordoned.v = pack(p, r->cordoned.v, (size_t)r->cordoned.n * sizeof(struct uuid), 1);
 }
 
+/* Allocates the image's value for a broker, with its lists and texts in the same block. The first
+ * broker_pack() only measures that block. */
 static struct image_broker *broker_make(struct free_list *fl, const struct record_register_broker *r)
 {
-    struct image_broker measure = {.reg = *r}, *b;
-    struct packer p = {.len = sizeof(*b)};
+    struct image_broker measure = {.reg = *r};
+    struct packer p = {.len = sizeof(measure)};
 
     broker_pack(&p, &measure, r);
-    b = heap_alloc(fl->heap, p.len);
+    struct image_broker *b = heap_alloc(fl->heap, p.len);
+
     b->ref.refs = 1;
     (void)image_int_key(b->key, r->id);
     b->reg = *r;
@@ -105,8 +112,9 @@ bool broker_has_epoch(const struct image *i, int32_t id, int64_t epoch)
 
 const char *refuse_register_broker(const struct image *i, const struct meta_record *r, struct arena *a)
 {
-    return r->register_broker.id < 0 ? arena_printf(a, "broker id %d is negative", r->register_broker.id)
-                                     : NULL;
+    if (r->register_broker.id < 0)
+        return arena_printf(a, "broker id %d is negative", r->register_broker.id);
+    return NULL;
 }
 
 void replay_register_broker(struct image *i, struct free_list *fl, const struct meta_record *r)
@@ -118,14 +126,16 @@ const char *refuse_unregister_broker(const struct image *i, const struct meta_re
 {
     int32_t id = r->unregister_broker.broker_id;
 
-    return image_broker(i, id) ? NULL : arena_printf(a, "broker %d is removed, but it isn't registered", id);
+    if (!image_broker(i, id))
+        return arena_printf(a, "broker %d is removed, but it isn't registered", id);
+    return NULL;
 }
 
 void replay_unregister_broker(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
     uint8_t key[4];
 
-    ASSERT(pmap_remove(&i->brokers, fl, image_int_key(key, r->unregister_broker.broker_id)));
+    image_remove_existing(&i->brokers, fl, image_int_key(key, r->unregister_broker.broker_id));
 }
 
 const char *refuse_broker_change(const struct image *i, const struct meta_record *r, struct arena *a)
@@ -145,10 +155,11 @@ void replay_broker_change(struct image *i, struct free_list *fl, const struct me
 {
     const struct record_broker_change *c = &r->broker_change;
     const struct image_broker *old = image_broker(i, c->id);
-    struct record_register_broker reg;
 
     ASSERT(old && old->reg.epoch == c->epoch);
-    reg = old->reg;
+    /* Other images may share the old value, so a changed copy replaces it. */
+    struct record_register_broker reg = old->reg;
+
     if (c->fenced)
         reg.fenced = c->fenced > 0;
     if (c->in_controlled_shutdown)
@@ -169,14 +180,16 @@ static void controller_pack(struct packer *p, struct image_controller *c,
     c->reg.features = pack_features(p, r->features, r->n_features);
 }
 
+/* Like broker_make(), for a controller. */
 static struct image_controller *controller_make(struct free_list *fl,
                                                 const struct record_register_controller *r)
 {
-    struct image_controller measure, *c;
-    struct packer p = {.len = sizeof(*c)};
+    struct image_controller measure;
+    struct packer p = {.len = sizeof(measure)};
 
     controller_pack(&p, &measure, r);
-    c = heap_alloc(fl->heap, p.len);
+    struct image_controller *c = heap_alloc(fl->heap, p.len);
+
     c->ref.refs = 1;
     (void)image_int_key(c->key, r->id);
     c->reg = *r;
@@ -210,7 +223,9 @@ const char *refuse_register_controller(const struct image *i, const struct meta_
 {
     int32_t id = r->register_controller.id;
 
-    return id < 0 ? arena_printf(a, "controller id %d is negative", id) : NULL;
+    if (id < 0)
+        return arena_printf(a, "controller id %d is negative", id);
+    return NULL;
 }
 
 void replay_register_controller(struct image *i, struct free_list *fl, const struct meta_record *r)
@@ -222,13 +237,14 @@ const char *refuse_unregister_controller(const struct image *i, const struct met
 {
     int32_t id = r->unregister_controller.controller_id;
 
-    return image_controller(i, id) ? NULL
-                                   : arena_printf(a, "controller %d is removed, but it isn't registered", id);
+    if (!image_controller(i, id))
+        return arena_printf(a, "controller %d is removed, but it isn't registered", id);
+    return NULL;
 }
 
 void replay_unregister_controller(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
     uint8_t key[4];
 
-    ASSERT(pmap_remove(&i->controllers, fl, image_int_key(key, r->unregister_controller.controller_id)));
+    image_remove_existing(&i->controllers, fl, image_int_key(key, r->unregister_controller.controller_id));
 }

@@ -1,13 +1,13 @@
 /* How much of the metadata counts in each user's account (base/fairness/account.h).
  *
  * 1. A topic, a partition and a setting belong to the user whose request has written them. So whoever
- *    enlarges another's topic pays for that. A delegation token belongs to its requester.
- * 2. The owner is a tagged field of the record, and so outlasts snapshots, restarts and controllers. Kafka
- *    skips the field and leaves it out of its snapshots. So the field may restrict what is allowed, but never
- *    allow anything.
- * 3. All else is in the common account: what has no such field, and ACLs, quotas and credentials, which need
- *    rights on the cluster.
- * 4. The map has the sums of exactly those users who own something. */
+ *    enlarges another user's topic pays for that. A delegation token belongs to its requester.
+ * 2. The owner is a tagged field of the record, and so outlasts snapshots, restarts and changes of the
+ *    controller. Kafka skips that field, and leaves it out of its snapshots. So the field may restrict what
+ *    is allowed, but must never allow anything.
+ * 3. All other metadata is in the common account: records without that field, and also ACLs, quotas and
+ *    credentials, which only users with rights on the cluster can add.
+ * 4. The map `owners` has the sums of exactly those users who own something. */
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"
 
@@ -71,8 +71,8 @@ void owner_subtract(struct image *i, struct free_list *fl, struct slice user, st
     ASSERT(o != NULL);
     amount_subtract(&i->owned, amount);
     amount_subtract(&o->amount, amount);
-    if (o->amount.topics + o->amount.partitions + o->amount.bytes == 0)
-        ASSERT(pmap_remove(&i->owners, fl, user));
+    if (o->amount.topics + o->amount.partitions + o->amount.bytes == 0) /* rule 4 */
+        image_remove_existing(&i->owners, fl, user);
 }
 
 /* ---- memory ---- */
@@ -88,8 +88,9 @@ size_t image_memory_for(const struct image *i, struct metadata_amount amount)
            amount.partitions * (PARTITION_BYTES + REPLICA_BYTES * REPLICAS / brokers) + amount.bytes;
 }
 
-/* The kinds without owners count their own memory (pmap_kind.size). So do tokens, for a limit of their
- * own. */
+/* Returns the bytes of the kinds of metadata that have no owners, such as ACLs. The maps of those kinds count
+ * their own memory (pmap_kind.size). The map of tokens does so too, for a limit of its own, but tokens have
+ * owners and are left out here. */
 static size_t memory_without_owners(const struct image *i)
 {
     size_t bytes = 0;
@@ -108,5 +109,9 @@ size_t image_memory_of(const struct image *i, struct slice user)
 {
     const struct image_owner *o = (const struct image_owner *)pmap_get(&i->owners, user);
 
-    return (o ? image_memory_for(i, o->amount) : 0) + (user.len == 0 ? memory_without_owners(i) : 0);
+    size_t bytes = o ? image_memory_for(i, o->amount) : 0;
+
+    if (user.len == 0) /* the common account (rule 3) */
+        bytes += memory_without_owners(i);
+    return bytes;
 }

@@ -1,17 +1,28 @@
-/* Client quotas in an image. quota.c finds the one that applies to a client. */
+/* The client quotas in an image. metadata/quota.c finds the quota that applies to a client. */
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"
 
-/* The key has the kinds of the entities, then their names with their lengths, then the quota's name. So
- * quotas of the same entities follow each other. */
+/* A quota's key has one part for each kind of entity, and then the quota's name. So the quotas of the same
+ * entities follow each other. A part is its `how` in one byte, the length of the entity's name in two bytes,
+ * and that name. */
+enum { PART_HEAD_BYTES = 3 };
+
+static size_t quota_key_len(const struct quota_part of[QUOTA_ENTITIES], struct slice name)
+{
+    size_t len = name.len;
+
+    for (int i = 0; i < QUOTA_ENTITIES; i++)
+        len += PART_HEAD_BYTES + of[i].name.len;
+    return len;
+}
+
+/* Writes a quota's key to `to`, and returns it. Returns a null slice if the key doesn't fit. */
 static struct slice quota_key_write(uint8_t *to, size_t capacity, const struct quota_part of[QUOTA_ENTITIES],
                                     struct slice name)
 {
-    size_t len = 3 * QUOTA_ENTITIES + name.len;
+    const size_t len = quota_key_len(of, name);
     uint8_t *at = to;
 
-    for (int i = 0; i < QUOTA_ENTITIES; i++)
-        len += of[i].name.len;
     if (len > capacity)
         return SLICE_NULL;
     for (int i = 0; i < QUOTA_ENTITIES; i++) {
@@ -28,23 +39,22 @@ static struct slice quota_key_write(uint8_t *to, size_t capacity, const struct q
     return slice_of(to, len);
 }
 
+/* Allocates the image's value for a quota. The key follows the struct, and contains all names. So the quota's
+ * names point into the key. */
 static struct image_quota *quota_make(struct free_list *fl, const struct record_quota *r)
 {
-    size_t len = 3 * QUOTA_ENTITIES + r->name.len;
-    struct image_quota *q;
-    uint8_t *at;
+    const size_t len = quota_key_len(r->of, r->name);
+    struct image_quota *q = heap_alloc(fl->heap, sizeof(*q) + len);
 
-    for (int i = 0; i < QUOTA_ENTITIES; i++)
-        len += r->of[i].name.len;
-    q = heap_alloc(fl->heap, sizeof(*q) + len);
     q->ref.refs = 1;
     q->key = quota_key_write((uint8_t *)(q + 1), len, r->of, r->name);
     q->quota = *r;
-    at = q->key.p;
+    uint8_t *at = q->key.p;
+
     for (int i = 0; i < QUOTA_ENTITIES; i++) {
         if (r->of[i].name.p)
-            q->quota.of[i].name.p = at + 3;
-        at += 3 + r->of[i].name.len;
+            q->quota.of[i].name.p = at + PART_HEAD_BYTES;
+        at += PART_HEAD_BYTES + r->of[i].name.len;
     }
     q->quota.name.p = at;
     return q;
@@ -91,13 +101,14 @@ const struct image_quota *image_quota(const struct image *i, const struct quota_
                                       struct slice name)
 {
     uint8_t buffer[1024];
-    struct slice key = quota_key_write(buffer, sizeof(buffer), of, name);
-    struct image_quotas w = image_quotas_all(i);
-    const struct image_quota *q;
+    const struct slice key = quota_key_write(buffer, sizeof(buffer), of, name);
 
     if (key.p)
         return (const struct image_quota *)pmap_get(&i->quotas, key);
-    while ((q = image_quotas_next(&w))) /* the key is too long for the buffer, so all quotas are compared */
+    /* The key is too long for the buffer, which is rare. So all quotas are compared. */
+    struct image_quotas w = image_quotas_all(i);
+
+    for (const struct image_quota *q; (q = image_quotas_next(&w));)
         if (quota_matches(q, of, name))
             return q;
     return NULL;
@@ -107,17 +118,18 @@ const struct image_quota *image_quota(const struct image *i, const struct quota_
 
 const char *refuse_quota(const struct image *i, const struct meta_record *r, struct arena *a)
 {
-    bool of_any = false;
+    bool has_entity = false;
 
     for (int n = 0; n < QUOTA_ENTITIES; n++) {
-        of_any |= r->quota.of[n].how != QUOTA_ANY;
+        has_entity |= r->quota.of[n].how != QUOTA_ANY;
         if (r->quota.of[n].name.len > UINT16_MAX)
             return arena_printf(a, "a quota names a %s of %zu bytes", quota_entity_name((enum quota_entity)n),
                                 r->quota.of[n].name.len);
     }
-    return of_any ? NULL
-                  : arena_printf(a, "the quota %.*s is for no user, client or address",
-                                 STR_HEAD(r->quota.name, SHOWN_BYTES_MAX));
+    if (!has_entity)
+        return arena_printf(a, "the quota %.*s is for no user, client or address",
+                            STR_HEAD(r->quota.name, SHOWN_BYTES_MAX));
+    return NULL;
 }
 
 void replay_quota(struct image *i, struct free_list *fl, const struct meta_record *r)
@@ -128,6 +140,6 @@ void replay_quota(struct image *i, struct free_list *fl, const struct meta_recor
         pmap_put(&i->quotas, fl, &made->ref);
         return;
     }
-    (void)pmap_remove(&i->quotas, fl, made->key);
+    (void)pmap_remove(&i->quotas, fl, made->key); /* `made` was needed only for its key */
     pval_unref(&quota_kind.map, fl, &made->ref);
 }

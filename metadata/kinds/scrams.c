@@ -1,5 +1,4 @@
 /* The SCRAM credentials of users in an image. */
-#include "base/check.h"
 #include "metadata/kinds/kinds.h"
 #include "proto/records/UserScramCredentialRecord.h"
 
@@ -55,17 +54,20 @@ const struct image_kind scram_kind = {.map = {.key = scram_key, .size = scram_si
 const struct image_scram *image_scram(const struct image *i, struct slice user, int8_t mechanism)
 {
     uint8_t key[1024];
-    struct image_scrams w;
-    const struct image_scram *s;
 
     if (user.len < sizeof(key))
         return (const struct image_scram *)pmap_get(&i->scrams,
                                                     pack_key(&(struct packer){.to = key}, user, mechanism));
-    /* Only Kafka accepts such a long name. All keys that begin with it follow each other. */
-    w.it = pmap_from(&i->scrams, user);
-    while ((s = image_scrams_next(&w)) && s->key.len >= user.len && memcmp(s->key.p, user.p, user.len) == 0)
+    /* The key is too long for the buffer. Only Kafka's controllers accept such a long name. All keys that
+     * begin with the name follow each other, so those keys are compared. */
+    struct image_scrams w = {.it = pmap_from(&i->scrams, user)};
+
+    for (const struct image_scram *s; (s = image_scrams_next(&w));) {
+        if (!key_has_prefix(s->key, user))
+            break;
         if (s->scram.name.len == user.len && s->scram.mechanism == mechanism)
             return s;
+    }
     return NULL;
 }
 
@@ -91,5 +93,5 @@ void replay_remove_scram(struct image *i, struct free_list *fl, const struct met
     const struct image_scram *s = image_scram(i, r->remove_scram.name, r->remove_scram.mechanism);
 
     if (s)
-        ASSERT(pmap_remove(&i->scrams, fl, s->key));
+        image_remove_existing(&i->scrams, fl, s->key);
 }

@@ -2,7 +2,8 @@
 #include "base/text/text.h"
 #include "metadata/kinds/kinds.h"
 
-/* Sums of offsets or of sizes don't overflow below this. */
+/* The highest offset or size that a tier may have. Readers add a few of these numbers, and those sums must
+ * not overflow. */
 #define TIER_NUMBER_MAX (INT64_MAX / 4)
 
 static struct slice tier_key(const struct pval *v)
@@ -66,10 +67,15 @@ const char *refuse_tier(const struct image *i, const struct meta_record *r, stru
 
     if (!topic || !image_partition(topic, t->partition_id))
         return arena_printf(a, "topic %s has no partition %d", id_text(t->topic_id, a), t->partition_id);
-    if (t->start < 0 || t->start > t->end || t->end > TIER_NUMBER_MAX || t->oldest_bytes < 0 ||
-        t->oldest_bytes > t->bytes || t->bytes > TIER_NUMBER_MAX)
+    const bool are_offsets_valid = t->start >= 0 && t->start <= t->end && t->end <= TIER_NUMBER_MAX;
+    const bool are_sizes_valid =
+        t->oldest_bytes >= 0 && t->oldest_bytes <= t->bytes && t->bytes <= TIER_NUMBER_MAX;
+    const bool has_catalog = t->catalog.len > 0;
+    const bool has_records = t->start < t->end;
+
+    if (!are_offsets_valid || !are_sizes_valid)
         return "an offset or a size of tiered storage is out of range";
-    if (t->catalog.len > TIER_CATALOG_MAX || (t->catalog.len > 0) != (t->start < t->end))
+    if (t->catalog.len > TIER_CATALOG_MAX || has_catalog != has_records)
         return "the catalog doesn't fit the tiered offsets";
     return NULL;
 }

@@ -2,6 +2,8 @@
 #include "metadata/kinds/kinds.h"
 #include "proto/records/DelegationTokenRecord.h"
 
+/* Packs the token's list of renewers and its texts, and returns a copy of the record that points to them.
+ * While the packer only measures, the result is of no use. */
 static struct DelegationTokenRecord token_pack(struct packer *p, const struct DelegationTokenRecord *r)
 {
     struct DelegationTokenRecord copy = *r;
@@ -67,6 +69,7 @@ const char *refuse_token(const struct image *i, const struct meta_record *r, str
     return r->token.token_id.len > 0 ? NULL : "a delegation token has no id";
 }
 
+/* Removes the token, if it exists, and takes its memory off its requester's account. */
 static void remove_token(struct image *i, struct free_list *fl, struct slice id)
 {
     const struct image_token *t = image_token(i, id);
@@ -82,7 +85,7 @@ void replay_token(struct image *i, struct free_list *fl, const struct meta_recor
 
     t->ref.refs = 1;
     t->token = token_pack(&(struct packer){.to = (uint8_t *)t, .len = sizeof(*t)}, &r->token);
-    remove_token(i, fl, t->token.token_id);
+    remove_token(i, fl, t->token.token_id); /* a renewal replaces the token */
     owner_add(i, fl, principal_split(t->token.requester).name, token_amount(t));
     pmap_put(&i->tokens, fl, &t->ref);
 }

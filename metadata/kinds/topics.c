@@ -14,6 +14,7 @@ static struct slice partition_key(const struct pval *v)
 
 static const struct pmap_kind partition_values = {.key = partition_key};
 
+/* Copies the list to *at, advances *at, and returns the list's length. */
 static uint16_t put_ids(int32_t **at, struct ids ids)
 {
     ASSERT(ids.n >= 0 && ids.n <= UINT16_MAX);
@@ -23,15 +24,19 @@ static uint16_t put_ids(int32_t **at, struct ids ids)
     return (uint16_t)ids.n;
 }
 
+/* Allocates the image's value for a partition, in one block with the layout that image.h describes. A leader
+ * that isn't one of the replicas becomes LEADER_NONE (guarantee 5 of image.h). */
 static struct image_partition *partition_make(struct free_list *fl, const struct record_partition *r)
 {
-    size_t n = (size_t)(r->replicas.n + r->isr.n + r->removing.n + r->adding.n + r->elr.n + r->last_elr.n);
-    size_t dirs = (size_t)r->dirs.n * sizeof(struct uuid);
-    struct image_partition *p;
-    int32_t *at;
+    const size_t n_ids =
+        (size_t)(r->replicas.n + r->isr.n + r->removing.n + r->adding.n + r->elr.n + r->last_elr.n);
+    const size_t dirs_bytes = (size_t)r->dirs.n * sizeof(struct uuid);
 
     ASSERT(r->dirs.n == r->replicas.n && r->owner.len <= UINT16_MAX);
-    p = heap_alloc(fl->heap, sizeof(*p) + n * sizeof(int32_t) + dirs + r->owner.len);
+    struct image_partition *p =
+        heap_alloc(fl->heap, sizeof(*p) + n_ids * sizeof(int32_t) + dirs_bytes + r->owner.len);
+    int32_t *at = p->ids;
+
     p->ref.refs = 1;
     put_be32(p->key, (uint32_t)r->index);
     p->leader = ids_has(r->replicas, r->leader) ? r->leader : LEADER_NONE;
@@ -39,24 +44,24 @@ static struct image_partition *partition_make(struct free_list *fl, const struct
     p->partition_epoch = r->partition_epoch;
     p->recovering = r->recovering;
     p->unclean_epoch = r->unclean_epoch;
-    at = p->ids;
     p->n_replicas = put_ids(&at, r->replicas);
     p->n_isr = put_ids(&at, r->isr);
     p->n_removing = put_ids(&at, r->removing);
     p->n_adding = put_ids(&at, r->adding);
     p->n_elr = put_ids(&at, r->elr);
     p->n_last_elr = put_ids(&at, r->last_elr);
-    if (dirs)
-        memcpy(at, r->dirs.v, dirs);
+    if (dirs_bytes)
+        memcpy(at, r->dirs.v, dirs_bytes);
     p->owner_len = (uint16_t)r->owner.len;
     if (r->owner.len)
-        memcpy((uint8_t *)at + dirs, r->owner.p, r->owner.len);
+        memcpy((uint8_t *)at + dirs_bytes, r->owner.p, r->owner.len);
     return p;
 }
 
-/* Kafka lists partitions in the order of a hash map: when it copies them from ZooKeeper, and in a snapshot if
- * a topic has more than 65,536. A partition that comes early is kept outside its topic until all lower ones
- * have come. */
+/* A partition whose record has come before the record of a lower partition. Kafka lists partitions in the
+ * order of a hash map when it copies them from ZooKeeper, and in a snapshot if a topic has more than 65,536.
+ * Such a partition is kept outside its topic until all lower partitions have come, so that readers see no
+ * gap. */
 struct early_partition {
     struct pval ref;
     uint8_t key[PARTITION_KEY_BYTES];
@@ -129,6 +134,7 @@ static struct meta_record topic_record(const struct pval *v)
 const struct image_kind topic_kind = {.map = {.key = topic_key, .drop = topic_drop, .copy = topic_copy},
                                       .record = topic_record};
 
+/* Allocates an entry for the map `names` or `collisions`. In both maps, a key ends with the topic's name. */
 static struct image_name *name_make(struct free_list *fl, struct slice key, struct slice name, struct uuid id)
 {
     struct image_name *n = heap_alloc(fl->heap, sizeof(*n) + key.len);
@@ -138,7 +144,7 @@ static struct image_name *name_make(struct free_list *fl, struct slice key, stru
     n->ref.refs = 1;
     n->id = id;
     n->key = pack_slice(&p, key);
-    n->name = slice_of(n->key.p + key.len - name.len, name.len); /* keys end with the name */
+    n->name = slice_of(n->key.p + key.len - name.len, name.len);
     return n;
 }
 
@@ -149,21 +155,32 @@ static struct slice name_key(const struct pval *v)
 
 const struct image_kind name_kind = {.map = {.key = name_key}};
 
-/* Builds a key from the name with '.' replaced by '_'. Returns true if the name has either character, and so
- * may collide. */
+/* The prefix is the name with '_' in place of each '.', and then a NUL. */
 bool image_collision_prefix(struct slice name, uint8_t to[NAME_KEY_MAX], struct slice *key)
 {
-    bool has = false;
+    bool may_collide = false;
 
-    if (name.len + 1 > NAME_KEY_MAX / 2)
+    if (name.len + 1 > NAME_KEY_MAX / 2) /* no topic has such a long name */
         return false;
     for (size_t i = 0; i < name.len; i++) {
-        has |= name.p[i] == '.' || name.p[i] == '_';
+        may_collide |= name.p[i] == '.' || name.p[i] == '_';
         to[i] = name.p[i] == '.' ? '_' : name.p[i];
     }
     to[name.len] = 0;
     *key = slice_of(to, name.len + 1);
-    return has;
+    return may_collide;
+}
+
+/* Writes the topic's key for the map `collisions` to `to`, and returns that key: the prefix, and then the
+ * name itself. Returns a null slice if the name can't collide, and so isn't in that map. */
+static struct slice collision_key(struct slice name, uint8_t to[NAME_KEY_MAX])
+{
+    struct slice prefix;
+
+    if (!image_collision_prefix(name, to, &prefix))
+        return SLICE_NULL;
+    memcpy(to + prefix.len, name.p, name.len);
+    return slice_of(to, prefix.len + name.len);
 }
 
 /* ---- reading ---- */
@@ -184,14 +201,14 @@ struct slice image_name_collision(const struct image *i, struct slice name)
 {
     uint8_t buffer[NAME_KEY_MAX];
     struct slice prefix;
-    struct pmap_iter it;
-    const struct image_name *n;
 
     if (!image_collision_prefix(name, buffer, &prefix))
         return SLICE_NULL;
-    it = pmap_from(&i->collisions, prefix);
-    while ((n = (const struct image_name *)pmap_next(&it))) {
-        if (n->key.len < prefix.len || memcmp(n->key.p, prefix.p, prefix.len) != 0)
+    /* All names that differ only in '.' and '_' have keys with the same prefix, and so follow each other. */
+    struct pmap_iter it = pmap_from(&i->collisions, prefix);
+
+    for (const struct image_name *n; (n = (const struct image_name *)pmap_next(&it));) {
+        if (!key_has_prefix(n->key, prefix))
             break;
         if (!slice_eq(n->name, name))
             return n->name;
@@ -326,7 +343,7 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
     }
     if (c->recovering >= 0)
         p->recovering = c->recovering > 0;
-    if (p->recovering)
+    if (p->recovering) /* only a leader from an unclean election recovers */
         p->unclean_epoch = p->leader_epoch;
     if (c->unclean_epoch > 0)
         p->unclean_epoch = c->unclean_epoch;
@@ -342,7 +359,10 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
         p->last_elr = c->last_elr;
     if (c->replicas.n >= 0)
         p->replicas = c->replicas;
-    if (c->dirs.n >= 0 && !(c->omits_dirs && c->dirs.n == p->dirs.n))
+    /* A record that omits the directories keeps the old ones, unless the number of replicas changes. */
+    const bool keeps_dirs = c->omits_dirs && c->dirs.n == p->dirs.n;
+
+    if (c->dirs.n >= 0 && !keeps_dirs)
         p->dirs = c->dirs;
     p->partition_epoch += p->partition_epoch < PARTITION_EPOCH_MAX;
 }
@@ -355,7 +375,8 @@ const char *refuse_topic(const struct image *i, const struct meta_record *r, str
 
     if (t->name.len == 0 || t->name.len >= NAME_KEY_MAX / 2)
         return arena_printf(a, "a topic's name has %zu bytes", t->name.len);
-    /* The name becomes part of a directory's name. */
+    /* The name becomes part of a directory's name, so it must be neither a path nor the metadata log's
+     * name. */
     if (!topic_name_ok(t->name) || slice_eq(t->name, SLICE(METADATA_TOPIC)))
         return arena_printf(a, "a topic can't be named %.*s", STR_HEAD(t->name, SHOWN_BYTES_MAX));
     if (image_topic_by_id(i, t->topic_id))
@@ -370,30 +391,29 @@ void replay_topic(struct image *i, struct free_list *fl, const struct meta_recor
 {
     const struct TopicRecord *t = &r->topic;
     uint8_t buffer[NAME_KEY_MAX];
-    struct slice prefix;
 
     ASSERT(t->name.len < NAME_KEY_MAX / 2 && !image_topic_by_id(i, t->topic_id) &&
            !pmap_get(&i->names, t->name));
     owner_add(i, fl, t->owner, topics_amount(1, 0, t->owner));
     pmap_put(&i->topics, fl, &topic_make(fl, t)->ref);
     pmap_put(&i->names, fl, &name_make(fl, t->name, t->name, t->topic_id)->ref);
-    if (image_collision_prefix(t->name, buffer, &prefix)) {
-        memcpy(prefix.p + prefix.len, t->name.p, t->name.len);
-        prefix.len += t->name.len;
-        pmap_put(&i->collisions, fl, &name_make(fl, prefix, t->name, t->topic_id)->ref);
-    }
+    const struct slice key = collision_key(t->name, buffer);
+
+    if (key.p)
+        pmap_put(&i->collisions, fl, &name_make(fl, key, t->name, t->topic_id)->ref);
 }
 
 const char *refuse_remove_topic(const struct image *i, const struct meta_record *r, struct arena *a)
 {
     struct uuid id = r->remove_topic.topic_id;
 
-    return image_topic_by_id(i, id)
-               ? NULL
-               : arena_printf(a, "topic id %s, which doesn't exist, is removed", id_text(id, a));
+    if (!image_topic_by_id(i, id))
+        return arena_printf(a, "topic id %s, which doesn't exist, is removed", id_text(id, a));
+    return NULL;
 }
 
-/* Removes a topic's settings, one at a time, because a removal invalidates the walk. */
+/* Removes all settings of a resource. Each removal invalidates the iterator, so the search begins anew for
+ * each setting. */
 static void remove_configs(struct image *i, struct free_list *fl, enum config_resource type,
                            struct slice resource)
 {
@@ -407,43 +427,47 @@ static void remove_configs(struct image *i, struct free_list *fl, enum config_re
     }
 }
 
+/* Takes the partition off its owner's account. */
 static void uncount_partition(struct image *i, struct free_list *fl, const struct image_partition *p)
 {
     owner_subtract(i, fl, partition_owner(p), topics_amount(0, 1, partition_owner(p)));
 }
 
+/* Removes the topic with everything that belongs to it: its settings, its names in the two indexes, its
+ * partitions' tiered storage, and its share of the users' accounts. */
 void replay_remove_topic(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
     const struct image_topic *t = image_topic_by_id(i, r->remove_topic.topic_id);
     uint8_t buffer[NAME_KEY_MAX];
-    const struct image_partition *p;
-    struct slice prefix;
 
     ASSERT(t != NULL);
     remove_configs(i, fl, CONFIG_TOPIC, t->name);
-    if (image_collision_prefix(t->name, buffer, &prefix)) {
-        memcpy(prefix.p + prefix.len, t->name.p, t->name.len);
-        prefix.len += t->name.len;
-        ASSERT(pmap_remove(&i->collisions, fl, prefix));
-    }
-    for (struct image_partitions w = image_partitions_from(t, 0); (p = image_partitions_next(&w));) {
+    const struct slice key = collision_key(t->name, buffer);
+
+    if (key.p)
+        image_remove_existing(&i->collisions, fl, key);
+    struct image_partitions partitions = image_partitions_from(t, 0);
+
+    for (const struct image_partition *p; (p = image_partitions_next(&partitions));) {
         uncount_partition(i, fl, p);
         image_remove_tier(i, fl, t->id, partition_index(p));
     }
     owner_subtract(i, fl, t->owner, topics_amount(1, 0, t->owner));
     i->n_partitions -= t->partitions.count;
-    ASSERT(pmap_remove(&i->names, fl, t->name));
-    ASSERT(pmap_remove(&i->topics, fl, slice_of(r->remove_topic.topic_id.b, sizeof(struct uuid))));
+    image_remove_existing(&i->names, fl, t->name);
+    /* The topic itself goes last, because that may free `t`. */
+    image_remove_existing(&i->topics, fl, slice_of(r->remove_topic.topic_id.b, sizeof(struct uuid)));
 }
 
 /* ---- records of partitions ---- */
 
-/* Returns why the partition would be invalid, or NULL. p is its state after the record. */
+/* Returns why an image can't hold a partition in the state `p`, or NULL if it can. `p` is the state after the
+ * record that is being checked. Lists that disagree with each other are accepted, because Kafka's controllers
+ * write such lists. */
 static const char *partition_state_error(const struct image_topic *t, struct record_partition p,
                                          struct arena *a)
 {
     const struct ids lists[] = {p.replicas, p.isr, p.removing, p.adding, p.elr, p.last_elr};
-    const char *rule;
 
     for (size_t n = 0; n < sizeof(lists) / sizeof(lists[0]); n++)
         if (lists[n].n < 0 || lists[n].n > UINT16_MAX)
@@ -455,31 +479,46 @@ static const char *partition_state_error(const struct image_topic *t, struct rec
     if (p.dirs.n != p.replicas.n)
         return arena_printf(a, "%.*s-%d has %d replicas and %d directories",
                             STR_HEAD(t->name, SHOWN_BYTES_MAX), p.index, p.replicas.n, p.dirs.n);
-    rule = partition_basic_fault(&p);
-    return rule ? arena_printf(a, "%.*s-%d breaks rule %s", STR_HEAD(t->name, SHOWN_BYTES_MAX), p.index, rule)
-                : NULL;
+    const char *rule = partition_basic_fault(&p);
+
+    if (rule)
+        return arena_printf(a, "%.*s-%d breaks rule %s", STR_HEAD(t->name, SHOWN_BYTES_MAX), p.index, rule);
+    return NULL;
 }
 
-static void put_partition(struct image *i, struct free_list *fl, const struct record_partition *r)
+/* Moves the partitions that have come early into their topic, for as long as the next higher partition is
+ * among them. */
+static void adopt_early_partitions(struct image *i, struct free_list *fl, struct image_topic *t)
 {
-    struct image_topic *t =
-        (struct image_topic *)pmap_edit(&i->topics, fl, slice_of(r->topic.b, sizeof(r->topic.b)));
-    const struct early_partition *next;
-    uint8_t key[PARTITION_KEY_BYTES];
-    uint32_t before;
+    for (;;) {
+        uint8_t buffer[PARTITION_KEY_BYTES];
+        const struct slice key = partition_key_write(buffer, t->id, (int32_t)t->partitions.count);
+        const struct early_partition *next =
+            (const struct early_partition *)pmap_get(&i->early_partitions, key);
 
-    ASSERT(t && r->index >= 0 && (uint32_t)r->index <= t->partitions.count);
-    before = t->partitions.count;
-    pmap_put(&t->partitions, fl, &partition_make(fl, r)->ref);
-    while ((next = (const struct early_partition *)pmap_get(
-                &i->early_partitions, partition_key_write(key, t->id, (int32_t)t->partitions.count)))) {
-        struct slice owner = partition_owner(next->partition);
+        if (!next)
+            return;
+        const struct slice owner = partition_owner(next->partition);
 
         owner_add(i, fl, owner, topics_amount(0, 1, owner));
         next->partition->ref.refs++;
         pmap_put(&t->partitions, fl, &next->partition->ref);
-        ASSERT(pmap_remove(&i->early_partitions, fl, slice_of(key, sizeof(key))));
+        image_remove_existing(&i->early_partitions, fl, key);
     }
+}
+
+/* Stores the partition in its topic, in place of its old state or as the topic's next partition. The topic
+ * may be copied for that, so earlier pointers to the topic are outdated afterwards. */
+static void put_partition(struct image *i, struct free_list *fl, const struct record_partition *r)
+{
+    struct image_topic *t =
+        (struct image_topic *)pmap_edit(&i->topics, fl, slice_of(r->topic.b, sizeof(r->topic.b)));
+
+    ASSERT(t && r->index >= 0 && (uint32_t)r->index <= t->partitions.count);
+    const uint32_t before = t->partitions.count;
+
+    pmap_put(&t->partitions, fl, &partition_make(fl, r)->ref);
+    adopt_early_partitions(i, fl, t);
     i->n_partitions += t->partitions.count - before;
 }
 
@@ -501,8 +540,8 @@ void replay_partition(struct image *i, struct free_list *fl, const struct meta_r
 {
     const struct record_partition *p = &r->partition;
     const struct image_topic *t = image_topic_by_id(i, p->topic);
-    struct early_partition *early;
 
+    /* If the record replaces a partition, the old partition may have had another owner. */
     if ((uint32_t)p->index < t->partitions.count)
         uncount_partition(i, fl, image_partition(t, p->index));
     if ((uint32_t)p->index <= t->partitions.count) {
@@ -510,7 +549,9 @@ void replay_partition(struct image *i, struct free_list *fl, const struct meta_r
         put_partition(i, fl, p);
         return;
     }
-    early = heap_alloc(fl->heap, sizeof(*early));
+    /* A lower partition is still missing, so this partition waits outside its topic. */
+    struct early_partition *early = heap_alloc(fl->heap, sizeof(*early));
+
     early->ref.refs = 1;
     (void)partition_key_write(early->key, p->topic, p->index);
     early->partition = partition_make(fl, p);
@@ -521,17 +562,18 @@ const char *image_find_partition_gap(const struct image *i, struct arena *a)
 {
     struct pmap_iter it = pmap_first(&i->early_partitions);
     const struct early_partition *early = (const struct early_partition *)pmap_next(&it);
-    const struct image_topic *t;
     struct uuid id;
 
     if (!early)
         return NULL;
-    memcpy(id.b, early->key, sizeof(id.b));
-    t = image_topic_by_id(i, id);
-    return t ? arena_printf(a, "topic %.*s has partition %d, but no partition %u",
-                            STR_HEAD(t->name, SHOWN_BYTES_MAX), partition_index(early->partition),
-                            t->partitions.count)
-             : "a topic that lacks a partition is removed";
+    memcpy(id.b, early->key, sizeof(id.b)); /* the key begins with the topic's id */
+    const struct image_topic *t = image_topic_by_id(i, id);
+
+    if (!t)
+        return "a topic that lacks a partition is removed";
+    return arena_printf(a, "topic %.*s has partition %d, but no partition %u",
+                        STR_HEAD(t->name, SHOWN_BYTES_MAX), partition_index(early->partition),
+                        t->partitions.count);
 }
 
 const char *refuse_partition_change(const struct image *i, const struct meta_record *r, struct arena *a)
@@ -570,33 +612,36 @@ const char *refuse_clear_elr(const struct image *i, const struct meta_record *r,
     return NULL;
 }
 
+/* Empties the ELR and the last known ELR of each of the topic's partitions. */
 static void clear_elr(struct image *i, struct free_list *fl, struct uuid topic)
 {
-    const struct image_topic *t = image_topic_by_id(i, topic);
-    int32_t n = (int32_t)t->partitions.count;
+    const int32_t n = (int32_t)image_topic_by_id(i, topic)->partitions.count;
 
     for (int32_t index = 0; index < n; index++) {
-        const struct image_partition *p = image_partition(image_topic_by_id(i, topic), index);
-        struct record_partition_change none = partition_unchanged(topic, index);
+        const struct image_topic *t = image_topic_by_id(i, topic); /* put_partition() may have copied it */
+        const struct image_partition *p = image_partition(t, index);
+        struct record_partition_change change = partition_unchanged(topic, index);
         struct meta_record now;
 
         if (p->n_elr == 0 && p->n_last_elr == 0)
             continue;
         partition_record(t, p, &now);
-        none.elr = none.last_elr = (struct ids){0};
-        partition_merge(&now.partition, &none);
+        change.elr = change.last_elr = (struct ids){0};
+        partition_merge(&now.partition, &change);
         put_partition(i, fl, &now.partition);
-        t = image_topic_by_id(i, topic);
     }
 }
 
-/* The names don't change meanwhile, so the walk over them stays valid. */
+/* The record names one topic, or all topics with an empty name. clear_elr() doesn't change the map of names,
+ * so the iterator over that map stays valid. */
 void replay_clear_elr(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
-    struct slice name = r->clear_elr.topic_name;
+    const struct slice name = r->clear_elr.topic_name;
     struct pmap_iter it = pmap_from(&i->names, name);
-    const struct image_name *n;
 
-    while ((n = (const struct image_name *)pmap_next(&it)) && (name.len == 0 || slice_eq(n->name, name)))
+    for (const struct image_name *n; (n = (const struct image_name *)pmap_next(&it));) {
+        if (name.len > 0 && !slice_eq(n->name, name))
+            break;
         clear_elr(i, fl, n->id);
+    }
 }

@@ -9,13 +9,15 @@ struct replica_key {
     int32_t index, broker;
 };
 
+/* The report of one replica. */
 struct entry {
     struct replica_key key;
-    int64_t broker_epoch;
-    int64_t since_ms;
+    int64_t broker_epoch; /* in which the report was made */
+    int64_t since_ms;     /* the report's age counts from this time (rule 3) */
     struct reported_log report;
 };
 
+/* When a broker was last active, or last made a new report (rule 4). */
 struct sighting {
     int32_t broker;
     int64_t at_ms;
@@ -24,8 +26,8 @@ struct sighting {
 struct reported_logs {
     struct heap *heap;
     int64_t timeout_ms;
-    struct map entries;
-    struct map sightings; /* the last one of each broker, for rule 4 */
+    struct map entries;   /* from struct replica_key to struct entry */
+    struct map sightings; /* from a broker's id to its struct sighting, for one timeout */
 };
 
 /* ---- a summary ---- */
@@ -40,8 +42,9 @@ bool log_summary_is_current(const struct log_summary *log, const struct image *i
     const struct image_topic *t = image_topic_by_id(image, log->topic);
     const struct image_partition *p = t && log->index >= 0 ? image_partition(t, log->index) : NULL;
 
-    return p && p->leader == LEADER_NONE && p->leader_epoch == log->leader_epoch &&
-           ids_has(partition_replicas(p), broker);
+    if (!p || !ids_has(partition_replicas(p), broker))
+        return false;
+    return p->leader == LEADER_NONE && p->leader_epoch == log->leader_epoch;
 }
 
 int summary_first_row(int n_epochs)
@@ -80,6 +83,8 @@ void log_summary_write(const struct log_summary *log, struct arena *a, struct Br
                                                                  .end_offset = log->damage[i].end};
 }
 
+/* Converts a heartbeat's description of a log. The lists in the heartbeat may have any length, so only the
+ * newest epochs and the first damaged ranges are kept. */
 static struct log_summary summary_read(const struct BrokerHeartbeatRequest_Log *in)
 {
     struct log_summary log = {.topic = in->topic_id,
@@ -148,6 +153,8 @@ static struct slice key_bytes(const struct replica_key *key)
     return slice_of(key, sizeof(*key));
 }
 
+/* Stores the report of one log. Returns true if the report is new. A repeated report replaces the old
+ * description of the log, but keeps its age (rule 3). */
 static bool note_log(struct reported_logs *all, const struct BrokerHeartbeatRequest *beat,
                      const struct log_summary *log, int64_t now_ms)
 {
@@ -172,8 +179,8 @@ bool reported_logs_note(struct reported_logs *all, const struct image *image,
 
     if (!broker_has_epoch(image, beat->broker_id, beat->broker_epoch))
         return false;
-    for (int i = 0; i < beat->logs.n; i++) {
-        const struct log_summary log = summary_read(&beat->logs.v[i]);
+    each (described, beat->logs) {
+        const struct log_summary log = summary_read(described);
 
         if (log_summary_is_current(&log, image, beat->broker_id))
             has_news |= note_log(all, beat, &log, now_ms);
@@ -186,7 +193,7 @@ bool reported_logs_note(struct reported_logs *all, const struct image *image,
 bool reported_logs_age(struct reported_logs *all, const struct image *image, int64_t now_ms)
 {
     map_each (struct entry, e, &all->entries) {
-        if (!broker_is_active(image, e->key.broker))
+        if (!broker_is_active(image, e->key.broker)) /* the report's age starts again (rule 3) */
             e->since_ms = now_ms;
         e->report.timed_out = now_ms - e->since_ms >= all->timeout_ms;
         e->report.is_overdue = now_ms - e->since_ms >= LOADING_TIMEOUTS * all->timeout_ms;

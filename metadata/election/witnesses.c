@@ -28,6 +28,8 @@ bool witnesses_are_kept(const struct image *image, struct ids replicas)
 
 bool is_witness_of(const struct record_partition *p, int32_t broker)
 {
+    /* A leader that is alone in the ISR may just have been elected, which doesn't make it a witness (rule 1).
+     * LastKnownElr then lists the witnesses without that leader (rule 4). */
     if (broker == p->leader && p->isr.n == 1 && p->last_elr.n > 0)
         return ids_has(p->last_elr, broker);
     return ids_has(p->isr, broker) || ids_has(p->elr, broker) || ids_has(p->last_elr, broker);
@@ -38,29 +40,34 @@ struct ids witnesses_of(struct arena *a, const struct record_partition *p)
     int32_t *v = ids_new(a, p->replicas.n);
     int n = 0;
 
-    for (const int32_t *id = p->replicas.v; id < p->replicas.v + p->replicas.n; id++)
-        if (is_witness_of(p, *id))
-            v[n++] = *id;
+    each_value (id, p->replicas)
+        if (is_witness_of(p, id))
+            v[n++] = id;
     return (struct ids){v, n};
 }
 
+/* Returns the broker that leads the partition in the state `now`, or else the broker that has led last. */
 static int32_t newest_leader(const struct record_partition *old, const struct record_partition *now)
 {
     if (now->leader != LEADER_NONE)
         return now->leader;
-    return old->leader == LEADER_NONE && old->last_elr.n > 0 ? old->last_elr.v[0] : old->leader;
+    if (old->leader != LEADER_NONE)
+        return old->leader;
+    return old->last_elr.n > 0 ? old->last_elr.v[0] : LEADER_NONE;
 }
 
 struct ids witnesses_as_last_elr(struct arena *a, struct ids witnesses, const struct record_partition *old,
                                  const struct record_partition *now)
 {
     const int32_t leader = newest_leader(old, now);
-    const bool has_leader = ids_has(witnesses, leader);
+    const bool is_leader_witness = ids_has(witnesses, leader);
     int32_t *v = ids_new(a, witnesses.n);
-    bool lists_all = now->leader != LEADER_NONE && !has_leader;
     int n = 0;
+    /* The list must name all witnesses if the ISR and the ELR don't show them: if the leader is no witness,
+     * or if a witness is in neither list. */
+    bool lists_all = now->leader != LEADER_NONE && !is_leader_witness;
 
-    if (has_leader)
+    if (is_leader_witness)
         v[n++] = leader;
     each_value (witness, witnesses) {
         if (witness == leader)
@@ -68,22 +75,33 @@ struct ids witnesses_as_last_elr(struct arena *a, struct ids witnesses, const st
         v[n++] = witness;
         lists_all |= !ids_has(now->isr, witness) && !ids_has(now->elr, witness);
     }
-    return (struct ids){v, lists_all ? n : has_leader && now->leader == LEADER_NONE};
+    if (lists_all)
+        return (struct ids){v, n};
+    /* Otherwise the list is as in Kafka: it names the last leader while there is no leader, and else is
+     * empty. */
+    const bool names_last_leader = is_leader_witness && now->leader == LEADER_NONE;
+
+    return (struct ids){v, names_last_leader ? 1 : 0};
 }
 
 bool witnesses_may_predate(const struct image *image, int32_t broker, struct uuid incarnation)
 {
     const struct image_broker *b = image_broker(image, broker);
-    const bool is_current = b && uuid_eq(b->reg.incarnation, incarnation);
+    const bool is_registered = b && uuid_eq(b->reg.incarnation, incarnation);
     struct image_topics topics = image_topics_from(image, SLICE_NULL);
-    const struct image_partition *p;
-    const struct image_topic *t;
 
-    while ((t = image_topics_next(&topics)))
-        for (struct image_partitions all = image_partitions_from(t, 0); (p = image_partitions_next(&all));)
-            if (ids_has(is_current ? partition_elr(p) : partition_replicas(p), broker) &&
-                witnesses_are_kept(image, partition_replicas(p)))
+    for (const struct image_topic *t; (t = image_topics_next(&topics));) {
+        struct image_partitions partitions = image_partitions_from(t, 0);
+
+        for (const struct image_partition *p; (p = image_partitions_next(&partitions));) {
+            /* Until the image has this process's registration, any replica of the broker may still enter the
+             * ELR. */
+            const struct ids suspects = is_registered ? partition_elr(p) : partition_replicas(p);
+
+            if (ids_has(suspects, broker) && witnesses_are_kept(image, partition_replicas(p)))
                 return true;
+        }
+    }
     return false;
 }
 

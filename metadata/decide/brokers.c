@@ -14,8 +14,14 @@
 #include "proto/schema/UnregisterBroker.h"
 #include "proto/schema/UnregisterController.h"
 
-enum { PRODUCER_IDS_BLOCK = 1000, FEATURES_MAX = 64 };
+enum {
+    PRODUCER_IDS_BLOCK = 1000, /* a broker gets this many producer ids at a time, as in Kafka */
+    FEATURES_MAX = 64          /* the most features that a broker's registration may list */
+};
 
+/* ---- the first records of a cluster ---- */
+
+/* Writes a feature's first level, in the same batch as the records before it. Level 0 needs no record. */
 static void emit_feature(struct ctl_out *o, const char *name, int16_t level)
 {
     if (level > 0)
@@ -46,7 +52,8 @@ void decide_bootstrap(const struct image *tip, const void *in, void *out, struct
 
 /* ---- BrokerRegistration ---- */
 
-/* Kafka's nodes stop at a registration with a security protocol that they don't know. */
+/* Returns true if Kafka knows the security protocol of each endpoint. Kafka's nodes stop at a registration
+ * with any other protocol. */
 static bool has_known_protocols(const struct endpoint *endpoints, int n)
 {
     enum { SASL_SSL = 3 };
@@ -57,11 +64,12 @@ static bool has_known_protocols(const struct endpoint *endpoints, int n)
     return true;
 }
 
+/* Checks the log directories of a registration. The metadata finds a replica's directory by its id, so no id
+ * may be a reserved one, occur twice, or belong to another broker. */
 static enum err check_dirs(const struct image *tip, const struct BrokerRegistrationRequest *req)
 {
-    struct uuids dirs = {req->log_dirs.v, req->log_dirs.n};
-    struct image_brokers w = image_brokers_all(tip);
-    const struct image_broker *b;
+    const struct uuids dirs = {req->log_dirs.v, req->log_dirs.n};
+    struct image_brokers brokers = image_brokers_all(tip);
 
     /* This metadata.version can't record the failure of one directory among several. */
     if (!directories_recorded(tip))
@@ -71,10 +79,13 @@ static enum err check_dirs(const struct image *tip, const struct BrokerRegistrat
     for (int i = 0; i < dirs.n; i++)
         if (directory_is_reserved(&dirs.v[i]) || uuids_have((struct uuids){dirs.v, i}, dirs.v[i]))
             return E_INVALID_REGISTRATION;
-    while ((b = image_brokers_next(&w)))
-        for (int i = 0; b->reg.id != req->broker_id && i < dirs.n; i++)
-            if (uuids_have(b->reg.dirs, dirs.v[i]))
+    for (const struct image_broker *other; (other = image_brokers_next(&brokers));) {
+        if (other->reg.id == req->broker_id)
+            continue;
+        each_value (dir, dirs)
+            if (uuids_have(other->reg.dirs, dir))
                 return E_INVALID_REGISTRATION;
+    }
     return E_OK;
 }
 
@@ -87,21 +98,23 @@ static const struct BrokerRegistrationRequest_Feature *find_feature(
     return NULL;
 }
 
-/* The broker must support the current level of every feature. A feature that isn't finalized has level 0. */
+/* Checks that the broker supports the cluster's current level of every feature. A feature that isn't
+ * finalized has level 0. */
 static enum err check_features(const struct image *tip, const struct BrokerRegistrationRequest *req)
 {
-    struct image_features w = image_features_all(tip);
-    const struct image_feature *f;
+    struct image_features finalized = image_features_all(tip);
 
     if (req->features.n > FEATURES_MAX || !find_feature(req, SLICE(FEATURE_METADATA)))
         return E_INVALID_REGISTRATION;
-    each (b, req->features) {
-        int level = image_feature_slice(tip, b->name);
+    each (supported, req->features) {
+        const int level = image_feature_slice(tip, supported->name);
 
-        if (level < b->min_supported_version || level > b->max_supported_version)
+        if (level < supported->min_supported_version || level > supported->max_supported_version)
             return E_UNSUPPORTED_VERSION;
     }
-    while ((f = image_features_next(&w))) /* kraft.version concerns only voters */
+    /* The broker must also know every feature that is on, except kraft.version, which concerns only
+     * voters. */
+    for (const struct image_feature *f; (f = image_features_next(&finalized));)
         if (!find_feature(req, f->name) && !slice_eq(f->name, SLICE(FEATURE_KRAFT)))
             return E_UNSUPPORTED_VERSION;
     return E_OK;
@@ -121,99 +134,116 @@ bool broker_is_restarted(const struct image_broker *old, const struct BrokerRegi
 }
 
 /* Returns true if another process holds this broker id and may still be running. If the new process has a
- * disk of the old one, the old one has ended once its connections are closed. Otherwise its session must have
- * ended too. */
+ * disk of the old process, the old process has ended once its connections are closed. Otherwise the old
+ * process may run on another machine, so its session must have ended too. */
 static bool id_in_use(const struct image_broker *old, const struct broker_registration *in)
 {
     if (!old || uuid_eq(old->reg.incarnation, in->request->incarnation_id))
         return false;
-    return in->connected || (in->session && !shares_directory(old, in->request));
+    if (in->connected)
+        return true;
+    return in->session && !shares_directory(old, in->request);
 }
 
-/* Directories that the old incarnation had and the new one doesn't. */
+/* Returns the log directories that the broker's previous process had, and that the new process lacks. */
 static struct uuids dirs_missing(const struct image_broker *old, const struct BrokerRegistrationRequest *req,
                                  struct ctl_out *o)
 {
-    const struct uuids dirs = {req->log_dirs.v, req->log_dirs.n};
-    struct uuid *missing;
-    int n = 0;
-
     if (!old)
         return (struct uuids){0};
-    missing = arena_array(o->work, *missing, old->reg.dirs.n + 1);
+    const struct uuids dirs = {req->log_dirs.v, req->log_dirs.n};
+    struct uuid *missing = arena_array(o->work, struct uuid, old->reg.dirs.n + 1);
+    int n = 0;
+
     each_value (dir, old->reg.dirs)
         if (!uuids_have(dirs, dir))
             missing[n++] = dir;
     return (struct uuids){missing, n};
 }
 
-/* A broker names its previous epoch if it has lost no records: it stopped cleanly, or the machine kept
- * running. The epoch may be an old one if a process was killed while it registered, and its successor read
- * the metadata before that committed. No records are lost then. */
+/* Returns true if the broker names its previous epoch. A broker does so if it has lost no records: it has
+ * stopped cleanly, or its machine has kept running. */
 static bool names_previous_epoch(const struct image_broker *old, const struct BrokerRegistrationRequest *req)
 {
-    return req->previous_broker_epoch == old->reg.epoch ||
-           (req->has_read_metadata && req->previous_broker_epoch >= 0 &&
-            req->previous_broker_epoch < old->reg.epoch);
+    if (req->previous_broker_epoch == old->reg.epoch)
+        return true;
+    /* A process may be killed while it registers, and its successor may read the metadata before that
+     * registration commits. The successor then names an older epoch, but has lost no records either. */
+    const bool names_older_epoch =
+        req->previous_broker_epoch >= 0 && req->previous_broker_epoch < old->reg.epoch;
+
+    return names_older_epoch && req->has_read_metadata;
 }
 
-/* Removes a restarted broker from every ISR, and from the ELR if it may have lost records. It stays leader
- * where it is the only replica, because no other broker can have led meanwhile. It keeps the leader epoch if
- * it lost no records. Otherwise a new epoch warns clients that offsets may now refer to other records. It
- * doesn't lead partitions whose directory is missing. */
+/* The progress of begin_incarnation(), which walks over the partitions twice. */
+struct incarnation_walks {
+    struct walk dirs, isr;
+};
+
+/* Changes the partitions of a broker that has restarted, before its new process is registered. Works in
+ * steps, and returns true when all partitions are done.
+ *
+ * The broker leaves every ISR, and also the ELR if it may have lost records. It stays the leader where it is
+ * the only replica, because no other broker can have led meanwhile. Such a partition keeps its leader epoch
+ * if the broker has lost no records. Otherwise a new epoch warns clients that offsets may now refer to other
+ * records. */
 static bool begin_incarnation(const struct image *tip, const struct image_broker *old,
                               const struct BrokerRegistrationRequest *req, struct ctl_out *o)
 {
-    struct walks {
-        struct walk dirs, isr;
-    } *s = o->state ? o->state : (o->state = arena_alloc(o->arena, sizeof(*s)));
-    struct uuids missing = dirs_missing(old, req, o);
-    bool kept = old && missing.n == 0 && names_previous_epoch(old, req);
+    if (!o->state)
+        o->state = arena_alloc(o->arena, sizeof(struct incarnation_walks));
+    struct incarnation_walks *walks = o->state;
+    const struct uuids missing = dirs_missing(old, req, o);
+    const bool has_all_records = old && missing.n == 0 && names_previous_epoch(old, req);
     struct changer c;
-    bool over;
 
     changer_init(&c, tip, o, missing.n > 0);
     c.removed = req->broker_id;
-    over = changer_walk_dirs(&c, &s->dirs, missing);
-    if (over) {
-        c.unclean = kept ? NOBODY : req->broker_id;
+    /* A replica whose directory is missing must not lead, even if it is the only replica. So those replicas
+     * come first. */
+    bool is_done = changer_walk_dirs(&c, &walks->dirs, missing);
+
+    if (is_done) {
+        c.unclean = has_all_records ? NOBODY : req->broker_id;
         c.has_lost_disk = missing.n > 0;
-        c.alone = kept ? ALONE_STAYS : ALONE_NEW_EPOCH;
-        over = changer_walk(&c, &s->isr, WALK_ISR);
+        c.alone = has_all_records ? ALONE_STAYS : ALONE_NEW_EPOCH;
+        is_done = changer_walk(&c, &walks->isr, WALK_ISR);
     }
     changer_end(&c);
-    return over;
+    return is_done;
 }
 
-/* Builds the record without the broker's epoch, which the caller sets. */
+/* Builds the registration's record without the broker's epoch, which the caller sets. A new process begins
+ * fenced. `is_repeated` says that the registered process `old` has sent the request again; that process keeps
+ * its state. */
 static struct meta_record build_registration_record(const struct image *tip,
                                                     const struct BrokerRegistrationRequest *req,
-                                                    const struct image_broker *old, bool same,
+                                                    const struct image_broker *old, bool is_repeated,
                                                     struct ctl_out *o)
 {
-    struct endpoint *e = arena_array(o->work, struct endpoint, req->listeners.n + 1);
-    struct feature_range *f = arena_array(o->work, struct feature_range, req->features.n + 1);
+    struct endpoint *endpoints = arena_array(o->work, struct endpoint, req->listeners.n + 1);
+    struct feature_range *features = arena_array(o->work, struct feature_range, req->features.n + 1);
     struct meta_record r = {.type = RECORD_REGISTER_BROKER};
 
     for (int i = 0; i < req->listeners.n; i++)
-        e[i] = (struct endpoint){.name = req->listeners.v[i].name,
-                                 .host = req->listeners.v[i].host,
-                                 .port = req->listeners.v[i].port,
-                                 .security_protocol = req->listeners.v[i].security_protocol};
+        endpoints[i] = (struct endpoint){.name = req->listeners.v[i].name,
+                                         .host = req->listeners.v[i].host,
+                                         .port = req->listeners.v[i].port,
+                                         .security_protocol = req->listeners.v[i].security_protocol};
     for (int i = 0; i < req->features.n; i++)
-        f[i] = (struct feature_range){.name = req->features.v[i].name,
-                                      .min = req->features.v[i].min_supported_version,
-                                      .max = req->features.v[i].max_supported_version};
+        features[i] = (struct feature_range){.name = req->features.v[i].name,
+                                             .min = req->features.v[i].min_supported_version,
+                                             .max = req->features.v[i].max_supported_version};
     r.register_broker = (struct record_register_broker){
         .id = req->broker_id,
         .incarnation = req->incarnation_id,
-        .endpoints = e,
+        .endpoints = endpoints,
         .n_endpoints = req->listeners.n,
-        .features = f,
+        .features = features,
         .n_features = req->features.n,
         .rack = req->rack,
-        .fenced = !same || old->reg.fenced,
-        .in_controlled_shutdown = same && old->reg.in_controlled_shutdown,
+        .fenced = !is_repeated || old->reg.fenced,
+        .in_controlled_shutdown = is_repeated && old->reg.in_controlled_shutdown,
         .dirs = {req->log_dirs.v, directories_recorded(tip) ? req->log_dirs.n : 0}};
     return r;
 }
@@ -222,18 +252,22 @@ static enum err check_registration(const struct image *tip, const struct image_b
                                    const struct broker_registration *in, const struct ctl_rules *rules)
 {
     const struct BrokerRegistrationRequest *req = in->request;
-    enum err err;
 
     if (!slice_eq(req->cluster_id, SLICE(rules->cluster_id)))
         return E_INCONSISTENT_CLUSTER_ID;
     if (id_in_use(old, in))
         return E_DUPLICATE_BROKER_REGISTRATION;
-    if (req->is_migrating_zk_broker)
+    if (req->is_migrating_zk_broker) /* weir takes no part in a migration from ZooKeeper */
         return E_BROKER_ID_NOT_REGISTERED;
     if (registration_is_too_old(req))
         return E_UNSUPPORTED_VERSION;
-    err = req->broker_id < 0 ? E_INVALID_REGISTRATION : check_dirs(tip, req);
-    return err ? err : check_features(tip, req);
+    if (req->broker_id < 0)
+        return E_INVALID_REGISTRATION;
+    const enum err err = check_dirs(tip, req);
+
+    if (err)
+        return err;
+    return check_features(tip, req);
 }
 
 void decide_broker_registration(const struct image *tip, const void *in, void *out, struct ctl_out *o)
@@ -241,35 +275,35 @@ void decide_broker_registration(const struct image *tip, const void *in, void *o
     const struct BrokerRegistrationRequest *req = ((const struct broker_registration *)in)->request;
     struct BrokerRegistrationResponse *resp = out;
     const struct image_broker *old = image_broker(tip, req->broker_id);
-    bool same = old && uuid_eq(old->reg.incarnation, req->incarnation_id);
-    struct meta_record r = build_registration_record(tip, req, old, same, o);
-    bool is_valid = record_fits(o, &r) && has_known_protocols(r.register_broker.endpoints, req->listeners.n);
-    enum err err = is_valid ? check_registration(tip, old, in, o->rules) : E_INVALID_REGISTRATION;
+    bool is_repeated = old && uuid_eq(old->reg.incarnation, req->incarnation_id);
+    struct meta_record r = build_registration_record(tip, req, old, is_repeated, o);
+    enum err err = E_INVALID_REGISTRATION;
 
+    if (record_fits(o, &r) && has_known_protocols(r.register_broker.endpoints, req->listeners.n))
+        err = check_registration(tip, old, in, o->rules);
     resp->error_code = err_wire(err);
     resp->broker_epoch = -1;
     if (err)
         return;
-    if (!same && !begin_incarnation(tip, old, req, o))
-        return;
-    resp->broker_epoch = same ? old->reg.epoch : o->base_offset + o->records.n;
-    resp->previous_epoch_matches = old && !same && req->previous_broker_epoch == old->reg.epoch;
+    if (!is_repeated && !begin_incarnation(tip, old, req, o))
+        return; /* another step follows */
+    /* A new process's broker epoch is the offset of its registration in the metadata log. */
+    resp->broker_epoch = is_repeated ? old->reg.epoch : o->base_offset + o->records.n;
+    resp->previous_epoch_matches = old && !is_repeated && req->previous_broker_epoch == old->reg.epoch;
     r.register_broker.epoch = resp->broker_epoch;
     *ctl_emit(o, r.type, false) = r;
 }
 
 /* ---- UnregisterBroker ---- */
 
-/* Unlike in Kafka, the broker leaves the ELR too, and no election waits for it: the next broker with this id
- * has other disks. */
+/* Takes the broker out of every ISR, in steps, and then removes its registration. Unlike in Kafka, the broker
+ * leaves the ELR too, and no election waits for it, because the next broker with this id has other disks. */
 void decide_unregister_broker(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct UnregisterBrokerRequest *req = in;
     struct UnregisterBrokerResponse *resp = out;
     const struct image_broker *b = image_broker(tip, req->broker_id);
-    struct meta_record *r;
     struct changer c;
-    bool over;
 
     if (!b) {
         api_error_set(api_error(o, E_BROKER_ID_NOT_REGISTERED, "Broker ID %d is not currently registered",
@@ -279,66 +313,67 @@ void decide_unregister_broker(const struct image *tip, const void *in, void *out
     }
     changer_init(&c, tip, o, false);
     c.removed = c.unregistered = req->broker_id;
-    over = changer_walk(&c, walk_get_state(o), WALK_ISR);
+    const bool is_done = changer_walk(&c, walk_get_state(o), WALK_ISR);
+
     changer_end(&c);
-    if (!over)
+    if (!is_done)
         return;
-    r = ctl_emit(o, RECORD_UNREGISTER_BROKER, false);
-    r->unregister_broker =
+    ctl_emit(o, RECORD_UNREGISTER_BROKER, false)->unregister_broker =
         (struct UnregisterBrokerRecord){.broker_id = b->reg.id, .broker_epoch = b->reg.epoch};
 }
 
 /* ---- ControllerRegistration ---- */
 
-void decide_controller_registration(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+/* Writes the record that registers a controller, or returns why the registration is refused. */
+static struct api_error register_controller(const struct image *tip,
+                                            const struct ControllerRegistrationRequest *req,
+                                            struct ctl_out *o)
 {
-    const struct ControllerRegistrationRequest *req = in;
-    struct ControllerRegistrationResponse *resp = out;
-    struct endpoint *e = arena_array(o->work, struct endpoint, req->listeners.n + 1);
-    struct feature_range *f = arena_array(o->work, struct feature_range, req->features.n + 1);
+    struct endpoint *endpoints = arena_array(o->work, struct endpoint, req->listeners.n + 1);
+    struct feature_range *features = arena_array(o->work, struct feature_range, req->features.n + 1);
     struct meta_record r = {.type = RECORD_REGISTER_CONTROLLER};
 
-    if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_CONTROLLERS) {
-        api_error_set(
-            api_error(o, E_UNSUPPORTED_VERSION,
-                      "The current MetadataVersion is too old to support controller registrations."),
-            &resp->error_code, &resp->error_message);
-        return;
-    }
-    if (req->controller_id < 0) {
-        api_error_set(
-            api_error(o, E_INVALID_REQUEST, "No controller can have the id %d.", req->controller_id),
-            &resp->error_code, &resp->error_message);
-        return;
-    }
+    if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_CONTROLLERS)
+        return api_error(o, E_UNSUPPORTED_VERSION,
+                         "The current MetadataVersion is too old to support controller registrations.");
+    if (req->controller_id < 0)
+        return api_error(o, E_INVALID_REQUEST, "No controller can have the id %d.", req->controller_id);
     for (int i = 0; i < req->listeners.n; i++)
-        e[i] = (struct endpoint){.name = req->listeners.v[i].name,
-                                 .host = req->listeners.v[i].host,
-                                 .port = req->listeners.v[i].port,
-                                 .security_protocol = req->listeners.v[i].security_protocol};
+        endpoints[i] = (struct endpoint){.name = req->listeners.v[i].name,
+                                         .host = req->listeners.v[i].host,
+                                         .port = req->listeners.v[i].port,
+                                         .security_protocol = req->listeners.v[i].security_protocol};
     for (int i = 0; i < req->features.n; i++)
-        f[i] = (struct feature_range){.name = req->features.v[i].name,
-                                      .min = req->features.v[i].min_supported_version,
-                                      .max = req->features.v[i].max_supported_version};
+        features[i] = (struct feature_range){.name = req->features.v[i].name,
+                                             .min = req->features.v[i].min_supported_version,
+                                             .max = req->features.v[i].max_supported_version};
     r.register_controller = (struct record_register_controller){.id = req->controller_id,
                                                                 .incarnation = req->incarnation_id,
-                                                                .endpoints = e,
+                                                                .endpoints = endpoints,
                                                                 .n_endpoints = req->listeners.n,
-                                                                .features = f,
+                                                                .features = features,
                                                                 .n_features = req->features.n};
-    if (!has_known_protocols(e, req->listeners.n))
-        api_error_set(api_error(o, E_INVALID_REGISTRATION, "A listener has an unknown security protocol."),
-                      &resp->error_code, &resp->error_message);
-    else if (record_fits(o, &r))
-        *ctl_emit(o, r.type, false) = r;
-    else
-        api_error_set(api_error(o, E_INVALID_REGISTRATION, "The listeners and features are too large."),
-                      &resp->error_code, &resp->error_message);
+    if (!has_known_protocols(endpoints, req->listeners.n))
+        return api_error(o, E_INVALID_REGISTRATION, "A listener has an unknown security protocol.");
+    if (!record_fits(o, &r))
+        return api_error(o, E_INVALID_REGISTRATION, "The listeners and features are too large.");
+    *ctl_emit(o, r.type, false) = r;
+    return API_OK;
+}
+
+void decide_controller_registration(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+{
+    struct ControllerRegistrationResponse *resp = out;
+    const struct api_error e = register_controller(tip, in, o);
+
+    if (e.err)
+        api_error_set(e, &resp->error_code, &resp->error_message);
 }
 
 /* ---- UnregisterController ---- */
 
-/* A controller that still runs registers again. */
+/* Removes a controller's registration. Nothing checks that the controller has stopped, because a controller
+ * that still runs registers again. */
 void decide_unregister_controller(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct UnregisterControllerRequest *req = in;
@@ -365,7 +400,6 @@ void decide_allocate_producer_ids(const struct image *tip, const void *in, void 
 {
     const struct AllocateProducerIdsRequest *req = in;
     struct AllocateProducerIdsResponse *resp = out;
-    struct meta_record *r;
 
     if (!broker_has_epoch(tip, req->broker_id, req->broker_epoch)) {
         resp->error_code = err_wire(E_STALE_BROKER_EPOCH);
@@ -377,8 +411,7 @@ void decide_allocate_producer_ids(const struct image *tip, const void *in, void 
     }
     resp->producer_id_start = tip->next_producer_id;
     resp->producer_id_len = PRODUCER_IDS_BLOCK;
-    r = ctl_emit(o, RECORD_PRODUCER_IDS, false);
-    r->producer_ids =
+    ctl_emit(o, RECORD_PRODUCER_IDS, false)->producer_ids =
         (struct ProducerIdsRecord){.broker_id = req->broker_id,
                                    .broker_epoch = req->broker_epoch,
                                    .next_producer_id = tip->next_producer_id + PRODUCER_IDS_BLOCK};

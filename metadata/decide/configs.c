@@ -17,9 +17,12 @@
 #include "proto/schema/IncrementalAlterConfigs.h"
 #include <stdlib.h>
 
+/* The operations of IncrementalAlterConfigs. The numbers are Kafka's. */
 enum { CONFIG_SET, CONFIG_DELETE, CONFIG_APPEND, CONFIG_SUBTRACT };
+/* Counting this many resources, or checking this many changes, costs as much as one record. */
+enum { COUNTED_PER_COST = 16, CHECKED_PER_COST = 8 };
 
-/* One resource of either request. */
+/* One resource of either request, with the changes of its settings. */
 struct target {
     enum config_resource type;
     struct slice name;
@@ -27,6 +30,8 @@ struct target {
     int n;
 };
 
+/* Checks that the resource's name has the form that its type needs. check_exists() checks whether there is
+ * such a resource. */
 static struct api_error check_resource_name(struct ctl_out *o, const struct target *t)
 {
     int64_t id;
@@ -43,16 +48,21 @@ static struct api_error check_resource_name(struct ctl_out *o, const struct targ
             return api_error(o, E_INVALID_REQUEST, "Unable to parse broker name as a base 10 number.");
         return API_OK;
     case CONFIG_CLIENT_METRICS:
-        return t->name.len ? API_OK : api_error(o, E_INVALID_REQUEST, "Subscription name can't be empty");
+        if (t->name.len == 0)
+            return api_error(o, E_INVALID_REQUEST, "Subscription name can't be empty");
+        return API_OK;
     case CONFIG_GROUP:
-        return t->name.len ? API_OK
-                           : api_error(o, E_INVALID_REQUEST, "Default group resources are not allowed.");
+        if (t->name.len == 0)
+            return api_error(o, E_INVALID_REQUEST, "Default group resources are not allowed.");
+        return API_OK;
     default:
         return api_error(o, E_INVALID_REQUEST, "Unexpected resource type %s.",
                          t->type == CONFIG_BROKER_LOGGER ? "BROKER_LOGGER" : "UNKNOWN");
     }
 }
 
+/* Checks that the topic or the node exists. Groups and subscriptions needn't exist, and the empty broker name
+ * stands for all brokers. */
 static struct api_error check_exists(const struct image *tip, struct ctl_out *o, const struct target *t)
 {
     int64_t id;
@@ -60,18 +70,24 @@ static struct api_error check_exists(const struct image *tip, struct ctl_out *o,
     if (t->type == CONFIG_TOPIC && !image_topic_by_name(tip, t->name))
         return api_error(o, E_UNKNOWN_TOPIC_OR_PARTITION, "The topic '%.*s' does not exist.",
                          QUOTED(t->name));
-    if (t->type == CONFIG_BROKER && slice_int(t->name, INT32_MIN, INT32_MAX, &id) &&
-        !image_broker(tip, (int32_t)id) && !image_controller(tip, (int32_t)id))
+    if (t->type != CONFIG_BROKER || !slice_int(t->name, INT32_MIN, INT32_MAX, &id))
+        return API_OK;
+    if (!image_broker(tip, (int32_t)id) && !image_controller(tip, (int32_t)id))
         return api_error(o, E_BROKER_ID_NOT_REGISTERED, "No node with id %d found.", (int)id);
     return API_OK;
 }
 
+/* Builds the error for a refusal by one of the functions in ctl_rules. `why` is empty if that function gave
+ * no message. */
 static struct api_error rule_error(struct ctl_out *o, enum err err, const char *why)
 {
-    return why[0] ? api_error(o, err, "%s", why) : api_error_plain(err);
+    if (!why[0])
+        return api_error_plain(err);
+    return api_error(o, err, "%s", why);
 }
 
-/* The names of all changes, as a map: a request may have too many to compare each with all others. */
+/* Fills the new map `out` with the changes, by their names. A request may have too many changes to compare
+ * each with all stored settings. */
 static void map_changes_by_name(struct ctl_out *o, const struct config_change *v, int n, struct map *out)
 {
     map_init(out, o->work->heap, ctl_random(o));
@@ -79,26 +95,32 @@ static void map_changes_by_name(struct ctl_out *o, const struct config_change *v
         (void)map_put(out, v[i].name, (void *)&v[i]);
 }
 
-/* Checks all settings of the resource together, as they will be after the change. */
+static int count_settings(const struct image *tip, enum config_resource type, struct slice resource)
+{
+    struct image_configs stored = image_configs_of(tip, type, resource);
+    int n = 0;
+
+    while (image_configs_next(&stored))
+        n++;
+    return n;
+}
+
+/* Checks that the resource's settings are valid in combination, as they will be after the `n` changes. Those
+ * are the stored settings that no change names, and the changes that set a value. */
 static struct api_error check_resulting_settings(const struct image *tip, struct ctl_out *o,
                                                  enum config_resource type, struct slice resource,
                                                  const struct config_change *v, int n)
 {
-    struct image_configs w = image_configs_of(tip, type, resource);
-    const struct image_config *c;
-    struct slice *names, *values;
-    char why[512] = "";
     struct map changed;
-    int count = 0;
-    enum err err;
 
     map_changes_by_name(o, v, n, &changed);
-    while (image_configs_next(&w))
-        count++;
-    names = arena_array(o->work, *names, count + n + 1);
-    values = arena_array(o->work, *values, count + n + 1);
-    w = image_configs_of(tip, type, resource);
-    for (count = 0; (c = image_configs_next(&w));) {
+    const int capacity = count_settings(tip, type, resource) + n + 1;
+    struct slice *names = arena_array(o->work, struct slice, capacity);
+    struct slice *values = arena_array(o->work, struct slice, capacity);
+    struct image_configs stored = image_configs_of(tip, type, resource);
+    int count = 0;
+
+    for (const struct image_config *c; (c = image_configs_next(&stored));) {
         if (map_get(&changed, c->name))
             continue;
         names[count] = c->name;
@@ -111,58 +133,89 @@ static struct api_error check_resulting_settings(const struct image *tip, struct
         values[count++] = v[i].value;
     }
     map_drop(&changed);
-    err = o->rules->check_all(o->rules->arg, type, resource, names, values, count, why, sizeof(why));
-    return err ? rule_error(o, err, why) : API_OK;
+
+    char why[512] = "";
+    const enum err err =
+        o->rules->check_all(o->rules->arg, type, resource, names, values, count, why, sizeof(why));
+
+    if (err)
+        return rule_error(o, err, why);
+    return API_OK;
+}
+
+/* Refuses a change of the two settings that only weir itself may write. A client may still repeat the stored
+ * value, and may delete restore.point. */
+static struct api_error check_reserved_setting(const struct image *tip, struct ctl_out *o,
+                                               enum config_resource type, struct slice resource,
+                                               const struct config_change *c)
+{
+    const bool sets_restore_point =
+        type == CONFIG_TOPIC && slice_is(c->name, SETTING_RESTORE_POINT) && c->value.p;
+    const bool names_own_moves =
+        type == CONFIG_BROKER && resource.len == 0 && slice_is(c->name, SETTING_BALANCER_MOVES);
+
+    if (sets_restore_point && !slice_eq(c->value, image_config_slice(tip, type, resource, c->name)))
+        return api_error(o, E_INVALID_CONFIG, "Only `weir restore` sets " SETTING_RESTORE_POINT);
+    if (names_own_moves && !slice_eq(c->value, own_moves_text(tip)))
+        return api_error(o, E_INVALID_CONFIG, "Only the active controller changes " SETTING_BALANCER_MOVES);
+    return API_OK;
 }
 
 struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum config_resource type,
                                struct slice resource, const struct config_change *v, int n)
 {
     char why[512] = "";
-    struct api_error e;
 
-    for (int i = 0; i < n; i++) {
-        enum err err;
-
-        if (v[i].value.len > INT16_MAX) /* more than a record can hold: a list that has been appended to */
-            return api_error(o, E_INVALID_CONFIG, "The value of %.*s can't have %zu bytes.",
-                             QUOTED(v[i].name), v[i].value.len);
-        if (o->is_restore) /* see restore.c; readers pass over an invalid value */
+    for (const struct config_change *c = v; c < v + n; c++) {
+        /* APPEND can make a list longer than a record can hold. */
+        if (c->value.len > INT16_MAX)
+            return api_error(o, E_INVALID_CONFIG, "The value of %.*s can't have %zu bytes.", QUOTED(c->name),
+                             c->value.len);
+        /* A restore stores whatever the old cluster had (restore.c). Readers ignore an invalid value. */
+        if (o->is_restore)
             continue;
-        if (type == CONFIG_TOPIC && slice_is(v[i].name, SETTING_RESTORE_POINT) && v[i].value.p &&
-            !slice_eq(v[i].value, image_config_slice(tip, type, resource, v[i].name)))
-            return api_error(o, E_INVALID_CONFIG, "Only `weir restore` sets " SETTING_RESTORE_POINT);
-        if (type == CONFIG_BROKER && resource.len == 0 && slice_is(v[i].name, SETTING_BALANCER_MOVES) &&
-            !slice_eq(v[i].value, own_moves_text(tip)))
-            return api_error(o, E_INVALID_CONFIG,
-                             "Only the active controller changes " SETTING_BALANCER_MOVES);
+        const struct api_error e = check_reserved_setting(tip, o, type, resource, c);
+
+        if (e.err)
+            return e;
         /* A stored setting can always be deleted, even one that only a newer version knows. */
-        if (!v[i].value.p && image_config_slice(tip, type, resource, v[i].name).p)
+        if (!c->value.p && image_config_slice(tip, type, resource, c->name).p)
             continue;
-        err = o->rules->check(o->rules->arg, type, resource, v[i].name, v[i].value, why, sizeof(why));
+        const enum err err =
+            o->rules->check(o->rules->arg, type, resource, c->name, c->value, why, sizeof(why));
+
         if (err)
             return rule_error(o, err, why);
     }
-    e = o->rules->check_all && !o->is_restore ? check_resulting_settings(tip, o, type, resource, v, n)
-                                              : API_OK;
-    return e.err ? e : check_tiering(tip, o, type, resource, v, n);
+    if (o->rules->check_all && !o->is_restore) {
+        const struct api_error e = check_resulting_settings(tip, o, type, resource, v, n);
+
+        if (e.err)
+            return e;
+    }
+    return check_tiering(tip, o, type, resource, v, n);
 }
 
 size_t configs_growth(const struct image *tip, struct slice owner, enum config_resource type,
                       struct slice resource, const struct config_change *v, int n)
 {
-    size_t before = 0, after = 0;
+    size_t before = 0;
+    size_t after = 0;
 
     for (int i = 0; i < n; i++) {
-        struct slice now = image_config_slice(tip, type, resource, v[i].name);
-        size_t entry = sizeof(struct image_config) + resource.len + v[i].name.len + owner.len;
+        const struct slice stored = image_config_slice(tip, type, resource, v[i].name);
+        const size_t overhead = sizeof(struct image_config) + resource.len + v[i].name.len + owner.len;
 
-        before += now.p ? entry + now.len : 0;
-        after += v[i].value.p ? entry + v[i].value.len : 0;
+        if (stored.p)
+            before += overhead + stored.len;
+        if (v[i].value.p)
+            after += overhead + v[i].value.len;
     }
     return growth_between(before, after);
 }
 
+/* Turns the request's value in `c` into the setting's new value, by the operation `op`. APPEND and SUBTRACT
+ * start from the stored list, or from the default if the resource stores none. */
 static struct api_error apply_config_operation(const struct image *tip, struct ctl_out *o,
                                                const struct target *t, int op, struct config_change *c)
 {
@@ -188,21 +241,24 @@ static struct api_error apply_config_operation(const struct image *tip, struct c
     }
 }
 
-/* A new min.insync.replicas empties the ELR, because its replicas may lack records that are acknowledged
- * under the new value. They stay witnesses, which Kafka's ClearElrRecord would forget. The record also voids
- * a proposed ISR that was meant for the old value. A partition that waits for its only eligible replica
- * acknowledges nothing without it, and stays as it is. */
+/* Empties the partition's ELR, because min.insync.replicas changes: the ELR's replicas may lack records that
+ * are acknowledged under the new value. Those replicas stay witnesses, which Kafka's ClearElrRecord would
+ * forget. The record also raises the partition epoch, and so voids a proposed ISR that was meant for the old
+ * value. */
 static void empty_elr(const struct image *tip, struct ctl_out *o, const struct image_topic *t,
                       const struct image_partition *p)
 {
     struct record_partition_change change = partition_unchanged(t->id, partition_index(p));
     struct meta_record old;
-    struct record_partition now;
 
-    if (p->n_elr + p->n_last_elr == 0 || (p->n_isr == 0 && p->n_elr <= 1))
+    if (p->n_elr + p->n_last_elr == 0)
+        return;
+    /* A partition that waits for its only eligible replica acknowledges nothing without that replica. */
+    if (p->n_isr == 0 && p->n_elr <= 1)
         return;
     partition_record(t, p, &old);
-    now = old.partition;
+    struct record_partition now = old.partition;
+
     now.elr = change.elr = change.last_elr = (struct ids){0};
     if (witnesses_are_kept(tip, now.replicas))
         change.last_elr =
@@ -213,7 +269,9 @@ static void empty_elr(const struct image *tip, struct ctl_out *o, const struct i
 typedef void (*partition_fn)(const struct image *tip, struct ctl_out *o, const struct image_topic *t,
                              const struct image_partition *p);
 
-/* Works in steps. true: all partitions of the target are done, and `w` is ready for the next one. */
+/* Calls `visit` for each partition that a setting of the target applies to: those of one topic, or all
+ * partitions for a broker's setting. Works in steps. Returns true when all those partitions are done; `w` is
+ * then ready for another walk. */
 static bool visit_partitions(const struct image *tip, struct ctl_out *o, const struct target *t,
                              struct walk *w, partition_fn visit)
 {
@@ -223,16 +281,20 @@ static bool visit_partitions(const struct image *tip, struct ctl_out *o, const s
     if (!w->begun && is_one_topic)
         w->name = t->name;
     walk_resume(w, tip, o);
-    while ((p = walk_next(w)) && (!is_one_topic || slice_eq(w->topic->name, t->name)))
+    while ((p = walk_next(w))) {
+        if (is_one_topic && !slice_eq(w->topic->name, t->name))
+            break;
         visit(tip, o, w->topic, p);
-    if (!p && !w->over)
+    }
+    if (!p && !w->over) /* the step has done enough work */
         return false;
     *w = (struct walk){0};
     return true;
 }
 
-/* Dead letters need the rights of the user who has named their topic. Another user takes over by naming it
- * again. */
+/* Returns true if the change names a topic for dead letters, and another user has set that setting so far.
+ * Dead letters are written with the rights of the user who has named their topic. So a user takes over by
+ * naming the same topic again. */
 static bool changes_owner(const struct image *tip, const struct ctl_out *o, const struct target *t,
                           const struct config_change *c)
 {
@@ -240,21 +302,40 @@ static bool changes_owner(const struct image *tip, const struct ctl_out *o, cons
            !slice_eq(image_config_owner(tip, t->type, t->name, c->name), o->user.name);
 }
 
-/* Writes a record if the value changes. For BROKER it always writes one, so that brokers load their
- * certificates again. false: call it again in the next step. */
+/* Returns true if the change needs a record. A broker's setting gets a record even if its value stays,
+ * because that makes the brokers load their certificates again. */
+static bool needs_record(const struct image *tip, const struct ctl_out *o, const struct target *t,
+                         const struct config_change *c)
+{
+    const struct slice stored = image_config_slice(tip, t->type, t->name, c->name);
+    const bool was_set = stored.p != NULL;
+    const bool will_be_set = c->value.p != NULL;
+    const bool changes_value = was_set != will_be_set || !slice_eq(stored, c->value);
+
+    return changes_value || t->type == CONFIG_BROKER || changes_owner(tip, o, t, c);
+}
+
+static bool turns_tiering_off(const struct image *tip, const struct target *t, const struct config_change *c)
+{
+    if (t->type != CONFIG_TOPIC || !slice_is(c->name, SETTING_TIERED))
+        return false;
+    return !slice_is_true(c->value) && topic_is_tiered(tip, t->name);
+}
+
+/* Writes the record of one change, if it needs one. Two settings first need records for the partitions that
+ * they apply to, which may take several steps. Returns false if the function must be called again in the next
+ * step. */
 static bool emit_config(const struct image *tip, struct ctl_out *o, const struct target *t,
                         const struct config_change *c, struct walk *walk)
 {
-    struct slice now = image_config_slice(tip, t->type, t->name, c->name);
-    const bool is_same = now.p && c->value.p ? slice_eq(now, c->value) : !now.p && !c->value.p;
-
-    if (t->type != CONFIG_BROKER && is_same && !changes_owner(tip, o, t, c))
+    if (!needs_record(tip, o, t, c))
         return true;
-    if (slice_eq(c->name, SLICE(SETTING_MIN_ISR)) && image_feature(tip, FEATURE_ELR) > 0 &&
-        !visit_partitions(tip, o, t, walk, empty_elr))
+    const bool outdates_elr =
+        slice_eq(c->name, SLICE(SETTING_MIN_ISR)) && image_feature(tip, FEATURE_ELR) > 0;
+
+    if (outdates_elr && !visit_partitions(tip, o, t, walk, empty_elr))
         return false;
-    if (t->type == CONFIG_TOPIC && slice_is(c->name, SETTING_TIERED) && !slice_is_true(c->value) &&
-        topic_is_tiered(tip, t->name) && !visit_partitions(tip, o, t, walk, emit_tier_removal))
+    if (turns_tiering_off(tip, t, c) && !visit_partitions(tip, o, t, walk, emit_tier_removal))
         return false;
     ctl_emit(o, RECORD_CONFIG, false)->config = (struct ConfigRecord){.resource_type = (int8_t)t->type,
                                                                       .resource_name = t->name,
@@ -270,31 +351,33 @@ static struct api_error check_min_isr(const struct image *tip, struct ctl_out *o
 {
     if (t->type != CONFIG_BROKER || image_feature(tip, FEATURE_ELR) == 0)
         return API_OK;
-    for (int i = 0; i < t->n; i++) {
-        if (!slice_eq(t->v[i].name, SLICE(SETTING_MIN_ISR)))
+    each (change, *t) {
+        if (!slice_eq(change->name, SLICE(SETTING_MIN_ISR)))
             continue;
         if (t->name.len)
             return api_error(o, E_INVALID_CONFIG,
                              "Broker-level min.insync.replicas cannot be altered while ELR is enabled.");
-        if (!t->v[i].value.p)
+        if (!change->value.p)
             return api_error(o, E_INVALID_CONFIG,
                              "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.");
     }
     return API_OK;
 }
 
-/* Older metadata can't say that a directory is cordoned, so the broker would still get new replicas. */
+/* Refuses cordoned.log.dirs while the metadata.version can't record cordoned directories, because the broker
+ * would still get new replicas. */
 static struct api_error check_cordoned(const struct image *tip, struct ctl_out *o, const struct target *t)
 {
     if (t->type != CONFIG_BROKER || image_feature(tip, FEATURE_METADATA) >= METADATA_VERSION_CORDONED)
         return API_OK;
-    for (int i = 0; i < t->n; i++)
-        if (t->v[i].value.p && slice_is(t->v[i].name, SETTING_CORDONED))
+    each (change, *t)
+        if (change->value.p && slice_is(change->name, SETTING_CORDONED))
             return api_error(o, E_INVALID_CONFIG,
                              "cordoned.log.dirs needs metadata.version 4.3-IV0 or later.");
     return API_OK;
 }
 
+/* Checks the changes of one resource against the metadata, and reserves the memory that those changes add. */
 static struct api_error check_resource(const struct image *tip, struct ctl_out *o, const struct target *t)
 {
     struct api_error e = check_min_isr(tip, o, t);
@@ -320,18 +403,27 @@ static struct api_error check_resource(const struct image *tip, struct ctl_out *
 
 static bool is_known_resource_type(int8_t type)
 {
-    return type == CONFIG_TOPIC || type == CONFIG_BROKER || type == CONFIG_BROKER_LOGGER ||
-           type == CONFIG_CLIENT_METRICS || type == CONFIG_GROUP;
+    switch (type) {
+    case CONFIG_TOPIC:
+    case CONFIG_BROKER:
+    case CONFIG_BROKER_LOGGER:
+    case CONFIG_CLIENT_METRICS:
+    case CONFIG_GROUP:
+        return true;
+    default:
+        return false;
+    }
 }
 
-/* The progress of a decision between its steps. */
+/* The progress of a decision between its steps. The decision first counts all resources of the request, to
+ * find duplicates. Then it checks and writes one resource after the other. */
 struct alter_state {
     struct mentions seen; /* how often the request names each resource */
-    int counted;
-    int at;     /* the current resource */
-    bool emits; /* it has passed the checks; its changes from `next` on must still be written */
+    int counted;          /* resources that are counted in `seen` */
+    int at;               /* the index of the current resource */
+    bool emits;           /* the current resource, `target`, is valid, and its changes are being written */
     struct target target;
-    int next;
+    int next; /* the next change of `target` to write */
     struct walk walk;
 };
 
@@ -353,13 +445,14 @@ static struct slice resource_key(struct arena *a, int8_t type, struct slice name
     return key;
 }
 
-/* Counts one resource. false: this step has done enough work. */
+/* Counts the request's next resource. Returns false, without counting, if this step has done enough work. */
 static bool count_resource_mention(struct alter_state *s, struct ctl_out *o, int8_t type, struct slice name)
 {
     if (ctl_pause(o))
         return false;
     mentions_add(&s->seen, resource_key(o->arena, type, name));
-    o->cost += s->counted++ % 16 == 0;
+    o->cost += s->counted % COUNTED_PER_COST == 0;
+    s->counted++;
     return true;
 }
 
@@ -368,26 +461,30 @@ static int times_named(const struct alter_state *s, struct ctl_out *o, int8_t ty
     return *mentions_find_count(&s->seen, resource_key(o->work, type, name));
 }
 
-/* After the checks of a resource: begins to write its changes, or goes on to the next resource if there was
- * an error. */
+/* Ends the checks of the current resource, whose result is `err`. The changes of a valid resource are written
+ * next. After an error, the decision goes on to the next resource. */
 static void finish_resource_check(struct alter_state *s, struct ctl_out *o, struct target t, enum err err)
 {
-    o->cost += 1 + t.n / 8;
-    if (t.type == CONFIG_CLIENT_METRICS) /* the check has compiled its regular expressions */
+    o->cost += 1 + t.n / CHECKED_PER_COST;
+    if (t.type == CONFIG_CLIENT_METRICS) /* the check has compiled the subscription's regular expressions */
         o->cost += CTL_STEP_MAX / 2;
     s->target = t;
     s->next = 0;
     s->emits = !err;
-    s->at += err != E_OK;
+    if (err)
+        s->at++;
 }
 
-/* Writes changes of the current resource. true: none are left. */
+/* Continues to write the changes of the current resource, if there are any, and then goes on to the next
+ * resource. Returns false if the step has ended before that. */
 static bool emit_resource_changes(const struct image *tip, struct alter_state *s, struct ctl_out *o)
 {
-    for (; s->emits && s->next < s->target.n; s->next++)
+    if (!s->emits)
+        return true;
+    for (; s->next < s->target.n; s->next++)
         if (ctl_pause(o) || !emit_config(tip, o, &s->target, &s->target.v[s->next], &s->walk))
             return false;
-    s->at += s->emits;
+    s->at++;
     s->emits = false;
     return true;
 }
@@ -397,6 +494,8 @@ static int compare_change_names(const void *a, const void *b)
     return slice_cmp(((const struct config_change *)a)->name, ((const struct config_change *)b)->name);
 }
 
+/* Checks that the request names no setting of the resource twice, and that each value is present unless the
+ * setting is being deleted. `ops` has the operation of each change, or is NULL for AlterConfigs. */
 static struct api_error check_keys(struct ctl_out *o, const struct target *t, const int8_t *ops)
 {
     struct config_change *sorted = arena_array(o->work, struct config_change, t->n + 1);
@@ -410,15 +509,20 @@ static struct api_error check_keys(struct ctl_out *o, const struct target *t, co
         if (slice_eq(sorted[i].name, sorted[i - 1].name))
             return api_error(o, E_INVALID_REQUEST, "Error due to duplicate config keys");
     bytes_init(&nulls, o->work->heap);
-    for (int i = 0; i < t->n; i++)
-        if (!t->v[i].value.p && !(ops && ops[i] == CONFIG_DELETE))
+    for (int i = 0; i < t->n; i++) {
+        const bool is_deleted = ops && ops[i] == CONFIG_DELETE;
+
+        if (!t->v[i].value.p && !is_deleted)
             bytes_printf(&nulls, "%s%.*s", nulls.len ? ", " : "", QUOTED(t->v[i].name));
+    }
     if (nulls.len)
         e = api_error(o, E_INVALID_REQUEST, "Null value not supported for : %.*s", STR(nulls));
     bytes_drop(&nulls);
     return e;
 }
 
+/* Makes those checks of a resource that need no metadata. `count` is how often the request names that
+ * resource. */
 static struct api_error check_target(struct ctl_out *o, const struct target *t, int8_t raw_type, int count,
                                      const int8_t *ops)
 {
@@ -433,11 +537,12 @@ static struct api_error check_target(struct ctl_out *o, const struct target *t, 
 
 typedef struct IncrementalAlterConfigsRequest_AlterConfigsResource inc_resource;
 
+/* Fills `t` with the new values that the request's operations give to the resource's settings, and checks
+ * those values. `count` is how often the request names the resource. */
 static struct api_error check_changes(const struct image *tip, const inc_resource *r, int count,
                                       struct ctl_out *o, struct target *t)
 {
     int8_t *ops = arena_alloc(o->work, (size_t)r->configs.n + 1);
-    struct api_error e;
 
     *t = (struct target){.type = (enum config_resource)r->resource_type,
                          .name = r->resource_name,
@@ -447,10 +552,13 @@ static struct api_error check_changes(const struct image *tip, const inc_resourc
         t->v[i] = (struct config_change){r->configs.v[i].name, r->configs.v[i].value};
         ops[i] = r->configs.v[i].config_operation;
     }
-    e = check_target(o, t, r->resource_type, count, ops);
+    struct api_error e = check_target(o, t, r->resource_type, count, ops);
+
     for (int i = 0; i < t->n && !e.err; i++)
         e = apply_config_operation(tip, o, t, ops[i], &t->v[i]);
-    return e.err ? e : check_resource(tip, o, t);
+    if (e.err)
+        return e;
+    return check_resource(tip, o, t);
 }
 
 static struct alter_state *incremental_begin(const struct IncrementalAlterConfigsRequest *req,
@@ -466,62 +574,76 @@ void decide_incremental_alter_configs(const struct image *tip, const void *in, v
 {
     const struct IncrementalAlterConfigsRequest *req = in;
     struct IncrementalAlterConfigsResponse *resp = out;
-    struct alter_state *s = o->state ? o->state : incremental_begin(req, resp, o);
-    const inc_resource *r = req->resources.v;
+    struct alter_state *s = o->state;
 
-    while (s->counted < req->resources.n)
-        if (!count_resource_mention(s, o, r[s->counted].resource_type, r[s->counted].resource_name))
+    if (!s)
+        s = incremental_begin(req, resp, o);
+    while (s->counted < req->resources.n) {
+        const inc_resource *r = &req->resources.v[s->counted];
+
+        if (!count_resource_mention(s, o, r->resource_type, r->resource_name))
             return;
+    }
+    /* Each iteration writes the changes of the resource that was checked last, and then checks the next
+     * resource. */
     while (emit_resource_changes(tip, s, o) && s->at < req->resources.n && !ctl_pause(o)) {
-        struct IncrementalAlterConfigsResponse_AlterConfigsResourceResponse *a;
-        struct api_error e;
-        struct target t;
+        const inc_resource *r = &req->resources.v[s->at];
 
-        r = &req->resources.v[s->at];
-        if (r->resource_type == CONFIG_BROKER_LOGGER) {
+        if (r->resource_type == CONFIG_BROKER_LOGGER) { /* the broker handles and answers these itself */
             s->at++;
             continue;
         }
-        a = &resp->responses.v[resp->responses.n++];
-        e = check_changes(tip, r, times_named(s, o, r->resource_type, r->resource_name), o, &t);
-        a->resource_type = r->resource_type;
-        a->resource_name = r->resource_name;
-        api_error_set(e, &a->error_code, &a->error_message);
+        struct IncrementalAlterConfigsResponse_AlterConfigsResourceResponse *result =
+            &resp->responses.v[resp->responses.n++];
+        const int count = times_named(s, o, r->resource_type, r->resource_name);
+        struct target t;
+        const struct api_error e = check_changes(tip, r, count, o, &t);
+
+        result->resource_type = r->resource_type;
+        result->resource_name = r->resource_name;
+        api_error_set(e, &result->error_code, &result->error_message);
         finish_resource_check(s, o, t, e.err);
     }
     if (req->validate_only)
         o->records.n = 0;
 }
 
-/* ---- AlterConfigs: settings that it doesn't name return to their defaults ---- */
+/* ---- AlterConfigs ---- */
 
 typedef struct AlterConfigsRequest_AlterConfigsResource legacy_resource;
 
+/* Returns true for the settings that record the progress of a restore or of the balancer. Those must go on
+ * even if a client replaces all other settings. */
+static bool is_kept_unless_named(struct slice name)
+{
+    return slice_starts_with(name, "restore.") || setting_is_balancer_state(name);
+}
+
+/* Fills `t` with the changes of one resource, and checks those changes. AlterConfigs replaces all settings of
+ * a resource, so each stored setting that the request doesn't name is deleted. `count` is how often the
+ * request names the resource. */
 static struct api_error check_legacy_resource(const struct image *tip, const legacy_resource *r, int count,
                                               struct ctl_out *o, struct target *t)
 {
-    struct image_configs w = image_configs_of(tip, (enum config_resource)r->resource_type, r->resource_name);
-    size_t capacity = (size_t)r->configs.n + 1;
-    const struct image_config *c;
-    struct api_error e;
-    struct map named;
+    const enum config_resource type = (enum config_resource)r->resource_type;
+    const size_t capacity = (size_t)r->configs.n + (size_t)count_settings(tip, type, r->resource_name) + 1;
 
-    while (image_configs_next(&w))
-        capacity++;
-    *t = (struct target){.type = (enum config_resource)r->resource_type,
+    *t = (struct target){.type = type,
                          .name = r->resource_name,
                          .n = r->configs.n,
                          .v = arena_array(o->arena, *t->v, capacity)};
     for (int i = 0; i < t->n; i++)
         t->v[i] = (struct config_change){r->configs.v[i].name, r->configs.v[i].value};
-    e = check_target(o, t, r->resource_type, count, NULL);
+    const struct api_error e = check_target(o, t, r->resource_type, count, NULL);
+
     if (e.err)
         return e;
+    struct image_configs stored = image_configs_of(tip, t->type, t->name);
+    struct map named;
+
     map_changes_by_name(o, t->v, t->n, &named);
-    w = image_configs_of(tip, t->type, t->name);
-    while ((c = image_configs_next(&w))) /* a restore and the balancer go on */
-        if (!map_get(&named, c->name) && !slice_starts_with(c->name, "restore.") &&
-            !setting_is_balancer_state(c->name))
+    for (const struct image_config *c; (c = image_configs_next(&stored));)
+        if (!map_get(&named, c->name) && !is_kept_unless_named(c->name))
             t->v[t->n++] = (struct config_change){.name = arena_copy(o->arena, c->name)};
     map_drop(&named);
     return check_resource(tip, o, t);
@@ -539,22 +661,28 @@ void decide_alter_configs(const struct image *tip, const void *in, void *out, st
 {
     const struct AlterConfigsRequest *req = in;
     struct AlterConfigsResponse *resp = out;
-    struct alter_state *s = o->state ? o->state : legacy_begin(req, resp, o);
-    const legacy_resource *r = req->resources.v;
+    struct alter_state *s = o->state;
 
-    while (s->counted < req->resources.n)
-        if (!count_resource_mention(s, o, r[s->counted].resource_type, r[s->counted].resource_name))
+    if (!s)
+        s = legacy_begin(req, resp, o);
+    while (s->counted < req->resources.n) {
+        const legacy_resource *r = &req->resources.v[s->counted];
+
+        if (!count_resource_mention(s, o, r->resource_type, r->resource_name))
             return;
+    }
+    /* Each iteration writes the changes of the resource that was checked last, and then checks the next
+     * resource. */
     while (emit_resource_changes(tip, s, o) && s->at < req->resources.n && !ctl_pause(o)) {
-        struct AlterConfigsResponse_AlterConfigsResourceResponse *a = &resp->responses.v[s->at];
-        struct api_error e;
+        const legacy_resource *r = &req->resources.v[s->at];
+        struct AlterConfigsResponse_AlterConfigsResourceResponse *result = &resp->responses.v[s->at];
+        const int count = times_named(s, o, r->resource_type, r->resource_name);
         struct target t;
+        const struct api_error e = check_legacy_resource(tip, r, count, o, &t);
 
-        r = &req->resources.v[s->at];
-        e = check_legacy_resource(tip, r, times_named(s, o, r->resource_type, r->resource_name), o, &t);
-        a->resource_type = r->resource_type;
-        a->resource_name = r->resource_name;
-        api_error_set(e, &a->error_code, &a->error_message);
+        result->resource_type = r->resource_type;
+        result->resource_name = r->resource_name;
+        api_error_set(e, &result->error_code, &result->error_message);
         finish_resource_check(s, o, t, e.err);
     }
     if (req->validate_only)

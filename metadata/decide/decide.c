@@ -37,15 +37,16 @@ void api_error_set(struct api_error e, int16_t *code, struct slice *text)
     *text = e.text;
 }
 
-/* Charges partitions to the client's controller_mutation_rate. From request version `strict_since` on, an
- * exhausted quota is an error. */
 struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t partitions)
 {
     struct quota_spending *q = o->quota;
 
     if (!q)
         return API_OK;
-    if ((o->version >= strict_since || q->strict) && !q->permissive && q->bucket->tokens < 0)
+    const bool is_strict = o->version >= strict_since || q->strict;
+    const bool is_used_up = q->bucket->tokens < 0;
+
+    if (is_used_up && is_strict && !q->permissive)
         return api_error(o, E_THROTTLING_QUOTA_EXCEEDED,
                          "This client has created or deleted more partitions than its quota "
                          "controller_mutation_rate allows. Try again later.");
@@ -60,13 +61,15 @@ int32_t mutations_delay_ms(const struct ctl_out *o)
 
 bool record_fits(struct ctl_out *o, const struct meta_record *r)
 {
-    struct bytes b;
-    bool fits;
+    /* A batch ends only after the record that fills it, so it may exceed CTL_BATCH_BYTES by this much. */
+    enum { RECORD_BYTES_MAX = CTL_BATCH_BYTES / 8 };
+    struct bytes encoded;
 
-    bytes_init(&b, o->work->heap);
-    record_encode(r, &b);
-    fits = b.len <= CTL_BATCH_BYTES / 8;
-    bytes_drop(&b);
+    bytes_init(&encoded, o->work->heap);
+    record_encode(r, &encoded);
+    const bool fits = encoded.len <= RECORD_BYTES_MAX;
+
+    bytes_drop(&encoded);
     return fits;
 }
 
@@ -74,7 +77,9 @@ struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, stru
 {
     growth.user =
         (struct growth_user){.rank = o->user.rank, .bytes = image_memory_of(tip, o->user.name) + o->reserved};
-    if (o->is_restore) /* its users have shared the memory before, but in another order */
+    /* A restore is checked only against the limit itself. Its users have shared the memory before, but have
+     * filled it in another order, so the rules for fair shares might refuse them now. */
+    if (o->is_restore)
         growth = (struct growth){.bytes = growth.bytes};
     if (!growth_fits(growth, image_memory(tip) + o->reserved, o->rules->memory_max)) {
         o->no_memory = true;
@@ -84,8 +89,6 @@ struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, stru
     return API_OK;
 }
 
-/* Adds a record to the decision, for the caller to fill. glued: it must be in the same batch as the previous
- * record. */
 struct meta_record *ctl_emit(struct ctl_out *o, enum record_type type, bool glued)
 {
     struct ctl_record *r = vector_add(o->work, &o->records);
@@ -96,21 +99,23 @@ struct meta_record *ctl_emit(struct ctl_out *o, enum record_type type, bool glue
     return &r->record;
 }
 
-/* splitmix64 over the seed: repeatable, and random enough for topic ids and for spreading replicas. */
+/* The generator is splitmix64 over the decision's seed. It is repeatable, and random enough for topic ids and
+ * for spreading replicas. */
 uint64_t ctl_random(struct ctl_out *o)
 {
-    uint64_t half[2], z;
+    uint64_t half[2];
 
     memcpy(half, o->seed, sizeof(half));
     o->drawn++;
-    z = half[o->drawn & 1] + 0x9e3779b97f4a7c15u * o->drawn;
+    uint64_t z = half[o->drawn & 1] + 0x9e3779b97f4a7c15u * o->drawn;
+
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
     z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
     return z ^ (z >> 31);
 }
 
-/* A random UUID (version 4). As in Kafka its text doesn't begin with '-', which tools would take for a
- * flag. */
+/* Returns a random UUID of version 4. As in Kafka, the id's text doesn't begin with '-', because tools would
+ * take such a text for a flag. */
 struct uuid ctl_random_uuid(struct ctl_out *o)
 {
     struct uuid u;
@@ -120,8 +125,8 @@ struct uuid ctl_random_uuid(struct ctl_out *o)
         uint64_t half[2] = {ctl_random(o), ctl_random(o)};
 
         memcpy(u.b, half, sizeof(u.b));
-        u.b[6] = (uint8_t)((u.b[6] & 0x0f) | 0x40);
-        u.b[8] = (uint8_t)((u.b[8] & 0x3f) | 0x80);
+        u.b[6] = (uint8_t)((u.b[6] & 0x0f) | 0x40); /* the version */
+        u.b[8] = (uint8_t)((u.b[8] & 0x3f) | 0x80); /* the variant of RFC 4122 */
         uuid_text(u, text);
     } while (text[0] == '-');
     return u;

@@ -3,64 +3,74 @@
 #include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
 #include "proto/schema/DeleteTopics.h"
-
-typedef struct DeleteTopicsResponse_DeletableTopicResult deleted;
-
-static deleted *add_delete_result(struct DeleteTopicsResponse *resp, struct slice name, struct uuid id,
-                                  struct api_error e)
-{
-    deleted *d = &resp->responses.v[resp->responses.n++];
-
-    d->name = name;
-    d->topic_id = id;
-    api_error_set(e, &d->error_code, &d->error_message);
-    return d;
-}
-
-/* The decision's progress, and how often the request names each topic by name and by id. A negative count
- * means that the topic's result is already in the response. */
-struct delete_state {
-    struct mentions names;
-    struct mentions ids;
-    int counted;
-    int at;
-};
+#include <stdlib.h>
 
 enum { STRICT_SINCE = 5 }; /* the first version whose clients know THROTTLING_QUOTA_EXCEEDED */
+/* Counting or handling this many entries of the request costs as much as one record. */
+enum { COUNTED_PER_COST = 16, HANDLED_PER_COST = 8 };
 
-static void delete_topic(const struct image_topic *t, struct DeleteTopicsResponse *resp, struct ctl_out *o)
+/* The decision's progress. The request's entries are its `topics`, which have a name or an id, and then its
+ * `topic_names`, which old versions use. */
+struct delete_state {
+    /* How often the request has each name and each id. A count is negated once the result for that name or id
+     * is in the response, so that duplicates get only one result. */
+    struct mentions names;
+    struct mentions ids;
+    int counted; /* entries that are counted in `names` and `ids` */
+    int at;      /* the next entry to handle */
+};
+
+static void add_delete_result(struct DeleteTopicsResponse *resp, struct slice name, struct uuid id,
+                              struct api_error e)
 {
-    struct api_error e = spend_mutations(o, STRICT_SINCE, t->partitions.count);
+    struct DeleteTopicsResponse_DeletableTopicResult *result = &resp->responses.v[resp->responses.n++];
 
-    if (e.err) {
-        (void)add_delete_result(resp, arena_copy(o->arena, t->name), t->id, e);
-        return;
-    }
-    ctl_emit(o, RECORD_REMOVE_TOPIC, false)->remove_topic.topic_id = t->id;
-    o->cost++; /* its names and settings are removed too */
-    (void)add_delete_result(resp, arena_copy(o->arena, t->name), t->id, API_OK);
+    result->name = name;
+    result->topic_id = id;
+    api_error_set(e, &result->error_code, &result->error_message);
 }
 
-/* A topic that is named by id and by name isn't deleted, and is reported once, by its name. */
+/* Writes the record that removes the topic, unless the client's quota is used up. Adds the result to the
+ * response. */
+static void delete_topic(const struct image_topic *t, struct DeleteTopicsResponse *resp, struct ctl_out *o)
+{
+    const struct api_error e = spend_mutations(o, STRICT_SINCE, t->partitions.count);
+
+    if (!e.err) {
+        ctl_emit(o, RECORD_REMOVE_TOPIC, false)->remove_topic.topic_id = t->id;
+        o->cost++; /* replay also removes the topic's names and settings */
+    }
+    add_delete_result(resp, arena_copy(o->arena, t->name), t->id, e);
+}
+
+static bool is_named_once(const struct delete_state *s, struct slice name)
+{
+    const int *count = mentions_find_count(&s->names, name);
+
+    return count && abs(*count) == 1;
+}
+
+/* Handles an entry that has a topic's id. If the request also has that topic's name once, the topic isn't
+ * deleted, and delete_by_name() reports the error. */
 static void delete_by_id(const struct image *tip, const struct uuid *id, struct delete_state *s,
                          struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
-    int *count = mentions_find_count(&s->ids, slice_of(id->b, sizeof(id->b))), *named;
+    int *count = mentions_find_count(&s->ids, slice_of(id->b, sizeof(id->b)));
     const struct image_topic *t = image_topic_by_id(tip, *id);
 
-    if (*count == 1 && t) {
-        named = mentions_find_count(&s->names, t->name);
-        if (!named || (*named != 1 && *named != -1))
-            delete_topic(t, resp, o);
-    } else if (*count > 1) {
-        (void)add_delete_result(resp, SLICE_NULL, *id,
-                                api_error(o, E_INVALID_REQUEST, "Duplicate topic id."));
-    } else if (*count == 1) {
-        (void)add_delete_result(resp, SLICE_NULL, *id, api_error_plain(E_UNKNOWN_TOPIC_ID));
-    }
-    *count = *count < 0 ? *count : -*count;
+    if (*count < 0) /* an earlier entry with this id has got the result */
+        return;
+    if (*count > 1)
+        add_delete_result(resp, SLICE_NULL, *id, api_error(o, E_INVALID_REQUEST, "Duplicate topic id."));
+    else if (!t)
+        add_delete_result(resp, SLICE_NULL, *id, api_error_plain(E_UNKNOWN_TOPIC_ID));
+    else if (!is_named_once(s, t->name))
+        delete_topic(t, resp, o);
+    *count = -*count;
 }
 
+/* Handles an entry that has a topic's name. As in Kafka, a topic that the request has twice, by name or by
+ * id, isn't deleted. */
 static void delete_by_name(const struct image *tip, struct slice name, struct delete_state *s,
                            struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
@@ -68,30 +78,31 @@ static void delete_by_name(const struct image *tip, struct slice name, struct de
     int *count = mentions_find_count(&s->names, name);
     const struct image_topic *t = image_topic_by_name(tip, name);
 
+    if (*count < 0) /* an earlier entry with this name has got the result */
+        return;
     if (*count > 1)
-        (void)add_delete_result(resp, name, zero, api_error(o, E_INVALID_REQUEST, "Duplicate topic name."));
-    else if (*count == 1 && !t)
-        (void)add_delete_result(resp, name, zero, api_error_plain(E_UNKNOWN_TOPIC_OR_PARTITION));
-    else if (*count == 1 && mentions_find_count(&s->ids, slice_of(t->id.b, sizeof(t->id.b))))
-        (void)add_delete_result(
-            resp, name, t->id,
-            api_error(o, E_INVALID_REQUEST,
-                      "The provided topic name maps to an ID that was already supplied."));
-    else if (*count == 1)
+        add_delete_result(resp, name, zero, api_error(o, E_INVALID_REQUEST, "Duplicate topic name."));
+    else if (!t)
+        add_delete_result(resp, name, zero, api_error_plain(E_UNKNOWN_TOPIC_OR_PARTITION));
+    else if (mentions_find_count(&s->ids, slice_of(t->id.b, sizeof(t->id.b))))
+        add_delete_result(resp, name, t->id,
+                          api_error(o, E_INVALID_REQUEST,
+                                    "The provided topic name maps to an ID that was already supplied."));
+    else
         delete_topic(t, resp, o);
-    *count = *count < 0 ? *count : -*count;
+    *count = -*count;
 }
 
 static void refuse_all(const struct DeleteTopicsRequest *req, struct DeleteTopicsResponse *resp,
                        struct api_error e)
 {
     each (topic, req->topics)
-        (void)add_delete_result(resp, topic->name, topic->topic_id, e);
+        add_delete_result(resp, topic->name, topic->topic_id, e);
     each_value (topic_name, req->topic_names)
-        (void)add_delete_result(resp, topic_name, (struct uuid){{0}}, e);
+        add_delete_result(resp, topic_name, (struct uuid){{0}}, e);
 }
 
-/* NULL, or why this way of naming a topic is refused. */
+/* Returns why an entry is refused, or NULL if the entry has either a name or an id, as it must. */
 static const char *naming_error(const struct DeleteTopicsRequest_DeleteTopicState *t)
 {
     bool has_id = !uuid_is_zero(t->topic_id);
@@ -108,7 +119,7 @@ static void delete_by_name_or_id(const struct image *tip,
     const char *why = naming_error(t);
 
     if (why)
-        (void)add_delete_result(resp, t->name, t->topic_id, api_error(o, E_INVALID_REQUEST, "%s", why));
+        add_delete_result(resp, t->name, t->topic_id, api_error(o, E_INVALID_REQUEST, "%s", why));
     else if (t->name.p)
         delete_by_name(tip, t->name, s, resp, o);
     else
@@ -128,24 +139,26 @@ static struct delete_state *delete_begin(const struct DeleteTopicsRequest *req,
     return s;
 }
 
-/* Continues to count the request's names and ids. Returns true when all are counted. */
+/* Continues to count how often the request has each name and each id. Returns true when all entries are
+ * counted. */
 static bool count_topic_mentions(const struct DeleteTopicsRequest *req, struct delete_state *s,
                                  struct ctl_out *o)
 {
-    int n = req->topics.n + req->topic_names.n;
+    const int n = req->topics.n + req->topic_names.n;
 
     for (; s->counted < n && !ctl_pause(o); s->counted++) {
-        const struct DeleteTopicsRequest_DeleteTopicState *t;
-
-        o->cost += s->counted % 16 == 0;
+        o->cost += s->counted % COUNTED_PER_COST == 0;
         if (s->counted >= req->topics.n) {
             mentions_add(&s->names, req->topic_names.v[s->counted - req->topics.n]);
             continue;
         }
-        t = &req->topics.v[s->counted];
-        if (!naming_error(t) && t->name.p)
+        const struct DeleteTopicsRequest_DeleteTopicState *t = &req->topics.v[s->counted];
+
+        if (naming_error(t))
+            continue;
+        if (t->name.p)
             mentions_add(&s->names, t->name);
-        else if (!naming_error(t))
+        else
             mentions_add(&s->ids, slice_of(t->topic_id.b, sizeof(t->topic_id.b)));
     }
     return s->counted == n;
@@ -155,19 +168,24 @@ void decide_delete_topics(const struct image *tip, const void *in, void *out, st
 {
     const struct DeleteTopicsRequest *req = in;
     struct DeleteTopicsResponse *resp = out;
-    struct delete_state *s = o->state ? o->state : delete_begin(req, resp, o);
-    int n = req->topics.n;
+    struct delete_state *s = o->state;
+    const int n = req->topics.n;
 
+    if (!s)
+        s = delete_begin(req, resp, o);
     if (!o->rules->delete_topics) {
+        /* Clients know TOPIC_DELETION_DISABLED only from version 3 on. */
+        const enum err err = o->version < 3 ? E_INVALID_REQUEST : E_TOPIC_DELETION_DISABLED;
+
         refuse_all(req, resp,
-                   api_error(o, o->version < 3 ? E_INVALID_REQUEST : E_TOPIC_DELETION_DISABLED,
-                             "No topic can be deleted, because delete.topic.enable is false."));
+                   api_error(o, err, "No topic can be deleted, because delete.topic.enable is false."));
         return;
     }
+    /* All entries are counted first, because a duplicate also keeps the first entry from being deleted. */
     if (!count_topic_mentions(req, s, o))
         return;
     for (; s->at < n + req->topic_names.n && !ctl_pause(o); s->at++) {
-        o->cost += s->at % 8 == 0;
+        o->cost += s->at % HANDLED_PER_COST == 0;
         if (s->at < n)
             delete_by_name_or_id(tip, &req->topics.v[s->at], s, resp, o);
         else

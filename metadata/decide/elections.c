@@ -1,28 +1,32 @@
 /* Decides ElectLeaders, and the elections that the controller starts itself:
- *  - of preferred leaders, when a broker leads too few of the partitions that prefer it;
- *  - unclean ones, for topics with unclean.leader.election.enable;
- *  - of partitions that have no leader, when their logs have been reported or a controller has failed in the
- *    middle of a decision;
+ *  - of preferred leaders, when a broker leads too few of the partitions that prefer that broker;
+ *  - unclean elections, for topics with unclean.leader.election.enable;
+ *  - for partitions without a leader, when their logs have been reported, or when a controller has failed in
+ *    the middle of a decision;
  *  - of healthier replicas, when a leader is unhealthy. */
 #include "base/check.h"
 #include "metadata/decide/change.h"
 #include "proto/schema/ElectLeaders.h"
 #include <stdlib.h>
 
-enum { PREFERRED = 0, UNCLEAN = 1 };
+enum { PREFERRED = 0, UNCLEAN = 1 }; /* the election types of ElectLeaders */
 
 static bool has_preferred_leader(const struct record_partition *p)
 {
     return p->leader == p->replicas.v[0];
 }
 
+/* Holds an election of the given type in one partition. Returns E_OK if the partition gets another leader,
+ * and otherwise the error that ElectLeaders reports. */
 static enum err elect_partition_leader(struct changer *c, int32_t index, enum election type)
 {
     struct change ch;
 
     if (!changer_begin_change(c, index, &ch))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    if (type == ELECT_PREFERRED ? has_preferred_leader(&ch.old) : ch.old.leader != NOBODY)
+    const bool is_needed = type == ELECT_PREFERRED ? !has_preferred_leader(&ch.old) : ch.old.leader == NOBODY;
+
+    if (!is_needed)
         return E_ELECTION_NOT_NEEDED;
     ch.election = type;
     if (changer_emit_change(c, &ch) && ch.now.leader != ch.old.leader)
@@ -30,28 +34,49 @@ static enum err elect_partition_leader(struct changer *c, int32_t index, enum el
     return type == ELECT_PREFERRED ? E_PREFERRED_LEADER_NOT_AVAILABLE : E_ELIGIBLE_LEADERS_NOT_AVAILABLE;
 }
 
-/* A requested unclean election may lose records. If every replica is in a directory that its broker no longer
- * has, the first replica begins again, empty, in another directory. That isn't done while the broker of a
- * replica is away, because it may have the records. */
+/* Returns true if every replica is in a log directory that its broker no longer has. While the broker of a
+ * replica is away, the result is false, because that broker may still have the records. */
+static bool are_all_replicas_lost(const struct image *tip, const struct record_partition *p)
+{
+    for (int i = 0; i < p->replicas.n; i++) {
+        const int32_t id = p->replicas.v[i];
+
+        if (!broker_is_active(tip, id) || directory_is_online(image_broker(tip, id), p->dirs.v[i]))
+            return false;
+    }
+    return true;
+}
+
+/* If all replicas of the partition are lost, makes the first replica the leader, with an empty log in another
+ * directory. Returns true if that was done. */
+static bool restart_with_empty_log(struct changer *c, int32_t index)
+{
+    struct change ch;
+
+    if (!changer_begin_change(c, index, &ch) || !are_all_replicas_lost(c->tip, &ch.old))
+        return false;
+    ch.election = ELECT_EMPTY;
+    ch.dir_broker = ch.old.replicas.v[0];
+    ch.dir = directory_for_new_replica(c->tip, ch.dir_broker);
+    return changer_emit_change(c, &ch);
+}
+
+/* Holds the election that ElectLeaders asks for in one partition. By asking for an unclean election, the
+ * operator accepts the loss of records, even of all records. */
 static enum err elect_on_request(struct changer *c, int32_t index, int type)
 {
-    enum err err = elect_partition_leader(c, index, type == PREFERRED ? ELECT_PREFERRED : ELECT_FORCED);
+    if (type == PREFERRED)
+        return elect_partition_leader(c, index, ELECT_PREFERRED);
+    const enum err err = elect_partition_leader(c, index, ELECT_FORCED);
     struct change ch;
 
     /* The election may have put a reassignment's last missing replica into the ISR. A second change completes
      * that reassignment. */
-    if (!err && type != PREFERRED && changer_begin_change(c, index, &ch))
+    if (!err && changer_begin_change(c, index, &ch))
         (void)changer_emit_change(c, &ch);
-    if (err != E_ELIGIBLE_LEADERS_NOT_AVAILABLE || !changer_begin_change(c, index, &ch))
-        return err;
-    for (int i = 0; i < ch.old.replicas.n; i++)
-        if (!broker_is_active(c->tip, ch.old.replicas.v[i]) ||
-            directory_is_online(image_broker(c->tip, ch.old.replicas.v[i]), ch.old.dirs.v[i]))
-            return err;
-    ch.election = ELECT_EMPTY;
-    ch.dir_broker = ch.old.replicas.v[0];
-    ch.dir = directory_for_new_replica(c->tip, ch.dir_broker);
-    return changer_emit_change(c, &ch) ? E_OK : err;
+    if (err == E_ELIGIBLE_LEADERS_NOT_AVAILABLE && restart_with_empty_log(c, index))
+        return E_OK;
+    return err;
 }
 
 /* ---- ElectLeaders ---- */
@@ -59,6 +84,8 @@ static enum err elect_on_request(struct changer *c, int32_t index, int type)
 typedef struct ElectLeadersResponse_ReplicaElectionResult topic_result;
 typedef struct ElectLeadersResponse_PartitionResult partition_result;
 
+/* Holds the elections in the partitions that the request lists for one topic, and puts each result into
+ * `entry`. */
 static void elect_in_topic(struct changer *c, const struct ElectLeadersRequest *req,
                            const struct ElectLeadersRequest_TopicPartitions *requested, topic_result *entry)
 {
@@ -71,32 +98,44 @@ static void elect_in_topic(struct changer *c, const struct ElectLeadersRequest *
     if (t)
         changer_set_topic(c, t);
     for (int i = 0; i < requested->partitions.n; i++) {
-        int32_t index = requested->partitions.v[i];
+        const int32_t index = requested->partitions.v[i];
         partition_result *p = &entry->partition_result.v[i];
-        enum err err = t ? elect_on_request(c, index, req->election_type) : E_UNKNOWN_TOPIC_OR_PARTITION;
-        struct api_error e = api_error_plain(err);
+        struct api_error e;
 
-        if (!t)
-            e = api_error(o, err, "No such topic as %.*s", QUOTED(requested->topic));
-        else if (err == E_UNKNOWN_TOPIC_OR_PARTITION)
-            e = api_error(o, err, "No such partition as %.*s-%d", QUOTED(requested->topic), index);
+        if (!t) {
+            e = api_error(o, E_UNKNOWN_TOPIC_OR_PARTITION, "No such topic as %.*s", QUOTED(requested->topic));
+        } else {
+            e = api_error_plain(elect_on_request(c, index, req->election_type));
+            if (e.err == E_UNKNOWN_TOPIC_OR_PARTITION)
+                e = api_error(o, e.err, "No such partition as %.*s-%d", QUOTED(requested->topic), index);
+        }
         p->partition_id = index;
         api_error_set(e, &p->error_code, &p->error_message);
     }
 }
 
+/* The progress of an ElectLeaders request for all topics. */
 struct all_elections {
     struct walk walk;
-    int topics; /* in the response so far */
+    int topics; /* how many topics the response has so far */
 };
 
-/* Elects in all topics. The response leaves out partitions that need no election. */
+/* Begins a topic's entry in the response, with room for a result for each partition. */
+static void begin_topic_result(topic_result *entry, const struct image_topic *t, struct ctl_out *o)
+{
+    entry->topic = arena_copy(o->arena, t->name);
+    PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, entry->partition_result,
+                    (int32_t)t->partitions.count);
+    entry->partition_result.n = 0;
+}
+
+/* Holds the requested election in every partition of the cluster, in steps. As in Kafka, the response leaves
+ * out the partitions that need no election. */
 static void elect_in_all_topics(struct changer *c, const struct ElectLeadersRequest *req,
                                 struct ElectLeadersResponse *resp)
 {
     struct ctl_out *o = c->out;
     struct all_elections *s = o->state;
-    const struct image_partition *p;
 
     if (!s) {
         s = o->state = arena_alloc(o->arena, sizeof(*s));
@@ -104,20 +143,13 @@ static void elect_in_all_topics(struct changer *c, const struct ElectLeadersRequ
                         (int32_t)c->tip->topics.count);
     }
     walk_resume(&s->walk, c->tip, o);
-    while ((p = walk_next(&s->walk))) {
-        topic_result *entry;
-        enum err err;
-
-        if (partition_index(p) == 0) {
-            entry = &resp->replica_election_results.v[s->topics++];
-            entry->topic = arena_copy(o->arena, s->walk.topic->name);
-            PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, entry->partition_result,
-                            (int32_t)s->walk.topic->partitions.count);
-            entry->partition_result.n = 0;
-        }
-        entry = &resp->replica_election_results.v[s->topics - 1];
+    for (const struct image_partition *p; (p = walk_next(&s->walk));) {
+        if (partition_index(p) == 0)
+            begin_topic_result(&resp->replica_election_results.v[s->topics++], s->walk.topic, o);
         changer_set_topic(c, s->walk.topic);
-        err = elect_on_request(c, partition_index(p), req->election_type);
+        topic_result *entry = &resp->replica_election_results.v[s->topics - 1];
+        const enum err err = elect_on_request(c, partition_index(p), req->election_type);
+
         if (err != E_ELECTION_NOT_NEEDED) {
             partition_result *result = &entry->partition_result.v[entry->partition_result.n++];
 
@@ -127,6 +159,8 @@ static void elect_in_all_topics(struct changer *c, const struct ElectLeadersRequ
     }
 }
 
+/* Refuses a request with an unknown election type. The error is repeated for each partition, because version
+ * 0 of the response has no error code of its own. */
 static void refuse_all(const struct ElectLeadersRequest *req, struct ElectLeadersResponse *resp,
                        struct ctl_out *o)
 {
@@ -161,7 +195,7 @@ void decide_elect_leaders(const struct image *tip, const void *in, void *out, st
         return;
     }
     changer_init(&c, tip, o, true);
-    if (req->topic_partitions.n < 0) {
+    if (req->topic_partitions.n < 0) { /* a null list stands for all topics */
         elect_in_all_topics(&c, req, resp);
     } else {
         PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_ReplicaElectionResult, resp->replica_election_results,
@@ -174,56 +208,55 @@ void decide_elect_leaders(const struct image *tip, const void *in, void *out, st
 
 /* ---- elections that the controller starts ---- */
 
-/* How many partitions prefer a broker as their leader, and how many of these it doesn't lead. */
+/* How many partitions prefer one broker as their leader, and how many of those partitions the broker doesn't
+ * lead. */
 struct share {
     int32_t id;
     int32_t preferred;
     int32_t missed;
 };
 
-/* Kept between the steps of an election. */
+/* The progress of decide_balance_leaders() and decide_unclean_leaders() between their steps. */
 struct elections {
     struct walk counting, electing;
-    struct share *shares; /* of the registered brokers, by id */
+    struct share *shares; /* one for each registered broker, sorted by id */
     size_t n;
     struct balance_done done;
 };
 
+/* Returns the decision's state, which the first step creates. */
 static struct elections *get_election_state(const struct image *tip, struct ctl_out *o)
 {
+    if (o->state)
+        return o->state;
+    struct elections *s = o->state = arena_alloc(o->arena, sizeof(*s));
     struct image_brokers brokers = image_brokers_all(tip);
-    const struct image_broker *b;
-    struct elections *s = o->state;
 
-    if (s)
-        return s;
-    s = o->state = arena_alloc(o->arena, sizeof(*s));
     s->shares = arena_array(o->arena, *s->shares, tip->brokers.count);
-    while ((b = image_brokers_next(&brokers)))
+    for (const struct image_broker *b; (b = image_brokers_next(&brokers));)
         s->shares[s->n++].id = b->reg.id;
     return s;
 }
 
 static int share_compare(const void *id, const void *share)
 {
-    int32_t a = *(const int32_t *)id, b = ((const struct share *)share)->id;
+    const int32_t a = *(const int32_t *)id;
+    const int32_t b = ((const struct share *)share)->id;
 
     return (a > b) - (a < b);
 }
 
-/* Returns the share of the partition's preferred leader. NULL: that broker isn't registered. */
+/* Returns the share of the partition's preferred leader, or NULL if that broker isn't registered. */
 static struct share *preferred_leader_share(const struct elections *s, const struct image_partition *p)
 {
     return bsearch(&partition_replicas(p).v[0], s->shares, s->n, sizeof(*s->shares), share_compare);
 }
 
-/* true: all partitions are counted. */
+/* Continues to count each broker's share. Returns true when all partitions are counted. */
 static bool count_leader_shares(struct elections *s, const struct image *tip, struct ctl_out *o)
 {
-    const struct image_partition *p;
-
     walk_resume(&s->counting, tip, o);
-    while ((p = walk_next(&s->counting))) {
+    for (const struct image_partition *p; (p = walk_next(&s->counting));) {
         struct share *share = preferred_leader_share(s, p);
 
         if (share) {
@@ -234,6 +267,8 @@ static bool count_leader_shares(struct elections *s, const struct image *tip, st
     return s->counting.over;
 }
 
+/* Returns true if the partition's preferred leader doesn't lead it, and if other brokers lead more than
+ * `percent` of all partitions that prefer that broker. */
 static bool out_of_balance(const struct elections *s, const struct image_partition *p, int32_t percent)
 {
     const struct share *share = preferred_leader_share(s, p);
@@ -242,6 +277,7 @@ static bool out_of_balance(const struct elections *s, const struct image_partiti
            (int64_t)share->missed * 100 > (int64_t)percent * share->preferred;
 }
 
+/* Returns true if the partition's preferred leader has registered too recently to get its partitions back. */
 static bool prefers_new_broker(const struct image *tip, const struct image_partition *p,
                                const struct balance *b)
 {
@@ -250,16 +286,23 @@ static bool prefers_new_broker(const struct image *tip, const struct image_parti
     return b->new_from_epoch > 0 && preferred && preferred->reg.epoch >= b->new_from_epoch;
 }
 
-/* Elects at most b->max leaders: preferred leaders of unbalanced brokers, or unclean leaders. */
+/* Returns true if the controller is to try an election of this type in the partition. */
+static bool is_election_due(const struct elections *s, const struct image *tip,
+                            const struct image_partition *p, const struct balance *b, enum election type)
+{
+    if (type != ELECT_PREFERRED)
+        return p->leader == NOBODY;
+    return out_of_balance(s, p, b->percent) && !prefers_new_broker(tip, p, b);
+}
+
+/* Continues to elect preferred leaders, or unclean leaders, where such an election is due. After b->max new
+ * leaders the decision ends, and asks its caller to submit it again. */
 static void elect_up_to_limit(struct elections *s, struct changer *c, const struct balance *b,
                               enum election type)
 {
-    const struct image_partition *p;
-
     walk_resume(&s->electing, c->tip, c->out);
-    while ((p = walk_next(&s->electing))) {
-        if (type == ELECT_PREFERRED ? !out_of_balance(s, p, b->percent) || prefers_new_broker(c->tip, p, b)
-                                    : p->leader != NOBODY)
+    for (const struct image_partition *p; (p = walk_next(&s->electing));) {
+        if (!is_election_due(s, c->tip, p, b, type))
             continue;
         changer_set_topic(c, s->electing.topic);
         if (type == ELECT_UNCLEAN && !c->unclean_allowed)
@@ -268,7 +311,8 @@ static void elect_up_to_limit(struct elections *s, struct changer *c, const stru
             s->done.more = true;
             return;
         }
-        s->done.elected += !elect_partition_leader(c, partition_index(p), type);
+        if (elect_partition_leader(c, partition_index(p), type) == E_OK)
+            s->done.elected++;
     }
 }
 
@@ -311,65 +355,74 @@ void decide_stranded_leaders(const struct image *tip, const void *in, void *out,
 
 /* ---- unhealthy replicas give way ---- */
 
-/* A quick filter, which needs none of the topic's settings. */
-static bool has_unhealthy_member(const struct broker_health *a, const struct image_topic *t,
+/* Returns true if a member of the partition's ISR is unhealthy, or can't reach the leader. This is a quick
+ * filter, which needs none of the topic's settings. */
+static bool has_unhealthy_member(const struct broker_health *health, const struct image_topic *t,
                                  const struct image_partition *p)
 {
-    struct ids isr = partition_isr(p);
+    const struct ids isr = partition_isr(p);
     struct meta_record r;
 
-    if (!health_has_problems(a))
+    if (!health_has_problems(health))
         return false;
     partition_record(t, p, &r);
     each_value (id, isr)
-        if (health_has_cut(a, id, p->leader) ||
-            health_of_replica(a, &r.partition, id, partition_dir_of(p, id)) != HEALTH_GOOD)
+        if (health_has_cut(health, id, p->leader) ||
+            health_of_replica(health, &r.partition, id, partition_dir_of(p, id)) != HEALTH_GOOD)
             return true;
     return false;
 }
 
+/* Adds the change `ch` to the decision's result, if a replica has lost its leadership or has left the ISR
+ * because of its health. */
+static void count_giving_way(struct changer *c, const struct change *ch, struct gave_way *done)
+{
+    if (ch->now.replicas.n < ch->old.replicas.n) /* a reassignment has ended, which explains the change */
+        return;
+    const struct ids left_isr = ids_without(c->out, ch->old.isr, ch->now.isr);
+    const bool has_new_leader = ch->now.leader != ch->old.leader;
+
+    if (!has_new_leader && left_isr.n == 0)
+        return;
+    const int32_t broker = has_new_leader ? ch->old.leader : left_isr.v[0];
+    const enum replica_health health = changer_health(c, ch, broker, ch->now.leader);
+
+    if (done->leaders + done->isrs == 0) { /* the result names the first replica that has given way */
+        done->broker = broker;
+        done->health = health;
+    }
+    done->for_cuts += health == HEALTH_CUT_OFF;
+    done->leaders += has_new_leader;
+    done->isrs += left_isr.n > 0;
+}
+
+/* Applies the rules for unhealthy replicas to one partition. Every change does that (change.h), so a change
+ * that asks for nothing else is enough. */
 static void give_way(struct changer *c, int32_t index, struct gave_way *done)
 {
     struct change ch;
-    struct ids left;
-    bool moved;
-    int32_t broker;
-    enum replica_health health;
 
     c->out->cost++;
     if (!changer_begin_change(c, index, &ch))
         return;
     changer_depose_blocking_leader(c, &ch);
-    if (!changer_emit_change(c, &ch))
-        return;
-    if (ch.now.replicas.n < ch.old.replicas.n) /* a reassignment has ended */
-        return;
-    left = ids_without(c->out, ch.old.isr, ch.now.isr);
-    moved = ch.now.leader != ch.old.leader;
-    if (!moved && left.n == 0)
-        return;
-    broker = moved ? ch.old.leader : left.v[0];
-    health = changer_health(c, &ch, broker, ch.now.leader);
-    if (done->leaders + done->isrs == 0) {
-        done->broker = broker;
-        done->health = health;
-    }
-    done->for_cuts += health == HEALTH_CUT_OFF;
-    done->leaders += moved;
-    done->isrs += left.n > 0;
+    if (changer_emit_change(c, &ch))
+        count_giving_way(c, &ch, done);
 }
 
 void decide_give_way(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     struct walk *w = walk_get_state(o);
-    const struct image_partition *p;
     struct changer c;
 
     changer_init(&c, tip, o, false);
     walk_resume(w, tip, o);
-    while ((p = walk_next(w))) {
-        if (p->leader == NOBODY || p->n_replicas == 1 ||
-            (p->n_removing == 0 && !has_unhealthy_member(o->rules->health, w->topic, p)))
+    for (const struct image_partition *p; (p = walk_next(w));) {
+        if (p->leader == NOBODY || p->n_replicas == 1)
+            continue;
+        /* A reassignment that removes replicas may have waited for a repair, so it is tried even if all
+         * replicas are healthy. */
+        if (p->n_removing == 0 && !has_unhealthy_member(o->rules->health, w->topic, p))
             continue;
         changer_set_topic(&c, w->topic);
         give_way(&c, partition_index(p), out);

@@ -10,7 +10,7 @@
 #include "proto/schema/UpdateFeatures.h"
 #include <stdio.h>
 
-enum { UPGRADE = 1, SAFE_DOWNGRADE = 2, UNSAFE_DOWNGRADE = 3 };
+enum { UPGRADE = 1, SAFE_DOWNGRADE = 2, UNSAFE_DOWNGRADE = 3 }; /* the request's UpgradeType */
 
 static struct api_error invalid_level_error(struct ctl_out *o, struct slice name, int level, const char *why)
 {
@@ -18,18 +18,24 @@ static struct api_error invalid_level_error(struct ctl_out *o, struct slice name
                      QUOTED(name), why);
 }
 
-static struct api_error unsupported_level_error(struct ctl_out *o, struct slice name, int level,
-                                                const char *who, int min, int max)
+/* Checks that `level` is in the range that one node supports. `role` and `id` name that node in the error. */
+static struct api_error check_in_range(struct ctl_out *o, struct slice name, int level,
+                                       struct feature_range range, const char *role, int32_t id)
 {
     char why[320];
 
-    if (max == 0)
-        (void)snprintf(why, sizeof(why), "%s does not support this feature.", who);
+    if (level >= range.min && level <= range.max)
+        return API_OK;
+    if (range.max == 0)
+        (void)snprintf(why, sizeof(why), "%s %d does not support this feature.", role, id);
     else
-        (void)snprintf(why, sizeof(why), "%s only supports versions %d-%d", who, min, max);
+        (void)snprintf(why, sizeof(why), "%s %d only supports versions %d-%d", role, id, range.min,
+                       range.max);
     return invalid_level_error(o, name, level, why);
 }
 
+/* Returns the levels of a feature that a node's registration lists. A node that doesn't list the feature
+ * supports only level 0. */
 static struct feature_range find_feature_range(const struct feature_range *v, int n, struct slice name)
 {
     for (int i = 0; i < n; i++)
@@ -38,39 +44,36 @@ static struct feature_range find_feature_range(const struct feature_range *v, in
     return (struct feature_range){0};
 }
 
-/* Every registered broker and controller must support the level. */
+/* Checks that this controller, and every registered broker and controller, supports the level. A node would
+ * stop at a level that it doesn't support. */
 static struct api_error check_supported(const struct image *tip, struct ctl_out *o, struct slice name,
                                         int level)
 {
     const struct feature_row *row = feature_find(name);
     struct image_brokers brokers = image_brokers_all(tip);
     struct image_controllers controllers = image_controllers_all(tip);
-    const struct image_broker *b;
-    const struct image_controller *c;
-    struct feature_range can;
-    char who[48];
+    struct feature_range range = {0};
 
-    (void)snprintf(who, sizeof(who), "Local controller %d", o->rules->node_id);
-    if (level < (row ? row->min : 0) || level > (row ? row->max : 0))
-        return unsupported_level_error(o, name, level, who, row ? row->min : 0, row ? row->max : 0);
-    while (level != 0 && (b = image_brokers_next(&brokers))) {
-        can = find_feature_range(b->reg.features, b->reg.n_features, name);
-        (void)snprintf(who, sizeof(who), "Broker %d", b->reg.id);
-        if (level < can.min || level > can.max)
-            return unsupported_level_error(o, name, level, who, can.min, can.max);
+    if (row)
+        range = (struct feature_range){.min = row->min, .max = row->max};
+    struct api_error e = check_in_range(o, name, level, range, "Local controller", o->rules->node_id);
+
+    if (level == 0) /* the other nodes have no say in turning a feature off */
+        return e;
+    for (const struct image_broker *b; !e.err && (b = image_brokers_next(&brokers));) {
+        range = find_feature_range(b->reg.features, b->reg.n_features, name);
+        e = check_in_range(o, name, level, range, "Broker", b->reg.id);
     }
-    while (level != 0 && (c = image_controllers_next(&controllers))) {
-        can = find_feature_range(c->reg.features, c->reg.n_features, name);
-        (void)snprintf(who, sizeof(who), "Controller %d", c->reg.id);
-        if (level < can.min || level > can.max)
-            return unsupported_level_error(o, name, level, who, can.min, can.max);
+    for (const struct image_controller *c; !e.err && (c = image_controllers_next(&controllers));) {
+        range = find_feature_range(c->reg.features, c->reg.n_features, name);
+        e = check_in_range(o, name, level, range, "Controller", c->reg.id);
     }
-    return API_OK;
+    return e;
 }
 
 /* ---- dependencies between features ---- */
 
-/* The level that a feature will have when the whole request is done. */
+/* Returns the level that a feature will have when the whole request is done. */
 static int level_after_request(const struct image *tip, const struct UpdateFeaturesRequest *req,
                                const char *name)
 {
@@ -80,6 +83,8 @@ static int level_after_request(const struct image *tip, const struct UpdateFeatu
     return image_feature(tip, name);
 }
 
+/* Checks that the metadata.version allows the feature's new level. The same request may raise the
+ * metadata.version too. */
 static struct api_error check_dependencies(const struct image *tip, const struct UpdateFeaturesRequest *req,
                                            struct slice name, int level, struct ctl_out *o)
 {
@@ -96,11 +101,12 @@ static struct api_error check_dependencies(const struct image *tip, const struct
 
 /* ---- what a downgrade would lose ---- */
 
-enum { LOST_LISTED_MAX = 1000 };
+enum { LOST_LISTED_MAX = 1000 }; /* the most losses that one error message lists */
 
+/* The list of what a downgrade would delete, for the error message. */
 struct losses {
     struct bytes text;
-    int n;
+    int n; /* also counts the losses that `text` doesn't list */
 };
 
 static void add_loss(struct losses *l, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -116,39 +122,41 @@ static void add_loss(struct losses *l, const char *fmt, ...)
 static void list_elr_losses(const struct image *tip, struct losses *l)
 {
     struct image_topics topics = image_topics_from(tip, SLICE_NULL);
-    const struct image_topic *t;
-    const struct image_partition *p;
 
-    while ((t = image_topics_next(&topics))) {
+    for (const struct image_topic *t; (t = image_topics_next(&topics));) {
         struct image_partitions w = image_partitions_from(t, 0);
 
-        while ((p = image_partitions_next(&w)))
+        for (const struct image_partition *p; (p = image_partitions_next(&w));)
             if (p->n_elr || p->n_last_elr)
                 add_loss(l, "the eligible leaders of PARTITION %.*s-%d", QUOTED(t->name), partition_index(p));
     }
 }
 
+/* Refuses a safe downgrade that would delete metadata, and lists that metadata in the error. Only turning the
+ * ELR feature off deletes any: the partitions' ELRs. */
 static struct api_error check_downgrade_losses(const struct image *tip, struct slice name, int level,
                                                int type, struct ctl_out *o)
 {
     struct api_error e = API_OK;
-    struct losses l = {0};
+    struct losses losses = {0};
 
-    bytes_init(&l.text, o->work->heap);
+    bytes_init(&losses.text, o->work->heap);
     if (slice_eq(name, SLICE(FEATURE_ELR)) && type != UNSAFE_DOWNGRADE)
-        list_elr_losses(tip, &l);
-    if (l.n > LOST_LISTED_MAX)
-        bytes_printf(&l.text, " and %d more", l.n - LOST_LISTED_MAX);
-    if (l.n)
+        list_elr_losses(tip, &losses);
+    if (losses.n > LOST_LISTED_MAX)
+        bytes_printf(&losses.text, " and %d more", losses.n - LOST_LISTED_MAX);
+    if (losses.n)
         e = api_error(
             o, E_INVALID_UPDATE_VERSION,
             "Invalid update version %d for feature %.*s. Refusing to perform the requested downgrade "
             "because it would delete: %.*s",
-            level, QUOTED(name), STR(l.text));
-    bytes_drop(&l.text);
+            level, QUOTED(name), STR(losses.text));
+    bytes_drop(&losses.text);
     return e;
 }
 
+/* Checks whether the feature may be lowered from the level `now` to `level`. kraft.version and weir.version
+ * never may, and metadata.version only across levels that add no metadata. */
 static struct api_error check_downgrade(const struct image *tip, struct slice name, int now, int level,
                                         int type, struct ctl_out *o)
 {
@@ -183,8 +191,8 @@ static void emit_min_isr(struct ctl_out *o, struct slice broker, struct slice va
                                                                       .value = value};
 }
 
-/* ELR needs one min.insync.replicas for all brokers. So the common value is written down, and each broker's
- * own is removed, also that of a broker that isn't registered any more. */
+/* The ELR feature needs one min.insync.replicas for all brokers. So the common value is written to the
+ * metadata, and each broker's own value is removed, also that of a broker that is no longer registered. */
 void emit_elr_prerequisites(const struct image *tip, struct ctl_out *o)
 {
     struct image_configs w = image_configs_all(tip);
@@ -197,19 +205,19 @@ void emit_elr_prerequisites(const struct image *tip, struct ctl_out *o)
             emit_min_isr(o, c->resource, SLICE_NULL);
 }
 
-/* When ELR is switched off, empties the ELRs, in steps; true: all are done. A partition with an empty ISR
- * keeps its ELR, because no other replica may lead it. That is why CLEAR_ELR can't be used. */
+/* Empties the partitions' ELRs when the ELR feature is turned off. Works in steps, and returns true when all
+ * partitions are done. A partition with an empty ISR keeps its ELR, because no other replica may lead that
+ * partition. That is why a ClearElrRecord, which empties all ELRs, can't be used. */
 static bool clear_elrs(const struct image *tip, struct walk *w, struct ctl_out *o)
 {
-    const struct image_partition *p;
-
     walk_resume(w, tip, o);
-    while ((p = walk_next(w))) {
-        struct record_partition_change c = partition_unchanged(w->topic->id, partition_index(p));
+    for (const struct image_partition *p; (p = walk_next(w));) {
+        struct record_partition_change change = partition_unchanged(w->topic->id, partition_index(p));
+        const bool has_elr = p->n_elr > 0 || p->n_last_elr > 0;
 
-        c.elr = c.last_elr = (struct ids){0};
-        if (p->n_isr > 0 && (p->n_elr > 0 || p->n_last_elr > 0))
-            ctl_emit(o, RECORD_PARTITION_CHANGE, false)->partition_change = c;
+        change.elr = change.last_elr = (struct ids){0};
+        if (has_elr && p->n_isr > 0)
+            ctl_emit(o, RECORD_PARTITION_CHANGE, false)->partition_change = change;
     }
     return w->over;
 }
@@ -218,36 +226,48 @@ static bool clear_elrs(const struct image *tip, struct walk *w, struct ctl_out *
  * quorum may start at a level that no feature record has. */
 static int current_level(const struct image *tip, struct slice name, const struct ctl_out *o)
 {
-    int level = image_feature_slice(tip, name);
+    const int level = image_feature_slice(tip, name);
 
-    return slice_eq(name, SLICE(FEATURE_KRAFT)) && o->rules->kraft_version > level ? o->rules->kraft_version
-                                                                                   : level;
+    if (slice_eq(name, SLICE(FEATURE_KRAFT)))
+        return max(level, o->rules->kraft_version);
+    return level;
 }
 
-/* Writes what the new levels require, in as many batches as necessary, and then all levels in one batch. */
+/* Returns false for a valid update that must not, or need not, be written to the metadata log. */
+static bool needs_record(const struct image *tip, const struct UpdateFeaturesRequest_FeatureUpdateKey *u,
+                         const struct ctl_out *o)
+{
+    if (!feature_find(u->feature)) /* a feature that this build doesn't know can only be turned off */
+        return image_feature_slice(tip, u->feature) != 0;
+    if (slice_eq(u->feature, SLICE(FEATURE_WEIR))) /* level 0 is never written (metadata/features.h) */
+        return u->max_version_level != 0;
+    if (slice_eq(u->feature, SLICE(FEATURE_KRAFT))) /* the quorum may have this level already */
+        return u->max_version_level > current_level(tip, u->feature, o);
+    return true;
+}
+
+/* Writes the records that the new levels require, in as many steps and batches as necessary. Then writes all
+ * new levels, in one batch. */
 static void emit_levels(const struct image *tip, const struct UpdateFeaturesRequest *req, struct walk *w,
                         struct ctl_out *o)
 {
-    int now = image_feature(tip, FEATURE_ELR), then = level_after_request(tip, req, FEATURE_ELR), n = 0;
+    const int elr_before = image_feature(tip, FEATURE_ELR);
+    const int elr_after = level_after_request(tip, req, FEATURE_ELR);
+    bool is_glued = false;
 
-    if (now == 0 && then > 0)
+    if (elr_before == 0 && elr_after > 0)
         emit_elr_prerequisites(tip, o);
-    if (now > 0 && then == 0) {
+    if (elr_before > 0 && elr_after == 0) {
         o->together = "UpdateFeatures";
         if (!clear_elrs(tip, w, o))
             return;
     }
     each (u, req->feature_updates) {
-        if (!feature_find(u->feature) && image_feature_slice(tip, u->feature) == 0) /* it stays disabled */
+        if (!needs_record(tip, u, o))
             continue;
-        if (slice_eq(u->feature, SLICE(FEATURE_WEIR)) && u->max_version_level == 0)
-            continue;
-        /* The quorum has this level already. */
-        if (slice_eq(u->feature, SLICE(FEATURE_KRAFT)) &&
-            u->max_version_level <= current_level(tip, u->feature, o))
-            continue;
-        ctl_emit(o, RECORD_FEATURE, n++ > 0)->feature =
+        ctl_emit(o, RECORD_FEATURE, is_glued)->feature =
             (struct FeatureLevelRecord){.name = u->feature, .feature_level = u->max_version_level};
+        is_glued = true;
     }
 }
 
@@ -256,7 +276,7 @@ bool features_raised_kraft_version(const struct UpdateFeaturesRequest *req,
 {
     if (req->validate_only || resp->error_code)
         return false;
-    for (int i = req->feature_updates.n - 1; i >= 0; i--)
+    for (int i = req->feature_updates.n - 1; i >= 0; i--) /* the last mention of a feature counts */
         if (slice_eq(req->feature_updates.v[i].feature, SLICE(FEATURE_KRAFT)))
             return req->feature_updates.v[i].max_version_level > 0;
     return false;
@@ -277,8 +297,10 @@ static struct UpdateFeaturesRequest without_duplicates(const struct UpdateFeatur
     each (u, req->feature_updates) {
         struct UpdateFeaturesRequest_FeatureUpdateKey *at = map_get(&seen, u->feature);
 
-        if (!at)
-            (void)map_put(&seen, u->feature, at = &out.feature_updates.v[n++]);
+        if (!at) {
+            at = &out.feature_updates.v[n++];
+            (void)map_put(&seen, u->feature, at);
+        }
         *at = *u;
     }
     map_drop(&seen);
@@ -286,19 +308,31 @@ static struct UpdateFeaturesRequest without_duplicates(const struct UpdateFeatur
     return out;
 }
 
+/* Returns the update's UpgradeType. Version 0 of the request has only a flag that allows a downgrade. */
+static int upgrade_type(const struct UpdateFeaturesRequest_FeatureUpdateKey *u, int16_t version)
+{
+    if (version > 0)
+        return u->upgrade_type;
+    return u->allow_downgrade ? SAFE_DOWNGRADE : UPGRADE;
+}
+
+/* Checks the update of one feature: all nodes support the new level, the upgrade type fits the direction of
+ * the change, the metadata.version allows the level, and no metadata is lost. */
 static struct api_error check_update(const struct image *tip, const struct UpdateFeaturesRequest *req,
-                                     const struct UpdateFeaturesRequest_FeatureUpdateKey *u, int type,
+                                     const struct UpdateFeaturesRequest_FeatureUpdateKey *u,
                                      struct ctl_out *o)
 {
-    int level = u->max_version_level, now = current_level(tip, u->feature, o);
-    struct api_error e;
+    const int type = upgrade_type(u, o->version);
+    const int level = u->max_version_level;
+    const int now = current_level(tip, u->feature, o);
 
     if (type < UPGRADE || type > UNSAFE_DOWNGRADE)
         return invalid_level_error(o, u->feature, level,
                                    "The controller does not support the given upgrade type.");
     if (level < 0)
         return invalid_level_error(o, u->feature, level, "A feature version cannot be less than 0.");
-    e = check_supported(tip, o, u->feature, level);
+    struct api_error e = check_supported(tip, o, u->feature, level);
+
     if (e.err)
         return e;
     if (level < now && type == UPGRADE)
@@ -309,21 +343,20 @@ static struct api_error check_update(const struct image *tip, const struct Updat
     if (level > now && type != UPGRADE)
         return invalid_level_error(o, u->feature, level, "Can't downgrade to a newer version.");
     e = check_dependencies(tip, req, u->feature, level, o);
-    return e.err ? e : check_downgrade(tip, u->feature, now, level, type, o);
+    if (e.err)
+        return e;
+    return check_downgrade(tip, u->feature, now, level, type, o);
 }
 
-/* Fills the response. True: all updates are valid. */
+/* Checks all updates of the request, and fills the response. Returns true if all updates are valid. One
+ * invalid update fails the whole request. */
 static bool check_request(const struct image *tip, const struct UpdateFeaturesRequest *req,
                           struct UpdateFeaturesResponse *resp, struct ctl_out *o)
 {
     struct api_error e = API_OK;
 
-    for (int i = 0; i < req->feature_updates.n && !e.err; i++) {
-        const struct UpdateFeaturesRequest_FeatureUpdateKey *u = &req->feature_updates.v[i];
-        int type = o->version > 0 ? u->upgrade_type : u->allow_downgrade ? SAFE_DOWNGRADE : UPGRADE;
-
-        e = check_update(tip, req, u, type, o);
-    }
+    for (int i = 0; i < req->feature_updates.n && !e.err; i++)
+        e = check_update(tip, req, &req->feature_updates.v[i], o);
     resp->error_code = err_wire(e.err);
     if (e.err) {
         resp->error_message =
@@ -332,7 +365,7 @@ static bool check_request(const struct image *tip, const struct UpdateFeaturesRe
                       "error: %.*s",
                       STR(e.text))
                 .text;
-    } else if (o->version <= 1) {
+    } else if (o->version <= 1) { /* later versions have no result for each feature */
         PROTO_ARRAY_NEW(o->arena, UpdateFeaturesResponse_UpdatableFeatureResult, resp->results,
                         req->feature_updates.n);
         for (int i = 0; i < resp->results.n; i++)
@@ -341,12 +374,15 @@ static bool check_request(const struct image *tip, const struct UpdateFeaturesRe
     return !e.err;
 }
 
+/* What the decision keeps between its steps. */
+struct update {
+    struct UpdateFeaturesRequest request; /* without duplicates */
+    struct walk walk;
+};
+
 void decide_update_features(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
-    struct update {
-        struct UpdateFeaturesRequest request;
-        struct walk walk;
-    } *s = o->state;
+    struct update *s = o->state;
 
     if (!s) {
         s = o->state = arena_alloc(o->arena, sizeof(*s));

@@ -20,7 +20,8 @@ static struct record_broker_change empty_broker_change(const struct image_broker
         .id = b->reg.id, .epoch = b->reg.epoch, .dirs = UUIDS_SAME, .cordoned = UUIDS_SAME};
 }
 
-/* The next three functions return false if there is more to do: then the decision is called again. */
+/* Takes the broker out of every ISR, and then fences it. Like the next two functions, this one works in
+ * steps, and returns false if it must be called again in the next step. */
 static bool fence_broker(struct changer *c, const struct image_broker *b, struct walk *w)
 {
     struct record_broker_change r = empty_broker_change(b);
@@ -34,6 +35,8 @@ static bool fence_broker(struct changer *c, const struct image_broker *b, struct
     return true;
 }
 
+/* Unfences the broker in the first step, and then elects leaders for the leaderless partitions, some of which
+ * the broker may lead now. */
 static bool unfence_broker(struct changer *c, const struct image_broker *b, struct walk *w)
 {
     struct record_broker_change r = empty_broker_change(b);
@@ -45,6 +48,8 @@ static bool unfence_broker(struct changer *c, const struct image_broker *b, stru
     return changer_walk(c, w, WALK_NO_LEADER);
 }
 
+/* Begins the broker's controlled shutdown in the first step, and then moves its leaderships away and takes it
+ * out of every ISR. */
 static bool begin_shutdown(struct changer *c, const struct image_broker *b, struct walk *w)
 {
     struct record_broker_change r = empty_broker_change(b);
@@ -60,11 +65,16 @@ static bool begin_shutdown(struct changer *c, const struct image_broker *b, stru
 
 enum state { FENCED, UNFENCED, SHUTTING_DOWN, MAY_STOP };
 
-/* A heartbeat is decided in these stages. Each may take several steps. */
+/* The progress of a heartbeat's decision. Each of its stages may take several steps. */
 struct beat {
-    enum { SEARCH, TRANSITION, DIRS, FINISH } stage;
-    struct walk search, transition_walk, dirs;
-    bool leads; /* a partition that it leads was found */
+    enum {
+        SEARCH,     /* finds out whether the broker leads a partition, and chooses the next state */
+        TRANSITION, /* fences, unfences or shuts down the broker */
+        DIRS,       /* handles the log directories that have failed */
+        FINISH
+    } stage;
+    struct walk search, transition_walk, dirs; /* one for each stage */
+    bool leads;                                /* the search has found a partition that the broker leads */
     enum state next;
     enum { STAY, FENCE, UNFENCE, SHUT_DOWN } transition;
 };
@@ -73,32 +83,45 @@ struct beat {
  * partitions searched. */
 static bool needs_leader_search(const struct image_broker *b, const struct broker_heartbeat *in)
 {
-    return !b->reg.fenced && (in->leaving || (in->request->want_shut_down && !in->request->want_fence));
+    if (b->reg.fenced)
+        return false;
+    if (in->leaving)
+        return true;
+    return in->request->want_shut_down && !in->request->want_fence;
 }
 
 /* Searches for a partition that the broker leads, and sets s->leads. Returns true when the search has
  * ended. */
 static bool search_leaderships(struct beat *s, const struct image *tip, int32_t id, struct ctl_out *o)
 {
-    const struct image_partition *p;
-
     walk_resume(&s->search, tip, o);
-    while (!s->leads && (p = walk_next(&s->search)))
-        s->leads = p->leader == id;
-    return s->leads || s->search.over;
+    for (const struct image_partition *p; (p = walk_next(&s->search));)
+        if (p->leader == id) {
+            s->leads = true;
+            return true;
+        }
+    return s->search.over;
 }
 
+/* Returns the broker's state after this heartbeat, by the table at the head of this file. `leads` says
+ * whether the broker leads any partition. */
 static enum state next_state(const struct image_broker *b, const struct broker_heartbeat *in, bool leads)
 {
     const struct BrokerHeartbeatRequest *req = in->request;
 
     if (b->reg.fenced) {
+        /* A broker's epoch is the offset of its registration in the metadata log. */
+        const bool has_read_registration = req->current_metadata_offset >= b->reg.epoch;
+
         if (req->want_shut_down)
             return MAY_STOP;
-        return !req->want_fence && req->current_metadata_offset >= b->reg.epoch ? UNFENCED : FENCED;
+        return has_read_registration && !req->want_fence ? UNFENCED : FENCED;
     }
-    if (in->leaving)
-        return leads || in->leaves_at > in->lowest_offset ? SHUTTING_DOWN : MAY_STOP;
+    if (in->leaving) {
+        const bool all_know_new_leaders = in->lowest_offset >= in->leaves_at;
+
+        return !leads && all_know_new_leaders ? MAY_STOP : SHUTTING_DOWN;
+    }
     if (req->want_fence)
         return req->want_shut_down ? MAY_STOP : FENCED;
     if (req->want_shut_down)
@@ -106,13 +129,20 @@ static enum state next_state(const struct image_broker *b, const struct broker_h
     return UNFENCED;
 }
 
+static bool is_fenced_in(enum state state)
+{
+    return state == FENCED || state == MAY_STOP;
+}
+
+/* Chooses what must be done to bring the broker into the state s->next. `leaving` says that its controlled
+ * shutdown has already begun. */
 static void choose_transition(struct beat *s, const struct image_broker *b, bool leaving)
 {
     if (s->next == UNFENCED && b->reg.fenced)
         s->transition = UNFENCE;
     else if (s->next == SHUTTING_DOWN && !leaving)
         s->transition = SHUT_DOWN;
-    else if ((s->next == FENCED || s->next == MAY_STOP) && !b->reg.fenced)
+    else if (is_fenced_in(s->next) && !b->reg.fenced)
         s->transition = FENCE;
 }
 
@@ -132,15 +162,17 @@ static bool run_transition(struct beat *s, struct changer *c, const struct image
     return true;
 }
 
-/* Elects other leaders for partitions in failed directories. If none of its directories is left, the broker
- * is about to stop, and its registration isn't changed. */
+/* Handles the log directories that the broker reports as `offline`. The replicas in those directories leave
+ * their ISRs, and then the directories are removed from the broker's registration. Works in steps, and
+ * returns true when that is done. */
 static bool handle_failed_dirs(struct changer *c, const struct image_broker *b, struct walk *w,
                                struct uuids offline)
 {
     struct uuid *left = arena_array(c->out->work, struct uuid, b->reg.dirs.n + 1);
     struct uuid *lost = arena_array(c->out->work, struct uuid, b->reg.dirs.n + 1);
     struct record_broker_change r = empty_broker_change(b);
-    int n_left = 0, n_lost = 0;
+    int n_left = 0;
+    int n_lost = 0;
 
     each_value (dir, b->reg.dirs) {
         if (uuids_have(offline, dir))
@@ -151,15 +183,17 @@ static bool handle_failed_dirs(struct changer *c, const struct image_broker *b, 
     if (n_lost == 0)
         return true;
     c->removed = b->reg.id;
-    c->added = NOBODY;
+    c->added = NOBODY; /* the same heartbeat may have unfenced the broker */
     if (!changer_walk_dirs(c, w, (struct uuids){lost, n_lost}))
         return false;
     r.dirs = (struct uuids){left, n_left};
-    if (n_left)
+    if (n_left > 0) /* a broker without any directory is about to stop, so its registration stays as it is */
         ctl_emit(c->out, RECORD_BROKER_CHANGE, false)->broker_change = r;
     return true;
 }
 
+/* Writes a record with the broker's cordoned log directories, unless its registration already has those, in
+ * any order. */
 static void emit_cordoned_dirs(struct ctl_out *o, const struct image_broker *b, struct uuids cordoned)
 {
     struct record_broker_change r = empty_broker_change(b);
@@ -182,7 +216,7 @@ static bool advance_heartbeat(struct beat *s, struct changer *c, const struct im
     if (s->stage == SEARCH) {
         if (needs_leader_search(b, in) && !search_leaderships(s, c->tip, b->reg.id, c->out))
             return false;
-        c->out->more = false;
+        c->out->more = false; /* the search is over, however much work it has done */
         s->next = next_state(b, in, s->leads);
         choose_transition(s, b, in->leaving);
         s->stage = TRANSITION;
@@ -209,9 +243,7 @@ void decide_broker_heartbeat(const struct image *tip, const void *in, void *out,
     const struct BrokerHeartbeatRequest *req = beat->request;
     struct BrokerHeartbeatResponse *resp = out;
     const struct image_broker *b = image_broker(tip, req->broker_id);
-    struct beat *s;
     struct changer c;
-    bool over;
 
     resp->is_fenced = true;
     if (!b || b->reg.epoch != req->broker_epoch) {
@@ -223,16 +255,20 @@ void decide_broker_heartbeat(const struct image *tip, const void *in, void *out,
         return;
     }
     if (!o->state)
-        o->state = arena_alloc(o->arena, sizeof(*s));
-    s = o->state;
+        o->state = arena_alloc(o->arena, sizeof(struct beat));
+    struct beat *s = o->state;
+
+    /* With failed directories, the transition and the directories may both change the same partition. */
     changer_init(&c, tip, o, req->offline_log_dirs.n > 0);
-    over = advance_heartbeat(s, &c, b, beat);
+    const bool is_done = advance_heartbeat(s, &c, b, beat);
+
     changer_end(&c);
-    if (!over)
+    if (!is_done)
         return;
     resp->is_caught_up = req->current_metadata_offset >= b->reg.epoch;
-    resp->is_fenced = s->next == FENCED || s->next == MAY_STOP;
+    resp->is_fenced = is_fenced_in(s->next);
     resp->should_shut_down = s->next == MAY_STOP;
+    /* Only weir's brokers know these two fields. */
     if (program_of_features(b->reg.features, b->reg.n_features) == PROGRAM_WEIR) {
         resp->metadata_max_bytes = (int64_t)o->rules->memory_max;
         resp->cut_wait = (int8_t)health_cut_wait(o->rules->health, b->reg.id);
@@ -245,11 +281,12 @@ void decide_fence_broker(const struct image *tip, const void *in, void *out, str
 {
     const struct broker_fence *f = in;
     const struct image_broker *b = image_broker(tip, f->id);
+    const bool is_same_process = b && b->reg.epoch == f->epoch;
     struct changer c;
 
-    *(bool *)out = b && b->reg.epoch == f->epoch;
-    if (!b || b->reg.epoch != f->epoch)
-        return; /* another incarnation has registered */
+    *(bool *)out = is_same_process;
+    if (!is_same_process) /* the broker was unregistered meanwhile, or a new process has registered */
+        return;
     changer_init(&c, tip, o, false);
     (void)fence_broker(&c, b, walk_get_state(o)); /* o->more says whether there is more to do */
     changer_end(&c);

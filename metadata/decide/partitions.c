@@ -7,29 +7,32 @@
 
 /* ---- AlterPartition ---- */
 
-enum { RECOVERED, RECOVERING };
+enum { RECOVERED, RECOVERING }; /* Kafka's LeaderRecoveryState */
 
-typedef struct AlterPartitionRequest_PartitionData alter;
-typedef struct AlterPartitionResponse_PartitionData altered;
+typedef struct AlterPartitionRequest_PartitionData proposal;
+typedef struct AlterPartitionResponse_PartitionData proposal_result;
 
-/* The new ISR and, from version 3 on, its brokers' epochs; -1 matches any. */
+/* The ISR that a leader proposes. */
 struct new_isr {
     struct ids ids;
-    const struct AlterPartitionRequest_BrokerState *states; /* NULL: the request has no epochs */
+    /* The broker epoch that the leader knows of each member; -1 matches any epoch. NULL before version 3 of
+     * the request, which has no epochs. */
+    const struct AlterPartitionRequest_BrokerState *states;
 };
 
-static struct new_isr requested_isr(const alter *a, struct ctl_out *o)
+static struct new_isr requested_isr(const proposal *proposed, struct ctl_out *o)
 {
-    int32_t *v;
-
     if (o->version < 3)
-        return (struct new_isr){.ids = {a->new_isr.v, a->new_isr.n}};
-    v = arena_array(o->work, *v, a->new_isr_with_epochs.n + 1);
-    for (int i = 0; i < a->new_isr_with_epochs.n; i++)
-        v[i] = a->new_isr_with_epochs.v[i].broker_id;
-    return (struct new_isr){.ids = {v, a->new_isr_with_epochs.n}, .states = a->new_isr_with_epochs.v};
+        return (struct new_isr){.ids = {proposed->new_isr.v, proposed->new_isr.n}};
+    int32_t *v = arena_array(o->work, int32_t, proposed->new_isr_with_epochs.n + 1);
+
+    for (int i = 0; i < proposed->new_isr_with_epochs.n; i++)
+        v[i] = proposed->new_isr_with_epochs.v[i].broker_id;
+    return (struct new_isr){.ids = {v, proposed->new_isr_with_epochs.n},
+                            .states = proposed->new_isr_with_epochs.v};
 }
 
+/* Returns true if the ISR has only replicas of the partition, none twice, and the leader among them. */
 static bool is_isr_valid(const struct record_partition *p, struct ids isr)
 {
     for (int i = 0; i < isr.n; i++)
@@ -38,82 +41,104 @@ static bool is_isr_valid(const struct record_partition *p, struct ids isr)
     return ids_has(isr, p->leader);
 }
 
+/* Returns true if all members of the ISR are active, and are still the processes that the leader has seen
+ * catch up. A broker that has restarted since then may have lost records. */
 static bool is_isr_eligible(const struct image *tip, const struct new_isr *isr)
 {
     for (int i = 0; i < isr->ids.n; i++) {
-        int64_t epoch = isr->states ? isr->states[i].broker_epoch : -1;
+        const int32_t id = isr->ids.v[i];
+        const int64_t epoch = isr->states ? isr->states[i].broker_epoch : -1;
 
-        if (!broker_is_active(tip, isr->ids.v[i]) ||
-            (epoch != -1 && !broker_has_epoch(tip, isr->ids.v[i], epoch)))
+        if (!broker_is_active(tip, id))
+            return false;
+        if (epoch != -1 && !broker_has_epoch(tip, id, epoch))
             return false;
     }
     return true;
 }
 
-/* Rule 2 of broker_health.h. */
-static bool adds_unreported_follower(const struct broker_health *a, const struct change *ch)
+/* Returns true if the proposed ISR adds a broker that hasn't reported its health to this controller yet. That
+ * broker's disk may hang (rule 2 of broker_health.h). */
+static bool adds_unreported_follower(const struct broker_health *health, const struct change *ch)
 {
     each_value (id, ch->isr)
-        if (!ids_has(ch->old.isr, id) && health_await_report(a, id))
+        if (!ids_has(ch->old.isr, id) && health_await_report(health, id))
             return true;
     return false;
 }
 
-/* If the request's epochs are higher than ours, another node has become the controller and this one hasn't
- * noticed. */
-static enum err check_isr_change(const struct image *tip, const struct record_partition *p, int32_t broker,
-                                 const alter *a, const struct new_isr *isr)
+/* Returns true if the leader may propose this recovery state. A leader may end its recovery, but can't begin
+ * one, and stays alone in the ISR while it recovers. */
+static bool is_recovery_state_valid(const struct record_partition *p, int8_t state, struct ids isr)
 {
-    if (a->leader_epoch > p->leader_epoch || a->partition_epoch > p->partition_epoch)
+    if (state == RECOVERING)
+        return p->recovering && isr.n <= 1;
+    return state == RECOVERED;
+}
+
+/* Checks that the proposal comes from the partition's current leader, is based on the partition's current
+ * state, and names a valid ISR. The errors and their order are Kafka's. */
+static enum err check_isr_change(const struct image *tip, const struct record_partition *p, int32_t broker,
+                                 const proposal *proposed, const struct new_isr *isr)
+{
+    /* If the broker knows higher epochs, another node has become the controller, and this node hasn't
+     * noticed. */
+    if (proposed->leader_epoch > p->leader_epoch || proposed->partition_epoch > p->partition_epoch)
         return E_NOT_CONTROLLER;
-    if (a->leader_epoch < p->leader_epoch)
+    if (proposed->leader_epoch < p->leader_epoch)
         return E_FENCED_LEADER_EPOCH;
     if (broker != p->leader)
         return E_INVALID_REQUEST;
-    if (a->partition_epoch < p->partition_epoch)
+    if (proposed->partition_epoch < p->partition_epoch)
         return E_INVALID_UPDATE_VERSION;
-    if (!is_isr_valid(p, isr->ids) || a->leader_recovery_state < RECOVERED ||
-        a->leader_recovery_state > RECOVERING)
-        return E_INVALID_REQUEST;
-    if (a->leader_recovery_state == RECOVERING && (isr->ids.n > 1 || !p->recovering))
+    if (!is_isr_valid(p, isr->ids) || !is_recovery_state_valid(p, proposed->leader_recovery_state, isr->ids))
         return E_INVALID_REQUEST;
     return is_isr_eligible(tip, isr) ? E_OK : E_INELIGIBLE_REPLICA;
 }
 
-/* Changes one partition's ISR. If that completes a reassignment which removes the requesting leader, or adds
- * a healthier replica, the change is made and the broker gets NEW_LEADER_ELECTED. An unhealthy follower is
- * left out without holding up the rest of the change. Unlike Kafka's, an accepted request raises the
- * partition epoch even if it changes nothing: a leader withdraws a proposal that way. */
-static enum err alter_partition_isr(struct changer *c, int32_t broker, const alter *a, altered *out)
+static void describe_partition(const struct record_partition *p, proposal_result *out, struct arena *a)
 {
-    struct new_isr isr = requested_isr(a, c->out);
-    struct change ch;
-    enum err err;
+    const struct ids isr = ids_copy(a, p->isr);
 
-    if (!changer_begin_change(c, a->partition_index, &ch))
+    out->leader_id = p->leader;
+    out->leader_epoch = p->leader_epoch;
+    out->partition_epoch = p->partition_epoch;
+    out->leader_recovery_state = p->recovering ? RECOVERING : RECOVERED;
+    out->isr.v = (int32_t *)isr.v;
+    out->isr.n = isr.n;
+}
+
+/* Changes one partition's ISR as its leader proposes, and describes the new state in `out`. An unhealthy
+ * follower is left out, without holding up the rest of the change. Unlike in Kafka, an accepted proposal
+ * raises the partition epoch even if it changes nothing: that is how a leader withdraws an earlier
+ * proposal. */
+static enum err alter_partition_isr(struct changer *c, int32_t broker, const proposal *proposed,
+                                    proposal_result *out)
+{
+    const struct new_isr isr = requested_isr(proposed, c->out);
+    struct change ch;
+
+    if (!changer_begin_change(c, proposed->partition_index, &ch))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    err = check_isr_change(c->tip, &ch.old, broker, a, &isr);
+    const enum err err = check_isr_change(c->tip, &ch.old, broker, proposed, &isr);
+
     if (err)
         return err;
     ch.isr = isr.ids;
     ch.is_proposal = true;
     if (adds_unreported_follower(c->out->rules->health, &ch) || !changer_filter_proposal(c, &ch))
         return E_INELIGIBLE_REPLICA;
-    ch.recovering = a->leader_recovery_state == RECOVERING;
+    ch.recovering = proposed->leader_recovery_state == RECOVERING;
     (void)changer_emit_change(c, &ch);
     /* An unhealthy leader hands over in a second record, so that the log shows each new leader in the ISR
      * before it is elected. */
-    if (health_has_problems(c->out->rules->health) && changer_begin_change(c, a->partition_index, &ch))
+    if (health_has_problems(c->out->rules->health) && changer_begin_change(c, proposed->partition_index, &ch))
         (void)changer_emit_change(c, &ch);
+    /* The change is made, but it has added a healthier replica, or has completed a reassignment that removes
+     * the requesting leader. */
     if (ch.now.leader != broker)
         return E_NEW_LEADER_ELECTED;
-    out->leader_id = ch.now.leader;
-    out->leader_epoch = ch.now.leader_epoch;
-    out->partition_epoch = ch.now.partition_epoch;
-    out->leader_recovery_state = ch.now.recovering ? RECOVERING : RECOVERED;
-    isr.ids = ids_copy(c->out->arena, ch.now.isr);
-    out->isr.v = (int32_t *)isr.ids.v;
-    out->isr.n = isr.ids.n;
+    describe_partition(&ch.now, out, c->out->arena);
     return E_OK;
 }
 
@@ -140,12 +165,14 @@ void decide_alter_partition(const struct image *tip, const void *in, void *out, 
         if (t)
             changer_set_topic(&c, t);
         for (int j = 0; j < requested->partitions.n; j++) {
-            altered *p = &entry->partitions.v[j];
+            const proposal *proposed = &requested->partitions.v[j];
+            proposal_result *result = &entry->partitions.v[j];
+            enum err err = E_UNKNOWN_TOPIC_ID;
 
-            p->partition_index = requested->partitions.v[j].partition_index;
-            p->error_code =
-                err_wire(t ? alter_partition_isr(&c, req->broker_id, &requested->partitions.v[j], p)
-                           : E_UNKNOWN_TOPIC_ID);
+            if (t)
+                err = alter_partition_isr(&c, req->broker_id, proposed, result);
+            result->partition_index = proposed->partition_index;
+            result->error_code = err_wire(err);
         }
     }
     changer_end(&c);
@@ -153,14 +180,15 @@ void decide_alter_partition(const struct image *tip, const void *in, void *out, 
 
 /* ---- AssignReplicasToDirs ---- */
 
+/* The broker that reports where its replicas are, and the log directory whose replicas are being handled. */
 struct assignment {
     struct changer c;
     const struct image_broker *broker;
     struct uuid dir;
 };
 
-/* Returns true if the broker copies this replica from the leader, because the directory that had it is gone.
- * Without a leader, the broker looks for the replica in its other directories. */
+/* Returns true if the broker copies this replica anew from the leader, because the directory that had the
+ * replica is gone. Without a leader, the broker looks for the replica in its other directories. */
 static bool must_copy_from_leader(const struct assignment *a, const struct change *ch)
 {
     const int32_t self = a->broker->reg.id;
@@ -173,7 +201,9 @@ static bool must_copy_from_leader(const struct assignment *a, const struct chang
     return false;
 }
 
-/* If the directory isn't online, the replica leaves the ISR, and another one becomes leader if possible. */
+/* Records that the broker's replica of one partition is in the log directory a->dir. A replica that is being
+ * copied anew leaves the ISR. So does a replica whose new directory isn't online; another replica then
+ * becomes the leader if possible. */
 static enum err assign_replica_dir(struct assignment *a, const struct image_topic *t, int32_t index)
 {
     struct ids self = {&a->broker->reg.id, 1};
@@ -181,7 +211,7 @@ static enum err assign_replica_dir(struct assignment *a, const struct image_topi
 
     if (!t)
         return E_UNKNOWN_TOPIC_ID;
-    a->c.removed = NOBODY;
+    a->c.removed = NOBODY; /* the previous partition may have set it */
     changer_set_topic(&a->c, t);
     if (!changer_begin_change(&a->c, index, &ch))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
@@ -199,6 +229,25 @@ static enum err assign_replica_dir(struct assignment *a, const struct image_topi
     }
     (void)changer_emit_change(&a->c, &ch);
     return E_OK;
+}
+
+/* Handles the replicas that the request lists for one topic in the directory a->dir, and fills `entry` with
+ * the results. */
+static void assign_topic_replicas(struct assignment *a,
+                                  const struct AssignReplicasToDirsRequest_TopicData *topic,
+                                  struct AssignReplicasToDirsResponse_TopicData *entry)
+{
+    const struct image_topic *t = image_topic_by_id(a->c.tip, topic->topic_id);
+
+    entry->topic_id = topic->topic_id;
+    PROTO_ARRAY_NEW(a->c.out->arena, AssignReplicasToDirsResponse_PartitionData, entry->partitions,
+                    topic->partitions.n);
+    for (int i = 0; i < topic->partitions.n; i++) {
+        struct AssignReplicasToDirsResponse_PartitionData *result = &entry->partitions.v[i];
+
+        result->partition_index = topic->partitions.v[i].partition_index;
+        result->error_code = err_wire(assign_replica_dir(a, t, result->partition_index));
+    }
 }
 
 void decide_assign_replicas(const struct image *tip, const void *in, void *out, struct ctl_out *o)
@@ -224,20 +273,8 @@ void decide_assign_replicas(const struct image *tip, const void *in, void *out, 
 
         a.dir = entry->id = dir->id;
         PROTO_ARRAY_NEW(o->arena, AssignReplicasToDirsResponse_TopicData, entry->topics, dir->topics.n);
-        for (int j = 0; j < dir->topics.n; j++) {
-            const struct AssignReplicasToDirsRequest_TopicData *topic = &dir->topics.v[j];
-            const struct image_topic *t = image_topic_by_id(tip, topic->topic_id);
-
-            entry->topics.v[j].topic_id = topic->topic_id;
-            PROTO_ARRAY_NEW(o->arena, AssignReplicasToDirsResponse_PartitionData,
-                            entry->topics.v[j].partitions, topic->partitions.n);
-            for (int k = 0; k < topic->partitions.n; k++) {
-                struct AssignReplicasToDirsResponse_PartitionData *p = &entry->topics.v[j].partitions.v[k];
-
-                p->partition_index = topic->partitions.v[k].partition_index;
-                p->error_code = err_wire(assign_replica_dir(&a, t, p->partition_index));
-            }
-        }
+        for (int j = 0; j < dir->topics.n; j++)
+            assign_topic_replicas(&a, &dir->topics.v[j], &entry->topics.v[j]);
     }
     changer_end(&a.c);
 }

@@ -22,69 +22,78 @@
 #include "proto/order.h"
 #include <stdlib.h>
 
+/* What one broker has got so far from this placer. */
 struct broker_load {
     int32_t broker;
-    int leads;
-    int holds;
-    int last; /* the partition that was last put there */
+    int leaders;
+    int replicas;       /* including those that lead */
+    int last_partition; /* the value of placer.placed when the broker got its last replica */
 };
 
-struct ring {
+struct broker_set {
     struct broker_load *brokers;
     int n;
 };
 
 struct rack {
-    struct slice name;
-    struct ring up;
-    struct ring down;
+    struct slice name;      /* null for the brokers that have no rack */
+    struct broker_set up;   /* the brokers that can lead */
+    struct broker_set down; /* the brokers that get only followers (rules 5 and 6) */
 };
 
 struct placer {
     struct ctl_out *out;
     struct rack *racks;
     int n_racks;
-    int n_up;
-    int n_all;
-    int replicas;
-    int placed;          /* partitions */
-    int offset;          /* the rack that the next one begins with */
-    struct ids relieved; /* rule 7 */
+    int n_up;            /* the brokers that can lead */
+    int n_all;           /* the brokers that take replicas */
+    int replicas;        /* of each partition */
+    int placed;          /* the number of partitions so far */
+    int next_rack;       /* the rack with which the next partition begins */
+    struct ids relieved; /* the brokers from which an operator has taken all leaderships (rule 7) */
 };
 
-/* Negative: broker a is preferred. A leader goes to the broker with the fewest leaders, a follower to the
- * broker with the fewest replicas. On a tie, a follower goes to the broker with more leaders, which keeps the
- * other one free for a leader. */
-static int compare_load(const struct broker_load *a, const struct broker_load *b, bool leads)
+/* Returns true if broker `a` is to get the next replica rather than broker `b`. A leader goes to the broker
+ * with the fewest leaders, and a follower to the broker with the fewest replicas. On a tie, a follower goes
+ * to the broker with more leaders, which keeps the other broker free for a leader. */
+static bool is_less_loaded(const struct broker_load *a, const struct broker_load *b, bool leads)
 {
-    if (leads)
-        return a->leads != b->leads ? a->leads - b->leads : a->holds - b->holds;
-    return a->holds != b->holds ? a->holds - b->holds : b->leads - a->leads;
+    if (leads && a->leaders != b->leaders)
+        return a->leaders < b->leaders;
+    if (a->replicas != b->replicas)
+        return a->replicas < b->replicas;
+    return a->leaders > b->leaders;
 }
 
-/* Takes the best broker that has no replica of this partition yet; -1: none. */
-static int32_t take_least_loaded_broker(struct ring *r, int partition, bool leads)
+/* Gives a replica of the partition to the least loaded broker of the set that has none yet, and returns that
+ * broker's id. Returns -1 if there is no such broker. */
+static int32_t take_least_loaded_broker(struct broker_set *set, int partition, bool leads)
 {
     struct broker_load *best = NULL;
 
-    for (int i = 0; i < r->n; i++) {
-        struct broker_load *p = &r->brokers[i];
+    for (int i = 0; i < set->n; i++) {
+        struct broker_load *load = &set->brokers[i];
 
-        if (p->last != partition && (!best || compare_load(p, best, leads) < 0))
-            best = p;
+        if (load->last_partition == partition)
+            continue;
+        if (!best || is_less_loaded(load, best, leads))
+            best = load;
     }
     if (!best)
         return -1;
-    best->leads += leads;
-    best->holds++;
-    best->last = partition;
+    best->leaders += leads;
+    best->replicas++;
+    best->last_partition = partition;
     return best->broker;
 }
 
+/* Puts the `n` elements of `v` into a random order. The elements are racks, or something smaller. */
 static void shuffle(struct ctl_out *o, void *v, int n, size_t size)
 {
-    uint8_t *p = v, tmp[sizeof(struct rack)];
+    uint8_t *p = v;
+    uint8_t tmp[sizeof(struct rack)];
 
+    ASSERT(size <= sizeof(tmp));
     for (int i = n - 1; i > 0; i--) {
         int j = (int)(ctl_random(o) % (uint64_t)(i + 1));
 
@@ -103,31 +112,34 @@ static void placer_shuffle(struct placer *p)
         shuffle(p->out, r->down.brokers, r->down.n, sizeof(*r->down.brokers));
     }
     shuffle(p->out, p->racks, p->n_racks, sizeof(struct rack));
-    p->offset = 0;
+    p->next_rack = 0;
 }
 
+/* Returns the rack with this name. A new rack gets room for `capacity` brokers. */
 static struct rack *find_or_add_rack(struct placer *p, struct slice name, uint32_t capacity)
 {
-    struct rack *r;
+    for (int i = 0; i < p->n_racks; i++) {
+        const struct slice known = p->racks[i].name;
 
-    for (int i = 0; i < p->n_racks; i++)
-        if (slice_eq(p->racks[i].name, name) && !p->racks[i].name.p == !name.p)
+        if (slice_eq(known, name) && (known.p == NULL) == (name.p == NULL)) /* no rack isn't the rack "" */
             return &p->racks[i];
-    r = &p->racks[p->n_racks++];
+    }
+    struct rack *r = &p->racks[p->n_racks++];
+
     r->name = name;
     r->up.brokers = arena_array(p->out->work, *r->up.brokers, capacity);
     r->down.brokers = arena_array(p->out->work, *r->down.brokers, capacity);
     return r;
 }
 
-/* No new replica goes to directories that are cordoned. */
+/* Returns true if all of the broker's log directories are cordoned, so that no new replica may go there. */
 static bool all_cordoned(const struct image_broker *b)
 {
     int n = 0;
 
     each_value (dir, b->reg.dirs)
-        for (int j = 0; j < b->reg.cordoned.n; j++)
-            n += uuid_eq(dir, b->reg.cordoned.v[j]);
+        each_value (cordoned, b->reg.cordoned)
+            n += uuid_eq(dir, cordoned);
     return n > 0 && n >= b->reg.dirs.n;
 }
 
@@ -141,19 +153,21 @@ static bool is_active(const struct image_broker *b)
     return !b->reg.fenced && !b->reg.in_controlled_shutdown;
 }
 
-static bool has_writable_broker(const struct image *tip, const struct broker_health *a)
+/* Returns true if some broker that could lead a new partition has a log directory that is neither full nor
+ * hangs. */
+static bool has_writable_broker(const struct image *tip, const struct broker_health *health)
 {
     struct image_brokers w = image_brokers_all(tip);
     const struct image_broker *b;
 
     while ((b = image_brokers_next(&w)))
-        if (broker_takes_replicas(tip, b) && is_active(b) && health_has_writable_dir(a, b->reg.id))
+        if (broker_takes_replicas(tip, b) && is_active(b) && health_has_writable_dir(health, b->reg.id))
             return true;
     return false;
 }
 
-/* Rule 6. Otherwise a partition could begin below min.insync.replicas, although it would be in no more
- * racks. */
+/* Removes the racks without an active broker, if the other racks suffice for one replica in each (rule 6).
+ * Otherwise a partition could begin below min.insync.replicas, although it would be in no more racks. */
 static void leave_out_inactive_racks(struct placer *p)
 {
     int active = 0;
@@ -165,7 +179,8 @@ static void leave_out_inactive_racks(struct placer *p)
             p->racks[i] = p->racks[--p->n_racks];
 }
 
-/* A partition with one replica doesn't count, because nobody else could lead it. */
+/* Returns true if the broker is the first replica of some partition. A partition with one replica doesn't
+ * count, because no other broker could lead it. */
 static bool is_a_preferred_leader(const struct image *tip, int32_t broker)
 {
     struct image_topics topics = image_topics_from(tip, SLICE_NULL);
@@ -180,45 +195,52 @@ static bool is_a_preferred_leader(const struct image *tip, int32_t broker)
     return false;
 }
 
-/* Rule 7. A hold alone isn't enough: the reassignment of one small topic may hold most brokers, and the rest
- * would lead every new partition. */
+/* Returns the brokers that are held and are no partition's preferred leader (rule 7). A hold alone isn't
+ * enough: the reassignment of one small topic may hold most brokers, and the remaining brokers would then
+ * lead every new partition. */
 static struct ids list_relieved_brokers(const struct image *tip, struct ctl_out *o)
 {
     const struct ids held = holds_list_brokers(o->work, holds_begin(tip, o).holds);
     VECTOR(int32_t) relieved = {0};
 
-    for (int i = 0; i < held.n; i++)
-        if (!is_a_preferred_leader(tip, held.v[i]))
-            *vector_add(o->work, &relieved) = held.v[i];
+    each_value (id, held)
+        if (!is_a_preferred_leader(tip, id))
+            *vector_add(o->work, &relieved) = id;
     return (struct ids){relieved.v, relieved.n};
+}
+
+/* Sorts the brokers that take new replicas into their racks. */
+static void fill_racks(struct placer *p, const struct image *tip)
+{
+    const struct broker_health *health = p->out->rules->health;
+    struct image_brokers brokers = image_brokers_all(tip);
+
+    if (!has_writable_broker(tip, health)) /* no broker is better, so the disks are ignored (rule 5) */
+        health = NULL;
+    p->racks = arena_array(p->out->work, *p->racks, tip->brokers.count + 1);
+    for (const struct image_broker *b; (b = image_brokers_next(&brokers));) {
+        if (!broker_takes_replicas(tip, b))
+            continue;
+        const bool can_lead = is_active(b) && health_has_writable_dir(health, b->reg.id);
+        struct rack *rack = find_or_add_rack(p, b->reg.rack, tip->brokers.count);
+        struct broker_set *set = can_lead ? &rack->up : &rack->down;
+
+        set->brokers[set->n++] = (struct broker_load){.broker = b->reg.id, .last_partition = -1};
+        p->n_up += can_lead;
+        p->n_all++;
+    }
 }
 
 struct api_error placer_new(const struct image *tip, struct ctl_out *o, int replicas, struct placer **out)
 {
     struct placer *p = *out = arena_alloc(o->work, sizeof(*p));
-    struct image_brokers w = image_brokers_all(tip);
-    const struct broker_health *health = has_writable_broker(tip, o->rules->health) ? o->rules->health : NULL;
     const bool has_leaving = image_config(tip, CONFIG_BROKER, SLICE(""), SETTING_BALANCER_LEAVING).len > 0;
     const char *hint = has_leaving ? " Those in " SETTING_BALANCER_LEAVING " don't count." : "";
-    const struct image_broker *b;
 
     p->out = o;
     p->replicas = replicas;
     p->relieved = list_relieved_brokers(tip, o);
-    p->racks = arena_array(o->work, *p->racks, tip->brokers.count + 1);
-    while ((b = image_brokers_next(&w))) {
-        const bool can_lead = is_active(b) && health_has_writable_dir(health, b->reg.id);
-        struct rack *r;
-        struct ring *ring;
-
-        if (!broker_takes_replicas(tip, b))
-            continue;
-        r = find_or_add_rack(p, b->reg.rack, tip->brokers.count);
-        ring = can_lead ? &r->up : &r->down;
-        ring->brokers[ring->n++] = (struct broker_load){.broker = b->reg.id, .last = -1};
-        p->n_up += can_lead;
-        p->n_all++;
-    }
+    fill_racks(p, tip);
     if (replicas <= 0)
         return api_error(o, E_INVALID_REPLICATION_FACTOR,
                          "Invalid replication factor %d: the replication factor must be positive.", replicas);
@@ -246,11 +268,15 @@ static bool is_up(const struct placer *p, int32_t broker)
     return false;
 }
 
-/* Rule 7. The other brokers that are up move to the front, so the first replica is still one that can
- * lead. */
+/* Reorders a partition's replicas so that the relieved brokers don't come first (rule 7). The other brokers
+ * that can lead move to the front, in their order, so the first replica is still one that can lead. */
 static void put_relieved_brokers_last(const struct placer *p, int32_t *replicas)
 {
-    for (int i = 0, front = 0; p->relieved.n > 0 && i < p->replicas; i++) {
+    int front = 0;
+
+    if (p->relieved.n == 0)
+        return;
+    for (int i = 0; i < p->replicas; i++) {
         const int32_t broker = replicas[i];
 
         if (ids_has(p->relieved, broker) || !is_up(p, broker))
@@ -260,59 +286,73 @@ static void put_relieved_brokers_last(const struct placer *p, int32_t *replicas)
     }
 }
 
-void placer_next(struct placer *p, int32_t *replicas)
+/* Chooses the next partition's followers, replicas[1] and on. Goes around the ring of racks as often as
+ * needed, and takes one broker from each rack that has one left. The loop ends, because placer_new() has
+ * checked that there are enough brokers. */
+static void place_followers(struct placer *p, int leader_rack, int32_t *replicas)
 {
-    int first, at;
+    bool has_skipped_leader = false;
+    int n = 1;
 
-    if (p->placed > 0 && p->placed % p->n_up == 0 && p->n_up > 1)
-        placer_shuffle(p);
-    at = first = p->offset = p->offset % p->n_racks;
-    while ((replicas[0] = take_least_loaded_broker(&p->racks[first].up, p->placed, true)) < 0)
-        first = (first + 1) % p->n_racks;
-    for (int i = 1; i < p->replicas; i++) {
-        int broker = -1;
+    for (int at = p->next_rack; n < p->replicas; at = (at + 1) % p->n_racks) {
+        struct rack *rack = &p->racks[at];
 
-        for (; broker < 0; at = (at + 1) % p->n_racks) {
-            struct rack *r = &p->racks[at];
-
-            if (at == first) { /* the leader is in this rack: skip it once */
-                first = -1;
-                continue;
-            }
-            broker = take_least_loaded_broker(&r->up, p->placed, false);
-            if (broker < 0)
-                broker = take_least_loaded_broker(&r->down, p->placed, false);
+        if (at == leader_rack && !has_skipped_leader) { /* this rack has got its first replica already */
+            has_skipped_leader = true;
+            continue;
         }
-        replicas[i] = broker;
+        int32_t broker = take_least_loaded_broker(&rack->up, p->placed, false);
+
+        if (broker < 0)
+            broker = take_least_loaded_broker(&rack->down, p->placed, false);
+        if (broker >= 0)
+            replicas[n++] = broker;
     }
-    put_relieved_brokers_last(p, replicas);
-    p->placed++;
-    p->offset++;
 }
 
-static void copy_ring_to_arena(struct ring *r, struct arena *a)
+void placer_next(struct placer *p, int32_t *replicas)
 {
-    struct broker_load *to = arena_array(a, struct broker_load, r->n + 1);
+    ASSERT(p->n_up > 0 && p->n_all >= p->replicas);               /* placer_new() has succeeded */
+    if (p->placed > 0 && p->placed % p->n_up == 0 && p->n_up > 1) /* rule 4 */
+        placer_shuffle(p);
+    p->next_rack %= p->n_racks;
 
-    if (r->n)
-        memcpy(to, r->brokers, (size_t)r->n * sizeof(*to));
-    r->brokers = to;
+    /* The leader goes to the first rack that has a broker which can lead (rule 2). */
+    int leader_rack = p->next_rack;
+
+    while (p->racks[leader_rack].up.n == 0)
+        leader_rack = (leader_rack + 1) % p->n_racks;
+    replicas[0] = take_least_loaded_broker(&p->racks[leader_rack].up, p->placed, true);
+    place_followers(p, leader_rack, replicas);
+    put_relieved_brokers_last(p, replicas);
+    p->placed++;
+    p->next_rack++;
+}
+
+static void copy_set_to_arena(struct broker_set *set, struct arena *a)
+{
+    struct broker_load *to = arena_array(a, struct broker_load, set->n + 1);
+
+    if (set->n)
+        memcpy(to, set->brokers, (size_t)set->n * sizeof(*to));
+    set->brokers = to;
 }
 
 struct placer *placer_copy(const struct placer *p, struct arena *a)
 {
-    struct placer *k = arena_alloc(a, sizeof(*k));
+    struct placer *copy = arena_alloc(a, sizeof(*copy));
 
-    *k = *p;
-    k->relieved = ids_copy(a, p->relieved);
-    k->racks = arena_array(a, *k->racks, p->n_racks);
-    memcpy(k->racks, p->racks, (size_t)p->n_racks * sizeof(*k->racks));
-    for (int i = 0; i < k->n_racks; i++) {
-        k->racks[i].name = SLICE_NULL; /* was lent by the first step's tip, and isn't needed any more */
-        copy_ring_to_arena(&k->racks[i].up, a);
-        copy_ring_to_arena(&k->racks[i].down, a);
+    *copy = *p;
+    copy->relieved = ids_copy(a, p->relieved);
+    copy->racks = arena_array(a, *copy->racks, p->n_racks);
+    memcpy(copy->racks, p->racks, (size_t)p->n_racks * sizeof(*copy->racks));
+    for (int i = 0; i < copy->n_racks; i++) {
+        /* The name points into the first step's tip, and is no longer needed. */
+        copy->racks[i].name = SLICE_NULL;
+        copy_set_to_arena(&copy->racks[i].up, a);
+        copy_set_to_arena(&copy->racks[i].down, a);
     }
-    return k;
+    return copy;
 }
 
 bool broker_is_active(const struct image *tip, int32_t id)
@@ -322,8 +362,8 @@ bool broker_is_active(const struct image *tip, int32_t id)
     return b && is_active(b);
 }
 
-/* The healthiest replicas on active brokers. If min.insync.replicas needs others too, they join with their
- * first fetch. */
+/* Returns the ISR of a new partition: the healthiest of the replicas on active brokers. If
+ * min.insync.replicas needs less healthy replicas too, those join with their first fetch. */
 static struct ids initial_isr(const struct image *tip, struct ctl_out *o, const struct record_partition *p)
 {
     int32_t *isr = arena_array(o->work, int32_t, p->replicas.n);
@@ -335,7 +375,7 @@ static struct ids initial_isr(const struct image *tip, struct ctl_out *o, const 
 
         if (!broker_is_active(tip, p->replicas.v[i]) || health > best)
             continue;
-        if (health < best)
+        if (health < best) /* the replicas so far are worse than this one */
             n = 0;
         best = health;
         isr[n++] = p->replicas.v[i];
@@ -343,7 +383,6 @@ static struct ids initial_isr(const struct image *tip, struct ctl_out *o, const 
     return (struct ids){isr, n};
 }
 
-/* Writes the record of a new partition. Returns false if none of its replicas is on an active broker. */
 bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topic, int32_t index,
                     struct ids replicas, struct slice owner, bool glued)
 {
@@ -357,6 +396,8 @@ bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topi
     if (p.isr.n == 0)
         return false;
     p.leader = p.isr.v[0];
+    /* If the ISR is only the leader, all replicas are witnesses, because none has missed a record yet (rule 1
+     * of election/witnesses.h). */
     if (p.isr.n == 1 && witnesses_are_kept(tip, replicas))
         p.last_elr = witnesses_as_last_elr(o->work, replicas, &p, &p);
     ctl_emit(o, RECORD_PARTITION, glued)->partition = p;
@@ -366,31 +407,34 @@ bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topi
 struct api_error check_manual_assignment(const struct image *tip, struct ctl_out *o, struct ids replicas,
                                          struct ids current, int factor)
 {
-    int32_t *v;
-
     if (replicas.n <= 0)
         return api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
                          "The manual partition assignment includes an empty replica list.");
-    v = arena_array(o->work, *v, replicas.n);
-    memcpy(v, replicas.v, (size_t)replicas.n * sizeof(*v));
-    qsort(v, (size_t)replicas.n, sizeof(*v), compare_int32s);
+    /* In a sorted copy, a broker that is named twice follows itself. */
+    int32_t *sorted = arena_array(o->work, int32_t, replicas.n);
+
+    memcpy(sorted, replicas.v, (size_t)replicas.n * sizeof(*sorted));
+    qsort(sorted, (size_t)replicas.n, sizeof(*sorted), compare_int32s);
     for (int i = 0; i < replicas.n; i++) {
-        if (!image_broker(tip, v[i]))
+        const int32_t id = sorted[i];
+        const struct image_broker *b = image_broker(tip, id);
+        const bool is_new = !ids_has(current, id);
+
+        if (!b)
             return api_error(
                 o, E_INVALID_REPLICA_ASSIGNMENT,
-                "The manual partition assignment includes broker %d, but no such broker is registered.",
-                v[i]);
-        if (all_cordoned(image_broker(tip, v[i])) && !ids_has(current, v[i]))
+                "The manual partition assignment includes broker %d, but no such broker is registered.", id);
+        if (is_new && all_cordoned(b))
             return api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
                              "Broker %d takes no new replicas, because all its log directories are cordoned.",
-                             v[i]);
-        if (!ids_has(current, v[i]) && broker_is_leaving(tip, v[i]))
+                             id);
+        if (is_new && broker_is_leaving(tip, id))
             return api_error(
                 o, E_INVALID_REPLICA_ASSIGNMENT,
-                "Broker %d takes no new replicas, because it is in " SETTING_BALANCER_LEAVING ".", v[i]);
-        if (i > 0 && v[i] == v[i - 1])
+                "Broker %d takes no new replicas, because it is in " SETTING_BALANCER_LEAVING ".", id);
+        if (i > 0 && id == sorted[i - 1])
             return api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
-                             "The manual partition assignment includes the broker %d more than once.", v[i]);
+                             "The manual partition assignment includes the broker %d more than once.", id);
     }
     if (factor >= 0 && replicas.n != factor)
         return api_error(

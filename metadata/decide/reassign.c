@@ -1,5 +1,6 @@
-/* Decides AlterPartitionReassignments and ListPartitionReassignments (KIP-455). While a partition moves it
- * has its old and its new replicas; change.c finishes the move as soon as the new ones are in sync. */
+/* Decides AlterPartitionReassignments and ListPartitionReassignments (KIP-455). While a partition is being
+ * reassigned, it has both its old and its new replicas. change.c completes the reassignment as soon as the
+ * new replicas are in sync. */
 #include "base/check.h"
 #include "metadata/balancing.h"
 #include "metadata/decide/change.h"
@@ -12,7 +13,7 @@
 
 typedef struct AlterPartitionReassignmentsRequest_ReassignablePartition move;
 
-/* `from` without `gone`, sorted. */
+/* Returns the ids of `from` that aren't in `gone`, sorted. */
 static struct ids sorted_difference(struct ctl_out *o, struct ids from, struct ids gone)
 {
     struct ids d = ids_without(o, from, gone);
@@ -32,7 +33,7 @@ static struct ids concat_ids(struct ctl_out *o, struct ids a, struct ids b)
     return (struct ids){v, a.n + b.n};
 }
 
-/* How many replicas the partition has without a reassignment. */
+/* Returns how many replicas the partition will have once its reassignment, if any, is complete. */
 static int replication_factor(const struct record_partition *p, struct ctl_out *o)
 {
     if (!partition_is_reassigning(p))
@@ -40,10 +41,10 @@ static int replication_factor(const struct record_partition *p, struct ctl_out *
     return ids_without(o, p->replicas, p->removing).n;
 }
 
-/* The replicas from which a reassignment to `target` begins. If an earlier reassignment is still in progress,
- * replicas that it was adding and that aren't in `target` are removed at once. They stay for now if too few
- * others are in sync, and are then both adding and removing, so that a cancellation still knows the original
- * replicas. */
+/* Returns the replicas from which a reassignment to `target` begins. If an earlier reassignment is still in
+ * progress, the replicas that it was adding and that aren't in `target` are removed at once, also from
+ * ch->isr. If that would put records at risk, those replicas stay for now. They are then listed as both
+ * adding and removing, so that a cancellation still knows the original replicas. */
 static struct ids drop_unwanted_new_replicas(struct changer *c, struct change *ch, struct ids target)
 {
     struct ids unwanted = ids_without(c->out, ch->old.adding, target);
@@ -60,11 +61,16 @@ void reassignment_start(struct changer *c, struct change *ch, struct ids target,
 
     ch->removing = sorted_difference(c->out, had, target);
     ch->replicas = concat_ids(c->out, target, ch->removing);
-    ch->adding = sorted_difference(c->out, ch->replicas, ids_without(c->out, had, ch->old.adding));
+    /* A replica that an earlier reassignment was adding still counts as being added. */
+    const struct ids original = ids_without(c->out, had, ch->old.adding);
+
+    ch->adding = sorted_difference(c->out, ch->replicas, original);
     ch->election = election;
     (void)changer_emit_change(c, ch);
 }
 
+/* Checks the replicas that a client has asked for, and begins the reassignment. `any_factor` allows a change
+ * of the number of replicas. */
 static struct api_error check_and_start(struct changer *c, struct change *ch, struct ids target,
                                         bool any_factor)
 {
@@ -80,18 +86,19 @@ static struct api_error check_and_start(struct changer *c, struct change *ch, st
     return API_OK;
 }
 
-/* The loser of an unclean election sets its records aside. A replica that is removed doesn't, so it must not
- * have the only right copy. */
+/* Returns true if the topic allows a cancellation that may lose records. Even with unclean elections, a
+ * witness isn't removed that way. The loser of an unclean election sets its records aside, but a removed
+ * replica is deleted, and may have had the only right copy. */
 static bool may_cancel_uncleanly(const struct changer *c, const struct change *ch)
 {
-    for (int i = 0; i < ch->old.adding.n; i++)
-        if (is_witness_of(&ch->old, ch->old.adding.v[i]) && witnesses_are_kept(c->tip, ch->old.replicas))
+    each_value (id, ch->old.adding)
+        if (is_witness_of(&ch->old, id) && witnesses_are_kept(c->tip, ch->old.replicas))
             return false;
     return c->unclean_allowed;
 }
 
-/* Returns to the replicas from before the reassignment. If none of them is in sync, that is an unclean
- * election. */
+/* The partition returns to the replicas that it had before the reassignment. If none of those is in sync,
+ * that takes an unclean election. */
 struct api_error reassignment_cancel(struct changer *c, struct change *ch)
 {
     struct slice name = c->topic->name;
@@ -115,6 +122,7 @@ struct api_error reassignment_cancel(struct changer *c, struct change *ch)
             "of its original replicas are in sync and whole. "
             "Wait for them, or reassign it to them.",
             QUOTED(name), ch->old.index);
+    /* Where no logs can be compared, the first original replica becomes the ISR, as in Kafka. */
     if (ch->isr.n == 0 && !witnesses_are_kept(c->tip, ch->replicas))
         ch->isr = (struct ids){ch->replicas.v, 1};
     ch->removing = ch->adding = (struct ids){0};
@@ -122,6 +130,8 @@ struct api_error reassignment_cancel(struct changer *c, struct change *ch)
     return API_OK;
 }
 
+/* Begins or cancels the reassignment of one partition, and notes the holds that keep the balancer from
+ * undoing that. A null list of replicas asks for a cancellation. `t` is NULL if there is no topic `name`. */
 static struct api_error reassign_partition(struct changer *c, const struct image_topic *t, struct slice name,
                                            const move *m, bool any_factor, struct hold_changes *holds)
 {
@@ -135,19 +145,26 @@ static struct api_error reassign_partition(struct changer *c, const struct image
                          QUOTED(name), m->partition_index);
     const bool cancels = m->replicas.n < 0;
     const struct ids had = ids_without(c->out, ch.old.replicas, ch.old.removing);
-    const struct ids target = cancels ? ids_without(c->out, ch.old.replicas, ch.old.adding)
-                                      : (struct ids){m->replicas.v, m->replicas.n};
-    const struct api_error e =
-        cancels ? reassignment_cancel(c, &ch) : check_and_start(c, &ch, target, any_factor);
+    struct ids target = {m->replicas.v, m->replicas.n};
+    struct api_error e;
 
-    /* To cancel one's own reassignment is no choice of a place. To cancel the balancer's is. */
-    if (!e.err && (!cancels || own_move_find(c->tip, &ch.old)))
+    if (cancels) {
+        target = ids_without(c->out, ch.old.replicas, ch.old.adding);
+        e = reassignment_cancel(c, &ch);
+    } else {
+        e = check_and_start(c, &ch, target, any_factor);
+    }
+    if (e.err)
+        return e;
+    /* By cancelling a move of the balancer, an operator chooses where the partition is to be. Cancelling an
+     * operator's reassignment is no such choice, and begins no hold. */
+    if (!cancels || own_move_find(c->tip, &ch.old))
         holds_note_reassignment(holds, t->id, had, target);
     return e;
 }
 
-/* What the operator asks for is no move of the balancer any more, even if it adds and removes the same
- * replicas. */
+/* Takes the partition off the list of the balancer's moves. A reassignment that an operator has asked for is
+ * the operator's, even if it adds and removes the same replicas as the balancer's move. */
 static void disown_move(struct own_moves *own, struct uuid topic, int32_t index)
 {
     for (int i = own->n - 1; i >= 0; i--)
@@ -179,13 +196,16 @@ void decide_alter_reassignments(const struct image *tip, const void *in, void *o
         PROTO_ARRAY_NEW(o->arena, AlterPartitionReassignmentsResponse_ReassignablePartitionResponse,
                         entry->partitions, requested->partitions.n);
         for (int j = 0; j < requested->partitions.n; j++) {
-            struct api_error e = reassign_partition(&c, t, requested->name, &requested->partitions.v[j],
-                                                    req->allow_replication_factor_change, &holds);
+            const move *m = &requested->partitions.v[j];
+            struct AlterPartitionReassignmentsResponse_ReassignablePartitionResponse *result =
+                &entry->partitions.v[j];
+            const struct api_error e =
+                reassign_partition(&c, t, requested->name, m, req->allow_replication_factor_change, &holds);
 
             if (t && !e.err)
-                disown_move(&own, t->id, requested->partitions.v[j].partition_index);
-            entry->partitions.v[j].partition_index = requested->partitions.v[j].partition_index;
-            api_error_set(e, &entry->partitions.v[j].error_code, &entry->partitions.v[j].error_message);
+                disown_move(&own, t->id, m->partition_index);
+            result->partition_index = m->partition_index;
+            api_error_set(e, &result->error_code, &result->error_message);
         }
     }
     changer_end(&c);
@@ -197,6 +217,7 @@ void decide_alter_reassignments(const struct image *tip, const void *in, void *o
 
 typedef struct ListPartitionReassignmentsResponse_OngoingTopicReassignment ongoing;
 
+/* Copies a list of the tip into a field of the response, because the response outlives the tip. */
 #define COPY_IDS(o, field, list)                                                                             \
     do {                                                                                                     \
         struct ids copy_ = ids_copy((o)->arena, (list));                                                     \
@@ -204,10 +225,11 @@ typedef struct ListPartitionReassignmentsResponse_OngoingTopicReassignment ongoi
         (field).n = copy_.n;                                                                                 \
     } while (0)
 
+/* Adds the partition to its topic's entry in the response, if that partition exists and is being
+ * reassigned. */
 static void list_partition(const struct image_topic *t, int32_t index, ongoing *entry, struct ctl_out *o)
 {
     const struct image_partition *p = index < 0 ? NULL : image_partition(t, index);
-    struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *to;
     struct meta_record r;
 
     if (!p)
@@ -215,14 +237,17 @@ static void list_partition(const struct image_topic *t, int32_t index, ongoing *
     partition_record(t, p, &r);
     if (!partition_is_reassigning(&r.partition))
         return;
-    to = &entry->partitions.v[entry->partitions.n++];
+    struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *to =
+        &entry->partitions.v[entry->partitions.n++];
+
     to->partition_index = index;
     COPY_IDS(o, to->replicas, r.partition.replicas);
     COPY_IDS(o, to->adding_replicas, r.partition.adding);
     COPY_IDS(o, to->removing_replicas, r.partition.removing);
 }
 
-/* Adds a topic's reassignments to the response, if it has any. v: the partitions to list, or NULL for all. */
+/* Adds a topic's reassignments to the response, if the topic exists and has any. `v` has the numbers of the
+ * `n` partitions to look at. If `v` is NULL, those are the partitions 0 to n - 1. */
 static void list_topic(const struct image_topic *t, const int32_t *v, int32_t n,
                        struct ListPartitionReassignmentsResponse *resp, struct ctl_out *o)
 {
@@ -252,27 +277,37 @@ static bool has_reassignment(const struct image_topic *t)
     return false;
 }
 
+/* Lists the reassignments of all topics. The topics are counted first, because the response's array can't
+ * grow. */
+static void list_all_topics(const struct image *tip, struct ListPartitionReassignmentsResponse *resp,
+                            struct ctl_out *o)
+{
+    struct image_topics topics = image_topics_from(tip, SLICE_NULL);
+    int32_t n = 0;
+
+    for (const struct image_topic *t; (t = image_topics_next(&topics));)
+        n += has_reassignment(t);
+    PROTO_ARRAY_NEW(o->arena, ListPartitionReassignmentsResponse_OngoingTopicReassignment, resp->topics, n);
+    resp->topics.n = 0;
+    topics = image_topics_from(tip, SLICE_NULL);
+    for (const struct image_topic *t; (t = image_topics_next(&topics));)
+        if (has_reassignment(t))
+            list_topic(t, NULL, (int32_t)t->partitions.count, resp, o);
+}
+
 void decide_list_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct ListPartitionReassignmentsRequest *req = in;
     struct ListPartitionReassignmentsResponse *resp = out;
-    struct image_topics w = image_topics_from(tip, SLICE_NULL);
-    const struct image_topic *t;
-    int32_t n = max(req->topics.n, 0);
 
     resp->error_message = SLICE_NULL;
-    if (req->topics.n < 0)
-        while ((t = image_topics_next(&w)))
-            n += has_reassignment(t);
-    PROTO_ARRAY_NEW(o->arena, ListPartitionReassignmentsResponse_OngoingTopicReassignment, resp->topics, n);
-    resp->topics.n = 0;
-    if (req->topics.n < 0) {
-        w = image_topics_from(tip, SLICE_NULL);
-        while ((t = image_topics_next(&w)))
-            if (has_reassignment(t))
-                list_topic(t, NULL, (int32_t)t->partitions.count, resp, o);
+    if (req->topics.n < 0) { /* a null list stands for all topics */
+        list_all_topics(tip, resp, o);
         return;
     }
+    PROTO_ARRAY_NEW(o->arena, ListPartitionReassignmentsResponse_OngoingTopicReassignment, resp->topics,
+                    req->topics.n);
+    resp->topics.n = 0;
     each (topic, req->topics)
         list_topic(image_topic_by_name(tip, topic->name), topic->partition_indexes.v,
                    topic->partition_indexes.n, resp, o);

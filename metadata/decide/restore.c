@@ -1,9 +1,10 @@
-/* Decides RestoreMetadata. The cluster-wide setting restore.progress holds a stage and a point, as in
- * "opening POINT". A stage never falls, so a late request or a second tool can't repeat what is done.
+/* Decides RestoreMetadata, with which `weir restore` changes the metadata. The cluster-wide setting
+ * restore.progress holds the restore's stage and its restore point, as in "opening POINT". The stage never
+ * goes back, so a late request or a second tool can't repeat what is done.
  *
- * What a cluster has stored is always loaded. So a restore passes the checks that a snapshot of the metadata
- * must pass, and not those for new requests: the old cluster may have had other defaults and limits, or have
- * taken over its state from Kafka. */
+ * What a cluster has stored is always loaded. So a restore gets only the checks that a snapshot of the
+ * metadata gets, and not those for new requests: the old cluster may have had other defaults and limits, or
+ * may have taken over its state from Kafka. */
 #include "base/crypto/crypto.h"
 #include "base/text/text.h"
 #include "metadata/decide/decide.h"
@@ -19,24 +20,31 @@
 typedef struct RestoreMetadataRequest request;
 typedef struct RestoreMetadataResponse response;
 
-#define TO_BE_REPLACED "to be replaced" /* the restore.point of a topic that was closed */
-#define DAMAGED        "damaged "       /* precedes the point once the restore skips lost records */
-enum { TEXT_MAX = 1024 };               /* of an owner's name */
+/* The restore.point of a topic that was closed to clients, so that it can be replaced. */
+#define TO_BE_REPLACED "to be replaced"
+/* Precedes the point in a topic's restore.point once the restore skips lost records. */
+#define DAMAGED        "damaged "
+enum { OWNER_BYTES_MAX = 1024 };
 /* A restore that weir 0.3.0 has left at "filling" still lacks its ACLs and users. */
 static const char *const STAGES[] = {"", "creating", "filling", "opening", "finished"};
 
+/* The progress of the decision between its steps. Topics are created by a CreateTopics decision, which runs
+ * inside this decision. */
 struct restoring {
-    bool is_creating;
+    bool is_creating; /* the CreateTopics decision needs another step */
     struct CreateTopicsRequest create;
     struct CreateTopicsResponse created;
-    void *create_state;
+    void *create_state;          /* o->state of the CreateTopics decision */
     struct meta_record *records; /* decoded from the request */
-    int described;
+    int described;               /* how many of the request's topics the response describes so far */
 };
 
+/* Puts the stage and the point from the setting restore.progress into the response. Does nothing if that
+ * setting is absent or malformed. */
 static void read_progress(const struct image *tip, struct ctl_out *o, response *out)
 {
-    struct slice rest = image_config(tip, CONFIG_BROKER, SLICE(""), SETTING_RESTORE_PROGRESS), word;
+    struct slice rest = image_config(tip, CONFIG_BROKER, SLICE(""), SETTING_RESTORE_PROGRESS);
+    struct slice word;
 
     if (!slice_cut(&rest, ' ', &word) || rest.len == 0)
         return;
@@ -51,24 +59,35 @@ static void read_progress(const struct image *tip, struct ctl_out *o, response *
 
 static bool is_valid_credential(const struct UserScramCredentialRecord *c)
 {
+    if (c->mechanism != SCRAM_SHA_256 && c->mechanism != SCRAM_SHA_512)
+        return false;
     const size_t len = digest_len(c->mechanism == SCRAM_SHA_512 ? DIGEST_SHA512 : DIGEST_SHA256);
 
-    return (c->mechanism == SCRAM_SHA_256 || c->mechanism == SCRAM_SHA_512) && c->iterations > 0 &&
-           c->stored_key.len == len && c->server_key.len == len;
+    return c->iterations > 0 && c->stored_key.len == len && c->server_key.len == len;
 }
 
+/* Returns true if a restore may write the record. A restore only adds ACLs, users, quotas, and settings of
+ * groups and of client metrics. It removes nothing. */
 static bool is_restorable_record(const struct meta_record *r)
 {
-    if (r->type == RECORD_CONFIG)
-        return (r->config.resource_type == CONFIG_GROUP ||
-                r->config.resource_type == CONFIG_CLIENT_METRICS) &&
-               r->config.value.p;
-    if (r->type == RECORD_QUOTA)
+    switch (r->type) {
+    case RECORD_CONFIG:
+        if (!r->config.value.p)
+            return false;
+        return r->config.resource_type == CONFIG_GROUP || r->config.resource_type == CONFIG_CLIENT_METRICS;
+    case RECORD_QUOTA:
         return !r->quota.remove;
-    return r->type == RECORD_SCRAM ? is_valid_credential(&r->scram) : r->type == RECORD_ACL;
+    case RECORD_SCRAM:
+        return is_valid_credential(&r->scram);
+    case RECORD_ACL:
+        return true;
+    default:
+        return false;
+    }
 }
 
-/* Older nodes would ignore an ACL for a range of hosts. */
+/* Like record_metadata_version(), but also knows that older nodes would ignore an ACL for a range of
+ * hosts. */
 static int needed_metadata_version(const struct meta_record *r)
 {
     if (r->type == RECORD_ACL && r->acl.host.len > 0 && memchr(r->acl.host.p, '/', r->acl.host.len))
@@ -76,6 +95,8 @@ static int needed_metadata_version(const struct meta_record *r)
     return record_metadata_version(r);
 }
 
+/* Decodes the request's metadata records into the decision's state, and reserves memory for them. Those
+ * records come from a client, so each is checked here, before the controller asserts that it is valid. */
 static struct api_error decode_records(const struct image *tip, const request *in, struct ctl_out *o)
 {
     struct restoring *s = o->state;
@@ -91,7 +112,7 @@ static struct api_error decode_records(const struct image *tip, const request *i
             return api_error(
                 o, E_INVALID_REQUEST,
                 "Record %d of the request is malformed, too large, or of a type that is never restored.", i);
-        if (r->type == RECORD_ACL)
+        if (r->type == RECORD_ACL) /* the old id may be in use in this cluster */
             r->acl.id = ctl_random_uuid(o);
         if (image_check_record(tip, r, o->work))
             return api_error(o, E_INVALID_REQUEST,
@@ -99,30 +120,50 @@ static struct api_error decode_records(const struct image *tip, const request *i
         if (needed_metadata_version(r) > image_feature(tip, FEATURE_METADATA))
             return api_error(o, E_INVALID_REQUEST, "The point's users or ACLs need metadata.version %s",
                              metadata_version_name(needed_metadata_version(r)));
-        bytes += sizeof(struct image_acl) + 2 * encoded.len;
+        bytes += sizeof(struct image_acl) + 2 * encoded.len; /* each record is estimated like an ACL */
     }
-    return bytes ? reserve_memory(tip, o, (struct growth){.bytes = bytes}) : API_OK;
+    if (bytes == 0)
+        return API_OK;
+    return reserve_memory(tip, o, (struct growth){.bytes = bytes});
 }
 
-static bool is_valid_request(const request *in)
+/* Returns true if a restore may create the request's topics: none is internal, and they keep the limits of
+ * one request. */
+static bool are_new_topics_valid(const request *in)
 {
     int64_t partitions = 0;
-    bool ok = in->stage >= 0 && in->stage <= RESTORE_FINISHED && in->action >= 0 &&
-              in->action <= RESTORE_MARK_DAMAGED && in->point.len <= RESTORE_POINT_MAX &&
-              (slice_trim(in->point).len > 0 || (!in->stage && !in->action)) && in->leader_epoch >= 0 &&
-              in->leader_epoch <= PARTITION_EPOCH_MAX && in->owner.len <= TEXT_MAX &&
-              in->topics.n <= RESTORE_ITEMS_MAX && in->records.n <= RESTORE_ITEMS_MAX;
 
-    for (int i = 0; ok && in->action == RESTORE_CREATE && i < in->topics.n; i++) {
-        const struct RestoreMetadataRequest_Topic *t = &in->topics.v[i];
-
+    each (t, in->topics) {
+        if (topic_is_internal(t->name) || t->configs.n > RESTORE_ITEMS_MAX || t->num_partitions <= 0)
+            return false;
         partitions += t->num_partitions;
-        ok = !topic_is_internal(t->name) && t->configs.n <= RESTORE_ITEMS_MAX && t->num_partitions > 0 &&
-             partitions <= RESTORE_PARTITIONS_MAX;
     }
-    return ok;
+    return partitions <= RESTORE_PARTITIONS_MAX;
 }
 
+/* Returns true if the request's numbers and sizes are within their limits, and if it names a restore point
+ * where it needs one. */
+static bool is_valid_request(const request *in)
+{
+    const bool only_describes = in->stage == RESTORE_NOT_BEGUN && in->action == RESTORE_DESCRIBE;
+
+    if (in->stage < 0 || in->stage > RESTORE_FINISHED)
+        return false;
+    if (in->action < 0 || in->action > RESTORE_MARK_DAMAGED)
+        return false;
+    if (!only_describes && slice_trim(in->point).len == 0)
+        return false;
+    if (in->leader_epoch < 0 || in->leader_epoch > PARTITION_EPOCH_MAX)
+        return false;
+    if (in->point.len > RESTORE_POINT_MAX || in->owner.len > OWNER_BYTES_MAX)
+        return false;
+    if (in->topics.n > RESTORE_ITEMS_MAX || in->records.n > RESTORE_ITEMS_MAX)
+        return false;
+    return in->action != RESTORE_CREATE || are_new_topics_valid(in);
+}
+
+/* Checks the request, and decodes its records. `now` has the stage and the point of the restore that the
+ * cluster has already begun, if any. */
 static struct api_error check_request(const struct image *tip, const request *in, const response *now,
                                       struct ctl_out *o)
 {
@@ -138,6 +179,9 @@ static struct api_error check_request(const struct image *tip, const request *in
 
 /* ---- changes ---- */
 
+/* Builds the CreateTopics request for the topics to restore. Each topic also gets the setting restore.point,
+ * which keeps it closed to clients. The topics' memory counts in their owner's account, and no quota slows
+ * the restore down. */
 static void begin_creating(const request *in, struct restoring *s, struct ctl_out *o)
 {
     s->is_creating = true;
@@ -150,17 +194,34 @@ static void begin_creating(const request *in, struct restoring *s, struct ctl_ou
         t->num_partitions = from->num_partitions;
         t->replication_factor = from->replication_factor;
         PROTO_ARRAY_NEW(o->arena, CreateTopicsRequest_CreatableTopicConfig, t->configs, from->configs.n + 1);
-        for (int k = 0; k <= from->configs.n; k++) {
-            t->configs.v[k].name =
-                k < from->configs.n ? from->configs.v[k].name : SLICE(SETTING_RESTORE_POINT);
-            t->configs.v[k].value = k < from->configs.n ? from->configs.v[k].value : in->point;
+        for (int k = 0; k < from->configs.n; k++) {
+            t->configs.v[k].name = from->configs.v[k].name;
+            t->configs.v[k].value = from->configs.v[k].value;
         }
+        t->configs.v[from->configs.n].name = SLICE(SETTING_RESTORE_POINT);
+        t->configs.v[from->configs.n].value = in->point;
     }
     o->user.name = in->owner.len ? in->owner : SLICE_NULL;
     o->quota = NULL;
 }
 
-/* Runs a step of CreateTopics. */
+/* Copies the errors of the finished CreateTopics decision into the response. Its results are in the order of
+ * the request. A topic that exists already is no error, because a request may be repeated. */
+static void report_creations(const struct CreateTopicsResponse *created, response *out)
+{
+    for (int i = 0; i < created->topics.n; i++) {
+        const struct CreateTopicsResponse_CreatableTopicResult *t = &created->topics.v[i];
+        const enum err err = err_of_wire(t->error_code);
+
+        if (err == E_INVALID_REPLICATION_FACTOR) /* brokers are missing, so the tool tries again */
+            api_error_set((struct api_error){err, t->error_message}, &out->error_code, &out->error_message);
+        else if (err && err != E_TOPIC_ALREADY_EXISTS)
+            out->topics.v[i].refusal = t->error_message.p ? t->error_message : SLICE(err_text(err));
+    }
+}
+
+/* Runs one step of the CreateTopics decision, which has o->state for that time. The new partitions begin in
+ * the leader epoch that the request names, and not in epoch 0. */
 static void continue_creating(const struct image *tip, const request *in, response *out, struct ctl_out *o)
 {
     struct restoring *s = o->state;
@@ -170,18 +231,11 @@ static void continue_creating(const struct image *tip, const request *in, respon
     s->create_state = o->state;
     o->state = s;
     s->is_creating = o->more;
-    each (record, o->records)
-        if (record->record.type == RECORD_PARTITION)
-            record->record.partition.leader_epoch = in->leader_epoch;
-    for (int i = 0; i < s->created.topics.n && !o->more; i++) { /* in the order of the request */
-        const struct CreateTopicsResponse_CreatableTopicResult *t = &s->created.topics.v[i];
-        const enum err err = err_of_wire(t->error_code);
-
-        if (err == E_INVALID_REPLICATION_FACTOR) /* brokers are missing, so the tool tries again */
-            api_error_set((struct api_error){err, t->error_message}, &out->error_code, &out->error_message);
-        else if (err && err != E_TOPIC_ALREADY_EXISTS)
-            out->topics.v[i].refusal = t->error_message.p ? t->error_message : SLICE(err_text(err));
-    }
+    each (emitted, o->records)
+        if (emitted->record.type == RECORD_PARTITION)
+            emitted->record.partition.leader_epoch = in->leader_epoch;
+    if (!s->is_creating)
+        report_creations(&s->created, out);
 }
 
 static void emit_setting(struct ctl_out *o, enum config_resource type, struct slice resource,
@@ -194,33 +248,45 @@ static void emit_setting(struct ctl_out *o, enum config_resource type, struct sl
                               .value = value};
 }
 
+/* Returns true if the cluster already has the setting, quota, user or ACL that the record would add. A
+ * restore leaves those as they are. */
 static bool has_counterpart(const struct image *tip, const struct meta_record *r)
 {
-    if (r->type == RECORD_CONFIG)
-        return image_config_slice(tip, (enum config_resource)r->config.resource_type, r->config.resource_name,
-                                  r->config.name)
-            .p;
+    if (r->type == RECORD_CONFIG) {
+        const enum config_resource type = (enum config_resource)r->config.resource_type;
+
+        return image_config_slice(tip, type, r->config.resource_name, r->config.name).p != NULL;
+    }
     if (r->type == RECORD_QUOTA)
-        return image_quota(tip, r->quota.of, r->quota.name);
+        return image_quota(tip, r->quota.of, r->quota.name) != NULL;
     if (r->type == RECORD_SCRAM)
         return image_scram(tip, r->scram.name, SCRAM_SHA_256) ||
                image_scram(tip, r->scram.name, SCRAM_SHA_512);
     return acl_has_duplicate(tip, &r->acl);
 }
 
-/* A user's two credentials go into one batch, so that a user who exists has both. */
+/* Returns true if `r` is the second SCRAM credential of the user whose first credential is `previous`. */
+static bool is_second_credential(const struct meta_record *previous, const struct meta_record *r)
+{
+    if (previous->type != RECORD_SCRAM || r->type != RECORD_SCRAM)
+        return false;
+    return slice_eq(r->scram.name, previous->scram.name) && r->scram.mechanism > previous->scram.mechanism;
+}
+
+/* Writes those of the request's records that the cluster lacks. A user's two credentials go into one batch,
+ * because a repeated request skips a user who has either credential. */
 static void add_records(const struct image *tip, const struct meta_record *v, int n, struct ctl_out *o)
 {
     for (int i = 0; i < n; i++) {
-        const bool is_glued = i > 0 && v[i].type == RECORD_SCRAM && v[i - 1].type == RECORD_SCRAM &&
-                              slice_eq(v[i].scram.name, v[i - 1].scram.name) &&
-                              v[i].scram.mechanism > v[i - 1].scram.mechanism;
+        const bool is_glued = i > 0 && is_second_credential(&v[i - 1], &v[i]);
 
         if (!has_counterpart(tip, &v[i]))
             *ctl_emit(o, v[i].type, is_glued) = v[i];
     }
 }
 
+/* Returns the topic's restore.point without the prefix DAMAGED, and sets *is_damaged if it has that prefix.
+ * The result is empty for a topic that is open to clients. */
 static struct slice point_of_topic(const struct image *tip, const struct image_topic *t, bool *is_damaged)
 {
     const struct slice value = image_config(tip, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT);
@@ -229,22 +295,36 @@ static struct slice point_of_topic(const struct image *tip, const struct image_t
     return *is_damaged ? slice_of(value.p + strlen(DAMAGED), value.len - strlen(DAMAGED)) : value;
 }
 
-/* Only the registry's topic can be closed, because only that is ever replaced. */
+/* Applies the request's action to an existing topic, by changing the topic's restore.point. A topic that is
+ * being restored from another point stays as it is. */
 static void change_topic(const struct image *tip, const request *in, const struct image_topic *t,
                          struct ctl_out *o)
 {
     bool is_damaged;
     const struct slice point = point_of_topic(tip, t, &is_damaged);
-    const char *marked = arena_printf(o->work, DAMAGED "%s", arena_str(o->work, in->point));
+    const bool is_of_this_point = slice_eq(point, in->point);
+    const char *damaged_point = arena_printf(o->work, DAMAGED "%s", arena_str(o->work, in->point));
 
-    if (in->action == RESTORE_OPEN && (slice_eq(point, in->point) || slice_is(point, TO_BE_REPLACED)))
-        emit_setting(o, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT, SLICE_NULL);
-    else if (in->action == RESTORE_CLOSE && point.len == 0 && slice_is(t->name, REGISTRY_TOPIC))
-        emit_setting(o, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT, SLICE(TO_BE_REPLACED));
-    else if (in->action == RESTORE_MARK_DAMAGED && !is_damaged && slice_eq(point, in->point))
-        emit_setting(o, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT, SLICE(marked));
+    switch (in->action) {
+    case RESTORE_OPEN:
+        if (is_of_this_point || slice_is(point, TO_BE_REPLACED))
+            emit_setting(o, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT, SLICE_NULL);
+        break;
+    case RESTORE_CLOSE: /* only the registry's topic is ever replaced, so no other topic can be closed */
+        if (point.len == 0 && slice_is(t->name, REGISTRY_TOPIC))
+            emit_setting(o, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT, SLICE(TO_BE_REPLACED));
+        break;
+    case RESTORE_MARK_DAMAGED:
+        if (is_of_this_point && !is_damaged)
+            emit_setting(o, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT, SLICE(damaged_point));
+        break;
+    default:
+        break;
+    }
 }
 
+/* Writes the records of the decision's first step: the cluster's new stage, the request's own records, and
+ * the changes of existing topics. Also prepares the creation of new topics. */
 static void begin_changes(const struct image *tip, const request *in, const response *now, struct ctl_out *o)
 {
     if (in->stage > now->stage) {
@@ -265,6 +345,7 @@ static void begin_changes(const struct image *tip, const request *in, const resp
 
 /* ---- the response ---- */
 
+/* Tells the restore where a topic stands: its restore point, and the leader of each partition. */
 static void describe_topic(const struct image *tip, const struct image_topic *t,
                            struct RestoreMetadataResponse_Topic *out, struct ctl_out *o)
 {
@@ -278,7 +359,7 @@ static void describe_topic(const struct image *tip, const struct image_topic *t,
     out->leaders.v = arena_array(o->arena, int32_t, t->partitions.count + 1);
     for (const struct image_partition *p; (p = image_partitions_next(&it));)
         out->leaders.v[out->leaders.n++] = p->leader;
-    o->cost += 1 + out->leaders.n / 100;
+    o->cost += 1 + out->leaders.n / 100; /* listing a hundred leaders costs as much as one record */
 }
 
 void decide_restore(const struct image *tip, const void *request_in, void *response_out, struct ctl_out *o)
@@ -296,12 +377,16 @@ void decide_restore(const struct image *tip, const void *request_in, void *respo
             return;
         out->principal = o->user.name.len ? arena_copy(o->arena, o->user.name) : SLICE("ANONYMOUS");
         PROTO_ARRAY_NEW(o->arena, RestoreMetadataResponse_Topic, out->topics, in->topics.n);
+        /* A request for an earlier stage comes late, and changes nothing. The restore of a single topic has
+         * no stage. */
         if (!in->stage || in->stage >= out->stage)
             begin_changes(tip, in, out, o);
     }
     if (s->is_creating)
         continue_creating(tip, in, out, o);
-    o->more |= o->records.n > 0; /* the next step's tip has them */
+    /* The response describes the cluster after the change, and only the next step's tip has this step's
+     * records. */
+    o->more |= o->records.n > 0;
     if (o->more)
         return;
     for (; s->described < in->topics.n && !ctl_pause(o); s->described++) {

@@ -1,13 +1,15 @@
-/* Decides AlterTier, and what a change of settings means for tiered storage. Any copy of a request may arrive
- * at any later time.
+/* Decides AlterTier, and what a change of settings means for tiered storage. A partition's *tier* is what the
+ * metadata knows about its records in the bucket (kinds/tiers.h). Any copy of a request may arrive at any
+ * later time, so these rules keep an old request from doing harm:
  *
- * 1. Only the leader changes a tier, in its current epoch. It never lowers the start or the end.
- * 2. A catalog replaces only the one that it was made from.
- * 3. Objects that nothing names are removed after a grace period. So a request that names new ones has a
- *    deadline on this controller's clock.
- * 4. Turning tiering off begins a new leader epoch, so that no earlier request counts when it is turned on
- *    again.
- * 5. An operator's tool may install any catalog, with any offsets. Rules 2 and 3 hold for it too. */
+ * 1. Only the leader changes a tier, in its current leader epoch. The leader never lowers the tier's start or
+ *    end.
+ * 2. A catalog replaces only the catalog that it was made from.
+ * 3. Objects that no metadata names are removed from the bucket after a grace period. So a request that names
+ *    new objects has a deadline on this controller's clock.
+ * 4. Turning tiering off begins a new leader epoch, so that no earlier request counts when tiering is turned
+ *    on again.
+ * 5. An operator's tool may install any catalog, with any offsets. Rules 2 and 3 hold for that tool too. */
 #include "metadata/kinds/tiers.h"
 #include "base/text/text.h"
 #include "metadata/decide/decide.h"
@@ -18,12 +20,14 @@
 
 /* ---- AlterTier ---- */
 
+/* Returns the partition's tier after the change `c`. `old` is NULL if the partition has no tier yet. A change
+ * without a catalog only raises the start offset. */
 static struct TierRecord changed_tier(const struct image_tier *old, const struct AlterTierRequest_Change *c,
                                       bool is_of_leader)
 {
     struct TierRecord now = old ? tier_record(old) : (struct TierRecord){0};
-    const bool may_lower = !is_of_leader && c->catalog.len > 0;
-    const int64_t start = may_lower || c->start > now.start ? c->start : now.start;
+    const bool may_lower = !is_of_leader && c->catalog.len > 0; /* rule 5 */
+    const int64_t start = may_lower ? c->start : max(c->start, now.start);
 
     if (c->catalog.len > 0)
         now = (struct TierRecord){.end = c->end,
@@ -34,15 +38,28 @@ static struct TierRecord changed_tier(const struct image_tier *old, const struct
                                   .oldest_end = c->oldest_end,
                                   .oldest_bytes = c->oldest_bytes,
                                   .oldest_timestamp = c->oldest_timestamp};
-    if (start >= now.end)
+    if (start >= now.end) /* all tiered records are deleted, so the tier has no catalog any more */
         now = (struct TierRecord){.end = start, .catalog = SLICE(""), .last_epoch = -1};
     now.topic_id = c->topic_id;
     now.partition_id = c->partition_id;
     now.start = start;
-    now.is_first_start = old ? old->is_first_start && start == old->start : c->is_first_start;
+    if (old)
+        now.is_first_start = old->is_first_start && start == old->start;
+    else
+        now.is_first_start = c->is_first_start;
     return now;
 }
 
+/* Returns true if the tier `old` already has what the change asks for, as when a request is sent twice. */
+static bool is_already_applied(const struct image_tier *old, const struct AlterTierRequest_Change *c)
+{
+    const bool keeps_catalog = c->catalog.len == 0 || slice_eq(c->catalog, old->catalog);
+
+    return keeps_catalog && c->start <= old->start;
+}
+
+/* Checks the change of one partition's tier, and writes its record. `broker` is the partition's leader, or -1
+ * for an operator's tool. */
 static enum err alter_one_tier(const struct image *tip, int32_t broker,
                                const struct AlterTierRequest_Change *c, struct ctl_out *o)
 {
@@ -57,23 +74,30 @@ static enum err alter_one_tier(const struct image *tip, int32_t broker,
         return E_UNKNOWN_TOPIC_OR_PARTITION;
     if (!topic_is_tiered(tip, topic->name))
         return E_INVALID_CONFIG;
-    if (is_of_leader && (broker != p->leader || c->leader_epoch != p->leader_epoch))
+    const bool is_current_leader = broker == p->leader && c->leader_epoch == p->leader_epoch;
+
+    if (is_of_leader && !is_current_leader) /* rule 1 */
         return E_FENCED_LEADER_EPOCH;
-    if (old && c->is_first_start) /* it would delete what a tool has just installed */
+    /* A first start only creates a tier. On an existing tier, it could delete what a tool has just
+     * installed. */
+    if (old && c->is_first_start)
         return E_OK;
-    if (old && c->start <= old->start && (c->catalog.len == 0 || slice_eq(c->catalog, old_catalog)))
-        return E_OK; /* it was sent before */
-    if (c->catalog.len > 0 && !slice_eq(c->old_catalog, old_catalog))
+    if (old && is_already_applied(old, c))
+        return E_OK;
+    if (c->catalog.len > 0 && !slice_eq(c->old_catalog, old_catalog)) /* rule 2 */
         return E_INVALID_UPDATE_VERSION;
-    if ((is_of_leader && old && r.tier.end < old->end) || image_check_record(tip, &r, o->work))
+    if (is_of_leader && old && r.tier.end < old->end) /* rule 1 */
         return E_INVALID_REQUEST;
-    if (r.tier.catalog.len > 0) /* replay frees the old one */
+    if (image_check_record(tip, &r, o->work))
+        return E_INVALID_REQUEST;
+    if (r.tier.catalog.len > 0) /* it may point into the old tier, which replay frees */
         r.tier.catalog = arena_copy(o->work, r.tier.catalog);
     *ctl_emit(o, RECORD_TIER, false) = r;
     return E_OK;
 }
 
-/* The tip doesn't have the records of this step yet. */
+/* Returns true if this step has already written a record for the partition. The tip lacks that record, so a
+ * second change would be checked against an outdated tier. */
 static bool has_changed_in_step(const struct ctl_out *o, const struct AlterTierRequest_Change *c)
 {
     each (record, o->records) {
@@ -89,24 +113,31 @@ void decide_alter_tier(const struct image *tip, const void *in, void *out, struc
 {
     const struct AlterTierRequest *req = in;
     struct AlterTierResponse *resp = out;
-    const bool is_late =
-        req->deadline_ms && (req->controller_epoch != o->epoch || o->now_ms > req->deadline_ms);
+    /* A deadline is a time on one controller's clock, so it also ends with that controller's epoch (rule
+     * 3). */
+    const bool is_past_deadline = req->controller_epoch != o->epoch || o->now_ms > req->deadline_ms;
+    const bool is_late = req->deadline_ms != 0 && is_past_deadline;
 
-    if (!o->state) {
+    if (!o->state) { /* the results so far are the decision's whole state */
         resp->results.v = o->state = arena_array(o->arena, *resp->results.v, req->changes.n + 1);
         resp->results.n = 0;
     }
     while (resp->results.n < req->changes.n && !ctl_pause(o)) {
         const struct AlterTierRequest_Change *c = &req->changes.v[resp->results.n];
+        enum err err;
 
         o->cost++;
-        resp->results.v[resp->results.n++] =
-            err_wire(is_late                     ? E_REQUEST_TIMED_OUT
-                     : has_changed_in_step(o, c) ? E_INVALID_REQUEST
-                                                 : alter_one_tier(tip, req->broker_id, c, o));
+        if (is_late)
+            err = E_REQUEST_TIMED_OUT;
+        else if (has_changed_in_step(o, c))
+            err = E_INVALID_REQUEST;
+        else
+            err = alter_one_tier(tip, req->broker_id, c, o);
+        resp->results.v[resp->results.n++] = err_wire(err);
     }
-    /* The other nodes count a change of the voters in their images' offsets. This one does so only with its
-     * next record. */
+    /* The requester waits for an image with the offset in the response. The other nodes count a change of the
+     * voters in their images' offsets, but this node does so only with its next record. So a record that
+     * changes nothing brings the offsets into line again. */
     if (o->records.n == 0 && tip->offset < o->base_offset - 1)
         ctl_emit(o, RECORD_NO_OP, false);
     resp->now_ms = o->now_ms;
@@ -116,6 +147,8 @@ void decide_alter_tier(const struct image *tip, const void *in, void *out, struc
 
 /* ---- settings; config/alter.c has the rules that need no metadata ---- */
 
+/* Returns the value that the setting `name` has after the `n` changes in `v`, if its value is `now` before
+ * them. */
 static struct slice value_after(struct slice now, const char *name, const struct config_change *v, int n)
 {
     for (int i = 0; i < n; i++)
@@ -135,6 +168,9 @@ static bool names_compaction(struct slice policy)
     return policy.p && memmem(policy.p, policy.len, "compact", strlen("compact"));
 }
 
+/* Checks the changes of a topic's settings. Turning tiered storage off deletes the topic's records in the
+ * bucket, so the operator must confirm that. A topic with tiered storage must not inherit compaction from the
+ * brokers' default, and needs weir.version 2. */
 static struct api_error check_topic_tiering(const struct image *tip, struct ctl_out *o, struct slice topic,
                                             const struct config_change *v, int n)
 {
@@ -149,8 +185,11 @@ static struct api_error check_topic_tiering(const struct image *tip, struct ctl_
                          "remote storage and delete all remote data, please set "
                          "`remote.storage.enable=false,remote.log.delete.on.disable=true`.");
     }
-    if (names_compaction(image_config(tip, CONFIG_BROKER, SLICE(""), "log.cleanup.policy")) &&
-        !value_after(image_config(tip, CONFIG_TOPIC, topic, "cleanup.policy"), "cleanup.policy", v, n).p)
+    const struct slice default_policy = image_config(tip, CONFIG_BROKER, SLICE(""), "log.cleanup.policy");
+    const struct slice own_policy =
+        value_after(image_config(tip, CONFIG_TOPIC, topic, "cleanup.policy"), "cleanup.policy", v, n);
+
+    if (!own_policy.p && names_compaction(default_policy))
         return api_error(o, E_INVALID_CONFIG, TIERED_POLICY_TEXT);
     if (image_feature(tip, FEATURE_WEIR) < WEIR_VERSION_TIERS)
         return api_error(o, E_INVALID_CONFIG,
@@ -159,6 +198,8 @@ static struct api_error check_topic_tiering(const struct image *tip, struct ctl_
     return API_OK;
 }
 
+/* Checks the changes of the brokers' settings. Compaction can't become the default policy while a topic with
+ * tiered storage would inherit that policy. */
 static struct api_error check_default_policy(const struct image *tip, struct ctl_out *o,
                                              const struct config_change *v, int n)
 {
@@ -181,9 +222,11 @@ static struct api_error check_default_policy(const struct image *tip, struct ctl
 struct api_error check_tiering(const struct image *tip, struct ctl_out *o, enum config_resource type,
                                struct slice resource, const struct config_change *v, int n)
 {
-    return type == CONFIG_TOPIC    ? check_topic_tiering(tip, o, resource, v, n)
-           : type == CONFIG_BROKER ? check_default_policy(tip, o, v, n)
-                                   : API_OK;
+    if (type == CONFIG_TOPIC)
+        return check_topic_tiering(tip, o, resource, v, n);
+    if (type == CONFIG_BROKER)
+        return check_default_policy(tip, o, v, n);
+    return API_OK;
 }
 
 void emit_tier_removal(const struct image *tip, struct ctl_out *o, const struct image_topic *t,
@@ -193,7 +236,7 @@ void emit_tier_removal(const struct image *tip, struct ctl_out *o, const struct 
 
     ctl_emit(o, RECORD_REMOVE_TIER, false)->remove_tier =
         (struct RemoveTierRecord){.topic_id = t->id, .partition_id = change.index};
-    change.leader = p->leader;
+    change.leader = p->leader; /* naming the leader again begins a new leader epoch (rule 4) */
     if (p->leader >= 0)
         ctl_emit(o, RECORD_PARTITION_CHANGE, true)->partition_change = change;
 }

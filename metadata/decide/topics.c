@@ -15,6 +15,8 @@
 /* The first versions of CreateTopics and CreatePartitions whose clients know THROTTLING_QUOTA_EXCEEDED. */
 enum { CREATE_STRICT_SINCE = 6, GROW_STRICT_SINCE = 3 };
 enum { PARTITIONS_PER_REQUEST_MAX = 10000 };
+/* Checking this many manual assignments, or counting this many names, costs as much as one record. */
+enum { CHECKED_PER_COST = 8, COUNTED_PER_COST = 16 };
 
 typedef struct CreateTopicsRequest_CreatableTopic new_topic;
 typedef struct CreateTopicsResponse_CreatableTopicResult new_topic_result;
@@ -45,194 +47,224 @@ struct api_error check_topic_name(struct ctl_out *o, struct slice name)
 
 /* ---- new partitions ---- */
 
-/* The new partitions of one topic that must still be written: next … end - 1. */
+/* The new partitions of one topic. Those from `next` to `end` - 1 must still be written. */
 struct new_partitions {
     struct uuid topic;
     struct slice owner;
+    int first; /* the number of the first new partition */
     int next;
     int end;
     int factor;
-    int first;                /* the index of the first one */
-    struct placer *placer;    /* chooses their replicas, unless manual is set */
-    const struct ids *manual; /* the replicas that the request names, from `first` on */
-    bool kept;                /* `placer` is in memory that lasts for all steps */
+    const struct ids *manual; /* the replicas that the request names, from partition `first` on; or NULL */
+    struct placer *placer;    /* chooses the replicas unless `manual` is set */
+    bool is_placer_kept;      /* `placer` is in memory that lasts for all steps */
 };
 
-/* Writes new partitions until the step ends. Returns true when all are written. A topic's first partition is
- * in the same batch as the topic. */
+static struct ids next_replicas(struct new_partitions *s, struct ctl_out *o)
+{
+    if (s->manual)
+        return s->manual[s->next - s->first];
+    int32_t *v = arena_array(o->work, int32_t, s->factor);
+
+    placer_next(s->placer, v);
+    return (struct ids){v, s->factor};
+}
+
+/* Writes new partitions until the step has done enough work. Returns true when all are written. A topic's
+ * partition 0 is in the same step and batch as the topic, so that no image has a topic without a
+ * partition. */
 static bool write_partitions(const struct image *tip, struct new_partitions *s, struct ctl_out *o)
 {
-    while (s->next < s->end) {
-        struct ids replicas;
+    for (; s->next < s->end; s->next++) {
+        const bool follows_topic = s->next == 0;
 
-        if (s->next > 0 && ctl_pause(o)) {
-            s->placer = s->manual || s->kept ? s->placer : placer_copy(s->placer, o->arena);
-            s->kept = true;
+        if (!follows_topic && ctl_pause(o)) {
+            if (!s->manual && !s->is_placer_kept) /* the placer is in o->work, which the next step empties */
+                s->placer = placer_copy(s->placer, o->arena);
+            s->is_placer_kept = true;
             return false;
         }
-        if (s->manual) {
-            replicas = s->manual[s->next - s->first];
-        } else {
-            int32_t *v = arena_array(o->work, int32_t, s->factor);
+        const struct ids replicas = next_replicas(s, o);
+        const bool has_leader = partition_emit(tip, o, s->topic, s->next, replicas, s->owner, follows_topic);
 
-            placer_next(s->placer, v);
-            replicas = (struct ids){v, s->factor};
-        }
-        ASSERT(partition_emit(tip, o, s->topic, s->next, replicas, s->owner, s->next == 0));
-        s->next++;
+        ASSERT(has_leader); /* the placer, and the check of a manual assignment, ensure an active broker */
     }
     return true;
 }
 
-/* Replicas that a request names for the partitions of one topic, checked in steps; v == NULL: not begun. */
+/* The replicas that a request names for the new partitions of one topic. They are checked in steps. */
 struct manual_assignment {
-    struct ids *v; /* by index, from `first` on */
+    struct ids *v; /* v[i] is for partition `first` + i; NULL until the check has begun */
     int n;
     int first;
-    int factor; /* replicas that each partition must have; -1: the first partition decides */
-    int checked;
-    struct api_error e;
+    int factor;         /* how many replicas each partition must have; with -1, the first one decides */
+    int checked;        /* how many of the request's assignments are checked */
+    struct api_error e; /* the first error */
 };
 
-static void manual_assignment_init(struct manual_assignment *h, struct ctl_out *o, int n, int first,
+/* Returns the replicas in assignment number `i` of a request's topic, and sets *index to their place in
+ * manual_assignment.v. Each of the two APIs has such a function. */
+typedef struct ids (*assignment_fn)(const void *topic, int i, int *index);
+
+static void manual_assignment_init(struct manual_assignment *manual, struct ctl_out *o, int n, int first,
                                    int factor)
 {
-    *h = (struct manual_assignment){.n = n, .first = first, .factor = factor};
-    h->v = arena_array(o->arena, *h->v, n + 1);
+    *manual = (struct manual_assignment){.n = n, .first = first, .factor = factor};
+    manual->v = arena_array(o->arena, *manual->v, n + 1);
 }
 
+/* Checks the replicas that a request names for one partition, and stores them in manual->v[index]. An index
+ * out of range leaves another place empty, which continue_manual_check() reports at its end. */
 static struct api_error check_manual_partition(const struct image *tip, struct ctl_out *o,
-                                               struct manual_assignment *h, int index, struct ids replicas)
+                                               struct manual_assignment *manual, int index,
+                                               struct ids replicas)
 {
-    bool known = index >= 0 && index < h->n;
-    struct api_error e;
+    const bool is_in_range = index >= 0 && index < manual->n;
 
-    if (known && h->v[index].n)
+    if (is_in_range && manual->v[index].n)
         return api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
                          "Found multiple manual partition assignments for partition %d", index);
-    e = check_manual_assignment(tip, o, replicas, (struct ids){0}, h->factor);
+    const struct api_error e = check_manual_assignment(tip, o, replicas, (struct ids){0}, manual->factor);
+
     if (e.err)
         return e;
-    h->factor = replicas.n;
-    if (known)
-        h->v[index] = replicas;
-    each_value (replica, replicas)
+    manual->factor = replicas.n;
+    if (is_in_range)
+        manual->v[index] = replicas;
+    each_value (replica, replicas) /* a new partition needs a leader */
         if (broker_is_active(tip, replica))
             return API_OK;
     return api_error(
         o, E_INVALID_REPLICA_ASSIGNMENT,
         "All brokers specified in the manual partition assignment for partition %d are fenced or "
         "in controlled shutdown.",
-        h->first + index);
+        manual->first + index);
 }
 
-/* Continues to check a manual assignment. Returns true when all partitions are checked, or when h->e has an
- * error. */
-static bool continue_manual_check(const struct image *tip, struct ctl_out *o, struct manual_assignment *h,
-                                  struct ids (*of)(const void *topic, int i, int *index), const void *topic)
+/* Continues to check a manual assignment. Returns true when all partitions are checked, or when manual->e has
+ * an error. Returns false if the step has ended before that. */
+static bool continue_manual_check(const struct image *tip, struct ctl_out *o,
+                                  struct manual_assignment *manual, assignment_fn assignment_at,
+                                  const void *topic)
 {
-    for (; h->checked < h->n && !h->e.err; h->checked++) {
-        struct ids replicas;
-        int index;
-
+    for (; manual->checked < manual->n && !manual->e.err; manual->checked++) {
         if (ctl_pause(o))
             return false;
-        o->cost += h->checked % 8 == 0;
-        replicas = of(topic, h->checked, &index);
-        h->e = check_manual_partition(tip, o, h, index, replicas);
+        o->cost += manual->checked % CHECKED_PER_COST == 0;
+        int index;
+        const struct ids replicas = assignment_at(topic, manual->checked, &index);
+
+        manual->e = check_manual_partition(tip, o, manual, index, replicas);
     }
-    for (int i = 0; i < h->n && !h->e.err; i++)
-        if (h->v[i].n == 0)
-            h->e = api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
-                             "partitions should be a consecutive 0-based integer sequence");
+    for (int i = 0; i < manual->n && !manual->e.err; i++)
+        if (manual->v[i].n == 0)
+            manual->e = api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
+                                  "partitions should be a consecutive 0-based integer sequence");
     return true;
 }
 
 /* ---- CreateTopics ---- */
 
-enum { TOPICS_COMPARED_PER_RECORD = 32 }; /* they take about as long */
+enum { TOPICS_COMPARED_PER_COST = 32 }; /* comparing this many names costs as much as one record */
 
+/* Refuses a name that differs from an existing topic's name only in case, while the disk of some broker
+ * ignores case (letter_case.h). */
 static struct api_error check_letter_case(const struct image *tip, struct ctl_out *o, struct slice name)
 {
     const struct image_broker *b = broker_that_ignores_case(tip);
-    const struct image_topic *other = b ? topic_in_other_case(tip, name, -1, 0) : NULL;
 
-    if (b)
-        o->cost += (int)(tip->topics.count / TOPICS_COMPARED_PER_RECORD);
-    return other ? api_error(o, E_INVALID_TOPIC_EXCEPTION,
-                             "Topic '%.*s' collides with existing topic %.*s, because the disk of broker %d "
-                             "ignores the case of names.",
-                             QUOTED(name), QUOTED(other->name), b->reg.id)
-                 : API_OK;
+    if (!b)
+        return API_OK;
+    const struct image_topic *other = topic_in_other_case(tip, name, -1, 0);
+
+    o->cost += (int)(tip->topics.count / TOPICS_COMPARED_PER_COST);
+    if (!other)
+        return API_OK;
+    return api_error(o, E_INVALID_TOPIC_EXCEPTION,
+                     "Topic '%.*s' collides with existing topic %.*s, because the disk of broker %d "
+                     "ignores the case of names.",
+                     QUOTED(name), QUOTED(other->name), b->reg.id);
 }
 
+/* Checks that a new topic's name is valid, is free, and can't be confused with another topic's name. */
 static struct api_error check_new_name(const struct image *tip, struct ctl_out *o, struct slice name)
 {
-    struct api_error e = check_topic_name(o, name);
-    struct slice other;
+    const struct api_error e = check_topic_name(o, name);
 
     if (e.err)
         return e;
     if (image_topic_by_name(tip, name))
         return api_error(o, E_TOPIC_ALREADY_EXISTS, "Topic '%.*s' already exists.", QUOTED(name));
-    other = image_name_collision(tip, name);
+    const struct slice other = image_name_collision(tip, name);
+
     if (other.p)
         return api_error(o, E_INVALID_TOPIC_EXCEPTION, "Topic '%.*s' collides with existing topic: %.*s",
                          QUOTED(name), QUOTED(other));
     return check_letter_case(tip, o, name);
 }
 
-/* The value of a new topic's setting and its source, for CreateTopics' response. Dynamic settings come before
- * static ones. */
-static struct slice effective_config(const struct image *tip, struct ctl_out *o,
-                                     const struct config_change *v, int n, const struct ctl_topic_config *row,
-                                     int8_t *source)
-{
-    char id[16];
-    struct slice value;
+/* Kafka's numbers for the source of a setting's value. The static sources follow, from FIRST_STATIC_SOURCE
+ * on. */
+enum { DYNAMIC_TOPIC_CONFIG = 1, DYNAMIC_BROKER_CONFIG, DYNAMIC_DEFAULT_BROKER_CONFIG, FIRST_STATIC_SOURCE };
 
+struct sourced_value {
+    struct slice value;
+    int8_t source;
+};
+
+/* Returns the value that the setting `row` has for a new topic, for the response of CreateTopics. The value
+ * comes from the first source that has one: the `n` settings `v` of the request, this node's dynamic
+ * settings, the dynamic default of all brokers, or the static settings and Kafka's default. */
+static struct sourced_value effective_config(const struct image *tip, struct ctl_out *o,
+                                             const struct config_change *v, int n,
+                                             const struct ctl_topic_config *row)
+{
     for (int i = 0; i < n; i++)
         if (slice_eq(v[i].name, row->name) && v[i].value.p)
-            return *source = 1, v[i].value; /* DYNAMIC_TOPIC_CONFIG */
+            return (struct sourced_value){v[i].value, DYNAMIC_TOPIC_CONFIG};
     if (row->broker_name) {
-        int len = snprintf(id, sizeof(id), "%d", o->rules->node_id);
+        char id[16];
+        const int len = snprintf(id, sizeof(id), "%d", o->rules->node_id);
+        struct slice value = image_config(tip, CONFIG_BROKER, slice_of(id, (size_t)len), row->broker_name);
 
-        value = image_config(tip, CONFIG_BROKER, slice_of(id, (size_t)len), row->broker_name);
         if (value.p)
-            return *source = 2, value; /* DYNAMIC_BROKER_CONFIG */
+            return (struct sourced_value){value, DYNAMIC_BROKER_CONFIG};
         value = image_config(tip, CONFIG_BROKER, SLICE(""), row->broker_name);
         if (value.p)
-            return *source = 3, value; /* DYNAMIC_DEFAULT_BROKER_CONFIG */
+            return (struct sourced_value){value, DYNAMIC_DEFAULT_BROKER_CONFIG};
     }
-    *source = row->source;
-    return row->value;
+    return (struct sourced_value){row->value, row->source};
 }
 
-/* All settings of topics. A request lists them only once, because that takes far longer than creating a
- * topic. */
+/* All settings that a topic can have. They are listed only once for a whole request, because listing them
+ * takes far longer than creating a topic. */
 typedef VECTOR(struct ctl_topic_config) config_rows;
 
+/* Puts the value of every topic setting into a new topic's result. `v` has the `n` settings that the request
+ * gives that topic. The first call fills `rows`. */
 static void describe_configs(const struct image *tip, struct ctl_out *o, config_rows *rows,
                              const struct config_change *v, int n, new_topic_result *result)
 {
-    struct ctl_topic_config row;
-
     if (rows->n == 0)
-        while (o->rules->topic_config(o->rules->arg, rows->n, &row))
+        for (struct ctl_topic_config row; o->rules->topic_config(o->rules->arg, rows->n, &row);)
             *vector_add(o->arena, rows) = row;
     PROTO_ARRAY_NEW(o->arena, CreateTopicsResponse_CreatableTopicConfigs, result->configs, rows->n);
     o->cost += rows->n / 2;
     for (int i = 0; i < rows->n; i++) {
+        const struct ctl_topic_config *row = &rows->v[i];
+        const struct sourced_value found = effective_config(tip, o, v, n, row);
         struct CreateTopicsResponse_CreatableTopicConfigs *c = &result->configs.v[i];
 
-        row = rows->v[i];
-        c->name = row.name;
-        c->value = effective_config(tip, o, v, n, &row, &c->config_source);
-        c->is_sensitive = row.sensitive;
-        if (row.sensitive)
+        c->name = row->name;
+        c->config_source = found.source;
+        c->is_sensitive = row->sensitive;
+        /* A dynamic value points into the tip or the request, and the response may outlive both. */
+        if (row->sensitive)
             c->value = SLICE_NULL;
-        else if (c->config_source < 4) /* lent by the image or the request: the response may outlive both */
-            c->value = arena_copy(o->arena, c->value);
+        else if (found.source < FIRST_STATIC_SOURCE)
+            c->value = arena_copy(o->arena, found.value);
+        else
+            c->value = found.value;
     }
 }
 
@@ -245,12 +277,13 @@ static struct ids new_topic_replicas(const void *topic, int i, int *index)
     return (struct ids){a->broker_ids.v, a->broker_ids.n};
 }
 
+/* Fills `s` with the number of the new topic's partitions, and with the source of their replicas: the manual
+ * assignment, which is already checked, or else a new placer. Returns an error if the request's numbers are
+ * invalid or can't be met. */
 static struct api_error plan_new_partitions(const struct image *tip, const new_topic *t, struct ctl_out *o,
-                                            const struct manual_assignment *h, struct new_partitions *s)
+                                            const struct manual_assignment *manual, struct new_partitions *s)
 {
-    struct api_error e;
-
-    *s = (struct new_partitions){.end = h->n, .factor = h->factor, .manual = h->v};
+    *s = (struct new_partitions){.end = manual->n, .factor = manual->factor, .manual = manual->v};
     if (t->assignments.n > 0 && t->replication_factor != -1)
         return api_error(
             o, E_INVALID_REQUEST,
@@ -259,7 +292,7 @@ static struct api_error plan_new_partitions(const struct image *tip, const new_t
         return api_error(o, E_INVALID_REQUEST,
                          "A manual partition assignment was specified, but numPartitions was not set to -1.");
     if (t->assignments.n > 0)
-        return h->e;
+        return manual->e;
     if (t->replication_factor < -1 || t->replication_factor == 0)
         return api_error(o, E_INVALID_REPLICATION_FACTOR,
                          "Replication factor must be larger than 0, or -1 to use the default value.");
@@ -268,15 +301,16 @@ static struct api_error plan_new_partitions(const struct image *tip, const new_t
                          "Number of partitions was set to an invalid non-positive value.");
     s->end = t->num_partitions == -1 ? o->rules->default_partitions : t->num_partitions;
     s->factor = t->replication_factor == -1 ? o->rules->default_replication_factor : t->replication_factor;
-    e = placer_new(tip, o, s->factor, &s->placer);
+    const struct api_error e = placer_new(tip, o, s->factor, &s->placer);
+
     if (e.err)
         return api_error(o, e.err, "Unable to replicate the partition %d time(s): %.*s", s->factor,
                          QUOTED(e.text));
     return API_OK;
 }
 
-/* Copies a new topic's settings to v, which is large enough for all, and returns how many they are. If one is
- * named twice, the last counts. */
+/* Copies a new topic's settings to `v`, which is large enough for all, and returns their number. If the
+ * request names a setting twice, the last value counts. */
 static int collect_topic_configs(const new_topic *t, struct ctl_out *o, struct config_change *v)
 {
     struct map seen; /* name → its place in v */
@@ -287,8 +321,10 @@ static int collect_topic_configs(const new_topic *t, struct ctl_out *o, struct c
         struct config_change c = {config->name, config->value};
         struct config_change *at = map_get(&seen, c.name);
 
-        if (!at)
-            (void)map_put(&seen, c.name, at = &v[n++]);
+        if (!at) {
+            at = &v[n++];
+            (void)map_put(&seen, c.name, at);
+        }
         *at = c;
     }
     map_drop(&seen);
@@ -312,16 +348,18 @@ static void fill_result(const struct image *tip, struct ctl_out *o, config_rows 
     result->topic_id = s->topic;
     result->num_partitions = s->end;
     result->replication_factor = (int16_t)s->factor;
-    if (o->version >= 5)
+    if (o->version >= 5) /* older versions of the response have no settings */
         describe_configs(tip, o, rows, configs, n, result);
 }
 
+/* Returns how many partitions the request asks for, or 0 if its number is invalid. */
 static int requested_partitions(const new_topic *t, const struct ctl_out *o)
 {
-    return t->assignments.n > 0      ? t->assignments.n
-           : t->num_partitions == -1 ? o->rules->default_partitions
-           : t->num_partitions > 0   ? t->num_partitions
-                                     : 0;
+    if (t->assignments.n > 0)
+        return t->assignments.n;
+    if (t->num_partitions == -1)
+        return o->rules->default_partitions;
+    return max(t->num_partitions, 0);
 }
 
 static struct growth topic_growth(const struct image *tip, struct slice name, const struct new_partitions *s,
@@ -332,9 +370,10 @@ static struct growth topic_growth(const struct image *tip, struct slice name, co
                            .is_new = true};
 }
 
-/* Writes the topic and its settings. `to` gets its partitions, the first of which must be written next. */
+/* Checks a new topic, and writes the records of the topic and of its settings. `to` gets the topic's
+ * partitions, the first of which the caller must write next. */
 static struct api_error create_topic(const struct image *tip, const new_topic *t, struct ctl_out *o,
-                                     config_rows *rows, const struct manual_assignment *h,
+                                     config_rows *rows, const struct manual_assignment *manual,
                                      struct new_partitions *to, new_topic_result *result)
 {
     struct config_change *configs = arena_array(o->work, struct config_change, t->configs.n + 1);
@@ -345,8 +384,10 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
     if (!e.err)
         e = check_new_configs(tip, t, o, configs, n);
     if (!e.err)
-        e = plan_new_partitions(tip, t, o, h, &s);
-    if (!e.err && !topic_is_internal(t->name)) { /* the nodes need these, whoever uses them first */
+        e = plan_new_partitions(tip, t, o, manual, &s);
+    /* The nodes need the internal topics, whoever uses them first. So those have no owner, and no memory
+     * limit refuses them. */
+    if (!e.err && !topic_is_internal(t->name)) {
         s.owner = o->user.name;
         e = reserve_memory(tip, o, topic_growth(tip, t->name, &s, configs, n));
     }
@@ -368,7 +409,7 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
     return API_OK;
 }
 
-/* Does the request ask for more partitions than Kafka creates at once? */
+/* Returns true if the request asks for more partitions than Kafka creates at once. */
 static bool too_many_partitions(const struct CreateTopicsRequest *req, const struct ctl_out *o)
 {
     int64_t sum = 0;
@@ -378,25 +419,27 @@ static bool too_many_partitions(const struct CreateTopicsRequest *req, const str
     return sum > PARTITIONS_PER_REQUEST_MAX;
 }
 
-/* Estimates the size of a topic's records. */
+/* Estimates the bytes of a topic's records in the metadata log. */
 static size_t estimate_record_bytes(const new_topic *t, const struct ctl_out *o)
 {
-    enum { RECORD = 64, REPLICA = 40 };
-    const size_t record = RECORD + o->user.name.len;
-    size_t sum = (size_t)requested_partitions(t, o) * record;
-    int factor = t->replication_factor > 0 ? t->replication_factor : o->rules->default_replication_factor;
+    enum { RECORD_BYTES = 64, REPLICA_BYTES = 40 };
+    const size_t per_record = RECORD_BYTES + o->user.name.len; /* each record names its owner */
+    const size_t partitions = (size_t)requested_partitions(t, o);
+    const int factor =
+        t->replication_factor > 0 ? t->replication_factor : o->rules->default_replication_factor;
+    size_t sum = partitions * per_record;
 
     each (config, t->configs)
-        sum += record + t->name.len + config->name.len + config->value.len;
+        sum += per_record + t->name.len + config->name.len + config->value.len;
     each (assignment, t->assignments)
-        sum += (size_t)assignment->broker_ids.n * REPLICA;
+        sum += (size_t)assignment->broker_ids.n * REPLICA_BYTES;
     if (t->assignments.n <= 0)
-        sum += (size_t)requested_partitions(t, o) * (size_t)factor * REPLICA;
+        sum += partitions * (size_t)factor * REPLICA_BYTES;
     return sum;
 }
 
-/* Does a single topic need more records, or more bytes, than a batch can hold? Then it needs a transaction,
- * so that nobody sees a part of it. */
+/* Returns true if a single topic needs more records, or more bytes, than a batch can hold. The request then
+ * needs a transaction, so that nobody sees only a part of that topic. */
 static bool has_large_topic(const struct CreateTopicsRequest *req, const struct ctl_out *o)
 {
     each (topic, req->topics)
@@ -406,17 +449,19 @@ static bool has_large_topic(const struct CreateTopicsRequest *req, const struct 
     return false;
 }
 
-/* The progress of a decision that handles one topic after the other. `names` counts how often the request
- * names each topic. The count becomes 0 when the topic's result is in the response. */
+/* The progress of CreateTopics or CreatePartitions between their steps. Both first count all names of the
+ * request, to find duplicates. Then they check and write one topic after the other. */
 struct by_topic {
+    /* How often the request names each topic. A count becomes 0 once that topic's result is in the response,
+     * so that duplicates get only one result. */
     struct mentions names;
-    int counted;
-    int at;
-    bool excessive;
-    int grown; /* partitions that are added */
+    int counted;    /* topics that are counted in `names` */
+    int at;         /* the request's next topic to check */
+    bool excessive; /* CreateTopics: the request has too many partitions, so all its topics are refused */
+    int grown;      /* CreatePartitions: how many partitions the request has added so far */
     config_rows rows;
-    struct manual_assignment manual;
-    struct new_partitions new_partitions;
+    struct manual_assignment manual;      /* of the topic that is being checked */
+    struct new_partitions new_partitions; /* of the topic that is being written */
 };
 
 static struct by_topic *by_topic_new(struct ctl_out *o, int n)
@@ -433,7 +478,7 @@ static bool count_topic_mentions(struct by_topic *s, struct slice (*name)(const 
 {
     for (; s->counted < n && !ctl_pause(o); s->counted++) {
         mentions_add(&s->names, name(req, s->counted));
-        o->cost += s->counted % 16 == 0;
+        o->cost += s->counted % COUNTED_PER_COST == 0;
     }
     return s->counted == n;
 }
@@ -448,7 +493,9 @@ static struct by_topic *begin_create_topics(const struct CreateTopicsRequest *re
 {
     struct by_topic *s = by_topic_new(o, req->topics.n);
 
-    s->excessive = !o->is_restore && too_many_partitions(req, o); /* a topic may have grown in steps */
+    /* A restore has no such limit, because the old cluster's topic may have grown through several
+     * requests. */
+    s->excessive = !o->is_restore && too_many_partitions(req, o);
     if (req->validate_only)
         o->quota = NULL;
     else if (has_large_topic(req, o))
@@ -458,6 +505,8 @@ static struct by_topic *begin_create_topics(const struct CreateTopicsRequest *re
     return s;
 }
 
+/* Creates topic number `i` of the request, and puts the outcome into `result`. `times` is how often the
+ * request names that topic. */
 static void create_topic_or_refuse(const struct image *tip, const struct CreateTopicsRequest *req, int i,
                                    int times, struct by_topic *s, struct ctl_out *o, new_topic_result *result)
 {
@@ -479,30 +528,42 @@ static void create_topic_or_refuse(const struct image *tip, const struct CreateT
     api_error_set(e, &result->error_code, &result->error_message);
 }
 
+/* Continues to check the replicas that the request names for a new topic, if it names any. Returns false if
+ * the step has ended before that check is done. */
+static bool check_assigned_replicas(const struct image *tip, const new_topic *t, struct by_topic *s,
+                                    struct ctl_out *o)
+{
+    if (s->excessive || t->assignments.n <= 0)
+        return true;
+    if (!s->manual.v)
+        manual_assignment_init(&s->manual, o, t->assignments.n, 0, -1);
+    return continue_manual_check(tip, o, &s->manual, new_topic_replicas, t);
+}
+
 void decide_create_topics(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct CreateTopicsRequest *req = in;
     struct CreateTopicsResponse *resp = out;
-    struct by_topic *s = o->state ? o->state : begin_create_topics(req, resp, o);
+    struct by_topic *s = o->state;
 
+    if (!s)
+        s = begin_create_topics(req, resp, o);
     if (!count_topic_mentions(s, create_topics_name_at, req, req->topics.n, o))
         return;
+    /* Each iteration writes the partitions of the topic that was created last, and then handles the next
+     * topic. */
     while (write_partitions(tip, &s->new_partitions, o) && s->at < req->topics.n && !ctl_pause(o)) {
         const new_topic *t = &req->topics.v[s->at];
         int *times = mentions_find_count(&s->names, t->name);
 
-        if (*times == 1 && !s->excessive && t->assignments.n > 0) {
-            if (!s->manual.v)
-                manual_assignment_init(&s->manual, o, t->assignments.n, 0, -1);
-            if (!continue_manual_check(tip, o, &s->manual, new_topic_replicas, t))
-                break;
-        }
+        if (*times == 1 && !check_assigned_replicas(tip, t, s, o))
+            break;
         if (*times > 0)
             create_topic_or_refuse(tip, req, s->at, *times, s, o, &resp->topics.v[resp->topics.n++]);
         s->at++;
         *times = 0;
         s->manual = (struct manual_assignment){0};
-        if (req->validate_only)
+        if (req->validate_only) /* no partitions are placed or written */
             s->new_partitions.end = s->new_partitions.next;
     }
     resp->throttle_time_ms = mutations_delay_ms(o);
@@ -512,18 +573,19 @@ void decide_create_topics(const struct image *tip, const void *in, void *out, st
 
 /* ---- CreatePartitions ---- */
 
-typedef struct CreatePartitionsRequest_CreatePartitionsTopic grown;
+typedef struct CreatePartitionsRequest_CreatePartitionsTopic growing_topic;
 
 static struct ids added_replicas(const void *topic, int i, int *index)
 {
     const struct CreatePartitionsRequest_CreatePartitionsAssignment *a =
-        &((const grown *)topic)->assignments.v[i];
+        &((const growing_topic *)topic)->assignments.v[i];
 
     *index = i;
     return (struct ids){a->broker_ids.v, a->broker_ids.n};
 }
 
-/* Unlike Kafka, it leaves out the replicas that a move removes: the balancer may be at work at any time. */
+/* Returns the replication factor for a topic's new partitions, which is that of partition 0. Unlike in Kafka,
+ * replicas that a reassignment is removing don't count, because the balancer may be at work at any time. */
 static int replication_factor(const struct image_topic *t)
 {
     const struct image_partition *p = image_partition(t, 0);
@@ -531,71 +593,89 @@ static int replication_factor(const struct image_topic *t)
     return p->n_removing < p->n_replicas ? p->n_replicas - p->n_removing : p->n_replicas;
 }
 
-/* Checks the replicas that the request names. true: it is done, or the topic will be refused for another
- * reason. */
-static bool check_added_replicas(const struct image *tip, const grown *g, struct by_topic *s,
+/* Continues to check the replicas that the request names for a topic's new partitions, if it names any.
+ * Returns false if the step has ended before that check is done. The check is skipped if grow_topic() will
+ * refuse the topic for another reason. */
+static bool check_added_replicas(const struct image *tip, const growing_topic *requested, struct by_topic *s,
                                  struct ctl_out *o)
 {
-    const struct image_topic *t = image_topic_by_name(tip, g->name);
+    const struct image_topic *t = image_topic_by_name(tip, requested->name);
 
-    if (!t || t->partitions.count == 0 || g->assignments.n <= 0 || g->count <= 0 ||
-        (int64_t)g->count - t->partitions.count != g->assignments.n ||
-        g->assignments.n > PARTITIONS_PER_REQUEST_MAX)
-        return true; /* grow_topic() refuses it */
+    if (!t || t->partitions.count == 0)
+        return true;
+    if (requested->assignments.n <= 0 || requested->assignments.n > PARTITIONS_PER_REQUEST_MAX)
+        return true;
+    if (requested->count <= 0 || (int64_t)requested->count - t->partitions.count != requested->assignments.n)
+        return true;
     if (!s->manual.v)
-        manual_assignment_init(&s->manual, o, g->assignments.n, (int)t->partitions.count,
+        manual_assignment_init(&s->manual, o, requested->assignments.n, (int)t->partitions.count,
                                replication_factor(t));
-    return continue_manual_check(tip, o, &s->manual, added_replicas, g);
+    return continue_manual_check(tip, o, &s->manual, added_replicas, requested);
 }
 
-static struct api_error grow_topic(const struct image *tip, const grown *g, struct by_topic *all,
-                                   struct ctl_out *o)
+/* Checks the number of partitions that the request asks for, for a topic that has `count` partitions so
+ * far. */
+static struct api_error check_new_count(const growing_topic *requested, int count, const struct by_topic *all,
+                                        struct ctl_out *o)
 {
-    const struct image_topic *t = image_topic_by_name(tip, g->name);
-    struct api_error e;
-    struct new_partitions s;
-    int count;
-
-    if (!t || t->partitions.count == 0) /* it has no replication factor to continue with */
-        return api_error_plain(E_UNKNOWN_TOPIC_OR_PARTITION);
-    count = (int)t->partitions.count;
-    if (g->count == count)
+    if (requested->count == count)
         return api_error(o, E_INVALID_PARTITIONS, "Topic already has %d partition(s).", count);
-    if (g->count < count)
+    if (requested->count < count)
         return api_error(o, E_INVALID_PARTITIONS,
                          "The topic %.*s currently has %d partition(s); %d would not be an increase.",
-                         QUOTED(g->name), count, g->count);
-    if (g->count > topic_partitions_max(g->name))
+                         QUOTED(requested->name), count, requested->count);
+    if (requested->count > topic_partitions_max(requested->name))
         return api_error(o, E_INVALID_PARTITIONS,
                          "A topic with such a long name can have at most %d partitions.",
-                         topic_partitions_max(g->name));
-    if (g->count - count > PARTITIONS_PER_REQUEST_MAX - all->grown)
+                         topic_partitions_max(requested->name));
+    if (requested->count - count > PARTITIONS_PER_REQUEST_MAX - all->grown)
         return api_error(o, E_POLICY_VIOLATION,
                          "One request may add at most %d partitions. Add them in several requests.",
                          PARTITIONS_PER_REQUEST_MAX);
-    if (g->assignments.n >= 0 && g->assignments.n != g->count - count)
+    if (requested->assignments.n >= 0 && requested->assignments.n != requested->count - count)
         return api_error(
             o, E_INVALID_REPLICA_ASSIGNMENT,
             "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
-            g->count - count, g->assignments.n);
-    s = (struct new_partitions){.topic = t->id,
-                                .owner = o->user.name,
-                                .first = count,
-                                .next = count,
-                                .end = g->count,
-                                .factor = replication_factor(t),
-                                .manual = all->manual.v};
-    e = g->assignments.n >= 0 ? all->manual.e : placer_new(tip, o, s.factor, &s.placer);
-    if (!e.err)
-        e = reserve_memory(tip, o,
-                           (struct growth){.bytes = image_memory_for(
-                                               tip, topics_amount(0, (size_t)(g->count - count), s.owner)),
-                                           .is_new = true});
-    if (!e.err)
-        e = spend_mutations(o, GROW_STRICT_SINCE, g->count - count);
+            requested->count - count, requested->assignments.n);
+    return API_OK;
+}
+
+/* Checks the request to add partitions to one topic. If the request is valid, all->new_partitions gets those
+ * partitions, for the caller to write. */
+static struct api_error grow_topic(const struct image *tip, const growing_topic *requested,
+                                   struct by_topic *all, struct ctl_out *o)
+{
+    const struct image_topic *t = image_topic_by_name(tip, requested->name);
+
+    /* A topic without partitions has no replication factor to continue with. */
+    if (!t || t->partitions.count == 0)
+        return api_error_plain(E_UNKNOWN_TOPIC_OR_PARTITION);
+    const int count = (int)t->partitions.count;
+    struct api_error e = check_new_count(requested, count, all, o);
+
     if (e.err)
         return e;
-    all->grown += g->count - count;
+    const int added = requested->count - count;
+    struct new_partitions s = {.topic = t->id,
+                               .owner = o->user.name,
+                               .first = count,
+                               .next = count,
+                               .end = requested->count,
+                               .factor = replication_factor(t),
+                               .manual = all->manual.v};
+    const size_t bytes = image_memory_for(tip, topics_amount(0, (size_t)added, s.owner));
+
+    if (requested->assignments.n >= 0)
+        e = all->manual.e; /* the result of check_added_replicas() */
+    else
+        e = placer_new(tip, o, s.factor, &s.placer);
+    if (!e.err)
+        e = reserve_memory(tip, o, (struct growth){.bytes = bytes, .is_new = true});
+    if (!e.err)
+        e = spend_mutations(o, GROW_STRICT_SINCE, added);
+    if (e.err)
+        return e;
+    all->grown += added;
     all->new_partitions = s;
     return API_OK;
 }
@@ -605,7 +685,22 @@ static struct slice create_partitions_name_at(const void *req, int i)
     return ((const struct CreatePartitionsRequest *)req)->topics.v[i].name;
 }
 
-static struct by_topic *begin_create_partitions(const struct CreatePartitionsRequest *req,
+/* Returns true if a single topic gets more partitions than a batch can hold. The request then needs a
+ * transaction, so that nobody sees only some of those partitions. */
+static bool has_large_growth(const struct image *tip, const struct CreatePartitionsRequest *req)
+{
+    each (requested, req->topics) {
+        const struct image_topic *t =
+            requested->count > CTL_BATCH_MAX ? image_topic_by_name(tip, requested->name) : NULL;
+
+        if (t && requested->count - (int64_t)t->partitions.count > CTL_BATCH_MAX)
+            return true;
+    }
+    return false;
+}
+
+static struct by_topic *begin_create_partitions(const struct image *tip,
+                                                const struct CreatePartitionsRequest *req,
                                                 struct CreatePartitionsResponse *resp, struct ctl_out *o)
 {
     struct by_topic *s = by_topic_new(o, req->topics.n);
@@ -613,19 +708,11 @@ static struct by_topic *begin_create_partitions(const struct CreatePartitionsReq
     PROTO_ARRAY_NEW(o->arena, CreatePartitionsResponse_CreatePartitionsTopicResult, resp->results,
                     req->topics.n);
     resp->results.n = 0;
+    if (req->validate_only)
+        o->quota = NULL;
+    else if (has_large_growth(tip, req))
+        o->together = "CreatePartitions";
     return s;
-}
-
-/* Does a single topic get more partitions than a batch can hold? */
-static bool has_large_growth(const struct image *tip, const struct CreatePartitionsRequest *req)
-{
-    each (g, req->topics) {
-        const struct image_topic *t = g->count > CTL_BATCH_MAX ? image_topic_by_name(tip, g->name) : NULL;
-
-        if (t && g->count - (int64_t)t->partitions.count > CTL_BATCH_MAX)
-            return true;
-    }
-    return false;
 }
 
 void decide_create_partitions(const struct image *tip, const void *in, void *out, struct ctl_out *o)
@@ -634,34 +721,36 @@ void decide_create_partitions(const struct image *tip, const void *in, void *out
     struct CreatePartitionsResponse *resp = out;
     struct by_topic *s = o->state;
 
-    if (!s) {
-        s = begin_create_partitions(req, resp, o);
-        if (req->validate_only)
-            o->quota = NULL;
-        else if (has_large_growth(tip, req))
-            o->together = "CreatePartitions";
-    }
+    if (!s)
+        s = begin_create_partitions(tip, req, resp, o);
     if (!count_topic_mentions(s, create_partitions_name_at, req, req->topics.n, o))
         return;
+    /* Each iteration writes the new partitions of the topic that was checked last, and then checks the next
+     * topic. */
     while (write_partitions(tip, &s->new_partitions, o) && s->at < req->topics.n && !ctl_pause(o)) {
-        const grown *g = &req->topics.v[s->at];
-        int *times = mentions_find_count(&s->names, g->name);
-        struct CreatePartitionsResponse_CreatePartitionsTopicResult *result;
+        const growing_topic *requested = &req->topics.v[s->at];
+        int *times = mentions_find_count(&s->names, requested->name);
         struct api_error e;
 
-        if (*times == 1 && !check_added_replicas(tip, g, s, o))
+        if (*times == 1 && !check_added_replicas(tip, requested, s, o))
             break;
         s->at++;
-        if (*times == 0)
+        if (*times == 0) /* a duplicate, whose result is already in the response */
             continue;
-        e = *times > 1 ? api_error(o, E_INVALID_REQUEST, "Duplicate topic name.") : grow_topic(tip, g, s, o);
+        if (*times > 1)
+            e = api_error(o, E_INVALID_REQUEST, "Duplicate topic name.");
+        else
+            e = grow_topic(tip, requested, s, o);
         *times = 0;
         s->manual = (struct manual_assignment){0};
-        o->cost += e.err != E_OK;
-        result = &resp->results.v[resp->results.n++];
-        result->name = g->name;
+        if (e.err)
+            o->cost++;
+        struct CreatePartitionsResponse_CreatePartitionsTopicResult *result =
+            &resp->results.v[resp->results.n++];
+
+        result->name = requested->name;
         api_error_set(e, &result->error_code, &result->error_message);
-        if (req->validate_only)
+        if (req->validate_only) /* no partitions are placed or written */
             s->new_partitions.end = s->new_partitions.next;
     }
     resp->throttle_time_ms = mutations_delay_ms(o);

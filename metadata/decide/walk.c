@@ -26,7 +26,8 @@ void walk_resume(struct walk *w, const struct image *tip, struct ctl_out *o)
         return;
     w->topics = image_topics_from(tip, w->name);
     advance_to_next_topic(w, w->index);
-    ASSERT(!w->name.p || (w->topic && slice_eq(w->topic->name, w->name)));
+    if (w->name.p) /* no other decision runs between two steps, so the topic still exists */
+        ASSERT(w->topic && slice_eq(w->topic->name, w->name));
 }
 
 /* Saves the position for the next step. The topic's name is copied only if it has changed. */
@@ -39,22 +40,22 @@ static void save_position(struct walk *w, int32_t index)
 
 const struct image_partition *walk_next(struct walk *w)
 {
-    const struct image_partition *p;
-
     while (!w->over) {
-        p = image_partitions_next(&w->partitions);
-        if (p && ctl_pause(w->out)) {
+        const struct image_partition *p = image_partitions_next(&w->partitions);
+
+        if (!p) {
+            w->out->cost++;
+            advance_to_next_topic(w, 0);
+            continue;
+        }
+        if (ctl_pause(w->out)) {
             save_position(w, partition_index(p));
             return NULL;
         }
-        if (p) {
-            w->seen++;
-            w->out->cost += w->seen % SEEN_COST == 0;
-            return p;
-        }
-        w->out->cost++;
-        advance_to_next_topic(w, 0);
+        w->seen++;
+        w->out->cost += w->seen % SEEN_COST == 0;
+        return p;
     }
-    w->out->more = false;
+    w->out->more = false; /* the walk needs no further step */
     return NULL;
 }

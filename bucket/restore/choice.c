@@ -1,23 +1,36 @@
-/* Chooses the point to restore. All topics come from one point, so going back mends one topic at the cost of
- * the newest records of all. That pays for a recent loss, as in a replica of the bucket that lags behind.
- * After an older loss the restore stays with the newest point, and the topics concerned fail. So it does if
- * no older point has records of those topics, as after `weir bucket free`. */
+/* Chooses the point to restore. If the given point has lost objects, an earlier point may still have all of
+ * its own.
+ *
+ * All topics come from one point. So going back saves one topic at the cost of the newest records of all
+ * topics. That pays for a recent loss, as in a replica of the bucket that lags behind. After an older loss,
+ * the restore stays with the given point, and the damaged topics fail. It also stays if no earlier point has
+ * records of those topics, as after `weir bucket free`. */
 #include "base/text/units.h"
 #include "bucket/restore/internal.h"
 
-enum { GOING_BACK_MAX_MS = 3600000, TRIES_MAX = 12, STALE_SHOWN = 10 };
+enum {
+    GOING_BACK_MAX_MS = 3600000, /* the most that the restore gives up of all topics' newest records */
+    TRIES_MAX = 12, /* how many earlier points are audited at most; each audit reads all pages of its point */
+    STALE_SHOWN = 10, /* how many stale partitions a note names */
+};
 
+/* Makes `id` the restore's point: reads the point and its metadata, and lists its topics. After an error of
+ * the bucket, r->image is NULL. */
 static enum err read_point(struct restore *r, struct object_id id)
 {
     if (r->image)
         image_unref(r->image, &r->free_list);
     free_list_drain(&r->free_list);
     r->image = NULL;
-    r->topics.n = r->watched.n = 0;
+    r->topics.n = 0;
+    r->watched.n = 0;
     arena_reset(&r->point_arena);
-    const enum err err = point_read(&r->source, &id, &r->point_arena, &r->point)
-                             ?: point_read_receipt(&r->source, &r->point_arena, &r->point)
-                                ?: bucket_snapshot_read(&r->source, &r->point.snapshot, &r->free_list, &r->image);
+
+    enum err err = point_read(&r->source, &id, &r->point_arena, &r->point);
+    if (!err)
+        err = point_read_receipt(&r->source, &r->point_arena, &r->point);
+    if (!err)
+        err = bucket_snapshot_read(&r->source, &r->point.snapshot, &r->free_list, &r->image);
     if (err) {
         r->image = NULL;
         return err;
@@ -27,123 +40,172 @@ static enum err read_point(struct restore *r, struct object_id id)
     return r->err;
 }
 
-/* Reads the point, and finds out what it lacks. With --skip-damaged, losses.c does that instead. */
+/* Reads the point, and reports in *out which of its objects are lost. Even the loss of the point itself is no
+ * error. */
 static bool try_point(struct restore *r, struct object_id id, struct point_losses *out)
 {
     const enum err err = read_point(r, id);
 
     *out = (struct point_losses){.oldest_ms = INT64_MAX};
-    if (object_is_lost(err) && !r->err)
+    if (object_is_lost(err) && !r->err) {
         out->why = arena_str(&r->arena, SLICE(r->source.why));
-    else if (restore_check_bucket(r, &r->source, err) && !r->o.skips_damaged && r->stage < RESTORE_FINISHED)
-        return r->o.topic ? restore_survey_point(r, out) : restore_audit_point(r, out);
-    return !r->err;
+        return true;
+    }
+    if (!restore_check_bucket(r, &r->source, err))
+        return false;
+    /* With --skip-damaged, losses.c looks for the losses. A finished restore needs no objects. */
+    if (r->o.skips_damaged || r->stage >= RESTORE_FINISHED)
+        return !r->err;
+    if (r->o.topic)
+        return restore_survey_point(r, out);
+    return restore_audit_point(r, out);
 }
 
+/* Returns the time between two points, for the operator. */
 static const char *text_of_gap(struct restore *r, const struct object_id *older,
                                const struct object_id *newer)
 {
-    return text_of_duration(&r->scratch, newer->stamp.ms > older->stamp.ms
-                                             ? (newer->stamp.ms - older->stamp.ms + 999) / 1000
-                                             : 0);
+    const int64_t gap_ms = max(newer->stamp.ms - older->stamp.ms, 0);
+
+    return text_of_duration(&r->scratch, divide_rounding_up(gap_ms, 1000));
 }
 
 /* ---- partial points ---- */
 
+/* Returns the partition's topic if the partition is stale, and matters to this restore. Otherwise returns
+ * NULL. The internal topics matter, because they have the groups' offsets. */
+static const struct image_topic *topic_if_stale(const struct restore *r, const struct point_partition *p)
+{
+    const struct image_topic *topic = p->is_stale ? image_topic_by_id(r->image, p->topic) : NULL;
+
+    if (!topic)
+        return NULL;
+    return restore_find_topic(r, topic->name) || topic_is_internal(topic->name) ? topic : NULL;
+}
+
+/* Tells the operator why the point is partial, and names the first few partitions that lack records. */
 static void note_stale_partitions(struct restore *r)
 {
     const char *names = "";
-    int n = 0;
+    int n_stale = 0;
 
-    for (const struct point_partition *p = r->point.partitions.v;
-         p < r->point.partitions.v + r->point.partitions.n; p++) {
-        const struct image_topic *topic = p->is_stale ? image_topic_by_id(r->image, p->topic) : NULL;
+    each (p, r->point.partitions) {
+        const struct image_topic *topic = topic_if_stale(r, p);
 
-        if (topic && (restore_find_topic(r, topic->name) || topic_is_internal(topic->name)) &&
-            n++ < STALE_SHOWN)
-            names = arena_printf(&r->scratch, "%s%s%.*s-%d", names, n > 1 ? ", " : "", STR(topic->name),
+        if (!topic)
+            continue;
+        if (n_stale < STALE_SHOWN)
+            names = arena_printf(&r->scratch, "%s%s%.*s-%d", names, n_stale > 0 ? ", " : "", STR(topic->name),
                                  p->index);
+        n_stale++;
     }
     restore_note(r, "This point is partial: %.*s. It may have only a part of a transaction.",
                  STR(r->point.partial_why));
-    if (n > 0)
+    if (n_stale > STALE_SHOWN)
+        names = arena_printf(&r->scratch, "%s and %d more", names, n_stale - STALE_SHOWN);
+    if (n_stale > 0)
         restore_note(r,
-                     "These partitions are stale, so they lack their newest records, or all: %s%s. Groups' "
+                     "These partitions are stale, so they lack their newest records, or all: %s. Groups' "
                      "offsets beyond their ends are lowered.",
-                     names,
-                     n > STALE_SHOWN ? arena_printf(&r->scratch, " and %d more", n - STALE_SHOWN) : "");
+                     names);
 }
 
 /* ---- lost objects ---- */
 
-/* What an older point must share with the newest. */
+/* The search for an earlier point that has all its objects, and what such a point must share with the given
+ * point. */
 struct search {
-    struct point_ids points; /* from the recent past, without the newest */
+    struct point_ids points; /* the points before the given one, from `oldest_ms` on */
     int64_t oldest_ms;
-    int64_t lineage;   /* -1: unknown */
-    struct uuid topic; /* zero: any */
-    /* The topics that would fail. An older point must have records of one of them. Empty: the whole restore
-     * would fail. */
+    int64_t lineage;   /* -1 if it is unknown, because the given point can't be read */
+    struct uuid topic; /* the id of the one topic to restore; zero if any id will do */
+    /* The topics that would fail with the given point. An earlier point must have records of one of them. The
+     * list is empty if the whole restore would fail. */
     VECTOR(struct uuid) damaged;
 };
 
+/* Returns the id that the one topic to restore has in r->point, or zero if there is no such topic. */
 static struct uuid chosen_topic_id(const struct restore *r)
 {
     return r->o.topic && r->topics.n > 0 ? r->topics.v[0]->saved->id : (struct uuid){0};
 }
 
-static bool gains_records(const struct restore *r, const struct search *s)
+static bool has_records_of(const struct restore_point *point, struct uuid topic)
 {
-    for (int i = 0; i < s->damaged.n; i++) {
-        const struct point_partition *p;
+    const struct point_partition *p;
 
-        for (int32_t k = 0; (p = point_find_partition(&r->point, s->damaged.v[i], k)); k++)
-            if (p->start < p->end)
-                return true;
-    }
+    for (int32_t index = 0; (p = point_find_partition(point, topic, index)); index++)
+        if (p->start < p->end)
+            return true;
+    return false;
+}
+
+/* Returns true if r->point can take the place of the given point: it is complete, it has the same history and
+ * the same topic, and it has something that the given point has lost. */
+static bool can_replace_given_point(const struct restore *r, const struct search *s)
+{
+    const bool is_of_other_lineage = s->lineage >= 0 && r->point.lineage != s->lineage;
+    const bool has_other_topic = !uuid_is_zero(s->topic) && !uuid_eq(s->topic, chosen_topic_id(r));
+
+    if (point_is_partial(&r->point) || is_of_other_lineage || has_other_topic)
+        return false;
+    each_value (topic, s->damaged)
+        if (has_records_of(&r->point, topic))
+            return true;
     return s->damaged.n == 0;
 }
 
+/* POINT_TOO_OLD says that neither this point nor any earlier one can take the given point's place. */
 enum verdict { POINT_WHOLE, POINT_DAMAGED, POINT_TOO_OLD };
 
-/* A partial point stands for the last complete one before it. */
+/* Reads and audits the point *id. A partial point stands for the last complete point before it, and *id is
+ * then changed to that point. */
 static enum verdict judge_point(struct restore *r, const struct search *s, struct object_id *id)
 {
-    struct restore_point given;
+    struct restore_point listed;
     struct point_losses losses;
 
     arena_reset(&r->scratch);
-    if (point_read(&r->source, id, &r->scratch, &given) == E_OK && point_is_partial(&given))
-        *id = given.last_complete;
-    if (!id->kind || id->stamp.ms < s->oldest_ms || !try_point(r, *id, &losses))
+    if (point_read(&r->source, id, &r->scratch, &listed) == E_OK && point_is_partial(&listed))
+        *id = listed.last_complete;
+    if (!id->kind || id->stamp.ms < s->oldest_ms)
         return POINT_TOO_OLD;
-    if (r->image &&
-        (point_is_partial(&r->point) || (s->lineage >= 0 && r->point.lineage != s->lineage) ||
-         (!uuid_is_zero(s->topic) && !uuid_eq(s->topic, chosen_topic_id(r))) || !gains_records(r, s)))
+    if (!try_point(r, *id, &losses))
+        return POINT_TOO_OLD; /* r->err ends the search */
+    if (r->image && !can_replace_given_point(r, s))
         return POINT_TOO_OLD;
     return losses.why ? POINT_DAMAGED : POINT_WHOLE;
 }
 
-/* The points that need a lost object follow each other. So it goes back in growing steps until a point isn't
- * damaged, and then halves the distance. The result has no kind if there is no whole point. */
+/* Returns the newest of s->points that has all its objects, or an id whose `kind` is 0 if none was found.
+ *
+ * The points that need a lost object follow each other, and the loss is usually recent. So the search goes
+ * back in steps of 1, 2, 4 … points until a point isn't damaged. Then it bisects between that point and the
+ * oldest damaged one. */
 static struct object_id search_whole_point(struct restore *r, const struct search *s)
 {
     struct object_id best = {0};
-    int low = -1, high = s->points.n; /* the point at `low` isn't damaged, and the one at `high` is */
+    int low = -1;           /* the newest point that is known not to be damaged */
+    int high = s->points.n; /* the oldest point that is known to be damaged; at first the given point */
 
     for (int tries = 0; tries < TRIES_MAX && high - low > 1 && !r->err; tries++) {
-        const int step = 1 << tries, at = low >= 0 ? low + (high - low) / 2 : high > step ? high - step : 0;
+        const bool has_found_undamaged = low >= 0;
+        const int at = has_found_undamaged ? low + (high - low) / 2 : max(high - (1 << tries), 0);
         struct object_id id = s->points.v[at];
         const enum verdict verdict = judge_point(r, s, &id);
 
-        *(verdict == POINT_DAMAGED ? &high : &low) = at;
+        if (verdict == POINT_DAMAGED)
+            high = at;
+        else
+            low = at;
         if (verdict == POINT_WHOLE)
             best = id;
     }
     return best;
 }
 
-/* Replaces *id if a recent point is whole. */
+/* The point *id has `losses`. If a recent point has all its objects, this function changes *id to that point.
+ * In either case the plan gets a note. */
 static bool avoid_losses(struct restore *r, struct object_id *id, const struct point_losses *losses)
 {
     struct search s = {.oldest_ms = id->stamp.ms - GOING_BACK_MAX_MS,
@@ -151,15 +213,21 @@ static bool avoid_losses(struct restore *r, struct object_id *id, const struct p
                        .topic = chosen_topic_id(r)};
     struct point_ids all = {0};
 
-    for (int i = 0; i < r->topics.n && !losses->has_groups; i++)
-        if (r->topics.v[i]->lost_object)
-            *vector_add(&r->arena, &s.damaged) = r->topics.v[i]->saved->id;
-    if (losses->oldest_ms >= s.oldest_ms &&
-        !restore_check_bucket(r, &r->source, points_list(&r->source, &r->arena, &all)))
-        return false;
+    /* Lost offsets of groups would fail the whole restore, so then any whole point is a gain. */
+    if (!losses->has_groups)
+        each_value (topic, r->topics)
+            if (topic->lost_object)
+                *vector_add(&r->arena, &s.damaged) = topic->saved->id;
+    /* If a lost object is older than an hour, all points of that hour need the object too, and none is
+     * tried. */
+    if (losses->oldest_ms >= s.oldest_ms) {
+        if (!restore_check_bucket(r, &r->source, points_list(&r->source, &r->arena, &all)))
+            return false;
+    }
     for (int i = 0; i < all.n && point_ids_compare(&all.v[i], id) < 0; i++)
         if (all.v[i].stamp.ms >= s.oldest_ms)
             *vector_add(&r->arena, &s.points) = all.v[i];
+
     const struct object_id whole = search_whole_point(r, &s);
     if (!whole.kind) {
         restore_note(r,
@@ -187,10 +255,12 @@ bool restore_choose_point(struct restore *r, const struct object_id *given)
     if (losses.why && r->o.avoids_losses && !r->plan.has_begun) {
         if (!avoid_losses(r, &id, &losses))
             return false;
-        if (!(r->image && object_id_eq(&id, &r->point.id)) && !try_point(r, id, &losses))
+        /* The search has left the last point that it has tried in r->point. */
+        const bool is_read = r->image && object_id_eq(&id, &r->point.id);
+        if (!is_read && !try_point(r, id, &losses))
             return false;
     }
-    if (!r->image)
+    if (!r->image) /* the point itself, or its metadata, is lost */
         return restore_check_bucket(r, &r->source, bucket_fail(&r->source, E_NOENT, "%s", losses.why));
     if (r->o.topic && r->topics.n == 0)
         return restore_fail(r, E_UNKNOWN_TOPIC_OR_PARTITION,
@@ -208,6 +278,10 @@ bool restore_choose_point(struct restore *r, const struct object_id *given)
                      "The topic's %d oldest and newest objects exist. The others are checked before the "
                      "topic is created.",
                      r->sampled_objects);
-    return r->stage == RESTORE_FINISHED || (r->o.topic && !r->o.skips_damaged) ||
-           restore_survey_point(r, &losses);
+
+    /* The plan needs the partitions' sizes. For one topic, try_point() has usually measured them already. */
+    const bool is_surveyed = r->o.topic && !r->o.skips_damaged;
+    if (r->stage == RESTORE_FINISHED || is_surveyed)
+        return true;
+    return restore_survey_point(r, &losses);
 }

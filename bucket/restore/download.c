@@ -1,8 +1,9 @@
 /* Hands the batches of many partitions to a step of the restore, while run_reader.h downloads the later
- * ones. */
+ * batches. */
 #include "bucket/restore/internal.h"
 
-/* After so much, the step sends what it has gathered. Three full packs or more keep several leaders busy. */
+/* After this many bytes or runs, the step sends what it has gathered. Three full packs keep several leaders
+ * busy. */
 enum { FLUSH_BYTES = 48 << 20, FLUSH_RUNS = 16 << 10 };
 
 void download_add(struct download *d, struct restored_partition *p, const struct runs *runs, int64_t from)
@@ -28,12 +29,17 @@ static int64_t find_hole_end(const struct ranges *lost, int64_t offset)
     return low > 0 ? lost->v[low - 1].end : 0;
 }
 
-/* Lost offsets may have had a transaction's marker, and the producer's next marker must not count in its
- * place. So producers get other ids after each hole. What was open there stays open, and is aborted in the
- * end. */
+/* Returns the id that a producer gets in the target cluster. The bit RESTORED_PRODUCER keeps the id apart
+ * from those of live producers.
+ *
+ * A hole may have had a transaction's marker, and the producer's next marker must not count in that marker's
+ * place. So the id also depends on `hole_end`, the end of the last hole before the batch. A transaction that
+ * was open at a hole thus stays open under the old id, and is aborted in the end. */
 static int64_t new_producer_id(int64_t id, int64_t hole_end)
 {
-    enum { PRIME = 1000000007 }; /* below 2^30 */
+    enum {
+        PRIME = 1000000007
+    }; /* below 2^30, so that the shifted remainder changes only the bits 32 to 61 */
 
     return (id ^ (hole_end % PRIME << 32)) | RESTORED_PRODUCER;
 }
@@ -43,6 +49,7 @@ static bool has_topic_failed(const void *partition)
     return has_failed(((const struct restored_partition *)partition)->topic);
 }
 
+/* Gives the batches their new producer ids, and passes those within the partition's offsets to d->take(). */
 static void hand_on_batches(struct download *d, const struct wanted_run *wanted, struct slice batches)
 {
     struct restored_partition *p = wanted->owner;
@@ -57,27 +64,34 @@ static void hand_on_batches(struct download *d, const struct wanted_run *wanted,
     }
 }
 
-/* Damage does no harm among offsets that the partition doesn't need from this run, or that the plan has given
- * up. */
+/* Returns true if the run has lost offsets that the restore needs. Damage does no harm among the offsets that
+ * the partition doesn't need from this run, or that the plan has given up. */
 static bool has_unplanned_loss(const struct wanted_run *wanted, const struct run_result *result)
 {
     struct restored_partition *p = wanted->owner;
     const struct offset_range needed = {is_tiered_run(wanted->run) ? p->saved.start : p->saved.runs_from,
                                         p->saved.end};
 
-    for (int i = 0; i < result->lost.n; i++)
-        if (!ranges_cover(holes_of_list(p, wanted->run), range_intersection(result->lost.v[i], needed)))
+    each_value (lost, result->lost)
+        if (!ranges_cover(holes_of_list(p, wanted->run), range_intersection(lost, needed)))
             return true;
     return false;
 }
 
+/* Lets the step send what it has gathered, and counts those bytes as progress. */
 static void flush(struct download *d)
 {
-    if (d->gathered_runs > 0 && !d->restore->err && (!d->flush || d->flush(d)))
-        restore_count_bytes(d->restore, d->gathered_bytes);
-    d->gathered_bytes = d->gathered_runs = 0;
+    if (d->gathered_runs > 0 && !d->restore->err) {
+        const bool is_sent = !d->flush || d->flush(d);
+
+        if (is_sent)
+            restore_count_bytes(d->restore, d->gathered_bytes);
+    }
+    d->gathered_bytes = 0;
+    d->gathered_runs = 0;
 }
 
+/* Passes a downloaded run on to the step. A loss that the plan doesn't know fails the run's topic. */
 static enum err take_run(struct run_reader *reader, const struct wanted_run *wanted,
                          const struct run_result *result)
 {
@@ -111,7 +125,7 @@ bool download_run(struct download *d)
     return !r->err;
 }
 
-/* A coordinator, too, gives up at a batch that it can't read. */
+/* An unreadable batch fails the restore. A coordinator, too, gives up at a batch that it can't read. */
 void download_each_record(struct download *d, const struct batch_view *batch, record_fn visit)
 {
     struct restore *r = d->restore;
@@ -120,7 +134,7 @@ void download_each_record(struct download *d, const struct batch_view *batch, re
     enum err err;
 
     record_iter_open(&it, r->heap, r->codecs, batch, RECORD_BYTES_MAX);
-    while (!(err = record_next(&it, &record)))
+    while ((err = record_next(&it, &record)) == E_OK)
         visit(d, batch, &record);
     record_iter_close(&it);
     if (err != E_EOF)

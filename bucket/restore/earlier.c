@@ -7,12 +7,14 @@
 
 const char *restore_parse_label(struct restore *r, struct slice label, struct object_id *point)
 {
-    struct slice cluster, name;
+    struct slice cluster;
+    struct slice name;
 
-    return slice_cut(&label, '/', &cluster) && slice_cut(&label, ':', &name) &&
-                   object_name_parse(arena_str(&r->scratch, name), point)
-               ? arena_str(&r->arena, cluster)
-               : NULL;
+    if (!slice_cut(&label, '/', &cluster) || !slice_cut(&label, ':', &name))
+        return NULL;
+    if (!object_name_parse(arena_str(&r->scratch, name), point))
+        return NULL;
+    return arena_str(&r->arena, cluster);
 }
 
 static void end_finished_plan(struct restore *r)
@@ -22,10 +24,12 @@ static void end_finished_plan(struct restore *r)
                     " allows a new restore: " DELETE_PROGRESS ".");
 }
 
-/* A restore also ends without the topics that were given up, or that couldn't be created. */
+/* Makes the plan for a restore that has finished already. A restore also ends without the topics that were
+ * given up or couldn't be created, so the plan names the point's topics that the cluster lacks. */
 bool restore_plan_finished(struct restore *r)
 {
-    struct topic_list missing = {0}, taken = {0};
+    struct topic_list missing = {0};
+    struct topic_list taken = {0};
 
     if (!restore_update_topics(r))
         return false;
@@ -40,12 +44,14 @@ bool restore_plan_finished(struct restore *r)
     if (taken.n > 0)
         restore_note(r, "The cluster has other topics in place of these topics of the point: %s.",
                      restore_list_names(r, &taken));
-    if (missing.n + taken.n > 0)
+    if (missing.n + taken.n > 0) {
+        const struct restored_topic *example = missing.n > 0 ? missing.v[0] : taken.v[0];
+
         restore_note(r,
                      "`weir restore --topic %.*s --cluster-id %.*s --point %u` brings one back. If its name "
                      "is taken or refused, add `--as NAME`.",
-                     STR((missing.n > 0 ? missing : taken).v[0]->wanted.name), STR(r->point.cluster_id),
-                     point_number(&r->point.id));
+                     STR(example->wanted.name), STR(r->point.cluster_id), point_number(&r->point.id));
+    }
     end_finished_plan(r);
     return true;
 }
@@ -53,24 +59,26 @@ bool restore_plan_finished(struct restore *r)
 /* Returns the sentences for an operator who can't or won't continue the restore of a whole cluster. */
 static const char *advise_giving_up(struct restore *r, int stage)
 {
-    return stage < RESTORE_OPENING
-               ? "delete the closed topics, which have the setting " SETTING_RESTORE_POINT
-                 ", and run " DELETE_PROGRESS
-                 ". No topic has opened yet, so then begin anew with another point."
-               : "delete only the closed topics, which have the setting " SETTING_RESTORE_POINT
-                 ", and run " DELETE_PROGRESS
-                 ". The open topics stay. `weir restore --topic NAME --cluster-id ID` then takes each "
-                 "missing topic from another point. Set the quotas by hand.";
+    if (stage < RESTORE_OPENING)
+        return "delete the closed topics, which have the setting " SETTING_RESTORE_POINT
+               ", and run " DELETE_PROGRESS
+               ". No topic has opened yet, so then begin anew with another point.";
+    return "delete only the closed topics, which have the setting " SETTING_RESTORE_POINT
+           ", and run " DELETE_PROGRESS
+           ". The open topics stay. `weir restore --topic NAME --cluster-id ID` then takes each "
+           "missing topic from another point. Set the quotas by hand.";
 }
 
 void restore_refuse_other_point(struct restore *r, struct slice label, int stage)
 {
     struct object_id point;
     const char *source = restore_parse_label(r, label, &point);
-    const char *begun = source
-                            ? arena_printf(&r->arena, "point %u of cluster %s", point_number(&point), source)
-                            : arena_str(&r->arena, label);
+    const char *begun;
 
+    if (source)
+        begun = arena_printf(&r->arena, "point %u of cluster %s", point_number(&point), source);
+    else
+        begun = arena_str(&r->arena, label);
     r->has_rival = true;
     if (stage == RESTORE_FINISHED)
         restore_fail(r, E_INVALID_REQUEST,
@@ -111,15 +119,17 @@ void restore_explain_unread_point(struct restore *r, const struct object_id *poi
     }
 }
 
-/* The setting has a stage and a label, as in "opening CLUSTER/POINT". */
 void restore_note_interrupted_restore(struct restore *r)
 {
-    struct slice label = image_config(r->image, CONFIG_BROKER, SLICE(""), SETTING_RESTORE_PROGRESS), stage;
+    /* The setting has a stage and a label, as in "opening CLUSTER/POINT". */
+    struct slice label = image_config(r->image, CONFIG_BROKER, SLICE(""), SETTING_RESTORE_PROGRESS);
+    struct slice stage;
     struct object_id point;
-    const char *source;
 
-    if (r->o.topic || !cluster_is_being_restored(r->image) || !slice_cut(&label, ' ', &stage) ||
-        !(source = restore_parse_label(r, label, &point)))
+    if (r->o.topic || !cluster_is_being_restored(r->image) || !slice_cut(&label, ' ', &stage))
+        return;
+    const char *source = restore_parse_label(r, label, &point);
+    if (!source)
         return;
     restore_note(
         r,

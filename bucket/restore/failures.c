@@ -1,23 +1,33 @@
 /* Tells the operator which topics fail, and how to go on. */
 #include "bucket/restore/internal.h"
 
-/* Each sentence begins with a space. */
+/* Returns true if the failed topic exists as a closed topic, or will. The restore of a whole cluster also
+ * creates the topics that have lost objects. */
+static bool stays_closed(const struct restore *r, const struct restored_topic *t)
+{
+    if (t->state == TOPIC_RESTORING)
+        return true;
+    return t->state == TOPIC_MISSING && t->lost_object && !r->o.topic;
+}
+
+/* Returns sentences that tell the operator how to go on with the failed topics. Each sentence begins with a
+ * space. */
 static const char *advise(struct restore *r, const struct topic_list *failed)
 {
     const char *source = arena_str(&r->arena, r->point.cluster_id);
-    bool has_loss = false, has_closed = false, has_uncreated = false;
     struct bytes text = {.heap = r->heap};
+    bool has_loss = false;
+    bool has_closed = false;
+    bool has_uncreated = false;
 
     each_value (t, *failed) {
-        const bool stays_closed =
-            t->state == TOPIC_RESTORING || (t->state == TOPIC_MISSING && t->lost_object && !r->o.topic);
-
         has_loss |= object_is_lost(t->err) || t->lost_object;
-        has_closed |= stays_closed;
-        has_uncreated |= !stays_closed;
+        has_closed |= stays_closed(r, t);
+        has_uncreated |= !stays_closed(r, t);
     }
-    if (has_closed &&
-        !(r->o.topic && failed->v[0]->err == E_INVALID_REQUEST)) /* such a failure has its own advice */
+
+    const bool has_own_advice = has_closed && r->o.topic && failed->v[0]->err == E_INVALID_REQUEST;
+    if (has_closed && !has_own_advice)
         bytes_printf(&text,
                      " A topic that fails stays closed. Remove the cause, and run the same command again.");
     if (has_loss)
@@ -48,9 +58,9 @@ bool restore_check_failures(struct restore *r)
     struct bytes text = {.heap = r->heap};
     struct topic_list failed = {0};
 
-    for (int i = 0; i < r->topics.n && !r->err; i++)
-        if (is_chosen(r->topics.v[i]) && r->topics.v[i]->failure)
-            *vector_add(&r->arena, &failed) = r->topics.v[i];
+    each_value (t, r->topics)
+        if (!r->err && is_chosen(t) && t->failure)
+            *vector_add(&r->arena, &failed) = t;
     r->plan.failing_topics = failed.n;
     if (failed.n == 0)
         return !r->err;
@@ -59,9 +69,9 @@ bool restore_check_failures(struct restore *r)
         bytes_printf(&text, "%s%s", failed.v[0]->failure, advice);
     } else {
         bytes_printf(&text, "%d %s failed:\n", failed.n, failed.n == 1 ? "topic has" : "topics have");
-        for (int i = 0; i < failed.n; i++)
-            bytes_printf(&text, "  %.*s: %s\n", STR(failed.v[i]->wanted.name), failed.v[i]->failure);
-        bytes_printf(&text, "%s", advice + (advice[0] == ' '));
+        each_value (t, failed)
+            bytes_printf(&text, "  %.*s: %s\n", STR(t->wanted.name), t->failure);
+        bytes_printf(&text, "%s", advice[0] == ' ' ? advice + 1 : advice);
     }
     r->err = failed.v[0]->err;
     r->why = arena_str(&r->arena, bytes_slice(&text));
@@ -69,22 +79,30 @@ bool restore_check_failures(struct restore *r)
     return false;
 }
 
-/* If all names are taken, the command probably speaks to the wrong cluster, whose settings and ACLs it must
- * not touch. */
+/* Adds a note to the plan for each topic that is going to fail. */
 bool restore_plan_failures(struct restore *r)
 {
     struct topic_list failing = {0};
     int taken_names = 0;
 
     each_value (t, r->topics) {
+        const bool may_fail = t->is_planned && t->lost_object;
+        const bool is_failing = t->failure || may_fail;
+
         taken_names += t->err == E_TOPIC_ALREADY_EXISTS;
-        if (!is_chosen(t) || !(t->failure || (t->is_planned && t->lost_object)))
+        if (!is_chosen(t) || !is_failing)
             continue;
         *vector_add(&r->arena, &failing) = t;
-        restore_note(r, "The topic %.*s will fail%s: %s", STR(t->wanted.name),
-                     t->failure ? "" : ", unless it has those records already", t->failure ?: t->lost_object);
+        if (t->failure)
+            restore_note(r, "The topic %.*s will fail: %s", STR(t->wanted.name), t->failure);
+        else
+            restore_note(r, "The topic %.*s will fail, unless it has those records already: %s",
+                         STR(t->wanted.name), t->lost_object);
     }
     r->plan.failing_topics = failing.n;
+
+    /* If all names are taken, the command probably speaks to the wrong cluster, whose settings and ACLs it
+     * must not touch. */
     if (taken_names > 0 && taken_names == r->topics.n && r->stage == RESTORE_NOT_BEGUN)
         return restore_fail(r, E_TOPIC_ALREADY_EXISTS,
                             "%s The cluster has all other topics of the point too.", r->topics.v[0]->failure);

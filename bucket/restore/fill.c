@@ -1,63 +1,74 @@
 /* Fills the topics and opens them, a portion at a time. A portion is a few topics that are restored together,
  * or one large topic.
  *
- * The schemas come first, and then the urgent topics. Among equals the small ones come first, so that most
- * topics open early. Then the order is that of the topics' ids, as in the pages and in the packs. So a
- * portion reads few pages, and the runs that its topics have in one pack take one request. */
+ * The schemas come first, and then the urgent topics. Among equally urgent topics the small ones come first,
+ * so that most topics open early. Beyond that, the order is that of the topics' ids, as in the pages and in
+ * the packs. So a portion reads few pages, and the runs that its topics have in one pack take one request. */
 #include "bucket/restore/internal.h"
 #include "proto/order.h"
 #include <stdlib.h>
 
 #define SMALL_TOPIC_BYTES (INT64_C(1) << 30)
-#define PORTION_BYTES     (INT64_C(32) << 30) /* a minute or two; a portion takes no further topic after that */
+/* A portion takes no further topic once it has this many bytes, which are restored in a minute or two. */
+#define PORTION_BYTES     (INT64_C(32) << 30)
 
 static int64_t topic_bytes(const struct restored_topic *t)
 {
     return t->local_bytes + t->tiered_bytes;
 }
 
-/* A portion has only topics of one rank. A topic that lacks objects is likely to fail, so it comes last. */
+/* Returns the topic's rank. Lower ranks are restored first, and a portion has only topics of one rank. A
+ * topic that lacks objects is likely to fail, so it comes last. */
 static int rank_topic(const struct restored_topic *t)
 {
+    const bool lacks_objects = t->lost_object != NULL;
+    const bool can_wait = t->wish != RESTORE_URGENT;
+    const bool is_large = topic_bytes(t) > SMALL_TOPIC_BYTES;
+
     if (slice_is(t->saved->name, REGISTRY_TOPIC))
         return -1;
-    return 4 * (t->lost_object != NULL) + 2 * (t->wish != RESTORE_URGENT) +
-           (topic_bytes(t) > SMALL_TOPIC_BYTES);
+    return 4 * lacks_objects + 2 * can_wait + is_large;
 }
 
 static int compare_turns(const void *left, const void *right)
 {
-    const struct restored_topic *a = *(struct restored_topic *const *)left,
-                                *b = *(struct restored_topic *const *)right;
+    const struct restored_topic *a = *(struct restored_topic *const *)left;
+    const struct restored_topic *b = *(struct restored_topic *const *)right;
 
-    return rank_topic(a) - rank_topic(b) ?: compare_uuids(&a->saved->id, &b->saved->id);
+    if (rank_topic(a) != rank_topic(b))
+        return rank_topic(a) - rank_topic(b);
+    return compare_uuids(&a->saved->id, &b->saved->id);
 }
 
-/* Returns how many of the topics the next portion has. */
-static int count_portion(const struct restore *r, struct restored_topic *const *v, int left)
+/* Returns how many of the `n_left` topics `v` form the next portion. A portion of several topics must fit
+ * into one slice. */
+static int count_portion(const struct restore *r, struct restored_topic *const *v, int n_left)
 {
-    int64_t runs = 0, bytes = 0;
+    int64_t n_runs = 0;
+    int64_t bytes = 0;
     int n = 0;
 
-    for (; n < left && rank_topic(v[n]) == rank_topic(v[0]) && bytes < PORTION_BYTES;
-         bytes += topic_bytes(v[n++])) {
+    while (n < n_left && rank_topic(v[n]) == rank_topic(v[0]) && bytes < PORTION_BYTES) {
         for (int32_t i = 0; i < v[n]->wanted.num_partitions; i++)
-            runs += restore_estimate_runs(r, &v[n]->partitions[i]);
-        if (n > 0 && runs > r->o.slice_runs)
+            n_runs += restore_estimate_runs(r, &v[n]->partitions[i]);
+        if (n > 0 && n_runs > r->o.slice_runs)
             break;
+        bytes += topic_bytes(v[n]);
+        n++;
     }
     return n;
 }
 
-/* Whoever continues the restore must know the holes too, or it would change a producer's id within a
- * transaction (download.c). */
+/* Has the controller remember which topics are restored with holes. A command that continues such a topic
+ * must look for the holes too, because the producers' ids depend on them (download.c). Otherwise that command
+ * would change a producer's id within a transaction. */
 static bool mark_damaged_topics(struct restore *r)
 {
     struct topic_list damaged = {0};
 
-    for (int i = 0; i < r->watched.n; i++)
-        if (r->watched.v[i]->has_holes)
-            *vector_add(&r->arena, &damaged) = r->watched.v[i];
+    each_value (t, r->watched)
+        if (t->has_holes)
+            *vector_add(&r->arena, &damaged) = t;
     return restore_change_topics(r, damaged, RESTORE_MARK_DAMAGED);
 }
 
@@ -67,7 +78,8 @@ static bool fill_slice(struct restore *r, void *arg)
     return restore_check_begun_logs(r) && restore_fill_partitions(r);
 }
 
-/* The first slice of a large topic may have been complete hours ago, so all leaders are asked once more. */
+/* Asks all leaders once more whether their partitions are complete. The first slice of a large topic may have
+ * been filled hours ago, and a replica may have lost records since. */
 static bool are_all_complete(struct restore *r, struct partition_list all)
 {
     r->partitions = all;
@@ -85,25 +97,30 @@ static bool is_whole(const struct restored_topic *t)
     return is_complete;
 }
 
+/* Lets clients into those topics of the portion that haven't failed. */
 static bool open_topics(struct restore *r)
 {
     struct topic_list whole = {0};
 
-    for (int i = 0; i < r->watched.n; i++)
-        if (is_being_filled(r->watched.v[i])) {
-            ASSERT(is_whole(r->watched.v[i])); /* invariant 3 */
-            *vector_add(&r->arena, &whole) = r->watched.v[i];
+    each_value (t, r->watched)
+        if (is_being_filled(t)) {
+            ASSERT(is_whole(t)); /* invariant 3 */
+            *vector_add(&r->arena, &whole) = t;
         }
     if (!restore_change_topics(r, whole, RESTORE_OPEN))
         return false;
-    for (int i = 0; i < whole.n; i++) {
-        r->plan.opened_topics += whole.v[i]->state == TOPIC_OTHER;
-        if (whole.v[i]->state == TOPIC_OTHER && r->o.host.show_opened)
-            r->o.host.show_opened(r->o.host.arg, whole.v[i]->wanted.name);
+    each_value (t, whole) {
+        if (t->state != TOPIC_OTHER) /* an open topic no longer counts as the restore's own */
+            continue;
+        r->plan.opened_topics++;
+        if (r->o.host.show_opened)
+            r->o.host.show_opened(r->o.host.arg, t->wanted.name);
     }
     return true;
 }
 
+/* Fills the topics in r->watched, again and again until all their partitions are complete at once. Then opens
+ * the topics. */
 static bool restore_portion(struct restore *r)
 {
     struct partition_list all = {0};
@@ -111,9 +128,9 @@ static bool restore_portion(struct restore *r)
 
     if (!restore_update_topics(r) || !mark_damaged_topics(r))
         return false;
-    for (int i = 0; i < r->watched.n; i++) {
-        restore_add_partitions(r, r->watched.v[i], &all);
-        has_work |= is_being_filled(r->watched.v[i]);
+    each_value (t, r->watched) {
+        restore_add_partitions(r, t, &all);
+        has_work |= is_being_filled(t);
     }
     while (has_work && restore_load_slices(r, all, fill_slice, NULL))
         has_work = !are_all_complete(r, all);
@@ -140,10 +157,10 @@ bool restore_fill_topics(struct restore *r)
             (struct topic_list){.v = turns.v + at, .n = count_portion(r, turns.v + at, turns.n - at)};
         if (!restore_portion(r))
             break;
-        for (int i = 0; i < r->watched.n; i++)
-            bytes_done += topic_bytes(r->watched.v[i]);
-        restore_count_bytes(r,
-                            bytes_done - r->progress.bytes_done); /* with what an earlier command has sent */
+        /* The progress jumps to the portion's end, which includes what an earlier command has sent. */
+        each_value (t, r->watched)
+            bytes_done += topic_bytes(t);
+        restore_count_bytes(r, bytes_done - r->progress.bytes_done);
     }
     r->watched = r->topics;
     return !r->err;

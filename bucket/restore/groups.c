@@ -1,6 +1,6 @@
-/* Gives groups their saved offsets, with Kafka's ordinary requests. An offset that a group has already stays:
- * so a repeated restore rewinds nobody, and isn't refused by the members that have joined since. Offsets get
- * no leader epoch, because the old ones are gone. */
+/* Gives the groups their saved offsets, with Kafka's ordinary requests. An offset that a group has already is
+ * left as it is. So a repeated restore rewinds no consumer, and isn't refused because of the members that
+ * have joined since. The offsets get no leader epoch, because the restored logs don't have the old epochs. */
 #include "base/containers/map.h"
 #include "bucket/restore/internal.h"
 #include "proto/schema/AlterShareGroupOffsets.h"
@@ -12,7 +12,8 @@
 
 enum { COMMITS_AT_ONCE = 64, COMMIT_OFFSETS_MAX = 200 };
 
-/* This is only a warning for the plan, so a broker that doesn't respond is passed over. */
+/* Warns in the plan of the groups that have members now, because a coordinator refuses offsets for such a
+ * group. This is only a warning, so a broker that doesn't respond is skipped. */
 void restore_note_busy_groups(struct restore *r)
 {
     struct client_call call;
@@ -21,26 +22,27 @@ void restore_note_busy_groups(struct restore *r)
     map_init(&saved, r->heap, r->seed);
     each (offset, r->offsets)
         map_put(&saved, offset->group, offset);
-    for (int i = 0; i < r->running_brokers.n; i++) {
+    each_value (broker, r->running_brokers) {
         arena_reset(&r->scratch);
-        restore_init_call(r, &call, client_node(r->running_brokers.v[i]), API_ListGroups,
+        restore_init_call(r, &call, client_node(broker), API_ListGroups,
                           proto_new(&ListGroupsRequest_type, &r->scratch, 1));
         r->o.host.send(r->o.host.arg, &call, 1);
         const struct ListGroupsResponse *out = call.out;
-
-        for (int k = 0; !call.err && k < out->groups.n; k++)
-            if (!slice_is(out->groups.v[k].group_state, "Empty") &&
-                map_get(&saved, out->groups.v[k].group_id))
+        if (call.err)
+            continue;
+        each (group, out->groups)
+            if (!slice_is(group->group_state, "Empty") && map_get(&saved, group->group_id))
                 restore_note(r, "The group %.*s has members. Stop them first, or it gets no offsets back.",
-                             STR(out->groups.v[k].group_id));
+                             STR(group->group_id));
     }
     map_drop(&saved);
 }
 
-/* Offsets of one group in one topic. */
+/* The work of giving one group its offsets in one topic. It takes three requests: to find the group's
+ * coordinator, to fetch the offsets that the group has already, and to commit the others. */
 struct commit {
-    struct saved_offset *v;
-    int n;
+    struct saved_offset *v; /* the offsets that are left to commit; all have the same group and topic */
+    int n;                  /* 0 when the work is done */
     int32_t coordinator;
     enum { FINDING, FETCHING, COMMITTING } step;
 };
@@ -117,6 +119,7 @@ static void *make_share_commit(const struct commit *c, struct arena *a)
     return in;
 }
 
+/* Prepares the request of the commit's current step. */
 static void prepare_call(struct restore *r, const struct commit *c, struct client_call *call)
 {
     const struct client_route route = client_node(c->coordinator);
@@ -130,7 +133,7 @@ static void prepare_call(struct restore *r, const struct commit *c, struct clien
         restore_init_call(r, call, client_any(), API_FindCoordinator, in);
     } else if (c->step == FETCHING && c->v->is_share) {
         restore_init_call(r, call, route, API_DescribeShareGroupOffsets, make_share_fetch(c, a));
-        call->version_max = 0; /* later ones ask the topic for the lag */
+        call->version_max = 0; /* later versions ask the leaders for the lag, and the topic is closed */
     } else if (c->step == FETCHING) {
         restore_init_call(r, call, route, API_OffsetFetch, make_fetch(c, a));
     } else if (c->v->is_share) {
@@ -140,45 +143,47 @@ static void prepare_call(struct restore *r, const struct commit *c, struct clien
     }
 }
 
+/* Drops the partition from the commit if `offset`, which the group has there now, is set. */
 static void skip_if_set(struct commit *c, int32_t partition, int64_t offset)
 {
-    for (int i = 0; i < c->n && offset >= 0; i++)
+    if (offset < 0)
+        return;
+    for (int i = 0; i < c->n; i++)
         if (c->v[i].partition == partition)
             c->v[i] = c->v[--c->n];
 }
 
+/* Drops the partitions in which the group has an offset already. The response is about one group and one
+ * topic. */
 static void skip_existing_offsets(struct commit *c, const void *response)
 {
     if (c->v->is_share) {
         const struct DescribeShareGroupOffsetsResponse *out = response;
 
-        for (int i = 0;
-             out->groups.n > 0 && out->groups.v->topics.n > 0 && i < out->groups.v->topics.v->partitions.n;
-             i++)
-            skip_if_set(c, out->groups.v->topics.v->partitions.v[i].partition_index,
-                        out->groups.v->topics.v->partitions.v[i].start_offset);
+        if (out->groups.n > 0 && out->groups.v[0].topics.n > 0)
+            each (partition, out->groups.v[0].topics.v[0].partitions)
+                skip_if_set(c, partition->partition_index, partition->start_offset);
     } else {
         const struct OffsetFetchResponse *out = response;
 
-        for (int i = 0;
-             out->groups.n > 0 && out->groups.v->topics.n > 0 && i < out->groups.v->topics.v->partitions.n;
-             i++)
-            skip_if_set(c, out->groups.v->topics.v->partitions.v[i].partition_index,
-                        out->groups.v->topics.v->partitions.v[i].committed_offset);
+        if (out->groups.n > 0 && out->groups.v[0].topics.n > 0)
+            each (partition, out->groups.v[0].topics.v[0].partitions)
+                skip_if_set(c, partition->partition_index, partition->committed_offset);
     }
 }
 
-/* Once the topic is open, no restore commits these offsets any more. The list may be too long for
- * restore_note(). */
+/* Tells the operator the offsets that a group hasn't got back. Once the topic is open, no restore commits
+ * them any more, so the operator has to. The list may be too long for restore_note(). */
 static void note_lost_offsets(struct restore *r, const struct commit *c, const char *why)
 {
-    const struct slice group = c->v->group, topic = c->v->topic->wanted.name;
+    const struct slice group = c->v->group;
+    const struct slice topic = c->v->topic->wanted.name;
     struct bytes text = {.heap = r->heap};
 
     bytes_printf(&text, "The group %.*s hasn't got its offsets back: %s. They were, as PARTITION=OFFSET:",
                  STR(group), why);
-    for (int i = 0; i < c->n; i++)
-        bytes_printf(&text, " %d=%lld", c->v[i].partition, (long long)c->v[i].offset);
+    each (saved, *c)
+        bytes_printf(&text, " %d=%lld", saved->partition, (long long)saved->offset);
     bytes_printf(
         &text,
         ". While the group has no members, `weir %s-groups --reset-offsets --execute --group %.*s --topic "
@@ -188,8 +193,8 @@ static void note_lost_offsets(struct restore *r, const struct commit *c, const c
     bytes_drop(&text);
 }
 
-/* A single topic comes back without the offsets of such a group, whose members may well be busy with other
- * topics. */
+/* Handles a coordinator's lasting refusal. The restore of a whole cluster fails. A single topic comes back
+ * without this group's offsets, because the group's members may well be busy with other topics. */
 static void give_up(struct restore *r, struct commit *c, struct refusal why)
 {
     const bool has_members = why.err == E_UNKNOWN_MEMBER_ID || why.err == E_NON_EMPTY_GROUP;
@@ -202,15 +207,15 @@ static void give_up(struct restore *r, struct commit *c, struct refusal why)
     c->n = 0;
 }
 
-/* The old cluster had a higher offset.metadata.max.bytes. Returns false if there is no metadata to leave
- * out. */
+/* Removes the metadata from the offsets, which the coordinator has refused because the old cluster had a
+ * higher offset.metadata.max.bytes. Returns false if there is no metadata to remove. */
 static bool drop_metadata(struct restore *r, struct commit *c)
 {
     bool had_metadata = false;
 
-    for (int i = 0; i < c->n; i++) {
-        had_metadata |= c->v[i].metadata.len > 0;
-        c->v[i].metadata = SLICE("");
+    each (saved, *c) {
+        had_metadata |= saved->metadata.len > 0;
+        saved->metadata = SLICE("");
     }
     if (had_metadata)
         restore_note(r,
@@ -220,7 +225,8 @@ static bool drop_metadata(struct restore *r, struct commit *c)
     return had_metadata;
 }
 
-/* Returns the reason for another attempt, if there is one. */
+/* Takes the response to the commit's current step, and advances the commit. After a temporary error the
+ * commit begins anew, and the function returns that error, so that the caller waits. */
 static struct refusal take_response(struct restore *r, struct commit *c, const struct client_call *call)
 {
     const struct refusal why = restore_refusal(r, call);
@@ -247,18 +253,25 @@ static struct refusal take_response(struct restore *r, struct commit *c, const s
     return restore_refusal_of(E_OK);
 }
 
+static bool is_same_group_and_topic(const struct saved_offset *a, const struct saved_offset *b)
+{
+    return a->topic == b->topic && a->is_share == b->is_share && slice_eq(a->group, b->group);
+}
+
+/* Returns the commit that begins at the index *at of r->offsets, and advances *at past its offsets. */
 static struct commit next_commit(struct restore *r, int *at)
 {
     struct commit c = {.v = &r->offsets.v[*at], .n = 1};
+    const int n_max = min(r->offsets.n - *at, COMMIT_OFFSETS_MAX);
 
-    while (c.n < at_most(r->offsets.n - *at, COMMIT_OFFSETS_MAX) && c.v[c.n].topic == c.v->topic &&
-           c.v[c.n].is_share == c.v->is_share && slice_eq(c.v[c.n].group, c.v->group))
+    while (c.n < n_max && is_same_group_and_topic(&c.v[c.n], &c.v[0]))
         c.n++;
     *at += c.n;
     return c;
 }
 
-/* A topic that only has the same name must not get them. */
+/* Keeps only the offsets in topics that this restore has created. A topic that only has the same name must
+ * not get them. */
 static void drop_offsets_of_other_topics(struct restore *r)
 {
     int n = 0;
@@ -269,33 +282,47 @@ static void drop_offsets_of_other_topics(struct restore *r)
     r->offsets.n = n;
 }
 
+/* Takes one step in each of the `n` commits, with all requests at once. Removes the commits that are done,
+ * and returns how many are left. */
+static int advance_commits(struct restore *r, struct commit *commits, int n)
+{
+    struct client_call *calls = arena_array(&r->scratch, struct client_call, n);
+    struct refusal retry = {0};
+
+    for (int i = 0; i < n; i++)
+        prepare_call(r, &commits[i], &calls[i]);
+    r->o.host.send(r->o.host.arg, calls, n);
+    /* The loop goes backwards, because the last commit takes the place of a finished one. */
+    for (int i = n - 1; i >= 0; i--) {
+        const struct refusal why = take_response(r, &commits[i], &calls[i]);
+
+        if (why.err)
+            retry = why;
+        if (commits[i].n == 0) {
+            commits[i] = commits[--n];
+            r->stalled_since = 0;
+        }
+    }
+    if (retry.err)
+        restore_await_retry(r, "The groups' offsets can't be committed", retry);
+    return n;
+}
+
 bool restore_commit_offsets(struct restore *r)
 {
     struct commit commits[COMMITS_AT_ONCE];
+    int n_commits = 0;
+    int at = 0;
 
     restore_begin_step(r, "Committing the groups' offsets", 0);
     drop_offsets_of_other_topics(r);
-    for (int at = 0, n = 0; (at < r->offsets.n || n > 0) && !r->err;) {
-        struct refusal retry = {0};
-
+    while (at < r->offsets.n || n_commits > 0) {
+        if (r->err)
+            break;
         arena_reset(&r->scratch);
-        while (n < COMMITS_AT_ONCE && at < r->offsets.n)
-            commits[n++] = next_commit(r, &at);
-        struct client_call *calls = arena_array(&r->scratch, struct client_call, n);
-        for (int i = 0; i < n; i++)
-            prepare_call(r, &commits[i], &calls[i]);
-        r->o.host.send(r->o.host.arg, calls, n);
-        for (int i = n - 1; i >= 0; i--) {
-            const struct refusal why = take_response(r, &commits[i], &calls[i]);
-
-            retry = why.err ? why : retry;
-            if (commits[i].n == 0) {
-                commits[i] = commits[--n];
-                r->stalled_since = 0;
-            }
-        }
-        if (retry.err)
-            restore_await_retry(r, "The groups' offsets can't be committed", retry);
+        while (n_commits < COMMITS_AT_ONCE && at < r->offsets.n)
+            commits[n_commits++] = next_commit(r, &at);
+        n_commits = advance_commits(r, commits, n_commits);
     }
     if (r->err)
         r->why = arena_printf(&r->arena,

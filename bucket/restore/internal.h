@@ -66,7 +66,7 @@ struct restored_partition {
     int64_t tiered_end, tiered_bytes;
     /* The partition's state in the target cluster. */
     int32_t leader;
-    int64_t next;
+    int64_t next; /* the end offset of the leader's log */
     bool is_complete;
     /* begun_logs.c uses `found` and `is_foreign` to check a log that an earlier restore command has begun to
      * fill. */
@@ -76,16 +76,18 @@ struct restored_partition {
     /* A client may have written the batch `found`: nothing shows that a restore has written it. */
     bool is_foreign;
     /* records.c uses the fields from here on while it downloads the partition's records and sends them to the
-     * leader. One such attempt is a "pass". */
+     * leader. */
     bool is_due; /* a request for this partition has to be sent */
     /* The leader's log lacks records that the current download has already gone past. So the partition gets
-     * no more records until the next download (pass) begins. */
+     * no more records until the next download begins. */
     bool is_behind;
-    int64_t queued_end;
+    int64_t queued_end; /* the offset after the last batch that was queued */
     struct bytes queue;
     size_t sent; /* the bytes of `queue` that the leader already has */
 };
 
+/* What the target cluster has under a topic's name: nothing, the closed topic of this restore, or any other
+ * topic. A restored topic that has opened is TOPIC_OTHER too. */
 enum topic_state { TOPIC_MISSING, TOPIC_RESTORING, TOPIC_OTHER };
 
 struct restored_topic {
@@ -199,11 +201,7 @@ struct restore {
     struct record_list group_settings, access; /* `access` has the ACLs and the users */
 };
 
-static inline int at_most(int n, int max)
-{
-    return min(n, max);
-}
-
+/* True if the restore point takes some of the partition's records from tiered storage. */
 static inline bool has_catalog(const struct restored_partition *p)
 {
     return p->saved.start < p->saved.runs_from;
@@ -219,6 +217,7 @@ static inline struct ranges *holes_of_list(struct restored_partition *p, const s
     return is_tiered_run(run) ? &p->tiered_holes : &p->holes;
 }
 
+/* Returns the end offset that the restored partition must reach. */
 static inline int64_t goal_end(const struct restored_partition *p)
 {
     return p->saved.end + (p->last_batch.len > 0);

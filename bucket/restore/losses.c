@@ -1,8 +1,10 @@
-/* Finds what the bucket has lost of a point, for a restore that is to skip that. It reads all records once,
- * so that the plan can name each loss before anything changes. Each partition keeps only its holes, by which
- * runs.c later leaves out the same runs, and download.c the same blocks. */
+/* Finds out which offsets of a point the bucket has lost, for a restore with --skip-damaged. All records are
+ * read once, so that the plan can name each loss before anything changes. Each partition keeps only its
+ * "holes", which are the lost ranges of offsets. By those holes, runs.c later leaves out the same runs, and
+ * download.c the same blocks. */
 #include "bucket/restore/internal.h"
 
+/* Adds to the plan that the partition loses the offsets from `first` to `end`, unless that range is empty. */
 static void note_loss(struct restore *r, struct restored_partition *p, int64_t first, int64_t end)
 {
     if (first >= end)
@@ -16,7 +18,8 @@ static void note_loss(struct restore *r, struct restored_partition *p, int64_t f
                  (long long)end - 1);
 }
 
-/* Without its catalog, a partition begins after its tiered records. */
+/* Reads the size of the partition's tiered records from its catalog. If the catalog is lost, so are all
+ * tiered records, and the partition begins after them. */
 static void check_catalog(struct restore *r, struct restored_partition *p)
 {
     struct tier_catalog catalog;
@@ -32,8 +35,8 @@ static void check_catalog(struct restore *r, struct restored_partition *p)
     }
 }
 
-/* A pack that stays tiered is copied whole or not at all. Of any other run, the leader gets the intact
- * blocks. */
+/* Adds the lost offsets of a run to the partition's holes. A pack that stays tiered is copied whole or not at
+ * all, so any damage costs its whole run. Of any other run, the leader gets the intact blocks. */
 static void add_damage(struct download *d, const struct wanted_run *wanted, const struct run_result *result)
 {
     struct restored_partition *p = wanted->owner;
@@ -43,12 +46,12 @@ static void add_damage(struct download *d, const struct wanted_run *wanted, cons
     if (is_tiered_run(run) && p->topic && p->topic->is_tiered)
         *vector_add(&d->restore->arena, holes) = (struct offset_range){run->first, run->end};
     else
-        for (int i = 0; i < result->lost.n; i++)
-            *vector_add(&d->restore->arena, holes) = result->lost.v[i];
+        each_value (lost, result->lost)
+            *vector_add(&d->restore->arena, holes) = lost;
 }
 
-/* `holes` has the damage. This adds the gaps between the runs, and makes a sorted set of all that lies in
- * `all`. */
+/* `holes` has the damage within the runs. This function adds the gaps between the runs. Then it sorts and
+ * merges the holes, and cuts them to the range `all`. */
 static void complete_holes(struct restore *r, const struct runs *runs, struct offset_range all,
                            struct ranges *holes)
 {
@@ -57,23 +60,26 @@ static void complete_holes(struct restore *r, const struct runs *runs, struct of
     restore_find_holes(r, runs, all, holes);
     each_value (hole, *holes)
         ranges_add(&set, r->heap, range_intersection(hole, all));
-    for (holes->n = 0; holes->n < set.n; holes->n++)
-        holes->v[holes->n] = set.v[holes->n];
+    for (int i = 0; i < set.n; i++) /* merging has made no more holes, so they fit */
+        holes->v[i] = set.v[i];
+    holes->n = set.n;
     vector_drop(r->heap, &set);
 }
 
-/* The tier may have the first offsets of the other runs too, so a hole there loses nothing. */
+/* Completes the partition's holes, and adds them to the plan. The tiered records may reach into the backup's
+ * own runs. A hole in those runs loses nothing where tiered storage has the same offsets. */
 static void note_holes(struct restore *r, struct restored_partition *p)
 {
     complete_holes(r, &p->tiered_runs, (struct offset_range){p->saved.start, p->tiered_end},
                    &p->tiered_holes);
     complete_holes(r, &p->runs, (struct offset_range){p->saved.runs_from, p->saved.end}, &p->holes);
-    for (const struct offset_range *h = p->tiered_holes.v; h < p->tiered_holes.v + p->tiered_holes.n; h++)
-        note_loss(r, p, h->first, h->end);
-    for (const struct offset_range *h = p->holes.v; h < p->holes.v + p->holes.n; h++)
-        note_loss(r, p, max(h->first, p->tiered_end), h->end);
+    each (hole, p->tiered_holes)
+        note_loss(r, p, hole->first, hole->end);
+    each (hole, p->holes)
+        note_loss(r, p, max(hole->first, p->tiered_end), hole->end);
 }
 
+/* Downloads all records of the loaded partitions, only to find their holes. */
 static bool check_slice(struct restore *r, void *arg)
 {
     struct download d = {.restore = r, .lose = add_damage};
@@ -95,9 +101,11 @@ bool restore_find_losses(struct restore *r, struct partition_list all)
     if (!r->o.skips_damaged)
         return true;
     for (int i = 0; i < all.n && !r->err; i++) {
-        if (has_catalog(all.v[i]))
-            check_catalog(r, all.v[i]);
-        bytes += all.v[i]->saved.bytes + all.v[i]->tiered_bytes;
+        struct restored_partition *p = all.v[i];
+
+        if (has_catalog(p))
+            check_catalog(r, p);
+        bytes += p->saved.bytes + p->tiered_bytes;
     }
     restore_begin_step(r, "Looking for damage", bytes);
     restore_read_slices(r, all, check_slice, NULL);

@@ -1,30 +1,38 @@
-/* Sends the point's batches to the leaders. A pass asks each leader where its log ends, and sends what
- * follows. A partition that loses records meanwhile waits for the next pass. The work is done when one round
- * of questions finds all partitions complete. */
+/* Sends the point's batches to the leaders. The restore asks each leader where its log ends, downloads the
+ * batches that follow, and sends them. A partition whose log loses records meanwhile waits for the next
+ * download. The work is done when one set of questions finds all partitions complete.
+ *
+ * An "exchange" sends a few requests to each leader at once, and waits for all responses. */
 #include "bucket/restore/internal.h"
 #include "log/producers/producers.h"
 #include "proto/schema/RestoreRecords.h"
 
-enum { REQUEST_BYTES = 2 << 20, REQUEST_PARTITIONS = 500, LEADER_REQUESTS = 4 };
-enum { FILLER_OFFSETS = 1 << 30, FILLERS_MAX = 1 << 16 };
+enum {
+    REQUEST_BYTES = 2 << 20,
+    REQUEST_PARTITIONS = 500,
+    LEADER_REQUESTS = 4,      /* for each leader in one exchange */
+    FILLER_OFFSETS = 1 << 30, /* the most offsets that one empty batch covers */
+    FILLERS_MAX = 1 << 16,    /* a gap that needs more empty batches comes from a damaged or hostile point */
+};
 
 static const char *partition_name(struct restore *r, const struct restored_partition *p)
 {
     return arena_printf(&r->scratch, "%.*s-%d", STR(p->topic->wanted.name), p->saved.index);
 }
 
-/* ---- a round of requests ---- */
+/* ---- an exchange of requests ---- */
 
 struct leader_request {
     int32_t leader;
     size_t bytes;
     VECTOR(struct RestoreRecordsRequest_Partition) entries;
-    VECTOR(struct restored_partition *) partitions;
+    VECTOR(struct restored_partition *) partitions; /* one for each of `entries` */
     struct RestoreRecordsRequest in;
 };
 
-struct round {
+struct exchange {
     VECTOR(struct leader_request) requests;
+    /* The most serious error of this exchange, and its partition. `refused` is NULL if there was no error. */
     struct refusal refusal;
     const struct restored_partition *refused;
 };
@@ -34,37 +42,43 @@ static struct slice unsent_batches(const struct restored_partition *p)
     return p->queue.len ? slice_of(p->queue.p + p->sent, p->queue.len - p->sent) : SLICE("");
 }
 
-/* NULL: the leader has enough for this round. */
-static struct leader_request *find_request(struct restore *r, struct round *round, int32_t leader)
+/* Returns a request to the leader that has room for another partition. Returns NULL if the leader has enough
+ * for this exchange. */
+static struct leader_request *find_request(struct restore *r, struct exchange *exchange, int32_t leader)
 {
-    struct leader_request *q;
-    int full = 0;
+    int n_full = 0;
 
-    each (request, round->requests) {
-        q = request;
-        if (q->leader == leader && q->bytes < REQUEST_BYTES && q->entries.n < REQUEST_PARTITIONS)
-            return q;
-        full += q->leader == leader;
+    each (request, exchange->requests) {
+        if (request->leader != leader)
+            continue;
+        if (request->bytes < REQUEST_BYTES && request->entries.n < REQUEST_PARTITIONS)
+            return request;
+        n_full++;
     }
-    if (full == LEADER_REQUESTS)
+    if (n_full == LEADER_REQUESTS)
         return NULL;
-    q = vector_add(&r->scratch, &round->requests);
-    q->leader = leader;
-    return q;
+    struct leader_request *request = vector_add(&r->scratch, &exchange->requests);
+    request->leader = leader;
+    return request;
 }
 
-static void add_partition(struct restore *r, struct leader_request *q, struct restored_partition *p)
+/* Adds the partition to the request, with as many of its unsent batches as fit. Without batches, the entry
+ * only asks where the log ends. */
+static void add_partition(struct restore *r, struct leader_request *request, struct restored_partition *p)
 {
-    struct slice rest = unsent_batches(p), batches = slice_of(rest.p, 0);
-    struct batch_view v;
+    struct slice rest = unsent_batches(p);
+    struct slice batches = slice_of(rest.p, 0);
 
-    for (int n = 0; n < RESTORE_BATCHES_MAX && q->bytes < REQUEST_BYTES && batch_next(&rest, &v) == E_OK;
-         n++) {
-        batches.len += v.len;
-        q->bytes += v.len;
+    for (int n = 0; n < RESTORE_BATCHES_MAX && request->bytes < REQUEST_BYTES; n++) {
+        struct batch_view batch;
+
+        if (batch_next(&rest, &batch) != E_OK)
+            break;
+        batches.len += batch.len;
+        request->bytes += batch.len;
     }
-    *vector_add(&r->scratch, &q->partitions) = p;
-    *vector_add(&r->scratch, &q->entries) =
+    *vector_add(&r->scratch, &request->partitions) = p;
+    *vector_add(&r->scratch, &request->entries) =
         (struct RestoreRecordsRequest_Partition){.topic_id = p->topic->wanted.topic_id,
                                                  .index = p->saved.index,
                                                  .start_offset = p->saved.start,
@@ -79,80 +93,100 @@ static void drop_queue(struct restored_partition *p)
     p->is_due = false;
 }
 
+/* Takes a leader's word on where the partition's log ends, and skips the queued batches that the log has by
+ * now. */
 static void note_log_end(struct restore *r, struct restored_partition *p,
                          const struct RestoreRecordsResponse_Partition *out)
 {
+    const bool has_become_complete = out->is_complete && !p->is_complete;
+    const size_t sent_before = p->sent;
     struct slice rest = unsent_batches(p);
-    const size_t sent = p->sent;
-    struct batch_view v;
+    struct batch_view batch;
 
-    if (out->next_offset > p->next || out->is_complete > p->is_complete)
+    if (out->next_offset > p->next || has_become_complete)
         r->stalled_since = 0;
     p->next = out->next_offset;
     p->is_complete = out->is_complete;
-    while (batch_next(&rest, &v) == E_OK && v.last_offset < p->next)
-        p->sent += v.len;
-    p->is_behind |= p->queue.len > 0 && p->sent == sent;
+    while (batch_next(&rest, &batch) == E_OK && batch.last_offset < p->next)
+        p->sent += batch.len;
+    /* If the leader has taken none of the batches, its log ends before them, as it may after a failover. */
+    if (p->queue.len > 0 && p->sent == sent_before)
+        p->is_behind = true;
     if (p->is_behind || p->sent == p->queue.len)
         drop_queue(p);
 }
 
-/* An error that lasts outweighs one that may pass. */
-static void note_refusal(struct round *round, const struct restored_partition *p, enum err err)
+/* Keeps an error of the exchange. A permanent error isn't replaced by a later error. */
+static void note_refusal(struct exchange *exchange, const struct restored_partition *p, enum err err)
 {
-    if (round->refused && !round->refusal.is_temporary)
+    if (exchange->refused && !exchange->refusal.is_temporary)
         return;
-    round->refused = p;
-    round->refusal = restore_refusal_of(err);
+    exchange->refused = p;
+    exchange->refusal = restore_refusal_of(err);
     if (err == E_POLICY_VIOLATION)
-        round->refusal.text = "somebody has removed its " SETTING_RESTORE_POINT;
+        exchange->refusal.text = "somebody has removed its " SETTING_RESTORE_POINT;
 }
 
-static void take_response(struct restore *r, struct round *round, const struct leader_request *q,
-                          const struct client_call *call)
+/* Returns the error that concerns a whole request, or E_OK. */
+static enum err request_error(const struct leader_request *request, const struct client_call *call)
 {
     const struct RestoreRecordsResponse *out = call->out;
 
-    if (call->err || out->error_code || out->partitions.n != q->partitions.n) {
-        note_refusal(round, q->partitions.v[0],
-                     call->err         ? call->err
-                     : out->error_code ? err_of_wire(out->error_code)
-                                       : E_MALFORMED);
-        return;
-    }
-    for (int i = 0; i < q->partitions.n; i++)
-        if (out->partitions.v[i].error_code)
-            note_refusal(round, q->partitions.v[i], err_of_wire(out->partitions.v[i].error_code));
-        else
-            note_log_end(r, q->partitions.v[i], &out->partitions.v[i]);
+    if (call->err)
+        return call->err;
+    if (out->error_code)
+        return err_of_wire(out->error_code);
+    return out->partitions.n == request->partitions.n ? E_OK : E_MALFORMED;
 }
 
-static void run_round(struct restore *r, struct round *round)
+static void take_response(struct restore *r, struct exchange *exchange, const struct leader_request *request,
+                          const struct client_call *call)
+{
+    const struct RestoreRecordsResponse *out = call->out;
+    const enum err err = request_error(request, call);
+
+    if (err) {
+        note_refusal(exchange, request->partitions.v[0], err);
+        return;
+    }
+    for (int i = 0; i < request->partitions.n; i++)
+        if (out->partitions.v[i].error_code)
+            note_refusal(exchange, request->partitions.v[i], err_of_wire(out->partitions.v[i].error_code));
+        else
+            note_log_end(r, request->partitions.v[i], &out->partitions.v[i]);
+}
+
+/* Sends a request for each partition that is due, as far as the leaders' requests have room, and takes the
+ * responses. */
+static void run_exchange(struct restore *r, struct exchange *exchange)
 {
     each_value (p, r->partitions) {
-        struct leader_request *q;
-
-        if (!is_being_filled(p->topic)) { /* it has failed, another tool has finished it, or it was deleted */
+        if (!is_being_filled(p->topic)) {
+            /* The topic has failed, was deleted, or another command has finished it. So nothing is left to
+             * do. */
             p->is_complete = true;
             drop_queue(p);
         } else if (p->is_due && p->leader < 0) {
-            note_refusal(round, p, E_LEADER_NOT_AVAILABLE);
-        } else if (p->is_due && (q = find_request(r, round, p->leader))) {
-            add_partition(r, q, p);
+            note_refusal(exchange, p, E_LEADER_NOT_AVAILABLE);
+        } else if (p->is_due) {
+            struct leader_request *request = find_request(r, exchange, p->leader);
+
+            if (request)
+                add_partition(r, request, p);
         }
     }
-    if (round->requests.n == 0)
+    if (exchange->requests.n == 0)
         return;
-    struct client_call *calls = arena_array(&r->scratch, struct client_call, round->requests.n);
-    for (int i = 0; i < round->requests.n; i++) {
-        struct leader_request *q = &round->requests.v[i];
+    struct client_call *calls = arena_array(&r->scratch, struct client_call, exchange->requests.n);
+    for (int i = 0; i < exchange->requests.n; i++) {
+        struct leader_request *request = &exchange->requests.v[i];
 
-        q->in = (struct RestoreRecordsRequest){.partitions = {q->entries.v, q->entries.n}};
-        restore_init_call(r, &calls[i], client_node(q->leader), API_RestoreRecords, &q->in);
+        request->in = (struct RestoreRecordsRequest){.partitions = {request->entries.v, request->entries.n}};
+        restore_init_call(r, &calls[i], client_node(request->leader), API_RestoreRecords, &request->in);
     }
-    r->o.host.send(r->o.host.arg, calls, round->requests.n);
-    for (int i = 0; i < round->requests.n; i++)
-        take_response(r, round, &round->requests.v[i], &calls[i]);
+    r->o.host.send(r->o.host.arg, calls, exchange->requests.n);
+    for (int i = 0; i < exchange->requests.n; i++)
+        take_response(r, exchange, &exchange->requests.v[i], &calls[i]);
 }
 
 static bool await_retry(struct restore *r, const struct restored_partition *p, struct refusal why)
@@ -161,22 +195,26 @@ static bool await_retry(struct restore *r, const struct restored_partition *p, s
                                arena_printf(&r->scratch, "%s can't be restored", partition_name(r, p)), why);
 }
 
-/* Sends requests until no partition is due. */
+/* Repeats exchanges until no partition is due. */
 static bool send_due_partitions(struct restore *r)
 {
-    struct round round;
+    for (bool goes_on = true; goes_on;) {
+        struct exchange exchange = {0};
 
-    do {
-        round = (struct round){0};
         arena_reset(&r->scratch);
-        run_round(r, &round);
-    } while (round.refused ? await_retry(r, round.refused, round.refusal) : round.requests.n > 0);
+        run_exchange(r, &exchange);
+        if (exchange.refused)
+            goes_on = await_retry(r, exchange.refused, exchange.refusal);
+        else
+            goes_on = exchange.requests.n > 0;
+    }
     return !r->err;
 }
 
-/* ---- a pass ---- */
+/* ---- a download ---- */
 
-/* An empty batch is what compaction itself leaves of a producer's last one, so logs and clients know it. */
+/* Queues empty batches for the offsets from p->queued_end to `end`, because a log's batches must follow each
+ * other. Compaction also leaves empty batches, so logs and clients know them. */
 static bool fill_gap(struct restore *r, struct restored_partition *p, int64_t end)
 {
     struct batch_spec spec;
@@ -196,8 +234,8 @@ static bool fill_gap(struct restore *r, struct restored_partition *p, int64_t en
     return true;
 }
 
-/* DeleteRecords may have left the start within a batch. The deleted records stay out of the log, so no crash
- * can show them again. */
+/* Queues a copy of the batch without its records below the partition's start. DeleteRecords may have left the
+ * start within a batch. The deleted records stay out of the log, so that no crash can show them again. */
 void restore_queue_from_start(struct restore *r, struct restored_partition *p, const struct batch_view *batch)
 {
     const int32_t deleted = (int32_t)(p->saved.start - batch->base_offset);
@@ -205,6 +243,7 @@ void restore_queue_from_start(struct restore *r, struct restored_partition *p, c
     struct batch_spec spec;
     struct record_iter it;
     struct record record;
+    size_t bytes = 0;
     enum err err;
 
     batch_spec_init_from(&spec, batch);
@@ -214,24 +253,30 @@ void restore_queue_from_start(struct restore *r, struct restored_partition *p, c
     spec.base_sequence = producer_sequence_add(spec.base_sequence, deleted);
     batch_builder_open(&builder, &spec, &p->queue);
     record_iter_open(&it, r->heap, r->codecs, batch, RECORD_BYTES_MAX);
-    for (size_t bytes = 0; !(err = record_next(&it, &record)) && (bytes += record.size) <= RECORD_BYTES_MAX;)
+    while ((err = record_next(&it, &record)) == E_OK) {
+        bytes += record.size;
+        if (bytes > RECORD_BYTES_MAX)
+            break; /* without E_EOF, the batch counts as unreadable */
         if (record.offset_delta >= deleted) {
             record.offset_delta -= deleted;
             batch_builder_copy(&builder, &record);
         }
+    }
     record_iter_close(&it);
     if (err == E_EOF && builder.count > 0) {
         batch_builder_close(&builder, r->codecs);
         return;
     }
     batch_builder_cancel(&builder);
-    if (err == E_EOF)
+    if (err == E_EOF) /* compaction has left no record from the start on */
         fill_gap(r, p, batch->last_offset + 1);
     else
         restore_fail_topic(r, p->topic, E_CORRUPT_MESSAGE, "%s begins with a batch that can't be read.",
                            partition_name(r, p));
 }
 
+/* Queues a downloaded batch for the partition's leader, unless the log or the queue has that batch
+ * already. */
 static void queue_batch(struct download *d, struct restored_partition *p, struct batch_view *batch)
 {
     /* Invariant 5. */
@@ -252,6 +297,7 @@ static bool flush_queues(struct download *d)
     return send_due_partitions(d->restore);
 }
 
+/* Downloads and sends the batches that the leaders' logs lack. */
 static bool send_missing_records(struct restore *r)
 {
     struct download d = {.restore = r, .take = queue_batch, .flush = flush_queues};
@@ -259,19 +305,23 @@ static bool send_missing_records(struct restore *r)
 
     each_value (p, r->partitions) {
         p->queued_end = max(p->next, p->saved.start);
-        p->is_behind = p->is_complete || (p->topic->is_tiered && p->next < p->tiered_end);
+        /* The log can get no batches before it begins at the end of the tiered records. */
+        const bool awaits_tier = p->topic->is_tiered && p->next < p->tiered_end;
+        p->is_behind = p->is_complete || awaits_tier;
         if (!p->is_behind)
             download_add(&d, p, &p->runs, p->queued_end);
     }
     if (!download_run(&d))
         return false;
+    /* A partition may end with a gap, and _schemas gets one more record. */
     each_value (p, r->partitions)
         if (!p->is_behind && fill_gap(r, p, p->saved.end) && batch_view(p->last_batch, &last) == E_OK)
             queue_batch(&d, p, &last);
     return !r->err && send_due_partitions(r);
 }
 
-/* Asks all leaders. Returns NULL if all partitions are complete, or after an error. */
+/* Asks all leaders where their logs end. Returns a partition that isn't complete. Returns NULL if all
+ * partitions are complete, or after an error. */
 static const struct restored_partition *find_incomplete(struct restore *r)
 {
     each_value (partition, r->partitions)
@@ -293,12 +343,14 @@ bool restore_fill_partitions(struct restore *r)
 {
     const struct refusal slow = {E_REQUEST_TIMED_OUT, .is_temporary = true,
                                  .text = "its replicas don't catch up; see `weir status`"};
-    const struct restored_partition *p;
 
     if (!find_incomplete(r) || !restore_install_tiers(r))
         return !r->err;
     r->stalled_since = 0;
-    while ((p = find_incomplete(r)) && send_missing_records(r) && await_retry(r, p, slow))
-        ;
+    /* A partition is complete only when its followers have the records too, so the restore pauses before it
+     * asks again. */
+    for (const struct restored_partition *p; (p = find_incomplete(r));)
+        if (!send_missing_records(r) || !await_retry(r, p, slow))
+            break;
     return !r->err;
 }

@@ -1,4 +1,4 @@
-/* Reads the point and the cluster, and runs the steps of a restore in their order. */
+/* Reads the target cluster, makes the plan, and runs the steps of a restore in their order. */
 #include "base/text/units.h"
 #include "bucket/restore/internal.h"
 #include "metadata/acl_settings.h"
@@ -7,7 +7,7 @@
 #include "proto/schema/RestoreMetadata.h"
 #include "proto/schema/RestoreRecords.h"
 
-enum { SLICE_RUNS = 1 << 19 };
+enum { SLICE_RUNS = 1 << 19 }; /* the default of restore_options.slice_runs */
 
 struct restore *restore_new(const struct restore_options *options)
 {
@@ -63,6 +63,8 @@ bool restore_has_rival(const struct restore *r)
 
 /* ---- the cluster ---- */
 
+/* Asks the controller with which point an earlier command has begun this restore, and as which user this
+ * command is logged in. */
 static bool read_progress(struct restore *r)
 {
     struct RestoreMetadataRequest_Topic topic = {.name = SLICE(r->o.topic ? r->o.new_name : "")};
@@ -76,15 +78,18 @@ static bool read_progress(struct restore *r)
     return true;
 }
 
+/* Returns the value of a setting in the response, or "" if it has none. */
 static struct slice find_setting(const struct DescribeConfigsResponse *out, enum config_id id)
 {
-    for (int i = 0; out->results.n > 0 && i < out->results.v[0].configs.n; i++)
-        if (slice_is(out->results.v[0].configs.v[i].name, config_row(id)->name) &&
-            out->results.v[0].configs.v[i].value.p)
-            return out->results.v[0].configs.v[i].value;
+    if (out->results.n <= 0)
+        return SLICE("");
+    each (setting, out->results.v[0].configs)
+        if (slice_is(setting->name, config_row(id)->name) && setting->value.p)
+            return setting->value;
     return SLICE("");
 }
 
+/* Reads the settings that the plan depends on from one broker, which stands for all brokers. */
 static struct refusal read_broker_settings(struct restore *r, int32_t broker)
 {
     const char *id = arena_printf(&r->scratch, "%d", broker);
@@ -109,7 +114,8 @@ static struct refusal read_broker_settings(struct restore *r, int32_t broker)
     return why;
 }
 
-/* Fenced brokers count, so that a restart at this moment doesn't lower a replication factor for good. */
+/* Lists the cluster's brokers, and reads the settings of the first broker that responds. Fenced brokers count
+ * in r->n_brokers, so that a restart at this moment doesn't lower a replication factor for good. */
 static bool read_brokers(struct restore *r)
 {
     struct DescribeClusterRequest *in = proto_new(&DescribeClusterRequest_type, &r->scratch, 1);
@@ -118,11 +124,12 @@ static bool read_brokers(struct restore *r)
 
     in->include_fenced_brokers = true;
     do {
-        if (!(out = restore_ask(r, API_DescribeCluster, in, E_OK)))
+        out = restore_ask(r, API_DescribeCluster, in, E_OK);
+        if (!out)
             return false;
-        for (int i = 0; i < out->brokers.n && why.is_temporary; i++)
-            if (!out->brokers.v[i].is_fenced)
-                why = read_broker_settings(r, out->brokers.v[i].broker_id);
+        each (broker, out->brokers)
+            if (why.is_temporary && !broker->is_fenced)
+                why = read_broker_settings(r, broker->broker_id);
     } while (why.err && restore_await_retry(r, "The brokers' settings can't be read", why));
     r->stalled_since = 0;
     r->cluster_id = arena_str(&r->arena, out->cluster_id);
@@ -133,46 +140,50 @@ static bool read_brokers(struct restore *r)
     return !r->err;
 }
 
-/* A broker that can't restore would let clients into the topics. One that doesn't respond is no reason to
- * wait. */
+/* Fails the restore if a broker doesn't know the restore's requests, because such a broker would let clients
+ * into the closed topics. A broker that doesn't respond is no reason to wait. */
 static bool check_broker_versions(struct restore *r)
 {
     const struct RestoreMetadataRequest in = {.point = SLICE("")};
     struct client_call call;
 
-    for (int i = 0; i < r->running_brokers.n; i++) {
-        restore_init_call(r, &call, client_node(r->running_brokers.v[i]), API_RestoreMetadata, &in);
+    each_value (broker, r->running_brokers) {
+        restore_init_call(r, &call, client_node(broker), API_RestoreMetadata, &in);
         r->o.host.send(r->o.host.arg, &call, 1);
         if (call.err == E_UNSUPPORTED_VERSION)
             return restore_fail(r, call.err,
-                                "Broker %d runs Kafka or an older weir; upgrade all nodes first.",
-                                r->running_brokers.v[i]);
+                                "Broker %d runs Kafka or an older weir; upgrade all nodes first.", broker);
     }
     return true;
 }
 
+/* Reads all that the plan must know of the target cluster. A second call does nothing. */
 static bool read_cluster(struct restore *r)
 {
-    const struct RestoreRecordsResponse *out;
-
     if (r->cluster_id)
         return true;
-    if (!read_progress(r) || !read_brokers(r) || !check_broker_versions(r) ||
-        !(out = restore_ask(r, API_RestoreRecords, &(struct RestoreRecordsRequest){0}, E_OK)))
+    if (!read_progress(r) || !read_brokers(r) || !check_broker_versions(r))
+        return false;
+
+    /* A RestoreRecords request without partitions only asks for the brokers' defaults of topic settings. */
+    const struct RestoreRecordsResponse *out =
+        restore_ask(r, API_RestoreRecords, &(struct RestoreRecordsRequest){0}, E_OK);
+    if (!out)
         return false;
     r->topic_defaults = arena_copy(&r->arena, out->topic_defaults);
     return true;
 }
 
-/* A label is "CLUSTER/POINT". A topic that gets another name has ":TOPIC" after that, so that no other topic
- * can continue it. */
+/* Returns the label "CLUSTER/POINT" that names this restore. If the topic gets another name, ":TOPIC" with
+ * the old name follows, so that the restore of another topic can't continue this one. */
 static struct slice make_label(struct restore *r)
 {
     const bool renames = r->o.topic && strcmp(r->o.topic, r->o.new_name) != 0;
     char name[BUCKET_NAME_MAX];
-    const char *label =
-        arena_printf(&r->arena, "%.*s/%s%s%s", STR(r->point.cluster_id), object_name(&r->point.id, name),
-                     renames ? ":" : "", renames ? r->o.topic : "");
+    const char *colon = renames ? ":" : "";
+    const char *old_name = renames ? r->o.topic : "";
+    const char *label = arena_printf(&r->arena, "%.*s/%s%s%s", STR(r->point.cluster_id),
+                                     object_name(&r->point.id, name), colon, old_name);
 
     return SLICE(label);
 }
@@ -189,7 +200,9 @@ enum err restore_find_begun(struct restore *r, struct restore_begun *out)
 
 /* ---- the plan ---- */
 
-/* For a whole cluster, restore_ask_controller() compares the points. */
+/* Fails the restore if an earlier command has begun it with another point. For a whole cluster,
+ * restore_ask_controller() compares the points. It also fails the restore of one topic that would open before
+ * the cluster's ACLs are back. */
 static bool check_same_point(struct restore *r)
 {
     if (r->o.topic && r->plan.has_begun && !slice_eq(r->begun_label, r->label))
@@ -206,10 +219,25 @@ static bool check_same_point(struct restore *r)
     return true;
 }
 
-/* The cluster's own folder has the objects already. */
+/* Returns true if tiered records must be copied into the target cluster's folder. If the point is the
+ * cluster's own, that folder has the objects already. */
 static bool copies_tiers(const struct restore *r)
 {
     return r->plan.tiered_bytes > 0 && !slice_is(r->point.cluster_id, r->cluster_id);
+}
+
+/* Plans each step that the restore has yet to do. */
+static bool plan_steps(struct restore *r)
+{
+    if (!restore_plan_features(r) || !restore_plan_topics(r))
+        return false;
+    if (r->o.topic && !restore_check_failures(r)) /* if the only topic will fail, so does the plan */
+        return false;
+    if (!r->o.topic && !restore_plan_settings(r))
+        return false;
+    if (r->stage <= RESTORE_CREATING && !restore_plan_groups(r))
+        return false;
+    return restore_check_space(r);
 }
 
 enum err restore_make_plan(struct restore *r, struct bucket *source, const struct object_id *point,
@@ -231,9 +259,7 @@ enum err restore_make_plan(struct restore *r, struct bucket *source, const struc
     r->planned_stage = r->stage;
     if (r->stage == RESTORE_FINISHED)
         return restore_plan_finished(r) ? E_OK : r->err;
-    if (!restore_plan_features(r) || !restore_plan_topics(r) ||
-        !(r->o.topic ? restore_check_failures(r) : restore_plan_settings(r)) ||
-        (r->stage <= RESTORE_CREATING && !restore_plan_groups(r)) || !restore_check_space(r))
+    if (!plan_steps(r))
         return r->err;
     if (copies_tiers(r))
         restore_note(r,
@@ -246,26 +272,35 @@ enum err restore_make_plan(struct restore *r, struct bucket *source, const struc
 
 /* ---- the run ---- */
 
-/* The plan for one topic leaves out what takes many requests. */
+/* The plan for one topic leaves out the work that takes many requests, so that the operator sees the plan
+ * soon. This function catches up on that work: the audit of all objects, and the reading of the groups'
+ * offsets. */
 static bool complete_plan(struct restore *r)
 {
-    struct point_losses losses;
-
     if (r->needs_audit && !r->plan.has_begun) {
+        struct point_losses losses;
+
         restore_begin_step(r, "Checking that all objects exist", 0);
         if (restore_audit_point(r, &losses) && losses.why)
             restore_fail_topic(r, r->topics.v[0], E_NOENT, "%s.", losses.why);
     }
-    return restore_check_failures(r) && (r->plan.groups >= 0 || restore_read_groups(r));
+    if (!restore_check_failures(r))
+        return false;
+    if (r->plan.groups < 0)
+        return restore_read_groups(r);
+    return true;
 }
 
+/* Tells the controller that the restore has reached `stage`. Afterwards r->stage is the cluster's stage,
+ * which another command may have raised further. */
 static bool raise_stage(struct restore *r, enum restore_stage stage)
 {
     return restore_ask_controller(r, (struct RestoreMetadataRequest){.stage = (int8_t)stage});
 }
 
-/* Another command may have ended the stage meanwhile. The ACLs or the clients that it has let in then refuse
- * this command's repetition of the stage, and that is no error. */
+/* Call this after a step of `stage` has failed. Returns true, and clears the error, if another command has
+ * ended that stage meanwhile. The ACLs that the other command has restored, or the clients that it has let
+ * in, may refuse a repetition of the stage, and that is no error. */
 static bool is_overtaken(struct restore *r, enum restore_stage stage)
 {
     const enum err err = r->err;
@@ -281,19 +316,28 @@ static bool is_overtaken(struct restore *r, enum restore_stage stage)
     return false;
 }
 
-/* Each command looks after it has opened its own last topic, so one of them finds that none is closed. */
+/* Tells the operator which topics are left, and ends the restore if no topic is closed any more. Each command
+ * does this after it has opened its own last topic, so one of several commands finds that none is closed. */
 static bool end_if_all_are_open(struct restore *r)
 {
-    struct topic_list closed = {0}, missing = {0}, left = {0}, taken = {0};
+    struct topic_list closed = {0};
+    /* These three lists leave out this command's own failures, which restore_check_failures() reports. */
+    struct topic_list missing = {0};
+    struct topic_list left = {0};
+    struct topic_list taken = {0};
 
     r->watched = r->topics;
     if (!restore_update_topics(r))
         return false;
     each_value (t, r->topics) {
+        const bool is_own_failure = is_chosen(t) && t->failure;
+
         if (t->state == TOPIC_RESTORING)
             *vector_add(&r->arena, &closed) = t;
-        if (t->state != TOPIC_OTHER && !(is_chosen(t) && t->failure))
-            *vector_add(&r->arena, t->state == TOPIC_MISSING ? &missing : &left) = t;
+        if (t->state == TOPIC_RESTORING && !is_own_failure)
+            *vector_add(&r->arena, &left) = t;
+        if (t->state == TOPIC_MISSING && !is_own_failure)
+            *vector_add(&r->arena, &missing) = t;
         if (t->state == TOPIC_OTHER && t->err == E_TOPIC_ALREADY_EXISTS && !is_chosen(t))
             *vector_add(&r->arena, &taken) = t;
     }
@@ -312,7 +356,9 @@ static bool end_if_all_are_open(struct restore *r)
                      "These topics are still closed: %s. Unless another command is at work on them, run "
                      "`weir restore` again for them, or delete them first to give them up.",
                      restore_list_names(r, &left));
-    return closed.n > 0 || (restore_apply_quotas(r) && raise_stage(r, RESTORE_FINISHED));
+    if (closed.n > 0)
+        return true;
+    return restore_apply_quotas(r) && raise_stage(r, RESTORE_FINISHED);
 }
 
 static void note_next_steps(struct restore *r)
@@ -329,9 +375,9 @@ static void note_next_steps(struct restore *r)
 
 enum err restore_run(struct restore *r)
 {
-    /* Offsets come before records: a consumer that starts meanwhile then finds them, and waits. They also
-     * come before the ACLs, after which the user who restores needs rights only on the cluster. Quotas come
-     * last, because they may slow that user down. */
+    /* The groups' offsets come before the records, so that a consumer that starts meanwhile finds its
+     * offsets, and waits. The offsets also come before the ACLs, so that with the ACLs in place, the user who
+     * restores needs rights only on the cluster. Quotas come last, because they may slow that user down. */
     static const struct {
         enum restore_stage stage;
         bool (*run)(struct restore *r);
@@ -352,7 +398,11 @@ enum err restore_run(struct restore *r)
         r->stalled_since = 0;
         if (stage < r->planned_stage)
             continue;
-        if (!raise_stage(r, stage) || (r->stage <= stage && !steps[i].run(r) && !is_overtaken(r, stage)))
+        if (!raise_stage(r, stage))
+            return r->err;
+        if (r->stage > stage) /* another command has finished this stage */
+            continue;
+        if (!steps[i].run(r) && !is_overtaken(r, stage))
             return r->err;
     }
     r->plan.has_ended = true;

@@ -3,19 +3,21 @@
 #include "bucket/store/jobs.h"
 #include <stdlib.h>
 
-enum { SKIPPED_BYTES_MAX = 256 << 10 }; /* to download so many takes less time than another request */
+/* One request reads across a gap of up to this size, because that takes less time than another request. */
+enum { SKIPPED_BYTES_MAX = 256 << 10 };
 
-/* Runs that lie close to each other in one pack. Each span is one job. */
+/* A "span" is runs that lie close to each other in one pack. Each span is one job, and usually one
+ * request. */
 struct span {
     const struct wanted_run *v;
     int n;
-    struct span_result *result; /* NULL: it isn't read yet, was left out, or is taken */
+    struct span_result *result; /* NULL if the span isn't read yet, was skipped, or is already taken */
 };
 
 struct span_result {
     struct arena arena;
-    struct bytes bytes;
-    struct run_result *runs;
+    struct bytes bytes;      /* the last download */
+    struct run_result *runs; /* one for each run of the span */
 };
 
 struct spans {
@@ -25,7 +27,9 @@ struct spans {
 
 /* ---- the order of the requests ---- */
 
-/* A run's rank is the time of its pack, but it never falls within an owner: the leaders' clocks differ. */
+/* A run's rank is the time of its pack, so that the runs of one pack come together. But an owner's runs must
+ * keep their order, even though the clocks of its successive leaders differ. So within an owner the rank
+ * always rises. An absurd time is ignored, so that the rank can't overflow. */
 void run_reader_add(struct run_reader *reader, struct heap *heap, struct wanted_run wanted)
 {
     const struct wanted_run *last = reader->n > 0 ? &reader->v[reader->n - 1] : NULL;
@@ -39,14 +43,21 @@ void run_reader_add(struct run_reader *reader, struct heap *heap, struct wanted_
     reader->bytes += wanted.run->bytes;
 }
 
+/* Orders runs by rank, then by pack, and then by their position in the pack. */
 static int compare_runs(const void *left, const void *right)
 {
     const struct wanted_run *a = left, *b = right;
     const struct object_ref *x = &a->run->index, *y = &b->run->index;
 
-    return COMPARE(a->rank, b->rank) ?: COMPARE(x->id.random, y->id.random) ?: COMPARE(x->at, y->at);
+    if (a->rank != b->rank)
+        return COMPARE(a->rank, b->rank);
+    if (x->id.random != y->id.random)
+        return COMPARE(x->id.random, y->id.random);
+    return COMPARE(x->at, y->at);
 }
 
+/* run_at() and run_end_at() return the positions in the pack at which a run's batches begin, and at which its
+ * index ends. */
 static int64_t run_at(const struct run *run)
 {
     return (int64_t)run->index.at - run->bytes;
@@ -63,6 +74,7 @@ static bool follows_closely(const struct run *a, const struct run *b)
            run_at(b) - run_end_at(a) <= SKIPPED_BYTES_MAX;
 }
 
+/* Sorts the reader's runs into the order of the downloads, and divides them into spans. */
 static void plan_spans(struct spans *spans, struct heap *heap)
 {
     const struct run_reader *reader = spans->reader;
@@ -86,6 +98,7 @@ static size_t bytes_of_span(const void *spans, int i)
 
 /* ---- a span ---- */
 
+/* Returns false if the caller has given up all owners of the span's runs. */
 static bool is_wanted(const struct run_reader *reader, const struct span *s)
 {
     for (int i = 0; i < s->n; i++)
@@ -94,6 +107,7 @@ static bool is_wanted(const struct run_reader *reader, const struct span *s)
     return false;
 }
 
+/* Reads all runs of the span with one request. Any damage fails the whole request. */
 static enum err read_together(struct bucket_call *c, const struct span *s)
 {
     struct span_result *result = s->result;
@@ -108,7 +122,8 @@ static enum err read_together(struct bucket_call *c, const struct span *s)
     return err;
 }
 
-/* Returns only an error that is no loss. */
+/* If `err` says that an object is lost, notes in *out that the `offsets` are lost, and returns E_OK. Any
+ * other `err` is returned as it is. */
 static enum err note_if_lost(const struct bucket_call *c, enum err err, struct offset_range offsets,
                              struct arena *a, struct run_result *out)
 {
@@ -120,6 +135,7 @@ static enum err note_if_lost(const struct bucket_call *c, enum err err, struct o
     return E_OK;
 }
 
+/* Reads a damaged run block by block, and keeps the intact blocks. */
 static enum err read_blocks(struct bucket_call *c, const struct run *run, struct span_result *span,
                             struct run_result *out)
 {
@@ -142,8 +158,8 @@ static enum err read_blocks(struct bucket_call *c, const struct run *run, struct
     return err;
 }
 
-/* Damage costs only the blocks that it touches. If the whole pack is lost, no run needs a request of its
- * own. */
+/* Reads the runs of a damaged span one at a time, so that the damage costs only the blocks that it touches.
+ * If the whole pack is lost, no run needs a request of its own. */
 static enum err read_one_by_one(struct bucket_call *c, const struct span *s)
 {
     struct span_result *result = s->result;
@@ -154,10 +170,12 @@ static enum err read_one_by_one(struct bucket_call *c, const struct span *s)
     for (int i = 0; i < s->n && !err; i++) {
         const struct run *run = s->v[i].run;
         struct run_result *out = &result->runs[i];
-        struct slice batches;
+        struct slice batches = SLICE_NULL;
 
         *out = (struct run_result){.batches = SLICE(""), .lacks_pack = pack_err != E_OK};
-        err = pack_err ?: runs_read(c, run, 1, &result->bytes, &batches);
+        err = pack_err;
+        if (!err)
+            err = runs_read(c, run, 1, &result->bytes, &batches);
         if (!err)
             out->batches = arena_copy(&result->arena, batches);
         else if (err == E_CORRUPT_MESSAGE && !pack_err && run->bytes > BLOCK_BYTES)
@@ -181,7 +199,9 @@ static enum err read_span(struct bucket_call *c, void *state, int i)
     arena_init(&s->result->arena, c->heap, SIZE_MAX);
     s->result->runs = arena_array(&s->result->arena, *s->result->runs, s->n);
     const enum err err = read_together(c, s);
-    return object_is_lost(err) ? read_one_by_one(c, s) : err;
+    if (object_is_lost(err))
+        return read_one_by_one(c, s);
+    return err;
 }
 
 static void drop_result(struct heap *heap, struct span *s)

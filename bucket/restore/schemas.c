@@ -1,6 +1,7 @@
-/* _schemas is restored as any topic, and gets one more record. The old registry may have handed out ids after
- * the point, and copies of records with those may survive somewhere. So new ids continue after a gap.
- * broker/services/registry/state/records.c has the format. */
+/* Restores _schemas like any other topic, but with one more record. The old registry may have handed out
+ * schema ids after the point, and records with those ids may survive somewhere. So the added record makes new
+ * ids continue after a gap. It is the registry's "ownership" record, whose format is in
+ * broker/services/registry/state/records.c. */
 #include "bucket/restore/internal.h"
 #include "proto/schema/DeleteTopics.h"
 #include "proto/schema/RestoreMetadata.h"
@@ -10,9 +11,11 @@
 #define OWNERSHIP_KEY "{\"keytype\":\"NOOP\",\"subject\":\"weir\",\"magic\":0}"
 enum { ID_GAP = 100000, TIMEOUT_MS = 30000 };
 
+/* Reads the end of the point's _schemas. */
 struct registry_reader {
     struct download download;
-    struct bytes ownership; /* the value of the last record; empty: another registry has written that */
+    /* The value of the last record so far. Empty if that isn't an ownership record of weir's registry. */
+    struct bytes ownership;
 };
 
 static void note_record(struct download *d, const struct batch_view *batch, const struct record *record)
@@ -29,19 +32,21 @@ static void take_batch(struct download *d, struct restored_partition *p, struct 
     download_each_record(d, batch, note_record);
 }
 
+/* Builds p->last_batch, which is a copy of the ownership record `old` with a new `lastId`. */
 static void add_gap_record(struct restore *r, struct restored_partition *p, const struct doc *old,
                            int64_t last_id)
 {
-    struct bytes value = {.heap = r->heap}, batch = {.heap = r->heap};
+    struct bytes value = {.heap = r->heap};
+    struct bytes batch = {.heap = r->heap};
     struct json j = {.out = &value};
     struct batch_spec spec;
 
     json_open(&j, NULL, '{');
-    for (int i = 0; i < old->n; i++)
-        if (slice_is(old->v[i].name, "lastId"))
+    each (member, *old)
+        if (slice_is(member->name, "lastId"))
             json_int(&j, "lastId", last_id);
         else
-            doc_write(&j, (const char *)old->v[i].name.p, &old->v[i], DOC_AS_GIVEN);
+            doc_write(&j, (const char *)member->name.p, member, DOC_AS_GIVEN);
     json_close(&j, '}');
     batch_spec_init(&spec);
     spec.base_offset = p->saved.end;
@@ -54,6 +59,8 @@ static void add_gap_record(struct restore *r, struct restored_partition *p, cons
     bytes_drop(&value);
 }
 
+/* Reads the last record of _schemas. If that record says which id was handed out last, plans the record that
+ * leaves the gap. */
 static bool plan_gap(struct restore *r, void *partition)
 {
     struct registry_reader reader = {.download = {.restore = r, .take = take_batch},
@@ -84,15 +91,19 @@ static bool plan_gap(struct restore *r, void *partition)
 
 bool restore_plan_schemas(struct restore *r, struct restored_topic *t)
 {
-    return !slice_is(t->wanted.name, REGISTRY_TOPIC) ||
-           restore_load_slices(r, (struct partition_list){.v = &t->partitions, .n = 1}, plan_gap,
-                               t->partitions);
+    if (!slice_is(t->wanted.name, REGISTRY_TOPIC))
+        return true;
+
+    struct restored_partition *only_partition = &t->partitions[0];
+    return restore_load_slices(r, (struct partition_list){.v = &only_partition, .n = 1}, plan_gap,
+                               only_partition);
 }
 
 /* ---- the new cluster's own _schemas ---- */
 
-/* Asks its leader. With `once_closed` it waits until that takes no more records, so that the answer stays
- * true. */
+/* Asks the leader of the cluster's _schemas whether that topic is empty. With `once_closed`, it waits until
+ * the leader refuses clients' records, so that the answer stays true. Returns false if another command
+ * replaces the topic meanwhile. */
 static bool has_no_records(struct restore *r, const struct restored_topic *t, bool once_closed)
 {
     struct RestoreRecordsRequest_Partition partition = {
@@ -101,9 +112,9 @@ static bool has_no_records(struct restore *r, const struct restored_topic *t, bo
     struct client_call call;
 
     while (uuid_eq(t->wanted.topic_id, partition.topic_id)) {
-        restore_init_call(r, &call,
-                          t->partitions[0].leader < 0 ? client_any() : client_node(t->partitions[0].leader),
-                          API_RestoreRecords, &in);
+        const int32_t leader = t->partitions[0].leader;
+
+        restore_init_call(r, &call, leader < 0 ? client_any() : client_node(leader), API_RestoreRecords, &in);
         r->o.host.send(r->o.host.arg, &call, 1);
         struct refusal why = restore_refusal(r, &call);
         const struct RestoreRecordsResponse *out = call.out;
@@ -125,7 +136,8 @@ bool restore_is_empty_registry(struct restore *r, const struct restored_topic *t
     return slice_is(t->wanted.name, REGISTRY_TOPIC) && has_no_records(r, t, false);
 }
 
-/* A client may register a schema at any moment. So the topic is closed before the last look at it. */
+/* A client may register a schema at any moment. So the topic is first closed, then checked once more, and
+ * only then deleted. If it has a record by then, it is opened again. */
 bool restore_remove_empty_registry(struct restore *r, const struct restored_topic *t)
 {
     struct RestoreMetadataRequest_Topic topic = t->wanted;

@@ -1,5 +1,6 @@
-/* What a whole cluster has beside its topics and groups: feature levels, settings, ACLs, quotas and users.
- * Whatever could lock out the new cluster's nodes or its administrator is left out, and named in the plan. */
+/* Restores what a whole cluster has beside its topics and groups: feature levels, settings, ACLs, quotas and
+ * users. Whatever could lock out the new cluster's nodes or its administrator is left out, and is named in
+ * the plan. */
 #include "bucket/restore/internal.h"
 #include "metadata/balancing.h"
 #include "metadata/kinds/tiers.h"
@@ -40,6 +41,8 @@ static bool has_tiered_topic(const struct image *image)
     return false;
 }
 
+/* Plans to raise the features that clients depend on to the levels of the old cluster, and finds out whether
+ * topics can be tiered. No feature is lowered. */
 bool restore_plan_features(struct restore *r)
 {
     static const char *const for_clients[] = {FEATURE_GROUP, FEATURE_TRANSACTION, FEATURE_SHARE,
@@ -66,20 +69,32 @@ bool restore_plan_features(struct restore *r)
 
 /* ---- the plan ---- */
 
-/* Returns the value for the new cluster, or null. */
+/* Returns true for a setting that depends on the old cluster's machines or network. */
+static bool is_setting_of_machines(const char *name)
+{
+    static const char *const PARTS[] = {"max.connection", "throttled", ".threads", "leader.rack"};
+
+    for (size_t i = 0; i < sizeof(PARTS) / sizeof(*PARTS); i++)
+        if (strstr(name, PARTS[i]))
+            return true;
+    return false;
+}
+
+/* Returns the value that the brokers' setting `c` gets in the target cluster, or a null slice if the setting
+ * is left out. */
 static struct slice adapt_broker_setting(struct restore *r, const struct image_config *c)
 {
     const char *name = arena_str(&r->scratch, c->name);
     int64_t n;
 
+    /* These settings aren't the operator's, but hold the state of the old cluster's restore and balancer. */
     if (slice_is(c->name, SETTING_RESTORE_PROGRESS) || setting_is_balancer_state(c->name))
         return SLICE_NULL;
     if (c->resource.len > 0) {
         restore_note(r, "The setting %s of broker %.*s is left out.", name, STR(c->resource));
         return SLICE_NULL;
     }
-    if (config_is_security(c->name) || strstr(name, "max.connection") || strstr(name, "throttled") ||
-        strstr(name, ".threads") || strstr(name, "leader.rack")) {
+    if (config_is_security(c->name) || is_setting_of_machines(name)) {
         restore_note(r, "The cluster-wide setting %s is left out: it may not suit these machines.", name);
         return SLICE_NULL;
     }
@@ -93,17 +108,20 @@ static struct slice adapt_broker_setting(struct restore *r, const struct image_c
     return c->value;
 }
 
+/* Plans the cluster-wide settings, and the settings of groups and of client metrics. */
 static void plan_configs(struct restore *r)
 {
     struct image_configs it = image_configs_from(r->image, CONFIG_BROKER);
 
     for (const struct image_config *c; (c = image_configs_next(&it));) {
-        const struct slice value = c->type == CONFIG_BROKER ? adapt_broker_setting(r, c) : SLICE_NULL;
+        if (c->type == CONFIG_BROKER) {
+            const struct slice value = adapt_broker_setting(r, c);
 
-        if (value.p)
-            *vector_add(&r->arena, &r->settings) = (cluster_setting){.name = c->name, .value = value};
-        if (c->type == CONFIG_GROUP ||
-            c->type == CONFIG_CLIENT_METRICS) /* dead letters are written with the owner's rights */
+            if (value.p)
+                *vector_add(&r->arena, &r->settings) = (cluster_setting){.name = c->name, .value = value};
+        } else if (c->type == CONFIG_GROUP || c->type == CONFIG_CLIENT_METRICS) {
+            /* The setting keeps its owner, because a group's dead letters are written with the owner's
+             * rights. */
             *vector_add(&r->arena, &r->group_settings) =
                 (struct meta_record){.type = RECORD_CONFIG,
                                      .config = {.resource_type = c->type,
@@ -111,19 +129,23 @@ static void plan_configs(struct restore *r)
                                                 .name = c->name,
                                                 .value = c->value,
                                                 .owner = c->owner.len ? c->owner : SLICE_NULL}};
+        }
     }
     r->plan.settings = r->settings.n + r->group_settings.n;
 }
 
-/* Once the ACLs are back, the restore needs rights only on the cluster. So the user keeps all that it needs
- * if no ACL takes one of those away. A denial takes rights away, and so does any ACL where everyone is
- * allowed without one. If the user who restores is in super.users, the nodes are taken to be there too. */
+/* Returns true if the ACL might take away a right that the restoring user or the nodes need. Once the ACLs
+ * are back, the restore needs rights only on the cluster resource. A denial takes rights away. So does any
+ * ACL if allow.everyone.if.no.acl.found is set, because the resource then has an ACL. If the restoring user
+ * is in super.users, the nodes are assumed to be there too. */
 static bool may_lock_out(const struct restore *r, const struct AccessControlEntryRecord *a)
 {
-    return a->resource_type == RES_CLUSTER && !r->is_super_user &&
-           (a->permission_type == ACL_DENY || r->allows_everyone);
+    const bool takes_rights_away = a->permission_type == ACL_DENY || r->allows_everyone;
+
+    return a->resource_type == RES_CLUSTER && takes_rights_away && !r->is_super_user;
 }
 
+/* Plans the point's ACLs that have this permission. */
 static void plan_acls(struct restore *r, enum acl_permission permission)
 {
     struct image_acls it = image_acls_all(r->image);
@@ -153,27 +175,32 @@ static bool has_user(const struct DescribeUserScramCredentialsResponse *users, s
     return false;
 }
 
+/* Plans the SCRAM credentials of the users that the target cluster doesn't have yet. A user's credentials for
+ * both mechanisms follow each other in the image. */
 static bool plan_users(struct restore *r)
 {
     const struct DescribeUserScramCredentialsResponse *users =
         restore_ask(r, API_DescribeUserScramCredentials,
                     &(struct DescribeUserScramCredentialsRequest){.users.n = -1}, E_OK);
     struct image_scrams it = image_scrams_all(r->image);
-    struct slice last = SLICE_NULL;
+    struct slice previous_user = SLICE_NULL;
 
-    for (const struct image_scram *saved; users && (saved = image_scrams_next(&it));
-         last = saved->scram.name) {
+    if (!users)
+        return false;
+    for (const struct image_scram *saved; (saved = image_scrams_next(&it));) {
         const struct UserScramCredentialRecord *c = &saved->scram;
+        const bool is_next_user = !slice_eq(c->name, previous_user);
 
         if (!has_user(users, c->name)) {
             *vector_add(&r->arena, &r->access) = (struct meta_record){.type = RECORD_SCRAM, .scram = *c};
-            r->plan.users += !slice_eq(c->name, last);
-        } else if (!slice_eq(c->name, last) && !r->plan.has_begun) {
+            r->plan.users += is_next_user;
+        } else if (is_next_user && !r->plan.has_begun) {
             restore_note(r, "The user %.*s exists in this cluster, and keeps its new password.",
                          STR(c->name));
         }
+        previous_user = c->name;
     }
-    return users;
+    return true;
 }
 
 bool restore_plan_settings(struct restore *r)
@@ -183,7 +210,8 @@ bool restore_plan_settings(struct restore *r)
         return true;
     if (r->stage <= RESTORE_CREATING)
         plan_configs(r);
-    if (r->has_authorizer) { /* in this order, nobody has more rights halfway than at the end */
+    if (r->has_authorizer) {
+        /* The denials come first, so that nobody has more rights halfway than at the end. */
         plan_acls(r, ACL_DENY);
         plan_acls(r, ACL_ALLOW);
     } else if (r->image->acls.count > 0) {
@@ -197,7 +225,8 @@ bool restore_plan_settings(struct restore *r)
 
 /* ---- the changes ---- */
 
-/* A user's two credentials stay in one request. */
+/* Returns false if the records `i - 1` and `i` are the two credentials of one user. They must be in one
+ * request, because a restore changes no user who exists already. */
 static bool may_end_request_before(const struct record_list *records, int i)
 {
     const struct meta_record *v = records->v;
@@ -206,6 +235,7 @@ static bool may_end_request_before(const struct record_list *records, int i)
            !slice_eq(v[i].scram.name, v[i - 1].scram.name);
 }
 
+/* Has the controller write these metadata records, in as many requests as they need. */
 static bool send_records(struct restore *r, const struct record_list *records, enum restore_stage stage)
 {
     struct bytes encoded = {.heap = r->heap};
@@ -217,8 +247,10 @@ static bool send_records(struct restore *r, const struct record_list *records, e
         arena_reset(&r->scratch);
         in.records.v = proto_new(&RestoreMetadataRequest_Record_type, &r->scratch, RESTORE_ITEMS_MAX);
         for (; at < records->n && in.records.n < RESTORE_ITEMS_MAX; at++) {
-            if ((bytes >= REQUEST_BYTES || in.records.n == RESTORE_ITEMS_MAX - 1) &&
-                may_end_request_before(records, at))
+            /* The last place in a request is kept for a user's second credential. */
+            const bool is_full = bytes >= REQUEST_BYTES || in.records.n == RESTORE_ITEMS_MAX - 1;
+
+            if (is_full && may_end_request_before(records, at))
                 break;
             encoded.len = 0;
             record_encode(&records->v[at], &encoded);
@@ -231,7 +263,8 @@ static bool send_records(struct restore *r, const struct record_list *records, e
     return !r->err;
 }
 
-/* Returns the error of a refusal. */
+/* Sets `n` cluster-wide settings with one request, and returns why that has failed. If the cluster refuses
+ * the values themselves, the restore goes on. Any other lasting error fails the restore. */
 static struct refusal alter_cluster(struct restore *r, cluster_setting *v, int n)
 {
     struct IncrementalAlterConfigsRequest_AlterConfigsResource cluster = {
@@ -240,18 +273,24 @@ static struct refusal alter_cluster(struct restore *r, cluster_setting *v, int n
     struct client_call call;
     struct refusal why;
 
-    do {
+    for (;;) {
         restore_init_call(r, &call, client_any(), API_IncrementalAlterConfigs, &in);
         r->o.host.send(r->o.host.arg, &call, 1);
         why = restore_refusal(r, &call);
-    } while (why.err && why.err != E_INVALID_REQUEST && why.err != E_INVALID_CONFIG &&
-             restore_await_retry(r, "The cluster-wide settings can't be changed", why));
+
+        const bool refuses_values = why.err == E_INVALID_REQUEST || why.err == E_INVALID_CONFIG;
+        if (!why.err || refuses_values)
+            break;
+        if (!restore_await_retry(r, "The cluster-wide settings can't be changed", why))
+            break;
+    }
     r->stalled_since = 0;
     return why;
 }
 
-/* These settings must agree with the new brokers' files, or a broker wouldn't start again. They are checked
- * together, so they are first tried together. Leaving out one of them is no reason to withhold the
+/* Restores the cluster-wide settings. The cluster refuses settings that contradict the new brokers' files,
+ * with which a broker wouldn't start again. Some settings are valid only together, so all are first tried at
+ * once, and only then one by one. A refused setting is left out, because it is no reason to withhold the
  * records. */
 static void apply_cluster_settings(struct restore *r)
 {

@@ -1,12 +1,13 @@
-/* Refuses a plan whose records can't fit on the brokers' disks. It errs towards the restore: directories on
- * one file system each count its free space, and a broker that doesn't report its space may have any
- * amount. */
+/* Refuses a plan whose records can't fit on the brokers' disks. In doubt, the check lets the restore go on.
+ * Directories on one file system each count that file system's free space, and a broker that doesn't report
+ * its space may have any amount. */
 #include "base/text/units.h"
 #include "bucket/restore/internal.h"
 #include "proto/schema/DescribeLogDirs.h"
 
 #define DIRECTORY_BYTES_MAX (INT64_C(1) << 56) /* so that no sum of a broker's figures overflows */
 
+/* Adds a figure that a broker has reported. Whatever the figure is, the sum neither falls nor overflows. */
 static int64_t add_bytes(int64_t sum, int64_t more)
 {
     return min(sum + min(max(more, 0), DIRECTORY_BYTES_MAX), DIRECTORY_BYTES_MAX);
@@ -17,10 +18,11 @@ static bool is_to_be_filled(const struct restored_topic *t)
     return t && t->is_planned && !t->failure;
 }
 
-/* Returns the broker's free bytes, and those that the planned topics have there already. -1: it doesn't
- * tell. */
+/* Returns the room that the broker has for the restore: its free bytes, plus the bytes that an earlier
+ * command has already restored there. Returns -1 if the broker doesn't tell. */
 static int64_t read_room(struct restore *r, int32_t broker)
 {
+    /* -1 asks for the sizes of all partitions, and 0 for none. */
     const struct DescribeLogDirsRequest in = {.topics.n = r->plan.has_begun ? -1 : 0};
     struct client_call call;
     int64_t room = 0;
@@ -31,8 +33,7 @@ static int64_t read_room(struct restore *r, int32_t broker)
     const struct DescribeLogDirsResponse *out = call.out;
     if (call.err || out->error_code || out->results.n <= 0)
         return -1;
-    for (const struct DescribeLogDirsResponse_DescribeLogDirsResult *dir = out->results.v;
-         dir < out->results.v + out->results.n; dir++) {
+    each (dir, out->results) {
         if (dir->error_code || dir->usable_bytes < 0)
             return -1;
         room = add_bytes(room, dir->usable_bytes);
@@ -41,8 +42,9 @@ static int64_t read_room(struct restore *r, int32_t broker)
             const bool is_planned =
                 r->o.topic ? slice_is(name, r->o.new_name) : is_to_be_filled(restore_find_topic(r, name));
 
-            for (int k = 0; is_planned && k < topic->partitions.n; k++)
-                room = add_bytes(room, topic->partitions.v[k].partition_size);
+            if (is_planned)
+                each (partition, topic->partitions)
+                    room = add_bytes(room, partition->partition_size);
         }
     }
     return room;
@@ -50,9 +52,11 @@ static int64_t read_room(struct restore *r, int32_t broker)
 
 bool restore_check_space(struct restore *r)
 {
-    const int64_t one_copy = r->plan.local_bytes; /* no broker holds more */
-    int64_t needed = 0, room = 0;
-    int n_silent = r->n_brokers;
+    /* A broker has at most one replica of each partition, so it can use no more room than this. */
+    const int64_t one_copy = r->plan.local_bytes;
+    int64_t needed = 0;
+    int64_t room = 0;
+    int n_silent = r->n_brokers; /* the brokers that don't report their space */
 
     if (one_copy == 0)
         return true;
@@ -70,8 +74,9 @@ bool restore_check_space(struct restore *r)
                      r->n_brokers, text_of_bytes(&r->scratch, needed));
     for (int i = 0; i < n_silent; i++)
         room = add_bytes(room, one_copy);
-    return needed <= room ||
-           restore_fail(r, E_FULL,
+    if (needed <= room)
+        return true;
+    return restore_fail(r, E_FULL,
                         "The replicas need %s, and the brokers' disks have room for %s of that. Add disks or "
                         "brokers%s.",
                         text_of_bytes(&r->scratch, needed), text_of_bytes(&r->scratch, room),

@@ -1,27 +1,30 @@
-/* Tiered records stay in the bucket. Their objects are copied into the cluster's own folder, and each
- * partition gets a new catalog and a tier record, at whose end its replicas begin. Nothing is swept
- * meanwhile, because the topic has restore.point. */
+/* Restores tiered records, which stay in the bucket. Their objects are copied into the target cluster's own
+ * folder. Then each partition gets a new catalog, and a tier record in the metadata, and its replicas' logs
+ * begin at the end of the tiered records. The sweeper removes nothing meanwhile, because the topic has
+ * restore.point. */
 #include "metadata/kinds/tiers.h"
 #include "base/text/units.h"
 #include "bucket/restore/internal.h"
 #include "bucket/store/jobs.h"
 #include "proto/schema/AlterTier.h"
 
-/* One thread's share of a partition: each n-th run. The first lane also writes the catalog. */
+/* A "lane" is one thread's work on one partition. If a partition has `n` lanes, each lane copies every n-th
+ * run, and the lane with the index 0 also writes the catalog. */
 struct lane {
     const struct restore *restore;
     struct restored_partition *partition;
     int index, n, runs_seen;
-    struct bucket_call from, to;
+    struct bucket_call from, to; /* the source's folder, and the target cluster's folder */
     struct arena arena;
-    const struct bucket_call *failed;
+    const struct bucket_call *failed; /* `from` or `to`, whichever explains `err` */
     enum err err;
-    struct AlterTierRequest_Change change;
-    uint8_t catalog[OBJECT_REF_BYTES];
+    struct AlterTierRequest_Change change; /* what the controller is told of the partition */
+    uint8_t catalog[OBJECT_REF_BYTES];     /* the bytes of change.catalog */
 };
 
 typedef bool (*partition_filter)(const struct restored_partition *p);
 
+/* Keeps the lane's first error, which came from the call `c`. Returns true if the lane has had no error. */
 static bool check_lane(struct lane *l, const struct bucket_call *c, enum err err)
 {
     if (err && !l->err) {
@@ -31,7 +34,8 @@ static bool check_lane(struct lane *l, const struct bucket_call *c, enum err err
     return !l->err;
 }
 
-/* Gives a lane to each of the next partitions. Returns how many they are. */
+/* Gives one lane to each of the next partitions that wants() accepts, from the index *at in r->partitions on.
+ * Returns the number of lanes, and advances *at. */
 static int assign_lanes(const struct restore *r, int *at, partition_filter wants,
                         struct lane lanes[BUCKET_JOBS_AT_ONCE])
 {
@@ -52,7 +56,8 @@ static void fail_for_room(struct restore *r, struct restored_topic *t)
                        text_of_bytes(&r->scratch, t->tiered_bytes));
 }
 
-/* A lane keeps its error, because a lost object or a full bucket fails only its topic. */
+/* Runs the lanes in parallel. A lane keeps its error instead of returning it, because an error of a job would
+ * cancel all lanes, but a lost object or a full bucket fails only one topic. */
 static bool run_lanes(struct restore *r, bucket_job_fn work, struct lane *lanes, int n)
 {
     for (int i = 0; i < n; i++)
@@ -73,12 +78,16 @@ enum err restore_read_catalog(struct bucket_call *c, const struct point_partitio
 {
     const enum err err = tier_catalog_read(c, &p->catalog, a, out);
 
-    if (!err && (out->start > p->start || out->end < p->runs_from || out->end > p->end))
+    if (err)
+        return err;
+    if (out->start > p->start || out->end < p->runs_from || out->end > p->end)
         return bucket_fail(c, E_CORRUPT_MESSAGE,
                            "The point has a catalog with other offsets than its partition.");
-    return err;
+    return E_OK;
 }
 
+/* Reads the catalog to copy. With --skip-damaged, the catalog's runs are replaced by p->tiered_runs, which
+ * has only the intact runs, and empty runs in the holes. */
 static enum err read_usable_catalog(const struct restore *r, struct bucket_call *c,
                                     const struct restored_partition *p, struct arena *a,
                                     struct tier_catalog *out)
@@ -87,7 +96,8 @@ static enum err read_usable_catalog(const struct restore *r, struct bucket_call 
 
     if (err || !r->o.skips_damaged)
         return err;
-    out->pages.n = out->tail.n = 0;
+    out->pages.n = 0;
+    out->tail.n = 0;
     each_value (tiered_run, p->tiered_runs)
         *vector_add(a, &out->tail) = tiered_run;
     out->start = p->saved.start;
@@ -125,15 +135,19 @@ void restore_adopt_tiers(struct restore *r)
     }
 }
 
-/* The snapshot describes the catalog, unless a segment was tiered or has expired during the cut. */
+/* Takes the size and the age of the partition's tiered records from the point's metadata, which saves reading
+ * the catalog. That works only if the metadata describes the same catalog and offsets as the point. They
+ * differ if a segment was tiered or has expired during the cut. */
 static void measure_by_snapshot(const struct restore *r, struct restored_partition *p)
 {
     const struct image_tier *tier = image_tier(r->image, p->saved.topic, p->saved.index);
     struct object_ref ref;
 
-    if (!tier || !object_ref_decode(tier->catalog, &ref) || !object_id_eq(&ref.id, &p->saved.catalog.id) ||
-        tier->oldest_end <= p->saved.start || tier->oldest_bytes == 0 || tier->end < p->saved.runs_from ||
-        tier->end > p->saved.end)
+    if (!tier || !object_ref_decode(tier->catalog, &ref) || !object_id_eq(&ref.id, &p->saved.catalog.id))
+        return;
+    const bool knows_oldest_run = tier->oldest_end > p->saved.start && tier->oldest_bytes != 0;
+    const bool has_fitting_end = tier->end >= p->saved.runs_from && tier->end <= p->saved.end;
+    if (!knows_oldest_run || !has_fitting_end)
         return;
     p->tiered_end = tier->end;
     p->tiered_bytes = tier->bytes;
@@ -151,6 +165,7 @@ static bool note_oldest_run(void *partition, const struct run *run)
     return false;
 }
 
+/* Takes the size and the age of one partition's tiered records from its catalog. */
 static enum err measure_tier(struct bucket_call *unused, void *lanes, int i)
 {
     struct lane *l = (struct lane *)lanes + i;
@@ -162,12 +177,14 @@ static enum err measure_tier(struct bucket_call *unused, void *lanes, int i)
     p->tiered_end = catalog.end;
     p->tiered_bytes = tier_catalog_bytes(&catalog);
     const enum err err = tier_catalog_walk(&l->from, &catalog, p->saved.start, note_oldest_run, p);
-    check_lane(l, &l->from, object_is_lost(err) && l->restore->o.skips_damaged ? E_OK : err);
+    const bool skips_loss = object_is_lost(err) && l->restore->o.skips_damaged;
+    if (!skips_loss)
+        check_lane(l, &l->from, err);
     return E_OK;
 }
 
-/* Also for the topics that this command only creates, because their settings depend on their oldest
- * records. */
+/* Measures the tiered records. That includes the topics that this command only creates and doesn't fill,
+ * because a topic's settings depend on the age of its oldest records. */
 bool restore_plan_tiers(struct restore *r)
 {
     struct lane *lanes = arena_array(&r->arena, struct lane, BUCKET_JOBS_AT_ONCE);
@@ -186,23 +203,27 @@ bool restore_plan_tiers(struct restore *r)
 
 /* ---- the copy ---- */
 
-/* Checks the bytes of `ref` in the copy: a whole page, or the index at a pack's end. To check the records
- * too, it would have to download them all while the clients wait. The folder has the object already after an
- * interruption, and if it is the source's own. */
+/* Copies the object of `ref` into the target's folder, unless that folder has it already. That is so after an
+ * interruption, and if the folder is the source's own. Only the bytes of `ref` are checked in the copy, which
+ * are a whole page, or the index at a pack's end. Checking the records too would download them all while the
+ * clients wait. */
 static bool copy_object(struct lane *l, const struct object_ref *ref)
 {
     struct bytes bytes = {.heap = l->to.heap};
     char name[BUCKET_NAME_MAX];
     enum err err = object_read(&l->to, ref, &bytes);
 
-    if (object_is_lost(err) && check_lane(l, &l->from, object_read(&l->from, ref, &bytes)))
-        err = bucket_copy(&l->to, l->from.bucket, object_name(&ref->id, name))
-                  ?: object_read(&l->to, ref, &bytes);
+    /* The source is read first, so that a loss in the source isn't blamed on the target. */
+    if (object_is_lost(err) && check_lane(l, &l->from, object_read(&l->from, ref, &bytes))) {
+        err = bucket_copy(&l->to, l->from.bucket, object_name(&ref->id, name));
+        if (!err)
+            err = object_read(&l->to, ref, &bytes);
+    }
     bytes_drop(&bytes);
     return check_lane(l, &l->to, err);
 }
 
-/* A catalog has no holes, so each gets an empty run. */
+/* Uploads an empty run for each hole in p->tiered_runs, because the runs of a catalog must have no gap. */
 static void fill_holes(struct restore *r, struct restored_partition *p)
 {
     const struct object_stamp stamp = {.ms = io_wall_ms(r->o.io)};
@@ -211,9 +232,10 @@ static void fill_holes(struct restore *r, struct restored_partition *p)
     struct pack_writer *pack = pack_writer_new(r->heap);
 
     p->tiered_runs = (struct runs){0};
+    /* Turn `i` fills the gap before the run `i`, and the last turn fills the gap after the last run. */
     for (int i = 0; i <= intact.n && !r->err; i++) {
-        const int64_t first = i > 0 ? intact.v[i - 1].end : p->saved.start,
-                      end = i < intact.n ? intact.v[i].first : p->tiered_end;
+        const int64_t first = i > 0 ? intact.v[i - 1].end : p->saved.start;
+        const int64_t end = i < intact.n ? intact.v[i].first : p->tiered_end;
 
         if (first < end) {
             pack_begin_run(pack, p->topic->wanted.topic_id, p->saved.index, 0, first);
@@ -226,6 +248,8 @@ static void fill_holes(struct restore *r, struct restored_partition *p)
     pack_writer_drop(pack);
 }
 
+/* Copies the run's pack if that is this lane's turn. Every lane sees all runs, and gathers from them the
+ * figures that the controller needs. */
 static bool copy_run(void *lane, const struct run *run)
 {
     struct lane *l = lane;
@@ -236,34 +260,38 @@ static bool copy_run(void *lane, const struct run *run)
                                              .oldest_bytes = run->bytes,
                                              .oldest_timestamp = run->bytes > 0 ? run->max_timestamp : 0,
                                              .max_timestamp = -1};
-    if (l->change.max_timestamp < run->max_timestamp)
-        l->change.max_timestamp = run->max_timestamp;
-    return l->runs_seen++ % l->n != l->index || copy_object(l, &run->index);
+    l->change.max_timestamp = max(l->change.max_timestamp, run->max_timestamp);
+
+    const bool is_own_turn = l->runs_seen % l->n == l->index;
+    l->runs_seen++;
+    return !is_own_turn || copy_object(l, &run->index);
 }
 
-/* The catalog's producers have the old cluster's ids, which live ones may have too. All their tiered
- * transactions are decided. */
+/* Copies the catalog's pages, writes the partition's new catalog, and completes l->change. */
 static void write_catalog(struct lane *l, struct tier_catalog *catalog)
 {
     const struct object_stamp stamp = {.ms = io_wall_ms(l->restore->o.io)};
-    struct AlterTierRequest_Change *c = &l->change;
+    struct AlterTierRequest_Change *change = &l->change;
     struct object_ref ref;
 
-    for (int i = 0; i < catalog->pages.n; i++)
-        if (!copy_object(l, &catalog->pages.v[i].ref))
+    each (page, catalog->pages)
+        if (!copy_object(l, &page->ref))
             return;
-    catalog->topic = c->topic_id = l->partition->topic->wanted.topic_id;
+    change->topic_id = l->partition->topic->wanted.topic_id;
+    catalog->topic = change->topic_id;
+    /* The old producers are left out, because live producers may have the same ids. Nothing is lost, because
+     * all tiered transactions are decided. */
     catalog->producers = SLICE("");
     if (!check_lane(l, &l->to, tier_catalog_write(&l->to, stamp, &l->arena, catalog, &ref)))
         return;
     object_ref_encode(&ref, l->catalog);
-    c->partition_id = l->partition->saved.index;
-    c->start = l->partition->saved.start;
-    c->end = catalog->end;
-    c->bytes = tier_catalog_bytes(catalog);
-    c->last_epoch = catalog->epochs.n > 0 ? catalog->epochs.v[catalog->epochs.n - 1].epoch : -1;
-    c->catalog = slice_of(l->catalog, sizeof(l->catalog));
-    c->old_catalog = SLICE("");
+    change->partition_id = l->partition->saved.index;
+    change->start = l->partition->saved.start;
+    change->end = catalog->end;
+    change->bytes = tier_catalog_bytes(catalog);
+    change->last_epoch = catalog->epochs.n > 0 ? catalog->epochs.v[catalog->epochs.n - 1].epoch : -1;
+    change->catalog = slice_of(l->catalog, sizeof(l->catalog));
+    change->old_catalog = SLICE("");
 }
 
 static enum err copy_tier(struct bucket_call *unused, void *lanes, int i)
@@ -272,20 +300,24 @@ static enum err copy_tier(struct bucket_call *unused, void *lanes, int i)
     struct tier_catalog catalog;
 
     l->to.bucket = l->restore->folder;
-    if (check_lane(l, &l->from,
-                   read_usable_catalog(l->restore, &l->from, l->partition, &l->arena, &catalog)) &&
-        check_lane(l, &l->from, tier_catalog_walk(&l->from, &catalog, 0, copy_run, l)) && l->index == 0)
+    if (!check_lane(l, &l->from,
+                    read_usable_catalog(l->restore, &l->from, l->partition, &l->arena, &catalog)))
+        return E_OK;
+    if (!check_lane(l, &l->from, tier_catalog_walk(&l->from, &catalog, 0, copy_run, l)))
+        return E_OK;
+    if (l->index == 0)
         write_catalog(l, &catalog);
     return E_OK;
 }
 
-/* Gives the spare lanes to the partitions with more than a pack. Returns the new number of lanes. */
-static int spread_lanes(struct lane lanes[BUCKET_JOBS_AT_ONCE], int partitions)
+/* The first lanes belong to one partition each. This function divides the spare lanes among those partitions
+ * that have more than one pack. Returns the new number of lanes. */
+static int spread_lanes(struct lane lanes[BUCKET_JOBS_AT_ONCE], int n_partitions)
 {
-    int n = partitions;
+    int n = n_partitions;
 
-    for (int i = 0; i < partitions; i++) {
-        lanes[i].n = lanes[i].partition->tiered_bytes > PACK_BYTES ? BUCKET_JOBS_AT_ONCE / partitions : 1;
+    for (int i = 0; i < n_partitions; i++) {
+        lanes[i].n = lanes[i].partition->tiered_bytes > PACK_BYTES ? BUCKET_JOBS_AT_ONCE / n_partitions : 1;
         for (int k = 1; k < lanes[i].n; k++) {
             lanes[n] = lanes[i];
             lanes[n++].index = k;
@@ -294,11 +326,11 @@ static int spread_lanes(struct lane lanes[BUCKET_JOBS_AT_ONCE], int partitions)
     return n;
 }
 
+/* Tells the controller of the new catalogs of the partitions whose topics haven't failed. */
 static void send_tiers(struct restore *r, const struct lane *all, int n_all)
 {
     const struct lane *lanes[BUCKET_JOBS_AT_ONCE]; /* a lane can't move, because its change points into it */
     struct AlterTierRequest in = {.broker_id = -1};
-    const struct AlterTierResponse *out;
     int n = 0;
 
     for (int i = 0; i < n_all; i++)
@@ -310,11 +342,12 @@ static void send_tiers(struct restore *r, const struct lane *all, int n_all)
         ASSERT(!r->err && lanes[i]->change.catalog.len == OBJECT_REF_BYTES); /* invariant 6 */
         in.changes.v[i] = lanes[i]->change;
     }
-    out = restore_ask(r, API_AlterTier, &in, E_OK);
-    for (int i = 0; out && i < at_most(n, out->results.n); i++) {
+    const struct AlterTierResponse *out = restore_ask(r, API_AlterTier, &in, E_OK);
+    for (int i = 0; out && i < min(n, out->results.n); i++) {
         const enum err err = err_of_wire(out->results.v[i]);
 
-        if (err && err != E_INVALID_UPDATE_VERSION) /* else an earlier attempt has installed its catalog */
+        /* E_INVALID_UPDATE_VERSION says that an earlier command has installed its catalog already. */
+        if (err && err != E_INVALID_UPDATE_VERSION)
             restore_fail_topic(r, lanes[i]->partition->topic, err,
                                "The controller refuses the tiered records of %.*s: %s.",
                                STR(lanes[i]->partition->topic->wanted.name), err_text(err));
@@ -322,9 +355,12 @@ static void send_tiers(struct restore *r, const struct lane *all, int n_all)
     }
 }
 
+/* Returns true if the partition should have tiered records, and its leader doesn't show them yet. */
 static bool lacks_tier(const struct restored_partition *p)
 {
-    return is_being_filled(p->topic) && p->topic->is_tiered && !p->is_complete && p->next < p->tiered_end;
+    if (!is_being_filled(p->topic) || !p->topic->is_tiered)
+        return false;
+    return !p->is_complete && p->next < p->tiered_end;
 }
 
 bool restore_install_tiers(struct restore *r)
@@ -332,14 +368,14 @@ bool restore_install_tiers(struct restore *r)
     struct lane *lanes = arena_array(&r->lists, struct lane, BUCKET_JOBS_AT_ONCE);
     char why[BUCKET_WHY_MAX];
 
-    for (int i = 0; i < r->partitions.n && r->is_folder_full; i++)
-        if (lacks_tier(r->partitions.v[i]))
-            fail_for_room(r, r->partitions.v[i]->topic);
+    each_value (p, r->partitions)
+        if (r->is_folder_full && lacks_tier(p))
+            fail_for_room(r, p->topic);
     for (int at = 0, n; (n = assign_lanes(r, &at, lacks_tier, lanes)) > 0;) {
-        if (!r->folder) {
-            if (!(r->folder = r->o.host.open_folder(r->o.host.arg, r->bucket_url, r->cluster_id, why)))
-                return restore_fail(r, E_INVALID_CONFIG, "%s", why);
-        }
+        if (!r->folder)
+            r->folder = r->o.host.open_folder(r->o.host.arg, r->bucket_url, r->cluster_id, why);
+        if (!r->folder)
+            return restore_fail(r, E_INVALID_CONFIG, "%s", why);
         for (int i = 0; i < n && r->o.skips_damaged; i++)
             fill_holes(r, lanes[i].partition);
         if (!r->err && run_lanes(r, copy_tier, lanes, spread_lanes(lanes, n)))

@@ -40,6 +40,7 @@ static void add_point_fields(struct tool *t, const struct object_id *id)
 
 /* ---- list ---- */
 
+/* The points to list, and a summary for each. */
 struct summaries {
     const struct object_id *points;
     struct point_summary *v;
@@ -52,7 +53,15 @@ static enum err read_summary(struct bucket_call *c, void *state, int i)
     return point_read_summary(c, &s->points[i], &s->v[i]);
 }
 
-/* A point has no summary if its receipt is empty or damaged. */
+/* Returns NULL if the state is unknown. */
+static const char *state_text(const struct point_summary *s)
+{
+    if (!s->is_known)
+        return NULL;
+    return s->is_partial ? "partial" : "complete";
+}
+
+/* Adds one point to the list. A point has no summary if its receipt is empty or damaged. */
 static void add_point_row(struct tool *t, const struct object_id *id, uint32_t lineage,
                           const struct point_summary *s)
 {
@@ -65,7 +74,7 @@ static void add_point_row(struct tool *t, const struct object_id *id, uint32_t l
     row_int(r, "lineage", lineage);
     row_optional(r, "topics", s->is_known, s->n_topics);
     row_optional(r, "bytes", s->is_known, backup_summary_bytes(s));
-    row_str(r, "state", !s->is_known ? NULL : s->is_partial ? "partial" : "complete");
+    row_str(r, "state", state_text(s));
     if (s->is_known)
         row_label(r, "bytes", "%s", text_of_bytes(&t->arena, backup_summary_bytes(s)));
     row_end(r);
@@ -91,6 +100,8 @@ static void list_points(struct backup_source *s, const struct folder_points *poi
     if (!backup_source_check(s, bucket_run_jobs(&s->call, &jobs)))
         return;
     rows_begin(&t->rows, NULL, &layout);
+    /* Going through the lineages from the oldest on gives the order of points->all, and so of the
+     * summaries. */
     for (int i = points->lineages.n - 1; i >= 0; i--) {
         const struct lineage *l = &points->lineages.v[i];
 
@@ -102,33 +113,36 @@ static void list_points(struct backup_source *s, const struct folder_points *poi
 
 /* ---- verify ---- */
 
+/* The state of `weir backup verify`. */
 struct verifier {
     struct verification verification;
     struct tool *t;
-    struct image *image; /* NULL: it is lost */
+    struct image *image; /* the point's metadata, for the topics' names; NULL if the metadata is lost */
     bool has_losses, has_kind[LOSS_KINDS];
-    int64_t next_progress;
+    int64_t next_progress; /* the io_clock() time at which the progress is next shown */
     bool shows_progress;
 };
 
-static void end_progress(struct verifier *x)
+static void end_progress(struct verifier *verifier)
 {
-    if (x->shows_progress)
-        screen_progress_end(x->t);
-    x->shows_progress = false;
+    if (verifier->shows_progress)
+        screen_progress_end(verifier->t);
+    verifier->shows_progress = false;
 }
 
 static void print_loss(struct verification *v, struct loss loss)
 {
     const struct point_partition *p = loss.partition;
-    struct verifier *x = container_of(v, struct verifier, verification);
-    struct rows *r = &x->t->rows;
+    struct verifier *verifier = container_of(v, struct verifier, verification);
+    struct rows *r = &verifier->t->rows;
 
-    x->has_losses = x->has_kind[loss.kind] = true;
-    end_progress(x);
+    verifier->has_losses = true;
+    verifier->has_kind[loss.kind] = true;
+    end_progress(verifier);
     row_begin(r, NULL);
     if (p) {
-        const struct image_topic *topic = x->image ? image_topic_by_id(x->image, p->topic) : NULL;
+        const struct image_topic *topic =
+            verifier->image ? image_topic_by_id(verifier->image, p->topic) : NULL;
         char id[UUID_TEXT_LEN + 1];
 
         uuid_text(p->topic, id);
@@ -141,41 +155,48 @@ static void print_loss(struct verification *v, struct loss loss)
     row_str(r, "why", loss.why);
     row_print(r, "{why}\n");
     row_end(r);
-    tool_flush_if_full(x->t);
+    tool_flush_if_full(verifier->t);
 }
 
 static void show_progress(struct verification *v)
 {
-    struct verifier *x = container_of(v, struct verifier, verification);
+    struct verifier *verifier = container_of(v, struct verifier, verification);
 
-    if (!screen_is_terminal(x->t) || io_clock(x->t->io) < x->next_progress)
+    if (!screen_is_terminal(verifier->t) || io_clock(verifier->t->io) < verifier->next_progress)
         return;
-    x->next_progress = io_clock(x->t->io) + NS_PER_S;
-    x->shows_progress = true;
-    screen_progress(x->t, "%s read", text_of_bytes(&x->t->arena, v->bytes));
+    verifier->next_progress = io_clock(verifier->t->io) + NS_PER_S;
+    verifier->shows_progress = true;
+    screen_progress(verifier->t, "%s read", text_of_bytes(&verifier->t->arena, v->bytes));
 }
 
-static enum err find_losses(struct verifier *x, const struct restore_point *point)
+/* Verifies the point's metadata, and then its records. Each loss is printed when it is found. Lost metadata
+ * doesn't end the search. */
+static enum err find_losses(struct verifier *verifier, const struct restore_point *point)
 {
-    struct verification *v = &x->verification;
+    struct verification *v = &verifier->verification;
     struct free_list fl;
 
-    free_list_init(&fl, x->t->heap);
-    enum err err = bucket_snapshot_read(v->call, &point->snapshot, &fl, &x->image);
-    if (object_is_lost(err))
-        print_loss(
-            v, (struct loss){.kind = err == E_NOENT ? LOSS_MISSING : LOSS_DAMAGED,
-                             .why = arena_printf(&x->t->arena, "the metadata is lost: %s", v->call->why)});
-    if (!err || object_is_lost(err))
-        err = flag_given(&x->t->flags, "quick") ? verify_objects_exist(v, point) : verify_records(v, point);
-    end_progress(x);
-    if (x->image)
-        image_unref(x->image, &fl);
+    free_list_init(&fl, verifier->t->heap);
+    enum err err = bucket_snapshot_read(v->call, &point->snapshot, &fl, &verifier->image);
+    if (object_is_lost(err)) {
+        print_loss(v, (struct loss){.kind = err == E_NOENT ? LOSS_MISSING : LOSS_DAMAGED,
+                                    .why = arena_printf(&verifier->t->arena, "the metadata is lost: %s",
+                                                        v->call->why)});
+        err = E_OK;
+    }
+    if (!err && flag_given(&verifier->t->flags, "quick"))
+        err = verify_objects_exist(v, point);
+    else if (!err)
+        err = verify_records(v, point);
+    end_progress(verifier);
+    if (verifier->image)
+        image_unref(verifier->image, &fl);
     free_list_drain(&fl);
     return err;
 }
 
-/* Says what isn't obvious about the choice of the point. */
+/* Tells the user what may be surprising about the chosen point: that there are other lineages, that the point
+ * is partial, or that it isn't the newest. */
 static void add_choice(struct tool *t, const struct folder_points *points, const struct restore_point *point)
 {
     const uint32_t newest = points->all.n > 0 ? point_number(&points->all.v[points->all.n - 1]) : 0;
@@ -195,7 +216,8 @@ static void add_choice(struct tool *t, const struct folder_points *points, const
             "Point {point} is the newest complete one. The later ones, up to {newestPoint}, are partial.\n");
 }
 
-static void advise(const struct verifier *x, const struct object_id *id)
+/* Fails the command, with a remedy for each kind of loss that was found. */
+static void advise(const struct verifier *verifier, const struct object_id *id)
 {
     static const char *const REMEDIES[LOSS_KINDS] = {
         [LOSS_MISSING] = "A running cluster notices lost objects by itself, and uploads again what its "
@@ -210,9 +232,9 @@ static void advise(const struct verifier *x, const struct object_id *id)
     const char *remedies = "";
 
     for (int kind = 0; kind < LOSS_KINDS; kind++)
-        if (x->has_kind[kind])
-            remedies = arena_printf(&x->t->arena, "%s %s", remedies, REMEDIES[kind]);
-    tool_fail(x->t,
+        if (verifier->has_kind[kind])
+            remedies = arena_printf(&verifier->t->arena, "%s %s", remedies, REMEDIES[kind]);
+    tool_fail(verifier->t,
               "restore point %u is damaged; put these objects back if the bucket keeps versions, or try "
               "another point.%s",
               point_number(id), remedies);
@@ -221,7 +243,7 @@ static void advise(const struct verifier *x, const struct object_id *id)
 static void verify(struct backup_source *s, const struct folder_points *points)
 {
     struct tool *t = s->t;
-    struct verifier x = {
+    struct verifier verifier = {
         .verification = {.call = &s->call, .on_loss = print_loss, .on_progress = show_progress},
         .t = t,
         .next_progress = io_clock(t->io) + NS_PER_S};
@@ -231,27 +253,28 @@ static void verify(struct backup_source *s, const struct folder_points *points)
     struct object_id id;
 
     if (!backup_find_point(s, points, &id) ||
-        !backup_source_check(s, point_read(&s->call, &id, &t->arena, &point)
-                                    ?: point_read_receipt(&s->call, &t->arena, &point)))
+        !backup_source_check(s, point_read(&s->call, &id, &t->arena, &point)))
+        return;
+    if (!backup_source_check(s, point_read_receipt(&s->call, &t->arena, &point)))
         return;
     row_begin(r, NULL);
     add_point_fields(t, &id);
     add_choice(t, points, &point);
     rows_begin(r, "losses", NULL);
-    const enum err err = find_losses(&x, &point);
+    const enum err err = find_losses(&verifier, &point);
     rows_end(r);
-    row_bool(r, "intact", !err && !x.has_losses);
+    row_bool(r, "intact", !err && !verifier.has_losses);
     row_int(r, "partitions", point.partitions.n);
-    row_optional(r, "bytes", !is_quick, x.verification.bytes);
-    row_label(r, "bytes", "%s", text_of_bytes(&t->arena, x.verification.bytes));
-    if (!err && !x.has_losses)
+    row_optional(r, "bytes", !is_quick, verifier.verification.bytes);
+    row_label(r, "bytes", "%s", text_of_bytes(&t->arena, verifier.verification.bytes));
+    if (!err && !verifier.has_losses)
         row_print(r, is_quick ? "Restore point {point} of {time} has all its objects. Partitions, with those "
                                 "of internal topics: {partitions}. The records weren't read.\n"
                               : "Restore point {point} of {time} is intact. Partitions, with those of "
                                 "internal topics: {partitions}. Records: {bytes}.\n");
     row_end(r);
-    if (backup_source_check(s, err) && x.has_losses)
-        advise(&x, &id);
+    if (backup_source_check(s, err) && verifier.has_losses)
+        advise(&verifier, &id);
 }
 
 /* ---- delete ---- */
@@ -268,13 +291,15 @@ static void delete_point(struct backup_source *s, const struct folder_points *po
     struct tool *t = s->t;
     struct object_id id;
 
-    if (!backup_find_point(s, points, &id) ||
-        !screen_confirm(t, CONFIRM_REQUIRED,
+    if (!backup_find_point(s, points, &id))
+        return;
+    if (!screen_confirm(t, CONFIRM_REQUIRED,
                         "Restore point %u of %s will be deleted from %s. What only it needs is removed after "
                         "the grace period.",
                         point_number(&id), backup_time_text(&t->arena, id.stamp.ms),
-                        bucket_url(s->call.bucket)) ||
-        !backup_source_check(s, remove_point(&s->call, &id, 0)))
+                        bucket_url(s->call.bucket)))
+        return;
+    if (!backup_source_check(s, remove_point(&s->call, &id, 0)))
         return;
     row_begin(&t->rows, NULL);
     add_point_fields(t, &id);
@@ -282,6 +307,8 @@ static void delete_point(struct backup_source *s, const struct folder_points *po
     row_end(&t->rows);
 }
 
+/* Returns the lineage that --lineage names. Fails the command and returns NULL if that is the newest lineage,
+ * or doesn't exist. */
 static const struct lineage *find_old_lineage(struct backup_source *s, const struct folder_points *points)
 {
     const char *text = flag_text(&s->t->flags, "lineage");
@@ -309,13 +336,15 @@ static void delete_lineage(struct backup_source *s, const struct folder_points *
 
     if (!l)
         return;
-    const struct object_id *first = &l->points.v[0], *last = &l->points.v[l->points.n - 1];
+    const struct object_id *first = &l->points.v[0];
+    const struct object_id *last = &l->points.v[l->points.n - 1];
     if (!screen_confirm(t, CONFIRM_REQUIRED,
                         "The restore points %u to %u, from %s to %s, will be deleted from %s. What only they "
                         "need is removed after the grace period.",
                         point_number(first), point_number(last), backup_time_text(&t->arena, first->stamp.ms),
-                        backup_time_text(&t->arena, last->stamp.ms), bucket_url(s->call.bucket)) ||
-        !backup_source_check(s, bucket_for_each(&s->call, l->points.n, remove_point, l->points.v)))
+                        backup_time_text(&t->arena, last->stamp.ms), bucket_url(s->call.bucket)))
+        return;
+    if (!backup_source_check(s, bucket_for_each(&s->call, l->points.n, remove_point, l->points.v)))
         return;
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "lineage", l->number);
@@ -332,6 +361,9 @@ static void delete_points(struct backup_source *s, const struct folder_points *p
         delete_point(s, points);
 }
 
+/* ---- the command ---- */
+
+/* Returns true if --point is neither a point's number nor the name of a point's object. */
 static bool names_a_time(struct tool *t)
 {
     const char *text = flag_text(&t->flags, "point");
@@ -340,8 +372,9 @@ static bool names_a_time(struct tool *t)
            !object_name_parse(text, &(struct object_id){0});
 }
 
-/* The packaged settings win over WEIR_BOOTSTRAP_SERVERS, because the command must work on a node while the
- * cluster is down. */
+/* If no flag names the bucket and brokers are known, makes the cluster's bucket.url the default of --bucket.
+ * The packaged settings win over WEIR_BOOTSTRAP_SERVERS, but not over -b, because the command must work on a
+ * node while the cluster is down. */
 static bool ask_cluster_for_bucket(struct tool *t)
 {
     struct backup_settings packaged = {0};
@@ -350,38 +383,51 @@ static bool ask_cluster_for_bucket(struct tool *t)
         return true;
     if (!flag_given(&t->flags, "bootstrap-server") && !backup_add_source_settings(t, &packaged))
         return false;
-    for (int i = 0; i < packaged.n; i++)
-        if (slice_starts_with(SLICE(packaged.v[i]), "bucket.url="))
+    each_value (line, packaged)
+        if (slice_starts_with(SLICE(line), "bucket.url="))
             return true;
-    const char *url = session_begin(t) ? backup_ask_cluster_for_url(t) : NULL;
 
+    const char *url = NULL;
+    if (session_begin(t))
+        url = backup_ask_cluster_for_url(t);
     if (url && !*url)
         tool_fail(t, "the cluster has no bucket.url; name a bucket with --bucket URL");
     flag_set_default(&t->flags, "bucket", url);
     return !t->ended;
 }
 
+typedef void (*action_fn)(struct backup_source *s, const struct folder_points *points);
+
+/* Returns NULL if `word` names no action. */
+static action_fn find_action(const char *word)
+{
+    if (strcmp(word, "list") == 0)
+        return list_points;
+    if (strcmp(word, "verify") == 0)
+        return verify;
+    if (strcmp(word, "delete") == 0)
+        return delete_points;
+    return NULL;
+}
+
 void cmd_backup(struct tool *t)
 {
-    const char *word = tool_first_argument(t);
-    void (*action)(struct backup_source *, const struct folder_points *) =
-        strcmp(word, "list") == 0     ? list_points
-        : strcmp(word, "verify") == 0 ? verify
-        : strcmp(word, "delete") == 0 ? delete_points
-                                      : NULL;
+    const action_fn action = find_action(tool_first_argument(t));
     struct backup_source source;
     struct folder_points points;
 
-    if (!action)
+    if (!action) {
         tool_usage(t, "backup needs one of list, verify and delete");
-    else if (action == delete_points && flag_given(&t->flags, "point") == flag_given(&t->flags, "lineage"))
+        return;
+    }
+    /* A time would make `delete` take the last complete point before that time, which may be the only one. */
+    if (action == delete_points && flag_given(&t->flags, "point") == flag_given(&t->flags, "lineage"))
         tool_usage(t, "delete needs either --point NUMBER or --lineage NUMBER");
-    else if (action == delete_points &&
-             names_a_time(t)) /* that would mean the last complete point, which may be the only one */
+    else if (action == delete_points && names_a_time(t))
         tool_usage(t, "delete takes no time; give --point a number from `weir backup list`");
     else if (action != delete_points && flag_given(&t->flags, "lineage"))
         tool_usage(t, "only delete takes --lineage; choose a point of a lineage with --point");
-    if (!action || t->ended || !ask_cluster_for_bucket(t))
+    if (t->ended || !ask_cluster_for_bucket(t))
         return;
     t->world->interruptible(t->world->arg);
     if (!backup_source_open(t, &source))

@@ -39,6 +39,7 @@ const struct flag flags_bucket[] = {
 };
 /* clang-format on */
 
+/* What an action needs to compare the bucket with the cluster's current metadata. */
 struct comparison {
     struct tool *t;
     struct backup_source source;
@@ -47,7 +48,7 @@ struct comparison {
     struct forgotten_tiers forgotten;
 };
 
-/* Returns NULL if the records can be reattached. */
+/* Returns why the forgotten records can't be reattached, with advice. Returns NULL if they can. */
 static const char *find_obstacle(const struct image *image, const struct forgotten_tier *f)
 {
     const struct image_topic *topic = image_topic_by_id(image, f->topic);
@@ -69,10 +70,10 @@ static const char *find_obstacle(const struct image *image, const struct forgott
     return NULL;
 }
 
-static void begin_tier_row(struct comparison *x, const struct forgotten_tier *f)
+static void begin_tier_row(struct comparison *comparison, const struct forgotten_tier *f)
 {
-    const struct image_topic *topic = image_topic_by_id(x->image, f->topic);
-    struct rows *r = &x->t->rows;
+    const struct image_topic *topic = image_topic_by_id(comparison->image, f->topic);
+    struct rows *r = &comparison->t->rows;
     char id[UUID_TEXT_LEN + 1];
 
     uuid_text(f->topic, id);
@@ -85,28 +86,35 @@ static void begin_tier_row(struct comparison *x, const struct forgotten_tier *f)
     row_int(r, "knownEndOffset", f->known_end);
 }
 
-static bool find_forgotten(struct comparison *x)
+static bool find_forgotten(struct comparison *comparison)
 {
-    return backup_source_check(&x->source,
-                               forgotten_tiers_find(&x->source.call, x->image, &x->t->arena, &x->forgotten));
+    return backup_source_check(&comparison->source,
+                               forgotten_tiers_find(&comparison->source.call, comparison->image,
+                                                    &comparison->t->arena, &comparison->forgotten));
 }
 
-static int64_t setting_in_force(const struct comparison *x, enum config_id id)
+/* Returns the value of a setting that the sweeper uses: the cluster-wide value, or else that of the command's
+ * settings. */
+static int64_t setting_in_force(const struct comparison *comparison, enum config_id id)
 {
-    const struct slice text = image_config(x->image, CONFIG_BROKER, SLICE(""), config_row(id)->name);
+    const struct slice text = image_config(comparison->image, CONFIG_BROKER, SLICE(""), config_row(id)->name);
     int64_t value;
 
-    return text.p && slice_int(slice_trim(text), 0, INT64_MAX, &value) ? value
-                                                                       : config_int(x->source.settings, id);
+    if (text.p && slice_int(slice_trim(text), 0, INT64_MAX, &value))
+        return value;
+    return config_int(comparison->source.settings, id);
 }
 
-static bool preview(struct comparison *x)
+/* Does a dry run of the sweep. During a hold it also looks for forgotten records, because metadata that has
+ * gone back in time causes a hold. */
+static bool preview(struct comparison *comparison)
 {
-    x->sweep.cluster_id = x->source.cluster_id;
-    x->sweep.settings.interval_ms = setting_in_force(x, C_backup_interval_ms);
-    x->sweep.settings.retention_ms = setting_in_force(x, C_backup_retention_ms);
-    return backup_source_check(&x->source, sweep_preview(&x->sweep, x->image)) &&
-           (!x->sweep.hold[0] || find_forgotten(x));
+    comparison->sweep.cluster_id = comparison->source.cluster_id;
+    comparison->sweep.settings.interval_ms = setting_in_force(comparison, C_backup_interval_ms);
+    comparison->sweep.settings.retention_ms = setting_in_force(comparison, C_backup_retention_ms);
+    if (!backup_source_check(&comparison->source, sweep_preview(&comparison->sweep, comparison->image)))
+        return false;
+    return !comparison->sweep.hold[0] || find_forgotten(comparison);
 }
 
 static void add_amount(struct tool *t, const char *key, struct sweep_amount amount, const char *template)
@@ -119,16 +127,16 @@ static void add_amount(struct tool *t, const char *key, struct sweep_amount amou
     row_end(&t->rows);
 }
 
-static void show_status(struct comparison *x)
+static void show_status(struct comparison *comparison)
 {
     static const struct layout layout = {
         .line = "Forgotten:       {topic}-{partition} has the offsets "
                 "{startOffset} up to {endOffset}, the metadata knows {knownStartOffset} up to "
                 "{knownEndOffset}: {obstacle|run `weir bucket reattach`}\n"};
-    const struct sweep *s = &x->sweep;
-    struct rows *r = &x->t->rows;
+    const struct sweep *s = &comparison->sweep;
+    struct rows *r = &comparison->t->rows;
 
-    if (!preview(x))
+    if (!preview(comparison))
         return;
     row_begin(r, NULL);
     row_str(r, "folder", bucket_url(s->call->bucket));
@@ -139,19 +147,19 @@ static void show_status(struct comparison *x)
     row_str(r, "unreadable", s->roots_err ? s->roots_why : NULL);
     row_print(r, "Folder:          {folder}\nHold:            {hold|none}\nRestore points:  {points} "
                  "({expiredPoints} expired)\n");
-    if (s->n_older > 0 &&
-        s->n_older < s->points.n) /* otherwise the image may only be older than the newest point */
+    /* If all points count as older, this command's image may only be older than the newest point. */
+    if (s->n_older > 0 && s->n_older < s->points.n)
         row_print(r, "Older lineages:  {pointsOfOlderLineages} of these points, which never expire; see "
                      "`weir backup list`\n");
-    add_amount(x->t, "all", s->all, "Objects:         {objects} ({bytes})\n");
+    add_amount(comparison->t, "all", s->all, "Objects:         {objects} ({bytes})\n");
     if (s->roots_err)
         row_print(r, "To be removed:   nothing, because {unreadable}\n");
     else
-        add_amount(x->t, "unneeded", s->unneeded, "To be removed:   {objects} ({bytes})\n");
+        add_amount(comparison->t, "unneeded", s->unneeded, "To be removed:   {objects} ({bytes})\n");
     rows_begin(r, "forgotten", &layout);
-    for (int i = 0; i < x->forgotten.n; i++) {
-        begin_tier_row(x, &x->forgotten.v[i]);
-        row_str(r, "obstacle", find_obstacle(x->image, &x->forgotten.v[i]));
+    each (tier, comparison->forgotten) {
+        begin_tier_row(comparison, tier);
+        row_str(r, "obstacle", find_obstacle(comparison->image, tier));
         row_end(r);
     }
     rows_end(r);
@@ -169,16 +177,20 @@ static void print_hold(struct tool *t, bool is_held)
     row_end(&t->rows);
 }
 
-/* An earlier hold keeps its reason. */
+/* Sets a hold, unless there is one. An earlier hold keeps its reason. */
 static bool ensure_hold(struct backup_source *s, const char *reason)
 {
     char earlier[BUCKET_WHY_MAX];
 
-    return backup_source_check(s, sweep_read_hold(&s->call, earlier)) &&
-           (earlier[0] || backup_source_check(s, sweep_hold(&s->call, reason)));
+    if (!backup_source_check(s, sweep_read_hold(&s->call, earlier)))
+        return false;
+    if (earlier[0])
+        return true;
+    return backup_source_check(s, sweep_hold(&s->call, reason));
 }
 
-/* It needs no cluster, so that it can precede the start of one. */
+/* `weir bucket hold` needs no cluster, so that the operator can set the hold before starting a cluster from
+ * old disks. */
 static void hold(struct tool *t)
 {
     struct backup_source s;
@@ -192,42 +204,50 @@ static void hold(struct tool *t)
     backup_source_close(&s);
 }
 
-static bool confirm_release(struct comparison *x)
+/* Tells the operator what a release would remove, and asks for consent. Forgotten records need a flag of
+ * their own. */
+static bool confirm_release(struct comparison *comparison)
 {
-    const struct sweep *s = &x->sweep;
-    struct arena *a = &x->t->arena;
-    const char *amount = s->roots_err ? "unknown"
-                                      : arena_printf(a, "%" PRId64 ", with %s", s->unneeded.objects,
-                                                     text_of_bytes(a, s->unneeded.bytes));
+    const struct sweep *s = &comparison->sweep;
+    struct arena *a = &comparison->t->arena;
+    const char *amount = "unknown";
 
-    if (x->forgotten.n > 0 && !flag_given(&x->t->flags, "give-up-forgotten")) {
-        tool_fail(x->t,
+    if (!s->roots_err)
+        amount =
+            arena_printf(a, "%" PRId64 ", with %s", s->unneeded.objects, text_of_bytes(a, s->unneeded.bytes));
+    if (comparison->forgotten.n > 0 && !flag_given(&comparison->t->flags, "give-up-forgotten")) {
+        tool_fail(comparison->t,
                   "the bucket may have the only copy of records that the metadata has forgotten (partitions: "
                   "%d). Bring them back as `weir bucket status` says, or add --give-up-forgotten",
-                  x->forgotten.n);
+                  comparison->forgotten.n);
         return false;
     }
-    return screen_confirm(x->t, CONFIRM_REQUIRED,
+    return screen_confirm(comparison->t, CONFIRM_REQUIRED,
                           "The bucket is on hold because %s. Expired restore points (%d) will be removed, "
                           "and after the grace period all objects that nothing needs (%s).",
                           s->hold, s->n_expired, amount);
 }
 
-static void release(struct comparison *x)
+static void release(struct comparison *comparison)
 {
-    if (preview(x) &&
-        (!x->sweep.hold[0] ||
-         (confirm_release(x) && backup_source_check(&x->source, sweep_release(&x->sweep, x->image)))))
-        print_hold(x->t, false);
+    if (!preview(comparison))
+        return;
+    if (comparison->sweep.hold[0]) {
+        if (!confirm_release(comparison) ||
+            !backup_source_check(&comparison->source, sweep_release(&comparison->sweep, comparison->image)))
+            return;
+    }
+    print_hold(comparison->t, false);
 }
 
 /* ---- reattach ---- */
 
-/* Returns NULL, or why it has failed. */
-static const char *install_catalog(struct comparison *x, const struct forgotten_tier *f)
+/* Checks that the forgotten records' objects exist, and has the controller give the partition their catalog.
+ * Returns why that has failed, or NULL. */
+static const char *install_catalog(struct comparison *comparison, const struct forgotten_tier *f)
 {
-    const struct image_tier *old = image_tier(x->image, f->topic, f->partition);
-    struct tool *t = x->t;
+    const struct image_tier *old = image_tier(comparison->image, f->topic, f->partition);
+    struct tool *t = comparison->t;
     uint8_t ref[OBJECT_REF_BYTES];
     struct AlterTierRequest_Change change = {.topic_id = f->topic,
                                              .partition_id = f->partition,
@@ -239,121 +259,155 @@ static const char *install_catalog(struct comparison *x, const struct forgotten_
                                              .last_epoch = f->last_epoch};
     struct AlterTierRequest *in = session_request(t, API_AlterTier);
 
-    if (forgotten_tier_check(&x->source.call, f))
-        return x->source.call.why;
+    if (forgotten_tier_check(&comparison->source.call, f))
+        return comparison->source.call.why;
     object_ref_encode(&f->catalog, ref);
     in->changes.v = &change;
     in->changes.n = 1;
     const struct AlterTierResponse *out = session_send(t, session_controller_route(t), API_AlterTier, in);
-    if (!out || (!out->error_code && out->results.n != 1))
+    const bool has_result = out && out->results.n == 1;
+    const bool has_error = out && out->error_code;
+    if (!has_result && !has_error)
         return "the controller has given no result";
     const int16_t code = out->error_code ? out->error_code : out->results.v[0];
     return code ? tool_error_text(t, code, SLICE_NULL) : NULL;
 }
 
-/* Returns for each forgotten tier why it isn't reattached, or NULL. */
-static const char **find_refusals(struct comparison *x)
+/* Returns an array that says for each forgotten tier why it must not be reattached, or has NULL if it may be.
+ * The session moves from the controllers to the brokers for the time of the call, to compare the leaders'
+ * logs. After an error the command has ended. */
+static const char **find_refusals(struct comparison *comparison)
 {
-    struct tool *t = x->t;
-    const char **refusals = arena_array(&t->arena, const char *, x->forgotten.n);
-    const char *controllers = t->options.bootstrap, *why;
+    struct tool *t = comparison->t;
+    const char **refusals = arena_array(&t->arena, const char *, comparison->forgotten.n);
+    const char *controllers = t->options.bootstrap;
 
     if (!session_move(t, flag_text(&t->flags, "bootstrap-server"), false))
         return NULL;
-    for (int i = 0; i < x->forgotten.n; i++) {
-        refusals[i] = find_obstacle(x->image, &x->forgotten.v[i]);
+    for (int i = 0; i < comparison->forgotten.n; i++) {
+        refusals[i] = find_obstacle(comparison->image, &comparison->forgotten.v[i]);
         if (refusals[i] || flag_given(&t->flags, "replace"))
             continue;
-        if (!session_list_brokers(t)) /* a wrong address fails only once */
+        if (!session_list_brokers(t)) /* so that a wrong address fails once, and not for each partition */
             return NULL;
-        if ((why = overlap_find(&x->source, x->image, &x->forgotten.v[i])))
+        const char *why = overlap_find(&comparison->source, comparison->image, &comparison->forgotten.v[i]);
+        if (why)
             refusals[i] =
                 arena_printf(&t->arena, "%s; copy what you need of the partition, and add --replace", why);
     }
-    return session_move(t, controllers, true) ? refusals : NULL;
+    if (!session_move(t, controllers, true))
+        return NULL;
+    return refusals;
 }
 
-static void reattach(struct comparison *x)
+/* Asks for the operator's consent, and sets a hold. Without the hold, the sweeper could remove the forgotten
+ * objects while they are being reattached. */
+static bool begin_reattaching(struct comparison *comparison, int n_partitions)
+{
+    const char *warning = flag_given(&comparison->t->flags, "replace")
+                              ? "These replace what was produced at the same offsets since."
+                              : "Their producers must be stopped.";
+
+    if (!screen_confirm(comparison->t, CONFIRM_REQUIRED,
+                        "Partitions (%d) will get the newest tiered records that the bucket has "
+                        "of them. %s The bucket is then on hold until `weir bucket release`.",
+                        n_partitions, warning))
+        return false;
+    return ensure_hold(&comparison->source, "an operator has run `weir bucket reattach`");
+}
+
+/* Gives one partition its forgotten records back. Returns why that has failed, or NULL. */
+static const char *reattach_tier(struct comparison *comparison, struct forgotten_tier *f)
+{
+    if (forgotten_tier_join(&comparison->source.call, f) != E_OK)
+        return comparison->source.call.why;
+    return install_catalog(comparison, f);
+}
+
+static void reattach(struct comparison *comparison)
 {
     static const struct layout layout = {
         .line = "{topic}-{partition}, offsets {startOffset} up to {endOffset}: {error|reattached}\n",
         .empty = "The metadata knows all tiered records.\n"};
-    struct tool *t = x->t;
-    int possible = 0, failed = 0;
+    struct tool *t = comparison->t;
+    int n_possible = 0;
+    bool has_failed = false;
 
-    if (!find_forgotten(x))
+    if (!find_forgotten(comparison))
         return;
-    const char **refusals = find_refusals(x);
+    const char **refusals = find_refusals(comparison);
     if (t->ended)
         return;
-    for (int i = 0; i < x->forgotten.n; i++)
-        possible += !refusals[i];
-    if (possible && (!screen_confirm(t, CONFIRM_REQUIRED,
-                                     "Partitions (%d) will get the newest tiered records that the bucket has "
-                                     "of them. %s The bucket is then on hold until `weir bucket release`.",
-                                     possible,
-                                     flag_given(&t->flags, "replace")
-                                         ? "These replace what was produced at the same offsets since."
-                                         : "Their producers must be stopped.") ||
-                     !ensure_hold(&x->source, "an operator has run `weir bucket reattach`")))
+    for (int i = 0; i < comparison->forgotten.n; i++)
+        n_possible += !refusals[i];
+    if (n_possible > 0 && !begin_reattaching(comparison, n_possible))
         return;
     rows_begin(&t->rows, NULL, &layout);
-    for (int i = 0; i < x->forgotten.n && !t->ended; i++) {
-        struct forgotten_tier *f = &x->forgotten.v[i];
+    for (int i = 0; i < comparison->forgotten.n && !t->ended; i++) {
+        struct forgotten_tier *f = &comparison->forgotten.v[i];
         const char *error = refusals[i];
 
         if (!error)
-            error = forgotten_tier_join(&x->source.call, f) ? x->source.call.why : install_catalog(x, f);
-        failed += error && image_topic_by_id(x->image, f->topic);
-        begin_tier_row(x, f);
+            error = reattach_tier(comparison, f);
+        /* The records of a deleted topic can never be reattached, so they don't make the command fail. */
+        if (error && image_topic_by_id(comparison->image, f->topic))
+            has_failed = true;
+        begin_tier_row(comparison, f);
         row_str(&t->rows, "error", error);
         row_end(&t->rows);
     }
     rows_end(&t->rows);
-    if (failed && !t->ended)
+    if (has_failed && !t->ended)
         tool_fail(t, "not all partitions were reattached; run this again when the causes are removed");
 }
 
 /* ---- free ---- */
 
-/* During a hold, the metadata may have forgotten the topic, although nobody has deleted it. */
-static bool may_free(struct comparison *x, const char *topic)
+/* Fails the command unless the topic's backup may be given up. During a hold it may not, because the metadata
+ * may only have forgotten a topic that nobody has deleted. */
+static bool may_free(struct comparison *comparison, const char *topic)
 {
     char hold[BUCKET_WHY_MAX];
 
-    if (image_topic_by_name(x->image, SLICE(topic)) &&
-        setting_bool(settings_of(x->source.settings, x->image, SLICE(topic)), T_backup_enable))
-        tool_fail(x->t, "the topic %s is still backed up; delete it first, or set backup.enable=false for it",
+    if (image_topic_by_name(comparison->image, SLICE(topic)) &&
+        setting_bool(settings_of(comparison->source.settings, comparison->image, SLICE(topic)),
+                     T_backup_enable))
+        tool_fail(comparison->t,
+                  "the topic %s is still backed up; delete it first, or set backup.enable=false for it",
                   topic);
-    else if (backup_source_check(&x->source, sweep_read_hold(&x->source.call, hold)) && hold[0])
-        tool_fail(x->t, "the bucket is on hold because %s; see `weir bucket status`", hold);
-    return !x->t->ended;
+    else if (backup_source_check(&comparison->source, sweep_read_hold(&comparison->source.call, hold)) &&
+             hold[0])
+        tool_fail(comparison->t, "the bucket is on hold because %s; see `weir bucket status`", hold);
+    return !comparison->t->ended;
 }
 
-static void free_topic(struct comparison *x)
+static void free_topic(struct comparison *comparison)
 {
-    struct tool *t = x->t;
+    struct tool *t = comparison->t;
     const char *topic = flag_text(&t->flags, "topic");
     struct discard d;
 
-    if (!may_free(x, topic) || !backup_source_check(&x->source, discard_plan(&x->source.call, x->image,
-                                                                             SLICE(topic), &t->arena, &d)))
+    if (!may_free(comparison, topic))
         return;
-    const char *freed = text_of_bytes(&t->arena, d.bytes), *shared = text_of_bytes(&t->arena, d.shared_bytes);
+    if (!backup_source_check(&comparison->source, discard_plan(&comparison->source.call, comparison->image,
+                                                               SLICE(topic), &t->arena, &d)))
+        return;
+
+    const char *freed = text_of_bytes(&t->arena, d.bytes);
+    const char *shared = text_of_bytes(&t->arena, d.shared_bytes);
     if (d.packs.n == 0) {
         tool_fail(t,
                   "no object has only records of %s (%s of them share objects with other topics); choose a "
-                  "larger topic, "
-                  "or give the bucket more room",
+                  "larger topic, or give the bucket more room",
                   topic, shared);
         return;
     }
     if (!screen_confirm(t, CONFIRM_REQUIRED,
                         "Objects (%d, with %s) that have only records of %s will be removed. No restore "
-                        "point can bring that "
-                        "topic back afterwards. The other topics keep their backup.",
-                        d.packs.n, freed, topic) ||
-        !backup_source_check(&x->source, discard_run(&x->source.call, &d)))
+                        "point can bring that topic back afterwards. The other topics keep their backup.",
+                        d.packs.n, freed, topic))
+        return;
+    if (!backup_source_check(&comparison->source, discard_run(&comparison->source.call, &d)))
         return;
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "objects", d.packs.n);
@@ -367,6 +421,8 @@ static void free_topic(struct comparison *x)
 
 /* ---- the cluster and its folder ---- */
 
+/* Opens the folder of the cluster that the controllers belong to. Comparing their metadata with another
+ * cluster's folder would make all its objects look unneeded. */
 static bool open_folder_of_cluster(struct tool *t, struct backup_source *out)
 {
     const struct DescribeClusterResponse *cluster = cluster_describe(t);
@@ -381,20 +437,22 @@ static bool open_folder_of_cluster(struct tool *t, struct backup_source *out)
     return !t->ended && backup_source_open(t, out);
 }
 
+/* Fetches the cluster's current metadata from the controllers, opens the cluster's folder, and runs the
+ * action. */
 static void compare_with_cluster(struct tool *t, void (*action)(struct comparison *))
 {
-    struct comparison x = {.t = t, .sweep.call = &x.source.call};
+    struct comparison comparison = {.t = t, .sweep.call = &comparison.source.call};
     struct meta_location place;
     struct meta_walk walk;
 
     if (!meta_live_open(t, &place) || !meta_walk_open(&walk, t, &place, META_END, false))
         return;
     struct image *image = meta_walk_to(&walk, META_END);
-    if (image && open_folder_of_cluster(t, &x.source)) {
-        x.image = image;
-        action(&x);
-        sweep_drop(&x.sweep);
-        backup_source_close(&x.source);
+    if (image && open_folder_of_cluster(t, &comparison.source)) {
+        comparison.image = image;
+        action(&comparison);
+        sweep_drop(&comparison.sweep);
+        backup_source_close(&comparison.source);
     }
     if (image)
         image_unref(image, &walk.state.free_list);

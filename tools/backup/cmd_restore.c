@@ -11,7 +11,10 @@
 #include "tools/cli/screen.h"
 #include "tools/client/session.h"
 
-enum { PATIENCE_MS = 120000, LOG_EVERY_MS = 30000 };
+enum {
+    PATIENCE_MS = 120000, /* see restore_options.patience_ms */
+    LOG_EVERY_MS = 30000, /* how often the progress is printed if the output is no terminal */
+};
 
 const struct flag flags_restore[] = {
     {"topic", 0, FLAG_TEXT, "TOPIC", NULL, NULL,
@@ -47,26 +50,29 @@ struct topic_filter {
 
 struct restore_command {
     VECTOR(struct topic_filter) filters;
-    bool may_yield;   /* to a command that begins with another point meanwhile */
+    /* If another command begins the restore with another point meanwhile, this command may start over with
+     * that point. */
+    bool may_yield;
     bool is_choosing; /* nothing has begun and no plan is shown, so another point may still be taken */
     struct tool *t;
     struct restore *restore;
     struct backup_source source;
-    struct folder_points points; /* of the source */
+    struct folder_points points; /* in the source's folder */
     struct backup_target target;
     struct object_id point;
-    const char *step; /* that is shown */
-    int64_t logged_at;
+    const char *step;  /* the step whose progress is shown; NULL if there is none */
+    int64_t logged_at; /* the io_clock() time at which the progress was last printed */
 };
 
-/* ---- the host ---- */
+/* ---- the callbacks of struct restore_host ---- */
 
 static void send_calls(void *arg, struct client_call *calls, int n)
 {
     session_call_all(((struct restore_command *)arg)->t, calls, n);
 }
 
-/* Only a plan with tiered records has looked for the folder. */
+/* Opens the target cluster's folder. The command has looked for that folder already if the plan has tiered
+ * bytes. Otherwise it does so now. */
 static struct bucket *open_target_folder(void *arg, const char *url, const char *cluster_id,
                                          char why[BUCKET_WHY_MAX])
 {
@@ -78,20 +84,28 @@ static struct bucket *open_target_folder(void *arg, const char *url, const char 
     return backup_open_folder(c->t, c->target.settings, cluster_id, why);
 }
 
+static bool is_line_due(const struct restore_command *c, bool is_new_step)
+{
+    return is_new_step || io_clock(c->t->io) - c->logged_at >= LOG_EVERY_MS * NS_PER_MS;
+}
+
+/* At a terminal, each step has one line that is overwritten. A redirected output gets a line when a step
+ * begins, and then every LOG_EVERY_MS. */
 static void show_progress(void *arg, const struct restore_progress *p)
 {
     struct restore_command *c = arg;
     struct tool *t = c->t;
     struct arena *a = session_arena(t);
-    const char *text = p->bytes ? arena_printf(a, "%s: %s of %s", p->step, text_of_bytes(a, p->bytes_done),
-                                               text_of_bytes(a, p->bytes))
-                                : p->step;
+    const bool is_new_step = c->step != p->step;
+    const char *text = p->step;
 
-    if (c->step && c->step != p->step)
+    if (p->bytes)
+        text = arena_printf(a, "%s: %s of %s", p->step, text_of_bytes(a, p->bytes_done),
+                            text_of_bytes(a, p->bytes));
+    if (c->step && is_new_step)
         screen_progress_end(t);
     screen_progress(t, "%s", text);
-    if (screen_is_redirected(t) &&
-        (c->step != p->step || io_clock(t->io) - c->logged_at >= LOG_EVERY_MS * NS_PER_MS)) {
+    if (screen_is_redirected(t) && is_line_due(c, is_new_step)) {
         rows_printf(&t->rows, "%s\n", text);
         tool_flush(t);
         c->logged_at = io_clock(t->io);
@@ -103,8 +117,9 @@ static void show_progress(void *arg, const struct restore_progress *p)
 static void show_opened(void *arg, struct slice topic)
 {
     struct tool *t = ((struct restore_command *)arg)->t;
+    const bool shows_text = screen_is_redirected(t) || screen_is_terminal(t);
 
-    if (flag_given(&t->flags, "topic") || !(screen_is_redirected(t) || screen_is_terminal(t)))
+    if (flag_given(&t->flags, "topic") || !shows_text)
         return;
     screen_progress(t, "%.*s is open.", STR(topic));
     screen_progress_end(t);
@@ -128,7 +143,7 @@ static bool add_filters(struct restore_command *c, const char *flag, enum restor
     return !c->t->ended;
 }
 
-/* The last filter that matches counts. */
+/* The last filter that matches a topic counts. So --exclude wins over --first, and --first over --include. */
 static bool read_filters(struct restore_command *c)
 {
     return add_filters(c, "include", RESTORE_WANTED) && add_filters(c, "first", RESTORE_URGENT) &&
@@ -140,7 +155,7 @@ static enum restore_wish wish_for(void *arg, struct slice topic)
     struct restore_command *c = arg;
     enum restore_wish wish = flag_given(&c->t->flags, "include") ? RESTORE_ELSEWHERE : RESTORE_WANTED;
 
-    for (struct topic_filter *f = c->filters.v; f < c->filters.v + c->filters.n; f++)
+    each (f, c->filters)
         if (pattern_matches(f->pattern, topic)) {
             f->has_matched = true;
             wish = f->wish;
@@ -148,27 +163,32 @@ static enum restore_wish wish_for(void *arg, struct slice topic)
     return wish;
 }
 
-/* A mistyped name would otherwise show only hours later. */
+/* Fails the command if a filter has matched no topic. A mistyped name would otherwise show only hours
+ * later. */
 static bool check_filters(struct restore_command *c)
 {
-    for (const struct topic_filter *f = c->filters.v; f < c->filters.v + c->filters.n && !c->t->ended; f++)
-        if (!f->has_matched)
+    each (f, c->filters)
+        if (!f->has_matched && !c->t->ended)
             tool_fail(c->t, "no topic of the point matches --%s %s", f->flag, f->text);
     return !c->t->ended;
 }
 
 /* ---- the point ---- */
 
-/* Such a command changes nothing, so it also succeeds if the bucket can't be read. */
+/* Returns true if the command only repeats a restore that has finished. Such a command changes nothing, so it
+ * also succeeds if the bucket can't be read. */
 static bool means_finished_restore(struct tool *t, const struct restore_begun *begun)
 {
     const char *source_id = flag_text(&t->flags, "cluster-id");
 
-    return begun->is_finished && begun->source_id && !flag_given(&t->flags, "point") &&
-           (!source_id || strcmp(source_id, begun->source_id) == 0);
+    if (!begun->is_finished || !begun->source_id || flag_given(&t->flags, "point"))
+        return false;
+    return !source_id || strcmp(source_id, begun->source_id) == 0;
 }
 
-/* A topic comes from the cluster's own folder by default, and a whole cluster from another one. */
+/* Opens the folder to restore from, and lists its points. By default, a restore that has begun continues from
+ * its folder, a single topic comes from the cluster's own folder, and a whole cluster comes from another
+ * cluster's folder. */
 static bool open_source(struct restore_command *c, const struct restore_begun *begun)
 {
     struct tool *t = c->t;
@@ -176,18 +196,22 @@ static bool open_source(struct restore_command *c, const struct restore_begun *b
 
     if (!backup_flags_name_bucket(t) && begun->bucket_url[0])
         flag_set_default(&t->flags, "bucket", begun->bucket_url);
-    if (begun->source_id || (!is_whole && begun->bucket_url[0]))
-        flag_set_default(&t->flags, "cluster-id", begun->source_id ? begun->source_id : begun->target_id);
+    if (begun->source_id)
+        flag_set_default(&t->flags, "cluster-id", begun->source_id);
+    else if (!is_whole && begun->bucket_url[0])
+        flag_set_default(&t->flags, "cluster-id", begun->target_id);
     if (!backup_source_open_except(t, begun->target_id, &c->source))
         return false;
-    if (means_finished_restore(t, begun)) {
+    if (means_finished_restore(t, begun)) { /* It isn't worth waiting for the bucket. */
         bucket_set_patience(c->source.call.bucket, (struct bucket_patience){0});
         return true;
     }
     if (!backup_list_points(&c->source, &c->points))
         return false;
-    if (is_whole && !flag_text(&t->flags, "cluster-id") && c->points.lineages.n <= 1 &&
-        strcmp(c->source.cluster_id, begun->target_id) == 0)
+
+    const bool has_only_own_points =
+        strcmp(c->source.cluster_id, begun->target_id) == 0 && c->points.lineages.n <= 1;
+    if (is_whole && has_only_own_points && !flag_text(&t->flags, "cluster-id"))
         tool_fail(t,
                   "the bucket has only this cluster's own points; name another one with --bucket, or a "
                   "deleted topic with --topic. If the cluster has just begun anew with the id of a lost one, "
@@ -196,18 +220,26 @@ static bool open_source(struct restore_command *c, const struct restore_begun *b
     return !t->ended;
 }
 
-/* A time such as 15m would mean another point at each attempt, so only a number can contradict the point that
- * has begun. */
-static bool find_point(struct restore_command *c, const struct restore_begun *begun)
+/* Returns true if the command continues with the point of the restore that has begun. A time such as --point
+ * 15m would mean another point at each attempt, so only a number can contradict that point. */
+static bool continues_begun_point(const struct restore_command *c, const struct restore_begun *begun)
 {
-    const char *given = flag_text(&c->t->flags, "point"), *topic = flag_text(&c->t->flags, "topic");
+    const char *given = flag_text(&c->t->flags, "point");
     int64_t number;
 
+    if (!begun->source_id || strcmp(begun->source_id, c->source.cluster_id) != 0)
+        return false;
+    if (given && slice_int(SLICE(given), 0, UINT32_MAX, &number))
+        return number == point_number(&begun->point);
+    return true;
+}
+
+static bool find_point(struct restore_command *c, const struct restore_begun *begun)
+{
     c->point = begun->point;
-    if (begun->source_id && strcmp(begun->source_id, c->source.cluster_id) == 0 &&
-        !(given && slice_int(SLICE(given), 0, UINT32_MAX, &number) && number != point_number(&c->point)))
+    if (continues_begun_point(c, begun))
         return true;
-    return backup_find_point_to_restore(&c->source, &c->points, topic, &c->point);
+    return backup_find_point_to_restore(&c->source, &c->points, flag_text(&c->t->flags, "topic"), &c->point);
 }
 
 /* ---- output ---- */
@@ -219,8 +251,8 @@ static void add_point(struct tool *t, const char *cluster_id, const struct objec
     row_str(&t->rows, "time", backup_time_text(&t->arena, point->stamp.ms));
 }
 
-/* Returns a note if the points after the chosen one are partial, and the newest has the topic of --topic. Or
- * else NULL. */
+/* If the points after the chosen one are partial, returns a note that offers the newest of them. With
+ * --topic, that point must have the same topic. Otherwise returns NULL. */
 static const char *mention_partial_points(struct restore_command *c)
 {
     const struct object_id *last = c->points.all.n > 0 ? &c->points.all.v[c->points.all.n - 1] : NULL;
@@ -228,9 +260,13 @@ static const char *mention_partial_points(struct restore_command *c)
     const char *topic = flag_text(&c->t->flags, "topic");
     struct restore_point newest;
 
-    if (!last || object_id_eq(last, &c->point) || point_read(&c->source.call, last, a, &newest) != E_OK ||
-        !point_is_partial(&newest) || !object_id_eq(&newest.last_complete, &c->point) ||
-        (topic && !backup_topic_lives_on(&c->source, topic, &c->point, last)))
+    if (!last || object_id_eq(last, &c->point))
+        return NULL;
+    if (point_read(&c->source.call, last, a, &newest) != E_OK)
+        return NULL;
+    if (!point_is_partial(&newest) || !object_id_eq(&newest.last_complete, &c->point))
+        return NULL;
+    if (topic && !backup_topic_lives_on(&c->source, topic, &c->point, last))
         return NULL;
     return arena_printf(a,
                         "The points after %u are partial: %.*s. `--point %u` restores the newest, from %s.",
@@ -244,7 +280,7 @@ static void add_note(struct tool *t, const char *note)
     screen_print_item(t, 2, "-", note);
 }
 
-/* `first` may be NULL. */
+/* Prints the note `first`, unless that is NULL, and then the plan's notes from the index `from` on. */
 static void add_notes(struct tool *t, const char *first, const struct restore_plan *plan, int from)
 {
     rows_begin(&t->rows, "notes", NULL);
@@ -285,7 +321,11 @@ static void print_plan(struct restore_command *c, const struct restore_plan *pla
                  "  records: {localBytes} for the brokers' disks, {tieredBytes} tiered\n");
     if (!flag_given(&t->flags, "topic"))
         row_print(r, "  settings: {settings}, quotas: {quotas}, users: {users}, ACLs: {acls}\n");
-    add_notes(t, plan->has_begun ? NULL : mention_partial_points(c), plan, 0);
+
+    const char *about_partial_points = NULL;
+    if (!plan->has_begun)
+        about_partial_points = mention_partial_points(c);
+    add_notes(t, about_partial_points, plan, 0);
     if (plan->losses > 0)
         row_print(r, "Transactions that reach into lost offsets may be incomplete. Keys and groups may get "
                      "older values.\n");
@@ -293,7 +333,8 @@ static void print_plan(struct restore_command *c, const struct restore_plan *pla
     tool_flush(t);
 }
 
-/* `plan` is NULL if no bucket is known. */
+/* Says that the restore has finished earlier. `plan` is NULL if no bucket is known, so that no plan could be
+ * made. */
 static void print_finished(struct tool *t, const char *cluster_id, const struct object_id *point,
                            const struct restore_plan *plan)
 {
@@ -313,22 +354,32 @@ static void print_finished(struct tool *t, const char *cluster_id, const struct 
 
 /* ---- the command ---- */
 
-/* A plan that fails isn't shown, so its error has to mention the partial points, which may have what the
- * complete one has lost. */
+/* Prints the restore's error. A plan that fails isn't shown, so the error itself has to mention the partial
+ * points, which may have what the complete point has lost. */
 static void report_error(struct restore_command *c, enum err err)
 {
-    const char *partial = object_is_lost(err) && c->is_choosing ? mention_partial_points(c) : NULL;
+    const char *why = restore_why(c->restore);
+    const bool can_continue = c->step && err != E_INVALID_REQUEST;
+    const char *advice = can_continue ? "\nThe same command continues the restore." : "";
+    const char *about_partial_points = NULL;
 
-    tool_fail(c->t, "%s%s%s%s", restore_why(c->restore), partial ? "\n" : "", partial ?: "",
-              c->step && err != E_INVALID_REQUEST ? "\nThe same command continues the restore." : "");
+    if (object_is_lost(err) && c->is_choosing)
+        about_partial_points = mention_partial_points(c);
+    if (about_partial_points)
+        tool_fail(c->t, "%s\n%s%s", why, about_partial_points, advice);
+    else
+        tool_fail(c->t, "%s%s", why, advice);
 }
 
-/* Returns false also if the command is to begin again, with the point of its rival. */
+/* Returns true if `err` is E_OK. An error is printed and ends the command, unless the command will start over
+ * with the point of its rival. */
 static bool check_restore(struct restore_command *c, enum err err)
 {
+    const bool yields = c->may_yield && restore_has_rival(c->restore);
+
     if (c->step)
         screen_progress_end(c->t);
-    if (err && !(c->may_yield && restore_has_rival(c->restore)))
+    if (err && !yields)
         report_error(c, err);
     c->step = NULL;
     return !err;
@@ -356,7 +407,8 @@ static void print_result(struct restore_command *c, const struct restore_plan *p
     tool_flush(c->t);
 }
 
-/* Returns true if another command has begun first, with another point. */
+/* Makes the plan, shows it, and carries it out if the user agrees. Returns true if the command must start
+ * over, because another command has begun first, with another point. */
 static bool plan_and_run(struct restore_command *c, const struct restore_begun *begun)
 {
     const struct restore_plan *plan;
@@ -393,7 +445,7 @@ static bool plan_and_run(struct restore_command *c, const struct restore_begun *
     return !check_restore(c, err) && !t->ended;
 }
 
-/* Returns the result of plan_and_run(). */
+/* Runs the whole command once. Returns true if the command must start over, as plan_and_run() does. */
 static bool run_restore(struct restore_command *c, const struct restore_options *options)
 {
     struct tool *t = c->t;
@@ -402,8 +454,12 @@ static bool run_restore(struct restore_command *c, const struct restore_options 
 
     c->restore = restore_new(options);
     if (check_restore(c, restore_find_begun(c->restore, &begun))) {
-        c->may_yield &= !begun.source_id;
-        if (means_finished_restore(t, &begun) && !backup_flags_name_bucket(t) && !begun.bucket_url[0])
+        const bool knows_bucket = backup_flags_name_bucket(t) || begun.bucket_url[0];
+
+        /* A command that knows of a begun restore, and still takes another point, means that point. */
+        if (begun.source_id)
+            c->may_yield = false;
+        if (means_finished_restore(t, &begun) && !knows_bucket)
             print_finished(t, begun.source_id, &begun.point, NULL);
         else if (open_source(c, &begun) && find_point(c, &begun))
             has_yielded = plan_and_run(c, &begun);
@@ -414,12 +470,24 @@ static bool run_restore(struct restore_command *c, const struct restore_options 
     return has_yielded;
 }
 
+/* Returns true if `text`, the value of --point, names one point exactly: by its number, or by its object. */
+static bool names_exact_point(const char *text)
+{
+    if (!text)
+        return false;
+    return slice_int(SLICE(text), 0, UINT32_MAX, &(int64_t){0}) ||
+           object_name_parse(text, &(struct object_id){0});
+}
+
+static bool is_valid_new_name(const char *name)
+{
+    return topic_name_ok(SLICE(name)) && !topic_is_internal(SLICE(name)) && strcmp(name, METADATA_TOPIC) != 0;
+}
+
 void cmd_restore(struct tool *t)
 {
     struct restore_command c = {.t = t, .may_yield = true};
     const char *point = flag_text(&t->flags, "point");
-    const bool names_point = point && (slice_int(SLICE(point), 0, UINT32_MAX, &(int64_t){0}) ||
-                                       object_name_parse(point, &c.point));
     const struct restore_options options = {
         .io = t->io,
         .host = {.send = send_calls,
@@ -434,7 +502,7 @@ void cmd_restore(struct tool *t)
         .keeps_expired = flag_given(&t->flags, "keep-expired"),
         .skips_damaged = flag_given(&t->flags, "skip-damaged"),
         .skips_groups = flag_given(&t->flags, "skip-groups"),
-        .refuses_partial = !names_point,
+        .refuses_partial = !names_exact_point(point),
         .avoids_losses = !point,
         .patience_ms = PATIENCE_MS};
 
@@ -442,19 +510,21 @@ void cmd_restore(struct tool *t)
         tool_usage(t, "--topic takes one topic; run the command once for each");
         return;
     }
-    if (options.new_name &&
-        (!options.topic || !topic_name_ok(SLICE(options.new_name)) ||
-         topic_is_internal(SLICE(options.new_name)) || strcmp(options.new_name, METADATA_TOPIC) == 0)) {
+    const bool may_rename = options.new_name && options.topic && is_valid_new_name(options.new_name);
+    if (options.new_name && !may_rename) {
         tool_usage(t, "--as takes a valid name for the topic of --topic");
         return;
     }
     if (!read_filters(&c))
         return;
-    if (!session_begin(t) || !session_list_brokers(t)) /* which says what is wrong with a connection */
+    /* Listing the brokers first gives the usual advice if something is wrong with the connection. */
+    if (!session_begin(t) || !session_list_brokers(t))
         return;
     t->world->interruptible(t->world->arg);
-    if (!run_restore(&c, &options))
-        return;
-    c.may_yield = false;
-    run_restore(&c, &options);
+
+    const bool starts_over = run_restore(&c, &options);
+    if (starts_over) {
+        c.may_yield = false;
+        run_restore(&c, &options);
+    }
 }

@@ -8,8 +8,8 @@
 #pragma once
 #include "tools/backup/source.h"
 
-/* A lineage is the series of restore points that one history of the cluster's metadata has written. A cluster
- * that begins again on empty disks starts a new lineage. The oldest point comes first. */
+/* A lineage is the restore points that one history of the cluster's metadata has written. A cluster that
+ * begins again on empty disks starts a new lineage. The oldest point comes first. */
 struct lineage {
     uint32_t number;
     struct point_ids points; /* never empty */
@@ -17,21 +17,20 @@ struct lineage {
 
 struct folder_points {
     struct point_ids all;
-    /* The series of restore points, one for each time that the cluster began on empty disks; the newest
-     * first. */
+    /* One lineage for each time that the cluster began on empty disks; the newest first. */
     VECTOR(struct lineage) lineages;
 };
 bool backup_list_points(struct backup_source *s, struct folder_points *out);
 
 /* Finds the restore point that the flag --point names. A time means the last complete point before that time;
  * a *partial* point, in contrast, lacks the newest records of some partitions. Without the flag, the result
- * is the newest complete point of the newest lineage (series of points). If there are only partial points,
- * the newest of those is taken. */
+ * is the newest complete point of the newest lineage. If there are only partial points, the newest of those
+ * is taken. */
 bool backup_find_point(struct backup_source *s, const struct folder_points *points, struct object_id *out);
 /* Finds the restore point for a restore of `topic`, or of the whole cluster if `topic` is NULL, as
  * backup_find_point() does. But without --point, the function fails and lists the choices wherever only the
- * operator can decide: between lineages (series of points), between topics with the same name, or whether a
- * point will do that lacks the newest records of some partitions. */
+ * operator can decide: between lineages, between topics with the same name, or whether a point will do that
+ * lacks the newest records of some partitions. */
 bool backup_find_point_to_restore(struct backup_source *s, const struct folder_points *points,
                                   const char *topic, struct object_id *out);
 

@@ -10,15 +10,18 @@
 
 /* ---- the settings ---- */
 
-/* Any broker will do, because all have the same bucket. */
+/* Returns the settings of the first broker that responds, and sets target->broker. Any broker will do,
+ * because all have the same bucket. Returns NULL after an error. */
 static const struct DescribeConfigsResponse_DescribeConfigsResult *describe_broker(
     struct backup_target *target)
 {
     struct tool *t = target->t;
     const struct MetadataResponse *cluster = session_list_brokers(t);
 
-    for (int i = 0; cluster && i < cluster->brokers.n; i++) {
-        target->broker = cluster->brokers.v[i].node_id;
+    if (!cluster)
+        return NULL;
+    each (broker, cluster->brokers) {
+        target->broker = broker->node_id;
         const char *id = arena_printf(&t->arena, "%d", target->broker);
         struct DescribeConfigsRequest_DescribeConfigsResource resource = {
             .resource_type = CONFIG_BROKER, .resource_name = SLICE(id), .configuration_keys.n = -1};
@@ -30,11 +33,11 @@ static const struct DescribeConfigsResponse_DescribeConfigsResult *describe_brok
         if (!call->err && out->results.n == 1 && !out->results.v[0].error_code)
             return &out->results.v[0];
     }
-    if (cluster)
-        tool_fail(t, "no broker tells where the cluster's bucket is; see `weir status`");
+    tool_fail(t, "no broker tells where the cluster's bucket is; see `weir status`");
     return NULL;
 }
 
+/* Returns the broker's value of a setting, or else the setting's default, or else "". */
 static const char *broker_setting(struct tool *t,
                                   const struct DescribeConfigsResponse_DescribeConfigsResult *broker,
                                   enum config_id id)
@@ -58,7 +61,8 @@ static void set(struct tool *t, struct backup_settings *to, enum config_id id, c
     *vector_add(&t->arena, to) = arena_printf(&t->arena, "%s=%s", config_row(id)->name, value);
 }
 
-/* The broker may have its region from the environment, and its file of authorities is on another machine. */
+/* Adds the broker's settings that say where the cluster's bucket is. They override the source's settings in
+ * `to`. */
 static void add_broker_settings(const struct backup_source *source,
                                 const struct DescribeConfigsResponse_DescribeConfigsResult *broker,
                                 struct backup_settings *to)
@@ -67,46 +71,55 @@ static void add_broker_settings(const struct backup_source *source,
                                             C_bucket_kms_key};
     struct tool *t = source->t;
     const char *region = broker_setting(t, broker, C_bucket_region);
-    const bool has_moved = strcmp(broker_setting(t, broker, C_bucket_endpoint),
-                                  config_str(source->settings, C_bucket_endpoint) ?: "") != 0;
+    const bool is_other_server = strcmp(broker_setting(t, broker, C_bucket_endpoint),
+                                        config_str(source->settings, C_bucket_endpoint) ?: "") != 0;
 
     for (size_t i = 0; i < sizeof(ALWAYS) / sizeof(*ALWAYS); i++)
         set(t, to, ALWAYS[i], broker_setting(t, broker, ALWAYS[i]));
-    if (has_moved || *region)
+    /* A broker without bucket.region may have its region from its environment. On the same server, the
+     * source's region is then the better guess. */
+    if (is_other_server || *region)
         set(t, to, C_bucket_region, region);
-    if (has_moved && !*broker_setting(t, broker, C_bucket_ca_location))
+    /* The broker's bucket.ca.location is a file on another machine, so it isn't copied. But if the broker
+     * needs no such file for the other server, the source's file doesn't apply either. */
+    if (is_other_server && !*broker_setting(t, broker, C_bucket_ca_location))
         set(t, to, C_bucket_ca_location, "");
 }
 
-/* A file without a key chooses that of the environment or the instance, as for a node. So does an empty
- * key. */
+/* Returns true if the operator has chosen the access key for the target. As for a node, a --target-config
+ * without a key chooses the key of the environment or the instance, and so does an empty key. */
 static bool is_key_chosen(struct tool *t, const struct backup_settings *of_flags)
 {
-    each_value (of_flag, *of_flags)
-        if (slice_starts_with(SLICE(of_flag), "bucket.access.key="))
+    each_value (line, *of_flags)
+        if (slice_starts_with(SLICE(line), "bucket.access.key="))
             return true;
     return flag_given(&t->flags, "target-config");
 }
 
-/* *may_send_key: the operator or the cluster has named the key for the target's server. */
+/* Sets target->settings: the source's settings, overridden by the broker's, and those by the flags.
+ * *may_send_key says whether the operator or the cluster has named the resulting access key for the target's
+ * server. */
 static bool load_settings(const struct backup_source *source, struct backup_target *target,
                           bool *may_send_key)
 {
     struct tool *t = source->t;
     const struct DescribeConfigsResponse_DescribeConfigsResult *broker = describe_broker(target);
-    struct backup_settings all = {0}, of_flags = {0};
+    struct backup_settings all = {0};
+    struct backup_settings of_flags = {0};
 
     if (!broker || !backup_add_source_settings(t, &all) ||
         !backup_add_settings(t, flag_text(&t->flags, "target-config"), "target-set", &of_flags))
         return false;
     add_broker_settings(source, broker, &all);
-    if ((*may_send_key = is_key_chosen(t, &of_flags))) {
+    *may_send_key = is_key_chosen(t, &of_flags);
+    if (*may_send_key) { /* The source's key must not fill in for a part that the operator has left out. */
         set(t, &all, C_bucket_access_key, "");
         set(t, &all, C_bucket_secret_key, "");
     }
-    each_value (of_flag, of_flags)
-        *vector_add(&t->arena, &all) = of_flag;
-    if (!(target->settings = backup_load_settings(t, &all)))
+    each_value (line, of_flags)
+        *vector_add(&t->arena, &all) = line;
+    target->settings = backup_load_settings(t, &all);
+    if (!target->settings)
         return false;
     const char *key = config_str(target->settings, C_bucket_access_key) ?: "";
     *may_send_key |= *key && strcmp(key, broker_setting(t, broker, C_bucket_access_key)) == 0;
@@ -118,7 +131,8 @@ static bool load_settings(const struct backup_source *source, struct backup_targ
 static bool open_folder(const struct backup_target *target, struct bucket_call *c)
 {
     *c = (struct bucket_call){.heap = target->t->heap};
-    if (!(c->bucket = backup_open_folder(target->t, target->settings, target->cluster_id, c->why)))
+    c->bucket = backup_open_folder(target->t, target->settings, target->cluster_id, c->why);
+    if (!c->bucket)
         tool_fail(target->t, "%s; " ADVICE, c->why);
     return c->bucket != NULL;
 }
@@ -150,7 +164,8 @@ bool backup_target_find(const struct backup_source *source, const char *cluster_
     return !t->ended;
 }
 
-/* Returns why the broker can't read the object; NULL: it can, or it is too old to try. */
+/* Returns why the broker can't read the object. Returns NULL if it can, or if the broker's release is too old
+ * to try. */
 static const char *ask_broker_to_read(const struct backup_target *target, const struct object_ref *ref)
 {
     uint8_t encoded[OBJECT_REF_BYTES];
@@ -162,30 +177,40 @@ static const char *ask_broker_to_read(const struct backup_target *target, const 
     return out && out->probe_failure.len > 0 ? arena_str(&target->t->arena, out->probe_failure) : NULL;
 }
 
-/* In the right folder, the cluster's sweeper removes the object. */
+/* Fails the command unless the broker can read the test object `ref`. If the broker can, the object is in the
+ * cluster's folder, and the cluster's sweeper will remove it. Otherwise the object is removed here. */
+static void check_broker_sees(const struct backup_target *target, struct bucket_call *c,
+                              const struct object_ref *ref)
+{
+    const char *failure = ask_broker_to_read(target, ref);
+    char name[BUCKET_NAME_MAX];
+
+    if (!failure)
+        return;
+    tool_fail(target->t,
+              "broker %d can't see what this command writes to %s, so it would miss the tiered records: "
+              "%s; " ADVICE,
+              target->broker, bucket_url(c->bucket), failure);
+    (void)bucket_remove(c, object_name(&ref->id, name));
+}
+
 bool backup_target_probe(const struct backup_target *target, bool *is_full)
 {
     struct tool *t = target->t;
-    char name[BUCKET_NAME_MAX];
     struct object_ref ref;
     struct bucket_call c;
-    const char *failure;
 
     *is_full = false;
     if (!open_folder(target, &c))
         return false;
-    if (object_write(&c, OBJECT_PAGE, (struct object_stamp){.ms = io_wall_ms(t->io)}, SLICE("probe"), &ref) !=
-        E_OK) {
-        *is_full = c.is_full;
-        if (!c.is_full)
-            tool_fail(t, "%s; " ADVICE, c.why);
-    } else if ((failure = ask_broker_to_read(target, &ref))) {
-        tool_fail(t,
-                  "broker %d can't see what this command writes to %s, so it would miss the tiered records: "
-                  "%s; " ADVICE,
-                  target->broker, bucket_url(c.bucket), failure);
-        (void)bucket_remove(&c, object_name(&ref.id, name));
-    }
+
+    const struct object_stamp stamp = {.ms = io_wall_ms(t->io)};
+    if (object_write(&c, OBJECT_PAGE, stamp, SLICE("probe"), &ref) == E_OK)
+        check_broker_sees(target, &c, &ref);
+    else if (c.is_full)
+        *is_full = true;
+    else
+        tool_fail(t, "%s; " ADVICE, c.why);
     bucket_close(c.bucket);
     return !t->ended;
 }

@@ -1,30 +1,34 @@
-/* The records come through the reader that a restore uses. So both find the same damaged blocks. */
+/* Reads the records with the same reader as a restore, so that both find the same damaged blocks. */
 #include "tools/backup/verify.h"
 #include "bucket/audit/audit.h"
 #include "bucket/restore/run_reader.h"
 #include "bucket/store/jobs.h"
 
 enum {
-    GROUP_RUNS =
-        256 << 10, /* are listed in memory at a time, in about 50 MB; a single partition may have more */
+    /* The runs are read in groups of about this many, whose lists take 50 MB. A single partition may have
+     * more. */
+    GROUP_RUNS = 256 << 10,
     CATALOG_BYTES = 1 << 20, /* a guess at the memory of one partition's tiered runs */
 };
 
-/* The offsets of a partition that its runs, or its catalog, have to supply. */
+/* The offsets of a partition that the backup's own runs, or the tiered runs, have to supply. */
 struct need {
     const struct point_partition *partition;
     int64_t first, end;
     bool is_tiered;
 };
 
+/* The state of verify_records(). */
 struct verifier {
     struct verification *v;
     const struct restore_point *point;
-    struct run_reader reader;  /* the owners of its runs are needs */
-    struct arena group;        /* the runs and needs of the reader */
-    struct tiered_runs *tiers; /* beside point->partitions */
+    struct run_reader reader;  /* the owner of each of its runs is a struct need */
+    struct arena group;        /* holds the runs and the needs that are in the reader */
+    struct tiered_runs *tiers; /* one for each of point->partitions */
 };
 
+/* Reports those of the offsets from `first` to `end` as lost that the point needs. The range may be empty or
+ * reversed, and then nothing is reported. */
 static void report_loss(struct verification *v, const struct need *need, int64_t first, int64_t end,
                         enum loss_kind kind, const char *why)
 {
@@ -36,7 +40,8 @@ static void report_loss(struct verification *v, const struct need *need, int64_t
 
 /* ---- reading runs ---- */
 
-/* A restore copies a tiered pack whole or not at all, so it loses more than the damaged blocks. */
+/* Reports the damaged blocks of a tiered run as one range. A restore copies a tiered pack whole or not at
+ * all, so the message also says how much a restore would lose. */
 static void report_tiered_damage(struct verification *v, const struct need *need, const struct run *run,
                                  const struct run_result *result)
 {
@@ -51,7 +56,7 @@ static void report_tiered_damage(struct verification *v, const struct need *need
         bytes_printf(&why, "; a restore into tiered storage loses the whole object, offsets %lld to %lld",
                      (long long)all.first, (long long)all.end - 1);
     bytes_add(&why, "", 1);
-    if (range_is_empty(lost))
+    if (range_is_empty(lost)) /* the damage is outside the point's offsets, but still spoils the pack */
         lost = all;
     report_loss(v, need, lost.first, lost.end, LOSS_DAMAGED_TIERED, (const char *)why.p);
     bytes_drop(&why);
@@ -65,64 +70,73 @@ static enum err judge_run(struct run_reader *reader, const struct wanted_run *wa
 
     v->on_progress(v);
     v->bytes += (int64_t)result->batches.len;
-    if (result->loss && !result->lacks_pack && need->is_tiered)
+    if (result->loss && !result->lacks_pack && need->is_tiered) {
         report_tiered_damage(v, need, wanted->run, result);
-    else
-        for (int i = 0; i < result->lost.n; i++)
-            report_loss(v, need, result->lost.v[i].first, result->lost.v[i].end,
-                        result->lacks_pack ? LOSS_MISSING : LOSS_DAMAGED, result->why);
+        return E_OK;
+    }
+    each (lost, result->lost)
+        report_loss(v, need, lost->first, lost->end, result->lacks_pack ? LOSS_MISSING : LOSS_DAMAGED,
+                    result->why);
     return E_OK;
 }
 
-/* `runs` are in x->group. `why` explains their gaps. */
-static void add_runs(struct verifier *x, struct need need, const struct runs *runs, const char *why)
+/* Adds the runs to the reader, and reports their gaps and overlaps. `runs` must be allocated from x->group.
+ * `why` explains a gap. */
+static void add_runs(struct verifier *verifier, struct need need, const struct runs *runs, const char *why)
 {
-    struct need *owner = arena_alloc(&x->group, sizeof(*owner));
+    struct need *owner = arena_alloc(&verifier->group, sizeof(*owner));
     int64_t next = need.first;
 
     *owner = need;
-    for (int i = 0; i < runs->n; next = runs->v[i++].end) {
-        report_loss(x->v, owner, next, runs->v[i].first, LOSS_MISSING, why);
-        report_loss(x->v, owner, runs->v[i].first, next, LOSS_DAMAGED, "they are listed twice");
-        run_reader_add(&x->reader, x->v->call->heap, (struct wanted_run){.run = &runs->v[i], .owner = owner});
+    each (run, *runs) {
+        report_loss(verifier->v, owner, next, run->first, LOSS_MISSING, why);
+        report_loss(verifier->v, owner, run->first, next, LOSS_DAMAGED, "they are listed twice");
+        run_reader_add(&verifier->reader, verifier->v->call->heap,
+                       (struct wanted_run){.run = run, .owner = owner});
+        next = run->end;
     }
-    report_loss(x->v, owner, next, need.end, LOSS_MISSING, why);
+    report_loss(verifier->v, owner, next, need.end, LOSS_MISSING, why);
 }
 
-static enum err read_group(struct verifier *x)
+/* Downloads and checks the runs that are in the reader, and frees their lists. */
+static enum err read_group(struct verifier *verifier)
 {
-    const enum err err = run_reader_read(&x->reader, x->v->call);
+    const enum err err = run_reader_read(&verifier->reader, verifier->v->call);
 
-    arena_reset(&x->group);
+    arena_reset(&verifier->group);
     return err;
 }
 
 /* ---- the point's own records ---- */
 
-/* Verifies the partitions from *next on, as many as make a group. */
-static enum err verify_group(struct verifier *x, int *next)
+/* Verifies the backup's own runs of one group of partitions, beginning at the index *next. Advances *next
+ * past that group. */
+static enum err verify_group(struct verifier *verifier, int *next)
 {
-    const struct restore_point *point = x->point;
-    struct bucket_call *c = x->v->call;
+    const struct restore_point *point = verifier->point;
+    struct bucket_call *c = verifier->v->call;
     VECTOR(int) chosen = {0};
-    struct runs *each;
 
-    for (int64_t runs = 0; *next < point->partitions.n && runs < GROUP_RUNS; ++*next) {
-        *vector_add(&x->group, &chosen) = *next;
-        runs += point->partitions.v[*next].n_runs;
+    for (int64_t n_runs = 0; *next < point->partitions.n && n_runs < GROUP_RUNS; ++*next) {
+        *vector_add(&verifier->group, &chosen) = *next;
+        n_runs += point->partitions.v[*next].n_runs;
     }
-    const enum err err = point_read_runs(c, point, chosen.v, chosen.n, &x->group, &each);
+
+    /* A lost page leaves gaps, which add_runs() reports with the explanation in c->why. */
+    struct runs *runs;
+    const enum err err = point_read_runs(c, point, chosen.v, chosen.n, &verifier->group, &runs);
     if (err && !object_is_lost(err))
         return err;
     for (int i = 0; i < chosen.n; i++) {
         const struct point_partition *p = &point->partitions.v[chosen.v[i]];
 
-        if (x->reader.n + each[i].n > CHOSEN_RUNS_MAX)
+        /* A hostile point could make many partitions share one long chain, and so exhaust the memory. */
+        if (verifier->reader.n + runs[i].n > CHOSEN_RUNS_MAX)
             return bucket_fail(c, E_CORRUPT_MESSAGE,
                                "partitions of the restore point claim the same records");
-        add_runs(x, (struct need){p, p->runs_from, p->end, .is_tiered = false}, &each[i], c->why);
+        add_runs(verifier, (struct need){p, p->runs_from, p->end, .is_tiered = false}, &runs[i], c->why);
     }
-    return read_group(x);
+    return read_group(verifier);
 }
 
 /* ---- tiered records ---- */
@@ -130,14 +144,17 @@ static enum err verify_group(struct verifier *x, int *next)
 /* What a partition's catalog and its pages list. */
 struct tiered_runs {
     struct runs runs; /* on the heap */
-    char *why;        /* the first of these objects that is lost; NULL: none */
+    char *why;        /* explains the first of those objects that is lost; NULL if none is */
 };
 
+/* If `err` says that an object is lost, keeps the explanation, and returns E_OK. Any other `err` is returned
+ * as it is. */
 static enum err note_if_lost(struct bucket_call *c, struct tiered_runs *tier, enum err err)
 {
     if (!object_is_lost(err))
         return err;
-    tier->why = tier->why ?: heap_str(c->heap, SLICE(c->why));
+    if (!tier->why)
+        tier->why = heap_str(c->heap, SLICE(c->why));
     return E_OK;
 }
 
@@ -149,11 +166,12 @@ static void keep_needed_runs(struct heap *heap, const struct point_partition *p,
             *vector_add(heap, to) = *run;
 }
 
-static enum err list_tiered_runs(struct bucket_call *c, void *verifier, int i)
+/* A job that reads the catalog and the pages of partition number `i`, as far as they aren't lost. */
+static enum err list_tiered_runs(struct bucket_call *c, void *state, int i)
 {
-    const struct verifier *x = verifier;
-    const struct point_partition *p = &x->point->partitions.v[i];
-    struct tiered_runs *tier = &x->tiers[i];
+    const struct verifier *verifier = state;
+    const struct point_partition *p = &verifier->point->partitions.v[i];
+    struct tiered_runs *tier = &verifier->tiers[i];
     struct tier_catalog catalog;
     struct runs page;
     struct arena a;
@@ -183,66 +201,75 @@ static void drop_tiered_runs(struct heap *heap, struct tiered_runs *tier)
     tier->why = NULL;
 }
 
-static enum err take_tiered_runs(struct bucket_call *c, void *verifier, int i)
+/* Hands the result of list_tiered_runs() to the reader, and lets the reader download once it has a full
+ * group. */
+static enum err take_tiered_runs(struct bucket_call *c, void *state, int i)
 {
-    struct verifier *x = verifier;
-    const struct point_partition *p = &x->point->partitions.v[i];
-    struct tiered_runs *tier = &x->tiers[i];
+    struct verifier *verifier = state;
+    const struct point_partition *p = &verifier->point->partitions.v[i];
+    struct tiered_runs *tier = &verifier->tiers[i];
     const struct slice copy =
-        arena_copy(&x->group, slice_of(tier->runs.v, (size_t)tier->runs.n * sizeof(struct run)));
+        arena_copy(&verifier->group, slice_of(tier->runs.v, (size_t)tier->runs.n * sizeof(struct run)));
 
-    add_runs(x, (struct need){p, p->start, p->runs_from, .is_tiered = true},
+    add_runs(verifier, (struct need){p, p->start, p->runs_from, .is_tiered = true},
              &(struct runs){.v = (struct run *)copy.p, .n = tier->runs.n},
              tier->why ?: "the catalog doesn't have them");
     drop_tiered_runs(c->heap, tier);
-    return x->reader.n >= GROUP_RUNS ? read_group(x) : E_OK;
+    if (verifier->reader.n >= GROUP_RUNS)
+        return read_group(verifier);
+    return E_OK;
 }
 
-static enum err verify_tiers(struct verifier *x)
+static enum err verify_tiers(struct verifier *verifier)
 {
-    struct bucket_call *c = x->v->call;
-    const struct bucket_jobs jobs = {.n = x->point->partitions.n,
+    struct bucket_call *c = verifier->v->call;
+    const struct bucket_jobs jobs = {.n = verifier->point->partitions.n,
                                      .at_once = BUCKET_JOBS_AT_ONCE,
                                      .job = list_tiered_runs,
-                                     .state = x,
+                                     .state = verifier,
                                      .take = take_tiered_runs,
                                      .bytes_of = bytes_of_catalog};
 
-    x->tiers = heap_array(c->heap, *x->tiers, jobs.n);
-    const enum err err = bucket_run_jobs(c, &jobs) ?: read_group(x);
+    verifier->tiers = heap_array(c->heap, *verifier->tiers, jobs.n);
+    enum err err = bucket_run_jobs(c, &jobs);
+    if (!err)
+        err = read_group(verifier);
     for (int i = 0; i < jobs.n; i++)
-        drop_tiered_runs(c->heap, &x->tiers[i]);
-    heap_free(c->heap, x->tiers);
+        drop_tiered_runs(c->heap, &verifier->tiers[i]);
+    heap_free(c->heap, verifier->tiers);
     return err;
 }
 
 enum err verify_records(struct verification *v, const struct restore_point *point)
 {
-    struct verifier x = {.v = v, .point = point, .reader.take = judge_run};
+    struct verifier verifier = {.v = v, .point = point, .reader.take = judge_run};
     enum err err = E_OK;
 
-    arena_init(&x.group, v->call->heap, SIZE_MAX);
+    arena_init(&verifier.group, v->call->heap, SIZE_MAX);
     for (int next = 0; next < point->partitions.n && !err;)
-        err = verify_group(&x, &next);
+        err = verify_group(&verifier, &next);
     if (!err)
-        err = verify_tiers(&x);
-    run_reader_drop(&x.reader, v->call->heap);
-    arena_drop(&x.group);
+        err = verify_tiers(&verifier);
+    run_reader_drop(&verifier.reader, v->call->heap);
+    arena_drop(&verifier.group);
     return err;
 }
 
 /* ---- without the records ---- */
 
+/* Reports a range that the audit has found. The audit knows only the first and the last lost offset, so the
+ * offsets between them may be intact. */
 static void report_range(struct verification *v, const struct point_partition *p,
                          const struct lost_offsets *range, struct arena *a)
 {
+    const char *why = "some or all of them; no readable page lists them";
     char name[BUCKET_NAME_MAX];
 
-    if (range_is_lost(range))
-        v->on_loss(v, (struct loss){p, range->first, range->end, LOSS_MISSING,
-                                    range->object.kind ? arena_printf(a, "some or all of them; %s is lost",
-                                                                      object_name(&range->object, name))
-                                                       : "some or all of them; no readable page lists them"});
+    if (!range_is_lost(range))
+        return;
+    if (range->object.kind)
+        why = arena_printf(a, "some or all of them; %s is lost", object_name(&range->object, name));
+    v->on_loss(v, (struct loss){p, range->first, range->end, LOSS_MISSING, why});
 }
 
 enum err verify_objects_exist(struct verification *v, const struct restore_point *point)
@@ -252,8 +279,9 @@ enum err verify_objects_exist(struct verification *v, const struct restore_point
     struct arena a;
 
     arena_init(&a, v->call->heap, SIZE_MAX);
-    const enum err err =
-        audit_list_objects(v->call, &listed) ?: audit_point(v->call, &listed, point, NULL, 0, &a, &audit);
+    enum err err = audit_list_objects(v->call, &listed);
+    if (!err)
+        err = audit_point(v->call, &listed, point, NULL, 0, &a, &audit);
     for (int i = 0; i < point->partitions.n && !err; i++) {
         report_range(v, &point->partitions.v[i], &audit.partitions[i].tiered, &a);
         report_range(v, &point->partitions.v[i], &audit.partitions[i].runs, &a);

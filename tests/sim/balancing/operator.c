@@ -2,8 +2,6 @@
 #include "operator.h"
 #include "judge.h"
 #include "proto/schema/AlterPartitionReassignments.h"
-#include "proto/schema/DeleteTopics.h"
-#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/sim/clients/caller.h"
 
 #define DOOMED_TOPIC "doomed"
@@ -73,13 +71,7 @@ static void fill_cold_topics(struct world *w, struct caller *c)
 
 static void delete_doomed_topic(struct world *w, struct caller *c, struct uuid id)
 {
-    struct DeleteTopicsRequest *in = caller_in(c, API_DeleteTopics);
-
-    in->timeout_ms = 2000;
-    PROTO_ARRAY_NEW(&c->ask.arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-    in->topics.v[0].name = SLICE_NULL;
-    in->topics.v[0].topic_id = id;
-    (void)ask_any_broker(w, c, 6, in);
+    (void)ask_any_broker(w, c, 6, WIRE_BUILD(&c->ask, DeleteTopics, .topic_id = id, .timeout_ms = 2000));
 }
 
 static void write_topics(struct caller *c)
@@ -110,16 +102,11 @@ static void write_topics(struct caller *c)
 /* The topic "" stands for the cluster. */
 static void set(struct world *w, struct caller *c, struct slice topic, const char *name, const char *value)
 {
-    struct IncrementalAlterConfigsRequest *in = caller_in(c, API_IncrementalAlterConfigs);
-    struct arena *a = &c->ask.arena;
+    const void *in =
+        WIRE_BUILD(&c->ask, IncrementalAlterConfigs, .type = topic.len ? CONFIG_TOPIC : CONFIG_BROKER,
+                   .resource = arena_str(&c->ask.arena, topic), .name = name, .value = value);
 
     sim_note(w->s, "OPERATOR sets %s=%s %.*s", name, value, QUOTED(topic));
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = topic.len ? CONFIG_TOPIC : CONFIG_BROKER;
-    in->resources.v[0].resource_name = arena_copy(a, topic);
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
-    in->resources.v[0].configs.v[0].name = SLICE(name);
-    in->resources.v[0].configs.v[0].value = SLICE(value);
     (void)ask_any_broker(w, c, 1, in);
 }
 
@@ -156,8 +143,6 @@ static void keep_settings(struct caller *c)
 /* It ignores the racks. */
 static void reassign(struct world *w, struct caller *c, const struct placed *p, bool cancels)
 {
-    struct AlterPartitionReassignmentsRequest *in = caller_in(c, API_AlterPartitionReassignments);
-    struct arena *a = &c->ask.arena;
     uint32_t unused = balancing_staying(w);
     int32_t replicas[REPLICAS];
 
@@ -165,14 +150,12 @@ static void reassign(struct world *w, struct caller *c, const struct placed *p, 
         replicas[i] = balancing_draw_node(w, unused);
         unused &= ~NODE_BIT(replicas[i]);
     }
-    PROTO_ARRAY_NEW(a, AlterPartitionReassignmentsRequest_ReassignableTopic, in->topics, 1);
-    in->topics.v[0].name = arena_copy(a, p->topic->name);
-    PROTO_ARRAY_NEW(a, AlterPartitionReassignmentsRequest_ReassignablePartition, in->topics.v[0].partitions,
-                    1);
-    in->topics.v[0].partitions.v[0].partition_index = p->state.index;
-    in->topics.v[0].partitions.v[0].replicas.v = replicas;
-    in->topics.v[0].partitions.v[0].replicas.n = cancels ? -1 : REPLICAS;
-    judge_expect_request(w->judge, p, (struct ids){replicas, cancels ? 0 : REPLICAS});
+    const struct ids brokers = {replicas, cancels ? 0 : REPLICAS};
+    const void *in =
+        WIRE_BUILD(&c->ask, AlterPartitionReassignments, .topic = arena_str(&c->ask.arena, p->topic->name),
+                   .partition = p->state.index, .brokers = brokers);
+
+    judge_expect_request(w->judge, p, brokers);
     const struct AlterPartitionReassignmentsResponse *out = ask_any_broker(w, c, 0, in);
 
     if (out && !out->error_code)

@@ -1,9 +1,7 @@
 /* The administrator creates and deletes topics, deletes records, turns tiering on and off, and moves replicas. */
 #include "clients.h"
-#include "proto/schema/AlterPartitionReassignments.h"
 #include "proto/schema/AlterTier.h"
 #include "proto/schema/DeleteRecords.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/UpdateFeatures.h"
 #include "tests/sim/tally.h"
@@ -13,11 +11,8 @@ enum { REPLICAS = 3, OPERATION_SET = 0, OPERATION_DELETE = 1, TIERING_LEVEL = 2 
 void client_allow_tiering(struct bucket_client *c)
 {
     for (;; client_sleep(c, 300)) {
-        struct UpdateFeaturesRequest *in = caller_in(&c->caller, API_UpdateFeatures);
-
-        PROTO_ARRAY_NEW(&c->caller.ask.arena, UpdateFeaturesRequest_FeatureUpdateKey, in->feature_updates, 1);
-        in->feature_updates.v[0].feature = SLICE("weir.version");
-        in->feature_updates.v[0].max_version_level = TIERING_LEVEL;
+        const void *in =
+            WIRE_BUILD(&c->caller.ask, UpdateFeatures, .feature = "weir.version", .level = TIERING_LEVEL);
         const struct UpdateFeaturesResponse *out = client_ask_any(c, 2, in);
 
         if (out && !(c->last_error = out->error_code))
@@ -57,26 +52,18 @@ static void create_topic(struct bucket_client *c, int topic)
 /* By its id, so that a late request can't delete the next topic of that name. */
 void client_delete_topic(struct bucket_client *c, const struct known_log *log)
 {
-    for (; log->deleted_ns == NEVER; client_sleep(c, 200)) {
-        struct DeleteTopicsRequest *in = caller_in(&c->caller, API_DeleteTopics);
-
-        in->timeout_ms = CLIENT_TIMEOUT_MS;
-        PROTO_ARRAY_NEW(&c->caller.ask.arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-        in->topics.v[0].topic_id = log->id;
-        (void)client_ask_any(c, 6, in);
-    }
+    for (; log->deleted_ns == NEVER; client_sleep(c, 200))
+        (void)client_ask_any(
+            c, 6,
+            WIRE_BUILD(&c->caller.ask, DeleteTopics, .topic_id = log->id, .timeout_ms = CLIENT_TIMEOUT_MS));
 }
 
 static void delete_records(struct bucket_client *c, struct known_log *log)
 {
-    struct DeleteRecordsRequest *in = caller_in(&c->caller, API_DeleteRecords);
     const int64_t offset = client_below(c, 8) ? client_below(c, log->offsets.n + 1) : log->offsets.n;
-    struct DeleteRecordsRequest_DeleteRecordsPartition partition = {log->index, offset};
+    const void *in = WIRE_BUILD(&c->caller.ask, DeleteRecords, .topic = history_topic_name(log->topic),
+                                .partition = log->index, .before = offset, .timeout_ms = CLIENT_TIMEOUT_MS);
 
-    in->timeout_ms = CLIENT_TIMEOUT_MS;
-    in->topics.v = &(struct DeleteRecordsRequest_DeleteRecordsTopic){SLICE(history_topic_name(log->topic)),
-                                                                     {&partition, 1}};
-    in->topics.n = 1;
     log->deletable_below = max(log->deletable_below, offset);
     history_tell(c->history, log->name, "DeleteRecords below %" PRId64, offset);
     const struct DeleteRecordsResponse *out = client_request(c, client_target(log).node, 2, in);
@@ -135,16 +122,14 @@ static void switch_tiering(struct bucket_client *c, const struct known_log *log)
 
 static void move_replicas(struct bucket_client *c, const struct known_log *log)
 {
-    struct AlterPartitionReassignmentsRequest *in = caller_in(&c->caller, API_AlterPartitionReassignments);
     int32_t replicas[REPLICAS] = {1 + client_below(c, c->all->nodes)};
-    struct AlterPartitionReassignmentsRequest_ReassignablePartition partition = {log->index,
-                                                                                 {replicas, REPLICAS}};
 
     for (int i = 1; i < REPLICAS; i++)
         replicas[i] = 1 + replicas[i - 1] % c->all->nodes;
-    in->topics.v = &(struct AlterPartitionReassignmentsRequest_ReassignableTopic){
-        SLICE(history_topic_name(log->topic)), {&partition, 1}};
-    in->topics.n = 1;
+    const void *in =
+        WIRE_BUILD(&c->caller.ask, AlterPartitionReassignments, .topic = history_topic_name(log->topic),
+                   .partition = log->index, .brokers = {replicas, REPLICAS});
+
     history_tell(c->history, log->name, "moves to %d, %d and %d", replicas[0], replicas[1], replicas[2]);
     tally_add(TALLY_bucket_moves_of_tiered_partitions, client_ask_any(c, -1, in) && log->tier_end > 0);
 }

@@ -30,20 +30,14 @@ static enum visibility find_visibility(const struct FetchResponse_PartitionData 
 int64_t client_fetch(struct bucket_client *c, struct target to, struct reading *r, bool read_committed)
 {
     const bool was_written = !r->cut && !r->is_restored && r->next < r->log->offsets.n;
-    struct FetchRequest *in = caller_in(&c->caller, API_Fetch);
+    const int max_wait_ms = client_below(c, 500);
+    const int bytes = r->cut ? 1 << 20 : 1 + client_below(c, 2000);
+    struct FetchRequest *in = WIRE_BUILD(&c->caller.ask, Fetch, .topic_id = to.id, .partition = r->log->index,
+                                         .offset = r->next, .max_wait_ms = max_wait_ms, .min_bytes = 1,
+                                         .partition_max_bytes = bytes, .read_committed = read_committed);
     struct batch_view v;
 
-    in->isolation_level = read_committed;
-    in->max_wait_ms = client_below(c, 500);
-    in->min_bytes = 1;
-    in->session_epoch = -1;
-    PROTO_ARRAY_NEW(&c->caller.ask.arena, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = to.id;
-    PROTO_ARRAY_NEW(&c->caller.ask.arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].partition = r->log->index;
     in->topics.v[0].partitions.v[0].current_leader_epoch = to.epoch;
-    in->topics.v[0].partitions.v[0].fetch_offset = r->next;
-    in->topics.v[0].partitions.v[0].partition_max_bytes = r->cut ? 1 << 20 : 1 + client_below(c, 2000);
     const struct FetchResponse *out = client_request(c, to.node, 13, in);
     const struct FetchResponse_PartitionData *p =
         out && out->responses.n ? out->responses.v[0].partitions.v : NULL;
@@ -70,14 +64,11 @@ int64_t client_fetch(struct bucket_client *c, struct target to, struct reading *
 static bool list_offset(struct bucket_client *c, struct target to, const struct known_log *log,
                         int64_t timestamp, int64_t *offset)
 {
-    struct ListOffsetsRequest *in = caller_in(&c->caller, API_ListOffsets);
-    struct ListOffsetsRequest_ListOffsetsPartition partition = {log->index, to.epoch, timestamp};
+    struct ListOffsetsRequest *in =
+        WIRE_BUILD(&c->caller.ask, ListOffsets, .topic = history_topic_name(log->topic),
+                   .partition = log->index, .timestamp = timestamp, .timeout_ms = CLIENT_TIMEOUT_MS);
 
-    in->replica_id = -1;
-    in->timeout_ms = CLIENT_TIMEOUT_MS;
-    in->topics.v =
-        &(struct ListOffsetsRequest_ListOffsetsTopic){SLICE(history_topic_name(log->topic)), {&partition, 1}};
-    in->topics.n = 1;
+    in->topics.v[0].partitions.v[0].current_leader_epoch = to.epoch;
     const struct ListOffsetsResponse *out = client_request(c, to.node, 10, in);
 
     c->last_error = out ? out->topics.v[0].partitions.v[0].error_code : -1;

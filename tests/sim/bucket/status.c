@@ -8,7 +8,6 @@
 #include "cluster/diagnosis.h"
 #include "cluster/image_view.h"
 #include "config/settings.h"
-#include "proto/schema/ElectLeaders.h"
 #include "tests/sim/tally.h"
 #include "world.h"
 #include <stdlib.h>
@@ -140,15 +139,10 @@ static bool awaits_absent_witness(const struct bucket_world *w, const struct ima
 
 static void force_election(struct bucket_client *c, struct slice topic, int32_t index)
 {
-    enum { UNCLEAN = 1 };
-    struct ElectLeadersRequest *in = caller_in(&c->caller, API_ElectLeaders);
-    struct ElectLeadersRequest_TopicPartitions one = {arena_copy(&c->caller.ask.arena, topic), {&index, 1}};
+    const void *in = WIRE_BUILD(&c->caller.ask, ElectLeaders, .topic = arena_str(&c->caller.ask.arena, topic),
+                                .partition = index, .is_unclean = true, .timeout_ms = CLIENT_TIMEOUT_MS);
 
     history_tell(c->history, "", "OPERATOR forces an election for %.*s-%d", STR(topic), index);
-    in->election_type = UNCLEAN;
-    in->timeout_ms = CLIENT_TIMEOUT_MS;
-    in->topic_partitions.v = &one;
-    in->topic_partitions.n = 1;
     (void)client_ask_any(c, 2, in);
 }
 

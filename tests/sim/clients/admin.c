@@ -14,7 +14,6 @@ static const int64_t TICK_NS = 150000000;
 static void admin_done(struct wire_request *a);
 
 enum { NAME = 24 };
-enum { TOPIC = 2, BROKER = 4 }; /* resource types of settings */
 
 static void churn_name(int i, char name[NAME])
 {
@@ -28,32 +27,15 @@ static void ask(struct admin *a, int version, const void *in)
     (void)wire_send(&a->link.wire, &a->ask, version, in);
 }
 
-static void assign(struct admin *a, struct CreateTopicsRequest_CreatableTopic *t)
-{
-    struct arena *m = &a->ask.arena;
-
-    PROTO_ARRAY_NEW(m, CreateTopicsRequest_CreatableReplicaAssignment, t->assignments, t->num_partitions);
-    for (int i = 0; i < t->num_partitions; i++) {
-        t->assignments.v[i].partition_index = i;
-        t->assignments.v[i].broker_ids.v = arena_alloc(m, sizeof(int32_t));
-        t->assignments.v[i].broker_ids.v[0] = a->link.c->server;
-        t->assignments.v[i].broker_ids.n = 1;
-    }
-    t->num_partitions = t->replication_factor = -1;
-}
-
 static void create(struct admin *a, const char *name, int partitions, const char *settings)
 {
-    struct CreateTopicsRequest *in = wire_in(&a->ask, API_CreateTopics);
+    const struct clients *c = a->link.c;
+    const bool must_assign = c->one_of_several && !c->brokers;
 
-    PROTO_ARRAY_NEW(&a->ask.arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = arena_copy(&a->ask.arena, SLICE(name));
-    in->topics.v[0].num_partitions = partitions;
-    in->topics.v[0].replication_factor = (int16_t)(a->link.c->brokers ? a->link.c->replicas : 1);
-    wire_topic_settings(&a->ask, &in->topics.v[0], settings);
-    if (a->link.c->one_of_several && !a->link.c->brokers)
-        assign(a, &in->topics.v[0]);
-    ask(a, 7, in);
+    ask(a, 7,
+        WIRE_BUILD(&a->ask, CreateTopics, .topic = name, .partitions = partitions,
+                   .replicas = c->brokers ? c->replicas : 1, .brokers = {&c->server, must_assign ? 1 : 0},
+                   .settings = settings));
 }
 
 static void churn_create(struct admin *a)
@@ -70,8 +52,6 @@ static void churn_create(struct admin *a)
 
 static void churn_delete(struct admin *a)
 {
-    struct DeleteTopicsRequest *in;
-    struct slice *names;
     char name[NAME];
 
     for (a->at = 0; a->at < a->n_churn && a->churn[a->at] != CHURN_SURE; a->at++)
@@ -79,14 +59,8 @@ static void churn_delete(struct admin *a)
     if (a->at == a->n_churn)
         return;
     a->churn[a->at] = CHURN_LEAVING;
-    in = wire_in(&a->ask, API_DeleteTopics);
     churn_name(a->at, name);
-    names = arena_alloc(&a->ask.arena, sizeof(*names));
-    names[0] = arena_copy(&a->ask.arena, SLICE(name));
-    in->topic_names.v = names;
-    in->topic_names.n = 1;
-    in->timeout_ms = 5000;
-    ask(a, 5, in);
+    ask(a, 5, WIRE_BUILD(&a->ask, DeleteTopics, .topic = name, .timeout_ms = 5000, .version = 5));
 }
 
 static void metadata(struct admin *a)
@@ -98,18 +72,12 @@ static void metadata(struct admin *a)
     ask(a, 12, in);
 }
 
-static void alter(struct admin *a, int8_t type, const char *resource, const char *name, const char *value)
+static void alter(struct admin *a, enum config_resource type, const char *resource, const char *name,
+                  const char *value)
 {
-    struct IncrementalAlterConfigsRequest *in = wire_in(&a->ask, API_IncrementalAlterConfigs);
-    struct arena *m = &a->ask.arena;
-
-    PROTO_ARRAY_NEW(m, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = type;
-    in->resources.v[0].resource_name = SLICE(resource);
-    PROTO_ARRAY_NEW(m, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
-    in->resources.v[0].configs.v[0].name = SLICE(name);
-    in->resources.v[0].configs.v[0].value = arena_copy(m, SLICE(value));
-    ask(a, 1, in);
+    ask(a, 1,
+        WIRE_BUILD(&a->ask, IncrementalAlterConfigs, .type = type, .resource = resource, .name = name,
+                   .value = value));
 }
 
 static void alter_something(struct admin *a)
@@ -122,47 +90,35 @@ static void alter_something(struct admin *a)
     case 0: /* the topic counts as durable only from the response that enables it to the request that disables it */
         a->turns_durable = !clients_history(c, "turns", 0)->durable;
         clients_history(c, "turns", 0)->durable = 0;
-        alter(a, TOPIC, "turns", "log.durable", a->turns_durable ? "true" : "false");
+        alter(a, CONFIG_TOPIC, "turns", "log.durable", a->turns_durable ? "true" : "false");
         break;
     case 1:
         snprintf(value, sizeof(value), "%d", 100 + (int)sim_below(c->s, 3000));
-        alter(a, TOPIC, sim_below(c->s, 2) ? "plain" : "durable", "segment.ms", value);
+        alter(a, CONFIG_TOPIC, sim_below(c->s, 2) ? "plain" : "durable", "segment.ms", value);
         break;
     case 2:
         snprintf(value, sizeof(value), "%d", 100 + (int)sim_below(c->s, 20000));
-        alter(a, BROKER, "1", "log.cleaner.backoff.ms", value);
+        alter(a, CONFIG_BROKER, "1", "log.cleaner.backoff.ms", value);
         break;
     default:
         snprintf(value, sizeof(value), "%d", 20000 + (int)sim_below(c->s, 300000));
-        alter(a, TOPIC, "short", "retention.bytes", value);
+        alter(a, CONFIG_TOPIC, "short", "retention.bytes", value);
     }
 }
 
 static void delete_records(struct admin *a)
 {
-    struct DeleteRecordsRequest *in = wire_in(&a->ask, API_DeleteRecords);
-    struct arena *m = &a->ask.arena;
     struct history *b = clients_history(a->link.c, "short", 0);
 
     a->deleted_to = b->promised_end ? (int64_t)sim_below(a->link.c->s, (uint64_t)b->promised_end) : 0;
-    in->timeout_ms = 5000;
-    PROTO_ARRAY_NEW(m, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("short");
-    PROTO_ARRAY_NEW(m, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].offset = a->deleted_to;
-    ask(a, 2, in);
+    ask(a, 2,
+        WIRE_BUILD(&a->ask, DeleteRecords, .topic = "short", .before = a->deleted_to, .timeout_ms = 5000));
 }
 
 static void grow(struct admin *a, const char *name, int partitions)
 {
-    struct CreatePartitionsRequest *in = wire_in(&a->ask, API_CreatePartitions);
-
-    in->timeout_ms = 5000;
-    PROTO_ARRAY_NEW(&a->ask.arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
-    in->topics.v[0].name = arena_copy(&a->ask.arena, SLICE(name));
-    in->topics.v[0].count = partitions;
-    in->topics.v[0].assignments.n = -1;
-    ask(a, 3, in);
+    ask(a, 3,
+        WIRE_BUILD(&a->ask, CreatePartitions, .topic = name, .partitions = partitions, .timeout_ms = 5000));
 }
 
 /* Creates, grows and deletes topics while others are replicated. Once a goal is set, it only polls Metadata to see whether all topics

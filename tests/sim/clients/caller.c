@@ -142,12 +142,7 @@ static int any_node(struct caller *c)
 
 static const struct MetadataResponse *request_metadata(struct caller *c, const char *topic, int version)
 {
-    struct MetadataRequest *in = caller_in(c, API_Metadata);
-
-    PROTO_ARRAY_NEW(&c->ask.arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(topic);
-    in->allow_auto_topic_creation = false;
-    return caller_request(c, any_node(c), version, in);
+    return caller_request(c, any_node(c), version, WIRE_BUILD(&c->ask, Metadata, .topic = topic));
 }
 
 struct uuid caller_topic_id(struct caller *c, const char *topic)
@@ -194,15 +189,10 @@ void caller_create_topic(struct caller *c, const char *name, int partitions, int
                          const char *settings)
 {
     for (;; pause_a_moment(c)) {
-        struct CreateTopicsRequest *in = caller_in(c, API_CreateTopics);
-        const struct CreateTopicsResponse *out;
+        const void *in = WIRE_BUILD(&c->ask, CreateTopics, .topic = name, .partitions = partitions,
+                                    .replicas = replicas, .settings = settings);
+        const struct CreateTopicsResponse *out = caller_request(c, any_node(c), 7, in);
 
-        PROTO_ARRAY_NEW(&c->ask.arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-        in->topics.v[0].name = SLICE(name);
-        in->topics.v[0].num_partitions = partitions;
-        in->topics.v[0].replication_factor = (int16_t)replicas;
-        wire_topic_settings(&c->ask, &in->topics.v[0], settings);
-        out = caller_request(c, any_node(c), 7, in);
         if (out &&
             (!out->topics.v[0].error_code || out->topics.v[0].error_code == err_wire(E_TOPIC_ALREADY_EXISTS)))
             return;

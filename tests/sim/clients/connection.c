@@ -22,23 +22,6 @@ void *wire_in(struct wire_request *a, int16_t key)
     return proto_new(a->api->request, &a->arena, 1);
 }
 
-void wire_topic_settings(struct wire_request *a, struct CreateTopicsRequest_CreatableTopic *t,
-                         const char *text)
-{
-    struct CreateTopicsRequest_CreatableTopicConfig *c;
-    int n = 0;
-
-    PROTO_ARRAY_NEW(&a->arena, CreateTopicsRequest_CreatableTopicConfig, t->configs, 8);
-    while (*text) {
-        size_t len = strcspn(text, ","), eq = strcspn(text, "=");
-        c = &t->configs.v[n++];
-        c->name = slice_of(text, eq);
-        c->value = slice_of(text + eq + 1, len - eq - 1);
-        text += len + (text[len] == ',');
-    }
-    t->configs.n = n;
-}
-
 void wire_request_drop(struct wire_request *a)
 {
     ASSERT(!a->wire);

@@ -3,9 +3,9 @@
  * Memory: a request is embedded in its owner. It and its response stay valid until wire_request_drop().
  * Order:  responses arrive in request order. `done` runs once per request: with E_OK and `out`, or with the connection's error. */
 #pragma once
-#include "proto/schema/CreateTopics.h"
 #include "proto/wire.h"
 #include "tests/sim/sim.h"
+#include "tests/wire/requests.h"
 
 struct wire;
 
@@ -55,9 +55,10 @@ void wire_cut(struct wire *w);                         /* closes the connection 
 void wire_request_init(struct wire_request *a, struct io *io);
 /* Returns a request body with default values. Frees the previous request and response of `a`. */
 void *wire_in(struct wire_request *a, int16_t key);
-/* Gives a topic of that request its settings, from "name=value,name=value". The text isn't copied. */
-void wire_topic_settings(struct wire_request *a, struct CreateTopicsRequest_CreatableTopic *t,
-                         const char *text);
+/* Like wire_in(), but returns a request from a builder of tests/wire/requests.h. The options may allocate
+ * from request->arena, but must not point into the previous response. `request` is evaluated twice. */
+#define WIRE_BUILD(request, api, ...)                                                                        \
+    (wire_in(request, API_##api), BUILD_REQUEST(&(request)->arena, api, __VA_ARGS__))
 /* Sends the request. If the connection isn't open, returns false and `done` won't run. Version -1 is our newest stable version. */
 bool wire_send(struct wire *w, struct wire_request *a, int version, const void *in);
 void wire_request_drop(struct wire_request *a);

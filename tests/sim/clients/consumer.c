@@ -26,8 +26,8 @@ static void reader_save_history(struct reader *r)
 
 static void send_fetch_request(struct reader *r)
 {
-    struct FetchRequest *in = wire_in(&r->ask, API_Fetch);
-    struct arena *a = &r->ask.arena;
+    struct FetchRequest *in =
+        WIRE_BUILD(&r->ask, Fetch, .topic = r->topic, .partitions = r->n, .partition_max_bytes = PART_BYTES);
     struct sim *s = r->link.c->s;
     int n = 0;
 
@@ -36,16 +36,12 @@ static void send_fetch_request(struct reader *r)
     in->max_bytes = 1 + (int32_t)sim_below(s, 200000);
     in->session_id = r->session;
     in->session_epoch = r->session_epoch;
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic = SLICE(r->topic);
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, r->n);
     for (int p = 0; p < r->n; p++) {
         struct FetchRequest_FetchPartition *fp = &in->topics.v[0].partitions.v[n];
         if (r->session && r->session_position[p] == r->position[p])
             continue;
         fp->partition = p;
         fp->fetch_offset = r->session_position[p] = r->position[p];
-        fp->partition_max_bytes = PART_BYTES;
         fp->current_leader_epoch = r->fetched[p] = r->epoch[p] > 0 ? r->epoch[p] : -1;
         n++;
     }
@@ -70,15 +66,9 @@ static int64_t random_timestamp(struct reader *r, int p)
 /* Sends ListOffsets for the start or end of each partition, or for the first record at a timestamp. */
 static void send_offsets_request(struct reader *r, int64_t what)
 {
-    struct ListOffsetsRequest *in = wire_in(&r->ask, API_ListOffsets);
-    struct arena *a = &r->ask.arena;
+    struct ListOffsetsRequest *in = WIRE_BUILD(&r->ask, ListOffsets, .topic = r->topic, .partitions = r->n);
 
-    in->replica_id = -1;
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(r->topic);
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, r->n);
     for (int p = 0; p < r->n; p++) {
-        in->topics.v[0].partitions.v[p].partition_index = p;
         r->time[p] = what == BY_TIME ? random_timestamp(r, p) : what;
         in->topics.v[0].partitions.v[p].timestamp = r->time[p];
         r->asked[p] = what == LATEST && r->epoch[p] > 0 ? r->epoch[p] : -1;

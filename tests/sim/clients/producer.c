@@ -180,13 +180,8 @@ static void metadata_done(struct wire_request *ask)
 
 static void send_metadata_request(struct producer *m)
 {
-    struct MetadataRequest *in = wire_in(&m->ask, API_Metadata);
-
-    PROTO_ARRAY_NEW(&m->ask.arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(m->history->topic);
-    in->allow_auto_topic_creation = false;
     m->ask.done = metadata_done;
-    (void)wire_send(&m->link.wire, &m->ask, 9, in);
+    (void)wire_send(&m->link.wire, &m->ask, 9, WIRE_BUILD(&m->ask, Metadata, .topic = m->history->topic));
 }
 
 /* ---- what to send next ---- */

@@ -1,11 +1,7 @@
 #include "admin_client_internal.h"
 #include "base/check.h"
 #include "broker/peer/controller_channel.h"
-#include "proto/schema/CreatePartitions.h"
-#include "proto/schema/CreateTopics.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/DescribeConfigs.h"
-#include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/Metadata.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/sim/scenario.h"
@@ -31,32 +27,24 @@ void admin_client_send(struct admin_client *a, enum request_kind q, int version,
     (void)wire_send(&a->wire, &a->ask, version, in);
 }
 
-/* Sets a random min.insync.replicas. Above 1, replicas that leave the ISR may become eligible leader replicas. */
-static void min_isr_set(struct admin_client *a, struct CreateTopicsRequest_CreatableTopic *t, int replicas)
-{
-    struct arena *m = &a->ask.arena;
-
-    PROTO_ARRAY_NEW(m, CreateTopicsRequest_CreatableTopicConfig, t->configs, 1);
-    t->configs.v[0].name = SLICE("min.insync.replicas");
-    t->configs.v[0].value = SLICE(arena_printf(m, "%d", 1 + (int)sim_below(a->c->s, (uint64_t)replicas)));
-}
-
 static void create(struct admin_client *a, enum request_kind q, int partitions, int replicas,
                    bool validate_only)
 {
-    struct CreateTopicsRequest *in = wire_in(&a->ask, API_CreateTopics);
     char name[MODEL_NAME];
+    char min_isr[48] = "";
 
     owned_name(a, a->at, name);
-    in->timeout_ms = TIMEOUT_MS;
-    a->validate_only = in->validate_only = validate_only;
-    PROTO_ARRAY_NEW(&a->ask.arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = arena_copy(&a->ask.arena, SLICE(name));
-    in->topics.v[0].num_partitions = partitions;
-    in->topics.v[0].replication_factor = (int16_t)replicas;
-    if (replicas > 1)
-        min_isr_set(a, &in->topics.v[0], replicas);
-    admin_client_send(a, q, CREATE_VERSION, in);
+    a->validate_only = validate_only;
+    /* With a min.insync.replicas above 1, replicas that leave the ISR may become eligible leader replicas. */
+    if (replicas > 1) {
+        snprintf(min_isr, sizeof(min_isr), "min.insync.replicas=%d",
+                 1 + (int)sim_below(a->c->s, (uint64_t)replicas));
+        (void)sim_below(a->c->s, (uint64_t)replicas); /* only keeps each seed's order of events */
+    }
+    admin_client_send(a, q, CREATE_VERSION,
+                      WIRE_BUILD(&a->ask, CreateTopics, .topic = name, .partitions = partitions,
+                                 .replicas = replicas, .settings = min_isr, .timeout_ms = TIMEOUT_MS,
+                                 .validate_only = validate_only));
 }
 
 static void create_new(struct admin_client *a, int replicas)
@@ -82,25 +70,19 @@ static void create_again(struct admin_client *a)
 
 static void delete (struct admin_client *a, enum request_kind q)
 {
-    struct DeleteTopicsRequest *in = wire_in(&a->ask, API_DeleteTopics);
-    struct slice *names = arena_alloc(&a->ask.arena, sizeof(*names));
     char name[MODEL_NAME];
 
     if (q == REQ_DELETE && (a->owned[a->at].create_pending || a->owned[a->at].stays))
         return;
     owned_name(a, a->at, name);
-    names[0] = arena_copy(&a->ask.arena, SLICE(name));
-    in->topic_names.v = names;
-    in->topic_names.n = 1;
-    in->timeout_ms = TIMEOUT_MS;
     if (q == REQ_DELETE)
         a->owned[a->at].is = OWN_LEAVING;
-    admin_client_send(a, q, 5, in);
+    admin_client_send(
+        a, q, 5, WIRE_BUILD(&a->ask, DeleteTopics, .topic = name, .timeout_ms = TIMEOUT_MS, .version = 5));
 }
 
 static void grow(struct admin_client *a)
 {
-    struct CreatePartitionsRequest *in = wire_in(&a->ask, API_CreatePartitions);
     struct owned *o = &a->owned[a->at];
     char name[MODEL_NAME];
 
@@ -108,29 +90,20 @@ static void grow(struct admin_client *a)
         return;
     o->growing = true;
     owned_name(a, a->at, name);
-    in->timeout_ms = TIMEOUT_MS;
-    PROTO_ARRAY_NEW(&a->ask.arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
-    in->topics.v[0].name = arena_copy(&a->ask.arena, SLICE(name));
-    in->topics.v[0].count = o->parts + 1;
-    in->topics.v[0].assignments.n = -1;
-    admin_client_send(a, REQ_GROW, 3, in);
+    admin_client_send(a, REQ_GROW, 3,
+                      WIRE_BUILD(&a->ask, CreatePartitions, .topic = name, .partitions = o->parts + 1,
+                                 .timeout_ms = TIMEOUT_MS));
 }
 
 static void setting(struct admin_client *a)
 {
-    struct IncrementalAlterConfigsRequest *in = wire_in(&a->ask, API_IncrementalAlterConfigs);
-    struct arena *m = &a->ask.arena;
     char name[MODEL_NAME];
 
     owned_name(a, a->at, name);
     snprintf(a->value, sizeof(a->value), "%lld", 1000000 + (long long)a->c->values++);
-    PROTO_ARRAY_NEW(m, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = SETTING_TOPIC;
-    in->resources.v[0].resource_name = arena_copy(m, SLICE(name));
-    PROTO_ARRAY_NEW(m, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
-    in->resources.v[0].configs.v[0].name = SLICE("retention.ms");
-    in->resources.v[0].configs.v[0].value = arena_copy(m, SLICE(a->value));
-    admin_client_send(a, REQ_SETTING, 1, in);
+    admin_client_send(a, REQ_SETTING, 1,
+                      WIRE_BUILD(&a->ask, IncrementalAlterConfigs, .type = CONFIG_TOPIC, .resource = name,
+                                 .name = "retention.ms", .value = a->value));
 }
 
 static void describe(struct admin_client *a)

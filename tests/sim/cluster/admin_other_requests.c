@@ -34,14 +34,6 @@ static const struct model_part *now_of(const struct model_topic *t, int part)
     return &t->part[part][t->n_part[part] - 1];
 }
 
-static struct slice topic_name(struct admin_client *a)
-{
-    char name[MODEL_NAME];
-
-    owned_name(a, a->at, name);
-    return arena_copy(&a->ask.arena, SLICE(name));
-}
-
 static int any_broker(const struct admin_client *a)
 {
     uint32_t among = a->c->brokers;
@@ -55,21 +47,16 @@ static int any_broker(const struct admin_client *a)
 
 static void elect(struct admin_client *a)
 {
-    struct ElectLeadersRequest *in = wire_in(&a->ask, API_ElectLeaders);
-    struct arena *m = &a->ask.arena;
+    char name[MODEL_NAME];
     const struct model_topic *t = pick_part(a);
 
     if (!t)
         return;
     a->target = sim_below(a->c->s, 3) ? PREFERRED : UNCLEAN;
-    in->election_type = (int8_t)a->target;
-    in->timeout_ms = TIMEOUT_MS;
-    PROTO_ARRAY_NEW(m, ElectLeadersRequest_TopicPartitions, in->topic_partitions, 1);
-    in->topic_partitions.v[0].topic = topic_name(a);
-    in->topic_partitions.v[0].partitions.v = arena_alloc(m, sizeof(int32_t));
-    in->topic_partitions.v[0].partitions.v[0] = a->part;
-    in->topic_partitions.v[0].partitions.n = 1;
-    admin_client_send(a, REQ_ELECT, 2, in);
+    owned_name(a, a->at, name);
+    admin_client_send(a, REQ_ELECT, 2,
+                      WIRE_BUILD(&a->ask, ElectLeaders, .topic = name, .partition = a->part,
+                                 .is_unclean = a->target == UNCLEAN, .timeout_ms = TIMEOUT_MS));
 }
 
 static void elected(struct admin_client *a)
@@ -98,31 +85,24 @@ static void elected(struct admin_client *a)
 
 static void move(struct admin_client *a)
 {
-    struct AlterPartitionReassignmentsRequest *in = wire_in(&a->ask, API_AlterPartitionReassignments);
-    struct AlterPartitionReassignmentsRequest_ReassignablePartition *p;
-    struct arena *m = &a->ask.arena;
+    char name[MODEL_NAME];
+    int32_t brokers[MOVE_MAX];
     const struct model_topic *t = pick_part(a);
     int most = min(a->c->n_brokers, MOVE_MAX), n = (int)sim_below(a->c->s, (uint64_t)most + 1);
 
     if (!t)
         return;
-    in->timeout_ms = TIMEOUT_MS;
-    PROTO_ARRAY_NEW(m, AlterPartitionReassignmentsRequest_ReassignableTopic, in->topics, 1);
-    in->topics.v[0].name = topic_name(a);
-    PROTO_ARRAY_NEW(m, AlterPartitionReassignmentsRequest_ReassignablePartition, in->topics.v[0].partitions,
-                    1);
-    p = &in->topics.v[0].partitions.v[0];
-    p->partition_index = a->part;
-    p->replicas.n = n ? n : -1; /* a null list cancels the reassignment */
-    p->replicas.v = arena_array(m, int32_t, MOVE_MAX);
     a->targets = 0;
     for (int i = 0; i < n; i++) {
         do
-            p->replicas.v[i] = any_broker(a);
-        while (a->targets >> p->replicas.v[i] & 1);
-        a->targets |= 1u << p->replicas.v[i];
+            brokers[i] = any_broker(a);
+        while (a->targets >> brokers[i] & 1);
+        a->targets |= 1u << brokers[i];
     }
-    admin_client_send(a, REQ_MOVE, 1, in);
+    owned_name(a, a->at, name);
+    admin_client_send(a, REQ_MOVE, 1,
+                      WIRE_BUILD(&a->ask, AlterPartitionReassignments, .topic = name, .partition = a->part,
+                                 .brokers = {brokers, n}, .timeout_ms = TIMEOUT_MS));
 }
 
 static void moved(struct admin_client *a)
@@ -150,19 +130,17 @@ static void moved(struct admin_client *a)
 
 static void feature(struct admin_client *a)
 {
-    struct UpdateFeaturesRequest *in = wire_in(&a->ask, API_UpdateFeatures);
+    int upgrade_type = UPGRADE;
 
     a->target = (int)sim_below(a->c->s, 3) > 0;
-    in->timeout_ms = TIMEOUT_MS;
-    in->validate_only = sim_below(a->c->s, 4) == 0;
-    PROTO_ARRAY_NEW(&a->ask.arena, UpdateFeaturesRequest_FeatureUpdateKey, in->feature_updates, 1);
-    in->feature_updates.v[0].feature = SLICE(MODEL_ELR);
-    in->feature_updates.v[0].max_version_level = (int16_t)a->target;
-    in->feature_updates.v[0].upgrade_type = a->target                               ? UPGRADE
-                                            : a->c->spared || sim_below(a->c->s, 2) ? SAFE_DOWNGRADE
-                                                                                    : UNSAFE_DOWNGRADE;
-    a->part = in->validate_only;
-    admin_client_send(a, REQ_FEATURE, 2, in);
+    const bool validate_only = sim_below(a->c->s, 4) == 0;
+    if (!a->target)
+        upgrade_type = a->c->spared || sim_below(a->c->s, 2) ? SAFE_DOWNGRADE : UNSAFE_DOWNGRADE;
+    a->part = validate_only;
+    admin_client_send(a, REQ_FEATURE, 2,
+                      WIRE_BUILD(&a->ask, UpdateFeatures, .feature = MODEL_ELR, .level = a->target,
+                                 .upgrade_type = upgrade_type, .timeout_ms = TIMEOUT_MS,
+                                 .validate_only = validate_only));
 }
 
 static void check_feature_response(struct admin_client *a)

@@ -307,16 +307,11 @@ static void send_consumer_request(struct member *m)
 
 static void send_commit_request(struct member *m)
 {
-    struct OffsetCommitRequest *in = wire_in(&m->ask, API_OffsetCommit);
+    struct OffsetCommitRequest *in =
+        WIRE_BUILD(&m->ask, OffsetCommit, .group = names[m->group], .member = m->id, .generation = m->epoch,
+                   .topic = m->all->topic, .partitions = m->all->partitions);
     int n = 0;
 
-    in->group_id = SLICE(names[m->group]);
-    in->member_id = SLICE(m->id);
-    in->generation_id_or_member_epoch = m->epoch;
-    PROTO_ARRAY_NEW(&m->ask.arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(m->all->topic);
-    PROTO_ARRAY_NEW(&m->ask.arena, OffsetCommitRequest_OffsetCommitRequestPartition,
-                    in->topics.v[0].partitions, m->all->partitions);
     for (int p = 0; p < m->all->partitions; p++) {
         struct OffsetCommitRequest_OffsetCommitRequestPartition *to = &in->topics.v[0].partitions.v[n];
         struct committed *b = &m->all->histories[m->group][p];

@@ -2,10 +2,7 @@
  * request ends. The node must stay ready and stop cleanly. */
 #include "base/check.h"
 #include "proto/batch.h"
-#include "proto/schema/CreateTopics.h"
 #include "proto/schema/DescribeConfigs.h"
-#include "proto/schema/Fetch.h"
-#include "proto/schema/Metadata.h"
 #include "tests/sim/clients/pipeline.h"
 #include "tests/sim/clients/produce_request.h"
 #include "tests/sim/scenario.h"
@@ -32,37 +29,17 @@ struct world {
 
 /* ---- requests ---- */
 
-static struct slice topic_any(struct sender *c)
+static const char *topic_any(struct sender *c)
 {
     static const char *const names[] = {"records", "records", "records", "a", "b", "c", "d", "e"};
-    const char *name = names[sim_below(c->s, sizeof(names) / sizeof(*names))];
 
-    return SLICE(name);
+    return names[sim_below(c->s, sizeof(names) / sizeof(*names))];
 }
 
 /* Builds a Metadata request for all topics, or for one topic, which the broker then creates if it is missing. */
 static void *metadata(struct sender *c, struct wire_request *a)
 {
-    struct MetadataRequest *in = wire_in(a, API_Metadata);
-
-    if (sim_below(c->s, 2)) {
-        in->topics.n = -1;
-        return in;
-    }
-    PROTO_ARRAY_NEW(&a->arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
-    in->topics.v[0].name = topic_any(c);
-    return in;
-}
-
-static void *create_wide(struct wire_request *a)
-{
-    struct CreateTopicsRequest *in = wire_in(a, API_CreateTopics);
-
-    PROTO_ARRAY_NEW(&a->arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("wide");
-    in->topics.v[0].num_partitions = WIDE;
-    in->topics.v[0].replication_factor = 1;
-    return in;
+    return WIRE_BUILD(a, Metadata, .topic = sim_below(c->s, 2) ? NULL : topic_any(c), .may_create = true);
 }
 
 static void *produce(struct sender *c, struct wire_request *a)
@@ -77,16 +54,11 @@ static void *produce(struct sender *c, struct wire_request *a)
 
 static void *fetch(struct sender *c, struct wire_request *a)
 {
-    struct FetchRequest *in = wire_in(a, API_Fetch);
-    struct FetchRequest_FetchPartition *p;
+    const int max_wait_ms = (int)sim_below(c->s, 500);
+    const int bytes = 1 << sim_below(c->s, 20);
 
-    in->max_wait_ms = (int32_t)sim_below(c->s, 500);
-    in->min_bytes = 1;
-    PROTO_ARRAY_NEW(&a->arena, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic = SLICE("records");
-    p = PROTO_ARRAY_NEW(&a->arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    p->partition_max_bytes = 1 << sim_below(c->s, 20);
-    return in;
+    return WIRE_BUILD(a, Fetch, .topic = "records", .max_wait_ms = max_wait_ms, .min_bytes = 1,
+                      .partition_max_bytes = bytes);
 }
 
 static void *describe_configs(struct wire_request *a)
@@ -107,8 +79,9 @@ static bool send_any(struct sender *c, struct wire_request *a)
     int version;
     const struct proto_api *api = request_choose(sim_random(c->s), sim_random(c->s), &version);
     void *in = wire_in(a, api->key);
+    const char *topic = topic_any(c);
 
-    request_random(api->request, version, &c->random, topic_any(c), &a->arena, in);
+    request_random(api->request, version, &c->random, SLICE(topic), &a->arena, in);
     return pipeline_send(&c->pipeline, a, version, in);
 }
 
@@ -121,7 +94,7 @@ static bool send_one(struct sender *c, struct wire_request *a)
     case 1:
         return pipeline_send(p, a, 12, metadata(c, a));
     case 2:
-        return pipeline_send(p, a, 7, create_wide(a));
+        return pipeline_send(p, a, 7, WIRE_BUILD(a, CreateTopics, .topic = "wide", .partitions = WIDE));
     case 3:
     case 4:
         return pipeline_send(p, a, 9, produce(c, a));

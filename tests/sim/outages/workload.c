@@ -1,7 +1,5 @@
 #include "workload.h"
-#include "proto/schema/AlterPartitionReassignments.h"
 #include "proto/schema/AlterReplicaLogDirs.h"
-#include "proto/schema/DeleteRecords.h"
 #include "proto/schema/ElectLeaders.h"
 #include "proto/schema/EndTxn.h"
 #include "proto/schema/Fetch.h"
@@ -20,9 +18,7 @@ enum {
 
     RECORDS_MAX = 3,
     KEYS = 6,
-    TIMEOUT_MS = 1500,
-    UNCLEAN = 1,
-    EARLIEST = -2
+    TIMEOUT_MS = 1500
 };
 
 /* The two clients of a partition. */
@@ -240,16 +236,11 @@ static int64_t find_log_start(struct pair *p)
 {
     for (struct caller *c = &p->consumer;; sleep_up_to(c, 500)) {
         int leader = await_leader(c, partition_of(p));
-        struct ListOffsetsRequest *in = caller_in(c, API_ListOffsets);
-        const struct ListOffsetsResponse *out;
+        const struct ListOffsetsResponse *out =
+            request(c, leader, 7,
+                    WIRE_BUILD(&c->ask, ListOffsets, .topic = partition_of(p)->name.topic,
+                               .timestamp = TIMESTAMP_OF_EARLIEST));
 
-        in->replica_id = -1;
-        PROTO_ARRAY_NEW(&c->ask.arena, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-        in->topics.v[0].name = SLICE(partition_of(p)->name.topic);
-        PROTO_ARRAY_NEW(&c->ask.arena, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions,
-                        1);
-        in->topics.v[0].partitions.v[0].timestamp = EARLIEST;
-        out = request(c, leader, 7, in);
         if (out && react(c->s, IN_LIST_OFFSETS, out->topics.v[0].partitions.v[0].error_code) == REACT_NONE)
             return out->topics.v[0].partitions.v[0].offset;
     }
@@ -261,17 +252,11 @@ static int64_t consume(struct pair *p, int64_t offset, bool read_committed)
     struct caller *c = &p->consumer;
     struct fetched f = {
         .node = await_leader(c, partition_of(p)), .offset = offset, .read_committed = read_committed};
-    struct FetchRequest *in = caller_in(c, API_Fetch);
+    const void *in =
+        WIRE_BUILD(&c->ask, Fetch, .topic = partition_of(p)->name.topic, .offset = offset,
+                   .partition_max_bytes = 1 + below(p->all, 10000), .read_committed = read_committed);
     const struct FetchResponse *out;
 
-    in->replica_id = -1;
-    in->isolation_level = read_committed;
-    in->session_epoch = -1;
-    PROTO_ARRAY_NEW(&c->ask.arena, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic = SLICE(partition_of(p)->name.topic);
-    PROTO_ARRAY_NEW(&c->ask.arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].fetch_offset = offset;
-    in->topics.v[0].partitions.v[0].partition_max_bytes = 1 + below(p->all, 10000);
     f.asked_ns = sim_now(c->s);
     out = request(c, f.node, 12, in);
     if (!out)
@@ -316,24 +301,21 @@ static int any_node(const struct workload *w)
     return 1 + below(w, w->view->n);
 }
 
-static struct slice topic_of(const struct workload *w, int partition)
+static const char *topic_of(const struct workload *w, int partition)
 {
-    return SLICE(w->view->partitions[partition].name.topic);
+    return w->view->partitions[partition].name.topic;
 }
 
 static void move_to_brokers(struct workload *w, int partition)
 {
-    struct AlterPartitionReassignmentsRequest *in = caller_in(&w->admin, API_AlterPartitionReassignments);
     int32_t replicas[REPLICAS] = {any_node(w)};
 
     for (int i = 1; i < REPLICAS; i++)
         replicas[i] = 1 + replicas[i - 1] % w->view->n;
-    PROTO_ARRAY_NEW(&w->admin.ask.arena, AlterPartitionReassignmentsRequest_ReassignableTopic, in->topics, 1);
-    in->topics.v[0].name = topic_of(w, partition);
-    PROTO_ARRAY_NEW(&w->admin.ask.arena, AlterPartitionReassignmentsRequest_ReassignablePartition,
-                    in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].replicas.v = replicas;
-    in->topics.v[0].partitions.v[0].replicas.n = below(w, 5) ? REPLICAS : -1; /* or it cancels the move */
+    const bool cancels = below(w, 5) == 0;
+    const void *in = WIRE_BUILD(&w->admin.ask, AlterPartitionReassignments, .topic = topic_of(w, partition),
+                                .brokers = {replicas, cancels ? 0 : REPLICAS});
+
     (void)request(&w->admin, any_node(w), -1, in);
 }
 
@@ -346,7 +328,7 @@ static void move_to_directory(struct workload *w, int partition)
     in->dirs.v[0].path = SLICE(path);
     PROTO_ARRAY_NEW(&w->admin.ask.arena, AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic,
                     in->dirs.v[0].topics, 1);
-    in->dirs.v[0].topics.v[0].name = topic_of(w, partition);
+    in->dirs.v[0].topics.v[0].name = SLICE(topic_of(w, partition));
     in->dirs.v[0].topics.v[0].partitions.v = &(int32_t){0};
     in->dirs.v[0].topics.v[0].partitions.n = 1;
     (void)request(&w->admin, any_node(w), -1, in);
@@ -354,21 +336,18 @@ static void move_to_directory(struct workload *w, int partition)
 
 static void delete_records(struct workload *w, int partition, int leader)
 {
-    struct DeleteRecordsRequest *in = caller_in(&w->admin, API_DeleteRecords);
     int64_t offset = below(w, w->pairs[partition].end + 1);
+    const void *in =
+        WIRE_BUILD(&w->admin.ask, DeleteRecords, .topic = topic_of(w, partition), .before = offset);
 
-    PROTO_ARRAY_NEW(&w->admin.ask.arena, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    in->topics.v[0].name = topic_of(w, partition);
-    PROTO_ARRAY_NEW(&w->admin.ask.arena, DeleteRecordsRequest_DeleteRecordsPartition,
-                    in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].offset = offset;
     ledger_note_deletion(w->ledger, partition, offset);
     (void)request(&w->admin, leader, -1, in);
 }
 
 static void force_election(struct workload *w, int partition)
 {
-    struct ElectLeadersRequest *in = caller_in(&w->admin, API_ElectLeaders);
+    const void *in =
+        WIRE_BUILD(&w->admin.ask, ElectLeaders, .topic = topic_of(w, partition), .is_unclean = true);
     const struct ElectLeadersResponse *out;
     int node = any_node(w);
     int excuses =
@@ -376,11 +355,6 @@ static void force_election(struct workload *w, int partition)
 
     if (!w->view->nodes[node]->ready)
         return;
-    in->election_type = UNCLEAN;
-    PROTO_ARRAY_NEW(&w->admin.ask.arena, ElectLeadersRequest_TopicPartitions, in->topic_partitions, 1);
-    in->topic_partitions.v[0].topic = topic_of(w, partition);
-    in->topic_partitions.v[0].partitions.v = &(int32_t){0};
-    in->topic_partitions.v[0].partitions.n = 1;
     sim_note(w->s, "OPERATOR forces an election for %s", w->view->partitions[partition].folder + 1);
     ledger_note_forced_election(w->ledger, partition, excuses);
     out = request(&w->admin, node, -1, in);
@@ -394,7 +368,7 @@ static const struct ScrubResponse *scrub(struct workload *w, int partition, int 
     struct ScrubRequest *in = caller_in(&w->admin, API_Scrub);
 
     *in = (struct ScrubRequest){
-        .action = action, .topic = topic_of(w, partition), .first_offset = first, .last_offset = last};
+        .action = action, .topic = SLICE(topic_of(w, partition)), .first_offset = first, .last_offset = last};
     return request(&w->admin, leader, 0, in);
 }
 

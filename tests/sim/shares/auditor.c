@@ -6,7 +6,7 @@
 #include "proto/schema/ListOffsets.h"
 #include "tests/sim/scenario.h"
 
-enum { LATEST = -1, FETCH_BYTES = 100000, RETAINED_RECORDS = 20 /* take far less than retention.bytes */ };
+enum { FETCH_BYTES = 100000, RETAINED_RECORDS = 20 /* take far less than retention.bytes */ };
 
 struct audit {
     struct share_clients *all;
@@ -25,14 +25,8 @@ typedef bool (*record_visitor)(struct audit *a, const struct batch_view *batch, 
 /* -1: unknown. */
 static int64_t log_end_offset(struct audit *a, int node)
 {
-    struct ListOffsetsRequest *in = caller_in(a->c, API_ListOffsets);
-
-    in->replica_id = -1;
-    PROTO_ARRAY_NEW(&a->c->ask.arena, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(a->topic);
-    PROTO_ARRAY_NEW(&a->c->ask.arena, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].partition_index = a->partition;
-    in->topics.v[0].partitions.v[0].timestamp = LATEST;
+    const void *in = WIRE_BUILD(&a->c->ask, ListOffsets, .topic = a->topic, .partition = a->partition,
+                                .timestamp = TIMESTAMP_OF_LATEST);
     const struct ListOffsetsResponse *out = caller_request(a->c, node, 7, in);
 
     return out ? out->topics.v[0].partitions.v[0].offset : -1;
@@ -73,14 +67,8 @@ static int64_t group_start_offset(struct audit *a)
 static const struct FetchResponse_PartitionData *fetch(struct audit *a, int node, struct uuid topic_id,
                                                        int64_t offset)
 {
-    struct FetchRequest *in = caller_in(a->c, API_Fetch);
-
-    PROTO_ARRAY_NEW(&a->c->ask.arena, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = topic_id;
-    PROTO_ARRAY_NEW(&a->c->ask.arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].partition = a->partition;
-    in->topics.v[0].partitions.v[0].fetch_offset = offset;
-    in->topics.v[0].partitions.v[0].partition_max_bytes = FETCH_BYTES;
+    const void *in = WIRE_BUILD(&a->c->ask, Fetch, .topic_id = topic_id, .partition = a->partition,
+                                .offset = offset, .partition_max_bytes = FETCH_BYTES);
     const struct FetchResponse *out = caller_request(a->c, node, 13, in);
 
     if (!out || out->error_code || out->responses.v[0].partitions.v[0].error_code)

@@ -6,7 +6,7 @@
 #include "tests/sim/tally.h"
 #include <stdio.h>
 
-enum { BATCH_MAX = 8, REUSED_KEYS = 4, RESOURCE_GROUP = 32, TIMEOUT_MS = 2000 };
+enum { BATCH_MAX = 8, REUSED_KEYS = 4, TIMEOUT_MS = 2000 };
 
 const struct queue_spec queue_specs[QUEUES] = {
     [QUEUE_TRANSACTIONAL] = {"made", PARTS, "segment.ms=5000"},
@@ -96,14 +96,9 @@ static int64_t write_batch(struct caller *c, int node, const char *topic)
 static void delete_records(struct share_clients *all, struct caller *c, int node, const char *topic,
                            int64_t before)
 {
-    struct DeleteRecordsRequest *in = caller_in(c, API_DeleteRecords);
+    const void *in =
+        WIRE_BUILD(&c->ask, DeleteRecords, .topic = topic, .before = before, .timeout_ms = TIMEOUT_MS);
 
-    in->timeout_ms = TIMEOUT_MS;
-    PROTO_ARRAY_NEW(&c->ask.arena, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(topic);
-    PROTO_ARRAY_NEW(&c->ask.arena, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions,
-                    1);
-    in->topics.v[0].partitions.v[0].offset = before;
     if (all->deleted_before < before)
         all->deleted_before = before;
     const struct DeleteRecordsResponse *out = caller_request(c, node, 2, in);
@@ -117,11 +112,7 @@ static void recreate_topic(struct caller *c, const struct queue_spec *q)
     struct uuid id = caller_topic_id(c, q->name);
 
     for (;; sleep_up_to(c, 300)) {
-        struct DeleteTopicsRequest *in = caller_in(c, API_DeleteTopics);
-
-        in->timeout_ms = TIMEOUT_MS;
-        PROTO_ARRAY_NEW(&c->ask.arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-        in->topics.v[0].topic_id = id;
+        const void *in = WIRE_BUILD(&c->ask, DeleteTopics, .topic_id = id, .timeout_ms = TIMEOUT_MS);
         const struct DeleteTopicsResponse *out = caller_request(c, 1 + (int)sim_below(c->s, THREE), 6, in);
 
         if (out && (!out->responses.v[0].error_code ||
@@ -156,15 +147,8 @@ static void write_batches(struct share_clients *all, struct caller *c, void *spe
 static void set_group_setting(struct caller *c, const char *name, const char *value)
 {
     for (;; sleep_up_to(c, 300)) {
-        struct IncrementalAlterConfigsRequest *in = caller_in(c, API_IncrementalAlterConfigs);
-
-        PROTO_ARRAY_NEW(&c->ask.arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-        in->resources.v[0].resource_type = RESOURCE_GROUP;
-        in->resources.v[0].resource_name = SLICE(SHARE_GROUP);
-        PROTO_ARRAY_NEW(&c->ask.arena, IncrementalAlterConfigsRequest_AlterableConfig,
-                        in->resources.v[0].configs, 1);
-        in->resources.v[0].configs.v[0].name = SLICE(name);
-        in->resources.v[0].configs.v[0].value = SLICE(value);
+        const void *in = WIRE_BUILD(&c->ask, IncrementalAlterConfigs, .type = CONFIG_GROUP,
+                                    .resource = SHARE_GROUP, .name = name, .value = value);
         const struct IncrementalAlterConfigsResponse *out = caller_request(c, 1, 1, in);
 
         if (out && !out->responses.v[0].error_code)

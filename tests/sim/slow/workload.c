@@ -1,13 +1,9 @@
 #include "workload.h"
 #include "judge.h"
-#include "proto/schema/AlterPartitionReassignments.h"
-#include "proto/schema/ElectLeaders.h"
-#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/sim/clients/caller.h"
 #include <stdio.h>
 
 enum { HURRIED_REQUESTS = 40, BALLAST_BATCH_BYTES = 100000, PRODUCE_TIMEOUT_MS = 30000, POLL_MS = 50 };
-enum { RESOURCE_BROKER = 4, ELECTION_PREFERRED = 0 };
 static const int64_t REQUEST_TIMEOUT_NS = 35 * NS_PER_S; /* of the client; the broker's timeout ends first */
 
 struct writer {
@@ -109,16 +105,11 @@ static void write_ballast(struct world *w, struct caller *c)
 
 static bool elect_preferred(struct world *w, struct caller *c)
 {
-    struct ElectLeadersRequest *in = caller_in(c, API_ElectLeaders);
-
-    in->election_type = ELECTION_PREFERRED;
-    in->topic_partitions.n = -1; /* all */
-    return ask_any_broker(w, c, -1, in);
+    return ask_any_broker(w, c, -1, WIRE_BUILD(&c->ask, ElectLeaders, .topic = NULL));
 }
 
 static bool reassign(struct world *w, struct caller *c)
 {
-    struct AlterPartitionReassignmentsRequest *in = caller_in(c, API_AlterPartitionReassignments);
     const int partition = (int)slow_draw(w, 0, PARTITIONS - 1);
     const int leader = w->view.partitions[partition].state.leader;
     int32_t replicas[REPLICAS];
@@ -127,31 +118,20 @@ static bool reassign(struct world *w, struct caller *c)
         return false;
     for (int i = 0; i < REPLICAS; i++)
         replicas[i] = 1 + (leader + i) % w->n;
-    PROTO_ARRAY_NEW(&c->ask.arena, AlterPartitionReassignmentsRequest_ReassignableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(TOPIC);
-    PROTO_ARRAY_NEW(&c->ask.arena, AlterPartitionReassignmentsRequest_ReassignablePartition,
-                    in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].partition_index = partition;
-    in->topics.v[0].partitions.v[0].replicas.v = replicas;
-    in->topics.v[0].partitions.v[0].replicas.n = REPLICAS;
     slow_workload_hurry(w->workload, leader);
-    return ask_any_broker(w, c, -1, in);
+    return ask_any_broker(w, c, -1,
+                          WIRE_BUILD(&c->ask, AlterPartitionReassignments, .topic = TOPIC,
+                                     .partition = partition, .brokers = {replicas, REPLICAS}));
 }
 
 static bool drain(struct world *w, struct caller *c)
 {
-    struct IncrementalAlterConfigsRequest *in = caller_in(c, API_IncrementalAlterConfigs);
     char id[16];
 
     snprintf(id, sizeof(id), "%d", w->leaving);
-    PROTO_ARRAY_NEW(&c->ask.arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = RESOURCE_BROKER;
-    in->resources.v[0].resource_name = SLICE("");
-    PROTO_ARRAY_NEW(&c->ask.arena, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs,
-                    1);
-    in->resources.v[0].configs.v[0].name = SLICE("balancer.leaving.brokers");
-    in->resources.v[0].configs.v[0].value = SLICE(id);
-    return ask_any_broker(w, c, 1, in);
+    return ask_any_broker(w, c, 1,
+                          WIRE_BUILD(&c->ask, IncrementalAlterConfigs, .type = CONFIG_BROKER,
+                                     .name = "balancer.leaving.brokers", .value = id));
 }
 
 /* Returns false if the order has to be tried again. */

@@ -53,16 +53,14 @@ static void write_markers(struct caller *c)
     struct world *w = container_of(c, struct world, writer);
 
     for (int node = 1;; caller_sleep(c, (int64_t)sim_below(c->s, 100 * NS_PER_MS))) {
-        struct IncrementalAlterConfigsRequest *in = caller_in(c, API_IncrementalAlterConfigs);
-        struct IncrementalAlterConfigsRequest_AlterableConfig setting = {.name = SLICE("interval.ms"),
-                                                                         .value = SLICE("1000")};
-        const char *name = arena_printf(&c->ask.arena, "weir-%06d", ++w->markers_sent);
-        struct IncrementalAlterConfigsRequest_AlterConfigsResource marker = {
-            .resource_type = MARKER_RESOURCE, .resource_name = SLICE(name), .configs = {&setting, 1}};
+        char name[32];
         const struct IncrementalAlterConfigsResponse *out;
 
-        in->resources.v = &marker;
-        in->resources.n = 1;
+        snprintf(name, sizeof(name), "weir-%06d", ++w->markers_sent);
+        const void *in =
+            WIRE_BUILD(&c->ask, IncrementalAlterConfigs, .type = (enum config_resource)MARKER_RESOURCE,
+                       .resource = name, .name = "interval.ms", .value = "1000");
+
         c->ask.timeout = NS_PER_S;
         out = w->nodes[node]->ready ? caller_request(c, node, 1, in) : NULL;
         if (out && out->responses.v[0].error_code == 0) {

@@ -187,20 +187,11 @@ static void topics_make(struct txn_clients *t)
     struct caller *c = &t->reader;
 
     for (int i = 0; i < TOPICS;) {
-        struct CreateTopicsRequest *in = caller_in(c, API_CreateTopics);
-        const struct CreateTopicsResponse *out;
+        const void *in =
+            WIRE_BUILD(&c->ask, CreateTopics, .topic = topic_names[i], .partitions = PARTS, .replicas = 3,
+                       .settings = "min.insync.replicas=2,segment.ms=5000", .timeout_ms = 5000);
+        const struct CreateTopicsResponse *out = caller_request(c, 1 + i, 7, in);
 
-        PROTO_ARRAY_NEW(&c->ask.arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-        in->topics.v[0].name = SLICE(topic_names[i]);
-        in->topics.v[0].num_partitions = PARTS;
-        in->topics.v[0].replication_factor = 3;
-        PROTO_ARRAY_NEW(&c->ask.arena, CreateTopicsRequest_CreatableTopicConfig, in->topics.v[0].configs, 2);
-        in->topics.v[0].configs.v[0] =
-            (struct CreateTopicsRequest_CreatableTopicConfig){SLICE("min.insync.replicas"), SLICE("2")};
-        in->topics.v[0].configs.v[1] =
-            (struct CreateTopicsRequest_CreatableTopicConfig){SLICE("segment.ms"), SLICE("5000")};
-        in->timeout_ms = 5000;
-        out = caller_request(c, 1 + i, 7, in);
         if (out && (!out->topics.v[0].error_code || IS(out->topics.v[0].error_code, E_TOPIC_ALREADY_EXISTS)))
             i++;
         else

@@ -74,24 +74,12 @@ void committed_read(struct caller *c, const struct bad_disks *j, enum topic topi
 {
     for (;;) {
         int node = caller_leader(c, topic_names[topic], part);
-        struct FetchRequest *in;
-        const struct FetchResponse *out;
+        const void *in = WIRE_BUILD(&c->ask, Fetch, .topic = topic_names[topic], .partition = part,
+                                    .offset = *position, .max_wait_ms = 300, .min_bytes = 1,
+                                    .max_bytes = bytes, .partition_max_bytes = bytes, .read_committed = true);
+        const struct FetchResponse *out = caller_request(c, node, 12, in);
         const struct FetchResponse_PartitionData *p;
 
-        in = caller_in(c, API_Fetch);
-        in->replica_id = -1;
-        in->max_wait_ms = 300;
-        in->min_bytes = 1;
-        in->max_bytes = bytes;
-        in->isolation_level = 1;
-        in->session_epoch = -1;
-        PROTO_ARRAY_NEW(&c->ask.arena, FetchRequest_FetchTopic, in->topics, 1);
-        in->topics.v[0].topic = SLICE(topic_names[topic]);
-        PROTO_ARRAY_NEW(&c->ask.arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-        in->topics.v[0].partitions.v[0].partition = part;
-        in->topics.v[0].partitions.v[0].fetch_offset = *position;
-        in->topics.v[0].partitions.v[0].partition_max_bytes = bytes;
-        out = caller_request(c, node, 12, in);
         if (!out)
             continue;
         SIM_CHECK(!out->error_code && out->responses.n == 1 && out->responses.v[0].partitions.n == 1,

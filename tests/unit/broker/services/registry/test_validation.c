@@ -74,17 +74,10 @@ static int32_t register_schema(struct world *w, const char *subject)
 
 static void create_registry_topic(struct three_nodes *w)
 {
-    struct CreateTopicsRequest *in = wire_in(&w->requests[0], API_CreateTopics);
-    struct CreateTopicsRequest_CreatableReplicaAssignment replicas = {
-        .broker_ids = {.v = (int32_t[]){REGISTRY + 1}, .n = 1}};
-    struct CreateTopicsRequest_CreatableTopic topic = {.name = SLICE(REGISTRY_TOPIC),
-                                                       .num_partitions = -1,
-                                                       .replication_factor = -1,
-                                                       .assignments = {.v = &replicas, .n = 1}};
+    const void *in =
+        WIRE_BUILD(&w->requests[0], CreateTopics, .topic = REGISTRY_TOPIC,
+                   .brokers = {(int32_t[]){REGISTRY + 1}, 1}, .settings = "cleanup.policy=compact");
 
-    wire_topic_settings(&w->requests[0], &topic, "cleanup.policy=compact");
-    in->topics.v = &topic;
-    in->topics.n = 1;
     CHECK_EQ(((const struct CreateTopicsResponse *)three_nodes_request(w, 0, in))->topics.v[0].error_code, 0);
 }
 

@@ -260,64 +260,35 @@ static int16_t create(struct cluster *c, struct CreateTopicsRequest *req)
 
 int16_t cluster_create(struct cluster *c, const char *name, int partitions, int factor)
 {
-    struct CreateTopicsRequest req;
-
-    proto_defaults(&CreateTopicsRequest_type, &req);
-    PROTO_ARRAY_NEW(&c->w.arena, CreateTopicsRequest_CreatableTopic, req.topics, 1);
-    req.topics.v[0].name = SLICE(name);
-    req.topics.v[0].num_partitions = partitions;
-    req.topics.v[0].replication_factor = (int16_t)factor;
-    return create(c, &req);
+    return create(c, BUILD_REQUEST(&c->w.arena, CreateTopics, .topic = name, .partitions = partitions,
+                                   .replicas = factor));
 }
 
 void cluster_place(struct cluster *c, const char *name, int n, const int32_t *replicas)
 {
-    struct CreateTopicsRequest req;
-
-    proto_defaults(&CreateTopicsRequest_type, &req);
-    PROTO_ARRAY_NEW(&c->w.arena, CreateTopicsRequest_CreatableTopic, req.topics, 1);
-    req.topics.v[0].name = SLICE(name);
-    req.topics.v[0].num_partitions = -1;
-    req.topics.v[0].replication_factor = -1;
-    PROTO_ARRAY_NEW(&c->w.arena, CreateTopicsRequest_CreatableReplicaAssignment, req.topics.v[0].assignments,
-                    1);
-    req.topics.v[0].assignments.v[0].broker_ids.v = (int32_t *)replicas;
-    req.topics.v[0].assignments.v[0].broker_ids.n = n;
-    CHECK_EQ(create(c, &req), 0);
+    CHECK_EQ(create(c, BUILD_REQUEST(&c->w.arena, CreateTopics, .topic = name, .brokers = {replicas, n})), 0);
 }
 
 void cluster_set(struct cluster *c, enum config_resource type, const char *resource, const char *name,
                  const char *value)
 {
-    struct IncrementalAlterConfigsRequest req;
+    const void *req = BUILD_REQUEST(&c->w.arena, IncrementalAlterConfigs, .type = type, .resource = resource,
+                                    .name = name, .value = value);
     struct IncrementalAlterConfigsResponse resp;
 
-    proto_defaults(&IncrementalAlterConfigsRequest_type, &req);
     proto_defaults(&IncrementalAlterConfigsResponse_type, &resp);
-    PROTO_ARRAY_NEW(&c->w.arena, IncrementalAlterConfigsRequest_AlterConfigsResource, req.resources, 1);
-    req.resources.v[0].resource_type = (int8_t)type;
-    req.resources.v[0].resource_name = SLICE(resource);
-    PROTO_ARRAY_NEW(&c->w.arena, IncrementalAlterConfigsRequest_AlterableConfig, req.resources.v[0].configs,
-                    1);
-    req.resources.v[0].configs.v[0].name = SLICE(name);
-    req.resources.v[0].configs.v[0].value = value ? SLICE(value) : SLICE_NULL;
-    req.resources.v[0].configs.v[0].config_operation = value ? 0 : 1;
-    cluster_call(c, decide_incremental_alter_configs, &req, &resp, 1);
+    cluster_call(c, decide_incremental_alter_configs, req, &resp, 1);
     CHECK_EQ(resp.responses.v[0].error_code, 0);
 }
 
 int16_t cluster_feature(struct cluster *c, const char *name, int level, int8_t type)
 {
-    struct UpdateFeaturesRequest req;
+    const void *req =
+        BUILD_REQUEST(&c->w.arena, UpdateFeatures, .feature = name, .level = level, .upgrade_type = type);
     struct UpdateFeaturesResponse resp;
 
-    proto_defaults(&UpdateFeaturesRequest_type, &req);
     proto_defaults(&UpdateFeaturesResponse_type, &resp);
-    PROTO_ARRAY_NEW(&c->w.arena, UpdateFeaturesRequest_FeatureUpdateKey, req.feature_updates, 1);
-    req.feature_updates.v[0].feature = SLICE(name);
-    req.feature_updates.v[0].max_version_level = (int16_t)level;
-    req.feature_updates.v[0].upgrade_type = type;
-    cluster_call(c, decide_update_features, &req, &resp, 2);
+    cluster_call(c, decide_update_features, req, &resp, 2);
     return resp.error_code;
 }
 

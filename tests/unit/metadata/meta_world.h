@@ -1,8 +1,8 @@
 /* For tests of metadata: random records, and a controller whose batches the test commits by hand. */
 #pragma once
 #include "metadata/controller.h"
-#include "proto/schema/CreateTopics.h"
 #include "tests/check.h"
+#include "tests/wire/requests.h"
 
 /* A random record that makes sense on `draft`; lists and names live in the arena. */
 void random_record(struct test_random *r, const struct image *draft, struct arena *a,
@@ -40,7 +40,9 @@ void ctl_world_settle(struct ctl_world *w); /* runs and commits until the contro
 void ctl_world_call(struct ctl_world *w, ctl_decide_fn decide, const void *in, void *out, int16_t version);
 void ctl_world_stop(struct ctl_world *w); /* checks that nothing leaked */
 
-/* create_one() builds a CreateTopics request for one topic. created() runs the request and returns that topic's result. */
-struct CreateTopicsRequest create_one(struct ctl_world *w, const char *name, int partitions, int factor);
+/* Runs a CreateTopics request for one topic, and returns that topic's result. */
 const struct CreateTopicsResponse_CreatableTopicResult *created(struct ctl_world *w,
                                                                 const struct CreateTopicsRequest *req);
+/* The same for a topic without settings. */
+const struct CreateTopicsResponse_CreatableTopicResult *ctl_world_topic(struct ctl_world *w, const char *name,
+                                                                        int partitions, int replicas);

@@ -5,7 +5,6 @@
 #include "proto/schema/AlterPartitionReassignments.h"
 #include "proto/schema/BrokerHeartbeat.h"
 #include "proto/schema/CreatePartitions.h"
-#include "proto/schema/CreateTopics.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/metadata/cluster_world.h"
 
@@ -60,13 +59,12 @@ static bool is_own(struct cluster *c)
 static int16_t reassign_as_operator(struct cluster *c, const char *replicas)
 {
     const struct ids to = step_to(c, replicas, -1, -1).replicas;
-    struct AlterPartitionReassignmentsRequest_ReassignablePartition p = {.replicas = {(int32_t *)to.v, to.n}};
-    struct AlterPartitionReassignmentsRequest_ReassignableTopic t = {.name = SLICE("t"),
-                                                                     .partitions = {&p, 1}};
+    struct AlterPartitionReassignmentsRequest *in =
+        BUILD_REQUEST(&c->w.arena, AlterPartitionReassignments, .topic = "t", .brokers = to);
     struct AlterPartitionReassignmentsResponse out = {0};
 
-    cluster_call(c, decide_alter_reassignments,
-                 &(struct AlterPartitionReassignmentsRequest){.topics = {&t, 1}}, &out, 1);
+    in->allow_replication_factor_change = false;
+    cluster_call(c, decide_alter_reassignments, in, &out, 1);
     return out.responses.v[0].partitions.v[0].error_code;
 }
 
@@ -222,13 +220,12 @@ TEST(balancing, the_same_target_makes_it_the_operators)
 /* A partition that is added during a move has as many replicas as the others will have. */
 TEST(balancing, a_move_gives_new_partitions_no_extra_replica)
 {
-    struct CreatePartitionsRequest_CreatePartitionsTopic t = {
-        .name = SLICE("t"), .count = 2, .assignments.n = -1};
     struct CreatePartitionsResponse out = {0};
     struct cluster c;
 
     start_moving(&c);
-    cluster_call(&c, decide_create_partitions, &(struct CreatePartitionsRequest){.topics = {&t, 1}}, &out, 3);
+    cluster_call(&c, decide_create_partitions,
+                 BUILD_REQUEST(&c.w.arena, CreatePartitions, .topic = "t", .partitions = 2), &out, 3);
     CHECK_EQ(cluster_part(&c, "t", 1)->replicas.n, 3);
     cluster_stop(&c);
 }
@@ -341,23 +338,17 @@ static clock_t time_largest_round(struct ctl_world *w, int round)
 /* With 50 brokers and 50,000 partitions, a round takes one batch and no turn of more than 20 ms. A busy machine only adds time. */
 TEST(balancing, a_large_cluster_takes_short_turns)
 {
-    struct IncrementalAlterConfigsRequest_AlterableConfig leaving = {.name = SLICE(SETTING_BALANCER_LEAVING),
-                                                                     .value = SLICE("52,53")};
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource all = {
-        CONFIG_BROKER, SLICE(""), {&leaving, 1}};
     struct ctl_world w;
 
     ctl_world_start(&w);
     for (int id = 1; id <= BROKERS; id++)
         ctl_world_broker(&w, id, NULL);
-    for (int i = 0; i < TOPICS; i++) {
-        const struct CreateTopicsRequest in = create_one(&w, arena_printf(&w.arena, "t%d", i), PARTITIONS, 3);
-
-        CHECK_EQ(created(&w, &in)->error_code, 0);
-    }
+    for (int i = 0; i < TOPICS; i++)
+        CHECK_EQ(ctl_world_topic(&w, arena_printf(&w.arena, "t%d", i), PARTITIONS, 3)->error_code, 0);
     ctl_world_broker(&w, BROKERS + 1, NULL);
     ctl_world_call(&w, decide_incremental_alter_configs,
-                   &(struct IncrementalAlterConfigsRequest){.resources = {&all, 1}},
+                   BUILD_REQUEST(&w.arena, IncrementalAlterConfigs, .type = CONFIG_BROKER,
+                                 .name = SETTING_BALANCER_LEAVING, .value = "52,53"),
                    &(struct IncrementalAlterConfigsResponse){0}, 1);
     const clock_t first = time_largest_round(&w, 0), second = time_largest_round(&w, 1);
     CHECK(min(first, second) < TURN_MAX_MS * CLOCKS_PER_SEC / 1000);

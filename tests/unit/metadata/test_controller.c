@@ -47,17 +47,18 @@ static const struct refusal REFUSALS[] = {
 TEST_EACH(controller, create_refused_as_kafka_does, REFUSALS)
 {
     const struct CreateTopicsResponse_CreatableTopicResult *result;
-    struct CreateTopicsRequest req;
+    struct CreateTopicsRequest *req;
     struct ctl_world w;
     int64_t before;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    req = create_one(&w, "there.is", -1, -1);
-    CHECK_EQ(created(&w, &req)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "there.is", -1, -1)->error_code, 0);
     before = ctl_image(w.c)->offset;
-    req = create_one(&w, row->name, row->partitions, row->factor);
-    result = created(&w, &req);
+    req = BUILD_REQUEST(&w.arena, CreateTopics, .topic = row->name);
+    req->topics.v[0].num_partitions = row->partitions;
+    req->topics.v[0].replication_factor = (int16_t)row->factor;
+    result = created(&w, req);
     CHECK_EQ(result->error_code, err_wire(row->err));
     check_text(result->error_message, row->text);
     CHECK_EQ(result->num_partitions, -1);
@@ -70,16 +71,12 @@ TEST(controller, create_makes_topic_partitions_and_settings)
 {
     const struct CreateTopicsResponse_CreatableTopicResult *result;
     const struct image_topic *t;
-    struct CreateTopicsRequest req;
     struct ctl_world w;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    req = create_one(&w, "t", 3, -1);
-    PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopicConfig, req.topics.v[0].configs, 1);
-    req.topics.v[0].configs.v[0].name = SLICE("cleanup.policy");
-    req.topics.v[0].configs.v[0].value = SLICE("compact");
-    result = created(&w, &req);
+    result = created(&w, BUILD_REQUEST(&w.arena, CreateTopics, .topic = "t", .partitions = 3, .replicas = -1,
+                                       .settings = "cleanup.policy=compact"));
     CHECK_EQ(result->error_code, 0);
     CHECK(result->error_message.p == NULL);
     CHECK(result->num_partitions == 3 && result->replication_factor == 1 && result->configs.n == 1);
@@ -100,16 +97,15 @@ TEST(controller, create_makes_topic_partitions_and_settings)
 /* With validate_only, CreateTopics responds as if it had created the topic, but writes nothing. */
 TEST(controller, validate_only_writes_nothing)
 {
-    struct CreateTopicsRequest req;
     struct ctl_world w;
     int64_t before;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
     before = ctl_image(w.c)->offset;
-    req = create_one(&w, "t", 3, 1);
-    req.validate_only = true;
-    CHECK_EQ(created(&w, &req)->num_partitions, 3);
+    const void *req =
+        BUILD_REQUEST(&w.arena, CreateTopics, .topic = "t", .partitions = 3, .validate_only = true);
+    CHECK_EQ(created(&w, req)->num_partitions, 3);
     CHECK_EQ(ctl_image(w.c)->offset, before);
     ctl_world_stop(&w);
 }
@@ -118,19 +114,18 @@ TEST(controller, validate_only_writes_nothing)
  * TOPIC_ALREADY_EXISTS only once the first request has committed. */
 TEST(controller, refusal_waits_for_the_commit_it_depends_on)
 {
-    struct CreateTopicsRequest req;
     struct CreateTopicsResponse first, second;
     struct ctl_call a, b;
     struct ctl_world w;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    req = create_one(&w, "t", 1, 1);
+    const void *req = BUILD_REQUEST(&w.arena, CreateTopics, .topic = "t");
     proto_defaults(&CreateTopicsResponse_type, &first);
     proto_defaults(&CreateTopicsResponse_type, &second);
-    ctl_world_submit(&w, &a, decide_create_topics, &req, &first, 7);
+    ctl_world_submit(&w, &a, decide_create_topics, req, &first, 7);
     ctl_world_turns(&w);
-    ctl_world_submit(&w, &b, decide_create_topics, &req, &second, 7);
+    ctl_world_submit(&w, &b, decide_create_topics, req, &second, 7);
     ctl_world_turns(&w);
     CHECK(!a.done && !b.done && w.n_proposed == 1);
     CHECK(image_topic_by_name(ctl_tip(w.c), SLICE("t")) && !image_topic_by_name(ctl_image(w.c), SLICE("t")));
@@ -216,30 +211,28 @@ static void validate_at_length(const struct image *tip, const void *in, void *ou
 TEST(controller, a_long_validation_holds_back_no_records)
 {
     struct CreateTopicsResponse out = {0};
-    struct CreateTopicsRequest in;
     struct ctl_world w;
     int steps_left = 10;
     struct ctl_request change = {
-        .decide = decide_create_topics, .in = &in, .out = &out, .arena = &w.arena, .done = check_done};
+        .decide = decide_create_topics, .out = &out, .arena = &w.arena, .done = check_done};
     struct ctl_request validation = {
         .decide = validate_at_length, .out = &steps_left, .arena = &w.arena, .done = check_done};
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    in = create_one(&w, "t", 1, 1);
+    change.in = BUILD_REQUEST(&w.arena, CreateTopics, .topic = "t");
     ctl_submit(w.c, &change);
     ctl_submit(w.c, &validation);
     CHECK(ctl_decide_waiting(w.c, 0) && steps_left == 9);
     CHECK(image_topic_by_name(ctl_tip(w.c), SLICE("t")));
     ctl_world_turns(&w);
-    (void)created(&w, &in); /* commits both */
+    (void)ctl_world_topic(&w, "t", 1, 1); /* commits both */
     ctl_world_stop(&w);
 }
 
 /* When the controller loses its leadership, it discards uncommitted changes, and every waiting request fails with NOT_CONTROLLER. */
 TEST(controller, lost_leadership_undoes_and_fails_all)
 {
-    struct CreateTopicsRequest req;
     struct CreateTopicsResponse resp[6];
     struct ctl_call calls[6];
     struct ctl_world w;
@@ -248,10 +241,10 @@ TEST(controller, lost_leadership_undoes_and_fails_all)
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
     before = image_hash(ctl_image(w.c), w.heap);
-    req = create_one(&w, "t", 1, 1);
+    const void *req = BUILD_REQUEST(&w.arena, CreateTopics, .topic = "t");
     for (int i = 0; i < 6; i++) {
         proto_defaults(&CreateTopicsResponse_type, &resp[i]);
-        ctl_world_submit(&w, &calls[i], decide_create_topics, &req, &resp[i], 7);
+        ctl_world_submit(&w, &calls[i], decide_create_topics, req, &resp[i], 7);
         if (i != 5)
             ctl_world_turns(&w);
     }
@@ -259,7 +252,7 @@ TEST(controller, lost_leadership_undoes_and_fails_all)
     for (int i = 0; i < 6; i++)
         CHECK(calls[i].done && calls[i].err == E_NOT_CONTROLLER);
     CHECK(image_hash(ctl_image(w.c), w.heap) == before && image_hash(ctl_tip(w.c), w.heap) == before);
-    ctl_world_submit(&w, &calls[0], decide_create_topics, &req, &resp[0], 7);
+    ctl_world_submit(&w, &calls[0], decide_create_topics, req, &resp[0], 7);
     CHECK(calls[0].done && calls[0].err == E_NOT_CONTROLLER);
     ctl_world_stop(&w);
 }
@@ -268,7 +261,6 @@ TEST(controller, lost_leadership_undoes_and_fails_all)
  * evenly. */
 TEST(controller, placement_spreads_over_racks)
 {
-    struct CreateTopicsRequest req;
     const struct image_topic *t;
     int leads[7] = {0}, holds[7] = {0};
     struct ctl_world w;
@@ -276,8 +268,7 @@ TEST(controller, placement_spreads_over_racks)
     ctl_world_start(&w);
     for (int i = 1; i <= 6; i++)
         ctl_world_broker(&w, i, i <= 3 ? "a" : "b");
-    req = create_one(&w, "t", 600, 3);
-    CHECK_EQ(created(&w, &req)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "t", 600, 3)->error_code, 0);
     t = image_topic_by_name(ctl_image(w.c), SLICE("t"));
     for (int i = 0; i < 600; i++) {
         struct ids r = partition_replicas(image_partition(t, i));
@@ -303,16 +294,13 @@ TEST(controller, topics_are_deleted_by_name_and_by_id)
 {
     struct DeleteTopicsRequest del;
     struct DeleteTopicsResponse resp;
-    struct CreateTopicsRequest req;
     struct ctl_world w;
     struct uuid id;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    req = create_one(&w, "one", 3, 1);
-    CHECK_EQ(created(&w, &req)->error_code, 0);
-    req = create_one(&w, "two", 3, 1);
-    id = created(&w, &req)->topic_id;
+    CHECK_EQ(ctl_world_topic(&w, "one", 3, 1)->error_code, 0);
+    id = ctl_world_topic(&w, "two", 3, 1)->topic_id;
     proto_defaults(&DeleteTopicsRequest_type, &del);
     proto_defaults(&DeleteTopicsResponse_type, &resp);
     PROTO_ARRAY_NEW(&w.arena, DeleteTopicsRequest_DeleteTopicState, del.topics, 4);
@@ -341,13 +329,11 @@ TEST(controller, topics_are_deleted_by_name_and_by_id)
 TEST(controller, a_topic_whose_id_comes_twice_is_not_deleted)
 {
     struct DeleteTopicsResponse resp = {0};
-    struct CreateTopicsRequest req;
     struct ctl_world w;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    req = create_one(&w, "t", 1, 1);
-    const struct uuid id = created(&w, &req)->topic_id;
+    const struct uuid id = ctl_world_topic(&w, "t", 1, 1)->topic_id;
     struct DeleteTopicsRequest_DeleteTopicState twice[] = {{.topic_id = id}, {.topic_id = id}};
     ctl_world_call(&w, decide_delete_topics, &(struct DeleteTopicsRequest){.topics = {twice, 2}}, &resp, 6);
     CHECK_EQ(resp.responses.n, 1);
@@ -361,24 +347,17 @@ TEST(controller, partitions_only_grow)
 {
     static const int counts[] = {3, 2, 7};
     static const enum err want[] = {E_INVALID_PARTITIONS, E_INVALID_PARTITIONS, E_OK};
-    struct CreateTopicsRequest req;
     struct ctl_world w;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    req = create_one(&w, "t", 3, 1);
-    CHECK_EQ(created(&w, &req)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "t", 3, 1)->error_code, 0);
     for (int i = 0; i < 3; i++) {
-        struct CreatePartitionsRequest grow;
+        const void *grow = BUILD_REQUEST(&w.arena, CreatePartitions, .topic = "t", .partitions = counts[i]);
         struct CreatePartitionsResponse resp;
 
-        proto_defaults(&CreatePartitionsRequest_type, &grow);
         proto_defaults(&CreatePartitionsResponse_type, &resp);
-        PROTO_ARRAY_NEW(&w.arena, CreatePartitionsRequest_CreatePartitionsTopic, grow.topics, 1);
-        grow.topics.v[0].name = SLICE("t");
-        grow.topics.v[0].count = counts[i];
-        grow.topics.v[0].assignments.n = -1;
-        ctl_world_call(&w, decide_create_partitions, &grow, &resp, 3);
+        ctl_world_call(&w, decide_create_partitions, grow, &resp, 3);
         CHECK_EQ(resp.results.v[0].error_code, err_wire(want[i]));
     }
     CHECK_EQ(image_topic_by_name(ctl_image(w.c), SLICE("t"))->partitions.count, 7);
@@ -405,27 +384,19 @@ static const struct alter ALTERS[] = {
 /* IncrementalAlterConfigs applies SET, DELETE, APPEND and SUBTRACT, and refuses invalid changes. */
 TEST_EACH(controller, incremental_alter, ALTERS)
 {
-    struct IncrementalAlterConfigsRequest alter;
+    struct IncrementalAlterConfigsRequest *alter;
     struct IncrementalAlterConfigsResponse resp;
-    struct CreateTopicsRequest req;
     struct ctl_world w;
     struct slice got;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    req = create_one(&w, "t", 1, 1);
-    CHECK_EQ(created(&w, &req)->error_code, 0);
-    proto_defaults(&IncrementalAlterConfigsRequest_type, &alter);
+    CHECK_EQ(ctl_world_topic(&w, "t", 1, 1)->error_code, 0);
     proto_defaults(&IncrementalAlterConfigsResponse_type, &resp);
-    PROTO_ARRAY_NEW(&w.arena, IncrementalAlterConfigsRequest_AlterConfigsResource, alter.resources, 1);
-    alter.resources.v[0].resource_type = CONFIG_TOPIC;
-    alter.resources.v[0].resource_name = SLICE("t");
-    PROTO_ARRAY_NEW(&w.arena, IncrementalAlterConfigsRequest_AlterableConfig, alter.resources.v[0].configs,
-                    1);
-    alter.resources.v[0].configs.v[0].name = SLICE(row->name);
-    alter.resources.v[0].configs.v[0].config_operation = row->op;
-    alter.resources.v[0].configs.v[0].value = row->value ? SLICE(row->value) : SLICE_NULL;
-    ctl_world_call(&w, decide_incremental_alter_configs, &alter, &resp, 1);
+    alter = BUILD_REQUEST(&w.arena, IncrementalAlterConfigs, .type = CONFIG_TOPIC, .resource = "t",
+                          .name = row->name, .value = row->value);
+    alter->resources.v[0].configs.v[0].config_operation = row->op;
+    ctl_world_call(&w, decide_incremental_alter_configs, alter, &resp, 1);
     CHECK_EQ(resp.responses.v[0].error_code, err_wire(row->err));
     got = image_config(ctl_image(w.c), CONFIG_TOPIC, SLICE("t"), "cleanup.policy");
     CHECK((got.p != NULL) == (row->want != NULL));
@@ -443,24 +414,19 @@ static const struct long_name LONG_NAMES[] = {{INT16_MAX, E_OK}, {INT16_MAX + 1,
 /* A resource name that is too long for a record is refused. Such a record would stop every node that replays it. */
 TEST_EACH(controller, a_resource_with_a_long_name, LONG_NAMES)
 {
-    struct IncrementalAlterConfigsRequest alter;
     struct IncrementalAlterConfigsResponse resp;
     struct ctl_world w;
-    uint8_t *name;
+    char *name;
 
     ctl_world_start(&w);
-    name = arena_alloc(&w.arena, row->len);
+    name = arena_alloc(&w.arena, row->len + 1);
     memset(name, 'g', row->len);
-    proto_defaults(&IncrementalAlterConfigsRequest_type, &alter);
     proto_defaults(&IncrementalAlterConfigsResponse_type, &resp);
-    PROTO_ARRAY_NEW(&w.arena, IncrementalAlterConfigsRequest_AlterConfigsResource, alter.resources, 1);
-    alter.resources.v[0].resource_type = CONFIG_GROUP;
-    alter.resources.v[0].resource_name = slice_of(name, row->len);
-    PROTO_ARRAY_NEW(&w.arena, IncrementalAlterConfigsRequest_AlterableConfig, alter.resources.v[0].configs,
-                    1);
-    alter.resources.v[0].configs.v[0].name = SLICE("cleanup.policy"); /* the test's rules know no other */
-    alter.resources.v[0].configs.v[0].value = SLICE("compact");
-    ctl_world_call(&w, decide_incremental_alter_configs, &alter, &resp, 1);
+    /* The test's rules know no setting but cleanup.policy. */
+    ctl_world_call(&w, decide_incremental_alter_configs,
+                   BUILD_REQUEST(&w.arena, IncrementalAlterConfigs, .type = CONFIG_GROUP, .resource = name,
+                                 .name = "cleanup.policy", .value = "compact"),
+                   &resp, 1);
     CHECK_EQ(resp.responses.v[0].error_code, err_wire(row->err));
     CHECK((image_config(ctl_image(w.c), CONFIG_GROUP, slice_of(name, row->len), "cleanup.policy").p !=
            NULL) == (row->err == E_OK));
@@ -470,13 +436,11 @@ TEST_EACH(controller, a_resource_with_a_long_name, LONG_NAMES)
 /* AlterConfigs sets the settings that it names, and removes all others of the resource. */
 TEST(controller, legacy_alter_replaces_all)
 {
-    struct CreateTopicsRequest req;
     struct ctl_world w;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    req = create_one(&w, "t", 1, 1);
-    CHECK_EQ(created(&w, &req)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "t", 1, 1)->error_code, 0);
     for (int i = 0; i < 2; i++) {
         struct AlterConfigsRequest alter;
         struct AlterConfigsResponse resp;
@@ -531,14 +495,12 @@ static void new_incarnation(int behind, bool has_read_metadata, bool kept)
     struct BrokerHeartbeatRequest beat;
     struct broker_heartbeat beats = {.request = &beat, .lowest_offset = INT64_MAX};
     struct BrokerHeartbeatResponse beat_resp;
-    struct CreateTopicsRequest req;
     struct ctl_world w;
     int64_t epoch, before;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    req = create_one(&w, "t", 2, 1);
-    CHECK_EQ(created(&w, &req)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "t", 2, 1)->error_code, 0);
     epoch = image_broker(ctl_image(w.c), 1)->reg.epoch;
     proto_defaults(&BrokerRegistrationRequest_type, &reg);
     proto_defaults(&BrokerRegistrationResponse_type, &resp);

@@ -49,17 +49,11 @@ static void start_three_brokers(struct ctl_world *w)
 /* Creates n topics (t0, t1, …) with one partition each. */
 static void make_topics(struct ctl_world *w, int n)
 {
-    struct CreateTopicsRequest req;
+    const void *req = BUILD_REQUEST(&w->arena, CreateTopics, .topic = "t", .topics = n);
     struct CreateTopicsResponse resp;
 
-    proto_defaults(&CreateTopicsRequest_type, &req);
     proto_defaults(&CreateTopicsResponse_type, &resp);
-    PROTO_ARRAY_NEW(&w->arena, CreateTopicsRequest_CreatableTopic, req.topics, n);
-    for (int i = 0; i < n; i++) {
-        req.topics.v[i].name = SLICE(arena_printf(&w->arena, "t%d", i));
-        req.topics.v[i].num_partitions = req.topics.v[i].replication_factor = 1;
-    }
-    CHECK(call_watched(w, decide_create_topics, &req, &resp, 4) >= 2 * n / (CTL_STEP_MAX + SLACK));
+    CHECK(call_watched(w, decide_create_topics, req, &resp, 4) >= 2 * n / (CTL_STEP_MAX + SLACK));
     CHECK_EQ(ctl_image(w->c)->topics.count, n);
 }
 
@@ -142,20 +136,12 @@ TEST_EACH(decision_steps, many_partitions_are_added_incrementally, GROWTHS)
     enum { FROM = 1, TO = 5001 };
     struct CreatePartitionsRequest req;
     struct CreatePartitionsResponse resp;
-    struct CreateTopicsRequest first;
-    struct CreateTopicsResponse made;
     struct ctl_world w;
     int steps;
 
     start_three_brokers(&w);
-    proto_defaults(&CreateTopicsRequest_type, &first);
-    PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopic, first.topics, 2);
-    for (int i = 0; i < 2; i++) {
-        first.topics.v[i].name = SLICE(i ? "other" : "t");
-        first.topics.v[i].num_partitions = FROM;
-        first.topics.v[i].replication_factor = 2;
-    }
-    ctl_world_call(&w, decide_create_topics, &first, &made, 7);
+    CHECK_EQ(ctl_world_topic(&w, "t", FROM, 2)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "other", FROM, 2)->error_code, 0);
     proto_defaults(&CreatePartitionsRequest_type, &req);
     proto_defaults(&CreatePartitionsResponse_type, &resp);
     req.validate_only = row->validate_only;
@@ -228,10 +214,7 @@ TEST(decision_steps, many_topics_are_deleted)
 TEST(decision_steps, elections_scan_partitions_incrementally)
 {
     enum { N = 9000, SEEN_COST = 4 };
-    struct ElectLeadersRequest elect;
     struct ElectLeadersResponse elected;
-    struct CreateTopicsRequest req;
-    struct CreateTopicsResponse resp;
     struct balance b = {.max = 100, .percent = 10};
     struct balance_done done;
     struct broker_fence f = {.id = 1};
@@ -240,23 +223,15 @@ TEST(decision_steps, elections_scan_partitions_incrementally)
     int away = 0;
 
     start_three_brokers(&w);
-    proto_defaults(&CreateTopicsRequest_type, &req);
-    proto_defaults(&CreateTopicsResponse_type, &resp);
-    PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopic, req.topics, 2);
-    for (int i = 0; i < 2; i++) {
-        req.topics.v[i].name = SLICE(i ? "t" : "a");
-        req.topics.v[i].num_partitions = i ? N : 1;
-        req.topics.v[i].replication_factor = 2;
-    }
-    ctl_world_call(&w, decide_create_topics, &req, &resp, 7);
+    CHECK_EQ(ctl_world_topic(&w, "a", 1, 2)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "t", N, 2)->error_code, 0);
     f.epoch = image_broker(ctl_image(w.c), 1)->reg.epoch;
     ctl_world_call(&w, decide_fence_broker, &f, &fenced, 0);
     for (int i = 0; i < N; i++)
         away += partition_replicas(image_partition(topic(&w, "t"), i)).v[0] == 1;
-    proto_defaults(&ElectLeadersRequest_type, &elect);
     proto_defaults(&ElectLeadersResponse_type, &elected);
-    elect.topic_partitions.n = -1;
-    CHECK(call_watched(&w, decide_elect_leaders, &elect, &elected, 2) > N / SEEN_COST / CTL_STEP_MAX);
+    const void *elect = BUILD_REQUEST(&w.arena, ElectLeaders, .topic = NULL);
+    CHECK(call_watched(&w, decide_elect_leaders, elect, &elected, 2) > N / SEEN_COST / CTL_STEP_MAX);
     CHECK_EQ(elected.replica_election_results.n, 2);
     CHECK(slice_eq(elected.replica_election_results.v[1].topic, SLICE("t")));
     CHECK_EQ(elected.replica_election_results.v[1].partition_result.n, away);

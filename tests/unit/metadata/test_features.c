@@ -238,20 +238,12 @@ static const struct IncrementalAlterConfigsResponse_AlterConfigsResourceResponse
                                                                                       const char *broker,
                                                                                       const char *value)
 {
-    struct IncrementalAlterConfigsRequest req;
+    const void *req = BUILD_REQUEST(&c->w.arena, IncrementalAlterConfigs, .type = CONFIG_BROKER,
+                                    .resource = broker, .name = SETTING_MIN_ISR, .value = value);
     struct IncrementalAlterConfigsResponse *resp = arena_alloc(&c->w.arena, sizeof(*resp));
 
-    proto_defaults(&IncrementalAlterConfigsRequest_type, &req);
     proto_defaults(&IncrementalAlterConfigsResponse_type, resp);
-    PROTO_ARRAY_NEW(&c->w.arena, IncrementalAlterConfigsRequest_AlterConfigsResource, req.resources, 1);
-    req.resources.v[0].resource_type = CONFIG_BROKER;
-    req.resources.v[0].resource_name = SLICE(broker);
-    PROTO_ARRAY_NEW(&c->w.arena, IncrementalAlterConfigsRequest_AlterableConfig, req.resources.v[0].configs,
-                    1);
-    req.resources.v[0].configs.v[0].name = SLICE(SETTING_MIN_ISR);
-    req.resources.v[0].configs.v[0].value = value ? SLICE(value) : SLICE_NULL;
-    req.resources.v[0].configs.v[0].config_operation = value ? 0 : 1;
-    cluster_call(c, decide_incremental_alter_configs, &req, resp, 1);
+    cluster_call(c, decide_incremental_alter_configs, req, resp, 1);
     return &resp->responses.v[0];
 }
 
@@ -407,17 +399,15 @@ TEST_EACH(features, records_fit_the_metadata_version, LEVELS)
 /* cordoned.log.dirs is refused while the metadata can't say which directories are cordoned. */
 TEST(features, cordoning_needs_its_metadata_version)
 {
-    struct IncrementalAlterConfigsRequest_AlterableConfig all = {.name = SLICE(SETTING_CORDONED),
-                                                                 .value = SLICE("*")};
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource broker = {
-        .resource_type = CONFIG_BROKER, .resource_name = SLICE("1"), .configs = {&all, 1}};
     struct IncrementalAlterConfigsResponse out = {0};
     struct cluster c;
 
     cluster_start_at(&c, METADATA_VERSION_CORDONED - 1);
     cluster_join(&c, 1, NULL);
     cluster_call(&c, decide_incremental_alter_configs,
-                 &(struct IncrementalAlterConfigsRequest){.resources = {&broker, 1}}, &out, 1);
+                 BUILD_REQUEST(&c.w.arena, IncrementalAlterConfigs, .type = CONFIG_BROKER, .resource = "1",
+                               .name = SETTING_CORDONED, .value = "*"),
+                 &out, 1);
     CHECK_EQ(out.responses.v[0].error_code, err_wire(E_INVALID_CONFIG));
     CHECK_EQ(cluster_feature(&c, FEATURE_METADATA, METADATA_VERSION_CORDONED, UPGRADE), 0);
     cluster_set(&c, CONFIG_BROKER, "1", SETTING_CORDONED, "*");

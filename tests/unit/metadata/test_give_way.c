@@ -332,13 +332,10 @@ static const char *const NOT_WHOLE[] = {"D", "U"};
 
 static void reassign(struct cluster *c, int32_t *replicas, int n)
 {
-    struct AlterPartitionReassignmentsRequest_ReassignablePartition move = {.replicas = {replicas, n}};
-    struct AlterPartitionReassignmentsRequest_ReassignableTopic topic = {.name = SLICE("t"),
-                                                                         .partitions = {&move, 1}};
-    struct AlterPartitionReassignmentsRequest req = {.allow_replication_factor_change = true,
-                                                     .topics = {&topic, 1}};
+    const void *req =
+        BUILD_REQUEST(&c->w.arena, AlterPartitionReassignments, .topic = "t", .brokers = {replicas, n});
 
-    cluster_call(c, decide_alter_reassignments, &req, &(struct AlterPartitionReassignmentsResponse){0}, 1);
+    cluster_call(c, decide_alter_reassignments, req, &(struct AlterPartitionReassignmentsResponse){0}, 1);
 }
 
 /* A reassignment removes no replica while one of the two that stay is damaged or unverified. It ends when that is over. */

@@ -9,9 +9,8 @@
 /* Submits a topic of more partitions than a batch can hold. */
 static void submit_large(struct ctl_world *w, struct ctl_call *call, struct CreateTopicsResponse *resp)
 {
-    struct CreateTopicsRequest *req = arena_alloc(&w->arena, sizeof(*req));
+    const void *req = BUILD_REQUEST(&w->arena, CreateTopics, .topic = "t", .partitions = 10000);
 
-    *req = create_one(w, "t", 10000, 1);
     proto_defaults(&CreateTopicsResponse_type, resp);
     ctl_world_submit(w, call, decide_create_topics, req, resp, 7);
     ctl_world_turns(w);
@@ -48,8 +47,6 @@ TEST(controller, large_topic_is_a_transaction)
  * created again. */
 TEST(controller, new_leader_aborts_an_open_transaction)
 {
-    const struct CreateTopicsResponse_CreatableTopicResult *made;
-    struct CreateTopicsRequest again;
     struct CreateTopicsResponse resp;
     struct ctl_call call;
     struct ctl_world w;
@@ -65,9 +62,7 @@ TEST(controller, new_leader_aborts_an_open_transaction)
     w.n_proposed = 0;
     CHECK(call.done && call.err == E_NOT_CONTROLLER);
     ctl_become_leader(w.c, 9, ctl_tip(w.c)->offset + 2); /* after the new leader's barrier record */
-    again = create_one(&w, "t", 2, 1);
-    made = created(&w, &again);
-    CHECK_EQ(made->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "t", 2, 1)->error_code, 0);
     CHECK(!ctl_in_transaction(w.c));
     CHECK_EQ(ctl_image(w.c)->n_partitions, 2);
     ctl_world_stop(&w);
@@ -78,7 +73,6 @@ TEST(controller, new_leader_aborts_an_open_transaction)
 TEST(controller, a_request_that_exceeds_its_memory_is_undone)
 {
     struct allowance allowance = {0};
-    struct CreateTopicsRequest again;
     struct CreateTopicsResponse resp;
     struct ctl_call call;
     struct ctl_world w;
@@ -95,31 +89,23 @@ TEST(controller, a_request_that_exceeds_its_memory_is_undone)
     CHECK(call.done && call.err == E_NOMEM);
     CHECK(!ctl_in_transaction(w.c));
     CHECK_EQ(ctl_image(w.c)->n_partitions, 0);
-    again = create_one(&w, "t", 2, 1);
-    CHECK_EQ(created(&w, &again)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "t", 2, 1)->error_code, 0);
     ctl_world_stop(&w);
 }
 
 /* CreatePartitions uses a metadata transaction if the new partitions don't fit into one batch. */
 TEST(controller, adding_many_partitions_is_a_transaction)
 {
-    struct CreatePartitionsRequest req;
     struct CreatePartitionsResponse resp;
-    struct CreateTopicsRequest first;
     struct ctl_call call;
     struct ctl_world w;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    first = create_one(&w, "t", 2, 1);
-    CHECK_EQ(created(&w, &first)->error_code, 0);
-    proto_defaults(&CreatePartitionsRequest_type, &req);
+    CHECK_EQ(ctl_world_topic(&w, "t", 2, 1)->error_code, 0);
     proto_defaults(&CreatePartitionsResponse_type, &resp);
-    PROTO_ARRAY_NEW(&w.arena, CreatePartitionsRequest_CreatePartitionsTopic, req.topics, 1);
-    req.topics.v[0].name = SLICE("t");
-    req.topics.v[0].count = 3000;
-    req.topics.v[0].assignments.n = -1;
-    ctl_world_submit(&w, &call, decide_create_partitions, &req, &resp, 3);
+    ctl_world_submit(&w, &call, decide_create_partitions,
+                     BUILD_REQUEST(&w.arena, CreatePartitions, .topic = "t", .partitions = 3000), &resp, 3);
     for (ctl_world_turns(&w); w.n_proposed; ctl_world_turns(&w)) {
         CHECK_EQ(ctl_image(w.c)->n_partitions, 2);
         ctl_world_commit(&w);
@@ -218,7 +204,6 @@ TEST(controller, large_values_go_in_batches_of_bounded_size)
 TEST(controller, a_topic_with_large_values_goes_in_batches_of_bounded_size)
 {
     enum { SETTINGS = 200, VALUE = 30000 };
-    struct CreateTopicsRequest req;
     struct CreateTopicsResponse resp;
     struct ctl_world w;
     struct ctl_call call;
@@ -227,17 +212,14 @@ TEST(controller, a_topic_with_large_values_goes_in_batches_of_bounded_size)
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    value = arena_alloc(&w.arena, VALUE);
+    value = arena_alloc(&w.arena, VALUE + 1);
     memset(value, 'v', VALUE);
-    req = create_one(&w, "t", 1, 1);
-    PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopicConfig, req.topics.v[0].configs, SETTINGS);
-    for (int i = 0; i < SETTINGS; i++) {
-        req.topics.v[0].configs.v[i].name = SLICE(arena_printf(&w.arena, "s%d", i));
-        req.topics.v[0].configs.v[i].value = slice_of(value, VALUE);
-    }
+    struct CreateTopicsRequest *req = BUILD_REQUEST(&w.arena, CreateTopics, .topic = "t");
+    for (int i = 0; i < SETTINGS; i++)
+        add_topic_setting(&w.arena, req, arena_printf(&w.arena, "s%d", i), value);
     w.largest = 0;
     proto_defaults(&CreateTopicsResponse_type, &resp);
-    ctl_world_submit(&w, &call, decide_create_topics, &req, &resp, 7);
+    ctl_world_submit(&w, &call, decide_create_topics, req, &resp, 7);
     for (ctl_world_turns(&w); w.n_proposed; ctl_world_turns(&w)) {
         CHECK_EQ(ctl_image(w.c)->topics.count, 0);
         ctl_world_commit(&w);
@@ -288,7 +270,6 @@ TEST(controller, atomic_records_go_in_batches_of_bounded_size)
 TEST(controller, a_large_request_is_processed_incrementally)
 {
     enum { TOPICS = 3000 };
-    struct CreateTopicsRequest req;
     struct CreateTopicsResponse resp;
     struct ctl_world w;
     struct ctl_call call;
@@ -297,15 +278,11 @@ TEST(controller, a_large_request_is_processed_incrementally)
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
     before = ctl_tip(w.c)->offset;
-    proto_defaults(&CreateTopicsRequest_type, &req);
     proto_defaults(&CreateTopicsResponse_type, &resp);
-    PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopic, req.topics, TOPICS);
-    for (int i = 0; i < TOPICS; i++) { /* the last name duplicates the first */
-        req.topics.v[i].name = SLICE(arena_printf(&w.arena, "t%d", i == TOPICS - 1 ? 0 : i));
-        req.topics.v[i].num_partitions = 2;
-        req.topics.v[i].replication_factor = 1;
-    }
-    ctl_world_submit(&w, &call, decide_create_topics, &req, &resp, 4);
+    struct CreateTopicsRequest *req =
+        BUILD_REQUEST(&w.arena, CreateTopics, .topic = "t", .topics = TOPICS, .partitions = 2);
+    req->topics.v[TOPICS - 1].name = req->topics.v[0].name;
+    ctl_world_submit(&w, &call, decide_create_topics, req, &resp, 4);
     for (int64_t offset = before, turns = 0; !call.done; turns++) {
         bool more = ctl_decide_waiting(w.c, 0);
         int64_t wrote = ctl_tip(w.c)->offset - offset;
@@ -326,22 +303,15 @@ TEST(controller, a_large_request_is_processed_incrementally)
  * nothing leaks. */
 TEST(controller, leadership_is_lost_during_a_large_request)
 {
-    struct CreateTopicsRequest req;
     struct CreateTopicsResponse resp;
     struct ctl_world w;
     struct ctl_call call;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
-    proto_defaults(&CreateTopicsRequest_type, &req);
     proto_defaults(&CreateTopicsResponse_type, &resp);
-    PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopic, req.topics, 2000);
-    for (int i = 0; i < req.topics.n; i++) {
-        req.topics.v[i].name = SLICE(arena_printf(&w.arena, "t%d", i));
-        req.topics.v[i].num_partitions = 1;
-        req.topics.v[i].replication_factor = 1;
-    }
-    ctl_world_submit(&w, &call, decide_create_topics, &req, &resp, 4);
+    const void *req = BUILD_REQUEST(&w.arena, CreateTopics, .topic = "t", .topics = 2000);
+    ctl_world_submit(&w, &call, decide_create_topics, req, &resp, 4);
     CHECK(ctl_decide_waiting(w.c, 0) && !call.done);
     ctl_on_leadership_lost(w.c);
     CHECK(call.done && call.err == E_NOT_CONTROLLER);

@@ -114,20 +114,13 @@ static void (*work)(struct ctl_world *w, int n);
 
 static clock_t time_of_work(int n)
 {
-    struct CreateTopicsRequest req;
-    struct CreateTopicsResponse resp;
     struct ctl_world w;
     clock_t from;
 
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
     w.rules.check_all = accept_all;
-    proto_defaults(&CreateTopicsRequest_type, &req);
-    proto_defaults(&CreateTopicsResponse_type, &resp);
-    PROTO_ARRAY_NEW(&w.arena, CreateTopicsRequest_CreatableTopic, req.topics, 1);
-    req.topics.v[0].name = SLICE("t");
-    req.topics.v[0].num_partitions = req.topics.v[0].replication_factor = -1;
-    ctl_world_call(&w, decide_create_topics, &req, &resp, 7);
+    (void)ctl_world_topic(&w, "t", -1, -1);
     from = clock();
     work(&w, n);
     from = clock() - from;

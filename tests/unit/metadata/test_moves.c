@@ -23,20 +23,14 @@ static void start_six_brokers(struct cluster *c)
 static const struct AlterPartitionReassignmentsResponse_ReassignablePartitionResponse *reassign(
     struct cluster *c, const char *topic, int32_t index, int n, const int32_t *to, bool any_factor)
 {
-    struct AlterPartitionReassignmentsRequest req;
+    struct AlterPartitionReassignmentsRequest *req = BUILD_REQUEST(
+        &c->w.arena, AlterPartitionReassignments, .topic = topic, .partition = index, .brokers = {to, n});
     struct AlterPartitionReassignmentsResponse *resp = arena_alloc(&c->w.arena, sizeof(*resp));
 
-    proto_defaults(&AlterPartitionReassignmentsRequest_type, &req);
     proto_defaults(&AlterPartitionReassignmentsResponse_type, resp);
-    req.allow_replication_factor_change = any_factor;
-    PROTO_ARRAY_NEW(&c->w.arena, AlterPartitionReassignmentsRequest_ReassignableTopic, req.topics, 1);
-    req.topics.v[0].name = SLICE(topic);
-    PROTO_ARRAY_NEW(&c->w.arena, AlterPartitionReassignmentsRequest_ReassignablePartition,
-                    req.topics.v[0].partitions, 1);
-    req.topics.v[0].partitions.v[0].partition_index = index;
-    req.topics.v[0].partitions.v[0].replicas.v = (int32_t *)to;
-    req.topics.v[0].partitions.v[0].replicas.n = n;
-    cluster_call(c, decide_alter_reassignments, &req, resp, 1);
+    req->allow_replication_factor_change = any_factor;
+    req->topics.v[0].partitions.v[0].replicas.n = n; /* an empty list isn't null */
+    cluster_call(c, decide_alter_reassignments, req, resp, 1);
     CHECK_EQ(resp->error_code, 0);
     return &resp->responses.v[0].partitions.v[0];
 }
@@ -305,8 +299,7 @@ TEST(moves, an_unclean_election_completes_the_reassignment)
     cluster_place(&c, "u", 1, from);
     CHECK(cluster_fence(&c, 1));
     CHECK_EQ(reassign(&c, "u", 0, 1, to, true)->error_code, 0);
-    cluster_call(&c, decide_elect_leaders,
-                 &(struct ElectLeadersRequest){.election_type = 1, .topic_partitions.n = -1},
+    cluster_call(&c, decide_elect_leaders, BUILD_REQUEST(&c.w.arena, ElectLeaders, .is_unclean = true),
                  &(struct ElectLeadersResponse){0}, 2);
     CHECK_EQ(cluster_part(&c, "u", 0)->leader, 4);
     CHECK_EQ(count_reassignments(&c), 0);

@@ -268,17 +268,13 @@ TEST(change, alter_partition_refuses_stale_broker_and_unknown_topic)
 
 static int16_t request_election(struct cluster *c, const char *topic, int32_t index, int type)
 {
-    struct ElectLeadersRequest req;
+    struct ElectLeadersRequest *req =
+        BUILD_REQUEST(&c->w.arena, ElectLeaders, .topic = topic, .partition = index);
     struct ElectLeadersResponse *resp = arena_alloc(&c->w.arena, sizeof(*resp));
 
-    proto_defaults(&ElectLeadersRequest_type, &req);
     proto_defaults(&ElectLeadersResponse_type, resp);
-    req.election_type = (int8_t)type;
-    PROTO_ARRAY_NEW(&c->w.arena, ElectLeadersRequest_TopicPartitions, req.topic_partitions, 1);
-    req.topic_partitions.v[0].topic = SLICE(topic);
-    req.topic_partitions.v[0].partitions.v = &index;
-    req.topic_partitions.v[0].partitions.n = 1;
-    cluster_call(c, decide_elect_leaders, &req, resp, 2);
+    req->election_type = (int8_t)type;
+    cluster_call(c, decide_elect_leaders, req, resp, 2);
     return resp->replica_election_results.v[0].partition_result.v[0].error_code;
 }
 

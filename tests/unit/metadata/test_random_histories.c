@@ -146,16 +146,13 @@ static void do_create(struct scenario *s)
 static void do_delete(struct scenario *s)
 {
     const struct image_topic *t = any_topic(s);
-    struct DeleteTopicsRequest req;
     struct DeleteTopicsResponse resp;
 
     if (!t)
         return;
-    proto_defaults(&DeleteTopicsRequest_type, &req);
     proto_defaults(&DeleteTopicsResponse_type, &resp);
-    PROTO_ARRAY_NEW(&s->c.w.arena, DeleteTopicsRequest_DeleteTopicState, req.topics, 1);
-    req.topics.v[0].topic_id = t->id;
-    cluster_call(&s->c, decide_delete_topics, &req, &resp, 6);
+    cluster_call(&s->c, decide_delete_topics, BUILD_REQUEST(&s->c.w.arena, DeleteTopics, .topic_id = t->id),
+                 &resp, 6);
 }
 
 /* A leader sends AlterPartition, sometimes with a stale epoch. */
@@ -197,14 +194,11 @@ static void do_alter(struct scenario *s)
 
 static void do_elect(struct scenario *s)
 {
-    struct ElectLeadersRequest req;
+    const void *req = BUILD_REQUEST(&s->c.w.arena, ElectLeaders, .is_unclean = test_random_below(&s->r, 2));
     struct ElectLeadersResponse resp;
 
-    proto_defaults(&ElectLeadersRequest_type, &req);
     proto_defaults(&ElectLeadersResponse_type, &resp);
-    req.election_type = (int8_t)test_random_below(&s->r, 2);
-    req.topic_partitions.n = -1;
-    cluster_call(&s->c, decide_elect_leaders, &req, &resp, 2);
+    cluster_call(&s->c, decide_elect_leaders, req, &resp, 2);
 }
 
 static void do_balance(struct scenario *s)

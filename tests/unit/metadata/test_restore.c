@@ -1,7 +1,6 @@
 /* The controller's part of `weir restore`. */
 #include "meta_world.h"
 #include "proto/restore_codes.h"
-#include "proto/schema/CreateTopics.h"
 #include "proto/schema/RestoreMetadata.h"
 #include <math.h>
 
@@ -14,13 +13,12 @@ static int fill(struct ctl_world *w, bool restores)
             .name = SLICE(name), .num_partitions = 1, .replication_factor = 1};
         const struct RestoreMetadataRequest in = {
             .point = SLICE("p"), .action = RESTORE_CREATE, .topics = {&topic, 1}};
-        const struct CreateTopicsRequest plain = create_one(w, name, 1, 1);
         struct RestoreMetadataResponse out = {0};
 
         CHECK(n < 10000);
         if (restores)
             ctl_world_call(w, decide_restore, &in, &out, 0);
-        if (restores ? out.topics.v[0].refusal.p != NULL : created(w, &plain)->error_code)
+        if (restores ? out.topics.v[0].refusal.p != NULL : ctl_world_topic(w, name, 1, 1)->error_code)
             return n;
     }
 }

@@ -1,7 +1,6 @@
 /* AlterTier, and the settings of tiered topics. Broker 1 leads all partitions of the topic t. */
 #include "metadata/kinds/tiers.h"
 #include "proto/schema/AlterTier.h"
-#include "proto/schema/CreateTopics.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/UpdateFeatures.h"
 #include "tests/unit/metadata/meta_world.h"
@@ -11,14 +10,11 @@ typedef struct AlterTierRequest_Change change;
 
 static enum err set_level(struct ctl_world *w, int16_t level)
 {
-    struct UpdateFeaturesRequest_FeatureUpdateKey update = {.feature = SLICE(FEATURE_WEIR),
-                                                            .max_version_level = level,
-                                                            .upgrade_type =
-                                                                level == WEIR_VERSION_TIERS ? 1 : 3};
+    const void *in = BUILD_REQUEST(&w->arena, UpdateFeatures, .feature = FEATURE_WEIR, .level = level,
+                                   .upgrade_type = level == WEIR_VERSION_TIERS ? 1 : 3);
     struct UpdateFeaturesResponse out = {0};
 
-    ctl_world_call(w, decide_update_features,
-                   &(struct UpdateFeaturesRequest){.feature_updates = {&update, 1}}, &out, 2);
+    ctl_world_call(w, decide_update_features, in, &out, 2);
     return err_of_wire(out.error_code);
 }
 
@@ -26,16 +22,12 @@ static enum err set_level(struct ctl_world *w, int16_t level)
 static const char *set(struct ctl_world *w, const char *name, const char *value)
 {
     const bool is_default = strncmp(name, "log.", 4) == 0;
-    struct IncrementalAlterConfigsRequest_AlterableConfig c = {
-        .name = SLICE(name), .value = value ? SLICE(value) : SLICE_NULL, .config_operation = !value};
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource r = {
-        .resource_type = is_default ? CONFIG_BROKER : CONFIG_TOPIC,
-        .resource_name = SLICE(is_default ? "" : "t"),
-        .configs = {&c, 1}};
+    const void *in =
+        BUILD_REQUEST(&w->arena, IncrementalAlterConfigs, .type = is_default ? CONFIG_BROKER : CONFIG_TOPIC,
+                      .resource = is_default ? "" : "t", .name = name, .value = value);
     struct IncrementalAlterConfigsResponse out = {0};
 
-    ctl_world_call(w, decide_incremental_alter_configs,
-                   &(struct IncrementalAlterConfigsRequest){.resources = {&r, 1}}, &out, 1);
+    ctl_world_call(w, decide_incremental_alter_configs, in, &out, 1);
     return out.responses.v->error_code ? arena_str(&w->arena, out.responses.v->error_message) : "";
 }
 
@@ -43,8 +35,7 @@ static void start_untiered(struct ctl_world *w, int partitions)
 {
     ctl_world_start(w);
     ctl_world_broker(w, LEADER, NULL);
-    const struct CreateTopicsRequest create = create_one(w, "t", partitions, 1);
-    CHECK_EQ(created(w, &create)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(w, "t", partitions, 1)->error_code, 0);
 }
 
 static void start(struct ctl_world *w, int partitions)

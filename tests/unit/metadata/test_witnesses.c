@@ -164,18 +164,15 @@ TEST(witnesses, an_elected_replica_becomes_a_witness_by_its_first_proposal)
 /* A reassignment keeps the witnesses until the leader is one itself. */
 TEST(witnesses, a_move_leaves_a_witness)
 {
-    struct AlterPartitionReassignmentsRequest_ReassignablePartition part = {
-        .replicas = {.v = &(int32_t){3}, .n = 1}};
-    struct AlterPartitionReassignmentsRequest_ReassignableTopic topic = {.name = SLICE("t"),
-                                                                         .partitions = {.v = &part, .n = 1}};
-    const struct AlterPartitionReassignmentsRequest move = {.allow_replication_factor_change = true,
-                                                            .topics = {.v = &topic, .n = 1}};
     struct cluster c;
 
     start(&c, "2");
     wait_for_broker_2(&c);
     return_with(&c, 2, 5);
-    cluster_call(&c, decide_alter_reassignments, &move, &(struct AlterPartitionReassignmentsResponse){0}, 1);
+    cluster_call(
+        &c, decide_alter_reassignments,
+        BUILD_REQUEST(&c.w.arena, AlterPartitionReassignments, .topic = "t", .brokers = {&(int32_t){3}, 1}),
+        &(struct AlterPartitionReassignmentsResponse){0}, 1);
     CHECK_EQ(cluster_part(&c, "t", 0)->replicas.n, 3);
     CHECK_OK(cluster_propose(&c, "3"));
     CHECK_EQ(cluster_part(&c, "t", 0)->replicas.n, 1);
@@ -266,8 +263,7 @@ TEST(witnesses, an_unclean_election_takes_the_best_log)
 
     start(&c, "2");
     wait_for_broker_2(&c);
-    cluster_call(&c, decide_elect_leaders,
-                 &(struct ElectLeadersRequest){.election_type = 1, .topic_partitions.n = -1},
+    cluster_call(&c, decide_elect_leaders, BUILD_REQUEST(&c.w.arena, ElectLeaders, .is_unclean = true),
                  &(struct ElectLeadersResponse){0}, 2);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E2 recovering");
     cluster_stop(&c);

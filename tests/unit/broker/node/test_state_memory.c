@@ -4,9 +4,6 @@
 #include "proto/schema/AlterConfigs.h"
 #include "proto/schema/AlterUserScramCredentials.h"
 #include "proto/schema/CreateAcls.h"
-#include "proto/schema/CreatePartitions.h"
-#include "proto/schema/CreateTopics.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/FindCoordinator.h"
 #include "proto/schema/InitProducerId.h"
 #include "proto/schema/OffsetCommit.h"
@@ -232,13 +229,9 @@ TEST(state_memory, regex_matches_stay_within_the_memory_limit)
 
 static int16_t node_add_group(struct node_world *w, int i)
 {
-    struct OffsetCommitRequest *in = node_in(w, 0, API_OffsetCommit);
-    struct arena *a = &w->requests[0].arena;
+    const void *in = WIRE_BUILD(&w->requests[0], OffsetCommit,
+                                .group = long_name(&w->requests[0].arena, i, 30000), .topic = "t");
 
-    in->group_id = SLICE(long_name(a, i, 30000));
-    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions, 1);
     return ((struct OffsetCommitResponse *)node_request(w, 0, 9, in))->topics.v[0].partitions.v[0].error_code;
 }
 
@@ -316,12 +309,8 @@ static void *call_controller(struct ctl_world *w, ctl_decide_fn decide, const vo
 
 static int16_t add_partitions(struct ctl_world *w, int i)
 {
-    struct CreatePartitionsRequest *in = proto_new(&CreatePartitionsRequest_type, &w->arena, 1);
+    const void *in = BUILD_REQUEST(&w->arena, CreatePartitions, .topic = "t", .partitions = 2 + 3 * i);
 
-    PROTO_ARRAY_NEW(&w->arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    in->topics.v[0].count = 2 + 3 * i;
-    in->topics.v[0].assignments.n = -1;
     return CALL_CONTROLLER(w, CreatePartitions, decide_create_partitions, in, 3)->results.v[0].error_code;
 }
 
@@ -392,8 +381,6 @@ static const struct {
  * frees memory for them. */
 TEST_EACH(state_memory, metadata_is_limited, changes)
 {
-    struct DeleteTopicsRequest removal;
-    struct CreateTopicsRequest topic;
     struct ctl_world w;
     int16_t code;
     int n = 0;
@@ -401,18 +388,14 @@ TEST_EACH(state_memory, metadata_is_limited, changes)
     ctl_world_start(&w);
     ctl_world_broker(&w, 1, NULL);
     w.rules.memory_max = LIMIT / 4;
-    topic = create_one(&w, "t", 1, 1);
-    CHECK_EQ(created(&w, &topic)->error_code, 0);
-    topic = create_one(&w, "large", 10, 1);
-    CHECK_EQ(created(&w, &topic)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "t", 1, 1)->error_code, 0);
+    CHECK_EQ(ctl_world_topic(&w, "large", 10, 1)->error_code, 0);
     while (!(code = row->add(&w, n)) && n < 1000)
         n++;
     CHECK_EQ(code, err_wire(E_POLICY_VIOLATION));
     CHECK(n > 5);
-    proto_defaults(&DeleteTopicsRequest_type, &removal);
-    removal.topic_names.v = &topic.topics.v[0].name;
-    removal.topic_names.n = 1;
-    CHECK_EQ(CALL_CONTROLLER(&w, DeleteTopics, decide_delete_topics, &removal, 5)->responses.v[0].error_code,
+    const void *removal = BUILD_REQUEST(&w.arena, DeleteTopics, .topic = "large");
+    CHECK_EQ(CALL_CONTROLLER(&w, DeleteTopics, decide_delete_topics, removal, 6)->responses.v[0].error_code,
              0);
     CHECK_EQ(row->add(&w, n), 0);
     ctl_world_stop(&w);
@@ -420,9 +403,7 @@ TEST_EACH(state_memory, metadata_is_limited, changes)
 
 static int16_t add_topic_named(struct ctl_world *w, const char *name, int partitions)
 {
-    struct CreateTopicsRequest in = create_one(w, name, partitions, 1);
-
-    return created(w, &in)->error_code;
+    return ctl_world_topic(w, name, partitions, 1)->error_code;
 }
 
 static int16_t add_numbered_topic(struct ctl_world *w, int i)

@@ -2,7 +2,6 @@
 #include "broker/control/balancer/round.h"
 #include "proto/schema/DescribeLogDirs.h"
 #include "proto/schema/NodeStatus.h"
-#include "proto/schema/UpdateFeatures.h"
 #include "tests/unit/config/config_world.h"
 #include "tests/unit/metadata/cluster_world.h"
 
@@ -295,13 +294,10 @@ TEST(balancer_round, a_reorder_leaves_the_cluster_at_rest)
 /* A new broker gets no tiered partitions until it can use the bucket. */
 TEST(balancer_round, tiered_topics_wait_for_the_bucket)
 {
-    struct UpdateFeaturesRequest_FeatureUpdateKey tiers = {
-        .feature = SLICE(FEATURE_WEIR), .max_version_level = WEIR_VERSION_TIERS, .upgrade_type = 1};
     struct cluster c;
 
     start(&c, 0);
-    cluster_call(&c, decide_update_features, &(struct UpdateFeaturesRequest){.feature_updates = {&tiers, 1}},
-                 &(struct UpdateFeaturesResponse){0}, 2);
+    CHECK_EQ(cluster_feature(&c, FEATURE_WEIR, WEIR_VERSION_TIERS, 1), 0);
     cluster_set(&c, CONFIG_TOPIC, "t", "remote.storage.enable", "true");
     struct round_input in = input_of(&c);
     CHECK_EQ(round_plan(&c.w.arena, &in).decision.steps.n, 1);

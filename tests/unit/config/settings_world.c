@@ -1,22 +1,5 @@
 #include "tests/unit/config/settings_world.h"
-#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/broker/support/certificates.h"
-
-int16_t node_alter(struct node_world *w, int wire, enum config_resource type, const char *resource,
-                   const char *name, const char *value)
-{
-    struct IncrementalAlterConfigsRequest *in = node_in(w, wire, API_IncrementalAlterConfigs);
-    struct IncrementalAlterConfigsRequest_AlterableConfig change = {.name = SLICE(name),
-                                                                    .value = SLICE(value)};
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource target = {
-        .resource_type = (int8_t)type, .resource_name = SLICE(resource), .configs = {&change, 1}};
-    const struct IncrementalAlterConfigsResponse *out;
-
-    in->resources.v = &target;
-    in->resources.n = 1;
-    out = node_request(w, wire, -1, in);
-    return out->responses.v[0].error_code;
-}
 
 static void put_pem(struct node_world *w, const char *path, const char *first, const char *second)
 {

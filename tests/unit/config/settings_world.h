@@ -2,9 +2,6 @@
 #pragma once
 #include "tests/unit/broker/support/node_world.h"
 
-/* Sets one setting over connection `wire`, and returns the error code. */
-int16_t node_alter(struct node_world *w, int wire, enum config_resource type, const char *resource,
-                   const char *name, const char *value);
 /* Restarts the node with a SASL_SSL listener SECURE, on which brokers log in with GSSAPI. It also has PLAIN. The files /a.pem and /b.pem
  * are key stores, and /a.crt, /b.crt and /both.crt trust stores for them. The node uses those of a. */
 void node_add_secure_listener(struct node_world *w);

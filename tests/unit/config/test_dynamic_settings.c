@@ -2,7 +2,6 @@
  * node does that work again, with the same partitions, groups and members. Code that has kept the old value doesn't read the new one.
  * A new row is tested by itself. If only some kind of work needs it, add that to WORK. */
 #include "config/rows.h"
-#include "proto/schema/AlterPartitionReassignments.h"
 #include "proto/schema/AlterReplicaLogDirs.h"
 #include "proto/schema/ConsumerGroupHeartbeat.h"
 #include "proto/schema/FindCoordinator.h"
@@ -10,7 +9,6 @@
 #include "proto/schema/Scrub.h"
 #include "proto/schema/ShareGroupHeartbeat.h"
 #include "proto/schema/StreamsGroupHeartbeat.h"
-#include "proto/schema/UpdateFeatures.h"
 #include "proto/scrub_codes.h"
 #include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/services/share/share_world.h"
@@ -108,14 +106,9 @@ static void await_periodic_work(struct world *w)
 
 static void reassign(struct world *w, int32_t *brokers, int n)
 {
-    struct AlterPartitionReassignmentsRequest *in = node_in(w->node, 0, API_AlterPartitionReassignments);
-    struct AlterPartitionReassignmentsRequest_ReassignablePartition partition = {.replicas = {brokers, n}};
-    struct AlterPartitionReassignmentsRequest_ReassignableTopic topic = {.name = SLICE("t"),
-                                                                         .partitions = {&partition, 1}};
-
-    in->topics.v = &topic;
-    in->topics.n = 1;
-    (void)node_request(w->node, 0, -1, in);
+    (void)node_request(w->node, 0, -1,
+                       WIRE_BUILD(&w->node->requests[0], AlterPartitionReassignments, .topic = "t",
+                                  .brokers = {brokers, n}));
     node_run(w->node, 2000);
 }
 
@@ -193,15 +186,10 @@ static void produce_for_the_backup(struct world *w)
 
 static void make_tiered(struct world *w)
 {
-    struct UpdateFeaturesRequest_FeatureUpdateKey level = {
-        .feature = SLICE("weir.version"), .max_version_level = 2, .upgrade_type = 1};
-    struct UpdateFeaturesRequest *in;
-
     add_bucket(w);
-    in = node_in(w->node, 0, API_UpdateFeatures);
-    in->feature_updates.v = &level;
-    in->feature_updates.n = 1;
-    (void)node_request(w->node, 0, 2, in);
+    (void)node_request(
+        w->node, 0, 2,
+        WIRE_BUILD(&w->node->requests[0], UpdateFeatures, .feature = "weir.version", .level = 2));
     share_set_for_topic(&w->share, "remote.storage.enable", "true");
     share_set_for_topic(&w->share, "message.timestamp.type", "LogAppendTime");
     share_set_for_topic(&w->share, "retention.ms", "-1");

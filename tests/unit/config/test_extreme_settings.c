@@ -1,7 +1,6 @@
 /* Settings that clients can change, with the most extreme values that are accepted. They are in the metadata, so a value that crashes a
  * broker would crash every broker, and again after each restart. */
 #include "config/config.h"
-#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/broker/support/node_world.h"
 
 static const struct extreme {
@@ -17,19 +16,7 @@ static const struct extreme {
 
 static bool set(struct node_world *w, const struct config_row *row, const char *value)
 {
-    struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
-    struct IncrementalAlterConfigsRequest_AlterableConfig change = {.name = SLICE(row->name),
-                                                                    .value = SLICE(value)};
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource resource = {
-        .resource_type = (int8_t)row->resource,
-        .resource_name = SLICE(row->resource == CONFIG_TOPIC ? "own" : ""),
-        .configs = {&change, 1}};
-    const struct IncrementalAlterConfigsResponse *out;
-
-    in->resources.v = &resource;
-    in->resources.n = 1;
-    out = node_request(w, 0, -1, in);
-    return out->responses.v[0].error_code == 0;
+    return node_alter(w, 0, row->resource, row->resource == CONFIG_TOPIC ? "own" : "", row->name, value) == 0;
 }
 
 static void produce(struct node_world *w, const char *topic)

@@ -192,19 +192,12 @@ TEST(configs_api, lists_resources)
 static struct IncrementalAlterConfigsResponse alter(struct api_world *a, int type, const char *resource,
                                                     const char *name, int op, const char *value)
 {
-    struct IncrementalAlterConfigsRequest_AlterableConfig one = {
-        .name = SLICE(name), .config_operation = (int8_t)op, .value = value ? SLICE(value) : SLICE_NULL};
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource on = {.resource_type = (int8_t)type,
-                                                                     .resource_name = SLICE(resource)};
-    struct IncrementalAlterConfigsRequest in;
+    struct IncrementalAlterConfigsRequest *in = BUILD_REQUEST(
+        &a->arena, IncrementalAlterConfigs, .type = type, .resource = resource, .name = name, .value = value);
     struct IncrementalAlterConfigsResponse out;
 
-    proto_defaults(&IncrementalAlterConfigsRequest_type, &in);
-    on.configs.v = &one;
-    on.configs.n = 1;
-    in.resources.v = &on;
-    in.resources.n = 1;
-    round_trip(a, API_IncrementalAlterConfigs, 0, &in, &IncrementalAlterConfigsResponse_type, &out);
+    in->resources.v[0].configs.v[0].config_operation = (int8_t)op;
+    round_trip(a, API_IncrementalAlterConfigs, 0, in, &IncrementalAlterConfigsResponse_type, &out);
     CHECK_EQ(out.responses.n, 1);
     CHECK(slice_eq(out.responses.v[0].resource_name, SLICE(resource)));
     return out;
@@ -310,25 +303,19 @@ TEST(configs_api, logger_levels_change_at_once)
 /* Each of three brokers accepts a change of its own settings, whichever node is the active controller. */
 TEST(configs_api, any_broker_of_three_changes_its_settings)
 {
-    struct IncrementalAlterConfigsRequest_AlterableConfig one = {
-        .name = SLICE("leader.replication.throttled.rate"), .value = SLICE("1000")};
+    const char *const name = "leader.replication.throttled.rate";
     struct three_nodes w;
 
     three_nodes_init(&w, 1);
     for (int i = 0; i < N; i++) {
-        struct IncrementalAlterConfigsRequest *in = wire_in(&w.requests[i], API_IncrementalAlterConfigs);
-        const struct IncrementalAlterConfigsResponse *out;
-        struct slice id = SLICE(arena_printf(&w.requests[i].arena, "%d", i + 1));
+        const char id[] = {(char)('1' + i), '\0'};
+        const void *in = WIRE_BUILD(&w.requests[i], IncrementalAlterConfigs, .type = CONFIG_BROKER,
+                                    .resource = id, .name = name, .value = "1000");
+        const struct IncrementalAlterConfigsResponse *out = three_nodes_request(&w, i, in);
 
-        PROTO_ARRAY_NEW(&w.requests[i].arena, IncrementalAlterConfigsRequest_AlterConfigsResource,
-                        in->resources, 1);
-        in->resources.v[0] = (struct IncrementalAlterConfigsRequest_AlterConfigsResource){
-            .resource_type = CONFIG_BROKER, .resource_name = id, .configs = {&one, 1}};
-        out = three_nodes_request(&w, i, in);
         CHECK_EQ(out->responses.v[0].error_code, 0);
-        CHECK(slice_eq(image_config(control_image(w.v[i]->node->control), CONFIG_BROKER, id,
-                                    "leader.replication.throttled.rate"),
-                       one.value));
+        CHECK(slice_eq(image_config(control_image(w.v[i]->node->control), CONFIG_BROKER, SLICE(id), name),
+                       SLICE("1000")));
     }
     three_nodes_drop(&w);
 }

@@ -115,14 +115,9 @@ static struct BrokerRegistrationResponse *register_second_broker(struct node_wor
 
 static int16_t create_replicated_topic(struct node_world *w, const char *name)
 {
-    struct CreateTopicsRequest *in = node_in(w, 0, API_CreateTopics);
-    const struct CreateTopicsResponse *out;
+    const struct CreateTopicsResponse *out =
+        node_request(w, 0, 7, WIRE_BUILD(&w->requests[0], CreateTopics, .topic = name, .replicas = 2));
 
-    PROTO_ARRAY_NEW(&w->requests[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(name);
-    in->topics.v[0].num_partitions = 1;
-    in->topics.v[0].replication_factor = 2;
-    out = node_request(w, 0, 7, in);
     return out->topics.v[0].error_code;
 }
 
@@ -216,17 +211,10 @@ TEST(api_quorum, admin_requests_work_on_the_client_listener)
     const struct ListPartitionReassignmentsResponse *moves;
     const struct ElectLeadersResponse *elected;
     const struct UpdateFeaturesResponse *updated;
-    struct ElectLeadersRequest *elect;
-    struct UpdateFeaturesRequest *update;
     struct ListPartitionReassignmentsRequest *list;
 
     CHECK_EQ(node_topic(w, "t", 2, NULL, 0), 0);
-    elect = node_in(w, 0, API_ElectLeaders);
-    PROTO_ARRAY_NEW(&w->requests[0].arena, ElectLeadersRequest_TopicPartitions, elect->topic_partitions, 1);
-    elect->topic_partitions.v[0].topic = SLICE("t");
-    elect->topic_partitions.v[0].partitions.v = arena_alloc(&w->requests[0].arena, sizeof(int32_t));
-    elect->topic_partitions.v[0].partitions.n = 1;
-    elected = node_request(w, 0, 2, elect);
+    elected = node_request(w, 0, 2, WIRE_BUILD(&w->requests[0], ElectLeaders, .topic = "t"));
     CHECK_EQ(elected->replica_election_results.n, 1);
     CHECK_EQ(elected->replica_election_results.v[0].partition_result.v[0].error_code,
              err_wire(E_ELECTION_NOT_NEEDED));
@@ -234,12 +222,9 @@ TEST(api_quorum, admin_requests_work_on_the_client_listener)
     list->topics.n = -1;
     moves = node_request(w, 0, 0, list);
     CHECK(moves->error_code == 0 && moves->topics.n == 0);
-    update = node_in(w, 0, API_UpdateFeatures);
-    PROTO_ARRAY_NEW(&w->requests[0].arena, UpdateFeaturesRequest_FeatureUpdateKey, update->feature_updates,
-                    1);
-    update->feature_updates.v[0].feature = SLICE("eligible.leader.replicas.version");
-    update->feature_updates.v[0].max_version_level = 1;
-    updated = node_request(w, 0, 2, update);
+    updated = node_request(w, 0, 2,
+                           WIRE_BUILD(&w->requests[0], UpdateFeatures,
+                                      .feature = "eligible.leader.replicas.version", .level = 1));
     CHECK_EQ(updated->error_code, 0);
     node_world_drop(w);
 }
@@ -268,16 +253,7 @@ static struct EnvelopeRequest *envelope_of(struct node_world *w, int16_t key, in
 
 static struct EnvelopeRequest *envelope_topic(struct node_world *w, const char *name)
 {
-    struct CreateTopicsRequest create;
-    struct CreateTopicsRequest_CreatableTopic topic;
-
-    proto_defaults(&CreateTopicsRequest_type, &create);
-    proto_defaults(&CreateTopicsRequest_CreatableTopic_type, &topic);
-    topic.name = SLICE(name);
-    topic.num_partitions = topic.replication_factor = 1;
-    create.topics.v = &topic;
-    create.topics.n = 1;
-    return envelope_of(w, API_CreateTopics, 7, &create);
+    return envelope_of(w, API_CreateTopics, 7, WIRE_BUILD(&w->requests[0], CreateTopics, .topic = name));
 }
 
 /* The controller executes the request inside an Envelope, and returns the complete inner response. */

@@ -9,27 +9,12 @@
 enum { VERSION = 12, COLD_AFTER_MS = 60000 };
 enum { CONSUMERS = NODE_WIRES - 1, PRODUCER = CONSUMERS }; /* connections */
 
-static void name_partitions(struct FetchRequest *in, struct arena *a, int n, int64_t offset)
-{
-    struct FetchRequest_FetchTopic *t = &in->topics.v[0];
-
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, t->partitions, n);
-    for (int p = 0; p < n; p++) {
-        t->partitions.v[p].partition = p;
-        t->partitions.v[p].fetch_offset = offset;
-        t->partitions.v[p].log_start_offset = 0;
-        t->partitions.v[p].partition_max_bytes = 1 << 20;
-    }
-}
-
 /* A fetch of t's first n partitions. */
 static struct FetchRequest *fetch_in(struct node_world *w, int i, int n, int64_t offset, int wait_ms,
                                      int min_bytes)
 {
-    struct FetchRequest *in = node_fetch_in(w, i, "t", 0, 0, wait_ms, min_bytes);
-
-    name_partitions(in, &w->requests[i].arena, n, offset);
-    return in;
+    return WIRE_BUILD(&w->requests[i], Fetch, .topic = "t", .partitions = n, .offset = offset,
+                      .max_wait_ms = wait_ms, .min_bytes = min_bytes, .max_bytes = 1 << 20);
 }
 
 static int32_t begin_session(struct node_world *w, int i, int n, int64_t offset)
@@ -259,16 +244,13 @@ TEST(fetch, partitions_are_loaded_a_few_at_a_time)
 /* Broker 2's fetch from node 0, of t's first n partitions. */
 static struct FetchRequest *follower_in(struct three_nodes *w, struct uuid topic, int n, int64_t offset)
 {
-    struct FetchRequest *in = wire_in(&w->requests[0], API_Fetch);
+    struct FetchRequest *in =
+        WIRE_BUILD(&w->requests[0], Fetch, .topic_id = topic, .partitions = n, .offset = offset,
+                   .max_wait_ms = 500, .min_bytes = 1, .follower = 2, .follower_epoch = INT64_MAX);
 
-    in->replica_state.replica_id = 2;
-    in->replica_state.replica_epoch = INT64_MAX;
-    in->max_wait_ms = 500;
-    in->min_bytes = 1;
     in->session_epoch = FETCH_SESSION_INITIAL;
-    PROTO_ARRAY_NEW(&w->requests[0].arena, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = topic;
-    name_partitions(in, &w->requests[0].arena, n, offset);
+    each (partition, in->topics.v[0].partitions)
+        partition->log_start_offset = 0;
     return in;
 }
 
@@ -348,7 +330,6 @@ TEST(fetch, acknowledged_records_stay_readable_below_min_isr)
 {
     struct three_nodes w;
     struct uuid topic;
-    struct FetchRequest *in;
     struct ProduceRequest *record;
     const struct ProduceResponse *produced;
     const struct FetchResponse *out;
@@ -362,11 +343,7 @@ TEST(fetch, acknowledged_records_stay_readable_below_min_isr)
     CHECK_EQ(produced->responses.v[0].partition_responses.v[0].error_code, 0);
     weir_node_stop(w.v[0]);
     CHECK(sim_run(w.sim, weir_node_over, w.v[0], 30000 * NS_PER_MS));
-    in = wire_in(&w.requests[1], API_Fetch);
-    PROTO_ARRAY_NEW(&w.requests[1].arena, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = topic;
-    name_partitions(in, &w.requests[1].arena, 1, 0);
-    out = three_nodes_request(&w, 1, in);
+    out = three_nodes_request(&w, 1, WIRE_BUILD(&w.requests[1], Fetch, .topic_id = topic));
     CHECK_EQ(served(out), 1);
     weir_node_start(w.v[0]);
     three_nodes_run(&w, 5000);

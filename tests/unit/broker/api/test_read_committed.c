@@ -77,10 +77,8 @@ static void end_txn(struct fixture *b, bool commit)
 
 static const void *fetch_in(struct fixture *b, int wire, int64_t offset, bool committed, int wait_ms)
 {
-    struct FetchRequest *in = node_fetch_in(b->w, wire, "t", 0, offset, wait_ms, 1);
-
-    in->isolation_level = committed;
-    return in;
+    return WIRE_BUILD(&b->w->requests[wire], Fetch, .topic = "t", .offset = offset, .max_wait_ms = wait_ms,
+                      .min_bytes = 1, .read_committed = committed);
 }
 
 static const struct FetchResponse_PartitionData *fetched(struct fixture *b, int64_t offset, bool committed)
@@ -101,18 +99,10 @@ static int batch_count(const struct FetchResponse_PartitionData *p)
 
 static int64_t list_offset(struct fixture *b, int64_t timestamp, bool committed)
 {
-    struct ListOffsetsRequest *in = node_in(b->w, 0, API_ListOffsets);
-    struct arena *a = &b->w->requests[0].arena;
-    const struct ListOffsetsResponse *out;
+    const void *in = WIRE_BUILD(&b->w->requests[0], ListOffsets, .topic = "t", .timestamp = timestamp,
+                                .read_committed = committed);
+    const struct ListOffsetsResponse *out = node_request(b->w, 0, 7, in);
 
-    in->replica_id = -1;
-    in->isolation_level = committed;
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].timestamp = timestamp;
-    in->topics.v[0].partitions.v[0].current_leader_epoch = -1;
-    out = node_request(b->w, 0, 7, in);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
     return out->topics.v[0].partitions.v[0].offset;
 }
@@ -178,13 +168,12 @@ TEST(read_committed, a_fetch_is_woken_by_the_end_of_a_transaction)
 TEST(read_committed, a_fetch_waits_until_min_bytes_are_there)
 {
     struct fixture b;
-    struct FetchRequest *in;
     int n = 0;
 
     fixture_init(&b, 3);
-    in = node_fetch_in(b.w, 1, "t", 0, 0, 30000, 1000);
-    in->isolation_level = 1;
-    node_send(b.w, 1, 12, in);
+    node_send(b.w, 1, 12,
+              WIRE_BUILD(&b.w->requests[1], Fetch, .topic = "t", .max_wait_ms = 30000, .min_bytes = 1000,
+                         .read_committed = true));
     for (; !node_has_response(b.w, 1) && n < 100; n++)
         produce_one(&b, false, n);
     CHECK(n >= 12 && n <= 18);
@@ -242,7 +231,6 @@ static void abort_transactions(struct fixture *b, int n)
 TEST(read_committed, a_response_limits_its_aborted_transactions)
 {
     enum { ABORTS = 100, TIMES = 1500 };
-    struct FetchRequest_FetchPartition one;
     const struct FetchResponse *out;
     struct FetchRequest *in;
     struct fixture b;
@@ -250,12 +238,10 @@ TEST(read_committed, a_response_limits_its_aborted_transactions)
 
     fixture_init(&b, 7);
     abort_transactions(&b, ABORTS);
-    in = node_fetch_in(b.w, 0, "t", 0, 0, 0, 1);
-    in->isolation_level = 1;
-    one = in->topics.v[0].partitions.v[0];
-    PROTO_ARRAY_NEW(&b.w->requests[0].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, TIMES);
-    for (int i = 0; i < TIMES; i++)
-        in->topics.v[0].partitions.v[i] = one;
+    in = WIRE_BUILD(&b.w->requests[0], Fetch, .topic = "t", .partitions = TIMES, .min_bytes = 1,
+                    .max_bytes = 1 << 20, .read_committed = true);
+    each (partition, in->topics.v[0].partitions)
+        partition->partition = 0;
     out = node_request(b.w, 0, 12, in);
     for (int i = 0; i < TIMES; i++) {
         const struct FetchResponse_PartitionData *p = &out->responses.v[0].partitions.v[i];
@@ -270,14 +256,13 @@ TEST(read_committed, a_response_limits_its_aborted_transactions)
 /* A read_committed fetch whose response already lists many aborted transactions returns at once, without waiting for fetch.min.bytes. */
 TEST(read_committed, many_aborted_transactions_end_a_fetch_early)
 {
-    struct FetchRequest *in;
     struct fixture b;
 
     fixture_init(&b, 8);
     abort_transactions(&b, 40);
-    in = node_fetch_in(b.w, 0, "t", 0, 0, 60000, 1 << 20);
-    in->isolation_level = 1;
-    node_send(b.w, 0, 12, in);
+    node_send(b.w, 0, 12,
+              WIRE_BUILD(&b.w->requests[0], Fetch, .topic = "t", .max_wait_ms = 60000, .min_bytes = 1 << 20,
+                         .read_committed = true));
     CHECK_EQ(node_fetched(node_wait(b.w, 0, 100))->aborted_transactions.n, 40);
     node_world_drop(b.w);
 }

@@ -10,13 +10,9 @@
 static struct MetadataResponse_MetadataResponseTopic *topic_metadata(struct node_world *w, int i, int version,
                                                                      const char *name, bool create)
 {
-    struct MetadataRequest *in = node_in(w, i, API_Metadata);
-    struct MetadataResponse *out;
+    struct MetadataResponse *out = node_request(
+        w, i, version, WIRE_BUILD(&w->requests[i], Metadata, .topic = name, .may_create = create));
 
-    PROTO_ARRAY_NEW(&w->requests[i].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(name);
-    in->allow_auto_topic_creation = create;
-    out = node_request(w, i, version, in);
     CHECK_EQ(out->topics.n, 1);
     return &out->topics.v[0];
 }
@@ -28,30 +24,18 @@ TEST(api_topics, metadata_follows_each_change_at_once)
     char name[8] = "t-a";
 
     for (int i = 0; i < 10; i++, name[2]++) {
-        struct CreatePartitionsRequest *grow;
         struct CreatePartitionsResponse *grown;
-        struct DeleteTopicsRequest *remove;
         struct DeleteTopicsResponse *removed;
         struct uuid id;
 
         CHECK_EQ(node_topic(w, name, 2, NULL, 0), 0);
         id = topic_metadata(w, 0, 13, name, false)->topic_id;
         CHECK(!uuid_is_zero(id));
-        grow = node_in(w, 0, API_CreatePartitions);
-        PROTO_ARRAY_NEW(&w->requests[0].arena, CreatePartitionsRequest_CreatePartitionsTopic, grow->topics,
-                        1);
-        grow->timeout_ms = 1000;
-        grow->topics.v[0].name = SLICE(name);
-        grow->topics.v[0].count = 3;
-        grow->topics.v[0].assignments.n = -1;
-        grown = node_request(w, 0, 3, grow);
+        grown = node_request(w, 0, 3,
+                             WIRE_BUILD(&w->requests[0], CreatePartitions, .topic = name, .partitions = 3));
         CHECK(grown->results.n == 1 && grown->results.v[0].error_code == 0);
         CHECK_EQ(topic_metadata(w, 0, 13, name, false)->partitions.n, 3);
-        remove = node_in(w, 0, API_DeleteTopics);
-        PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, remove->topics, 1);
-        remove->timeout_ms = 1000;
-        remove->topics.v[0].topic_id = id;
-        removed = node_request(w, 0, 6, remove);
+        removed = node_request(w, 0, 6, WIRE_BUILD(&w->requests[0], DeleteTopics, .topic_id = id));
         CHECK(removed->responses.n == 1 && removed->responses.v[0].error_code == 0);
         CHECK(slice_eq(removed->responses.v[0].name, SLICE(name)));
         CHECK_EQ(topic_metadata(w, 0, 13, name, false)->error_code, 3);
@@ -104,15 +88,11 @@ TEST(api_topics, coordinator_topics_have_their_own_settings)
 TEST(api_topics, a_stalled_creation_blocks_no_other_request)
 {
     struct node_world *w = node_world_new(4, 1, NULL, 0);
-    struct MetadataRequest *in;
     struct MetadataResponse *out;
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     sim_disk_stall(w->sim, 1, sim_now(w->sim) + INT64_C(2000000000));
-    in = node_in(w, 0, API_Metadata);
-    PROTO_ARRAY_NEW(&w->requests[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("new");
-    node_send(w, 0, 12, in);
+    node_send(w, 0, 12, WIRE_BUILD(&w->requests[0], Metadata, .topic = "new", .may_create = true));
     CHECK_EQ(topic_metadata(w, 1, 12, "t", true)->error_code, 0);
     CHECK(!node_has_response(w, 0));
     out = node_wait(w, 0, 5000);
@@ -128,18 +108,9 @@ TEST(api_topics, disabled_deletion_is_refused)
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     for (int version = 1; version <= 6; version++) {
-        struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
-        struct DeleteTopicsRequest_DeleteTopicState topic = {.name = SLICE("t")};
-        struct DeleteTopicsResponse *out;
-        if (version < 6) {
-            in->topic_names.v = &topic.name;
-            in->topic_names.n = 1;
-        } else {
-            in->topics.v = &topic;
-            in->topics.n = 1;
-        }
-        in->timeout_ms = 1000;
-        out = node_request(w, 0, version, in);
+        const struct DeleteTopicsResponse *out = node_request(
+            w, 0, version, WIRE_BUILD(&w->requests[0], DeleteTopics, .topic = "t", .version = version));
+
         CHECK_EQ(out->responses.n, 1);
         CHECK_EQ(out->responses.v[0].error_code, version < 3 ? 42 : 73);
     }
@@ -154,14 +125,9 @@ TEST(api_topics, every_create_topics_version_works)
     char name[4] = "t0";
 
     for (int version = 2; version <= 7; version++) {
-        struct CreateTopicsRequest *in = node_in(w, 0, API_CreateTopics);
+        struct CreateTopicsRequest *in = WIRE_BUILD(&w->requests[0], CreateTopics, .topic = "t", .topics = 2);
         struct CreateTopicsResponse *out;
         name[1] = (char)('0' + version);
-        PROTO_ARRAY_NEW(&w->requests[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 2);
-        for (int i = 0; i < 2; i++) {
-            in->topics.v[i].num_partitions = 1;
-            in->topics.v[i].replication_factor = 1;
-        }
         in->topics.v[0].name = SLICE(name);
         in->topics.v[1].name = SLICE("a b");
         out = node_request(w, 0, version, in);

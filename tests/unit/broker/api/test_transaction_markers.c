@@ -149,15 +149,9 @@ TEST(txn_markers, do_not_wait_below_min_insync_replicas)
 /* Creates the topic "r" with one partition and a replica on each node. */
 static void replicated_topic(struct three_nodes *w)
 {
-    struct CreateTopicsRequest *in = wire_in(&w->requests[0], API_CreateTopics);
-    const struct CreateTopicsResponse *out;
+    const struct CreateTopicsResponse *out =
+        three_nodes_request(w, 0, WIRE_BUILD(&w->requests[0], CreateTopics, .topic = "r", .replicas = N));
 
-    in->timeout_ms = 30000;
-    PROTO_ARRAY_NEW(&w->requests[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("r");
-    in->topics.v[0].num_partitions = 1;
-    in->topics.v[0].replication_factor = N;
-    out = three_nodes_request(w, 0, in);
     CHECK_EQ(out->topics.v[0].error_code, 0);
 }
 

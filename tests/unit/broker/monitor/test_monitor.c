@@ -379,21 +379,11 @@ static void commit(struct node_world *w, const char *group, const char *topic, i
     find->key = SLICE(group);
     (void)node_request(w, 0, 3, find);
     for (int tries = 0;; tries++) {
-        struct OffsetCommitRequest *in = node_in(w, 0, API_OffsetCommit);
-        struct OffsetCommitRequest_OffsetCommitRequestTopic t = {.name = SLICE(topic)};
-        const struct OffsetCommitResponse *out;
+        const void *in =
+            WIRE_BUILD(&w->requests[0], OffsetCommit, .group = group, .topic = topic, .partition = first,
+                       .partitions = n, .offset = offset, .metadata = metadata);
+        const struct OffsetCommitResponse *out = node_request(w, 0, 8, in);
 
-        PROTO_ARRAY_NEW(&w->requests[0].arena, OffsetCommitRequest_OffsetCommitRequestPartition, t.partitions,
-                        n);
-        for (int i = 0; i < n; i++) {
-            t.partitions.v[i].partition_index = first + i;
-            t.partitions.v[i].committed_offset = offset;
-            t.partitions.v[i].committed_metadata = metadata;
-        }
-        in->group_id = SLICE(group);
-        in->topics.v = &t;
-        in->topics.n = 1;
-        out = node_request(w, 0, 8, in);
         if (out->topics.v[0].partitions.v[0].error_code == 0)
             return;
         CHECK(tries < 50);

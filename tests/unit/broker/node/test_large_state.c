@@ -205,13 +205,11 @@ static clock_t join_a_consumer_group_with_other_protocols(int n)
 
 static void commit_in_transaction(struct group_world *w, int64_t producer, int times)
 {
-    struct OffsetCommitRequest *in = proto_new(&OffsetCommitRequest_type, &w->arena, 1);
+    struct OffsetCommitRequest *in =
+        BUILD_REQUEST(&w->arena, OffsetCommit, .group = "g", .topic = "t", .partitions = times);
 
-    in->group_id = SLICE("g");
-    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
-                    times);
+    each (partition, in->topics.v[0].partitions)
+        partition->partition_index = 0;
     w->producer = &(struct step_producer){.id = producer};
     CHECK_EQ(GROUP_OUT(group_world_send(w, API_OffsetCommit, 8, in), OffsetCommit)
                  ->topics.v[0]

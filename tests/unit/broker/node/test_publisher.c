@@ -20,8 +20,6 @@ struct creation {
     struct msg go;
     struct control_call call;
     struct arena arena;
-    struct CreateTopicsRequest in;
-    struct CreateTopicsRequest_CreatableTopic topic;
     struct CreateTopicsResponse out;
     struct net_loop *net;
     struct image_check checks[LOOPS_MAX];
@@ -64,18 +62,12 @@ static void create_topic(struct msg *msg)
 {
     struct creation *a = container_of(msg, struct creation, go);
 
-    proto_defaults(&CreateTopicsRequest_type, &a->in);
-    proto_defaults(&CreateTopicsRequest_CreatableTopic_type, &a->topic);
     proto_defaults(&CreateTopicsResponse_type, &a->out);
-    a->topic.name = SLICE(a->name);
-    a->topic.num_partitions = a->topic.replication_factor = 1;
-    a->in.topics.v = &a->topic;
-    a->in.topics.n = 1;
     a->call = (struct control_call){.node = a->net->node,
                                     .back = a->net->loop,
                                     .api_key = API_CreateTopics,
                                     .decide = decide_create_topics,
-                                    .in = &a->in,
+                                    .in = BUILD_REQUEST(&a->arena, CreateTopics, .topic = a->name),
                                     .out = &a->out,
                                     .version = 7,
                                     .arena = &a->arena,

@@ -11,6 +11,7 @@
 #include "proto/schema/Metadata.h"
 #include "tests/unit/broker/support/net_world.h"
 #include "tests/unit/config/config_world.h"
+#include "tests/wire/requests.h"
 
 enum { SELF = 3, LEADER = 5, OTHER = 6, DEAD = 7, SILENT = 8, ACCEPTED = 41 };
 
@@ -509,8 +510,6 @@ TEST(controller_channel, a_version_the_controller_lacks_is_refused)
 {
     const struct DescribeQuorumResponse *quorum;
     const struct CreateTopicsResponse *created;
-    struct CreateTopicsRequest_CreatableTopic topic = {.name = SLICE("t")};
-    struct CreateTopicsRequest create;
     struct DescribeQuorumRequest describe;
     struct caller c;
     struct client_response t;
@@ -519,13 +518,10 @@ TEST(controller_channel, a_version_the_controller_lacks_is_refused)
     c.w->versions = announce_less;
     set_leader(&c, LEADER);
     call_and_wait(&c);
-    proto_defaults(&CreateTopicsRequest_type, &create);
     proto_defaults(&DescribeQuorumRequest_type, &describe);
-    create.topics.v = &topic;
-    create.topics.n = 1;
-    create.timeout_ms = 1000;
+    const void *create = BUILD_REQUEST(&c.arena, CreateTopics, .topic = "t", .timeout_ms = 1000);
     for (int16_t version = 6; version <= 7; version++) {
-        created = request_as_client(&c, &t, API_CreateTopics, version, &create);
+        created = request_as_client(&c, &t, API_CreateTopics, version, create);
         CHECK_EQ(created->topics.n, 1);
         CHECK(slice_eq(created->topics.v[0].name, SLICE("t")));
         CHECK_EQ(created->topics.v[0].error_code, err_wire(E_UNSUPPORTED_VERSION));

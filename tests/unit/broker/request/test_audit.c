@@ -7,7 +7,6 @@
 #include "proto/schema/AlterUserScramCredentials.h"
 #include "proto/schema/CreateAcls.h"
 #include "proto/schema/DeleteTopics.h"
-#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/broker/support/node_world.h"
 
 static const struct authorizer refuses = {.super_users = NULL}, allows = {.super_users = "User:ANONYMOUS"};
@@ -129,35 +128,19 @@ TEST(audit, covers_every_api_that_changes_something)
     end(w);
 }
 
-static void setting_change(struct node_world *w, int8_t type, const char *resource, const char *name,
-                           const char *value)
-{
-    struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
-
-    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
-                    1);
-    in->resources.v[0].resource_type = type;
-    in->resources.v[0].resource_name = SLICE(resource);
-    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterableConfig,
-                    in->resources.v[0].configs, 1);
-    in->resources.v[0].configs.v[0].name = SLICE(name);
-    in->resources.v[0].configs.v[0].value = SLICE(value);
-    (void)node_request(w, 0, -1, in);
-}
-
 /* The audit log names the setting, ACL or user that was changed, and contains no secrets. */
 TEST(audit, records_changes_without_secrets)
 {
     struct node_world *w = begin(&allows);
     struct arena *a = &w->requests[0].arena;
 
-    setting_change(w, CONFIG_TOPIC, "orders", "retention.ms", "1");
+    (void)node_alter(w, 0, CONFIG_TOPIC, "orders", "retention.ms", "1");
     CHECK(logged(
         w,
         "resourceType=TOPIC resourceName=orders configs=[{name=retention.ms configOperation=SET value=1}]"));
-    setting_change(w, CONFIG_BROKER, "1", "listener.name.plaintext.ssl.key.password", "SECRET");
-    setting_change(w, CONFIG_BROKER, "1", "of.a.plugin", "SECRET");
-    setting_change(w, CONFIG_TOPIC, "orders", "sasl.jaas.config", "SECRET");
+    (void)node_alter(w, 0, CONFIG_BROKER, "1", "listener.name.plaintext.ssl.key.password", "SECRET");
+    (void)node_alter(w, 0, CONFIG_BROKER, "1", "of.a.plugin", "SECRET");
+    (void)node_alter(w, 0, CONFIG_TOPIC, "orders", "sasl.jaas.config", "SECRET");
     CHECK_EQ(logged(w, "value=(hidden)"), 3);
 
     struct AlterUserScramCredentialsRequest *users = node_in(w, 0, API_AlterUserScramCredentials);

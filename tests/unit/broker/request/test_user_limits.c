@@ -10,7 +10,6 @@
 #include "proto/schema/DeleteGroups.h"
 #include "proto/schema/DeleteRecords.h"
 #include "proto/schema/Fetch.h"
-#include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/SaslAuthenticate.h"
 #include "proto/schema/SaslHandshake.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -137,17 +136,13 @@ TEST(user_limits, a_payer_gives_no_connection_to_a_full_broker)
 /* Dead letters are written with the rights of the setting's owner. So that must be the user who has logged in. */
 TEST(user_limits, a_payer_doesnt_own_a_setting)
 {
-    const struct slice name = SLICE("errors.deadletterqueue.topic.name");
+    const char *const name = "errors.deadletterqueue.topic.name";
     struct node_world *w = begin_with_service(NULL);
-    struct IncrementalAlterConfigsRequest *in = node_in(w, EVE, API_IncrementalAlterConfigs);
-    struct IncrementalAlterConfigsRequest_AlterableConfig change = {.name = name, .value = SLICE("dlq.t")};
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource group = {
-        .resource_type = CONFIG_GROUP, .resource_name = SLICE("g"), .configs = {&change, 1}};
 
-    *in = (struct IncrementalAlterConfigsRequest){.resources = {&group, 1}};
-    (void)node_request(w, EVE, -1, in);
-    CHECK(slice_eq(image_config_owner(w->whole->node->serving->v[0]->image, CONFIG_GROUP, SLICE("g"), name),
-                   SLICE("eve")));
+    (void)node_alter(w, EVE, CONFIG_GROUP, "g", name, "dlq.t");
+    CHECK(slice_eq(
+        image_config_owner(w->whole->node->serving->v[0]->image, CONFIG_GROUP, SLICE("g"), SLICE(name)),
+        SLICE("eve")));
     node_world_drop(w);
 }
 
@@ -155,17 +150,9 @@ TEST(user_limits, a_payer_doesnt_own_a_setting)
 
 static void send_fetch(struct node_world *w, int i, int wait_ms, int min_bytes)
 {
-    struct FetchRequest *in = node_fetch_in(w, i, "t", 0, 0, wait_ms, min_bytes);
-    const struct FetchRequest_FetchPartition first = in->topics.v[0].partitions.v[0];
-
-    PROTO_ARRAY_NEW(&w->requests[i].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions,
-                    PARTITIONS);
-    for (int p = 0; p < PARTITIONS; p++) {
-        in->topics.v[0].partitions.v[p] = first;
-        in->topics.v[0].partitions.v[p].partition = p;
-    }
-    in->max_bytes = INT32_MAX;
-    node_send(w, i, 12, in);
+    node_send(w, i, 12,
+              WIRE_BUILD(&w->requests[i], Fetch, .topic = "t", .partitions = PARTITIONS,
+                         .max_wait_ms = wait_ms, .min_bytes = min_bytes));
 }
 
 static int count_fetched(struct node_world *w, int i)

@@ -32,17 +32,12 @@ static const void *of_fetch(struct node_world *w, struct arena *a)
 
 static const void *of_list_offsets(struct node_world *w, struct arena *a)
 {
-    REQUEST(ListOffsets);
-    TOPICS(ListOffsetsRequest_ListOffsetsTopic, name);
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
-    return in;
+    return WIRE_BUILD(&w->requests[0], ListOffsets, .topic = "t");
 }
 
 static const void *of_metadata(struct node_world *w, struct arena *a)
 {
-    REQUEST(Metadata);
-    TOPICS(MetadataRequest_MetadataRequestTopic, name);
-    return in;
+    return WIRE_BUILD(&w->requests[0], Metadata, .topic = "t", .may_create = true);
 }
 
 static const void *of_coordinator(struct node_world *w, struct arena *a)
@@ -54,10 +49,7 @@ static const void *of_coordinator(struct node_world *w, struct arena *a)
 
 static const void *of_create(struct node_world *w, struct arena *a)
 {
-    REQUEST(CreateTopics);
-    TOPICS(CreateTopicsRequest_CreatableTopic, name);
-    in->topics.v[0].num_partitions = in->topics.v[0].replication_factor = 1;
-    return in;
+    return WIRE_BUILD(&w->requests[0], CreateTopics, .topic = "t");
 }
 
 static const void *of_delete(struct node_world *w, struct arena *a)
@@ -72,10 +64,7 @@ static const void *of_delete(struct node_world *w, struct arena *a)
 
 static const void *of_delete_records(struct node_world *w, struct arena *a)
 {
-    REQUEST(DeleteRecords);
-    TOPICS(DeleteRecordsRequest_DeleteRecordsTopic, name);
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
-    return in;
+    return WIRE_BUILD(&w->requests[0], DeleteRecords, .topic = "t");
 }
 
 static const void *of_producer_id(struct node_world *w, struct arena *a)
@@ -138,11 +127,7 @@ static const void *of_log_dirs(struct node_world *w, struct arena *a)
 
 static const void *of_grow(struct node_world *w, struct arena *a)
 {
-    REQUEST(CreatePartitions);
-    TOPICS(CreatePartitionsRequest_CreatePartitionsTopic, name);
-    in->topics.v[0].count = 2;
-    in->topics.v[0].assignments.n = -1;
-    return in;
+    return WIRE_BUILD(&w->requests[0], CreatePartitions, .topic = "t", .partitions = 2);
 }
 
 static const void *of_cluster(struct node_world *w, struct arena *a)
@@ -198,10 +183,7 @@ static const void *of_pages(struct node_world *w, struct arena *a)
 
 static const void *of_commit(struct node_world *w, struct arena *a)
 {
-    REQUEST(OffsetCommit);
-    TOPICS(OffsetCommitRequest_OffsetCommitRequestTopic, name);
-    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions, 1);
-    return in;
+    return WIRE_BUILD(&w->requests[0], OffsetCommit, .topic = "t");
 }
 
 static struct slice group = {(uint8_t *)"g", 1};
@@ -719,21 +701,7 @@ TEST(authorize, a_pattern_sees_only_permitted_transactional_ids)
 /* value NULL: deletes the setting. */
 static int16_t broker_setting_change(struct node_world *w, const char *name, const char *value)
 {
-    REQUEST(IncrementalAlterConfigs);
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource *to;
-    const struct IncrementalAlterConfigsResponse *out;
-
-    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
-                    1);
-    to = in->resources.v;
-    to->resource_type = CONFIG_BROKER;
-    to->resource_name = SLICE("1");
-    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterableConfig, to->configs, 1);
-    to->configs.v[0].name = SLICE(name);
-    to->configs.v[0].value = value ? SLICE(value) : SLICE_NULL;
-    to->configs.v[0].config_operation = value == NULL;
-    out = node_request(w, 0, -1, in);
-    return out->responses.v[0].error_code;
+    return node_alter(w, 0, CONFIG_BROKER, "1", name, value);
 }
 
 static int16_t broker_settings_clear(struct node_world *w)

@@ -132,14 +132,7 @@ TEST(quotas, fetch_rate_holds)
 
 static const struct CreateTopicsResponse *create(struct node_world *w, int wire, const char *name)
 {
-    struct CreateTopicsRequest *in = node_in(w, wire, API_CreateTopics);
-
-    PROTO_ARRAY_NEW(&w->requests[wire].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(name);
-    in->topics.v[0].num_partitions = 5;
-    in->topics.v[0].replication_factor = 1;
-    in->timeout_ms = 60000;
-    node_send(w, wire, 7, in);
+    node_send(w, wire, 7, WIRE_BUILD(&w->requests[wire], CreateTopics, .topic = name, .partitions = 5));
     return node_wait(w, wire, 60000);
 }
 
@@ -167,15 +160,13 @@ TEST(quotas, controller_mutations_are_refused_for_a_while)
 TEST(quotas, a_throttled_deletion_deletes_nothing)
 {
     struct node_world *w = node_world_new(1, 1, (const char *[]){"controller.quota.window.num=2"}, 1);
-    struct DeleteTopicsRequest *in = node_in(w, 2, API_DeleteTopics);
     const struct DeleteTopicsResponse *out;
-    struct slice name = SLICE("a");
 
     quota_set(w, "greedy", QUOTA_MUTATIONS, 1);
     w->wires[1].client_id = w->wires[2].client_id = "greedy";
     CHECK_EQ(create(w, 1, "a")->topics.v[0].error_code, 0);
-    *in = (struct DeleteTopicsRequest){.topic_names = {&name, 1}, .timeout_ms = 1000};
-    out = node_request(w, 2, 5, in);
+    out = node_request(
+        w, 2, 5, WIRE_BUILD(&w->requests[2], DeleteTopics, .topic = "a", .timeout_ms = 1000, .version = 5));
     CHECK_EQ(out->responses.n, 1);
     CHECK_EQ(out->responses.v[0].error_code, err_wire(E_THROTTLING_QUOTA_EXCEEDED));
     CHECK_EQ(node_offset(w, "a", 0, -1), 0);

@@ -145,20 +145,9 @@ static const void *wait_for(struct roles_world *w, int i)
 
 static struct FetchRequest_FetchPartition *fetch_in(struct roles_world *w, int i, struct FetchRequest **out)
 {
-    struct FetchRequest *in = wire_in(&w->requests[i], API_Fetch);
-    struct arena *a = &w->requests[i].arena;
-    const struct uuid id = METADATA_TOPIC_ID;
-    struct FetchRequest_FetchPartition *p;
-
-    in->replica_state.replica_id = 7;
-    in->max_wait_ms = 0;
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = id;
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    p = &in->topics.v[0].partitions.v[0];
-    p->partition_max_bytes = 1 << 20;
-    *out = in;
-    return p;
+    *out = WIRE_BUILD(&w->requests[i], Fetch, .topic_id = METADATA_TOPIC_ID, .follower = 7,
+                      .follower_epoch = -1);
+    return &(*out)->topics.v[0].partitions.v[0];
 }
 
 static const struct FetchResponse_PartitionData *fetched(const struct FetchResponse *out)
@@ -181,17 +170,11 @@ static const struct FetchResponse_PartitionData *fetch_all(struct roles_world *w
 /* Writes one metadata record by changing a setting of all brokers. */
 static void write_one(struct roles_world *w, int i, const char *value)
 {
-    struct IncrementalAlterConfigsRequest *in = wire_in(&w->requests[i], API_IncrementalAlterConfigs);
-    struct arena *a = &w->requests[i].arena;
     const struct IncrementalAlterConfigsResponse *out;
 
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = 4;
-    in->resources.v[0].resource_name = SLICE("");
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
-    in->resources.v[0].configs.v[0].name = SLICE("log.retention.ms");
-    in->resources.v[0].configs.v[0].value = SLICE(value);
-    send_request(w, i, in);
+    send_request(w, i,
+                 WIRE_BUILD(&w->requests[i], IncrementalAlterConfigs, .type = CONFIG_BROKER,
+                            .name = "log.retention.ms", .value = value));
     out = wait_for(w, i);
     CHECK(out->responses.n == 1);
     CHECK_EQ(out->responses.v[0].error_code, 0);

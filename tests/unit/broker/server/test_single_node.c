@@ -1,7 +1,4 @@
 /* Tests a complete node, from server_start() to the end of its last loop, on simulated disks and sockets. */
-#include "proto/schema/DeleteRecords.h"
-#include "proto/schema/DeleteTopics.h"
-#include "proto/schema/Fetch.h"
 #include "proto/schema/FindCoordinator.h"
 #include "proto/schema/InitProducerId.h"
 #include "proto/schema/Metadata.h"
@@ -138,20 +135,12 @@ TEST(node, stops_while_a_fetch_waits)
 TEST(node, deletes_a_topic_under_a_fetch_that_waits)
 {
     struct node_world *w = node_world_new(6, 1, NULL, 0);
-    struct DeleteTopicsRequest *in;
-    const struct DeleteTopicsResponse *out;
-    struct slice name = SLICE("t");
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     CHECK_EQ(produce_ok(w, "t", 0, 5), 0);
     node_send(w, 1, 12, node_fetch_in(w, 1, "t", 0, 5, 30000, 1));
     node_run(w, 100);
-    in = node_in(w, 0, API_DeleteTopics);
-    in->topic_names.v = &name;
-    in->topic_names.n = 1;
-    in->timeout_ms = 1000;
-    out = node_request(w, 0, 5, in);
-    CHECK_EQ(out->responses.v[0].error_code, 0);
+    CHECK_EQ(node_delete_topic(w, "t"), 0);
     CHECK_EQ(node_fetched(node_wait(w, 1, 1000))->error_code, err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     CHECK_EQ(node_offset(w, "t", 0, -1), 0);
@@ -220,22 +209,6 @@ TEST(node, clean_stop_keeps_an_unrecovered_log_dirty)
     node_world_drop(w);
 }
 
-static const struct DeleteRecordsResponse_DeleteRecordsPartitionResult *delete_to(struct node_world *w,
-                                                                                  int64_t offset)
-{
-    struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
-    struct arena *a = &w->requests[0].arena;
-    const struct DeleteRecordsResponse *out;
-
-    in->timeout_ms = 1000;
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].offset = offset;
-    out = node_request(w, 0, -1, in);
-    return &out->topics.v[0].partitions.v[0];
-}
-
 /* After DeleteRecords, the deleted offsets are out of range, also after a clean restart. */
 TEST(node, deletes_records)
 {
@@ -243,8 +216,8 @@ TEST(node, deletes_records)
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     CHECK_EQ(produce_ok(w, "t", 0, 10), 0);
-    CHECK_EQ(delete_to(w, 11)->error_code, err_wire(E_OFFSET_OUT_OF_RANGE));
-    CHECK_EQ(delete_to(w, 4)->low_watermark, 4);
+    CHECK_EQ(node_delete_records(w, "t", 0, 11)->error_code, err_wire(E_OFFSET_OUT_OF_RANGE));
+    CHECK_EQ(node_delete_records(w, "t", 0, 4)->low_watermark, 4);
     for (int run = 0; run < 2; run++) {
         CHECK_EQ(node_offset(w, "t", 0, -2), 4);
         CHECK_EQ(node_fetched(node_request(w, 0, 12, node_fetch_in(w, 0, "t", 0, 3, 0, 1)))->error_code,
@@ -253,7 +226,7 @@ TEST(node, deletes_records)
         node_world_stop(w);
         node_world_start(w);
     }
-    CHECK_EQ(delete_to(w, -1)->low_watermark, 10);
+    CHECK_EQ(node_delete_records(w, "t", 0, -1)->low_watermark, 10);
     node_world_drop(w);
 }
 
@@ -393,15 +366,9 @@ TEST(node, sets_a_directory_of_another_topic_aside)
 /* Sends a fetch for many partitions whose min_bytes is never reached. */
 static void fetch_greedily(struct node_world *w, int i, int partitions, int wait_ms)
 {
-    struct FetchRequest *in = node_fetch_in(w, i, "t", 0, 0, wait_ms, 1000000);
-    struct FetchRequest_FetchTopic *t = &in->topics.v[0];
-
-    PROTO_ARRAY_NEW(&w->requests[i].arena, FetchRequest_FetchPartition, t->partitions, partitions);
-    for (int p = 0; p < partitions; p++) {
-        t->partitions.v[p].partition = p;
-        t->partitions.v[p].partition_max_bytes = 1 << 20;
-    }
-    node_send(w, i, 12, in);
+    node_send(w, i, 12,
+              WIRE_BUILD(&w->requests[i], Fetch, .topic = "t", .partitions = partitions,
+                         .max_wait_ms = wait_ms, .min_bytes = 1000000, .max_bytes = 1 << 20));
 }
 
 /* If appends keep waking a waiting fetch while its network thread is slow, at most one wake-up message for that fetch is in flight at a

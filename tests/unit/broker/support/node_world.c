@@ -3,6 +3,7 @@
 #include "proto/schema/ListOffsets.h"
 #include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
+#include "tests/sim/clients/produce_request.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -202,22 +203,45 @@ void *node_request(struct node_world *w, int i, int version, const void *in)
 int16_t node_topic(struct node_world *w, const char *name, int partitions, const struct node_setting *v,
                    int n)
 {
-    struct CreateTopicsRequest *in = node_in(w, 0, API_CreateTopics);
-    struct arena *a = &w->requests[0].arena;
+    struct CreateTopicsRequest *in =
+        WIRE_BUILD(&w->requests[0], CreateTopics, .topic = name, .partitions = partitions);
     const struct CreateTopicsResponse *out;
 
-    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(name);
-    in->topics.v[0].num_partitions = partitions;
-    in->topics.v[0].replication_factor = 1;
-    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopicConfig, in->topics.v[0].configs, n);
-    for (int i = 0; i < n; i++) {
-        in->topics.v[0].configs.v[i].name = SLICE(v[i].name);
-        in->topics.v[0].configs.v[i].value = SLICE(v[i].value);
-    }
+    for (int i = 0; i < n; i++)
+        add_topic_setting(&w->requests[0].arena, in, v[i].name, v[i].value);
     out = node_request(w, 0, -1, in);
     CHECK_EQ(out->topics.n, 1);
     return out->topics.v[0].error_code;
+}
+
+int16_t node_delete_topic(struct node_world *w, const char *name)
+{
+    const struct DeleteTopicsResponse *out =
+        node_request(w, 0, -1, WIRE_BUILD(&w->requests[0], DeleteTopics, .topic = name));
+
+    return out->responses.v[0].error_code;
+}
+
+int16_t node_alter(struct node_world *w, int wire, enum config_resource type, const char *resource,
+                   const char *name, const char *value)
+{
+    const void *in = WIRE_BUILD(&w->requests[wire], IncrementalAlterConfigs, .type = type,
+                                .resource = resource, .name = name, .value = value);
+    const struct IncrementalAlterConfigsResponse *out = node_request(w, wire, -1, in);
+
+    return out->responses.v[0].error_code;
+}
+
+const struct DeleteRecordsResponse_DeleteRecordsPartitionResult *node_delete_records(struct node_world *w,
+                                                                                     const char *topic,
+                                                                                     int partition,
+                                                                                     int64_t before)
+{
+    const void *in = WIRE_BUILD(&w->requests[0], DeleteRecords, .topic = topic, .partition = partition,
+                                .before = before, .timeout_ms = 1000);
+    const struct DeleteRecordsResponse *out = node_request(w, 0, -1, in);
+
+    return &out->topics.v[0].partitions.v[0];
 }
 
 static void batch_bytes(struct arena *a, const struct node_batch *b, int64_t now_ms, struct bytes *out)
@@ -246,20 +270,14 @@ static void batch_bytes(struct arena *a, const struct node_batch *b, int64_t now
 void node_produce_make(struct node_world *w, int i, const char *topic, int partition, int16_t acks,
                        const struct node_batch *b, const void **in_out)
 {
-    struct ProduceRequest *in = node_in(w, i, API_Produce);
+    struct ProduceRequest *in = wire_produce_in(&w->requests[i], acks, 1000);
     struct arena *a = &w->requests[i].arena;
     struct bytes bytes;
 
-    in->acks = acks;
-    in->timeout_ms = 1000;
     in->transactional_id = b->transactional_id ? SLICE(b->transactional_id) : SLICE_NULL;
-    PROTO_ARRAY_NEW(a, ProduceRequest_TopicProduceData, in->topic_data, 1);
-    in->topic_data.v[0].name = SLICE(topic);
-    PROTO_ARRAY_NEW(a, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data, 1);
-    in->topic_data.v[0].partition_data.v[0].index = partition;
     bytes_init(&bytes, io_heap(w->client));
     batch_bytes(a, b, io_wall_ms(w->client), &bytes);
-    in->topic_data.v[0].partition_data.v[0].records = arena_copy(a, bytes_slice(&bytes));
+    wire_produce_add(&w->requests[i], in, SLICE(topic), partition, arena_copy(a, bytes_slice(&bytes)));
     bytes_drop(&bytes);
     *in_out = in;
 }
@@ -280,19 +298,8 @@ struct ProduceResponse_PartitionProduceResponse *node_produce(struct node_world 
 void *node_fetch_in(struct node_world *w, int i, const char *topic, int partition, int64_t offset,
                     int wait_ms, int min_bytes)
 {
-    struct FetchRequest *in = node_in(w, i, API_Fetch);
-    struct arena *a = &w->requests[i].arena;
-
-    in->max_wait_ms = wait_ms;
-    in->min_bytes = min_bytes;
-    in->max_bytes = 1 << 20;
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic = SLICE(topic);
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].partition = partition;
-    in->topics.v[0].partitions.v[0].fetch_offset = offset;
-    in->topics.v[0].partitions.v[0].partition_max_bytes = 1 << 20;
-    return in;
+    return WIRE_BUILD(&w->requests[i], Fetch, .topic = topic, .partition = partition, .offset = offset,
+                      .max_wait_ms = wait_ms, .min_bytes = min_bytes, .max_bytes = 1 << 20);
 }
 
 struct FetchResponse_PartitionData *node_fetched(const void *fetch_response)
@@ -333,17 +340,10 @@ int node_records(struct node_world *w, const struct FetchResponse_PartitionData 
 
 int64_t node_offset(struct node_world *w, const char *topic, int partition, int64_t timestamp)
 {
-    struct ListOffsetsRequest *in = node_in(w, 0, API_ListOffsets);
-    struct arena *a = &w->requests[0].arena;
-    const struct ListOffsetsResponse *out;
+    const void *in = WIRE_BUILD(&w->requests[0], ListOffsets, .topic = topic, .partition = partition,
+                                .timestamp = timestamp);
+    const struct ListOffsetsResponse *out = node_request(w, 0, 8, in);
 
-    in->replica_id = -1;
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(topic);
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].partition_index = partition;
-    in->topics.v[0].partitions.v[0].timestamp = timestamp;
-    out = node_request(w, 0, 8, in);
     CHECK_EQ(out->topics.n, 1);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
     return out->topics.v[0].partitions.v[0].offset;

@@ -47,6 +47,15 @@ struct node_setting {
 };
 int16_t node_topic(struct node_world *w, const char *name, int partitions, const struct node_setting *v,
                    int n);
+int16_t node_delete_topic(struct node_world *w, const char *name); /* returns the error code */
+/* Changes one setting, over connection `wire`, and returns the error code. value NULL: deletes the setting. */
+int16_t node_alter(struct node_world *w, int wire, enum config_resource type, const char *resource,
+                   const char *name, const char *value);
+/* Deletes the records before the offset. -1: all records. */
+const struct DeleteRecordsResponse_DeleteRecordsPartitionResult *node_delete_records(struct node_world *w,
+                                                                                     const char *topic,
+                                                                                     int partition,
+                                                                                     int64_t before);
 struct node_batch {
     int64_t producer_id;
     int16_t epoch;

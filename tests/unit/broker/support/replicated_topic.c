@@ -4,6 +4,7 @@
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/DeleteRecords.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
+#include "tests/sim/clients/produce_request.h"
 #include <stdio.h>
 
 enum { VALUE = 100 };
@@ -11,26 +12,12 @@ enum { VALUE = 100 };
 struct uuid three_nodes_topic(struct three_nodes *w, int partitions, int n, const char *setting,
                               const char *value)
 {
+    struct CreateTopicsRequest *in =
+        WIRE_BUILD(&w->requests[0], CreateTopics, .topic = "t", .partitions = partitions,
+                   .brokers = {(const int32_t[N]){1, 2, 3}, n});
     const struct CreateTopicsResponse *out;
-    struct CreateTopicsRequest *in = wire_in(&w->requests[0], API_CreateTopics);
-    struct arena *a = &w->requests[0].arena;
-    struct CreateTopicsRequest_CreatableTopic *t;
 
-    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    t = &in->topics.v[0];
-    t->name = SLICE("t");
-    t->num_partitions = t->replication_factor = -1;
-    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableReplicaAssignment, t->assignments, partitions);
-    for (int p = 0; p < partitions; p++) {
-        t->assignments.v[p].partition_index = p;
-        t->assignments.v[p].broker_ids.v = arena_array(a, int32_t, n);
-        t->assignments.v[p].broker_ids.n = n;
-        for (int i = 0; i < n; i++)
-            t->assignments.v[p].broker_ids.v[i] = i + 1;
-    }
-    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopicConfig, t->configs, 1);
-    t->configs.v[0].name = SLICE(setting);
-    t->configs.v[0].value = SLICE(value);
+    add_topic_setting(&w->requests[0].arena, in, setting, value);
     out = three_nodes_request(w, 0, in);
     CHECK_EQ(out->topics.v[0].error_code, 0);
     return out->topics.v[0].topic_id;
@@ -38,45 +25,26 @@ struct uuid three_nodes_topic(struct three_nodes *w, int partitions, int n, cons
 
 void three_nodes_set(struct three_nodes *w, const char *name, const char *value)
 {
-    struct IncrementalAlterConfigsRequest *in = wire_in(&w->requests[0], API_IncrementalAlterConfigs);
-    struct arena *a = &w->requests[0].arena;
-    const struct IncrementalAlterConfigsResponse *out;
+    const void *in = WIRE_BUILD(&w->requests[0], IncrementalAlterConfigs, .type = CONFIG_TOPIC,
+                                .resource = "t", .name = name, .value = value);
+    const struct IncrementalAlterConfigsResponse *out = three_nodes_request(w, 0, in);
 
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = CONFIG_TOPIC;
-    in->resources.v[0].resource_name = SLICE("t");
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
-    in->resources.v[0].configs.v[0].name = SLICE(name);
-    in->resources.v[0].configs.v[0].value = SLICE(value);
-    out = three_nodes_request(w, 0, in);
     CHECK_EQ(out->responses.v[0].error_code, 0);
 }
 
 struct ProduceRequest *three_nodes_produce_in(struct three_nodes *w, int i, struct uuid topic,
                                               int32_t partition, int16_t acks, int n)
 {
-    struct ProduceRequest *in = wire_in(&w->requests[i], API_Produce);
+    struct ProduceRequest *in = wire_produce_in(&w->requests[i], acks, 0);
     struct arena *a = &w->requests[i].arena;
     struct batch_record *records = arena_array(a, struct batch_record, n);
     uint8_t *value = arena_alloc(a, VALUE);
-    struct batch_spec spec;
-    struct bytes batch;
 
     memset(value, 'v', VALUE);
     for (int k = 0; k < n; k++)
         records[k] = (struct batch_record){.key = SLICE("k"), .value = slice_of(value, VALUE)};
-    batch_spec_init(&spec);
-    spec.v = records;
-    spec.n = n;
-    bytes_init(&batch, io_heap(w->client));
-    batch_build(NULL, &spec, &batch);
-    in->acks = acks;
-    PROTO_ARRAY_NEW(a, ProduceRequest_TopicProduceData, in->topic_data, 1);
+    wire_produce_add(&w->requests[i], in, SLICE(""), partition, wire_batch(a, NULL, records, n));
     in->topic_data.v[0].topic_id = topic;
-    PROTO_ARRAY_NEW(a, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data, 1);
-    in->topic_data.v[0].partition_data.v[0].index = partition;
-    in->topic_data.v[0].partition_data.v[0].records = arena_copy(a, bytes_slice(&batch));
-    bytes_drop(&batch);
     return in;
 }
 
@@ -98,35 +66,19 @@ enum err three_nodes_produce_error(const struct three_nodes *w, int i)
 
 int16_t three_nodes_delete_records(struct three_nodes *w, int i, int64_t before)
 {
-    struct DeleteRecordsRequest *in = wire_in(&w->requests[i], API_DeleteRecords);
-    struct arena *a = &w->requests[i].arena;
-    const struct DeleteRecordsResponse *out;
+    const void *in =
+        WIRE_BUILD(&w->requests[i], DeleteRecords, .topic = "t", .before = before, .timeout_ms = 20000);
+    const struct DeleteRecordsResponse *out = three_nodes_request(w, i, in);
 
-    in->timeout_ms = 20000;
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].offset = before;
-    out = three_nodes_request(w, i, in);
     return out->topics.v[0].partitions.v[0].error_code;
 }
 
 int16_t three_nodes_reassign(struct three_nodes *w, int32_t partition, struct ids brokers)
 {
-    struct AlterPartitionReassignmentsRequest *in = wire_in(&w->requests[0], API_AlterPartitionReassignments);
-    struct arena *a = &w->requests[0].arena;
-    const struct AlterPartitionReassignmentsResponse *out;
-    struct AlterPartitionReassignmentsRequest_ReassignablePartition *p;
+    const void *in = WIRE_BUILD(&w->requests[0], AlterPartitionReassignments, .topic = "t",
+                                .partition = partition, .brokers = brokers);
+    const struct AlterPartitionReassignmentsResponse *out = three_nodes_request(w, 0, in);
 
-    PROTO_ARRAY_NEW(a, AlterPartitionReassignmentsRequest_ReassignableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, AlterPartitionReassignmentsRequest_ReassignablePartition, in->topics.v[0].partitions,
-                    1);
-    p = &in->topics.v[0].partitions.v[0];
-    p->partition_index = partition;
-    p->replicas.v = (int32_t *)brokers.v;
-    p->replicas.n = brokers.n ? brokers.n : -1;
-    out = three_nodes_request(w, 0, in);
     CHECK_EQ(out->error_code, 0);
     return out->responses.v[0].partitions.v[0].error_code;
 }

@@ -242,16 +242,10 @@ const void *three_nodes_request(struct three_nodes *w, int i, const void *in)
 
 void three_nodes_create_begin(struct three_nodes *w, int i)
 {
-    struct CreateTopicsRequest *in = wire_in(&w->requests[i], API_CreateTopics);
-    struct arena *a = &w->requests[i].arena;
-    const char *name;
+    const void *in =
+        WIRE_BUILD(&w->requests[i], CreateTopics,
+                   .topic = arena_printf(&w->requests[i].arena, "t%d", w->topics++), .timeout_ms = 30000);
 
-    in->timeout_ms = 30000;
-    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    name = arena_printf(a, "t%d", w->topics++);
-    in->topics.v[0].name = SLICE(name);
-    in->topics.v[0].num_partitions = 1;
-    in->topics.v[0].replication_factor = 1;
     three_nodes_send(w, i, in);
 }
 
@@ -309,13 +303,11 @@ void three_nodes_check_stopped(const struct three_nodes *w, int i, const char *f
 void three_nodes_delete_topic(struct three_nodes *w, int i, int topic)
 {
     const struct DeleteTopicsResponse *out;
-    struct DeleteTopicsRequest *in = wire_in(&w->requests[i], API_DeleteTopics);
-    struct arena *a = &w->requests[i].arena;
+    const void *in =
+        WIRE_BUILD(&w->requests[i], DeleteTopics, .topic = arena_printf(&w->requests[i].arena, "t%d", topic),
+                   .timeout_ms = 30000);
     struct sending args = {w, i, in};
 
-    in->timeout_ms = 30000;
-    PROTO_ARRAY_NEW(a, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-    in->topics.v[0].name = SLICE(arena_printf(a, "t%d", topic));
     w->responded[i] = false;
     CHECK(sim_call(w->sim, w->client, LOOP_NET, send_run, &args));
     CHECK(sim_run(w->sim, three_nodes_has_response, &w->responded[i], 3000 * NS_PER_MS));

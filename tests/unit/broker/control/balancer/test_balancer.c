@@ -17,13 +17,10 @@ struct world {
 
 static int16_t set_for(struct world *w, const char *broker, const char *name, const char *value)
 {
-    struct IncrementalAlterConfigsRequest *in = wire_in(&w->nodes.requests[0], API_IncrementalAlterConfigs);
-    struct IncrementalAlterConfigsRequest_AlterableConfig c = {.name = SLICE(name), .value = SLICE(value)};
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource r = {CONFIG_BROKER, SLICE(broker), {&c, 1}};
-
-    in->resources.v = &r;
-    in->resources.n = 1;
+    const void *in = WIRE_BUILD(&w->nodes.requests[0], IncrementalAlterConfigs, .type = CONFIG_BROKER,
+                                .resource = broker, .name = name, .value = value);
     const struct IncrementalAlterConfigsResponse *out = three_nodes_request(&w->nodes, 0, in);
+
     return out->responses.v[0].error_code;
 }
 

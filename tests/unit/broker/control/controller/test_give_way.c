@@ -1,7 +1,6 @@
 /* Three whole nodes, of which one is unhealthy: clients are served again soon. tests/unit/metadata/test_give_way.c tests the rules. */
 #include "broker/node/reports.h"
 #include "metadata/broker_health.h"
-#include "proto/schema/CreateTopics.h"
 #include "proto/schema/NodeStatus.h"
 #include "proto/schema/Produce.h"
 #include "tests/sim/bottlenecks.h"
@@ -333,16 +332,12 @@ TEST(sick_node, a_follower_that_is_cut_off_does_not_unseat_the_leader)
 static void world_init_busy(struct world *w)
 {
     static const char *const settings[] = {"broker.session.timeout.ms=60000", "num.serving.threads=4"};
-    struct CreateTopicsRequest_CreatableTopic topic = {
-        .name = SLICE("t"), .num_partitions = 24, .replication_factor = N};
-    struct CreateTopicsRequest *in;
 
     *w = (struct world){0};
     three_nodes_init_with(&w->nodes, 1, settings, 2);
-    in = wire_in(&w->nodes.requests[0], API_CreateTopics);
-    in->topics.v = &topic;
-    in->topics.n = 1;
-    (void)three_nodes_request(&w->nodes, 0, in);
+    (void)three_nodes_request(
+        &w->nodes, 0,
+        WIRE_BUILD(&w->nodes.requests[0], CreateTopics, .topic = "t", .partitions = 24, .replicas = N));
     three_nodes_run(&w->nodes, 2000);
     w->witness = three_nodes_leader(&w->nodes);
     w->sick = (w->witness + 1) % N;

@@ -165,10 +165,8 @@ TEST(hostile_leader, a_topic_without_partitions_is_served)
 {
     const struct meta_record empty = {.type = RECORD_TOPIC,
                                       .topic = {SLICE("__consumer_offsets"), {{7}}, .owner = SLICE_NULL}};
-    struct CreatePartitionsRequest_CreatePartitionsTopic grow = {empty.topic.name, 2, .assignments.n = -1};
     struct slice group = SLICE("g");
     struct FindCoordinatorRequest *find;
-    struct CreatePartitionsRequest *create;
     const struct FindCoordinatorResponse *found;
     const struct CreatePartitionsResponse *created;
     struct three_nodes w;
@@ -181,11 +179,8 @@ TEST(hostile_leader, a_topic_without_partitions_is_served)
     find->coordinator_keys.n = 1;
     found = three_nodes_request(&w, i, find);
     CHECK_EQ(found->coordinators.v[0].error_code, err_wire(E_COORDINATOR_NOT_AVAILABLE));
-    create = wire_in(&w.requests[i], API_CreatePartitions);
-    create->topics.v = &grow;
-    create->topics.n = 1;
-    create->timeout_ms = 1000;
-    created = three_nodes_request(&w, i, create);
+    created = three_nodes_request(
+        &w, i, WIRE_BUILD(&w.requests[i], CreatePartitions, .topic = "__consumer_offsets", .partitions = 2));
     CHECK_EQ(created->results.v[0].error_code, err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
     three_nodes_crash_all(&w);
 }

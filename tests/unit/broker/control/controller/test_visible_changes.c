@@ -120,15 +120,10 @@ TEST(visible_changes, a_change_is_visible_on_busy_network_threads)
     w = node_world_with(&o, 1, sets, 1);
     n = w->whole->node;
     for (int l = 0; l < n->n_net; l++) {
-        struct CreateTopicsRequest *in = node_in(w, 0, API_CreateTopics);
         char name[16];
 
         snprintf(name, sizeof(name), "t%d", l);
-        in->timeout_ms = 1000;
-        PROTO_ARRAY_NEW(&w->requests[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-        in->topics.v[0].name = SLICE(name);
-        in->topics.v[0].num_partitions = in->topics.v[0].replication_factor = 1;
-        node_send(w, 0, -1, in);
+        node_send(w, 0, -1, WIRE_BUILD(&w->requests[0], CreateTopics, .topic = name, .timeout_ms = 1000));
         for (int i = 0; i < BUSY; i++) {
             work[i] = (struct msg){.run = idle};
             loop_post(n->net[l]->loop, &work[i], work[i].run);

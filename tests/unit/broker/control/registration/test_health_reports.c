@@ -4,7 +4,6 @@
 #include "broker/node/health_problem.h"
 #include "metadata/broker_health.h"
 #include "proto/schema/BrokerHeartbeat.h"
-#include "proto/schema/ListOffsets.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
@@ -146,17 +145,11 @@ TEST(health_reports, hanging_sync_marks_only_its_directory)
 /* A read that doesn't return marks its directory, even if the disk still syncs other files. */
 TEST(health_reports, hanging_read_marks_its_directory)
 {
-    static struct ListOffsetsRequest_ListOffsetsPartition partition = {.current_leader_epoch = -1};
-    struct ListOffsetsRequest_ListOffsetsTopic topic = {.name = SLICE("t"), .partitions = {&partition, 1}};
     struct node_world *w = world_with_topic(1);
-    struct ListOffsetsRequest *search = node_in(w, 1, API_ListOffsets);
 
-    search->replica_id = -1;
-    search->topics.v = &topic;
-    search->topics.n = 1;
     sim_cache_drop(w->sim, 1, "/data/0/t-0");
     sim_disk_slow(w->sim, 1, "/data/0/t-0", SIM_FOREVER, sim_now(w->sim) + 20 * NS_PER_S);
-    node_send(w, 1, 7, search);
+    node_send(w, 1, 7, WIRE_BUILD(&w->requests[1], ListOffsets, .topic = "t", .timestamp = 0));
     CHECK(is_unhealthy_within(w->sim, w->whole, HANG_FOUND_MS));
     CHECK(!is_well_within(w->sim, w->whole, 13000));
     CHECK_EQ(named_by(w->whole).hanging, 1);

@@ -1,6 +1,5 @@
 /* Tests what a node's restart writes to the metadata log, and what clients see of the restart. */
 #include "proto/schema/CreateTopics.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/ListOffsets.h"
 #include "proto/schema/Metadata.h"
@@ -114,16 +113,9 @@ TEST_LONG(restart, a_stop_completes_if_a_directory_fails)
 /* LATEST of t-0, or -1 if the partition can't be served. */
 static int64_t latest(struct node_world *w)
 {
-    struct ListOffsetsRequest *in = node_in(w, 0, API_ListOffsets);
-    struct arena *a = &w->requests[0].arena;
-    const struct ListOffsetsResponse *out;
+    const struct ListOffsetsResponse *out = node_request(
+        w, 0, 7, WIRE_BUILD(&w->requests[0], ListOffsets, .topic = "t", .timestamp = TIMESTAMP_OF_LATEST));
 
-    in->replica_id = -1;
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].timestamp = -1;
-    out = node_request(w, 0, 7, in);
     CHECK_EQ(out->topics.n, 1);
     CHECK(out->topics.v[0].partitions.v[0].error_code == 0 ||
           out->topics.v[0].partitions.v[0].error_code == err_wire(E_KAFKA_STORAGE_ERROR));
@@ -220,11 +212,7 @@ TEST(restart, serves_nobody_before_it_is_registered)
 
         weir_node_start(w->whole);
         connect_early(w);
-        in = node_in(w, 1, API_CreateTopics);
-        PROTO_ARRAY_NEW(&w->requests[1].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-        in->topics.v[0].name = SLICE("early");
-        in->topics.v[0].num_partitions = 1;
-        in->topics.v[0].replication_factor = 1;
+        in = WIRE_BUILD(&w->requests[1], CreateTopics, .topic = "early");
         CHECK_EQ(((struct CreateTopicsResponse *)node_request(w, 1, -1, in))->topics.v[0].error_code, 0);
         node_world_drop(w);
     }
@@ -239,17 +227,6 @@ static int16_t append_one(struct node_world *w, const char *topic, int64_t *offs
     return out->error_code;
 }
 
-static void delete_topic(struct node_world *w, const char *name)
-{
-    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
-    struct slice names = SLICE(name);
-
-    in->topic_names.v = &names;
-    in->topic_names.n = 1;
-    in->timeout_ms = 1000;
-    (void)node_request(w, 0, 5, in);
-}
-
 /* Returns a crashed node whose only topic is in the second of its two log directories. */
 static struct node_world *second_directory_world(void)
 {
@@ -261,7 +238,7 @@ static struct node_world *second_directory_world(void)
     CHECK_EQ(append_one(w, "first", &at), 0);
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     CHECK_EQ(append_one(w, "t", &at), 0);
-    delete_topic(w, "first");
+    CHECK_EQ(node_delete_topic(w, "first"), 0);
     node_run(w, 1000);
     CHECK(sim_file_size(w->sim, 1, "/data/1/t-0/00000000000000000000.log") > 0);
     node_world_crash(w, SIM_PROCESS);

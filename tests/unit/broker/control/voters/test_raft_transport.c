@@ -494,16 +494,12 @@ TEST(raft_transport, only_controllers_are_served_early)
 TEST(raft_transport, an_old_fetch_of_the_metadata_log_is_refused)
 {
     struct intruder s;
-    struct FetchRequest *in;
     const struct FetchResponse *out;
 
     intruder_init(&s, 3);
     for (int version = 4; version < 12; version++) {
-        in = wire_in(&s.request, API_Fetch);
-        PROTO_ARRAY_NEW(&s.request.arena, FetchRequest_FetchTopic, in->topics, 1);
-        in->topics.v[0].topic = SLICE("__cluster_metadata");
-        PROTO_ARRAY_NEW(&s.request.arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-        out = intruder_request_in_version(&s, version, in);
+        out = intruder_request_in_version(&s, version,
+                                          WIRE_BUILD(&s.request, Fetch, .topic = "__cluster_metadata"));
         CHECK(out && out->responses.v[0].partitions.v[0].error_code == err_wire(E_UNSUPPORTED_VERSION));
     }
     intruder_drop(&s);

@@ -195,7 +195,6 @@ TEST(fetcher, a_late_request_does_not_leave_a_follower_behind)
 {
     const struct serving_loop *leader;
     const struct replica *follower;
-    struct FetchRequest *in;
     struct world w;
 
     world_init(&w, 1, "min.insync.replicas", "2");
@@ -203,14 +202,9 @@ TEST(fetcher, a_late_request_does_not_leave_a_follower_behind)
     follower = replication_follower(
         partition_replication(partition_find_loaded(leader->partitions, &(struct partition_id){w.topic, 0})),
         FOLLOWER + 1);
-    in = wire_in(&w.nodes.requests[LEADER], API_Fetch);
-    in->replica_state.replica_id = follower->id;
-    in->replica_state.replica_epoch = follower->broker_epoch;
-    PROTO_ARRAY_NEW(&w.nodes.requests[LEADER].arena, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = w.topic;
-    PROTO_ARRAY_NEW(&w.nodes.requests[LEADER].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions,
-                    1);
-    (void)three_nodes_request(&w.nodes, LEADER, in);
+    (void)three_nodes_request(&w.nodes, LEADER,
+                              WIRE_BUILD(&w.nodes.requests[LEADER], Fetch, .topic_id = w.topic,
+                                         .follower = follower->id, .follower_epoch = follower->broker_epoch));
     CHECK_EQ(follower->end, 0);
     three_nodes_run(&w.nodes, 1000);
     CHECK_EQ(follower->end, 1);
@@ -369,11 +363,9 @@ TEST(fetcher, replicates_between_different_numbers_of_loops)
 
 static void elect_preferred_leaders(struct world *w)
 {
-    struct ElectLeadersRequest *in = wire_in(&w->nodes.requests[FOLLOWER], API_ElectLeaders);
-    const struct ElectLeadersResponse *out;
+    const struct ElectLeadersResponse *out = three_nodes_request(
+        &w->nodes, FOLLOWER, WIRE_BUILD(&w->nodes.requests[FOLLOWER], ElectLeaders, .topic = NULL));
 
-    in->topic_partitions.n = -1;
-    out = three_nodes_request(&w->nodes, FOLLOWER, in);
     CHECK(out->replica_election_results.n == 1 &&
           out->replica_election_results.v[0].partition_result.v[0].error_code == 0);
 }
@@ -459,15 +451,11 @@ TEST(fetcher, asks_kafka_for_its_log_start_offset)
 
 static int64_t list_latest_offset(struct world *w, int32_t replica)
 {
-    struct ListOffsetsRequest *in = wire_in(&w->nodes.requests[LEADER], API_ListOffsets);
-    struct arena *a = &w->nodes.requests[LEADER].arena;
+    struct ListOffsetsRequest *in =
+        WIRE_BUILD(&w->nodes.requests[LEADER], ListOffsets, .topic = "t", .timestamp = TIMESTAMP_OF_LATEST);
     const struct ListOffsetsResponse *out;
 
     in->replica_id = replica;
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].timestamp = -1;
     out = three_nodes_request(&w->nodes, LEADER, in);
     return out->topics.v[0].partitions.v[0].offset;
 }

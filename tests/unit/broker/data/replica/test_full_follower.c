@@ -1,5 +1,4 @@
 /* A follower whose disk is full still deletes what its leader has deleted. */
-#include "proto/schema/DeleteRecords.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { BATCH_RECORDS = 100, BATCHES = 4 };
@@ -27,15 +26,9 @@ static struct uuid begin(struct three_nodes *w)
 /* Checks that the full node loses its first segment, without waiting for log.retention.check.interval.ms. */
 static void check_deletion(struct three_nodes *w, int leader, int full, int64_t offset)
 {
-    struct DeleteRecordsRequest *in = wire_in(&w->requests[leader], API_DeleteRecords);
-    struct arena *a = &w->requests[leader].arena;
-
     CHECK(three_nodes_replica_size(w, full, 0) > 0);
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].name = SLICE("t");
-    in->topics.v[0].partitions.v[0].offset = offset;
-    (void)three_nodes_request(w, leader, in);
+    (void)three_nodes_request(
+        w, leader, WIRE_BUILD(&w->requests[leader], DeleteRecords, .topic = "t", .before = offset));
     three_nodes_run(w, 5000);
     CHECK_EQ(three_nodes_replica_size(w, full, 0), -1);
     CHECK_EQ(sim_file_size(w->sim, full + 1, "/data/0/t-0/00000000000000000000.log.deleted"), -1);

@@ -86,11 +86,9 @@ static void write_ahead_of_follower(struct world *w, int16_t acks)
 
 static void elect_preferred_leader(struct world *w)
 {
-    struct ElectLeadersRequest *in = wire_in(&w->nodes.requests[NEW], API_ElectLeaders);
-    const struct ElectLeadersResponse *out;
+    const struct ElectLeadersResponse *out =
+        three_nodes_request(&w->nodes, NEW, WIRE_BUILD(&w->nodes.requests[NEW], ElectLeaders, .topic = NULL));
 
-    in->topic_partitions.n = -1;
-    out = three_nodes_request(&w->nodes, NEW, in);
     CHECK_EQ(out->replica_election_results.v->partition_result.v->error_code, 0);
 }
 
@@ -239,18 +237,14 @@ TEST(handover, the_reassigned_leader_is_deleted_afterwards)
 /* A topic can be deleted in the middle of a handover. */
 TEST(handover, the_topic_may_be_deleted_meanwhile)
 {
-    struct DeleteTopicsRequest *in;
     const struct DeleteTopicsResponse *out;
     struct world w;
 
     begin(&w);
     write_ahead_of_follower(&w, ACKS_ALL);
     elect_preferred_leader(&w);
-    in = wire_in(&w.nodes.requests[NEW], API_DeleteTopics);
-    PROTO_ARRAY_NEW(&w.nodes.requests[NEW].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-    in->topics.v->name = SLICE("t");
-    in->timeout_ms = 1000;
-    out = three_nodes_request(&w.nodes, NEW, in);
+    out = three_nodes_request(
+        &w.nodes, NEW, WIRE_BUILD(&w.nodes.requests[NEW], DeleteTopics, .topic = "t", .timeout_ms = 1000));
     CHECK_EQ(out->responses.v->error_code, 0);
     check_response(&w, PRODUCER, 100, E_UNKNOWN_TOPIC_OR_PARTITION);
     end(&w);

@@ -1,7 +1,6 @@
 /* Reassignments of partitions in a cluster of three, from the request to the files on the brokers' disks. */
 #include "broker/request/net.h"
 #include "broker/request/net_counts.h"
-#include "proto/schema/DeleteRecords.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 #define BROKERS(...)                                                                                         \
@@ -30,8 +29,6 @@ TEST(replica_moves, a_replica_is_copied_then_deleted)
 /* A new replica can copy a log whose start offset DeleteRecords has moved into the middle of a batch. */
 TEST(replica_moves, a_log_that_starts_within_a_batch_is_copied)
 {
-    struct DeleteRecordsRequest *in;
-    const struct DeleteRecordsResponse *out;
     struct uuid topic;
     struct three_nodes w;
 
@@ -39,15 +36,7 @@ TEST(replica_moves, a_log_that_starts_within_a_batch_is_copied)
     topic = three_nodes_topic(&w, 1, 2, "retention.ms", "-1");
     three_nodes_produce(&w, 0, topic, 0, 50);
     three_nodes_run(&w, 1000); /* the records have committed */
-    in = wire_in(&w.requests[0], API_DeleteRecords);
-    in->timeout_ms = 1000;
-    PROTO_ARRAY_NEW(&w.requests[0].arena, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(&w.requests[0].arena, DeleteRecordsRequest_DeleteRecordsPartition,
-                    in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].offset = 20;
-    out = three_nodes_request(&w, 0, in);
-    CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
+    CHECK_EQ(three_nodes_delete_records(&w, 0, 20), 0);
     CHECK_EQ(three_nodes_reassign(&w, 0, BROKERS(3, 1)), 0);
     three_nodes_wait_reassigned(&w, 0);
     CHECK(three_nodes_replica_size(&w, 2, 0) > 0);

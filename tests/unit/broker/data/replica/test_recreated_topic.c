@@ -1,7 +1,6 @@
 /* Tests a topic that is deleted and created again at once. The new topic must keep its acknowledged records, and get none of the old. */
 #include "base/trace.h"
 #include "proto/schema/CreateTopics.h"
-#include "proto/schema/DeleteRecords.h"
 #include "proto/schema/DeleteTopics.h"
 #include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -11,14 +10,7 @@ enum { MANY = 200, RECORDS = 5 };
 
 static void delete_send(struct node_world *w, int wire)
 {
-    static struct slice names[1];
-    struct DeleteTopicsRequest *in = node_in(w, wire, API_DeleteTopics);
-
-    names[0] = SLICE("t");
-    in->topic_names.v = names;
-    in->topic_names.n = 1;
-    in->timeout_ms = 1000;
-    node_send(w, wire, 5, in);
+    node_send(w, wire, -1, WIRE_BUILD(&w->requests[wire], DeleteTopics, .topic = "t", .timeout_ms = 1000));
 }
 
 static void delete_now(struct node_world *w)
@@ -105,20 +97,6 @@ TEST(recreate, partitions_of_a_deleted_topic_share_one_sync)
     node_world_drop(w);
 }
 
-static void records_delete(struct node_world *w, int64_t before)
-{
-    struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
-    struct arena *a = &w->requests[0].arena;
-    const struct DeleteRecordsResponse *out;
-
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].offset = before;
-    out = node_request(w, 0, 2, in);
-    CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
-}
-
 /* A topic is deleted and created again, and the broker crashes. The old topic's offsets in the checkpoint files don't hide records of the
  * new topic. */
 TEST(recreate, checkpoints_of_the_deleted_topic_are_ignored)
@@ -133,7 +111,7 @@ TEST(recreate, checkpoints_of_the_deleted_topic_are_ignored)
 
         CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
         produce_to_each(w, 1, RECORDS);
-        records_delete(w, 3);
+        CHECK_EQ(node_delete_records(w, "t", 0, 3)->error_code, 0);
         node_run(w, 1000); /* a checkpoint round, and no other until the crash */
         delete_now(w);
         CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
@@ -168,28 +146,6 @@ TEST(recreate, new_topic_starts_empty_after_a_crash_during_deletion)
     }
 }
 
-static void deletion_begin(struct three_nodes *w)
-{
-    struct DeleteTopicsRequest *in = wire_in(&w->requests[0], API_DeleteTopics);
-
-    PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    in->timeout_ms = 1000;
-    three_nodes_send(w, 0, in);
-}
-
-static void creation_begin(struct three_nodes *w, int partitions)
-{
-    struct CreateTopicsRequest *in = wire_in(&w->requests[1], API_CreateTopics);
-
-    PROTO_ARRAY_NEW(&w->requests[1].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    in->topics.v[0].num_partitions = partitions;
-    in->topics.v[0].replication_factor = N;
-    in->timeout_ms = 1000;
-    three_nodes_send(w, 1, in);
-}
-
 /* A broker may learn in a single metadata update that a topic was deleted and created again under the same name. No log directory fails
  * because of that. */
 TEST(recreate, deletion_and_creation_in_one_metadata_update)
@@ -208,8 +164,11 @@ TEST(recreate, deletion_and_creation_in_one_metadata_update)
             for (int p = 0; p < PARTITIONS && run == 0; p++)
                 three_nodes_produce(&w, 0, topic, p, 1);
             three_nodes_run(&w, 200);
-            deletion_begin(&w);
-            creation_begin(&w, PARTITIONS);
+            three_nodes_send(&w, 0,
+                             WIRE_BUILD(&w.requests[0], DeleteTopics, .topic = "t", .timeout_ms = 1000));
+            three_nodes_send(&w, 1,
+                             WIRE_BUILD(&w.requests[1], CreateTopics, .topic = "t", .partitions = PARTITIONS,
+                                        .replicas = N, .timeout_ms = 1000));
             CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[0], 5000 * NS_PER_MS));
             CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[1], 5000 * NS_PER_MS));
             out = w.requests[1].out;

@@ -2,7 +2,6 @@
 #include "base/compression/codec.h"
 #include "proto/bigend.h"
 #include "proto/schema/Fetch.h"
-#include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/Produce.h"
 #include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
@@ -116,17 +115,12 @@ static bool is_repaired(void *arg)
 
 static void throttle_repairs(struct cluster *c, int i, int bytes_per_second)
 {
-    enum { BROKER = 4 };
-    struct IncrementalAlterConfigsRequest *in;
-    struct arena *a = &c->nodes.requests[i].arena;
+    struct wire_request *request = &c->nodes.requests[i];
+    const void *in = WIRE_BUILD(request, IncrementalAlterConfigs, .type = CONFIG_BROKER,
+                                .resource = arena_printf(&request->arena, "%d", i + 1),
+                                .name = "log.repair.io.max.bytes.per.second",
+                                .value = arena_printf(&request->arena, "%d", bytes_per_second));
 
-    in = wire_in(&c->nodes.requests[i], API_IncrementalAlterConfigs);
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = BROKER;
-    in->resources.v[0].resource_name = SLICE(arena_printf(a, "%d", i + 1));
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
-    in->resources.v[0].configs.v[0].name = SLICE("log.repair.io.max.bytes.per.second");
-    in->resources.v[0].configs.v[0].value = SLICE(arena_printf(a, "%d", bytes_per_second));
     (void)three_nodes_request(&c->nodes, i, in);
 }
 
@@ -171,17 +165,11 @@ static void start_and_run(struct cluster *c, int i)
 /* Returns the error of a consumer's fetch from node 0. */
 static enum err fetch_error(struct cluster *c, int64_t offset)
 {
-    struct FetchRequest *in = wire_in(&c->nodes.requests[0], API_Fetch);
-    struct arena *a = &c->nodes.requests[0].arena;
+    const void *in = WIRE_BUILD(&c->nodes.requests[0], Fetch, .topic_id = c->topic, .offset = offset);
     const struct FetchResponse *out;
 
     CHECK(sim_call(c->nodes.sim, c->nodes.client, LOOP_NET, three_nodes_client_dial, &c->nodes));
     three_nodes_run(&c->nodes, 1000);
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = c->topic;
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].fetch_offset = offset;
-    in->topics.v[0].partitions.v[0].partition_max_bytes = 1 << 20;
     out = three_nodes_request(&c->nodes, 0, in);
     return err_of_wire(out->responses.v[0].partitions.v[0].error_code);
 }

@@ -79,22 +79,10 @@ TEST(replica_log, a_follower_copies_a_batch_above_the_limit_of_its_topic)
     three_nodes_drop(&w);
 }
 
-/* A consumer's fetch of t-0 from node 1, which follows. */
-static struct FetchRequest *fetch_in(struct three_nodes *w, struct uuid topic)
-{
-    struct FetchRequest *in = wire_in(&w->requests[1], API_Fetch);
-    struct arena *a = &w->requests[1].arena;
-
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = topic;
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].partition_max_bytes = 1 << 20;
-    return in;
-}
-
 static int64_t followers_high_watermark(struct three_nodes *w, struct uuid topic)
 {
-    const struct FetchResponse *out = three_nodes_request(w, 1, fetch_in(w, topic));
+    const struct FetchResponse *out =
+        three_nodes_request(w, 1, WIRE_BUILD(&w->requests[1], Fetch, .topic_id = topic));
 
     CHECK_EQ(out->responses.v[0].partitions.v[0].error_code, 0);
     return out->responses.v[0].partitions.v[0].high_watermark;
@@ -149,7 +137,6 @@ TEST(replica_log, quotas_of_clients_dont_limit_followers)
 {
     struct AlterClientQuotasRequest *quota;
     const struct FetchResponse *out;
-    struct FetchRequest *in;
     struct uuid topic;
     struct three_nodes w;
 
@@ -170,14 +157,9 @@ TEST(replica_log, quotas_of_clients_dont_limit_followers)
                  .error_code,
              0);
     three_nodes_run(&w, 1000);
-    in = wire_in(&w.requests[0], API_Fetch);
-    PROTO_ARRAY_NEW(&w.requests[0].arena, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = topic;
-    PROTO_ARRAY_NEW(&w.requests[0].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].partition_max_bytes = 1 << 20;
-    in->replica_state.replica_id = 2;
-    in->replica_state.replica_epoch = INT64_MAX;
-    out = three_nodes_request(&w, 0, in);
+    out = three_nodes_request(
+        &w, 0,
+        WIRE_BUILD(&w.requests[0], Fetch, .topic_id = topic, .follower = 2, .follower_epoch = INT64_MAX));
     CHECK_EQ(out->responses.v[0].partitions.v[0].error_code, 0);
     CHECK_EQ(out->responses.v[0].partitions.v[0].records.len, three_nodes_replica_size(&w, 0, 0));
     three_nodes_drop(&w);
@@ -186,16 +168,9 @@ TEST(replica_log, quotas_of_clients_dont_limit_followers)
 /* The latest offset of t-0, by ListOffsets on node 1. */
 static int64_t latest_offset(struct three_nodes *w)
 {
-    struct ListOffsetsRequest *in = wire_in(&w->requests[1], API_ListOffsets);
-    struct arena *a = &w->requests[1].arena;
-    const struct ListOffsetsResponse *out;
+    const void *in = WIRE_BUILD(&w->requests[1], ListOffsets, .topic = "t", .timestamp = TIMESTAMP_OF_LATEST);
+    const struct ListOffsetsResponse *out = three_nodes_request(w, 1, in);
 
-    in->replica_id = -1;
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].timestamp = -1;
-    out = three_nodes_request(w, 1, in);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
     return out->topics.v[0].partitions.v[0].offset;
 }
@@ -281,7 +256,6 @@ TEST(replica_log, doesnt_wait_for_replicas_when_its_leader_stops)
 TEST(replica_log, a_follower_wakes_consumers)
 {
     const struct FetchResponse *out;
-    struct FetchRequest *in;
     struct uuid topic;
     struct three_nodes w;
 
@@ -289,11 +263,9 @@ TEST(replica_log, a_follower_wakes_consumers)
     topic = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "3");
     three_nodes_produce(&w, 0, topic, 0, 1);
     three_nodes_run(&w, 2000); /* the followers have begun */
-    in = fetch_in(&w, topic);
-    in->topics.v[0].partitions.v[0].fetch_offset = 1;
-    in->max_wait_ms = 4000;
-    in->min_bytes = 1;
-    three_nodes_send(&w, 1, in);
+    three_nodes_send(&w, 1,
+                     WIRE_BUILD(&w.requests[1], Fetch, .topic_id = topic, .offset = 1, .max_wait_ms = 4000,
+                                .min_bytes = 1));
     three_nodes_run(&w, 100);
     CHECK(!w.responded[1]);
     three_nodes_produce(&w, 0, topic, 0, 1);

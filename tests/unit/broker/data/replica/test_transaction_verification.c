@@ -6,14 +6,13 @@
 #include "broker/services/transaction/transaction_check.h"
 #include "proto/schema/AddPartitionsToTxn.h"
 #include "proto/schema/CreateAcls.h"
-#include "proto/schema/CreateTopics.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/EndTxn.h"
 #include "proto/schema/FindCoordinator.h"
 #include "proto/schema/InitProducerId.h"
 #include "proto/schema/Metadata.h"
 #include "proto/schema/Produce.h"
 #include "proto/schema/WriteTxnMarkers.h"
+#include "tests/sim/clients/produce_request.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 #include "tests/unit/broker/support/transaction_requests.h"
@@ -533,16 +532,10 @@ TEST(verification, topic_deletion_leaves_no_produce_waiting)
     struct node_world *w = single_node(7, NULL);
     struct late_wait l = {
         .at = {.w = w, .wait = {.producer_id = 1, .producer_epoch = 1, .done = late_wait_begin}}};
-    struct DeleteTopicsRequest *in;
-    struct slice name = SLICE("t");
 
     run_on_serving_loop(&l.at);
     CHECK(l.at.must_ask);
-    in = node_in(w, 0, API_DeleteTopics);
-    in->topic_names.v = &name;
-    in->topic_names.n = 1;
-    in->timeout_ms = 1000;
-    (void)node_request(w, 0, 5, in);
+    CHECK_EQ(node_delete_topic(w, "t"), 0);
     node_run(w, 100);
     CHECK(l.ended);
     node_world_drop(w);
@@ -589,31 +582,14 @@ static void produces_end(struct loop *loop, void *arg)
 
 static const void *batch_in(const struct cluster *a, struct wire_request *request, int32_t sequence)
 {
-    struct ProduceRequest *in = wire_in(request, API_Produce);
+    struct ProduceRequest *in = wire_produce_in(request, -1, 30000);
     const struct batch_record record = {.timestamp = sim_wall_ms(a->w.sim, a->leader + 1),
                                         .value = SLICE("v")};
-    struct batch_spec spec;
-    struct bytes bytes;
+    const struct batch_sender from = {
+        .id = a->producer.id, .epoch = a->producer.epoch, .sequence = sequence, .transactional = true};
 
-    batch_spec_init(&spec);
-    spec.v = &record;
-    spec.n = 1;
-    spec.producer_id = a->producer.id;
-    spec.producer_epoch = a->producer.epoch;
-    spec.base_sequence = sequence;
-    spec.attributes = BATCH_TRANSACTIONAL;
-    bytes_init(&bytes, io_heap(a->w.client));
-    batch_build(NULL, &spec, &bytes);
-    in->acks = -1;
-    in->timeout_ms = 30000;
     in->transactional_id = SLICE("x");
-    PROTO_ARRAY_NEW(&request->arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
-    in->topic_data.v[0].name = SLICE("r");
-    PROTO_ARRAY_NEW(&request->arena, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data,
-                    1);
-    in->topic_data.v[0].partition_data.v[0].index = a->partition;
-    in->topic_data.v[0].partition_data.v[0].records = arena_copy(&request->arena, bytes_slice(&bytes));
-    bytes_drop(&bytes);
+    wire_produce_add(request, in, SLICE("r"), a->partition, wire_batch(&request->arena, &from, &record, 1));
     return in;
 }
 
@@ -649,14 +625,10 @@ static const struct ProduceResponse_PartitionProduceResponse *produced(const str
 /* A partition of "r" that the coordinator doesn't lead. */
 static void partition_choose(struct cluster *a)
 {
-    const struct MetadataResponse *out;
-    struct MetadataRequest *in;
-
     for (int tries = 0; tries < 100; tries++) {
-        in = wire_in(&a->w.requests[0], API_Metadata);
-        PROTO_ARRAY_NEW(&a->w.requests[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
-        in->topics.v[0].name = SLICE("r");
-        out = three_nodes_request(&a->w, 0, in);
+        const struct MetadataResponse *out =
+            three_nodes_request(&a->w, 0, WIRE_BUILD(&a->w.requests[0], Metadata, .topic = "r"));
+
         for (int32_t i = 0; i < out->topics.v[0].partitions.n; i++) {
             a->leader = out->topics.v[0].partitions.v[i].leader_id - 1;
             a->partition = out->topics.v[0].partitions.v[i].partition_index;
@@ -695,19 +667,13 @@ static void cluster_init(struct cluster *a, uint64_t seed)
                                        "transaction.state.log.replication.factor=3",
                                        "transaction.state.log.min.isr=1"};
     const struct InitProducerIdResponse *producer;
-    struct CreateTopicsRequest *in;
     int tries = 0;
 
     *a = (struct cluster){0};
     three_nodes_init_with(&a->w, seed, sets, 3);
     CHECK(sim_call(a->w.sim, a->w.client, LOOP_NET, produces_begin, a));
-    in = wire_in(&a->w.requests[0], API_CreateTopics);
-    in->timeout_ms = 30000;
-    PROTO_ARRAY_NEW(&a->w.requests[0].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("r");
-    in->topics.v[0].num_partitions = N;
-    in->topics.v[0].replication_factor = N;
-    (void)three_nodes_request(&a->w, 0, in);
+    (void)three_nodes_request(
+        &a->w, 0, WIRE_BUILD(&a->w.requests[0], CreateTopics, .topic = "r", .partitions = N, .replicas = N));
     coordinator_find(a);
     do {
         three_nodes_run(&a->w, 50);

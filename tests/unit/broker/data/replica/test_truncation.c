@@ -1,7 +1,6 @@
 /* Tests on whose word a replica removes records, and what it keeps of them. */
 #include "log/set_aside.h"
 #include "proto/schema/DeleteRecords.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/NodeStatus.h"
 #include "tests/unit/broker/support/replicated_topic.h"
@@ -173,18 +172,13 @@ TEST(truncation, waits_for_space)
 TEST(truncation, what_is_set_aside_goes_with_its_topic)
 {
     struct cluster c;
-    struct DeleteTopicsRequest *in;
 
     lose_a_batch(&c, NULL);
     start(&c.nodes, 0);
     CHECK_EQ(three_nodes_reassign(&c.nodes, 0, (struct ids){(const int32_t[]){2, 3}, 2}), 0);
     three_nodes_run(&c.nodes, 10000);
     CHECK(three_nodes_replica_size(&c.nodes, 0, 0) < 0 && find_set_aside(&c.nodes, 0).n == 1);
-    in = wire_in(&c.nodes.requests[0], API_DeleteTopics);
-    PROTO_ARRAY_NEW(&c.nodes.requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    in->timeout_ms = 5000;
-    (void)three_nodes_request(&c.nodes, 0, in);
+    (void)three_nodes_request(&c.nodes, 0, WIRE_BUILD(&c.nodes.requests[0], DeleteTopics, .topic = "t"));
     three_nodes_run(&c.nodes, 1000);
     CHECK_EQ(find_set_aside(&c.nodes, 0).n, 0);
     three_nodes_drop(&c.nodes);
@@ -301,7 +295,6 @@ TEST(truncation, an_unverified_leader_raises_a_start_only_for_a_user)
 {
     struct three_nodes w;
     struct uuid topic;
-    struct DeleteRecordsRequest *in;
     const struct DeleteRecordsResponse *out;
 
     three_nodes_init_with(&w, 1, rolling, 3);
@@ -321,14 +314,8 @@ TEST(truncation, an_unverified_leader_raises_a_start_only_for_a_user)
     CHECK(sim_file_size(w.sim, 2, "/data/0/t-0/00000000000000000002.log") > 0 &&
           sim_file_size(w.sim, 2, SEGMENT) > 0);
     for (int i = 0; i < 2; i++) { /* the verified replica may have taken over */
-        in = wire_in(&w.requests[i], API_DeleteRecords);
-        PROTO_ARRAY_NEW(&w.requests[i].arena, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-        PROTO_ARRAY_NEW(&w.requests[i].arena, DeleteRecordsRequest_DeleteRecordsPartition,
-                        in->topics.v[0].partitions, 1);
-        in->topics.v[0].name = SLICE("t");
-        in->topics.v[0].partitions.v[0].offset = 1;
-        in->timeout_ms = 2000;
-        out = three_nodes_request(&w, i, in);
+        out = three_nodes_request(
+            &w, i, WIRE_BUILD(&w.requests[i], DeleteRecords, .topic = "t", .before = 1, .timeout_ms = 2000));
         if (out->topics.v[0].partitions.v[0].error_code != err_wire(E_NOT_LEADER_OR_FOLLOWER))
             break;
     }
@@ -352,16 +339,10 @@ TEST(truncation, a_name_says_what_the_file_has)
 /* The error of a fetch from node 0 by a consumer that names no leader epoch. */
 static enum err fetch_error(struct three_nodes *w, struct uuid topic, int64_t offset)
 {
-    struct FetchRequest *in = wire_in(&w->requests[0], API_Fetch);
-    const struct FetchResponse *out;
+    const void *in = WIRE_BUILD(&w->requests[0], Fetch, .topic_id = topic, .offset = offset,
+                                .max_wait_ms = 100, .min_bytes = 1);
+    const struct FetchResponse *out = three_nodes_request(w, 0, in);
 
-    PROTO_ARRAY_NEW(&w->requests[0].arena, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = topic;
-    PROTO_ARRAY_NEW(&w->requests[0].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].fetch_offset = offset;
-    in->max_wait_ms = 100;
-    in->min_bytes = 1;
-    out = three_nodes_request(w, 0, in);
     return err_of_wire(out->responses.v[0].partitions.v[0].error_code);
 }
 

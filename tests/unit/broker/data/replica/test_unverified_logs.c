@@ -310,29 +310,18 @@ TEST(unverified_logs, a_log_is_believed_after_the_timeout)
 
 static const struct ListOffsetsResponse_ListOffsetsPartitionResponse *list_earliest(struct three_nodes *w)
 {
-    struct ListOffsetsRequest *in = wire_in(&w->requests[0], API_ListOffsets);
-    struct arena *a = &w->requests[0].arena;
-    const struct ListOffsetsResponse *out;
+    const void *in =
+        WIRE_BUILD(&w->requests[0], ListOffsets, .topic = "t", .timestamp = TIMESTAMP_OF_EARLIEST);
+    const struct ListOffsetsResponse *out = three_nodes_request(w, 0, in);
 
-    in->replica_id = -1;
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].name = SLICE("t");
-    in->topics.v[0].partitions.v[0].timestamp = -2;
-    out = three_nodes_request(w, 0, in);
     return out->topics.v[0].partitions.v;
 }
 
 static int16_t fetch_first_offset(struct three_nodes *w, struct uuid topic)
 {
-    struct FetchRequest *in = wire_in(&w->requests[0], API_Fetch);
-    struct arena *a = &w->requests[0].arena;
-    const struct FetchResponse *out;
+    const struct FetchResponse *out =
+        three_nodes_request(w, 0, WIRE_BUILD(&w->requests[0], Fetch, .topic_id = topic));
 
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].topic_id = topic;
-    out = three_nodes_request(w, 0, in);
     return out->responses.v[0].partitions.v[0].error_code;
 }
 

@@ -45,13 +45,10 @@ static void produce(struct producer *p)
     static const uint8_t zeros[LARGE];
     struct caller *c = &p->caller;
     const int64_t began = sim_now(c->s);
-    struct ProduceRequest *in = caller_in(c, API_Produce);
-    struct ProduceRequest_PartitionProduceData data = {
-        p->partition++ % p->w->partitions, caller_batch(c, -1, -1, slice_of(zeros, (size_t)p->size / 2))};
-    struct ProduceRequest_TopicProduceData topic = {.name = SLICE(p->topic), .partition_data = {&data, 1}};
+    struct ProduceRequest *in = wire_produce_in(&c->ask, -1, 30000);
 
-    *in = (struct ProduceRequest){
-        .transactional_id = SLICE_NULL, .acks = -1, .timeout_ms = 30000, .topic_data = {&topic, 1}};
+    wire_produce_add(&c->ask, in, SLICE(p->topic), p->partition++ % p->w->partitions,
+                     caller_batch(c, -1, -1, slice_of(zeros, (size_t)p->size / 2)));
     const struct ProduceResponse *out = caller_request(c, p->w->leader, 9, in);
     if (out && !out->responses.v[0].partition_responses.v[0].error_code)
         p->bytes += p->size;
@@ -281,21 +278,12 @@ static void run_committer(struct caller *c)
     enum { PARTITIONS = 32 };
     static const uint8_t metadata[LARGE / PARTITIONS];
     struct producer *p = container_of(c, struct producer, caller);
-    struct OffsetCommitRequest_OffsetCommitRequestPartition offsets[PARTITIONS] = {0};
-    struct OffsetCommitRequest_OffsetCommitRequestTopic topic = {.name = SLICE("flood"),
-                                                                 .partitions = {offsets, PARTITIONS}};
     const int node = caller_coordinator(c, 0, "group");
 
-    for (int i = 0; i < PARTITIONS; i++) {
-        offsets[i].partition_index = i;
-        offsets[i].committed_metadata = slice_of(metadata, sizeof(metadata));
-    }
     for (; p->bytes < 3 * DIRTY_MAX; caller_sleep(c, 5 * NS_PER_MS)) {
-        struct OffsetCommitRequest *in = caller_in(c, API_OffsetCommit);
-
-        in->group_id = SLICE("group");
-        in->topics.v = &topic;
-        in->topics.n = 1;
+        const void *in =
+            WIRE_BUILD(&c->ask, OffsetCommit, .group = "group", .topic = "flood", .partitions = PARTITIONS,
+                       .metadata = slice_of(metadata, sizeof(metadata)));
         const int64_t began = sim_now(c->s);
         const struct OffsetCommitResponse *out = caller_request(c, node, 8, in);
         p->bytes += out && !out->topics.v[0].partitions.v[0].error_code ? LARGE : 0;

@@ -2,8 +2,6 @@
 #include "base/trace.h"
 #include "broker/node/node.h"
 #include "proto/schema/AlterReplicaLogDirs.h"
-#include "proto/schema/DeleteRecords.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 
@@ -109,13 +107,9 @@ static bool is_deleted(void *arg)
 TEST(cleaner, deletion_cancels_a_compaction)
 {
     struct node_world *w = world(1, THROTTLED);
-    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
 
     CHECK(sim_run(w->sim, is_copying, w, 60 * NS_PER_S));
-    in->timeout_ms = 1000;
-    PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    node_send(w, 0, -1, in);
+    node_send(w, 0, -1, WIRE_BUILD(&w->requests[0], DeleteTopics, .topic = "t"));
     CHECK(sim_run(w->sim, is_deleted, w, 200 * NS_PER_MS));
     CHECK(!has_compacted(w));
     node_world_drop(w);
@@ -130,15 +124,9 @@ static bool has_retired(void *arg)
 TEST(cleaner, retention_cancels_a_compaction)
 {
     struct node_world *w = world(1, THROTTLED);
-    struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
-    struct arena *a = &w->requests[0].arena;
 
     CHECK(sim_run(w->sim, is_copying, w, 60 * NS_PER_S));
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].name = SLICE("t");
-    in->topics.v[0].partitions.v[0].offset = 3;
-    node_send(w, 0, -1, in);
+    node_send(w, 0, -1, WIRE_BUILD(&w->requests[0], DeleteRecords, .topic = "t", .before = 3));
     CHECK(sim_run(w->sim, has_retired, w, 200 * NS_PER_MS));
     CHECK(!has_compacted(w) && copies(w) == 0);
     node_world_drop(w);

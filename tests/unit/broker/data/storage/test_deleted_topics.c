@@ -34,13 +34,9 @@ static void create_topic_and_kill(struct three_nodes *w)
 
 static void delete_topic(struct three_nodes *w)
 {
-    struct DeleteTopicsRequest *in = wire_in(&w->requests[0], API_DeleteTopics);
-    const struct DeleteTopicsResponse *out;
+    const struct DeleteTopicsResponse *out =
+        three_nodes_request(w, 0, WIRE_BUILD(&w->requests[0], DeleteTopics, .topic = "t"));
 
-    in->timeout_ms = 30000;
-    PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    out = three_nodes_request(w, 0, in);
     CHECK_EQ(out->responses.v[0].error_code, 0);
 }
 

@@ -59,21 +59,12 @@ TEST(descriptors, a_wide_durable_write_keeps_few_files_open)
 
 static int count_fetched_by_follower(struct three_nodes *w, struct uuid topic)
 {
-    struct FetchRequest *in = wire_in(&w->requests[0], API_Fetch);
-    struct FetchRequest_FetchTopic *t =
-        PROTO_ARRAY_NEW(&w->requests[0].arena, FetchRequest_FetchTopic, in->topics, 1);
-    const struct FetchResponse *out;
+    const int64_t epoch = image_broker(w->v[0]->node->serving->v[0]->image, 2)->reg.epoch;
+    const void *in = WIRE_BUILD(&w->requests[0], Fetch, .topic_id = topic, .partitions = WIDE,
+                                .partition_max_bytes = 1000, .follower = 2, .follower_epoch = epoch);
+    const struct FetchResponse *out = three_nodes_request(w, 0, in);
     int n = 0;
 
-    in->replica_state.replica_id = 2;
-    in->replica_state.replica_epoch = image_broker(w->v[0]->node->serving->v[0]->image, 2)->reg.epoch;
-    t->topic_id = topic;
-    PROTO_ARRAY_NEW(&w->requests[0].arena, FetchRequest_FetchPartition, t->partitions, WIDE);
-    for (int p = 0; p < WIDE; p++) {
-        t->partitions.v[p].partition = p;
-        t->partitions.v[p].partition_max_bytes = 1000;
-    }
-    out = three_nodes_request(w, 0, in);
     for (int p = 0; p < WIDE; p++)
         n += out->responses.v[0].partitions.v[p].records.len > 0;
     return n;

@@ -2,10 +2,7 @@
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/node.h"
 #include "proto/schema/AlterReplicaLogDirs.h"
-#include "proto/schema/DeleteRecords.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/DescribeLogDirs.h"
-#include "proto/schema/IncrementalAlterConfigs.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 
@@ -455,21 +452,6 @@ TEST(directory_moves, a_move_waits_for_free_space)
     node_world_drop(w);
 }
 
-static void delete_before(struct node_world *w, int64_t offset)
-{
-    struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
-    struct arena *a = &w->requests[0].arena;
-    const struct DeleteRecordsResponse *out;
-
-    in->timeout_ms = 1000;
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].offset = offset;
-    out = node_request(w, 0, -1, in);
-    CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
-}
-
 /* A replica can be moved to another log directory after DeleteRecords has put its start offset into the middle of a batch. */
 TEST(directory_moves, a_log_that_starts_within_a_batch_moves)
 {
@@ -478,7 +460,7 @@ TEST(directory_moves, a_log_that_starts_within_a_batch_moves)
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, 3);
-    delete_before(w, RECORDS + 20);
+    CHECK_EQ(node_delete_records(w, "t", 0, RECORDS + 20)->error_code, 0);
     from = dir_in_metadata(w);
     CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
     node_run(w, 1000);
@@ -496,7 +478,7 @@ TEST(directory_moves, deleted_records_stay_deleted_after_a_crash)
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, 3);
-    delete_before(w, RECORDS + 20);
+    CHECK_EQ(node_delete_records(w, "t", 0, RECORDS + 20)->error_code, 0);
     node_world_stop(w); /* this writes the checkpoints */
     node_world_start(w);
     for (int i = 0; i < 2; i++) {
@@ -519,7 +501,7 @@ TEST_LONG(directory_moves, deleted_records_stay_deleted_if_a_crash_interrupts_th
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, 3);
-    delete_before(w, RECORDS + 20);
+    CHECK_EQ(node_delete_records(w, "t", 0, RECORDS + 20)->error_code, 0);
     for (int nth = 1; nth < 80; nth++) {
         int from = dir_in_metadata(w);
 
@@ -593,18 +575,7 @@ TEST(directory_moves, a_move_notes_a_damaged_batch)
 
 static void cordon(struct node_world *w, const char *value, int16_t error)
 {
-    struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
-    struct arena *a = &w->requests[0].arena;
-    const struct IncrementalAlterConfigsResponse *out;
-
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = CONFIG_BROKER;
-    in->resources.v[0].resource_name = SLICE("1");
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
-    in->resources.v[0].configs.v[0].name = SLICE("cordoned.log.dirs");
-    in->resources.v[0].configs.v[0].value = SLICE(value);
-    out = node_request(w, 0, -1, in);
-    CHECK_EQ(out->responses.v[0].error_code, error);
+    CHECK_EQ(node_alter(w, 0, CONFIG_BROKER, "1", "cordoned.log.dirs", value), error);
     node_run(w, 200);
 }
 
@@ -765,17 +736,6 @@ static bool is_in_both_directories(void *arg)
     return size_in(arg, 0) > 0 && size_in(arg, 1) > 0;
 }
 
-static void delete_topic(struct node_world *w)
-{
-    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
-    struct slice name = SLICE("t");
-
-    in->topic_names.v = &name;
-    in->topic_names.n = 1;
-    in->timeout_ms = 1000;
-    CHECK_EQ(((struct DeleteTopicsResponse *)node_request(w, 0, 5, in))->responses.v[0].error_code, 0);
-}
-
 /* A topic is deleted while its copy has its final name, and is created again in the copy's directory. However late the copy is deleted, the
  * new partition keeps its files. */
 TEST(directory_moves, deleting_the_copy_spares_a_new_partition_of_that_name)
@@ -789,7 +749,7 @@ TEST(directory_moves, deleting_the_copy_spares_a_new_partition_of_that_name)
     CHECK(sim_run(w->sim, is_in_both_directories, w, 60 * NS_PER_S));
     sim_disk_slow(w->sim, 1, NULL, 0, 0);
     pool_queue_pause(background);
-    delete_topic(w);
+    CHECK_EQ(node_delete_topic(w, "t"), 0);
     cordon(w, other_dir(to), 0);
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     node_produce_make(w, 0, "t", 0, 1, &b, &in);
@@ -811,10 +771,10 @@ TEST(directory_moves, the_target_forgets_a_deleted_topic_first)
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, 1);
-    delete_before(w, 20);
+    CHECK_EQ(node_delete_records(w, "t", 0, 20)->error_code, 0);
     CHECK_EQ(move_to(w, other_dir(dir_in_metadata(w)), "t"), 0);
     node_run(w, 61000); /* a checkpoint */
-    delete_topic(w);
+    CHECK_EQ(node_delete_topic(w, "t"), 0);
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, 1);
     snprintf(path, sizeof(path), "%s/" CHECKPOINT_LOG_START, other_dir(dir_in_metadata(w)));

@@ -16,14 +16,7 @@ static const struct node_setting durable[] = {{"log.durable", "true"}};
 
 static const void *create_in(struct node_world *w, int i, const char *name, int timeout_ms)
 {
-    struct CreateTopicsRequest *in = node_in(w, i, API_CreateTopics);
-
-    PROTO_ARRAY_NEW(&w->requests[i].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(name);
-    in->topics.v[0].num_partitions = 1;
-    in->topics.v[0].replication_factor = 1;
-    in->timeout_ms = timeout_ms;
-    return in;
+    return WIRE_BUILD(&w->requests[i], CreateTopics, .topic = name, .timeout_ms = timeout_ms);
 }
 
 static int16_t create_error(const void *response)
@@ -36,28 +29,19 @@ static int16_t create_error(const void *response)
 
 static int16_t delete_topic(struct node_world *w, const char *name)
 {
-    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
-    const struct DeleteTopicsResponse *out;
+    const struct DeleteTopicsResponse *out =
+        node_request(w, 0, -1, WIRE_BUILD(&w->requests[0], DeleteTopics, .topic = name, .timeout_ms = 700));
 
-    PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-    in->topics.v[0].name = SLICE(name);
-    in->timeout_ms = 700;
-    out = node_request(w, 0, -1, in);
     CHECK_EQ(out->responses.n, 1);
     return out->responses.v[0].error_code;
 }
 
 static int16_t grow(struct node_world *w, const char *name, int count)
 {
-    struct CreatePartitionsRequest *in = node_in(w, 0, API_CreatePartitions);
-    const struct CreatePartitionsResponse *out;
+    const void *in =
+        WIRE_BUILD(&w->requests[0], CreatePartitions, .topic = name, .partitions = count, .timeout_ms = 700);
+    const struct CreatePartitionsResponse *out = node_request(w, 0, -1, in);
 
-    PROTO_ARRAY_NEW(&w->requests[0].arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(name);
-    in->topics.v[0].count = count;
-    in->topics.v[0].assignments.n = -1;
-    in->timeout_ms = 700;
-    out = node_request(w, 0, -1, in);
     CHECK_EQ(out->results.n, 1);
     return out->results.v[0].error_code;
 }
@@ -254,10 +238,7 @@ TEST(full_disk, no_request_waits_for_ever)
     int64_t before;
 
     (void)fill(w);
-    in = node_in(w, 0, API_Metadata);
-    PROTO_ARRAY_NEW(&w->requests[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("new");
-    in->allow_auto_topic_creation = true;
+    in = WIRE_BUILD(&w->requests[0], Metadata, .topic = "new", .may_create = true);
     before = sim_now(w->sim);
     CHECK_EQ(((struct MetadataResponse *)node_request(w, 0, 9, in))->topics.v[0].error_code,
              err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));

@@ -1,6 +1,5 @@
 /* A node on log directories that Kafka has used, or will use. */
 #include "log/dir/checkpoint.h"
-#include "proto/schema/DeleteTopics.h"
 #include "tests/unit/broker/support/node_world.h"
 
 #define SEGMENT "/data/0/t-0/00000000000000000000.log"
@@ -66,16 +65,6 @@ TEST(kafka_directories, a_checkpoint_of_kafka_excuses_no_gap)
     node_world_drop(w);
 }
 
-static void delete_topic(struct node_world *w)
-{
-    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
-
-    in->timeout_ms = 5000;
-    PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    (void)node_request(w, 0, -1, in);
-}
-
 /* Sees the disk when the new partition.metadata gets its name. */
 static void check_no_old_offsets(void *w, int node, const char *path)
 {
@@ -106,7 +95,7 @@ TEST_EACH(kafka_directories, a_new_topic_never_meets_the_offsets_of_a_deleted_on
     sim_path_hook_set(w->sim, check_no_old_offsets, w);
     node_world_start(w);
     if (*row != UNNOTICED) {
-        delete_topic(w);
+        CHECK_EQ(node_delete_topic(w, "t"), 0);
         CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     }
     if (*row == BEFORE_A_KILL || *row == BEFORE_A_POWER_CUT) {

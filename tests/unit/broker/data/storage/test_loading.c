@@ -3,7 +3,6 @@
 #include "broker/data/storage/store_internal.h"
 #include "log/dir/reserve.h"
 #include "proto/schema/DeleteRecords.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
 
@@ -62,17 +61,6 @@ static const struct ProduceResponse_PartitionProduceResponse *await_produce(stru
                                                                             int64_t ms)
 {
     return ((const struct ProduceResponse *)node_wait(w, wire, ms))->responses.v[0].partition_responses.v;
-}
-
-static void delete_topic(struct node_world *w)
-{
-    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
-    struct slice name = SLICE("t");
-
-    in->topic_names.v = &name;
-    in->topic_names.n = 1;
-    in->timeout_ms = 1000;
-    CHECK_EQ(((struct DeleteTopicsResponse *)node_request(w, 0, 5, in))->responses.v[0].error_code, 0);
 }
 
 /* Creates the topic t with one record in each partition. */
@@ -203,7 +191,7 @@ TEST(loading, a_topic_is_recreated_during_its_load)
     slow_down(w, "/data/0/t-0", 3000);
     send_produce(w, 1, 0);
     node_run(w, 10);
-    delete_topic(w);
+    CHECK_EQ(node_delete_topic(w, "t"), 0);
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     send_produce(w, 2, 0);
     CHECK(!node_has_response(w, 1));
@@ -223,7 +211,7 @@ TEST(loading, a_power_cut_brings_no_deleted_records_back)
 
         fill_topic(w, PARTITIONS);
         slow_down(w, "/data/1", 1000);
-        delete_topic(w);
+        CHECK_EQ(node_delete_topic(w, "t"), 0);
         CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
         node_world_crash(w, SIM_POWER);
         node_world_start(w);
@@ -243,7 +231,7 @@ TEST(loading, a_leftover_without_a_topic_id_is_set_aside)
 
     fill_topic(w, 1);
     CHECK_OK(sim_file_read(w->sim, 1, segment, 0, records, sizeof(records), &len));
-    delete_topic(w);
+    CHECK_EQ(node_delete_topic(w, "t"), 0);
     node_world_stop(w);
     CHECK_OK(sim_file_put(w->sim, 1, segment, records, len));
     node_world_start(w);
@@ -332,10 +320,6 @@ TEST(loading, a_request_gets_its_turn_between_jobs)
     enum { PARTS = 1000 };
     static const int partitions[PARTS];
     struct node_world *w = begin(1, 1);
-    struct DeleteRecordsRequest_DeleteRecordsPartition partition = {.offset = -1};
-    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"),
-                                                            .partitions = {&partition, 1}};
-    struct DeleteRecordsRequest *in = node_in(w, 2, API_DeleteRecords);
     const struct DeleteRecordsResponse *out;
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
@@ -343,9 +327,7 @@ TEST(loading, a_request_gets_its_turn_between_jobs)
     slow_down(w, "/data/0/t-0", 100);
     node_send(w, 1, 9, make_produce(w, 1, partitions, PARTS));
     node_run(w, 50);
-    in->topics.v = &topic;
-    in->topics.n = 1;
-    out = node_request(w, 2, -1, in);
+    out = node_request(w, 2, -1, WIRE_BUILD(&w->requests[2], DeleteRecords, .topic = "t", .before = -1));
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
     CHECK_EQ(await_produce(w, 1, 60000)->error_code, err_wire(E_KAFKA_STORAGE_ERROR));
     node_world_drop(w);

@@ -3,7 +3,6 @@
 #include "base/trace.h"
 #include "metadata/topic_name.h"
 #include "proto/schema/CreatePartitions.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/NodeStatus.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
@@ -76,7 +75,6 @@ TEST(offline_replicas, can_be_deleted)
 {
     for (int restarts = 0; restarts < 2; restarts++) {
         struct node_world *w = begin();
-        struct DeleteTopicsRequest *in;
 
         sim_disk_forbid(w->sim, 1, "/data/0/t-1/");
         node_run(w, CHECKPOINT_MS);
@@ -85,11 +83,7 @@ TEST(offline_replicas, can_be_deleted)
             node_world_start(w);
         }
         check_only_partition_1_is_offline(w);
-        in = node_in(w, 0, API_DeleteTopics);
-        PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
-        in->topics.v[0].name = SLICE("t");
-        in->timeout_ms = 5000;
-        (void)node_request(w, 0, -1, in);
+        CHECK_EQ(node_delete_topic(w, "t"), 0);
         node_run(w, 1000);
         CHECK_EQ(sim_file_size(w->sim, 1, "/data/0/t-1/00000000000000000000.log"), -1);
         CHECK_EQ(status(w)->offline_replicas.n, 0);
@@ -153,7 +147,6 @@ TEST(offline_replicas, a_reassignment_replaces_it)
 TEST(offline_replicas, long_names_limit_the_partitions)
 {
     struct node_world *w = begin();
-    struct CreatePartitionsRequest *in;
     const struct CreatePartitionsResponse *out;
     char name[TOPIC_NAME_MAX + 1] = {0};
 
@@ -161,13 +154,8 @@ TEST(offline_replicas, long_names_limit_the_partitions)
     CHECK_EQ(topic_partitions_max(SLICE(name)), 100000);
     CHECK_EQ(topic_partitions_max(SLICE(name + 5)), INT32_MAX);
     CHECK_EQ(node_topic(w, name, 1, NULL, 0), 0);
-    in = node_in(w, 0, API_CreatePartitions);
-    PROTO_ARRAY_NEW(&w->requests[0].arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(name);
-    in->topics.v[0].count = 100001;
-    in->topics.v[0].assignments.n = -1;
-    in->timeout_ms = 5000;
-    out = node_request(w, 0, -1, in);
+    out = node_request(w, 0, -1,
+                       WIRE_BUILD(&w->requests[0], CreatePartitions, .topic = name, .partitions = 100001));
     CHECK_EQ(out->results.v[0].error_code, err_wire(E_INVALID_PARTITIONS));
     node_world_drop(w);
 }

@@ -44,15 +44,7 @@ static void check_only_reader_waits(struct node_world *w)
 
 static void send_search(struct node_world *w)
 {
-    static struct ListOffsetsRequest_ListOffsetsPartition partition = {.current_leader_epoch = -1};
-    static struct ListOffsetsRequest_ListOffsetsTopic topic = {.partitions = {.v = &partition, .n = 1}};
-    struct ListOffsetsRequest *in = node_in(w, 1, API_ListOffsets);
-
-    topic.name = SLICE("t");
-    in->replica_id = -1;
-    in->topics.v = &topic;
-    in->topics.n = 1;
-    node_send(w, 1, 7, in);
+    node_send(w, 1, 7, WIRE_BUILD(&w->requests[1], ListOffsets, .topic = "t", .timestamp = 0));
 }
 
 static const struct ListOffsetsResponse_ListOffsetsPartitionResponse *await_search(struct node_world *w)

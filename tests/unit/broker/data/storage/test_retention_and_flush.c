@@ -1,7 +1,6 @@
 /* Tests retention, flush.ms and checkpoints on a whole node, with many segments or partitions. */
 #include "base/trace.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "proto/schema/DeleteRecords.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/Produce.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -46,16 +45,7 @@ static void fill(struct node_world *w, int partition)
 
 static void delete_all_records(struct node_world *w, int partition)
 {
-    struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
-    struct arena *a = &w->requests[0].arena;
-
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
-    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].name = SLICE("t");
-    in->topics.v[0].partitions.v[0].partition_index = partition;
-    in->topics.v[0].partitions.v[0].offset = -1;
-    const struct DeleteRecordsResponse *out = node_request(w, 0, -1, in);
-    CHECK_EQ(out->topics.v[0].partitions.v[0].low_watermark, SEGMENTS);
+    CHECK_EQ(node_delete_records(w, "t", partition, -1)->low_watermark, SEGMENTS);
 }
 
 static bool are_files_deleted(void *arg)
@@ -202,20 +192,11 @@ TEST(maintenance, settings_of_a_topic_are_applied_together)
 TEST(flush, consumers_wait_for_the_first_flush_after_log_durable_is_set)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);
-    struct IncrementalAlterConfigsRequest *in;
-    struct arena *a = &w->requests[0].arena;
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     CHECK_EQ(node_produce(w, "t", 0, &(struct node_batch){.producer_id = -1, .n = 3})->error_code, 0);
     sim_disk_slow(w->sim, 1, "/data/0/t-0", NS_PER_S, INT64_MAX);
-    in = node_in(w, 0, API_IncrementalAlterConfigs);
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->resources.v[0].resource_type = CONFIG_TOPIC;
-    in->resources.v[0].resource_name = SLICE("t");
-    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
-    in->resources.v[0].configs.v[0].name = SLICE("log.durable");
-    in->resources.v[0].configs.v[0].value = SLICE("true");
-    (void)node_request(w, 0, 1, in);
+    CHECK_EQ(node_alter(w, 0, CONFIG_TOPIC, "t", "log.durable", "true"), 0);
     node_send(w, 1, 11, node_fetch_in(w, 1, "t", 0, 0, 30000, 1));
     node_run(w, 500);
     CHECK(!node_has_response(w, 1));

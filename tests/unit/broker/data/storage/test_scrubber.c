@@ -1,7 +1,5 @@
 /* Tests of the search for damage, on a whole node with one serving loop. */
 #include "broker/data/storage/store_internal.h"
-#include "proto/schema/DeleteRecords.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/Scrub.h"
 #include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -134,15 +132,10 @@ TEST(scrubber, keeps_below_the_rate)
 TEST(scrubber, forgets_deleted_partitions)
 {
     struct node_world *w = begin("log.scrub.io.max.bytes.per.second=100000");
-    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
-    struct slice name = SLICE("t");
 
     node_run(w, 3000);
     CHECK(numbers(w).bytes > 0 && partitions_scrubbed(w) == 0);
-    in->topic_names.v = &name;
-    in->topic_names.n = 1;
-    in->timeout_ms = 5000;
-    (void)node_request(w, 0, 5, in);
+    CHECK_EQ(node_delete_topic(w, "t"), 0);
     node_run(w, INTERVAL_MS);
     CHECK(numbers(w).completed_ms > 0 && partitions_scrubbed(w) == 0);
     node_world_drop(w);
@@ -240,10 +233,6 @@ TEST(scrubber, gives_way_to_retention)
 {
     static const struct node_setting small = {"internal.segment.bytes", "60000"};
     struct node_world *w = begin("log.scrub.io.max.bytes.per.second=9223372036854775807");
-    struct DeleteRecordsRequest_DeleteRecordsPartition partition = {.offset = 1};
-    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("u"),
-                                                            .partitions = {.v = &partition, .n = 1}};
-    struct DeleteRecordsRequest *in;
     struct ScrubRequest *start;
 
     CHECK_EQ(node_topic(w, "u", 1, &small, 1), 0);
@@ -254,12 +243,9 @@ TEST(scrubber, gives_way_to_retention)
     sim_disk_slow(w->sim, 1, "/data/0/u-0", 100 * NS_PER_MS, SIM_FOREVER);
     start = node_in(w, 0, API_Scrub);
     start->action = SCRUB_START;
-    start->topic = topic.name;
+    start->topic = SLICE("u");
     (void)node_request(w, 0, -1, start);
-    in = node_in(w, 0, API_DeleteRecords);
-    in->topics.v = &topic;
-    in->topics.n = 1;
-    (void)node_request(w, 0, -1, in);
+    (void)node_request(w, 0, -1, WIRE_BUILD(&w->requests[0], DeleteRecords, .topic = "u", .before = 1));
     node_run(w, 3000);
     CHECK_EQ(sim_file_size(w->sim, 1, "/data/0/u-0/00000000000000000000.log"), -1);
     CHECK_EQ(send_scrub(w, SCRUB_STATUS)->partitions_left, 1);

@@ -3,7 +3,6 @@
 #include "base/trace.h"
 #include "proto/schema/AlterReplicaLogDirs.h"
 #include "proto/schema/ConsumerGroupHeartbeat.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/Metadata.h"
 #include "proto/schema/OffsetCommit.h"
@@ -76,16 +75,12 @@ static const struct ProduceResponse_PartitionProduceResponse *try_produce(struct
                                                                           int32_t partition)
 {
     int leader = caller_leader(c, topic, partition);
-    struct ProduceRequest *in = caller_in(c, API_Produce);
-    struct ProduceRequest_PartitionProduceData data = {partition, caller_batch(c, -1, -1, SLICE("value"))};
-    struct ProduceRequest_TopicProduceData of_topic = {.name = SLICE(topic), .partition_data = {&data, 1}};
+    struct ProduceRequest *in = wire_produce_in(&c->ask, -1, 30000);
 
-    *in = (struct ProduceRequest){
-        .transactional_id = SLICE_NULL, .acks = -1, .timeout_ms = 30000, .topic_data = {&of_topic, 1}};
-    const struct ProduceResponse *out = caller_request(c, leader, 9, in);
+    wire_produce_add(&c->ask, in, SLICE(topic), partition, caller_batch(c, -1, -1, SLICE("value")));
     const struct ProduceResponse_PartitionProduceResponse *p =
-        out ? out->responses.v[0].partition_responses.v : NULL;
-    return p && !p->error_code ? p : NULL;
+        wire_produce_result(caller_request(c, leader, 9, in));
+    return p->error_code ? NULL : p;
 }
 
 static void produce(struct client *c)
@@ -103,19 +98,11 @@ static void produce(struct client *c)
 static void fetch(struct client *c)
 {
     int leader = caller_leader(&c->caller, c->topic->name, partition_of(c));
-    struct FetchRequest *in = caller_in(&c->caller, API_Fetch);
-    struct arena *a = &c->caller.ask.arena;
-
-    in->min_bytes = 1;
-    in->max_wait_ms = 30000;
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic = SLICE(c->topic->name);
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].partition = partition_of(c);
-    in->topics.v[0].partitions.v[0].fetch_offset =
-        c->topic == &plain ? c->w->plain_offset[partition_of(c)] : 0;
-    in->topics.v[0].partitions.v[0].partition_max_bytes = 1 << 20;
+    const int64_t offset = c->topic == &plain ? c->w->plain_offset[partition_of(c)] : 0;
+    const void *in = WIRE_BUILD(&c->caller.ask, Fetch, .topic = c->topic->name, .partition = partition_of(c),
+                                .offset = offset, .max_wait_ms = 30000, .min_bytes = 1);
     const struct FetchResponse *out = caller_request(&c->caller, leader, 12, in);
+
     CHECK(out && out->responses.v[0].partitions.v[0].records.len > 0);
 }
 
@@ -155,15 +142,10 @@ static void heartbeat(struct client *c)
 static void commit(struct client *c)
 {
     int coordinator = caller_coordinator(&c->caller, 0, "commits");
-    struct OffsetCommitRequest *in = caller_in(&c->caller, API_OffsetCommit);
-    struct arena *a = &c->caller.ask.arena;
-
-    in->group_id = SLICE("commits");
-    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE(plain.name);
-    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].committed_offset = c->actions;
+    const void *in = WIRE_BUILD(&c->caller.ask, OffsetCommit, .group = "commits", .topic = plain.name,
+                                .offset = c->actions);
     const struct OffsetCommitResponse *out = caller_request(&c->caller, coordinator, 9, in);
+
     CHECK(out);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
 }
@@ -193,12 +175,8 @@ static void create_and_delete_topic(struct client *c)
     place_topic(&c->caller, name, SLOW);
     for (int32_t i = 0; i < PARTITIONS; i++)
         (void)try_produce(&c->caller, name, i);
-    struct DeleteTopicsRequest *in = caller_in(&c->caller, API_DeleteTopics);
-    struct slice topic = SLICE(name);
-    in->topic_names.v = &topic;
-    in->topic_names.n = 1;
-    in->timeout_ms = 30000;
-    (void)caller_request(&c->caller, 1, 5, in);
+    (void)caller_request(&c->caller, 1, -1,
+                         WIRE_BUILD(&c->caller.ask, DeleteTopics, .topic = name, .timeout_ms = 30000));
 }
 
 /* ---- the world ---- */

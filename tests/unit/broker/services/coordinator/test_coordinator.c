@@ -3,10 +3,8 @@
 #include "base/trace.h"
 #include "proto/schema/CreatePartitions.h"
 #include "proto/schema/DeleteGroups.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/DescribeGroups.h"
 #include "proto/schema/FindCoordinator.h"
-#include "proto/schema/IncrementalAlterConfigs.h"
 #include "proto/schema/JoinGroup.h"
 #include "proto/schema/OffsetCommit.h"
 #include "proto/schema/OffsetFetch.h"
@@ -20,15 +18,7 @@ enum { COMMIT = 9, FETCH = 8, JOIN = 5 /* API versions that use topic names */ }
 /* Builds an OffsetCommit without a member id for partition 0 of t0. */
 static const void *commit_of(struct wire_request *a, int64_t offset)
 {
-    struct OffsetCommitRequest *in = wire_in(a, API_OffsetCommit);
-
-    in->group_id = SLICE("g");
-    PROTO_ARRAY_NEW(&a->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t0");
-    PROTO_ARRAY_NEW(&a->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
-                    1);
-    in->topics.v[0].partitions.v[0].committed_offset = offset;
-    return in;
+    return WIRE_BUILD(a, OffsetCommit, .group = "g", .topic = "t0", .offset = offset);
 }
 
 static int16_t commit_error(const void *response)
@@ -454,15 +444,10 @@ TEST(coordinator, describing_one_group_many_times_is_limited)
 
 static void grow(struct node_world *w, int wire, int partitions)
 {
-    struct CreatePartitionsRequest *in = node_in(w, wire, API_CreatePartitions);
-    const struct CreatePartitionsResponse *out;
+    const void *in =
+        WIRE_BUILD(&w->requests[wire], CreatePartitions, .topic = "t0", .partitions = partitions);
+    const struct CreatePartitionsResponse *out = node_request(w, wire, 3, in);
 
-    in->timeout_ms = 5000;
-    PROTO_ARRAY_NEW(&w->requests[wire].arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t0");
-    in->topics.v[0].count = partitions;
-    in->topics.v[0].assignments.n = -1;
-    out = node_request(w, wire, 3, in);
     CHECK_EQ(out->results.v[0].error_code, 0);
 }
 
@@ -500,18 +485,7 @@ TEST(coordinator, a_slow_commit_survives_metadata_changes)
 /* Sets max.message.bytes of __consumer_offsets. */
 static void limit_messages(struct node_world *w, const char *bytes)
 {
-    struct IncrementalAlterConfigsRequest_AlterableConfig limit = {.name = SLICE("max.message.bytes"),
-                                                                   .value = SLICE(bytes)};
-    struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
-
-    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
-                    1);
-    in->resources.v[0].resource_type = 2;
-    in->resources.v[0].resource_name = SLICE("__consumer_offsets");
-    in->resources.v[0].configs.v = &limit;
-    in->resources.v[0].configs.n = 1;
-    CHECK_EQ(((struct IncrementalAlterConfigsResponse *)node_request(w, 0, 1, in))->responses.v[0].error_code,
-             0);
+    CHECK_EQ(node_alter(w, 0, CONFIG_TOPIC, "__consumer_offsets", "max.message.bytes", bytes), 0);
 }
 
 /* A group can be deleted even if its tombstones together exceed max.message.bytes, because that limit applies to each record. */
@@ -538,17 +512,11 @@ TEST(coordinator, failed_offset_deletion_does_not_block_groups)
 {
     struct sim_options o = sim_plain(9);
     struct node_world *w = single_node(&o, "group.initial.rebalance.delay.ms=100", NULL);
-    struct DeleteTopicsRequest *remove;
-    struct slice name = SLICE("t0");
     int16_t err;
 
     CHECK_EQ(commit_error(node_request(w, 0, COMMIT, commit_of(&w->requests[0], 1))), 0);
     limit_messages(w, "10");
-    remove = node_in(w, 0, API_DeleteTopics);
-    remove->timeout_ms = 1000;
-    remove->topic_names.v = &name;
-    remove->topic_names.n = 1;
-    CHECK_EQ(((struct DeleteTopicsResponse *)node_request(w, 0, 5, remove))->responses.v[0].error_code, 0);
+    CHECK_EQ(node_delete_topic(w, "t0"), 0);
     CHECK_EQ(((struct JoinGroupResponse *)node_request(w, 0, 3, join_of(&w->requests[0], "")))->error_code,
              0);
     CHECK_EQ(fetched_offset(node_request(w, 0, FETCH, fetch_of(&w->requests[0])), &err),

@@ -14,16 +14,11 @@ static struct slice group_name(int group)
 
 static bool commit_offset(struct three_nodes *w, int i, struct uuid topic, int group)
 {
-    struct OffsetCommitRequest *in = wire_in(&w->requests[i], API_OffsetCommit);
-    struct arena *a = &w->requests[i].arena;
-    const struct OffsetCommitResponse *out;
+    const void *in = WIRE_BUILD(&w->requests[i], OffsetCommit,
+                                .group = arena_str(&w->requests[i].arena, group_name(group)),
+                                .topic_id = topic, .offset = OFFSET);
+    const struct OffsetCommitResponse *out = three_nodes_request(w, i, in);
 
-    in->group_id = group_name(group);
-    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
-    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].topic_id = topic;
-    in->topics.v[0].partitions.v[0].committed_offset = OFFSET;
-    out = three_nodes_request(w, i, in);
     return out->topics.v[0].partitions.v[0].error_code == 0;
 }
 

@@ -4,7 +4,6 @@
 #include "proto/schema/DescribeGroups.h"
 #include "proto/schema/Heartbeat.h"
 #include "proto/schema/JoinGroup.h"
-#include "proto/schema/OffsetCommit.h"
 #include "proto/schema/OffsetFetch.h"
 #include "proto/schema/SyncGroup.h"
 
@@ -375,15 +374,9 @@ const char *group_world_state(struct group_world *w, const char *group)
 int16_t group_world_commit(struct group_world *w, const char *group, const char *topic, int32_t partition,
                            int64_t offset)
 {
-    struct OffsetCommitRequest *in = proto_new(&OffsetCommitRequest_type, &w->arena, 1);
+    const void *in = BUILD_REQUEST(&w->arena, OffsetCommit, .group = group, .topic = topic,
+                                   .partition = partition, .offset = offset);
 
-    in->group_id = text(group);
-    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
-    in->topics.v[0].name = text(topic);
-    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
-                    1);
-    in->topics.v[0].partitions.v[0].partition_index = partition;
-    in->topics.v[0].partitions.v[0].committed_offset = offset;
     return GROUP_OUT(group_world_send(w, API_OffsetCommit, 9, in), OffsetCommit)
         ->topics.v[0]
         .partitions.v[0]

@@ -7,6 +7,7 @@
 #include "metadata/image.h"
 #include "proto/all_messages.h"
 #include "tests/check.h"
+#include "tests/wire/requests.h"
 
 struct group_request {
     struct step_request r;

@@ -1,7 +1,6 @@
 #include "group_client.h"
 #include "proto/schema/ConsumerGroupDescribe.h"
 #include "proto/schema/ConsumerGroupHeartbeat.h"
-#include "proto/schema/OffsetCommit.h"
 
 /* ---- Assignments ---- */
 
@@ -331,16 +330,9 @@ TEST_EACH(consumer_group, invalid_heartbeat_is_refused, refused)
 
 static int16_t commit(struct group_world *w, const char *member, int32_t epoch, int32_t partition)
 {
-    struct OffsetCommitRequest *in = proto_new(&OffsetCommitRequest_type, &w->arena, 1);
+    const void *in = BUILD_REQUEST(&w->arena, OffsetCommit, .group = "g", .member = member,
+                                   .generation = epoch, .topic = "a", .partition = partition);
 
-    in->group_id = SLICE("g");
-    in->member_id = SLICE(member);
-    in->generation_id_or_member_epoch = epoch;
-    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("a");
-    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
-                    1);
-    in->topics.v[0].partitions.v[0].partition_index = partition;
     return GROUP_OUT(group_world_send(w, API_OffsetCommit, 9, in), OffsetCommit)
         ->topics.v[0]
         .partitions.v[0]

@@ -79,17 +79,13 @@ TEST_EACH(group, only_members_commit_in_a_live_group, committers)
 {
     struct group_world w;
     struct group_request *a[1];
-    struct OffsetCommitRequest_OffsetCommitRequestPartition p = {.committed_offset = 4};
-    struct OffsetCommitRequest_OffsetCommitRequestTopic t = {.name = SLICE("t"), .partitions = {&p, 1}};
-    struct OffsetCommitRequest in = {.group_id = SLICE(row->group),
-                                     .generation_id_or_member_epoch = row->generation,
-                                     .retention_time_ms = -1,
-                                     .topics = {&t, 1}};
 
     group_world_init(&w);
     group_world_stable(&w, "g", a, 1);
-    in.member_id = row->member ? SLICE(joined_member_id(a[0])) : SLICE("");
-    CHECK_EQ(GROUP_OUT(group_world_send(&w, API_OffsetCommit, row->version, &in), OffsetCommit)
+    const void *in = BUILD_REQUEST(&w.arena, OffsetCommit, .group = row->group,
+                                   .member = row->member ? joined_member_id(a[0]) : "",
+                                   .generation = row->generation, .topic = "t", .offset = 4);
+    CHECK_EQ(GROUP_OUT(group_world_send(&w, API_OffsetCommit, row->version, in), OffsetCommit)
                  ->topics.v[0]
                  .partitions.v[0]
                  .error_code,
@@ -106,7 +102,6 @@ static const struct {
 /* Creates the group g with one member, and returns a commit of that member. */
 static struct OffsetCommitRequest *member_commit(struct group_world *w, bool classic)
 {
-    struct OffsetCommitRequest *in = proto_new(&OffsetCommitRequest_type, &w->arena, 1);
     struct group_client client = {.id = "one", .topics = 1};
     struct group_request *joined;
 
@@ -115,14 +110,9 @@ static struct OffsetCommitRequest *member_commit(struct group_world *w, bool cla
         group_world_stable(w, "g", &joined, 1);
     else
         group_clients_run(w, &client, 1, 1);
-    in->group_id = SLICE("g");
-    in->member_id = SLICE(classic ? joined_member_id(joined) : client.id);
-    in->generation_id_or_member_epoch = classic ? 1 : client.epoch;
-    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("a");
-    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
-                    1);
-    return in;
+    return BUILD_REQUEST(&w->arena, OffsetCommit, .group = "g",
+                         .member = classic ? joined_member_id(joined) : client.id,
+                         .generation = classic ? 1 : client.epoch, .topic = "a");
 }
 
 /* Lets some time pass, and returns when a connection that is opened now has arrived. */
@@ -329,25 +319,23 @@ TEST(group, many_offsets_expire_in_batches)
     group_world_drop(&w);
 }
 
+/* Commits the offset 4 for partition 0 of the topic t with this id. */
+static void commit_by_id(struct group_world *w, const char *group, struct uuid id)
+{
+    (void)group_world_send(
+        w, API_OffsetCommit, 10,
+        BUILD_REQUEST(&w->arena, OffsetCommit, .group = group, .topic = "t", .topic_id = id, .offset = 4));
+}
+
 /* Deleting a topic deletes its offsets in every group, but keeps those of a new topic with the same name. */
 TEST(group, offsets_are_deleted_with_their_topic)
 {
     struct group_world w;
     struct uuid old = {.b = {1}}, new = {.b = {2}};
-    struct OffsetCommitRequest_OffsetCommitRequestPartition p = {.committed_offset = 4};
-    struct OffsetCommitRequest_OffsetCommitRequestTopic t = {.name = SLICE("t"), .partitions = {&p, 1}};
-    struct OffsetCommitRequest in = {.generation_id_or_member_epoch = -1,
-                                     .member_id = SLICE(""),
-                                     .retention_time_ms = -1,
-                                     .topics = {&t, 1}};
 
     group_world_init(&w);
-    in.group_id = SLICE("a");
-    t.topic_id = old;
-    (void)group_world_send(&w, API_OffsetCommit, 10, &in);
-    in.group_id = SLICE("b");
-    t.topic_id = new;
-    (void)group_world_send(&w, API_OffsetCommit, 10, &in);
+    commit_by_id(&w, "a", old);
+    commit_by_id(&w, "b", new);
     step_effects_reset(&w.fx);
     groups_topic_deleted(w.groups, SLICE("t"), old);
     groups_tick(w.groups, w.now, &w.fx);
@@ -406,14 +394,6 @@ TEST(group, offset_of_another_topic_is_not_returned)
 {
     struct group_world w;
     struct uuid old = {.b = {1}}, new = {.b = {2}};
-    struct OffsetCommitRequest_OffsetCommitRequestPartition p = {.committed_offset = 4};
-    struct OffsetCommitRequest_OffsetCommitRequestTopic t = {
-        .name = SLICE("t"), .topic_id = old, .partitions = {&p, 1}};
-    struct OffsetCommitRequest in = {.group_id = SLICE("g"),
-                                     .generation_id_or_member_epoch = -1,
-                                     .member_id = SLICE(""),
-                                     .retention_time_ms = -1,
-                                     .topics = {&t, 1}};
     int32_t partition = 0;
     struct OffsetFetchRequest_OffsetFetchRequestTopics topics[2] = {
         {.name = SLICE("t"), .topic_id = old, .partition_indexes = {&partition, 1}},
@@ -424,7 +404,7 @@ TEST(group, offset_of_another_topic_is_not_returned)
     const struct OffsetFetchResponse_OffsetFetchResponseTopics *got;
 
     group_world_init(&w);
-    (void)group_world_send(&w, API_OffsetCommit, 10, &in);
+    commit_by_id(&w, "g", old);
     got = GROUP_OUT(group_world_send(&w, API_OffsetFetch, 10, &fetch), OffsetFetch)->groups.v[0].topics.v;
     CHECK_EQ(got[0].partitions.v[0].committed_offset, 4);
     CHECK_EQ(got[1].partitions.v[0].committed_offset, -1);
@@ -436,26 +416,17 @@ TEST(group, offset_of_another_topic_is_not_returned)
 TEST(group, offset_of_an_earlier_topic_is_not_returned_by_name)
 {
     struct group_world w;
-    struct OffsetCommitRequest_OffsetCommitRequestPartition p = {.committed_offset = 4};
-    struct OffsetCommitRequest_OffsetCommitRequestTopic t = {
-        .name = SLICE("t"), .topic_id = {.b = {1}}, .partitions = {&p, 1}};
-    struct OffsetCommitRequest in = {.group_id = SLICE("g"),
-                                     .generation_id_or_member_epoch = -1,
-                                     .member_id = SLICE(""),
-                                     .retention_time_ms = -1,
-                                     .topics = {&t, 1}};
     struct OffsetFetchRequest_OffsetFetchRequestGroup all = {.group_id = SLICE("g"), .topics = {NULL, -1}};
     struct OffsetFetchRequest fetch = {.groups = {&all, 1}};
 
     group_world_init(&w);
-    (void)group_world_send(&w, API_OffsetCommit, 10, &in);
+    commit_by_id(&w, "g", (struct uuid){.b = {1}});
     CHECK_EQ(group_world_committed(&w, "g", "t", 0), 4);
     group_world_topic(&w, "t", 1); /* has another id */
     CHECK_EQ(group_world_committed(&w, "g", "t", 0), -1);
     CHECK_EQ(GROUP_OUT(group_world_send(&w, API_OffsetFetch, 9, &fetch), OffsetFetch)->groups.v[0].topics.n,
              0);
-    t.topic_id = (struct uuid){.b = {'t'}};
-    (void)group_world_send(&w, API_OffsetCommit, 10, &in);
+    commit_by_id(&w, "g", (struct uuid){.b = {'t'}});
     CHECK_EQ(group_world_committed(&w, "g", "t", 0), 4);
     CHECK_EQ(GROUP_OUT(group_world_send(&w, API_OffsetFetch, 9, &fetch), OffsetFetch)->groups.v[0].topics.n,
              1);

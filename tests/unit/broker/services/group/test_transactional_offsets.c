@@ -12,18 +12,11 @@ enum { FIRST = 100, SECOND = 200 /* producers */ };
 static int16_t commit_as(struct group_world *w, int64_t producer_id, const char *group, const char *member,
                          int32_t generation, int64_t offset)
 {
-    struct OffsetCommitRequest *in = proto_new(&OffsetCommitRequest_type, &w->arena, 1);
+    const void *in = BUILD_REQUEST(&w->arena, OffsetCommit, .group = group, .member = member,
+                                   .generation = generation, .topic = "t", .offset = offset);
     struct step_producer producer = {.id = producer_id, .epoch = 0};
     const struct OffsetCommitResponse *out;
 
-    in->group_id = SLICE(group);
-    in->member_id = SLICE(member);
-    in->generation_id_or_member_epoch = generation;
-    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("t");
-    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
-                    1);
-    in->topics.v[0].partitions.v[0].committed_offset = offset;
     w->producer = &producer;
     out = GROUP_OUT(group_world_send(w, API_OffsetCommit, 8, in), OffsetCommit);
     w->producer = NULL;

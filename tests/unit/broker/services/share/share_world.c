@@ -62,30 +62,19 @@ void share_initialize(struct share_world *w, int32_t state_epoch, int64_t start_
     CHECK_EQ(out->results.v[0].partitions.v[0].error_code, 0);
 }
 
-static void set_config(struct share_world *w, int8_t type, struct slice of, const char *name,
-                       const char *value)
-{
-    struct IncrementalAlterConfigsRequest *in = node_in(w->node, 0, API_IncrementalAlterConfigs);
-    struct IncrementalAlterConfigsRequest_AlterableConfig config = {.name = SLICE(name),
-                                                                    .value = SLICE(value)};
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource resource = {
-        .resource_type = type, .resource_name = of, .configs = {.v = &config, .n = 1}};
-    const struct IncrementalAlterConfigsResponse *out;
-
-    in->resources.v = &resource;
-    in->resources.n = 1;
-    out = node_request(w->node, 0, -1, in);
-    CHECK_EQ(out->responses.v[0].error_code, 0);
-}
-
 void share_set(struct share_world *w, const char *name, const char *value)
 {
-    set_config(w, CONFIG_GROUP, w->group, name, value);
+    const void *in = WIRE_BUILD(&w->node->requests[0], IncrementalAlterConfigs, .type = CONFIG_GROUP,
+                                .resource = arena_str(&w->node->requests[0].arena, w->group), .name = name,
+                                .value = value);
+    const struct IncrementalAlterConfigsResponse *out = node_request(w->node, 0, -1, in);
+
+    CHECK_EQ(out->responses.v[0].error_code, 0);
 }
 
 void share_set_for_topic(struct share_world *w, const char *name, const char *value)
 {
-    set_config(w, CONFIG_TOPIC, SLICE("t"), name, value);
+    CHECK_EQ(node_alter(w->node, 0, CONFIG_TOPIC, "t", name, value), 0);
 }
 
 void share_produce(struct share_world *w, int partition, int n)

@@ -104,21 +104,13 @@ static struct weir_node *create_replicated_queue(struct share_world *w)
     static const char *const sets[] = {VOTERS, "controller.quorum.bootstrap.servers=10.0.0.1:9093",
                                        "broker.heartbeat.interval.ms=2000"};
     struct weir_node *follower = weir_node_new_as(w->node->sim, 2, WEIR_NODE_BROKER, 1, sets, 3);
-    struct CreateTopicsRequest *in = node_in(w->node, 0, API_CreateTopics);
-    struct CreateTopicsRequest_CreatableReplicaAssignment replicas = {.broker_ids = {(int32_t[]){1, 2}, 2}};
-    struct CreateTopicsRequest_CreatableTopicConfig enable = {SLICE("errors.deadletterqueue.group.enable"),
-                                                              SLICE("true")};
-    struct CreateTopicsRequest_CreatableTopic topic = {.name = SLICE("dlq.t"),
-                                                       .num_partitions = -1,
-                                                       .replication_factor = -1,
-                                                       .assignments = {&replicas, 1},
-                                                       .configs = {&enable, 1}};
+    const void *in =
+        WIRE_BUILD(&w->node->requests[0], CreateTopics, .topic = "dlq.t", .brokers = {(int32_t[]){1, 2}, 2},
+                   .settings = "errors.deadletterqueue.group.enable=true");
     const struct CreateTopicsResponse *out;
 
     weir_node_start(follower);
     CHECK(sim_run(w->node->sim, weir_node_ready, follower, 20 * NS_PER_S));
-    in->topics.v = &topic;
-    in->topics.n = 1;
     out = node_request(w->node, 0, -1, in);
     CHECK_EQ(out->topics.v[0].error_code, 0);
     return follower;

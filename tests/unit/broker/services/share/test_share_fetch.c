@@ -2,7 +2,6 @@
 #include "broker/services/share/leader/shares.h"
 #include "proto/schema/AlterClientQuotas.h"
 #include "proto/schema/DeleteShareGroupState.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/FindCoordinator.h"
 #include "proto/schema/ReadShareGroupState.h"
 #include "proto/schema/ShareFetch.h"
@@ -447,12 +446,9 @@ TEST(share_fetch, slow_partition_uses_up_no_locks)
 TEST(share_fetch, deleted_topic_ends_the_wait)
 {
     struct share_world w = share_world_new(1, NULL, 0);
-    struct DeleteTopicsRequest *in = node_in(w.node, 0, API_DeleteTopics);
-    struct slice name = SLICE("t");
 
     begin_long_poll(&w, ALICE);
-    *in = (struct DeleteTopicsRequest){.topic_names = {.v = &name, .n = 1}, .timeout_ms = 5000};
-    (void)node_request(w.node, 0, 5, in);
+    CHECK_EQ(node_delete_topic(w.node, "t"), 0);
     CHECK_STR(end_long_poll(&w, ALICE), "UNKNOWN_TOPIC_OR_PARTITION");
     CHECK_STR(share_fetch_next(&w, ALICE), "UNKNOWN_TOPIC_ID");
     CHECK_EQ(count_loaded(&w), 0);

@@ -126,13 +126,11 @@ TEST(share_offsets, a_stop_ends_waiting_requests)
 TEST(share_offsets, share_groups_need_their_feature_level)
 {
     struct node_world *w = start(true);
-    struct UpdateFeaturesRequest *off = node_in(w, 0, API_UpdateFeatures);
+    const void *off = WIRE_BUILD(&w->requests[0], UpdateFeatures, .feature = "share.version", .level = 0,
+                                 .upgrade_type = 2); /* a safe downgrade */
     const struct ShareGroupHeartbeatResponse *joined;
     const struct AlterShareGroupOffsetsResponse *altered;
 
-    PROTO_ARRAY_NEW(&w->requests[0].arena, UpdateFeaturesRequest_FeatureUpdateKey, off->feature_updates, 1);
-    off->feature_updates.v[0].feature = SLICE("share.version");
-    off->feature_updates.v[0].upgrade_type = 2; /* a safe downgrade */
     CHECK_EQ(((struct UpdateFeaturesResponse *)node_request(w, 0, 2, off))->error_code, 0);
     joined = node_request(w, 1, 1, node_in(w, 1, API_ShareGroupHeartbeat));
     CHECK_EQ(joined->error_code, err_wire(E_UNSUPPORTED_VERSION));

@@ -2,7 +2,6 @@
  * if topics are deleted or brokers fail. */
 #include "proto/schema/AddPartitionsToTxn.h"
 #include "proto/schema/CreateTopics.h"
-#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/DescribeTransactions.h"
 #include "proto/schema/EndTxn.h"
 #include "proto/schema/FindCoordinator.h"
@@ -128,15 +127,9 @@ TEST(transaction_coordinator, deleted_topic_does_not_block_completion)
 {
     struct node_world *w = single_node(3);
     struct txn_producer p = init(w, 60000);
-    struct DeleteTopicsRequest *in;
 
     CHECK_EQ(add(w, p, "t"), 0);
-    in = node_in(w, 0, API_DeleteTopics);
-    in->topic_names.v = arena_alloc(&w->requests[0].arena, sizeof(*in->topic_names.v));
-    in->topic_names.v[0] = SLICE("t");
-    in->topic_names.n = 1;
-    in->timeout_ms = 5000;
-    (void)node_request(w, 0, 5, in);
+    CHECK_EQ(node_delete_topic(w, "t"), 0);
     CHECK_EQ(end(w, p, true), 0);
     (void)wait_for_state(w, "CompleteCommit", 20);
     node_world_drop(w);
@@ -286,20 +279,11 @@ static void three_nodes_wait_for_state(struct three_nodes *w, int at, const char
 /* Creates topic "r", with node `leader` as its leader and the other nodes as followers. */
 static void replicated_topic(struct three_nodes *w, int leader)
 {
-    struct CreateTopicsRequest *in = wire_in(&w->requests[leader], API_CreateTopics);
-    struct arena *a = &w->requests[leader].arena;
-    struct CreateTopicsRequest_CreatableReplicaAssignment *to;
+    int32_t brokers[N];
 
-    in->timeout_ms = 10000;
-    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    in->topics.v[0].name = SLICE("r");
-    in->topics.v[0].num_partitions = in->topics.v[0].replication_factor = -1;
-    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableReplicaAssignment, in->topics.v[0].assignments, 1);
-    to = &in->topics.v[0].assignments.v[0];
-    to->broker_ids.v = arena_array(a, *to->broker_ids.v, N);
-    to->broker_ids.n = N;
     for (int i = 0; i < N; i++)
-        to->broker_ids.v[i] = (leader + i) % N + 1;
+        brokers[i] = (leader + i) % N + 1;
+    const void *in = WIRE_BUILD(&w->requests[leader], CreateTopics, .topic = "r", .brokers = {brokers, N});
     CHECK_EQ(((const struct CreateTopicsResponse *)send_and_wait(w, leader, 5, in))->topics.v[0].error_code,
              0);
     three_nodes_run(w, 500);
@@ -384,17 +368,13 @@ TEST(transaction_coordinator, markers_for_many_topics_take_little_memory)
 {
     enum { TOPICS = 1500 };
     struct node_world *w = single_node(21);
-    struct CreateTopicsRequest *create = node_in(w, 1, API_CreateTopics);
+    const struct CreateTopicsRequest *create =
+        WIRE_BUILD(&w->requests[1], CreateTopics, .topic = "t", .topics = TOPICS);
     struct AddPartitionsToTxnRequest *in;
     struct memory_watch m = {.heap = w->whole->node->heap};
     struct txn_producer p;
     int32_t first = 0;
 
-    PROTO_ARRAY_NEW(&w->requests[1].arena, CreateTopicsRequest_CreatableTopic, create->topics, TOPICS);
-    for (int i = 0; i < TOPICS; i++) {
-        create->topics.v[i].name = SLICE(arena_printf(&w->requests[1].arena, "t%d", i));
-        create->topics.v[i].num_partitions = create->topics.v[i].replication_factor = 1;
-    }
     (void)node_request(w, 1, 7, create);
     p = init(w, 60000);
     in = (void *)txn_add_request(&w->requests[0], p, "t");

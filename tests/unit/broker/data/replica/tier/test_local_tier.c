@@ -7,7 +7,6 @@
 #include "log/past.h"
 #include "proto/schema/AlterReplicaLogDirs.h"
 #include "proto/schema/AlterTier.h"
-#include "proto/schema/DeleteRecords.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/Produce.h"
 #include "proto/schema/Scrub.h"
@@ -84,16 +83,12 @@ static void begin_with(struct world *w, int replicas, const char *backup, const 
                                     "log.flush.offset.checkpoint.interval.ms=300",
                                     "min.insync.replicas=1",
                                     setting};
-    struct UpdateFeaturesRequest_FeatureUpdateKey level = {
-        .feature = SLICE(FEATURE_WEIR), .max_version_level = WEIR_VERSION_TIERS, .upgrade_type = 1};
-    struct UpdateFeaturesRequest *in;
 
     *w = (struct world){0};
     three_nodes_init_with(&w->nodes, 1, settings, sizeof(settings) / sizeof(*settings) - !setting);
     w->server = s3_server_new(w->nodes.sim);
-    in = wire_in(&w->nodes.requests[0], API_UpdateFeatures);
-    in->feature_updates.v = &level;
-    in->feature_updates.n = 1;
+    const void *in = WIRE_BUILD(&w->nodes.requests[0], UpdateFeatures, .feature = FEATURE_WEIR,
+                                .level = WEIR_VERSION_TIERS);
     CHECK_EQ(((const struct UpdateFeaturesResponse *)three_nodes_request(&w->nodes, 0, in))->error_code, 0);
     w->topic = three_nodes_topic(&w->nodes, 1, replicas, "internal.segment.bytes", "1000");
     set(w, SETTING_TIERED, "true");
@@ -463,17 +458,10 @@ TEST(local_tier, follower_rejoins_if_it_is_turned_off_during_a_restart)
 /* Returns a hash of the batches that a consumer gets from node i. */
 static uint64_t fetch_hash(struct world *w, int i, int64_t offset)
 {
-    struct FetchRequest *in = wire_in(&w->nodes.requests[i], API_Fetch);
-    struct arena *a = &w->nodes.requests[i].arena;
-
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v->partitions, 1);
-    in->min_bytes = 1;
-    in->max_wait_ms = SETTLE_MS;
-    in->topics.v->topic_id = w->topic;
-    in->topics.v->partitions.v->fetch_offset = offset;
-    in->topics.v->partitions.v->partition_max_bytes = 1;
+    const void *in = WIRE_BUILD(&w->nodes.requests[i], Fetch, .topic_id = w->topic, .offset = offset,
+                                .max_wait_ms = SETTLE_MS, .min_bytes = 1, .partition_max_bytes = 1);
     const struct FetchResponse *out = three_nodes_request(&w->nodes, i, in);
+
     CHECK(out->responses.v->partitions.v->records.len > 0);
     return sim_hash(out->responses.v->partitions.v->records);
 }
@@ -724,11 +712,9 @@ TEST(local_tier, lost_catalog_is_continued_from_the_previous_one)
 
 static void delete_before(struct world *w, int64_t offset)
 {
-    struct DeleteRecordsRequest *in = wire_in(&w->nodes.requests[0], API_DeleteRecords);
-    struct DeleteRecordsRequest_DeleteRecordsPartition part = {.offset = offset};
-    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"), .partitions = {&part, 1}};
+    const void *in = WIRE_BUILD(&w->nodes.requests[0], DeleteRecords, .topic = "t", .before = offset,
+                                .timeout_ms = SETTLE_MS);
 
-    *in = (struct DeleteRecordsRequest){.topics = {&topic, 1}, .timeout_ms = SETTLE_MS};
     (void)three_nodes_request(&w->nodes, 0, in);
     three_nodes_run(&w->nodes, 3 * SETTLE_MS);
 }

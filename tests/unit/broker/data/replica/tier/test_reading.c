@@ -3,7 +3,6 @@
 #include "broker/data/replica/tier/cache.h"
 #include "broker/data/replica/tier/tier.h"
 #include "broker/node/bucket_health.h"
-#include "proto/schema/DeleteRecords.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/InitProducerId.h"
 #include "proto/schema/ListOffsets.h"
@@ -56,9 +55,6 @@ static void begin(struct world *w, int partitions, const char *setting)
                                            "remote.log.manager.task.interval.ms=100",
                                            "log.retention.check.interval.ms=100",
                                            "log.segment.delete.delay.ms=0"};
-    struct UpdateFeaturesRequest_FeatureUpdateKey level = {
-        .feature = SLICE("weir.version"), .max_version_level = 2, .upgrade_type = 1};
-    struct UpdateFeaturesRequest *in;
 
     *w = (struct world){.share = share_world_new(partitions, setting, 0)};
     w->node = w->share.node;
@@ -70,9 +66,7 @@ static void begin(struct world *w, int partitions, const char *setting)
     for (size_t i = 0; i < sizeof(SETTINGS) / sizeof(*SETTINGS); i++)
         weir_node_set(w->node->whole, SETTINGS[i]);
     start_node(w);
-    in = node_in(w->node, 0, API_UpdateFeatures);
-    in->feature_updates.v = &level;
-    in->feature_updates.n = 1;
+    const void *in = WIRE_BUILD(&w->node->requests[0], UpdateFeatures, .feature = "weir.version", .level = 2);
     CHECK_EQ(((const struct UpdateFeaturesResponse *)node_request(w->node, 0, 2, in))->error_code, 0);
     share_set_for_topic(&w->share, "message.timestamp.type", "LogAppendTime");
 }
@@ -157,16 +151,8 @@ static void read_records(struct world *w, int from, int to)
 
 static struct FetchRequest *fetch_all_in(struct world *w)
 {
-    struct FetchRequest *in = node_fetch_in(w->node, 0, "t", 0, 0, 5000, 1);
-
-    in->max_bytes = INT32_MAX;
-    PROTO_ARRAY_NEW(&w->node->requests[0].arena, FetchRequest_FetchPartition, in->topics.v->partitions,
-                    w->share.partitions);
-    for (int p = 0; p < w->share.partitions; p++) {
-        in->topics.v->partitions.v[p].partition = p;
-        in->topics.v->partitions.v[p].partition_max_bytes = BLOCK_BYTES;
-    }
-    return in;
+    return WIRE_BUILD(&w->node->requests[0], Fetch, .topic = "t", .partitions = w->share.partitions,
+                      .max_wait_ms = 5000, .min_bytes = 1, .partition_max_bytes = BLOCK_BYTES);
 }
 
 static const struct FetchResponse_PartitionData *fetch_all(struct world *w)
@@ -345,18 +331,9 @@ TEST(tier_reading, a_session_remembers_a_cold_partition)
 
 static void send_search_of_all(struct world *w, int32_t timeout_ms)
 {
-    struct ListOffsetsRequest *in = node_in(w->node, 2, API_ListOffsets);
-    struct arena *a = &w->node->requests[2].arena;
-
-    in->replica_id = -1;
-    in->timeout_ms = timeout_ms;
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
-    in->topics.v->name = SLICE("t");
-    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v->partitions,
-                    w->share.partitions);
-    for (int p = 0; p < w->share.partitions; p++)
-        in->topics.v->partitions.v[p].partition_index = p;
-    node_send(w->node, 2, -1, in);
+    node_send(w->node, 2, -1,
+              WIRE_BUILD(&w->node->requests[2], ListOffsets, .topic = "t", .partitions = w->share.partitions,
+                         .timestamp = 0, .timeout_ms = timeout_ms));
 }
 
 /* While the bucket is silent, other partitions of the same request are served, and the node stops without waiting for it. */
@@ -458,19 +435,13 @@ TEST(tier_reading, a_hole_below_the_local_start_is_not_skipped)
 /* The report of unreadable records ends when the operator gives them up. */
 TEST(tier_reading, deleted_records_are_no_problem)
 {
-    struct DeleteRecordsRequest_DeleteRecordsPartition partition = {.offset = PER_BLOCK};
-    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"),
-                                                            .partitions = {&partition, 1}};
-    struct DeleteRecordsRequest *in;
     struct world w;
 
     begin_with_blocks(&w, 2, NULL);
     flip_packs(&w);
     check_fetches_stay_empty(&w);
     CHECK(*problem(&w));
-    in = node_in(w.node, 0, API_DeleteRecords);
-    *in = (struct DeleteRecordsRequest){.topics = {&topic, 1}, .timeout_ms = 1000};
-    (void)node_request(w.node, 0, 2, in);
+    (void)node_delete_records(w.node, "t", 0, PER_BLOCK);
     node_run(w.node, 1500);
     CHECK_STR(problem(&w), "");
     end(&w);
@@ -664,9 +635,9 @@ TEST(tier_reading, aborted_transactions_stay_aborted)
     share_set(&w.share, "share.isolation.level", "read_committed");
     CHECK_STR(share_fetch_next(&w.share, 1), "1-4x1");
     for (int offset = 0; offset <= MARKER + 1; offset++) {
-        struct FetchRequest *in = node_fetch_in(w.node, 0, "t", 0, offset, 0, 0);
+        const void *in = WIRE_BUILD(&w.node->requests[0], Fetch, .topic = "t", .offset = offset,
+                                    .max_bytes = 1 << 20, .read_committed = true);
 
-        in->isolation_level = 1;
         CHECK_EQ(node_fetched(node_request(w.node, 0, VERSION, in))->aborted_transactions.n,
                  offset <= MARKER);
     }
@@ -689,11 +660,10 @@ TEST(tier_reading, an_abort_reaches_across_the_local_start)
     node_world_stop(w.node);
     start_node(&w);
     for (int offset = 0; offset <= MARKER; offset++) {
-        struct FetchRequest *in = node_fetch_in(w.node, 0, "t", 0, offset, 0, 0);
-        const struct FetchResponse_PartitionData *got;
+        const void *in = WIRE_BUILD(&w.node->requests[0], Fetch, .topic = "t", .offset = offset,
+                                    .max_bytes = 1 << 20, .read_committed = true);
+        const struct FetchResponse_PartitionData *got = node_fetched(node_request(w.node, 0, VERSION, in));
 
-        in->isolation_level = 1;
-        got = node_fetched(node_request(w.node, 0, VERSION, in));
         CHECK_EQ(got->aborted_transactions.n, 1);
         CHECK_EQ(got->aborted_transactions.v->first_offset, 0);
     }

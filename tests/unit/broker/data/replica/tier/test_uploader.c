@@ -33,17 +33,13 @@ static void begin(struct world *w, int partitions, int replicas, const char *set
                                     "num.serving.threads=3",
                                     "log.message.timestamp.type=LogAppendTime",
                                     setting};
-    struct UpdateFeaturesRequest_FeatureUpdateKey level = {
-        .feature = SLICE(FEATURE_WEIR), .max_version_level = WEIR_VERSION_TIERS, .upgrade_type = 1};
-    struct UpdateFeaturesRequest *in;
 
     *w = (struct world){0};
     three_nodes_init_with(&w->nodes, 1, settings, (int)(sizeof(settings) / sizeof(*settings)) - !setting);
     w->server = s3_server_new(w->nodes.sim);
     s3_server_watch(w->server, count_request, w);
-    in = wire_in(&w->nodes.requests[0], API_UpdateFeatures);
-    in->feature_updates.v = &level;
-    in->feature_updates.n = 1;
+    const void *in = WIRE_BUILD(&w->nodes.requests[0], UpdateFeatures, .feature = FEATURE_WEIR,
+                                .level = WEIR_VERSION_TIERS);
     CHECK_EQ(((const struct UpdateFeaturesResponse *)three_nodes_request(&w->nodes, 0, in))->error_code, 0);
     w->topic = three_nodes_topic(&w->nodes, partitions, replicas, "internal.segment.bytes", "1000");
 }
@@ -89,15 +85,10 @@ static const struct bucket_health *health(const struct world *w)
 
 static enum err delete_within(struct world *w, int64_t offset, int32_t timeout_ms)
 {
-    struct DeleteRecordsRequest *in = wire_in(&w->nodes.requests[0], API_DeleteRecords);
-    struct DeleteRecordsRequest_DeleteRecordsPartition part = {.offset = offset};
-    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"), .partitions = {&part, 1}};
-    const struct DeleteRecordsResponse *out;
+    const void *in = WIRE_BUILD(&w->nodes.requests[0], DeleteRecords, .topic = "t", .before = offset,
+                                .timeout_ms = timeout_ms);
+    const struct DeleteRecordsResponse *out = three_nodes_request(&w->nodes, 0, in);
 
-    in->topics.v = &topic;
-    in->topics.n = 1;
-    in->timeout_ms = timeout_ms;
-    out = three_nodes_request(&w->nodes, 0, in);
     return err_of_wire(out->topics.v->partitions.v->error_code);
 }
 
@@ -201,18 +192,14 @@ TEST(uploader, a_deletion_needs_no_bucket)
  * start reaches no new topic of the same name. */
 TEST(uploader, a_waiting_start_ends_with_its_topic)
 {
-    struct DeleteTopicsRequest_DeleteTopicState topic = {.name = SLICE("t")};
-    struct DeleteTopicsRequest *in;
     struct world w;
 
     begin_with_four_runs(&w);
     CHECK_OK(delete_before(&w, 1));
     CHECK_EQ(delete_within(&w, 7, 0), E_REQUEST_TIMED_OUT);
-    in = wire_in(&w.nodes.requests[0], API_DeleteTopics);
-    *in = (struct DeleteTopicsRequest){.topics = {&topic, 1}, .timeout_ms = 1000};
-    CHECK_EQ(
-        ((const struct DeleteTopicsResponse *)three_nodes_request(&w.nodes, 0, in))->responses.v->error_code,
-        0);
+    const struct DeleteTopicsResponse *out =
+        three_nodes_request(&w.nodes, 0, WIRE_BUILD(&w.nodes.requests[0], DeleteTopics, .topic = "t"));
+    CHECK_EQ(out->responses.v->error_code, 0);
     w.topic = three_nodes_topic(&w.nodes, 1, 3, "internal.segment.bytes", "1000");
     set(&w, SETTING_TIERED, "true");
     produce(&w, 0, 5);

@@ -8,15 +8,16 @@
 #include "proto/schema/DescribeLogDirs.h"
 #include "proto/schema/NodeStatus.h"
 
+enum { SURVEY_TIMEOUT_MS = 5000 };
 enum {
-    SURVEY_TIMEOUT_MS = 5000,
-    REPLICA_BYTES = 512, /* in a response to DescribeLogDirs, with a topic of its own */
-    SETTLE_MAX_MS = 60000
-};
+    REPLICA_BYTES = 512
+}; /* the most that one replica, with its topic, takes in a DescribeLogDirs response */
+enum { SETTLE_MAX_MS = 60000 }; /* see settle_ms() */
 
+/* One request of a round to one broker. */
 struct survey_call {
     struct node_call call;
-    struct arena arena; /* the loop of the connections fills it */
+    struct arena arena; /* Each call has its own, because the loop of the connections decodes the response. */
     struct round *round;
 };
 
@@ -27,11 +28,11 @@ struct round {
     struct NodeStatusRequest ask_status;
     struct survey_call *calls;
     int n_calls, n_pending;
-    struct image *image; /* a reference, while the pool plans */
+    struct image *image; /* the image that is being planned on, with a reference; otherwise NULL */
     struct round_input input;
     struct pool_job job;
-    bool is_outdated; /* invariant 2 */
-    uint64_t premises;
+    bool is_outdated;  /* invariant 2 of balancer.h */
+    uint64_t premises; /* hash_premises() of that image */
     int64_t began_planning_ms;
     struct round_plan plan;
     struct ctl_request ctl;
@@ -43,11 +44,12 @@ struct balancer {
     struct image *image; /* NULL before the first one */
     const struct config *config;
     bool leads, is_stopping;
-    struct msg *stopped; /* waits for the pool */
+    struct msg *stopped; /* the part of a stop that waits for the planning in the pool */
     struct broker_watch watch;
     struct channel *channel; /* NULL before the first round */
     struct pool_queue queue;
-    struct round *current, *last; /* each may be NULL */
+    struct round *current; /* the round in progress, or NULL */
+    struct round *last;    /* the last round that was decided, whose plan the status shows, or NULL */
     struct timer next;
     enum round_urgency urgency;
     int64_t ended_ms, planning_ms; /* of the last round */
@@ -64,16 +66,19 @@ static enum balancer_mode mode_of(const struct config *c)
 
     if (strcmp(mode, "auto") == 0)
         mode = config_str(c, C_balancer_initial_mode);
-    return strcmp(mode, "on") == 0        ? BALANCER_ON
-           : strcmp(mode, "propose") == 0 ? BALANCER_PROPOSE
-                                          : BALANCER_OFF;
+    if (strcmp(mode, "on") == 0)
+        return BALANCER_ON;
+    return strcmp(mode, "propose") == 0 ? BALANCER_PROPOSE : BALANCER_OFF;
 }
 
+/* Returns true if this node should run rounds (invariant 3 of balancer.h). */
 static bool has_work(const struct balancer *b)
 {
-    return b->leads && !b->is_stopping && b->image &&
-           ((mode_of(b->config) != BALANCER_OFF && b->image->brokers.count > 1) ||
-            own_moves_text(b->image).len > 0);
+    if (!b->leads || b->is_stopping || !b->image)
+        return false;
+    const bool may_balance = mode_of(b->config) != BALANCER_OFF && b->image->brokers.count > 1;
+
+    return may_balance || own_moves_text(b->image).len > 0;
 }
 
 /* ---- between rounds ---- */
@@ -94,6 +99,7 @@ static void drop_round(struct round **r)
     *r = NULL;
 }
 
+/* Sets the timer for the next round. While a round runs, only the urgency is noted, for the round's end. */
 static void schedule_round(struct balancer *b, enum round_urgency urgency)
 {
     b->urgency = max(urgency, b->urgency);
@@ -124,11 +130,13 @@ static const char *partition_name(struct round *r, const struct own_move *m)
     return t ? arena_printf(&r->arena, "%.*s-%d", STR(t->name), m->index) : "a deleted partition";
 }
 
-/* Moves between the same brokers for the same reason are one streak, so that thousands take a few lines. */
+/* Logs a move that has begun, and adds it to the events. Moves between the same brokers for the same reason
+ * are one streak of events, so that thousands of moves take only a few lines. */
 static void tell_move(struct round *r, const struct own_move *m)
 {
     struct node *node = r->balancer->o.node;
-    const char *name = partition_name(r, m), *reason = balance_reason_text((enum balance_reason)m->reason);
+    const char *name = partition_name(r, m);
+    const char *reason = balance_reason_text((enum balance_reason)m->reason);
     const struct image_topic *topic = image_topic_by_id(r->balancer->image, m->topic);
     struct event_topics topics = {0};
     struct event e = {.kind = EVENT_BALANCER,
@@ -150,13 +158,12 @@ static void log_decision(struct round *r)
     struct io *io = r->balancer->o.node->io;
     const struct balancing_done *d = &r->done;
 
-    for (int i = 0; i < d->finished.n; i++)
-        TRACE(io, balancer_moved, partition_name(r, &d->finished.v[i]), d->finished.v[i].from,
-              d->finished.v[i].to);
-    for (int i = 0; i < d->cancelled.n; i++)
-        TRACE(io, balancer_cancelled, partition_name(r, &d->cancelled.v[i]), d->cancelled.v[i].to);
-    for (int i = 0; i < d->begun.n; i++)
-        tell_move(r, &d->begun.v[i]);
+    each (move, d->finished)
+        TRACE(io, balancer_moved, partition_name(r, move), move->from, move->to);
+    each (move, d->cancelled)
+        TRACE(io, balancer_cancelled, partition_name(r, move), move->to);
+    each (move, d->begun)
+        tell_move(r, move);
     if (d->reordered > 0)
         TRACE(io, balancer_reordered, d->reordered);
     if (d->has_unregistered)
@@ -168,6 +175,8 @@ static bool is_new_text(const char *old, const char *now)
     return now && (!old || strcmp(old, now) != 0);
 }
 
+/* Logs how the balancer's state differs from the previous round's, so that an unchanged state logs
+ * nothing. */
 static void log_changes(struct io *io, const struct round_plan *old, const struct round_plan *now)
 {
     if (now->is_under_way && is_new_text(old->state.pause, now->state.pause))
@@ -182,7 +191,8 @@ static void log_changes(struct io *io, const struct round_plan *old, const struc
 
 /* ---- 3. decide ---- */
 
-/* Hashes what all steps of a plan depend on. */
+/* Returns a hash of the metadata on which all steps of a plan depend: the balancer's mode, the brokers that
+ * are leaving, the holds, and the brokers that are running. */
 static uint64_t hash_premises(const struct image *image)
 {
     struct image_brokers brokers = image_brokers_all(image);
@@ -196,7 +206,8 @@ static uint64_t hash_premises(const struct image *image)
     return hash;
 }
 
-/* A change that hasn't committed yet outdates a round too. Its commit begins the next one. */
+/* Turns the plan into metadata records, unless the plan's premises have changed. `tip` also has the changes
+ * that haven't committed yet, so those outdate the plan too. Their commit then begins the next round. */
 static void decide_round(const struct image *tip, const void *round, void *done, struct ctl_out *o)
 {
     const struct round *r = round;
@@ -222,7 +233,7 @@ static void on_decided(struct ctl_request *ctl, enum err err)
             partition_name(r, &r->done.stuck.v[0]));
     log_decision(r);
     log_changes(b->o.node->io, b->last ? &b->last->plan : &(struct round_plan){0}, &r->plan);
-    b->current = b->last; /* it is dropped in place of this one */
+    b->current = b->last; /* so end_round() drops the previous round, and keeps this one */
     b->last = r;
     if (r->done.reordered > 0 || r->done.has_unregistered)
         end_round(b, ROUND_SOON);
@@ -251,7 +262,8 @@ static void on_planned(struct msg *call)
 
 /* ---- 2. plan ---- */
 
-/* A controller that is no broker needs no login at the brokers for anything else, so it may lack one. */
+/* Returns true if this node is only a controller, and no broker has told it the sizes of its logs. Such a
+ * node calls brokers for nothing else, so the operator may not have given it a login for the brokers. */
 static bool is_locked_out(const struct round *r)
 {
     each (broker, r->input.brokers)
@@ -281,8 +293,8 @@ static const void *find_response(const struct round *r, int32_t broker, int16_t 
     return NULL;
 }
 
-/* For so long a broker has only just started. That bridges the gaps of a rolling restart, which itself waits
- * for dns.cache.ms. */
+/* Returns for how long a broker counts as just started, during which the balancer pauses. That time bridges
+ * the gaps between the nodes of a rolling restart, which itself waits for dns.cache.ms. */
 static int64_t settle_ms(const struct config *c)
 {
     const int64_t interval_ms = config_int(c, C_balancer_interval_ms);
@@ -307,15 +319,15 @@ static void begin_planning(struct round *r)
                                     .leader_rack =
                                         arena_copy(&r->arena, SLICE(config_str(c, C_balancer_leader_rack))),
                                     .is_under_way = b->last && b->last->plan.is_under_way};
-    for (int i = 0; i < b->watch.n; i++) {
-        const int32_t id = b->watch.v[i].id;
+    each (watched, b->watch) {
+        const int32_t id = watched->id;
 
-        *vector_add(&r->arena, &r->input.brokers) = (struct round_broker){
-            .id = id,
-            .phase = watch_phase(&b->watch.v[i], settle_ms(c), replace_after_ms, now_ms(b)),
-            .dirs = find_response(r, id, API_DescribeLogDirs),
-            .status = find_response(r, id, API_NodeStatus),
-            .damaged = health_copy_damaged(b->o.health, id, &r->arena)};
+        *vector_add(&r->arena, &r->input.brokers) =
+            (struct round_broker){.id = id,
+                                  .phase = watch_phase(watched, settle_ms(c), replace_after_ms, now_ms(b)),
+                                  .dirs = find_response(r, id, API_DescribeLogDirs),
+                                  .status = find_response(r, id, API_NodeStatus),
+                                  .damaged = health_copy_damaged(b->o.health, id, &r->arena)};
     }
     pool_call(b->o.loop, &b->queue, &r->job, plan_in_pool, on_planned);
 }
@@ -353,7 +365,8 @@ static void ask_broker(struct round *r, int32_t id, int16_t api_key, const void 
     channel_send(b->channel, &s->call);
 }
 
-/* The responses may be large, so they stay off the loop that carries Raft. */
+/* Opens the balancer's channel. The brokers' responses may be large, so the channel doesn't use the loop that
+ * carries Raft's messages. */
 static void prepare_first_round(struct balancer *b)
 {
     const struct node *node = b->o.node;
@@ -378,15 +391,15 @@ static void begin_round(struct timer *timer)
     b->urgency = ROUND_IDLE;
     r->balancer = b;
     arena_init(&r->arena, b->o.node->heap, SIZE_MAX);
-    r->ask_dirs.topics.n = -1;
+    r->ask_dirs.topics.n = -1; /* null asks for all topics */
     r->ask_dirs.with_traffic = true;
     proto_defaults(&NodeStatusRequest_type, &r->ask_status);
     r->ask_status.brief = true;
-    r->calls = arena_alloc(&r->arena, 2 * (size_t)b->watch.n * sizeof(*r->calls));
-    for (int i = 0; i < b->watch.n; i++)
-        if (!b->watch.v[i].fenced) {
-            ask_broker(r, b->watch.v[i].id, API_DescribeLogDirs, &r->ask_dirs);
-            ask_broker(r, b->watch.v[i].id, API_NodeStatus, &r->ask_status);
+    r->calls = arena_array(&r->arena, struct survey_call, 2 * b->watch.n);
+    each (broker, b->watch)
+        if (!broker->fenced) {
+            ask_broker(r, broker->id, API_DescribeLogDirs, &r->ask_dirs);
+            ask_broker(r, broker->id, API_NodeStatus, &r->ask_status);
         }
     if (r->n_pending == 0)
         begin_planning(r);
@@ -394,6 +407,7 @@ static void begin_round(struct timer *timer)
 
 /* ---- events ---- */
 
+/* Returns true if the metadata still lists a move of the balancer that is no longer running. */
 static bool has_ended_move(const struct balancer *b)
 {
     struct arena a;
@@ -401,19 +415,23 @@ static bool has_ended_move(const struct balancer *b)
 
     arena_init(&a, b->o.node->heap, SIZE_MAX);
     const struct own_moves listed = own_moves_decode(&a, own_moves_text(b->image));
-    for (int i = 0; i < listed.n; i++)
-        has_ended |= !own_move_is_running(b->image, &listed.v[i]);
+    each (move, listed)
+        has_ended |= !own_move_is_running(b->image, move);
     arena_drop(&a);
     return has_ended;
 }
 
+/* Runs after each change. A change of the brokers outdates the running round, and makes the next round
+ * urgent. */
 static void look_again(struct balancer *b, bool is_outdated)
 {
     if (b->leads && b->image)
         is_outdated |= watch_set_image(&b->watch, b->o.node->heap, b->image, now_ms(b));
     if (b->current && is_outdated)
         b->current->is_outdated = true;
-    schedule_round(b, is_outdated || (has_work(b) && has_ended_move(b)) ? ROUND_SOON : ROUND_IDLE);
+    const bool is_urgent = is_outdated || (has_work(b) && has_ended_move(b));
+
+    schedule_round(b, is_urgent ? ROUND_SOON : ROUND_IDLE);
 }
 
 void balancer_set_image(struct balancer *b, struct image *image, const struct config *config)
@@ -428,8 +446,8 @@ void balancer_set_image(struct balancer *b, struct image *image, const struct co
     look_again(b, has_new_settings);
 }
 
-/* An operator who turns the balancer off for a reassignment expects the hold afterwards. A cluster that has
- * never used it needs none. */
+/* Holds are also recorded while the balancer is off, because an operator who turns it off for a reassignment
+ * expects the hold afterwards. Only a cluster that has never used the balancer records none. */
 int64_t balancer_hold_ms(const struct balancer *b)
 {
     const bool is_unused =
@@ -448,6 +466,7 @@ void balancer_set_active(struct balancer *b, bool leads)
 
 /* ---- the state ---- */
 
+/* Copies a running move's progress from the last plan, because the metadata doesn't have it. */
 static void add_sizes(struct balancer_move *m, const struct balancer_state *planned)
 {
     each (move, planned->moves)
@@ -465,9 +484,9 @@ struct balancer_state balancer_state(const struct balancer *b, struct arena *a)
         return s;
     s.mode = mode_of(b->config);
     const struct own_moves listed = own_moves_decode(a, own_moves_text(b->image));
-    for (int i = 0; i < listed.n; i++)
-        if (own_move_is_running(b->image, &listed.v[i]))
-            *vector_add(a, &s.moves) = round_describe_move(a, b->image, &listed.v[i]);
+    each (move, listed)
+        if (own_move_is_running(b->image, move))
+            *vector_add(a, &s.moves) = round_describe_move(a, b->image, move);
     s.holds = round_describe_holds(a, b->image, io_wall_ms(b->o.node->io), balancer_hold_ms(b));
     if (!b->last || b->last->plan.state.mode != s.mode)
         return s;

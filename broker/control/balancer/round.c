@@ -8,6 +8,7 @@
 #include "metadata/kinds/tiers.h"
 #include "proto/wire.h"
 
+/* The state while one round is planned. */
 struct planning {
     const struct round_input *in;
     struct arena *result, *work;
@@ -16,8 +17,8 @@ struct planning {
     VECTOR(struct slice) pinned, held_topics;
     VECTOR(int32_t) leaving, gone, unsettled;
     int n_copies;             /* the moves that are copying records now */
-    struct own_moves stalled; /* those of them whose targets are down */
-    struct own_moves patient; /* the others that aren't urgent, and empty no broker */
+    struct own_moves stalled; /* the copying moves whose targets are down */
+    struct own_moves patient; /* the other copying moves that aren't urgent, and empty no broker */
     struct round_plan plan;
 };
 
@@ -33,16 +34,16 @@ static bool is_topic_held(const struct holds *holds, struct uuid id)
     return false;
 }
 
-/* NULL: its topic was deleted. */
+/* Returns what the hold is about, for a message. Returns NULL if the hold's topic was deleted. */
 static const char *name_hold(struct arena *a, const struct image *image, const struct hold *h)
 {
-    const struct image_topic *t = image_topic_by_id(image, h->topic);
-
     if (h->kind == HOLD_BROKER)
         return arena_printf(a, "broker %d", h->broker);
-    return h->kind == HOLD_ALL_TOPICS ? "all topics"
-           : t                        ? arena_printf(a, "topic %.*s", QUOTED(t->name))
-                                      : NULL;
+    if (h->kind == HOLD_ALL_TOPICS)
+        return "all topics";
+    const struct image_topic *t = image_topic_by_id(image, h->topic);
+
+    return t ? arena_printf(a, "topic %.*s", QUOTED(t->name)) : NULL;
 }
 
 const char *round_describe_holds(struct arena *a, const struct image *image, int64_t now_ms, int64_t hold_ms)
@@ -57,10 +58,11 @@ const char *round_describe_holds(struct arena *a, const struct image *image, int
         const int64_t left_ms = hold_ms_left(&holds.v[i], now_ms, hold_ms);
         const char *name = left_ms > 0 ? name_hold(a, image, &holds.v[i]) : NULL;
 
-        if (name && n++ < NAMED_MAX)
+        if (!name)
+            continue;
+        if (n++ < NAMED_MAX)
             names = names ? arena_printf(a, "%s, %s", names, name) : name;
-        if (name && left_ms > longest_ms)
-            longest_ms = left_ms;
+        longest_ms = max(longest_ms, left_ms);
     }
     if (n > NAMED_MAX)
         names = arena_printf(a, "%s and %d more", names, n - NAMED_MAX);
@@ -71,12 +73,13 @@ const char *round_describe_holds(struct arena *a, const struct image *image, int
 
 static bool has_bucket_failure(const struct round_input *in)
 {
-    for (const struct round_broker *b = in->brokers.v; b < in->brokers.v + in->brokers.n; b++)
+    each (b, in->brokers)
         if (b->status && b->status->bucket.failure.len > 0)
             return true;
     return false;
 }
 
+/* Adds the topic's partitions to the view, and notes whether the balancer has to leave the topic alone. */
 static void add_topic(struct planning *x, const struct image_topic *t)
 {
     const struct image *image = x->in->image;
@@ -105,6 +108,8 @@ static const struct view_partition *find_partition(const struct planning *x, str
     return t ? view_partition(&x->view, t->name, index) : NULL;
 }
 
+/* Adds the broker to the view, with what it has reported. A broker that hasn't sent its status counts as
+ * silent. */
 static void add_broker(struct planning *x, const struct round_broker *from)
 {
     struct view_broker *b = &x->view.brokers[x->view.n_brokers++];
@@ -138,8 +143,8 @@ static void build_view(struct planning *x)
         add_topic(x, t);
     view_sort(v);
     v->brokers = arena_array(x->work, *v->brokers, x->in->brokers.n);
-    for (int i = 0; i < x->in->brokers.n; i++)
-        add_broker(x, &x->in->brokers.v[i]);
+    each (broker, x->in->brokers)
+        add_broker(x, broker);
 }
 
 /* ---- brokers ---- */
@@ -152,6 +157,8 @@ static bool is_empty(const struct view *v, int32_t broker)
     return true;
 }
 
+/* Sorts the broker into the planner's lists. A leaving broker that is empty and down is chosen to be
+ * unregistered. */
 static void classify_broker(struct planning *x, const struct round_broker *b)
 {
     if (b->phase == PHASE_UNSETTLED)
@@ -165,7 +172,8 @@ static void classify_broker(struct planning *x, const struct round_broker *b)
         x->plan.decision.retired = b->id;
 }
 
-/* Invariant 3. */
+/* Returns the reason for a pause if a running broker is Kafka (invariant 3 of round.h), and otherwise
+ * NULL. */
 static const char *pause_for_other_program(const struct planning *x)
 {
     struct image_brokers brokers = image_brokers_all(x->in->image);
@@ -203,12 +211,15 @@ static void add_step(struct planning *x, const struct own_move *m, struct ids re
             .move = *m, .partition_epoch = partition_of_move(x, m)->partition_epoch, .replicas = replicas};
 }
 
+/* Returns true if the broker isn't expected back: it is gone, unregistered, or both leaving and down. */
 static bool is_given_up(const struct planning *x, int32_t id)
 {
     return ids_has(IDS(x->gone), id) || !image_broker(x->in->image, id) ||
            (ids_has(IDS(x->leaving), id) && !broker_is_unfenced(x->in->image, id));
 }
 
+/* Returns true if the move's target runs, but can't write the copy, because its disk is full or has
+ * failed. */
 static bool is_target_unwritable(const struct planning *x, const struct own_move *m,
                                  const struct view_partition *p)
 {
@@ -230,7 +241,8 @@ static bool is_urgent(const struct own_move *m)
     return m->reason != BALANCE_RACKS && !balance_only_evens_out((enum balance_reason)m->reason);
 }
 
-/* Invariant 2. */
+/* Returns true if the move can't finish, or keeps the partition from replacing a lost replica (invariant 2 of
+ * round.h). */
 static bool must_cancel(const struct planning *x, const struct own_move *m, const struct view_partition *p)
 {
     for (int i = 0; i < p->n; i++)
@@ -239,19 +251,25 @@ static bool must_cancel(const struct planning *x, const struct own_move *m, cons
     return is_given_up(x, m->to) || ids_has(IDS(x->leaving), m->to) || is_target_unwritable(x, m, p);
 }
 
-/* A broker that is given up, and without which the move can't end: the partition has no leader, or too few
- * others are in sync. */
+/* Returns a broker that isn't expected back, and without which the move can't end, or NOBODY. That is so if
+ * the partition has no leader, or if the copy is complete and the move still waits for that broker to be in
+ * sync. */
 static int32_t find_missed_broker(const struct planning *x, const struct own_move *m,
                                   const struct view_partition *p)
 {
     const bool has_arrived = ids_has(partition_isr(partition_of_move(x, m)), m->to);
 
-    for (const struct view_replica *r = p->v; r < p->v + p->n; r++)
-        if (!r->adding && is_given_up(x, r->broker) && (p->leader == NOBODY || (has_arrived && !r->removing)))
+    each (r, *p) {
+        const bool is_needed = p->leader == NOBODY || (has_arrived && !r->removing);
+
+        if (!r->adding && is_given_up(x, r->broker) && is_needed)
             return r->broker;
+    }
     return NOBODY;
 }
 
+/* Adds a running move to the state, and cancels the move if necessary. Otherwise notes whether the move could
+ * be cancelled to make room for others. */
 static void review_move(struct planning *x, const struct own_move *m)
 {
     const struct view_partition *p = find_partition(x, m->topic, m->index);
@@ -272,7 +290,7 @@ static void review_move(struct planning *x, const struct own_move *m)
                                    p->leader == NOBODY ? "" : ", or reassign the partition");
     x->n_copies += is_copying;
     if (p->leader != NOBODY && must_cancel(x, m, p))
-        add_step(x, m, (struct ids){0});
+        add_step(x, m, (struct ids){0}); /* a step without replicas cancels the move */
     else if (is_copying && !broker_is_unfenced(x->in->image, m->to))
         *vector_add(x->work, &x->stalled) = *m;
     else if (is_copying && !is_urgent(m) && !is_given_up(x, m->from) && !ids_has(IDS(x->leaving), m->from))
@@ -302,19 +320,21 @@ static void take_or_propose(struct planning *x, const struct balance_step *step)
         *vector_add(x->result, &x->plan.state.moves) = shown;
 }
 
-/* Invariant 4. The newest moves have copied the least. */
+/* Cancels up to `wanted` of these moves (invariant 4 of round.h). The newest go first, because they have
+ * copied the least. */
 static void free_places(struct planning *x, struct own_moves moves, int wanted)
 {
     for (int i = moves.n - 1; i >= 0 && wanted-- > 0 && x->in->mode == BALANCER_ON; i--)
         add_step(x, &moves.v[i], (struct ids){0});
 }
 
-/* Invariant 6. */
+/* Returns how many further moves may begin (invariant 6 of round.h). */
 static int count_free_places(const struct planning *x)
 {
-    const int places = x->in->moves_max - x->n_copies, entries = OWN_MOVES_MAX - x->plan.state.moves.n;
+    const int places = x->in->moves_max - x->n_copies;
+    const int entries = OWN_MOVES_MAX - x->plan.state.moves.n;
 
-    return places < 0 ? 0 : places < entries ? places : entries;
+    return places < 0 ? 0 : min(places, entries);
 }
 
 static void plan_steps(struct planning *x)
@@ -339,9 +359,10 @@ static void plan_steps(struct planning *x)
     s->steps_left += next.steps_left;
     s->bytes_left = count_add(s->bytes_left, next.bytes_left);
     s->pause = next.pause ? arena_str(x->result, SLICE(next.pause)) : NULL;
-    s->obstacle = next.obstacle ? arena_str(x->result, SLICE(next.obstacle)) : s->obstacle;
-    /* A new order alone doesn't count, or each new topic would make small differences of size a reason to
-     * copy. */
+    if (next.obstacle)
+        s->obstacle = arena_str(x->result, SLICE(next.obstacle));
+    /* A change of preferred leaders alone doesn't put the balancer under way. Otherwise each new topic would
+     * lower the tolerance, and make small differences of size a reason to copy. */
     x->plan.is_under_way = s->moves.n > 0 || (in.is_under_way && (s->steps_left > 0 || s->pause));
 }
 
@@ -360,12 +381,15 @@ struct round_plan round_plan(struct arena *a, const struct round_input *in)
     each (broker, in->brokers)
         classify_broker(&x, broker);
     const struct own_moves listed = own_moves_decode(&work, own_moves_text(in->image));
-    for (int i = 0; i < listed.n; i++)
-        if (own_move_is_running(in->image, &listed.v[i]))
-            review_move(&x, &listed.v[i]);
+    each (move, listed)
+        if (own_move_is_running(in->image, move))
+            review_move(&x, move);
     x.plan.is_under_way = in->is_under_way || listed.n > 0;
-    if (in->mode != BALANCER_OFF && !(x.plan.state.pause = pause_for_other_program(&x)))
-        plan_steps(&x);
+    if (in->mode != BALANCER_OFF) {
+        x.plan.state.pause = pause_for_other_program(&x);
+        if (!x.plan.state.pause)
+            plan_steps(&x);
+    }
     arena_drop(&work);
     return x.plan;
 }

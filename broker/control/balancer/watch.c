@@ -7,12 +7,13 @@ void watch_clear(struct broker_watch *w, struct heap *heap)
     vector_drop(heap, w);
 }
 
-/* Invariant 4. */
+/* A broker that was down since `began_ms` has returned. For the brokers that are still down, the time since
+ * then no longer counts (invariant 4 of watch.h). */
 static void forget_shared_outage(struct broker_watch *w, int64_t began_ms, int64_t now_ms)
 {
-    for (int i = 0; i < w->n; i++)
-        if (w->v[i].fenced)
-            w->v[i].fenced_ms += now_ms - max(w->v[i].fenced_ms, began_ms);
+    each (b, *w)
+        if (b->fenced)
+            b->fenced_ms += now_ms - max(b->fenced_ms, began_ms);
 }
 
 bool watch_set_image(struct broker_watch *w, struct heap *heap, const struct image *image, int64_t now_ms)
@@ -26,12 +27,15 @@ bool watch_set_image(struct broker_watch *w, struct heap *heap, const struct ima
             vector_remove(w, i, 1);
             changed = true;
         }
+    /* Both lists are sorted by id, and `w` now has no broker that the image lacks. */
     for (int i = 0; (in = image_brokers_next(&brokers)); i++) {
         const bool is_new = i == w->n || w->v[i].id != in->reg.id;
         struct watched_broker *b = is_new ? vector_insert(heap, w, i) : &w->v[i];
 
-        if (!is_new && b->epoch == in->reg.epoch && b->fenced == in->reg.fenced &&
-            b->stopping == in->reg.in_controlled_shutdown)
+        const bool has_same_state = b->epoch == in->reg.epoch && b->fenced == in->reg.fenced &&
+                                    b->stopping == in->reg.in_controlled_shutdown;
+
+        if (!is_new && has_same_state)
             continue;
         if (b->fenced && !in->reg.fenced)
             forget_shared_outage(w, b->fenced_ms, now_ms);
@@ -61,9 +65,11 @@ enum broker_phase watch_phase(const struct watched_broker *b, int64_t settle_ms,
 
 int64_t watch_rest_ms(enum round_urgency urgency, int64_t interval_ms, int64_t planning_ms)
 {
-    const int64_t ms = urgency == ROUND_SOON   ? ROUND_SOON_MS + planning_ms
-                       : urgency == ROUND_POLL ? ROUND_POLL_MS + POLL_SHARE * planning_ms
-                                               : INT32_MAX; /* a deadline must fit into nanoseconds */
+    int64_t ms = INT32_MAX; /* a deadline must fit into nanoseconds */
 
+    if (urgency == ROUND_SOON)
+        ms = ROUND_SOON_MS + planning_ms;
+    else if (urgency == ROUND_POLL)
+        ms = ROUND_POLL_MS + POLL_SHARE * planning_ms;
     return min(ms, interval_ms);
 }

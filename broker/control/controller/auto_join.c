@@ -16,8 +16,8 @@ struct auto_join {
     struct controller_call call;
     struct arena arena;
     bool in_flight, stopped;
-    bool is_expected; /* the settings name it as a voter, or it was one with another directory */
-    bool has_voted;   /* since this process has started */
+    bool is_expected; /* The settings name this node as a voter, or it was a voter with another directory. */
+    bool has_voted;   /* This node has been a voter since this process started. */
 };
 
 static void check_later(struct auto_join *j)
@@ -27,6 +27,8 @@ static void check_later(struct auto_join *j)
 
 /* ---- responses of the controller ---- */
 
+/* The controller channel tries another node only after E_NOT_CONTROLLER, but these two APIs say
+ * NOT_LEADER_OR_FOLLOWER. */
 static enum err read_add_response(struct controller_call *c)
 {
     const struct AddRaftVoterResponse *out = c->out;
@@ -110,7 +112,8 @@ bool auto_join_wants_vote(const struct auto_join *j, const struct quorum_view *v
     return !v->removed || (j->is_expected && !j->has_voted);
 }
 
-/* voter: the index of the voter that has this node's id; -1: none. */
+/* Returns true if this node should ask for a change of the voters now. `voter` is the index of the voter with
+ * this node's id, or -1. */
 static bool should_join(struct auto_join *j, const struct quorum_view *v, int voter)
 {
     if (v->kraft_version == 0 || v->n_voters == 0 || v->leader < 0 || v->failed)
@@ -137,17 +140,19 @@ static void join_if_needed(struct timer *timer)
     }
     arena_reset(&j->arena);
     j->in_flight = true;
-    j->call = (struct controller_call){
-        .api_key = old < 0 ? API_AddRaftVoter : API_RemoveRaftVoter,
-        .in = old < 0 ? (const void *)add_voter_request(j)
-                      : (const void *)remove_voter_request(j, &v.progress[old].directory_id),
-        .arena = &j->arena,
-        .timeout_ms = CALL_MS,
-        .read = old < 0 ? read_add_response : read_remove_response,
-        .done = on_response,
-        .arg = j};
-    TRACE(j->node->io, quorum_joins,
-          old < 0 ? "asks to join the voters" : "asks to remove its old directory from the voters");
+    j->call =
+        (struct controller_call){.arena = &j->arena, .timeout_ms = CALL_MS, .done = on_response, .arg = j};
+    if (old < 0) {
+        j->call.api_key = API_AddRaftVoter;
+        j->call.in = add_voter_request(j);
+        j->call.read = read_add_response;
+        TRACE(j->node->io, quorum_joins, "asks to join the voters");
+    } else {
+        j->call.api_key = API_RemoveRaftVoter;
+        j->call.in = remove_voter_request(j, &v.progress[old].directory_id);
+        j->call.read = read_remove_response;
+        TRACE(j->node->io, quorum_joins, "asks to remove its old directory from the voters");
+    }
     controller_channel_send(j->channel, &j->call);
 }
 

@@ -3,7 +3,7 @@
 #include "broker/peer/leader_apis.h"
 #include "proto/wire.h"
 
-enum { FREE_LIST_STEP = 1000 }; /* image nodes that are freed in one turn */
+enum { FREE_LIST_STEP = 1000 }; /* how many unused nodes of old images one turn frees */
 
 static void on_controller_turn(struct msg *msg);
 
@@ -15,14 +15,16 @@ void control_schedule_turn(struct control *c)
     loop_post(c->loop, &c->turn, on_controller_turn);
 }
 
+/* One turn decides some waiting requests and frees some memory of old images. The loop does other work
+ * between turns. */
 static void on_controller_turn(struct msg *msg)
 {
     struct control *c = container_of(msg, struct control, turn);
-    bool more;
 
     c->turn_posted = false;
-    more = !c->stopped &&
-           ctl_decide_waiting(c->ctl, io_wall_ms(c->node->io)); /* a quorum that stops accepts nothing more */
+    /* A quorum that is stopping accepts no more records. */
+    bool more = !c->stopped && ctl_decide_waiting(c->ctl, io_wall_ms(c->node->io));
+
     more |= free_list_free_some(ctl_free_list(c->ctl), FREE_LIST_STEP);
     if (more)
         control_schedule_turn(c);
@@ -39,6 +41,8 @@ static void on_submit(void *arg, struct ctl_request *r)
     control_submit(arg, r);
 }
 
+/* Hands the newest image to the other loops and the balancer. The loops are woken at once if a response waits
+ * for them. */
 static void publish_to_loops(struct control *c)
 {
     publisher_publish(c->publisher, ctl_image(c->ctl));
@@ -55,7 +59,8 @@ void control_on_image_changed(struct control *c)
     controller_tasks_set_image(c->tasks, ctl_image(c->ctl));
     if (image_feature(ctl_image(c->ctl), FEATURE_KRAFT) > 0)
         quorum_upgrade_kraft_version(c->quorum);
-    /* Kafka would apply an aborted transaction when it starts on this log. */
+    /* A snapshot must cover an aborted metadata transaction, because Kafka would apply its records if Kafka
+     * started on this log. */
     quorum_require_snapshot(c->quorum, ctl_image(c->ctl)->abort_end);
 }
 
@@ -78,7 +83,7 @@ static void bootstrap_done(struct ctl_request *r, enum err err)
 {
     struct control *c = container_of(r, struct control, bootstrap_request);
 
-    (void)err; /* E_NOT_CONTROLLER: the next leader writes them */
+    (void)err; /* after E_NOT_CONTROLLER, the next leader writes the first records */
     c->bootstrapping = false;
 }
 
@@ -89,6 +94,7 @@ void control_bootstrap(struct control *c)
     c->bootstrapping = true;
     c->bootstrap.features = c->settings.features;
     c->bootstrap.users = c->settings.users;
+    /* The balancer is on from the start only in a cluster that was set up in weir's own way. */
     c->bootstrap.balances =
         config_list(c->node->config, C_cluster_nodes).n > 0 || *config_str(c->node->config, C_cluster_pods);
     arena_reset(&c->bootstrap_arena);
@@ -241,7 +247,8 @@ const struct config *control_config(const struct control *c)
     return publisher_config(c->publisher);
 }
 
-/* The log is closed: requests that still wait can't be decided any more. */
+/* The last step of the stop. The log is closed, so the requests that still wait fail, and everything is
+ * freed. */
 static void on_quorum_stopped(struct msg *msg)
 {
     struct control *c = container_of(msg, struct control, quorum_stopped);

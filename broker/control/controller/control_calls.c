@@ -3,30 +3,27 @@
 #include "broker/request/net.h"
 #include "proto/field.h"
 
-/* Requests to the active controller, from clients and from this node itself. If this node is the active
- * controller, they are decided here. If not, they are forwarded to it. */
+/* Handles requests to the active controller, from clients and from this node itself. If this node is the
+ * active controller, a request is decided here. Otherwise it is forwarded to the active controller. */
 
 enum {
-    CALL_WAIT_MS = 30000,
+    CALL_WAIT_MS = 30000,   /* the timeout of a call that names none */
     RECORD_COST_BYTES = 64, /* reading this many bytes of a request costs as much as one record */
 };
 
-/* Why the controller hasn't decided a client's request. NULL: the error says enough. */
+/* Returns a message for the client about why its request wasn't decided, or NULL if the error says enough. */
 static const char *why_undecided(enum err err)
 {
     switch (err) {
     case E_REQUEST_TIMED_OUT:
         return "the active controller didn't decide in time, so a change may still happen; `weir status` "
-               "shows "
-               "whether the quorum works";
+               "shows whether the quorum works";
     case E_UNSUPPORTED_VERSION:
         return "the active controller's release or the cluster's metadata.version is too old for this "
-               "request; "
-               "see `weir features describe`";
+               "request; see `weir features describe`";
     case E_CLUSTER_AUTHORIZATION_FAILED:
         return "this broker can't forward the request, because its own user lacks the right CLUSTER_ACTION "
-               "on the "
-               "cluster";
+               "on the cluster";
     case E_THROTTLING_QUOTA_EXCEEDED:
         return "the controller's audit log is behind with this user's changes; try again later";
     case E_INVALID_REQUEST:
@@ -39,6 +36,7 @@ static const char *why_undecided(enum err err)
     }
 }
 
+/* The last step of a call, on the caller's loop. */
 static void deliver_call_result(struct msg *msg)
 {
     struct control_call *c = container_of(msg, struct control_call, msg);
@@ -54,6 +52,8 @@ static void deliver_call_result(struct msg *msg)
     c->done(c); /* may free c */
 }
 
+/* Returns the call to its caller, once the change is visible on all of this node's loops
+ * (control_visible.c). */
 static void call_respond(struct control_call *call)
 {
     if (call->request && call->err == E_NOT_CONTROLLER)
@@ -108,7 +108,8 @@ void control_end_waits_for_successor(struct control *c)
 }
 
 /* Tells a client that looks for the active controller itself that this node isn't that controller. Kafka's
- * admin client then asks once who leads. If it hears "nobody", it doesn't ask again before its timeout. */
+ * admin client then asks once who leads, and after the answer "nobody" doesn't ask again before its timeout.
+ * So a call with `awaits_successor` is held until a leader is known. */
 static void call_refuse(struct control_call *call)
 {
     struct control *c = call->node->control;
@@ -122,7 +123,7 @@ static void call_refuse(struct control_call *call)
     timer_set(c->loop, &call->timer, call->deadline);
 }
 
-/* This node isn't the active controller, or not any more (call->err): send the call to another node. */
+/* Sends the call to the active controller, because this node isn't that controller, or isn't any more. */
 static void call_forward(struct control_call *call)
 {
     struct control *c = call->node->control;
@@ -160,8 +161,9 @@ void control_call_end(struct control_call *call, enum err err)
         call_respond(call);
 }
 
-/* Returns the first metadata offset that reflects the response, or 0 if any does. A client's request that
- * changed nothing still needs the current offset, because it may be a retry of a request that did. */
+/* Returns the first metadata offset that reflects the response, or 0 if every offset does. A client's request
+ * that changed nothing still needs the current offset, because the request may be the retry of one that did
+ * change something. */
 static int64_t first_visible_offset(const struct control_call *call)
 {
     if (call->ctl.changed)
@@ -169,8 +171,9 @@ static int64_t first_visible_offset(const struct control_call *call)
     return is_client_call(call) ? ctl_image(call->node->control->ctl)->offset : 0;
 }
 
-/* A decision that wrote no records could come from a controller that has lost its leadership. So a majority
- * must confirm the leadership before the response is sent. */
+/* Responds to a call that this node has decided. A decision that wrote no records could come from a
+ * controller that has lost its leadership without knowing it. So a majority must confirm the leadership
+ * before such a response is sent. */
 static void on_call_decided(struct ctl_request *r, enum err err)
 {
     struct control_call *call = container_of(r, struct control_call, ctl);
@@ -185,7 +188,7 @@ static void on_call_decided(struct ctl_request *r, enum err err)
         call_forward(call);
     } else if (!err && call->here && (!call->wants || call->wants(call))) {
         call->here(call);
-    } else if (c->committing) {
+    } else if (c->committing) { /* the commit proves the leadership; the new image is published first */
         list_add(&c->decided, &r->link);
     } else if (!err && c->n_voters > 1) {
         call->confirm.done = on_leadership_confirmed;
@@ -212,8 +215,8 @@ void control_release_held(struct control *c, enum err err)
     }
 }
 
-/* A call can't time out once some of its records were submitted. It completes when all of them have
- * committed. */
+/* Ends a call that hasn't been decided by its deadline. A call of which some records were submitted can't
+ * time out, and completes when all its records have committed. */
 static void on_call_timeout(struct timer *timer)
 {
     struct control_call *call = container_of(timer, struct control_call, timer);
@@ -227,6 +230,7 @@ static void on_call_timeout(struct timer *timer)
     call_respond(call);
 }
 
+/* Hands the call to this node's controller, which decides it or refuses it with E_NOT_CONTROLLER. */
 static void call_submit(struct control_call *call)
 {
     struct control *c = call->node->control;
@@ -250,10 +254,10 @@ static void call_submit(struct control_call *call)
         call->ctl.cost = (int)(call->request->frame.len / RECORD_COST_BYTES);
         call->ctl.client = &call->quota_client;
         call->ctl.client_ip = call->peer.ip;
-        call->ctl.quota_permissive =
-            call->handler != call->request->handler; /* another request, such as Metadata, creates a topic */
-        /* An old version is only throttled on its connection, and a service opens a new one for each
-         * payer. */
+        /* The handlers differ if another request, such as Metadata, creates a topic on the side. */
+        call->ctl.quota_permissive = call->handler != call->request->handler;
+        /* An old version of a request is normally only throttled on its connection. That wouldn't slow down a
+         * service that acts for a payer, because the service opens a new connection for each payer. */
         call->ctl.quota_strict = call->request->payer.p != NULL;
     }
     if (c->leads)
@@ -275,8 +279,8 @@ static void call_start(struct msg *msg)
     call_submit(call);
 }
 
-/* Without logins no owners are stored, so the records are exactly Kafka's. A name that no string can hold
- * shares the common account. */
+/* Returns the user who owns what the call creates. A cluster without logins stores no owners, so its records
+ * are exactly Kafka's. A name that doesn't fit into a record's string shares the common account. */
 static struct ctl_user user_of_call(const struct control_call *c)
 {
     struct account *account =
@@ -302,9 +306,10 @@ void control_start_call(struct control_call *c)
         if (c->request->time_left_ms > 0 && (c->timeout_ms <= 0 || c->timeout_ms > c->request->time_left_ms))
             c->timeout_ms = c->request->time_left_ms;
     }
-    c->err = allowance_exceeded(c->arena->allowance) ? E_NOMEM
-             : forward_version_known(c)              ? E_OK
-                                                     : E_UNSUPPORTED_VERSION;
+    if (allowance_exceeded(c->arena->allowance))
+        c->err = E_NOMEM;
+    else
+        c->err = forward_version_known(c) ? E_OK : E_UNSUPPORTED_VERSION;
     if (c->err)
         loop_post(c->back, &c->msg, deliver_call_result);
     else

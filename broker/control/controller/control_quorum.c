@@ -8,17 +8,17 @@ enum { HEARTBEATS = 4 }; /* a leader's heartbeats within the election timeout */
 
 /* ---- records from the controller to the quorum ---- */
 
-/* Images are published before responses are sent, so a client finds the topic that it has created. */
+/* A batch of this controller has committed. The new image is published before the responses are sent, so that
+ * a client finds the topic that it has just created. */
 static void on_batch_committed(struct quorum_entry *e, enum err err)
 {
     struct control *c = container_of(e, struct flight, entry)->control;
-    bool moved;
 
-    if (err || !c->leads) /* quorum_ops.leader or .failed reports it */
+    if (err || !c->leads) /* on_leader() or on_failed() handles the loss of the leadership */
         return;
     decision_events_on_committed(&c->events, e->last_offset);
     c->committing = true;
-    moved = ctl_on_committed(c->ctl, e->last_offset);
+    const bool moved = ctl_on_committed(c->ctl, e->last_offset);
     c->committing = false;
     if (moved)
         control_publish_image(c);
@@ -87,8 +87,8 @@ static void channels_set_leader(struct control *c, int32_t leader, int32_t epoch
     controller_channel_set_leader(c->forwarding, leader, epoch);
 }
 
-/* An observer keeps its leader while no voter responds, so only the time of the last response counts
- * there. */
+/* Tells the other loops since when this node has known no leader. An observer remembers its leader even while
+ * no voter responds, so for an observer only the time of the last response counts. */
 static void publish_leaderless_since(struct control *c)
 {
     const bool has_leader = c->knows_leader && !quorum_view(c->quorum).observes;
@@ -96,6 +96,8 @@ static void publish_leaderless_since(struct control *c)
     atomic_store(&c->leaderless_since_ns, has_leader ? INT64_MAX : c->leader_seen_ns);
 }
 
+/* The quorum has another leader, or none. `self` is true once this node may decide as the active
+ * controller. */
 static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64_t next_offset)
 {
     struct control *c = arg;
@@ -115,7 +117,7 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
     else
         TRACE(c->node->io, quorum_leaderless, epoch);
     if (!self) {
-        /* this node may have won the election, but it can't decide yet */
+        /* This node may have won the election, but can't decide yet, so its calls wait as if nobody led. */
         channels_set_leader(c, leader == c->node->id ? -1 : leader, epoch);
         give_up_leadership(c);
         return;
@@ -139,20 +141,23 @@ static void on_control_batch_appended(void *arg, int64_t next_offset)
         ctl_skip_control_batch(c->ctl, next_offset);
 }
 
+/* Replays a committed batch that this node hasn't decided itself. */
 static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
     struct control *c = arg;
-    enum err err;
 
     observers_wake(c->observers);
-    if (c->leads) /* a control batch: ctl_skip_control_batch() handles it */
+    if (c->leads) /* then this is a control batch, which ctl_skip_control_batch() has accounted for */
         return E_OK;
-    err = ctl_replay_batch(c->ctl, batch, why);
+    const enum err err = ctl_replay_batch(c->ctl, batch, why);
+
     if (!err)
         control_publish_image(c);
     return err;
 }
 
+/* Returns the image for a snapshot, or NULL in the middle of a metadata transaction, which a snapshot must
+ * not split. */
 static struct image *hold_image_for_snapshot(void *arg)
 {
     struct control *c = arg;
@@ -207,28 +212,29 @@ static bool is_dead(const struct control *c, int32_t node)
     return false;
 }
 
+/* Tells the node when so many voters are known to be dead that no majority is left, and when that ends. */
 static void check_quorum_lost(struct control *c)
 {
     const struct quorum_view v = quorum_view(c->quorum);
     int n_dead = 0;
-    bool quorum_lost;
 
     for (int i = 0; i < v.n_voters; i++)
         n_dead += is_dead(c, v.voters[i]);
-    quorum_lost = n_dead > 0 && v.n_voters - n_dead < v.n_voters / 2 + 1;
+    const bool quorum_lost = n_dead > 0 && v.n_voters - n_dead < v.n_voters / 2 + 1;
+
     if (quorum_lost == c->quorum_lost)
         return;
     c->quorum_lost = quorum_lost;
     c->ops.quorum_lost(c->ops.arg, quorum_lost);
 }
 
-static void dead_voter_set(struct control *c, int32_t node, bool is)
+static void dead_voter_set(struct control *c, int32_t node, bool is_now_dead)
 {
-    if (is && !is_dead(c, node)) {
+    if (is_now_dead && !is_dead(c, node)) {
         ASSERT(c->n_dead < RAFT_PEERS_MAX);
         c->dead[c->n_dead++] = node;
     }
-    for (int i = 0; i < c->n_dead && !is; i++)
+    for (int i = 0; i < c->n_dead && !is_now_dead; i++)
         if (c->dead[i] == node)
             c->dead[i--] = c->dead[--c->n_dead];
     check_quorum_lost(c);
@@ -320,14 +326,15 @@ bool control_lacks_vote(const struct control *c)
 
     if (!config_is_controller(c->node->config))
         return false;
-    if (!c->publishing) /* it hasn't caught up with a leader, so its voters may be outdated */
+    if (!c->publishing) /* this node hasn't caught up with a leader, so its list of voters may be outdated */
         return true;
-    if (self >= 0) /* if it observes, that voter is its former directory */
+    if (self >= 0) /* if this node only observes, the voter with its id has its former directory */
         return v.observes || !v.progress[self].votes;
     if (v.kraft_version == 0) /* no operator can remove a fixed voter */
         return is_voter_in_settings(c->node);
-    return c->auto_join ? auto_join_wants_vote(c->auto_join, &v)
-                        : is_voter_in_settings(c->node) && !v.removed;
+    if (c->auto_join)
+        return auto_join_wants_vote(c->auto_join, &v);
+    return is_voter_in_settings(c->node) && !v.removed;
 }
 
 bool control_expects_vote(const struct control *c)
@@ -358,7 +365,7 @@ static void on_fetch_snapshot(void *arg, int32_t node, struct snapshot_id id, in
         metadata_fetch_snapshot(get_fetch_client(c), node, id, at);
 }
 
-/* This node isn't a voter: fetch the log from the voters. */
+/* Fetches the metadata log from the voters, because this node isn't a voter. */
 static void on_fetch(void *arg, int64_t offset, int32_t epoch)
 {
     struct control *c = arg;
@@ -400,8 +407,8 @@ static void on_voter_address(void *arg, int32_t node, const struct voter_endpoin
 
 /* ---- start and stop ---- */
 
-/* The initial voters: those of controller.quorum.voters, else those named by `weir format`. If there are
- * none, this node creates no log and observes until it is added as a voter. */
+/* Sets the initial voters: those of controller.quorum.voters, or else those that `weir format` has named. If
+ * this node isn't among them, it creates no log, and observes until it is added as a voter. */
 static void fill_initial_voters(const struct control *c, const struct config_voter *voters, int n,
                                 struct quorum_settings *out)
 {
@@ -432,7 +439,7 @@ static void transport_start(struct control *c, const struct config_voter *voters
     const struct formatted *f = c->settings.formatted;
 
     c->transport = raft_transport_start(c->node, c->loop, &settings, &ops);
-    /* the addresses given to `weir format`, until the controllers send their own */
+    /* The addresses that were given to `weir format` apply until the controllers send their own. */
     for (int i = 0; i < f->n && n == 0; i++)
         if (f->v[i].node != c->node->id && f->v[i].port)
             raft_transport_set_address(c->transport, f->v[i].node, SLICE(f->v[i].host), f->v[i].port);
@@ -503,7 +510,7 @@ void control_disconnect(struct control *c, struct msg *call)
 
     c->disconnected = call;
     c->fetch_client = NULL;
-    if (f) /* it uses the transport */
+    if (f) /* the fetch client uses the transport, so it stops first */
         metadata_fetch_client_stop(f, call_begin(c->loop, &c->disconnect, transport_stop));
     else
         loop_post(c->loop, &c->disconnect, transport_stop);
@@ -533,6 +540,7 @@ static void on_quorum_query(struct msg *call)
 
     q->view = control_quorum_view(c);
     q->recent_leader = q->view.leader;
+    /* During a short election, the previous leader is a better answer than none. */
     if (q->recent_leader < 0 && !control_lacks_quorum(c, c->loop))
         q->recent_leader = c->last_leader;
     loop_return(call);

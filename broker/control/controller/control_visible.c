@@ -23,12 +23,13 @@ enum { VISIBLE_WAIT_MS = 1000 };
 
 static bool is_change_visible(const struct control *c, const struct control_call *call)
 {
-    int64_t newest = ctl_image(c->ctl)->offset;
-    int64_t from = c->leads && call->visible_from > newest ? newest : call->visible_from;
+    const int64_t newest = ctl_image(c->ctl)->offset;
+    const int64_t from = c->leads ? min(call->visible_from, newest) : call->visible_from; /* rule 3 */
 
     return publisher_adopted_offset(c->publisher) >= from && (!call->is_visible || call->is_visible(call));
 }
 
+/* Sends the response although the change isn't visible yet (rule 1). */
 static void on_image_timeout(struct timer *timer)
 {
     struct control_call *call = container_of(timer, struct control_call, timer);
@@ -46,10 +47,12 @@ static void on_image_timeout(struct timer *timer)
 bool wait_for_image(struct control_call *call)
 {
     struct control *c = call->node->control;
-    int64_t now = loop_now(c->loop), until = now + (int64_t)VISIBLE_WAIT_MS * NS_PER_MS;
+    const int64_t now = loop_now(c->loop);
+    const int64_t until = now + (int64_t)VISIBLE_WAIT_MS * NS_PER_MS;
+    const bool is_for_client = call->request && !call->request->listener->controller;
+    const bool may_wait = !c->ending && now < call->deadline;
 
-    if (!call->request || call->request->listener->controller || call->err || c->ending ||
-        now >= call->deadline || is_change_visible(c, call))
+    if (!is_for_client || call->err || !may_wait || is_change_visible(c, call))
         return false;
     list_add(&c->waiting_for_image, &call->ctl.link);
     publisher_wake_now(c->publisher);

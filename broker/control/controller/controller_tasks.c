@@ -12,7 +12,7 @@
 #include "proto/schema/CreateDelegationToken.h"
 
 enum {
-    ELECTIONS_MAX = 1000,
+    ELECTIONS_MAX = 1000, /* the most partitions in one decision, as in Kafka */
     /* A new controller waits this long before it looks for leaderless partitions. By then it has fenced the
      * brokers that died with the previous controller. */
     LEADERLESS_CHECK_MS = 1000
@@ -30,8 +30,10 @@ struct periodic_task {
     struct arena arena;
     struct timer timer;
     struct controller_tasks *tasks;
-    int64_t every_ms; /* 0: it runs once */
-    int64_t delay_ms; /* each run waits this long, and leaves out the brokers that register meanwhile */
+    int64_t every_ms; /* 0 if the task isn't repeated */
+    /* Each run first waits this long, and leaves out the brokers that register meanwhile. So a preferred
+     * leader gets its partitions back only when DNS caches know its address. */
+    int64_t delay_ms;
     bool in_flight;
 };
 
@@ -46,7 +48,9 @@ struct controller_tasks {
     struct timer check_brokers;
     struct periodic_task periodic[PERIODIC_TASKS];
     struct token_index tokens;
-    int64_t next_offset; /* after the newest image; a broker that registers later has at least this epoch */
+    /* The offset after the newest image. A broker that registers from now on gets at least this broker
+     * epoch. */
+    int64_t next_offset;
     bool open, leads, ended;
 };
 
@@ -98,7 +102,8 @@ static void submit_fence_request(void *arg, int32_t id, int64_t epoch, const cha
 
 /* ---- probing a broker's port ---- */
 
-/* If the operator has chosen a session timeout, it applies to all brokers. */
+/* Returns the timeouts for judging brokers. A broker that sends fast heartbeats gets a short session, unless
+ * the operator has set broker.session.timeout.ms, which then applies to all brokers. */
 static struct liveness_rules liveness_rules_of(const struct config *c)
 {
     int64_t session_ms = config_int(c, C_broker_session_timeout_ms);
@@ -130,18 +135,19 @@ static void on_port_probe_done(struct port_probe *k)
         check_broker_liveness(t);
 }
 
-/* However far away the broker is, a refusal is of use until its session has ended. */
+/* Tries to connect to a suspected broker's port. The probe waits as long as a short session lasts, because
+ * even a late refusal from a distant broker ends the doubt sooner than the session would. */
 static void start_port_probe(void *arg, const struct image_broker *b)
 {
     struct controller_tasks *t = arg;
     const struct endpoint *e = dial_broker_endpoint(t->node, b);
-    struct broker_probe *d;
 
     if (!e || !t->open || t->ended) {
         broker_liveness_probed(t->liveness, b->reg.id, b->reg.epoch, false, now_ms(t));
         return;
     }
-    d = heap_alloc(t->node->heap, sizeof(*d) + e->host.len + 1);
+    struct broker_probe *d = heap_alloc(t->node->heap, sizeof(*d) + e->host.len + 1);
+
     d->tasks = t;
     d->id = b->reg.id;
     d->epoch = b->reg.epoch;
@@ -231,6 +237,7 @@ struct fast_heartbeat {
     struct request *request;
 };
 
+/* Runs on the control loop. Notes that the broker is alive, and grants it a lease (node/lease.h). */
 static void note_fast_heartbeat(struct msg *call)
 {
     const struct request *r = container_of(call, struct fast_heartbeat, call)->request;
@@ -263,13 +270,15 @@ void handle_fast_heartbeat(struct request *r)
 
 /* ---- connections of brokers ---- */
 
+/* A connection on which a broker has sent a heartbeat. Its end tells the controller that the broker may have
+ * died. */
 struct broker_connection {
     struct conn_binding binding;
     struct list link; /* in net_loop.broker_connections */
     struct node *node;
     int32_t id;
     int64_t epoch;
-    bool dedicated;
+    bool dedicated; /* the broker keeps this connection only to show that it is alive */
 };
 
 /* A message from the connection's loop to the control loop: a broker's connection has opened or closed. */
@@ -317,9 +326,12 @@ void track_broker_connection(struct request *r, int32_t broker, int64_t epoch, b
     struct conn_binding *binding = request_binding(r, on_broker_connection_closed);
     struct broker_connection *l = binding ? container_of(binding, struct broker_connection, binding) : NULL;
 
-    if (!r->conn || (!l && request_is_bound(r)) || (l && l->id == broker && l->epoch == epoch))
+    const bool has_other_binding = !l && r->conn && request_is_bound(r);
+    const bool is_tracked = l && l->id == broker && l->epoch == epoch;
+
+    if (!r->conn || has_other_binding || is_tracked)
         return;
-    if (l) {
+    if (l) { /* the connection now belongs to another broker epoch */
         connection_change_post(l, false);
     } else {
         l = heap_alloc(r->net->node->heap, sizeof(*l));
@@ -391,6 +403,7 @@ static void periodic_done(struct ctl_request *ctl, enum err err)
     r->in_flight = false;
     if (!err && r->out.elected > 0)
         TRACE(t->node->io, leaders_elected, r->out.elected, r->description);
+    /* A decision that has reached its limit of partitions continues at once. */
     if (!err && r->out.more && t->leads && !t->ended)
         timer_set(t->loop, &r->timer, loop_now(t->loop));
     else
@@ -430,8 +443,8 @@ static void periodic_init(struct controller_tasks *t, struct periodic_task *r, c
     r->tasks = t;
     r->decide = decide;
     r->description = description;
-    r->every_ms = min(every_ms, INT32_MAX);         /* its deadline must fit into nanoseconds */
-    r->in = (struct balance){.max = ELECTIONS_MAX}; /* partitions in one election, as in Kafka */
+    r->every_ms = min(every_ms, INT32_MAX); /* the deadline must fit into nanoseconds */
+    r->in = (struct balance){.max = ELECTIONS_MAX};
     r->timer.fire = on_periodic_timer;
     arena_init(&r->arena, t->node->heap, SIZE_MAX);
 }

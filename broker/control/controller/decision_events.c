@@ -8,15 +8,15 @@
 #include <stdio.h>
 
 enum { KEY_MAX = EVENT_TEXT_BYTES };
-enum {
-    LINES_SEARCHED = 64
-}; /* the records of one line are adjacent, except that changes of ISRs name several brokers */
+/* find_line() looks only at this many of the newest lines. The records of one line are adjacent, except that
+ * changes of ISRs alternate between a few brokers. */
+enum { LINES_SEARCHED = 64 };
 
 struct line {
     struct event event;
     struct event_topics topics;
     const char *key;    /* later records with the same key add to this line */
-    int32_t partitions; /* that it has created */
+    int32_t partitions; /* how many partitions the line's change has created */
     bool is_new_topic;
 };
 
@@ -26,11 +26,12 @@ struct told_decision {
     struct arena arena;
     int64_t last_offset;
     VECTOR(struct line) lines;
-    bool has_more;           /* than DECISION_LINES_MAX */
-    const char *broker_news; /* what has happened to a broker; NULL: nothing */
-    bool is_broker_down, is_news_minor;
-    int64_t new_leaders, leaderless; /* partitions */
-    struct event_topics topics;      /* of those */
+    bool has_more;           /* true if the decision needed more than DECISION_LINES_MAX lines */
+    const char *broker_news; /* what the decision says has happened to a broker, or NULL */
+    bool is_broker_down;
+    bool is_news_minor;              /* The news gets a line only if leaders have changed with it. */
+    int64_t new_leaders, leaderless; /* how many partitions got a new leader, or lost their leader */
+    struct event_topics topics;      /* the topics of those partitions */
 };
 
 /* One record on its way into a decision's lines. */
@@ -56,7 +57,8 @@ static struct told_decision *current(const struct telling *t)
     return d->current;
 }
 
-/* Returns the line with this text, which is added if it is new. NULL: the decision has too many lines. */
+/* Returns the line with this text, which is added if it is new. Returns NULL if the decision has too many
+ * lines. */
 __attribute__((format(printf, 3, 4))) static struct line *find_line(const struct telling *t, const char *kind,
                                                                     const char *format, ...)
 {
@@ -87,6 +89,7 @@ static void tell_broker(const struct telling *t, int32_t id, const char *news, b
     d->is_news_minor = is_minor;
 }
 
+/* In the record, `fenced` is positive if the broker is being fenced, and negative if it is being unfenced. */
 static void tell_broker_change(const struct telling *t, const struct record_broker_change *c)
 {
     const struct image_broker *b = image_broker(t->before, c->id);
@@ -103,7 +106,8 @@ static void tell_broker_change(const struct telling *t, const struct record_brok
     }
 }
 
-/* A process that is killed and started again at once may register before it has been fenced. */
+/* Tells of a new broker or a restart. A broker that is killed and started again at once may register before
+ * it has been fenced, and then this is the only sign of its crash. */
 static void tell_registration(const struct telling *t, const struct record_register_broker *r)
 {
     const struct image_broker *old = image_broker(t->before, r->id);
@@ -140,19 +144,26 @@ static void add_partition(const struct telling *t, struct line *l, const struct 
 
     if (!l)
         return;
-    event_add_name(&l->event, event_wants_name(&l->event)
-                                  ? SLICE(arena_printf(a, "%.*s-%d", STR(topic->name), index))
-                                  : SLICE_NULL);
+    /* An event lists only its first few names, and merely counts the others. */
+    struct slice name = SLICE_NULL;
+
+    if (event_wants_name(&l->event))
+        name = SLICE(arena_printf(a, "%.*s-%d", STR(topic->name), index));
+    event_add_name(&l->event, name);
     event_topics_add(&l->topics, a, event_topic_hash(topic->name));
 }
 
-/* The beginning and the end of an outage get their own lines, whatever has caused them. */
+/* Counts a change of leader for the broker's line. A partition that loses its leader, or gets one again, is
+ * also named in a line of its own, whatever the cause. */
 static void tell_leader_change(const struct telling *t, const struct image_topic *topic, int32_t index,
                                bool had_leader, bool has_leader)
 {
     struct told_decision *d = current(t);
 
-    *(has_leader ? &d->new_leaders : &d->leaderless) += 1;
+    if (has_leader)
+        d->new_leaders++;
+    else
+        d->leaderless++;
     event_topics_add(&d->topics, &d->arena, event_topic_hash(topic->name));
     if (had_leader && has_leader)
         return;
@@ -164,14 +175,14 @@ static void tell_leader_change(const struct telling *t, const struct image_topic
         l->event.is_warning = !has_leader;
 }
 
-/* Tells of the brokers that are in `these` and not in `those`. */
+/* Names the partition in a line for each broker that is in `these` and not in `those`. */
 static void tell_isr_difference(const struct telling *t, const struct image_topic *topic, int32_t index,
                                 struct ids these, struct ids those, bool has_left)
 {
-    for (int i = 0; i < these.n; i++) {
-        if (ids_has(those, these.v[i]))
+    each_value (broker, these) {
+        if (ids_has(those, broker))
             continue;
-        struct line *l = find_line(t, EVENT_PARTITION, "broker %d %s", these.v[i],
+        struct line *l = find_line(t, EVENT_PARTITION, "broker %d %s", broker,
                                    has_left ? "fell out of sync" : "is in sync again");
 
         add_partition(t, l, topic, index);
@@ -180,6 +191,7 @@ static void tell_isr_difference(const struct telling *t, const struct image_topi
     }
 }
 
+/* The record doesn't say why the partition has changed, so the request that was decided tells that. */
 static void tell_partition_change(const struct telling *t, const struct record_partition_change *c)
 {
     const struct image_topic *topic = image_topic_by_id(t->before, c->topic);
@@ -211,11 +223,17 @@ static void tell_partition_change(const struct telling *t, const struct record_p
 
 /* ---- what only users change ---- */
 
+/* Notes the topic or group that the line is about, so that `weir events` can filter by it. Returns `l`, which
+ * may be NULL. */
 static struct line *about_resource(const struct telling *t, struct line *l, bool is_topic, bool is_group,
                                    struct slice name)
 {
-    if (l && (is_topic || is_group) && !l->event.topic.p && !l->event.group.p)
-        *(is_topic ? &l->event.topic : &l->event.group) = arena_copy(&current(t)->arena, name);
+    if (!l || l->event.topic.p || l->event.group.p)
+        return l;
+    if (is_topic)
+        l->event.topic = arena_copy(&current(t)->arena, name);
+    else if (is_group)
+        l->event.group = arena_copy(&current(t)->arena, name);
     return l;
 }
 
@@ -225,7 +243,7 @@ static struct line *topic_line(const struct telling *t, const char *verb, struct
                           topic);
 }
 
-/* `value` has the setting's name too. */
+/* Adds a changed setting or quota to the line. `value` is a text such as "retention.ms=1000 (was 5)". */
 static void add_value(const struct telling *t, struct line *l, struct slice name, const char *value)
 {
     struct arena *a = &current(t)->arena;
@@ -257,13 +275,17 @@ static void tell_setting(const struct telling *t, const struct ConfigRecord *c, 
                                      meta_resource_text(c->resource_type, c->resource_name, scratch)),
                            c->resource_type == CONFIG_TOPIC, c->resource_type == CONFIG_GROUP,
                            c->resource_name);
-    if (!l) /* other decisions keep their own notes in settings */
+    if (!l) /* other decisions, such as the balancer's, only keep their own notes in settings */
         return;
+    const char *change = " is back to its default";
+    const char *before = "";
+
+    if (c->value.p)
+        change = arena_printf(scratch, "=%s", setting_text(is, c, c->value));
+    if (old.p)
+        before = arena_printf(scratch, " (was %s)", setting_text(was, c, old));
     add_value(t, l, c->name,
-              arena_printf(scratch, "%s%s%s%s", client_name_text(name, c->name),
-                           c->value.p ? "=" : " is back to its default",
-                           c->value.p ? setting_text(is, c, c->value) : "",
-                           old.p ? arena_printf(scratch, " (was %s)", setting_text(was, c, old)) : ""));
+              arena_printf(scratch, "%s%s%s", client_name_text(name, c->name), change, before));
 }
 
 static void tell_quota(const struct telling *t, const struct record_quota *q, struct arena *scratch)
@@ -291,7 +313,8 @@ static void tell_new_partition(const struct telling *t, const struct record_part
 {
     const struct image_topic *topic = image_topic_by_id(t->before, p->topic);
     const bool is_new_topic = t->request->decide != decide_create_partitions;
-    struct line *l = topic ? topic_line(t, is_new_topic ? "created" : "enlarged", topic->name) : NULL;
+    const char *verb = is_new_topic ? "created" : "enlarged";
+    struct line *l = topic ? topic_line(t, verb, topic->name) : NULL;
 
     if (l) {
         l->partitions++;
@@ -312,7 +335,8 @@ static void tell_change_of_user(const struct telling *t, const struct meta_recor
         tell_new_partition(t, &r->partition);
         break;
     case RECORD_REMOVE_TOPIC:
-        if ((topic = image_topic_by_id(t->before, r->remove_topic.topic_id)))
+        topic = image_topic_by_id(t->before, r->remove_topic.topic_id);
+        if (topic)
             (void)topic_line(t, "deleted", topic->name);
         break;
     case RECORD_CONFIG:
@@ -325,7 +349,8 @@ static void tell_change_of_user(const struct telling *t, const struct meta_recor
         tell_acl(t, "added", &r->acl, scratch);
         break;
     case RECORD_REMOVE_ACL:
-        if ((acl = image_acl(t->before, r->remove_acl.id)))
+        acl = image_acl(t->before, r->remove_acl.id);
+        if (acl)
             tell_acl(t, "removed", &acl->acl, scratch);
         break;
     case RECORD_SCRAM:
@@ -376,6 +401,7 @@ void decision_events_on_record(struct decision_events *d, const struct ctl_reque
     }
 }
 
+/* Begins the event's text with who has made the change. */
 static void name_user(struct told_decision *d, struct event *e, const struct ctl_request *r)
 {
     char user[CLIENT_NAME_MAX], ip[IP_TEXT_MAX], client[CLIENT_NAME_MAX];
@@ -391,6 +417,7 @@ static void name_user(struct told_decision *d, struct event *e, const struct ctl
     e->source = event_key(0, user_or_address(r->client->user, r->client_ip));
 }
 
+/* A user's change names the user. All other lines may repeat, and are merged into streaks. */
 static void finish_line(struct told_decision *d, struct line *l, const struct ctl_request *r)
 {
     if (l->partitions > 0)

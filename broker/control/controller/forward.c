@@ -7,7 +7,7 @@
 #include "proto/schema/DefaultPrincipalData.h"
 #include "proto/schema/Envelope.h"
 
-enum { IPV4_AT = 12 };
+enum { IPV4_AT = 12 }; /* where an IPv4 address begins within its IPv6 form */
 
 bool forward_allowed(const struct control_call *call)
 {
@@ -19,10 +19,11 @@ bool forward_allowed(const struct control_call *call)
 /* Returns false if the call may be forwarded but the active controller doesn't support its version. */
 bool forward_version_known(const struct control_call *call)
 {
-    int16_t min = call->version, max = call->version;
+    int16_t lowest = call->version;
+    int16_t highest = call->version;
 
     return !call->request || !forward_allowed(call) ||
-           leader_apis_intersect(&call->request->net->controller, call->handler->key, &min, &max);
+           leader_apis_intersect(&call->request->net->controller, call->handler->key, &lowest, &highest);
 }
 
 /* ---- Envelope ---- */
@@ -45,8 +46,8 @@ static const void *forwarded_message(const struct control_call *call)
     return call->sent ? call->sent : call->in;
 }
 
-/* Wraps the client's request in an Envelope: re-encoded as this broker has checked it, with its header but
- * without its length. */
+/* Wraps the client's request in an Envelope. The request is encoded anew, as this broker has checked it, with
+ * its header but without the 4 bytes of its length. */
 static enum err envelope_make(struct controller_call *forwarded)
 {
     struct control_call *call = forwarded->arg;
@@ -54,11 +55,10 @@ static enum err envelope_make(struct controller_call *forwarded)
     struct EnvelopeRequest *in = proto_new(&EnvelopeRequest_type, call->arena, 1);
     const struct proto_api *api = proto_api(call->handler->key);
     struct bytes b;
-    enum err err;
 
     bytes_init(&b, call->node->heap);
-    err = proto_request_frame(api, call->version, r->correlation, r->client_id, forwarded_message(call), &b,
-                              NULL);
+    enum err err = proto_request_frame(api, call->version, r->correlation, r->client_id,
+                                       forwarded_message(call), &b, NULL);
     if (!err) {
         in->request_data = arena_copy(call->arena, slice_of(b.p + 4, b.len - 4));
         b.len = 0;
@@ -92,6 +92,8 @@ static enum err read_envelope_response(struct controller_call *forwarded)
 
 /* ---- the broker's own requests ---- */
 
+/* Copies the response to the caller. The responses of all APIs are searched for a top-level error code, so
+ * that NOT_CONTROLLER leads to another attempt. */
 static enum err read_direct_response(struct controller_call *forwarded)
 {
     const struct control_call *call = forwarded->arg;
@@ -114,9 +116,10 @@ void forward_call(struct control_call *call)
                                  .make = call->request ? envelope_make : NULL,
                                  .read = call->request ? read_envelope_response : read_direct_response,
                                  .arg = call};
-    if (call->handler->traits & FORWARDED) /* the node's other requests keep one order */
-        call->forwarded.user = map_hash(0, call->user.name);
+    if (!(call->handler->traits &
+          FORWARDED)) /* the node's own requests share one channel, and so keep their order */
+        return;
+    call->forwarded.user = map_hash(0, call->user.name);
     /* A response to a client, such as that of DeleteAcls, may be far larger than its request. */
-    if (call->handler->traits & FORWARDED)
-        call->forwarded.response_more = (size_t)net_memory(call->node->net_shared).request_max;
+    call->forwarded.response_more = (size_t)net_memory(call->node->net_shared).request_max;
 }

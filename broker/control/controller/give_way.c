@@ -3,9 +3,9 @@
 #include "base/trace.h"
 
 enum {
-    GATHER_MS = 200,
-    /* The followers of an unreachable leader notice that at different times. If the first one left the ISR at
-     * once, the leader might have nobody to hand over to when the others report. */
+    GATHER_MS = 200, /* how long a decision waits for further reports */
+    /* The followers of an unreachable leader notice the problem at different times. If the first follower
+     * left the ISR at once, the leader might have nobody to hand over to when the others report. */
     GATHER_CUTS_MS = 1000
 };
 
@@ -16,12 +16,12 @@ struct give_way {
     struct broker_health *health;
     const struct image *image; /* NULL before the first one */
     bool active;
-    int64_t due_ns; /* of the next decision; INT64_MAX: none is needed */
+    int64_t due_ns; /* when the next decision is due, or INT64_MAX if none is needed */
     struct timer decide, reports_overdue;
 };
 
-/* A decision doesn't wait until the previous one has committed. If this node's disk hangs, its records still
- * reach the next controller. */
+/* One decision. Several may be under way, because a decision doesn't wait until the previous one has
+ * committed. So even if this node's disk hangs, the decision's records still reach the next controller. */
 struct decision {
     struct give_way *give_way;
     struct ctl_request ctl;
@@ -78,6 +78,8 @@ static void on_decision_due(struct timer *timer)
     g->ops.submit(g->ops.arg, &d->ctl);
 }
 
+/* The time for the brokers' first reports to this controller has passed. A broker without a report now counts
+ * as unhealthy. */
 static void on_reports_overdue(struct timer *timer)
 {
     struct give_way *g = container_of(timer, struct give_way, reports_overdue);
@@ -89,8 +91,8 @@ static void on_reports_overdue(struct timer *timer)
 
 /* ---- events ---- */
 
-/* Decides even if all brokers are healthy: a reassignment can end once the broker that it waits for is
- * fenced. */
+/* A change of the brokers causes a decision even if all brokers are healthy, because a reassignment can end
+ * once the broker that it waits for is fenced. */
 void give_way_set_image(struct give_way *g, const struct image *image)
 {
     g->image = image;

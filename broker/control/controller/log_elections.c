@@ -4,8 +4,8 @@
 #include "metadata/election/reported_logs.h"
 
 enum { TICK_MS = 500 };
-/* A decision looks at every report, so the pause before it grows with their number. The reports that arrive
- * meanwhile share it. */
+/* A decision looks at every report, so the pause before a decision grows with the number of reports. The
+ * reports that arrive during the pause share that decision. */
 enum { PAUSE_PER_REPORT_NS = 10000 };
 
 struct log_elections {
@@ -34,6 +34,7 @@ static void schedule_decision(struct log_elections *e)
               loop_now(e->loop) + (int64_t)reported_logs_count(e->logs) * PAUSE_PER_REPORT_NS);
 }
 
+/* Schedules a decision, or, if one is under way, another after it. Also keeps the tick running. */
 static void decide_soon(struct log_elections *e)
 {
     if (!e->ticking)
@@ -70,6 +71,7 @@ static void on_decision_due(struct timer *timer)
     e->ops.submit(e->ops.arg, &e->ctl);
 }
 
+/* Lets the reports age. While a partition still waits, an election may have become possible by a timeout. */
 static void on_tick(struct timer *timer)
 {
     struct log_elections *e = container_of(timer, struct log_elections, tick);

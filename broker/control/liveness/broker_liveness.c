@@ -6,18 +6,19 @@
 
 enum { CHECKS_PER_SESSION = 6 };
 
-/* Its times are those of running_ms(). */
+/* What this controller knows of one broker epoch. The times are those of running_ms(). */
 struct known_broker {
     int32_t id;
     int64_t epoch;
     struct liveness_evidence evidence;
-    int n_open;
-    int64_t offset; /* from its heartbeats; -1: none yet */
-    bool leaving;
+    int n_open;     /* the broker's open connections to this controller */
+    int64_t offset; /* the metadata offset from the broker's heartbeats, or -1 before the first */
+    bool leaving;   /* the broker is in a controlled shutdown */
+    /* The broker may shut down when all other brokers have the metadata up to this offset. */
     int64_t leaves_at;
-    int64_t probed_ms;          /* last probe; -LIVENESS_PROBE_MS: never */
-    int64_t reconnect_asked_ms; /* when it was last asked to reconnect; -1: never */
-    bool silent;                /* it has sent nothing since it was asked to reconnect */
+    int64_t probed_ms;          /* the time of the last probe, or -LIVENESS_PROBE_MS before the first */
+    int64_t reconnect_asked_ms; /* when the broker was last asked to reconnect, or -1 */
+    bool silent;                /* the broker has sent nothing since it was asked to reconnect */
     int n_open_when_asked;      /* n_open at that time */
     bool probing, fencing;
     enum node_program program;
@@ -43,23 +44,25 @@ struct broker_liveness {
     VECTOR(struct early_connections) early;
     bool leads;
     int64_t leads_ms;
-    int64_t due_ms;     /* of the next check, by the caller's clock; INT64_MAX: none */
-    int64_t stalled_ms; /* how long checks have been overdue, in all */
+    int64_t due_ms;     /* when the next check is due, by the caller's clock, or INT64_MAX */
+    int64_t stalled_ms; /* the sum of the times for which checks were overdue */
 };
 
 /* Converts the caller's time to a clock that stands still while a check is overdue (rule 6). */
 static int64_t running_ms(struct broker_liveness *w, int64_t now_ms)
 {
     if (now_ms > w->due_ms) {
-        for (int i = 0; now_ms - w->due_ms > w->rules.session_min_ms && i < w->brokers.n; i++)
-            w->brokers.v[i].evidence.interval_ms = 0;
+        /* After a long pause, each broker gets a full session, as if it sent no fast heartbeats. */
+        if (now_ms - w->due_ms > w->rules.session_min_ms)
+            each (b, w->brokers)
+                b->evidence.interval_ms = 0;
         w->stalled_ms += now_ms - w->due_ms;
         w->due_ms = now_ms;
     }
     return now_ms - w->stalled_ms;
 }
 
-/* The index of a broker, or where it would be inserted. */
+/* Returns the index of the broker, or the index at which it would be inserted. */
 static int broker_index(const struct broker_liveness *w, int32_t id)
 {
     int from = 0, to = w->brokers.n;
@@ -167,13 +170,13 @@ void broker_liveness_set_image(struct broker_liveness *w, const struct image *im
     w->brokers.n = n;
 }
 
-/* Rule 3. This controller may itself have been cut off until now, so even a silent broker gets some time. */
+/* Restarts a broker's session when this controller becomes active (rule 3 of broker_liveness.h). This
+ * controller may itself have been cut off until now, so even a silent broker keeps half of its session. */
 static void restart_session(const struct broker_liveness *w, struct liveness_evidence *e, int64_t now_ms)
 {
-    int64_t earliest = e->interval_ms > 0 ? now_ms - liveness_session_ms(e, &w->rules) / 2 : now_ms;
+    const int64_t earliest = e->interval_ms > 0 ? now_ms - liveness_session_ms(e, &w->rules) / 2 : now_ms;
 
-    if (e->heard_ms < earliest)
-        e->heard_ms = earliest;
+    e->heard_ms = max(e->heard_ms, earliest);
     e->full_ms = now_ms;
     e->closed_ms = e->closed_ms < 0 ? -1 : now_ms;
     e->refused_ms = -1;
@@ -273,7 +276,8 @@ static bool is_self(const struct broker_liveness *w, const struct known_broker *
     return b->id == w->self && b->epoch == w->self_epoch;
 }
 
-/* A new active controller suspects a broker that has neither a connection here nor sent a heartbeat. */
+/* A new active controller soon suspects a broker that has no connection here, as if its connection had just
+ * closed. Returns when that is due, or INT64_MAX. */
 static int64_t suspect_if_silent(const struct broker_liveness *w, struct known_broker *b, int64_t now_ms)
 {
     int64_t due = w->leads_ms + LIVENESS_PROBE_MS;
@@ -291,7 +295,8 @@ static int64_t check_broker(struct broker_liveness *w, struct known_broker *b, c
                             int64_t now_ms)
 {
     int64_t due = suspect_if_silent(w, b, now_ms);
-    int64_t regular = now_ms + w->rules.session_min_ms / CHECKS_PER_SESSION + 1;
+    /* Regular checks let running_ms() notice a pause of this controller (rule 6 of broker_liveness.h). */
+    const int64_t regular = now_ms + w->rules.session_min_ms / CHECKS_PER_SESSION + 1;
     struct liveness_result j = liveness_evaluate(&b->evidence, &w->rules, now_ms);
 
     if (j.verdict == LIVENESS_DEAD) {
@@ -319,13 +324,11 @@ int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
     now_ms = running_ms(w, now_ms);
     for (int i = 0; i < w->brokers.n; i++) {
         const struct image_broker *in = image_broker(w->image, w->brokers.v[i].id);
-        int64_t again;
 
         ASSERT(in && in->reg.epoch == w->brokers.v[i].epoch);
         if (in->reg.fenced || is_self(w, &w->brokers.v[i]))
             continue;
-        again = check_broker(w, &w->brokers.v[i], in, now_ms);
-        next = min(again, next);
+        next = min(check_broker(w, &w->brokers.v[i], in, now_ms), next);
     }
     w->due_ms = next == INT64_MAX ? next : next + w->stalled_ms;
     return w->due_ms;
@@ -371,8 +374,8 @@ void broker_liveness_before_registration(struct broker_liveness *w, struct broke
     r->session = r->connected || (heard && !in->reg.fenced);
 }
 
-/* The lowest image offset that all active brokers have reported. The broker of this process counts with the
- * committed offset. */
+/* Returns the lowest metadata offset that the active brokers have reported. The broker of this process counts
+ * with the committed offset. */
 static int64_t lowest_offset(const struct broker_liveness *w)
 {
     int64_t lowest = INT64_MAX;
@@ -397,8 +400,7 @@ void broker_liveness_before_heartbeat(struct broker_liveness *w, struct broker_h
         return;
     k->evidence.heard_ms = k->evidence.full_ms = running_ms(w, now_ms);
     k->silent = false;
-    if (b->request->current_metadata_offset > k->offset)
-        k->offset = b->request->current_metadata_offset;
+    k->offset = max(k->offset, b->request->current_metadata_offset);
     b->leaving = k->leaving;
     b->leaves_at = k->leaves_at;
     b->lowest_offset = lowest_offset(w);
@@ -409,8 +411,11 @@ void broker_liveness_after_heartbeat(struct broker_liveness *w, const struct bro
 {
     struct known_broker *k = broker_find_epoch(w, b->request->broker_id, b->request->broker_epoch);
 
-    if (!k || out->error_code || !b->request->want_shut_down || out->is_fenced || out->should_shut_down ||
-        k->leaving)
+    if (!k || out->error_code || k->leaving)
+        return;
+    const bool begins_shutdown = b->request->want_shut_down && !out->is_fenced && !out->should_shut_down;
+
+    if (!begins_shutdown)
         return;
     k->leaving = true;
     k->leaves_at = after;

@@ -17,11 +17,12 @@ struct voter_connection {
     struct liveness_client *liveness;
     int32_t node;
     struct backoff backoff;
-    int64_t sent_epoch; /* the broker epoch that was sent on this connection; -1: none, or it is due again */
+    /* The broker epoch that was sent on this connection, or -1 if a heartbeat is due. */
+    int64_t sent_epoch;
     int n_sending;      /* heartbeats without a response so far */
     bool has_responded; /* the last heartbeat that has ended got a response */
-    bool wanted;        /* it is a voter */
-    bool dead;          /* reported dead */
+    bool wanted;        /* the node is a voter at present */
+    bool dead;          /* the node has been reported as dead */
 };
 
 struct heartbeat {
@@ -36,7 +37,7 @@ struct liveness_client {
     struct node *node;
     struct loop *control;
     struct liveness_client_ops ops;
-    int32_t interval_ms; /* of fast heartbeats; 0: none are sent */
+    int32_t interval_ms; /* the interval of fast heartbeats, or 0 if none are sent */
     /* ---- control loop ---- */
     struct net_loop *net; /* NULL: not open yet */
     int32_t voters[QUORUM_VOTERS_MAX];
@@ -60,19 +61,21 @@ int64_t full_heartbeat_interval_ms(const struct config *c)
     return max(ms, FULL_HEARTBEAT_MS);
 }
 
+/* Returns 0 if broker.heartbeat.interval.ms is so long that the full heartbeats are enough. */
 static int32_t fast_heartbeat_interval_ms(const struct config *c)
 {
     int64_t ms = config_int(c, C_broker_heartbeat_interval_ms);
 
-    return ms >= FULL_HEARTBEAT_MS ? 0 : ms < 1 ? 1 : (int32_t)ms;
+    return ms >= FULL_HEARTBEAT_MS ? 0 : (int32_t)max(ms, 1);
 }
 
 int64_t kafka_heartbeat_interval_ms(const struct config *c)
 {
     int64_t fast_ms = fast_heartbeat_interval_ms(c);
 
-    return fast_ms > 0 && config_is_given(c, C_broker_heartbeat_interval_ms) ? fast_ms
-                                                                             : full_heartbeat_interval_ms(c);
+    if (fast_ms > 0 && config_is_given(c, C_broker_heartbeat_interval_ms))
+        return fast_ms;
+    return full_heartbeat_interval_ms(c);
 }
 
 /* ---- reports to the control loop ---- */
@@ -94,14 +97,14 @@ static void on_voter_status(struct msg *msg)
     heap_free(p->node->heap, t);
 }
 
+/* Tells the control loop that the voter is dead or alive, if that is news. */
 static void post_voter_status(struct voter_connection *at, bool dead)
 {
-    struct voter_status *t;
-
     if (at->dead == dead)
         return;
     at->dead = dead;
-    t = heap_alloc(at->liveness->node->heap, sizeof(*t));
+    struct voter_status *t = heap_alloc(at->liveness->node->heap, sizeof(*t));
+
     *t = (struct voter_status){.liveness = at->liveness, .node = at->node, .dead = dead};
     loop_post(at->liveness->control, &t->msg, on_voter_status);
 }
@@ -110,9 +113,9 @@ static void post_voter_status(struct voter_connection *at, bool dead)
 
 static void heartbeat_done(struct node_call *call);
 
-/* Sends a heartbeat if the voter hasn't got the current epoch. A connection that works doesn't wait for
- * earlier responses. TCP may need seconds to get a response through a full link, and the controller must hear
- * of this broker meanwhile. CALL_MS limits how many wait. */
+/* Sends a heartbeat if one is due. On a connection that works, the heartbeat doesn't wait for earlier
+ * responses: TCP may need seconds to get a response through a full link, and the controller must hear of this
+ * broker meanwhile. */
 static void send_heartbeat_if_needed(struct voter_connection *at)
 {
     const struct liveness_client *p = at->liveness;
@@ -158,6 +161,8 @@ static void renew_lease(const struct heartbeat *h)
         lease_renew(&node->lease, &grant, io_clock(node->io) / NS_PER_MS);
 }
 
+/* A refused connection shows that the voter is dead. E_UNSUPPORTED_VERSION shows that it is alive, and runs
+ * Kafka. */
 static void handle_failure(struct voter_connection *at, enum err err)
 {
     at->sent_epoch = -1;
@@ -198,14 +203,13 @@ static void heartbeat_done(struct node_call *call)
 
 static struct voter_connection *find_or_add_connection(struct liveness_client *p, int32_t node)
 {
-    struct voter_connection *at;
-
     for (int i = 0; i < p->n; i++)
         if (p->connections[i]->node == node)
             return p->connections[i];
     if (p->n == LIVENESS_VOTERS_MAX)
         return NULL;
-    at = heap_alloc(p->node->heap, sizeof(*at));
+    struct voter_connection *at = heap_alloc(p->node->heap, sizeof(*at));
+
     at->liveness = p;
     at->node = node;
     at->sent_epoch = -1;
@@ -215,6 +219,8 @@ static struct voter_connection *find_or_add_connection(struct liveness_client *p
     return at;
 }
 
+/* Connects again soon, because the active controller may have closed the connection to see whether this
+ * broker is alive. */
 static void on_connection_ended(void *arg, int32_t node)
 {
     struct liveness_client *p = arg;
@@ -227,8 +233,8 @@ static void on_connection_ended(void *arg, int32_t node)
                   loop_now(p->net->loop) + LIVENESS_RECONNECT_DELAY_MS * NS_PER_MS);
 }
 
-/* Sends each voter a heartbeat, and repeats that if they are fast. A node that has no other voter to call
- * sets no timer. */
+/* Sends each voter a heartbeat, and sets the timer for the next fast heartbeats. A node that has no other
+ * voter to call sets no timer. */
 static void send_heartbeats(struct liveness_client *p)
 {
     for (int i = 0; i < p->n; i++) {

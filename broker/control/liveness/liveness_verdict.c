@@ -13,8 +13,10 @@ int64_t liveness_session_ms(const struct liveness_evidence *l, const struct live
 struct liveness_result liveness_evaluate(const struct liveness_evidence *l,
                                          const struct liveness_rules *rules, int64_t now_ms)
 {
-    int64_t session_ms = liveness_session_ms(l, rules), session_ends = l->heard_ms + session_ms;
-    bool closed = l->closed_ms >= 0 && l->closed_ms >= l->heard_ms;
+    const int64_t session_ms = liveness_session_ms(l, rules);
+    const int64_t session_ends = l->heard_ms + session_ms;
+    /* A heartbeat after the close shows that the broker has connected again. */
+    const bool closed = l->closed_ms >= 0 && l->closed_ms >= l->heard_ms;
 
     if (closed && l->refused_ms >= l->closed_ms)
         return (struct liveness_result){.verdict = LIVENESS_DEAD,
@@ -30,8 +32,6 @@ struct liveness_result liveness_evaluate(const struct liveness_evidence *l,
                                         .why = "its process runs, but no longer reports its state"};
     if (closed && now_ms - l->closed_ms < rules->grace_ms)
         return (struct liveness_result){.verdict = LIVENESS_SUSPECTED,
-                                        .check_at_ms = now_ms + LIVENESS_PROBE_MS < session_ends
-                                                           ? now_ms + LIVENESS_PROBE_MS
-                                                           : session_ends};
+                                        .check_at_ms = min(now_ms + LIVENESS_PROBE_MS, session_ends)};
     return (struct liveness_result){.verdict = LIVENESS_ALIVE, .check_at_ms = session_ends};
 }

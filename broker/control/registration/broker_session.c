@@ -38,7 +38,7 @@ static void register_again(struct broker_session *s, int64_t now)
     s->tries = 0;
 }
 
-/* Errors that a retry won't change: another cluster's broker, incompatible settings. */
+/* Returns true for errors that no retry will change, such as those for a broker of another cluster. */
 static bool is_permanent_error(enum err err)
 {
     return err == E_INCONSISTENT_CLUSTER_ID || err == E_INVALID_REGISTRATION ||
@@ -56,6 +56,8 @@ static void on_registered(struct broker_session *s, const struct broker_session_
         s->epoch = ev->epoch;
         s->tries = 0;
         s->last_response_ms = ev->now_ms;
+        /* The controller unfences the broker only when the broker has the metadata up to its registration,
+         * whose offset is the epoch. on_image() sends the heartbeat as soon as that is so. */
         s->due_ms = s->offset >= s->epoch ? ev->now_ms : ev->now_ms + interval_ms(s);
     } else if (is_permanent_error(ev->err) || ev->now_ms - s->since_ms >= s->registration_ms) {
         fail_session(s, ev->err, fx);
@@ -72,6 +74,8 @@ static bool leave_timed_out(const struct broker_session *s, int64_t now)
     return now - heard >= SESSION_LEAVE_SILENCE_MS || now - s->since_ms >= SESSION_LEAVE_MAX_MS;
 }
 
+/* A broker that shuts down waits until the other brokers have reported that they know its partitions' new
+ * leaders. So while one shuts down, the others send their heartbeats more often. */
 static bool needs_frequent_heartbeats(const struct broker_session *s)
 {
     return s->other_leaving && s->state == SESSION_ACTIVE && !s->local;
@@ -84,8 +88,9 @@ static int64_t next_heartbeat_ms(const struct broker_session *s, const struct br
         return ev->now_ms + retry_ms(s);
     if (s->state == SESSION_LEAVING || needs_frequent_heartbeats(s))
         return ev->now_ms + SESSION_LEAVE_POLL_MS;
-    return s->state == SESSION_ACTIVE && s->local && !s->unhealthy ? SESSION_NEVER
-                                                                   : ev->now_ms + interval_ms(s);
+    if (s->state == SESSION_ACTIVE && s->local && !s->unhealthy) /* rule 4 of broker_session.h */
+        return SESSION_NEVER;
+    return ev->now_ms + interval_ms(s);
 }
 
 static void on_heartbeat_response(struct broker_session *s, const struct broker_session_event *ev,
@@ -129,16 +134,18 @@ static void on_image(struct broker_session *s, const struct broker_session_event
     }
     s->other_leaving = ev->other_leaving;
     s->unfenced = ev->unfenced;
-    if ((s->state == SESSION_FENCED && caught_up) ||
-        (s->state == SESSION_ACTIVE && (s->local || was_unfenced) && !s->unfenced))
+    const bool may_be_unfenced = s->state == SESSION_FENCED && caught_up;
+    /* Rules 4 and 7 of broker_session.h. */
+    const bool finds_itself_fenced = s->state == SESSION_ACTIVE && !s->unfenced && (s->local || was_unfenced);
+
+    if (may_be_unfenced || finds_itself_fenced)
         s->due_ms = ev->now_ms;
-    else if (needs_frequent_heartbeats(s) && !s->in_flight &&
-             s->due_ms > s->last_response_ms + SESSION_LEAVE_POLL_MS)
-        s->due_ms = s->last_response_ms + SESSION_LEAVE_POLL_MS;
+    else if (needs_frequent_heartbeats(s) && !s->in_flight)
+        s->due_ms = min(s->due_ms, s->last_response_ms + SESSION_LEAVE_POLL_MS);
 }
 
-/* A new leader gets a heartbeat at once, even in this process: it adds no replica of this broker to an ISR
- * before that. */
+/* A new active controller gets a heartbeat at once, even if it runs in this process. Before that heartbeat,
+ * the controller adds no replica of this broker to an ISR. */
 static void on_leader(struct broker_session *s, const struct broker_session_event *ev)
 {
     s->local = ev->local;
@@ -151,8 +158,10 @@ static void on_leave(struct broker_session *s, const struct broker_session_event
 {
     if (s->state == SESSION_LEAVING || s->state == SESSION_LEFT)
         return;
-    if ((ev->alone && s->controller_program != PROGRAM_KAFKA) ||
-        (s->state != SESSION_FENCED && s->state != SESSION_ACTIVE)) {
+    const bool is_registered = s->state == SESSION_FENCED || s->state == SESSION_ACTIVE;
+    const bool has_nobody_to_tell = ev->alone && s->controller_program != PROGRAM_KAFKA;
+
+    if (!is_registered || has_nobody_to_tell) { /* rules 6 and 9 of broker_session.h */
         leave_now(s, fx);
         return;
     }
@@ -160,14 +169,15 @@ static void on_leave(struct broker_session *s, const struct broker_session_event
     s->since_ms = s->due_ms = ev->now_ms;
 }
 
-/* After a failure, the retry has the change. */
+/* Brings the next heartbeat forward if the broker's health problems have changed (rule 8 of
+ * broker_session.h). A retry after a failure keeps its back-off, and carries the change anyway. */
 static void schedule_changed_problems(struct broker_session *s)
 {
-    bool sends_heartbeats = s->state == SESSION_FENCED || s->state == SESSION_ACTIVE;
+    const bool sends_heartbeats = s->state == SESSION_FENCED || s->state == SESSION_ACTIVE;
+    const bool is_idle = !s->in_flight && s->tries == 0;
 
-    if (s->health_changed && sends_heartbeats && !s->in_flight && s->tries == 0 &&
-        s->due_ms > s->health_next_ms)
-        s->due_ms = s->health_next_ms;
+    if (s->health_changed && sends_heartbeats && is_idle)
+        s->due_ms = min(s->due_ms, s->health_next_ms);
 }
 
 /* Sends the next request if it is due, or right after the one in progress. */
@@ -192,6 +202,8 @@ static void send_if_due(struct broker_session *s, int64_t now, struct broker_ses
     s->due_ms = SESSION_NEVER;
 }
 
+/* A session that has ended has nothing due. Any other session always has a next step, unless rule 4 of
+ * broker_session.h applies. */
 static bool invariant_holds(const struct broker_session *s)
 {
     bool over = s->state == SESSION_IDLE || s->state == SESSION_LEFT || s->state == SESSION_FAILED;

@@ -14,15 +14,15 @@ struct directory_reports {
     struct node *node;
     struct loop *control;
     struct directory_reports_ops ops;
-    int64_t broker_epoch; /* -1: not registered yet */
+    int64_t broker_epoch; /* -1 while the broker isn't registered */
     struct list choices;
-    struct list failures; /* not reported in this epoch yet */
-    /* Failures that the controller knows; it forgets them when the broker registers again. */
+    struct list failures; /* the failed directories that weren't reported in this broker epoch yet */
+    /* The failed directories that the controller knows. It forgets them when the broker registers again. */
     struct list reported;
-    struct uuids cordoned;     /* to be reported; n is -1 if there is nothing to report */
+    struct uuids cordoned;     /* the cordoned directories to report; n is -1 if there is nothing to report */
     struct timer report_timer; /* runs while failed directories are unreported */
     struct timer flush_timer;  /* runs during directory_reports_flush() */
-    /* number of reports in the request that is in progress; they are the first ones of their list */
+    /* How many reports the request in progress has. They are the first reports of their list. */
     int n_in_flight;
     bool sending_failures, sending_cordoned;
     bool flushing, stopped;
@@ -30,7 +30,7 @@ struct directory_reports {
     struct arena arena;
     struct broker_heartbeat heartbeat;
     struct control_call call;
-    const int16_t *response_err; /* error code of the response */
+    const int16_t *response_err; /* points to the error code in the response of the request in progress */
     int64_t sent_epoch;
 };
 
@@ -72,8 +72,8 @@ static void mark_failures_reported(struct directory_reports *d, int n)
     }
 }
 
-/* A resignation keeps its place until its last step, so that a later choice for its partition can't overtake
- * it. */
+/* Removes the first `n` choices, which the controller has accepted. A resignation only advances to its next
+ * step, and keeps its place, so that a later choice for the same partition can't overtake it. */
 static void finish_choices(struct directory_reports *d, int n)
 {
     list_each_safe (it, &d->choices) {
@@ -93,7 +93,7 @@ static void finish_choices(struct directory_reports *d, int n)
 static void on_response(struct control_call *c)
 {
     struct directory_reports *d = container_of(c, struct directory_reports, call);
-    bool is_current = d->sent_epoch == d->broker_epoch; /* else the broker has registered again meanwhile */
+    const bool is_current = d->sent_epoch == d->broker_epoch; /* false if the broker has registered again */
     enum err err = c->err ? c->err : err_of_wire(*d->response_err);
 
     d->sending_cordoned = false;
@@ -138,6 +138,8 @@ static void send_request(struct directory_reports *d, int16_t api_key, ctl_decid
     control_start_call(&d->call);
 }
 
+/* Failed and cordoned directories travel in a BrokerHeartbeat. Each heartbeat replaces the controller's list
+ * of this broker's health problems, so this one must have that list too. */
 static void send_heartbeat(struct directory_reports *d, struct BrokerHeartbeatRequest *in)
 {
     struct BrokerHeartbeatResponse *out = proto_new(&BrokerHeartbeatResponse_type, &d->arena, 1);
@@ -176,8 +178,8 @@ static void send_failures(struct directory_reports *d)
     send_heartbeat(d, in);
 }
 
-/* A request names no partition twice: Kafka compares each entry with the state before the request, and would
- * miss a move back. */
+/* Returns how many choices go into the next request. A request must name no partition twice, because Kafka
+ * compares each entry with the state before the request, and so would miss a move back. */
 static int count_choices_to_send(const struct directory_reports *d)
 {
     int n = 0;
@@ -204,7 +206,8 @@ static void send_directory_choices(struct directory_reports *d)
 {
     struct AssignReplicasToDirsRequest *in = proto_new(&AssignReplicasToDirsRequest_type, &d->arena, 1);
     struct AssignReplicasToDirsResponse *out = proto_new(&AssignReplicasToDirsResponse_type, &d->arena, 1);
-    int n = count_choices_to_send(d), at = 0;
+    const int n = count_choices_to_send(d);
+    int at = 0;
 
     in->broker_id = d->node->id;
     in->broker_epoch = d->broker_epoch;
@@ -242,10 +245,13 @@ static void send_cordoned(struct directory_reports *d)
 
 static void send_next_report(struct directory_reports *d)
 {
-    if (d->n_in_flight > 0 || d->sending_cordoned || d->broker_epoch < 0 || d->stopped)
+    const bool is_sending = d->n_in_flight > 0 || d->sending_cordoned;
+
+    if (is_sending || d->broker_epoch < 0 || d->stopped)
         return;
     arena_reset(&d->arena);
-    if (!directories_recorded(control_image(d->node->control))) /* the metadata has no place for them */
+    /* With an old metadata.version, the metadata has no place for the replicas' directories. */
+    if (!directories_recorded(control_image(d->node->control)))
         reports_drop(d, &d->choices);
     if (!list_empty(&d->failures))
         send_failures(d);
@@ -269,6 +275,8 @@ static void report_receive(struct msg *msg)
     struct directory_report *t = container_of(msg, struct directory_report, report.call);
     struct directory_reports *d = t->report.receiver;
 
+    /* Only Kafka's controllers need a resignation. weir's controllers act on the health problems in the
+     * heartbeats. */
     if (t->step != RESIGNATION_NONE &&
         (d->stopped || control_quorum_view(d->node->control).leader_program != PROGRAM_KAFKA)) {
         heap_free(d->node->heap, t);

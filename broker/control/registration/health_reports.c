@@ -7,7 +7,7 @@
 
 struct unreachable_leader {
     int32_t id;
-    int n_loops; /* that can't fetch from it */
+    int n_loops; /* how many of this broker's loops can't fetch from the leader */
 };
 
 struct health_reports {
@@ -21,8 +21,9 @@ struct health_reports {
     struct map damaged;    /* partition id → struct damage_report, oldest first */
     struct map unverified; /* likewise */
     struct map offline;    /* partition_id → struct offline_report */
+    /* The callers that wait until the controller has accepted a heartbeat with the current problems. */
     VECTOR(struct health_wait) waits;
-    int n_waits_sent; /* the first ones, which are older than the last heartbeat */
+    int n_waits_sent; /* how many of those were already waiting when the last heartbeat was sent */
     bool is_busy;
     bool is_stopped;
     void (*changed)(void *arg);
@@ -103,6 +104,7 @@ static void note_set_aside(struct health_reports *a, const struct set_aside_repo
     a->set_aside.v[i] = *now;
 }
 
+/* Adds the replica to the list or updates its entry if it `belongs` there, and otherwise removes it. */
 static void list_replica(struct health_reports *a, struct map *list, const struct damage_report *now,
                          bool belongs)
 {
@@ -119,8 +121,9 @@ static void list_replica(struct health_reports *a, struct map *list, const struc
     }
 }
 
-/* Returns false if the next periodic heartbeat is early enough: after an upgrade, thousands of replicas are
- * verified one by one. */
+/* Notes a replica's state. Returns true if the controller should learn of the change at once. A replica that
+ * was merely verified can wait for the next periodic heartbeat, unless it is the last one, because after an
+ * upgrade thousands of replicas are verified one by one. */
 static bool set_replica(struct health_reports *a, const struct damage_report *now)
 {
     const uint32_t n_damaged = a->damaged.count;
@@ -137,14 +140,14 @@ static void free_offline(struct health_reports *a, struct offline_report *r)
     heap_free(a->heap, r);
 }
 
+/* A report without a name says that the replica is no longer offline. */
 static void set_offline(struct health_reports *a, const struct offline_report *now)
 {
-    struct offline_report *kept;
-
     free_offline(a, map_remove(&a->offline, partition_id_key(&now->partition)));
     if (!now->name.p)
         return;
-    kept = heap_alloc(a->heap, sizeof(*kept));
+    struct offline_report *kept = heap_alloc(a->heap, sizeof(*kept));
+
     *kept = *now;
     map_put(&a->offline, partition_id_key(&kept->partition), kept);
 }
@@ -216,6 +219,8 @@ static int32_t *copy_leader_ids(const struct health_reports *a, struct arena *ar
     return ids;
 }
 
+/* Lists the offline replicas and then the damaged replicas, so that the worse problems fit if the list is too
+ * long. */
 static void fill_replicas(const struct health_reports *a, struct arena *arena,
                           struct BrokerHeartbeatRequest *out)
 {
@@ -238,11 +243,11 @@ static void fill_replicas(const struct health_reports *a, struct arena *arena,
 static struct BrokerHeartbeatRequest_Replica *copy_replicas(const struct map *list, struct arena *arena,
                                                             int32_t *n)
 {
-    struct BrokerHeartbeatRequest_Replica *v;
     uint32_t at = 0;
 
-    *n = list->count < UNVERIFIED_REPLICAS_MAX ? (int32_t)list->count : UNVERIFIED_REPLICAS_MAX;
-    v = arena_alloc(arena, (size_t)*n * sizeof(*v));
+    *n = (int32_t)min(list->count, UNVERIFIED_REPLICAS_MAX);
+    struct BrokerHeartbeatRequest_Replica *v = arena_array(arena, struct BrokerHeartbeatRequest_Replica, *n);
+
     for (int i = 0; i < *n; i++) {
         const struct damage_report *r = map_next(list, &at);
 
@@ -274,8 +279,8 @@ struct health_summary health_reports_summary(const struct health_reports *a, str
     map_each (struct offline_report, r, &a->offline)
         if (offline.n < DAMAGED_REPLICAS_MAX)
             *vector_add(arena, &offline) = arena_copy(arena, r->name);
-    for (int i = 0; i < a->set_aside.n; i++)
-        set_aside = arena_printf(arena, "%s%s", set_aside, a->set_aside.v[i].partitions);
+    each (report, a->set_aside)
+        set_aside = arena_printf(arena, "%s%s", set_aside, report->partitions);
     for (int i = 0; i < a->directories.n; i++)
         dirs[i] = a->directories.v[i];
     return (struct health_summary){.dirs = dirs,
@@ -320,8 +325,8 @@ void health_reports_drop(struct health_reports *a)
 {
     drop_replicas(a, &a->damaged);
     drop_replicas(a, &a->unverified);
-    for (int i = 0; i < a->set_aside.n; i++)
-        heap_free(a->heap, a->set_aside.v[i].partitions);
+    each (report, a->set_aside)
+        heap_free(a->heap, report->partitions);
     vector_drop(a->heap, &a->set_aside);
     map_each (struct offline_report, r, &a->offline)
         free_offline(a, r);

@@ -28,8 +28,8 @@ static void finish_isr_change(struct isr_change *c, bool refused)
     loop_return(&c->report.call);
 }
 
-/* True if the controller has rejected the change itself. Other errors mean that a newer state of the
- * partition will arrive with the next image. */
+/* Returns true if the controller has rejected the change itself. Any other error means that the partition has
+ * a newer state, which will arrive with the next image. */
 static bool is_refusal(enum err err)
 {
     return err == E_INELIGIBLE_REPLICA || err == E_INVALID_REQUEST || err == E_UNKNOWN_TOPIC_ID ||
@@ -44,14 +44,15 @@ static void on_backoff_timer(struct timer *t)
     send_changes(s);
 }
 
+/* Returns the error for the request's change `i`. Each change has a topic entry of its own. */
 static enum err partition_error(const struct AlterPartitionResponse *out, int i)
 {
     return out->topics.v[i].partitions.n == 1 ? err_of_wire(out->topics.v[i].partitions.v[0].error_code)
                                               : E_OK;
 }
 
-/* If this broker knows newer epochs than Kafka's controller, the controller reports NOT_CONTROLLER for the
- * partition, not for the request. */
+/* Returns true if the response comes from a Kafka controller that knows older epochs than this broker. Such a
+ * controller reports NOT_CONTROLLER for the partition, and not for the whole request. */
 static bool is_from_former_controller(const struct AlterPartitionResponse *out)
 {
     for (int i = 0; i < out->topics.n; i++)
@@ -60,20 +61,23 @@ static bool is_from_former_controller(const struct AlterPartitionResponse *out)
     return false;
 }
 
-/* Kafka's controller accepts an unchanged ISR without raising the partition epoch. No image will then end the
- * proposal, so it ends here. */
+/* Returns the first change to its partition, with the response's entry `i`. Kafka's controller accepts an
+ * unchanged ISR without raising the partition epoch. No new image would then end the partition's proposal, so
+ * such a change counts as refused. */
 static void finish_first_change(struct isr_changes *s, const struct AlterPartitionResponse *out, int i)
 {
     struct isr_change *c = list_first(&s->changes, struct isr_change, report.link);
     const struct AlterPartitionResponse_TopicData *t = &out->topics.v[i];
-    const bool is_unchanged = t->partitions.n == 1 && !partition_error(out, i) &&
-                              t->partitions.v[0].partition_epoch == c->partition_epoch;
 
     c->accepted = t->partitions.n == 1 && !partition_error(out, i);
+    const bool is_unchanged = c->accepted && t->partitions.v[0].partition_epoch == c->partition_epoch;
+
     c->repeated &= !is_unchanged;
     finish_isr_change(c, is_unchanged || is_refusal(partition_error(out, i)));
 }
 
+/* Notes that the changes in flight are sent more than once. An earlier attempt may have taken effect, so a
+ * refusal of such a change proves nothing. */
 static void mark_repeated(struct isr_changes *s)
 {
     struct list *it = s->changes.next;
@@ -86,11 +90,12 @@ static void on_response(struct control_call *call)
 {
     struct isr_changes *s = container_of(call, struct isr_changes, call);
     const struct AlterPartitionResponse *out = call->out;
-    bool again;
 
     if (s->stopped)
         return;
-    again = call->err || out->error_code || out->topics.n != s->n_in_flight || is_from_former_controller(out);
+    const bool has_failed = call->err || out->error_code;
+    const bool again = has_failed || out->topics.n != s->n_in_flight || is_from_former_controller(out);
+
     if (again || call->repeated)
         mark_repeated(s);
     for (int i = 0; i < s->n_in_flight && !again; i++)
@@ -107,11 +112,10 @@ static void on_response(struct control_call *call)
 static void change_write(struct isr_changes *s, const struct isr_change *c,
                          struct AlterPartitionRequest_TopicData *t)
 {
-    struct AlterPartitionRequest_PartitionData *p;
-
     t->topic_id = c->partition.topic_id;
     PROTO_ARRAY_NEW(&s->arena, AlterPartitionRequest_PartitionData, t->partitions, 1);
-    p = &t->partitions.v[0];
+    struct AlterPartitionRequest_PartitionData *p = &t->partitions.v[0];
+
     p->partition_index = c->partition.index;
     p->leader_epoch = c->leader_epoch;
     p->partition_epoch = c->partition_epoch;
@@ -122,15 +126,18 @@ static void change_write(struct isr_changes *s, const struct isr_change *c,
             .broker_epoch = c->isr[i].id == s->node->id ? s->broker_epoch : c->isr[i].epoch};
 }
 
+/* Sends the waiting changes in one request. Only one request is in progress, so changes gather while it
+ * is. */
 static void send_changes(struct isr_changes *s)
 {
-    struct AlterPartitionRequest *in;
+    const bool may_send = s->n_in_flight == 0 && !s->backing_off && !s->stopped;
     int n = 0;
 
-    if (s->n_in_flight > 0 || s->backing_off || s->stopped || s->broker_epoch < 0 || list_empty(&s->changes))
+    if (!may_send || s->broker_epoch < 0 || list_empty(&s->changes))
         return;
     arena_reset(&s->arena);
-    in = proto_new(&AlterPartitionRequest_type, &s->arena, 1);
+    struct AlterPartitionRequest *in = proto_new(&AlterPartitionRequest_type, &s->arena, 1);
+
     in->broker_id = s->node->id;
     in->broker_epoch = s->broker_epoch;
     list_each (it, &s->changes)

@@ -17,7 +17,8 @@ static void mark_unsent(struct log_reports *l, struct log_report *r)
         list_add(&l->unsent, &r->report.link);
 }
 
-/* A repeated report keeps its place in the queue, so that none starves. */
+/* Stores or withdraws a partition's report. A repeated report keeps its place among the unsent reports, so
+ * that every partition gets its turn. */
 static void report_receive(struct msg *msg)
 {
     struct log_report *r = container_of(msg, struct log_report, report.call);
@@ -68,7 +69,8 @@ void log_reports_fill(struct log_reports *l, bool previous_epoch_matches, struct
     out->logs.n = logs.n;
 }
 
-/* Damage at the end of a log leaves no records there, whatever its manifest says. */
+/* Returns the end of the records that the log can serve. If the log's end is damaged, that is before the end
+ * that its manifest claims. */
 static int64_t readable_end(const struct log_summary *log)
 {
     for (int i = 0; i < log->n_damage; i++)

@@ -12,7 +12,7 @@
 
 enum { BROKER_CALL_MS = 5000, CONTROLLER_CALL_MS = 5000, CONTROLLER_RETRY_MS = 1000 };
 
-/* Registers this node's controller until the image has the registration. */
+/* The registration of this node as a controller, which is repeated until the metadata has it. */
 struct controller_registration {
     const struct ControllerRegistrationRequest *request;
     struct ControllerRegistrationResponse response;
@@ -34,7 +34,7 @@ struct registration {
     struct BrokerHeartbeatRequest heartbeat_send;
     struct broker_heartbeat heartbeat_in;
     struct BrokerHeartbeatResponse heartbeat_response;
-    struct control_call call; /* the session's request; one at a time */
+    struct control_call call; /* the session's request, of which only one is in progress */
     struct arena arena;
     struct controller_registration controller_registration;
     bool begun;
@@ -77,6 +77,8 @@ static void register_broker_done(struct control_call *c)
     struct registration *r = c->arg;
     enum err err = call_error(c, r->registration_response.error_code);
 
+    /* Kafka's controller admits a restarted broker only when the old session has timed out. The log explains
+     * that wait once. */
     if (err == E_DUPLICATE_BROKER_REGISTRATION && c->forwarded.program == PROGRAM_KAFKA &&
         !r->awaits_old_session)
         TRACE(r->node->io, registration_waits, r->node->id);
@@ -196,7 +198,7 @@ static void register_controller_done(struct control_call *c)
     t->in_flight = false;
     if (r->stopped)
         return;
-    t->waiting = true; /* also after a success: the image with it is on its way */
+    t->waiting = true; /* also after a success, because the image with the registration is still on its way */
     timer_set(r->loop, &t->retry, loop_now(r->loop) + (int64_t)CONTROLLER_RETRY_MS * NS_PER_MS);
 }
 
@@ -211,9 +213,12 @@ static void register_controller(struct registration *r, const struct image *imag
 {
     struct controller_registration *t = &r->controller_registration;
 
-    if (!r->begun || !t->request || t->in_flight || t->waiting || r->stopped ||
-        is_controller_registered(r, image) ||
-        image_feature(image, FEATURE_METADATA) < METADATA_VERSION_CONTROLLERS)
+    const bool is_controller = r->begun && t->request;
+    const bool may_send = !t->in_flight && !t->waiting && !r->stopped;
+
+    if (!is_controller || !may_send || is_controller_registered(r, image))
+        return;
+    if (image_feature(image, FEATURE_METADATA) < METADATA_VERSION_CONTROLLERS) /* no record for it yet */
         return;
     t->in_flight = true;
     arena_reset(&t->arena);
@@ -231,8 +236,9 @@ static void register_controller(struct registration *r, const struct image *imag
     control_start_call(&t->call);
 }
 
-/* The active controller refuses a broker that is too old, but a controller must check itself. Only an image
- * with its registration is recent enough for that: an earlier one may have a level that was lowered again. */
+/* Stops this node if it is a controller that doesn't support the cluster's feature levels. The active
+ * controller refuses such a broker, but a controller must check itself. Only an image with this controller's
+ * registration is recent enough, because an earlier image may have a level that was lowered again. */
 static void check_controller_features(struct registration *r, const struct image *image)
 {
     const struct image_feature *f = image_unsupported_feature(image);
@@ -245,6 +251,7 @@ static void check_controller_features(struct registration *r, const struct image
     r->ops.failed(r->ops.arg, E_UNSUPPORTED_VERSION, what);
 }
 
+/* Stops this node if a running broker has a release that this one can't work with. */
 static void check_broker_releases(struct registration *r, const struct image *image)
 {
     struct image_brokers w = image_brokers_all(image);
@@ -263,6 +270,7 @@ static void check_broker_releases(struct registration *r, const struct image *im
     r->ops.failed(r->ops.arg, E_INVALID_CONFIG, what);
 }
 
+/* Stops this node if a topic has records in Kafka's tiered storage, which this node couldn't serve. */
 static void check_kafka_tiering(struct registration *r, const struct image *image)
 {
     struct image_topics w = image_topics_from(image, SLICE_NULL);
@@ -307,8 +315,8 @@ static void on_retry(struct timer *timer)
 
 /* ---- events from the control loop ---- */
 
-/* Finds out whether another broker could take over partitions (only_broker). True if another broker is
- * shutting down. */
+/* Sets r->only_broker if no other broker could take over this broker's partitions. Returns true if another
+ * broker is shutting down. */
 static bool check_other_brokers(struct registration *r, const struct image *image)
 {
     struct image_brokers walk = image_brokers_all(image);

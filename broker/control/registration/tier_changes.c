@@ -9,8 +9,11 @@ static void on_response(struct control_call *call)
     struct tier_changes *changes = call->arg;
 
     changes->err = call->err ? call->err : err_of_wire(changes->out.error_code);
-    if (!changes->err &&
-        (changes->out.results.n != changes->in.changes.n || changes->out.now_ms > INT64_MAX / 2))
+    /* The caller indexes the results, and computes with the controller's time. */
+    const bool is_plausible =
+        changes->out.results.n == changes->in.changes.n && changes->out.now_ms <= INT64_MAX / 2;
+
+    if (!changes->err && !is_plausible)
         changes->err = E_MALFORMED;
     loop_return(&changes->report.call);
 }

@@ -46,14 +46,15 @@ enum {
     VERSION_MIN = 17
 };
 
+/* A controller from which the metadata can be fetched. */
 struct source {
-    int32_t node; /* -2, -3, …: a bootstrap server, whose node id is unknown */
+    int32_t node; /* -2, -3, … for bootstrap servers, whose node ids are unknown */
     char *at;     /* host:port */
     int64_t skip_until;
-    bool has_failed;           /* it was skipped, and hasn't responded since */
-    int64_t warned_of;         /* the failing_since of its last warning */
-    enum node_program program; /* as of its last response */
-    int32_t epoch;             /* what requests to it name as the leader's epoch; -1 unless it runs Kafka */
+    bool has_failed;           /* the source was skipped, and hasn't responded since */
+    int64_t warned_of;         /* the value of failing_since at the last warning about this source */
+    enum node_program program; /* as of the source's last response */
+    int32_t epoch; /* the leader epoch that requests must name, or -1 unless the source runs Kafka */
 };
 
 struct log_fetch {
@@ -91,19 +92,19 @@ struct metadata_fetch_client {
     struct log_fetch log_fetch;
     /* ---- net[0] ---- */
     struct channel *log_channel;
-    struct channel *snapshot_channel; /* its calls take longer */
+    struct channel *snapshot_channel; /* separate, because its calls take longer */
     struct source sources[SOURCES_MAX];
     int n;
     int at;                 /* index of the voter that was asked last */
     int logged;             /* the voter last named in a log line; -1: none */
-    int32_t leader;         /* as the last response said; -1: none */
-    int64_t timeouts;       /* since the last good response that the short timeout would have allowed */
-    int64_t failing_since;  /* the first failure since the last good response; 0: none */
-    struct backoff backoff; /* when all voters are skipped */
-    struct backoff repeat;  /* before the same voter is asked again (rules 5 and 6) */
-    /* when the current voter began to report no leader; 0: it knows one, or sent records */
+    int32_t leader;         /* the leader that the last response has named, or -1 */
+    int64_t timeouts;       /* how many fetches have timed out since the last quick response */
+    int64_t failing_since;  /* the time of the first failure since the last good response, or 0 */
+    struct backoff backoff; /* the wait when all voters are skipped */
+    struct backoff repeat;  /* the wait before the same voter is asked again (rules 5 and 6) */
+    /* When the current voter began to report no leader. 0 if it knows a leader, or has sent records. */
     int64_t leaderless_since;
-    int64_t useful_offset; /* the offset at which the last response had records; -1: it had none */
+    int64_t useful_offset; /* the offset for which the last response had records, or -1 if it had none */
     bool ending;
     struct msg stop;
     struct msg *stopped;
@@ -141,7 +142,7 @@ static void source_add(struct metadata_fetch_client *f, int32_t node, const char
         source_init(f, f->n++, node, at);
 }
 
-/* Ignores addresses that aren't a single host. */
+/* Returns true if `host` names a single host. The name comes from another node, so it may have any bytes. */
 static bool host_is_plain(struct slice host)
 {
     for (size_t i = 0; i < host.len; i++)
@@ -156,8 +157,10 @@ static void source_set_address(struct metadata_fetch_client *f, int32_t node, st
     char at[DIAL_TEXT_MAX];
     int known = source_index(f, node);
 
-    if (node < 0 || node == f->node->id || port <= 0 || port > UINT16_MAX || !host_is_plain(host) ||
-        is_configured_voter(f, node))
+    const bool is_other_node = node >= 0 && node != f->node->id;
+    const bool is_valid = port > 0 && port <= UINT16_MAX && host_is_plain(host);
+
+    if (!is_other_node || !is_valid || is_configured_voter(f, node))
         return;
     dial_format_address(at, host, (uint16_t)port);
     if (known < 0) {
@@ -168,7 +171,8 @@ static void source_set_address(struct metadata_fetch_client *f, int32_t node, st
     }
 }
 
-/* Adds the controllers that the transport and the image know. */
+/* Adds the controllers that the Raft transport knows, or, on a node without one, those that have registered.
+ * A node with controller.quorum.voters uses only that list. */
 static void add_sources_from_metadata(struct metadata_fetch_client *f)
 {
     struct config_list names = config_list(f->node->config, C_controller_listener_names);
@@ -208,7 +212,8 @@ static void add_sources_from_settings(struct metadata_fetch_client *f)
         source_add(f, -2 - i, servers.v[i]);
 }
 
-/* Prefers the leader, then the voter that responded last, then the next one. -1: all are skipped. */
+/* Returns the index of the source to ask: the leader, or else the source that responded last, or else the
+ * next one. Returns -1 if all sources are being skipped. */
 static int source_choose(const struct metadata_fetch_client *f)
 {
     int64_t now = loop_now(f->net);
@@ -284,9 +289,10 @@ static bool was_response_quick(const struct metadata_fetch_client *f)
     return took_ms + (q->result.batches.len > 0 ? METADATA_FETCH_WAIT_MS : 0) < METADATA_FETCH_CALL_MS;
 }
 
-/* Each of weir's voters serves fetches, so the timeout is short. Of Kafka's only the leader does, so it gets
- * more time. So does a voter whose program is still unknown after a failure, and any voter after two timeouts
- * in a row: they may all be far away. */
+/* Returns the timeout for a fetch from this source. Each of weir's voters serves fetches, so a short timeout
+ * merely leads to the next voter. Of Kafka's voters only the leader serves, so a voter gets more time if it
+ * runs Kafka, or may do so. After two timeouts in a row every voter gets more time, because all may be far
+ * away. */
 static int64_t fetch_timeout_ms(const struct metadata_fetch_client *f, const struct source *s)
 {
     bool is_weir = s->program == PROGRAM_WEIR || (s->program == PROGRAM_UNKNOWN && f->backoff.failures == 0);
@@ -325,7 +331,8 @@ static void fetch_send(struct metadata_fetch_client *f)
     channel_send(f->log_channel, &q->call);
 }
 
-/* A voter may be known twice: as a bootstrap server, and by its id. */
+/* Skips the current source for a while. Sources with the same address are skipped too, because a voter may be
+ * known twice: as a bootstrap server, and by its id. */
 static void source_skip(struct metadata_fetch_client *f)
 {
     if (f->sources[f->at].node == f->leader)
@@ -341,24 +348,30 @@ static void source_skip(struct metadata_fetch_client *f)
     f->at = (f->at + 1) % f->n;
 }
 
+static const char *describe_failure(enum err why)
+{
+    if (why == E_EOF || why == E_RESET)
+        return "it has closed the connection, as it does while it starts or stops";
+    if (why == E_INCONSISTENT_VOTER_SET)
+        return "it runs Apache Kafka, whose quorum a controller of weir can't join";
+    return err_text(why);
+}
+
 static void retry_with_next_source(struct metadata_fetch_client *f, enum err why)
 {
     struct source *s = &f->sources[f->at];
-    bool redirects = s->program == PROGRAM_KAFKA && why == E_NOT_LEADER_OR_FOLLOWER && f->leader >= 0;
+    /* A follower of Kafka's that names its leader works as it should. */
+    const bool redirects = s->program == PROGRAM_KAFKA && why == E_NOT_LEADER_OR_FOLLOWER && f->leader >= 0;
     const int64_t now = loop_now(f->net);
 
-    if (why == E_REFUSED)
+    if (why == E_REFUSED) /* the node may come back as the other program */
         s->program = PROGRAM_UNKNOWN;
     f->failing_since = f->failing_since ?: now;
-    if (!redirects && now - f->failing_since >= WARN_AFTER_MS * NS_PER_MS &&
-        s->warned_of != f->failing_since) {
+    const bool has_failed_for_long = now - f->failing_since >= WARN_AFTER_MS * NS_PER_MS;
+
+    if (!redirects && has_failed_for_long && s->warned_of != f->failing_since) { /* rule 9 */
         s->warned_of = f->failing_since;
-        TRACE(f->node->io, metadata_fetch_lost, s->at,
-              why == E_EOF || why == E_RESET
-                  ? "it has closed the connection, as it does while it starts or stops"
-              : why == E_INCONSISTENT_VOTER_SET
-                  ? "it runs Apache Kafka, whose quorum a controller of weir can't join"
-                  : err_text(why));
+        TRACE(f->node->io, metadata_fetch_lost, s->at, describe_failure(why));
     }
     source_skip(f);
     if (why == E_TIMEOUT) {
@@ -379,7 +392,8 @@ static void leader_learn(struct metadata_fetch_client *f, int32_t leader, const 
             source_set_address(f, leader, e->host, e->port);
 }
 
-/* Reads the response for the metadata partition. After an error another voter is asked. */
+/* Reads a Fetch response into f->log_fetch.result, and notes what it says about the source and the leader.
+ * After an error, another voter is asked. */
 static enum err response_read(struct metadata_fetch_client *f, const struct FetchResponse *out)
 {
     struct log_fetch *q = &f->log_fetch;
@@ -418,6 +432,7 @@ static enum err response_read(struct metadata_fetch_client *f, const struct Fetc
     return E_OK;
 }
 
+/* Rule 4. */
 static void skip_source_if_leaderless(struct metadata_fetch_client *f)
 {
     int64_t now = loop_now(f->net);
@@ -440,7 +455,10 @@ static void fetch_done(struct node_call *call)
         return;
     if (!call->err && err == E_INCONSISTENT_CLUSTER_ID)
         node_call_disconnect(call);
-    if (err ? f->sources[f->at].epoch != sent_epoch : f->log_fetch.awaits_commit) {
+    /* Kafka has told its epoch (rule 5), or has sent only batches that haven't committed (rule 6). */
+    const bool must_ask_again = err ? f->sources[f->at].epoch != sent_epoch : f->log_fetch.awaits_commit;
+
+    if (must_ask_again) {
         backoff_wait(&f->repeat, f->net);
         return;
     }
@@ -456,9 +474,9 @@ static void fetch_done(struct node_call *call)
     if (f->logged != f->at)
         TRACE(f->node->io, metadata_fetch_from, f->sources[f->at].at);
     f->logged = f->at;
-    f->useful_offset = f->log_fetch.result.batches.len > 0 || f->log_fetch.result.snapshot.offset >= 0
-                           ? f->log_fetch.offset
-                           : -1;
+    const bool is_useful = f->log_fetch.result.batches.len > 0 || f->log_fetch.result.snapshot.offset >= 0;
+
+    f->useful_offset = is_useful ? f->log_fetch.offset : -1;
     skip_source_if_leaderless(f);
     loop_return(&f->log_fetch.msg);
 }
@@ -467,8 +485,7 @@ static void start_log_fetch(struct msg *msg)
 {
     struct metadata_fetch_client *f = container_of(msg, struct metadata_fetch_client, log_fetch.msg);
 
-    /* The same offset is requested again, so the last voter's records were damaged: fetch from another
-     * one. */
+    /* If the same offset is requested again, the last voter's records were damaged (rule 2). */
     if (f->useful_offset == f->log_fetch.offset)
         source_skip(f);
     fetch_send(f);
@@ -506,8 +523,11 @@ static void snapshot_done(struct node_call *call)
 {
     struct snapshot_fetch *p = container_of(call, struct snapshot_fetch, call);
 
-    snapshot_return(p, call->err ? call->err
-                                 : snapshot_piece_read(call->out, p->id, p->at, &p->size, &p->bytes));
+    enum err err = call->err;
+
+    if (!err)
+        err = snapshot_piece_read(call->out, p->id, p->at, &p->size, &p->bytes);
+    snapshot_return(p, err);
 }
 
 static void start_snapshot_fetch(struct msg *msg)
@@ -540,11 +560,10 @@ static void start_snapshot_fetch(struct msg *msg)
 
 void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, struct snapshot_id id, int64_t at)
 {
-    struct snapshot_fetch *p;
-
     if (f->stopping)
         return;
-    p = heap_alloc(f->node->heap, sizeof(*p));
+    struct snapshot_fetch *p = heap_alloc(f->node->heap, sizeof(*p));
+
     p->fetch_client = f;
     p->from = from;
     p->id = id;

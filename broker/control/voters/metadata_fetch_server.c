@@ -4,7 +4,7 @@
 
 struct known {
     struct known_observer who;
-    int32_t sent_leader, sent_epoch; /* as in the last response; a change is reported at once */
+    int32_t sent_leader, sent_epoch; /* What the last response has said. A change is reported at once. */
 };
 
 struct observers {
@@ -28,6 +28,7 @@ static struct known *observer_find(struct observers *f, const struct observer_fe
     return NULL;
 }
 
+/* Remembers a new observer. In a full table, it replaces the observer that has been silent for longest. */
 static struct known *observer_add(struct observers *f, const struct observer_fetch *x)
 {
     struct known *k = &f->known[0];
@@ -47,13 +48,12 @@ static struct known *observer_add(struct observers *f, const struct observer_fet
 static bool record_observer_progress(struct observers *f, const struct observer_fetch *x,
                                      const struct quorum_view *v)
 {
-    struct known *k;
-
-    if (x->replica < 0)
+    if (x->replica < 0) /* a tool, and no node */
         return false;
     if (f->quorum)
         quorum_note_directory(f->quorum, x->replica, &x->directory, DIRECTORY_FROM_FETCH);
-    k = observer_find(f, x);
+    struct known *k = observer_find(f, x);
+
     if (!k)
         k = observer_add(f, x);
     k->who.end = x->offset;
@@ -87,9 +87,11 @@ static void fetch_deliver(struct msg *msg)
 static enum err check_fetch(const struct observers *f, const struct observer_fetch *x,
                             const struct quorum_view *v)
 {
-    if (v->failed || v->observes || (v->n_voters > 0 && quorum_view_voter(v, f->node->id) < 0))
+    const bool is_no_voter = v->observes || (v->n_voters > 0 && quorum_view_voter(v, f->node->id) < 0);
+
+    if (v->failed || is_no_voter)
         return E_NOT_LEADER_OR_FOLLOWER;
-    if (x->leader_epoch < 0)
+    if (x->leader_epoch < 0) /* only Kafka's brokers name an epoch, and get Kafka's rules */
         return E_OK;
     if (x->leader_epoch != v->epoch)
         return x->leader_epoch < v->epoch ? E_FENCED_LEADER_EPOCH : E_UNKNOWN_LEADER_EPOCH;
@@ -115,16 +117,19 @@ static void respond_to_fetch(struct observers *f, struct observer_fetch *x)
     loop_return(&x->msg); /* x may be freed from now on */
 }
 
-/* True if the result is a response; otherwise the fetch waits. Only the leader may respond that an offset
- * lies after the log's end. On another voter the records may just not have arrived yet. */
+/* Returns true if the read of the log has a result for the observer, and false if the fetch must wait. Only
+ * the leader may respond that an offset lies after the log's end, because another voter may just not have got
+ * the records yet. */
 static bool try_fill_response(const struct observers *f, struct observer_fetch *x)
 {
     const struct quorum_read *r = &x->read;
-    bool outside = r->err == E_OFFSET_OUT_OF_RANGE;
-    /* an observer with an empty log starts faster from a snapshot */
-    bool empty = !r->err && x->offset == 0 && x->replica >= 0 && r->newest.offset > 0;
+    const bool outside = r->err == E_OFFSET_OUT_OF_RANGE;
+    const bool is_before_start = outside && x->offset < r->log_start;
+    const bool is_new_observer = x->offset == 0 && x->replica >= 0;
+    /* An observer with an empty log starts faster from a snapshot than from the whole log. */
+    const bool prefers_snapshot = !r->err && is_new_observer && r->newest.offset > 0;
 
-    if ((outside && x->offset < r->log_start) || empty || r->needs_snapshot) {
+    if (is_before_start || prefers_snapshot || r->needs_snapshot) {
         bytes_drop(&x->read.batches);
         x->begins_later = r->newest.offset > x->offset || r->needs_snapshot;
         x->err = x->begins_later ? E_OK : E_OFFSET_OUT_OF_RANGE;
@@ -143,14 +148,14 @@ static void read_done(struct msg *call)
     struct quorum_read *r = container_of(call, struct quorum_read, call);
     struct observer_fetch *x = container_of(r, struct observer_fetch, read);
     struct observers *f = x->observers;
-    struct quorum_view v;
 
     f->n_reading--;
     if (try_fill_response(f, x) || x->last_try || f->ended) {
         respond_to_fetch(f, x);
         return;
     }
-    v = quorum_view(f->quorum);
+    const struct quorum_view v = quorum_view(f->quorum);
+
     if (v.committed > r->committed) { /* more has committed meanwhile */
         read_log(f, x);
     } else if (v.leader != x->leader || v.epoch != x->epoch) {
@@ -176,7 +181,7 @@ static void on_timeout(struct timer *timer)
     struct observer_fetch *x = container_of(timer, struct observer_fetch, timer);
 
     x->last_try = true;
-    if (list_empty(&x->link)) /* a read for it is in progress */
+    if (list_empty(&x->link)) /* the log is being read for this fetch, and read_done() will respond */
         return;
     list_remove(&x->link);
     respond_to_fetch(x->observers, x);
@@ -188,13 +193,13 @@ static void start_observer_fetch(struct msg *msg)
     struct observers *f = x->observers;
     struct quorum_view v = {.leader = -1, .epoch = -1};
     int64_t ms = min(x->wait_ms, OBSERVER_WAIT_MAX_MS);
-    bool changed;
 
     list_init(&x->link);
     x->timer = (struct timer){.fire = on_timeout};
     if (f->quorum)
         v = quorum_view(f->quorum);
-    changed = record_observer_progress(f, x, &v);
+    const bool changed = record_observer_progress(f, x, &v);
+
     x->leader = v.leader;
     x->epoch = v.epoch;
     x->err = check_fetch(f, x, &v);
@@ -205,7 +210,7 @@ static void start_observer_fetch(struct msg *msg)
     }
     if (ms > 0)
         timer_set(f->control, &x->timer, loop_now(f->control) + ms * NS_PER_MS);
-    if (f->quorum && v.n_voters > 0) /* its files are open */
+    if (f->quorum && v.n_voters > 0) /* the quorum knows its voters once its files are open */
         read_log(f, x);
     else if (x->last_try)
         respond_to_fetch(f, x);

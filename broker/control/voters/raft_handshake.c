@@ -81,8 +81,9 @@ static void hello_done(struct node_call *call)
     loop_return(&v->msg);
 }
 
-/* A call with a node id may reach the node even if its name fails (net/client/client.h). That must not hide a
- * mistyped address, so it is only for one that controller.quorum.voters has too. */
+/* Returns the target for the check. A call that has a node id may reach the node even if its host name fails
+ * (net/client/client.h), which would hide a mistyped address. So the call gets the id only if
+ * controller.quorum.voters has the same address. */
 static struct target choose_target(const struct voter_check *v)
 {
     int n;

@@ -27,9 +27,8 @@ static void raft_backoff_init(const struct raft_transport *l, struct backoff *b,
     int64_t ms = config_int(l->node->config, C_controller_quorum_retry_backoff_ms);
 
     backoff_init(b, retry);
-    b->first_ms = ms > 0 ? ms : 1;
-    if (b->max_ms < ms)
-        b->max_ms = ms;
+    b->first_ms = max(ms, 1);
+    b->max_ms = max(b->max_ms, ms);
 }
 
 struct transport_peer *transport_peer_add(struct raft_transport *l, int32_t node)
@@ -65,7 +64,7 @@ void transport_peers_drop(struct raft_transport *l)
 
 /* ---- addresses ---- */
 
-/* Returns true if the address is valid and differs from the stored one. */
+/* Stores the address that `source` gives for the peer. Returns true if the address is valid, and is new. */
 bool peer_address_set(struct transport_peer *p, enum address_source source, struct slice host, uint16_t port)
 {
     struct peer_address *at = &p->addresses[source];
@@ -91,8 +90,9 @@ static bool registered_address(const struct transport_peer *p, struct peer_addre
     for (int i = 0; c && l->own && i < c->reg.n_endpoints; i++) {
         const struct endpoint *e = &c->reg.endpoints[i];
 
-        if (!slice_eq(e->name, SLICE(l->own->name)) || e->host.len == 0 || e->host.len > DIAL_HOST_MAX ||
-            !e->port)
+        const bool is_valid = e->host.len > 0 && e->host.len <= DIAL_HOST_MAX && e->port != 0;
+
+        if (!slice_eq(e->name, SLICE(l->own->name)) || !is_valid)
             continue;
         *out = (struct peer_address){.host = e->host, .port = e->port};
         return true;
@@ -117,7 +117,7 @@ bool peer_address_find(const struct transport_peer *p, struct peer_address *out,
         all[n++] = p->addresses[ADDRESS_FROM_OTHERS];
     if (n == 0)
         return false;
-    *out = all[p->tries % n];
+    *out = all[p->tries % n]; /* each failed attempt leads to the next address */
     *from_others = p->addresses[ADDRESS_FROM_OTHERS].port && p->tries % n == n - 1;
     return true;
 }
@@ -157,16 +157,22 @@ int raft_transport_addresses(const struct raft_transport *l, struct controller_a
 
 /* ---- hellos ---- */
 
+/* Returns the host at which peers reach this node. It is empty if the node listens on all addresses and
+ * advertises none. */
 static struct slice own_host(const struct raft_transport *l)
 {
-    const char *host = !l->own ? "" : l->own->advertised_host[0] ? l->own->advertised_host : l->own->host;
+    if (!l->own)
+        return SLICE("");
+    const char *host = l->own->advertised_host[0] ? l->own->advertised_host : l->own->host;
 
     return SLICE(strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0 ? "" : host);
 }
 
 static uint16_t own_port(const struct raft_transport *l)
 {
-    return !l->own ? 0 : l->own->advertised_port ? l->own->advertised_port : l->own->port;
+    if (!l->own)
+        return 0;
+    return l->own->advertised_port ? l->own->advertised_port : l->own->port;
 }
 
 void raft_hello_fill(const struct raft_transport *l, int32_t node, struct RaftHelloRequest *out)
@@ -192,6 +198,8 @@ void known_controllers_fill(const struct raft_transport *l, struct arena *a, str
         struct peer_address at;
         bool from_others;
 
+        /* An address that this node only has from others isn't passed on, so a wrong address can't
+         * circulate. */
         if (peer_address_find(l->peers[i], &at, &from_others) && !from_others)
             out->controllers.v[out->controllers.n++] =
                 (struct RaftHelloResponse_Controller){l->peers[i]->node, at.host, at.port};
@@ -204,11 +212,12 @@ void known_controllers_learn(struct raft_transport *l, const struct RaftHelloRes
 
     each (c, out->controllers) {
         struct transport_peer *p = transport_peer_find(l, c->node_id);
-        bool itself = c->node_id == out->node_id;
+        const bool itself = c->node_id == out->node_id;
+        const enum address_source source = itself ? ADDRESS_FROM_ITSELF : ADDRESS_FROM_OTHERS;
+        /* A node that names no host of its own is at the host where it was just reached. */
+        const struct slice at = itself && c->host.len == 0 ? host : c->host;
 
-        if (!p || !p->wanted ||
-            !peer_address_set(p, itself ? ADDRESS_FROM_ITSELF : ADDRESS_FROM_OTHERS,
-                              itself && c->host.len == 0 ? host : c->host, c->port))
+        if (!p || !p->wanted || !peer_address_set(p, source, at, c->port))
             continue;
         changed = true;
         transport_peer_connect(p);
@@ -228,8 +237,8 @@ static bool needs_address_search(const struct raft_transport *l)
     return false;
 }
 
-/* The address of the next node to ask: the bootstrap servers, then each connected controller. NULL: there is
- * none. */
+/* Returns the address of the next node to ask for addresses, or NULL if there is none. The bootstrap servers
+ * and the connected controllers take turns. */
 static const char *next_address_to_ask(struct raft_transport *l)
 {
     struct config_list servers = config_list(l->node->config, C_controller_quorum_bootstrap_servers);
@@ -270,10 +279,11 @@ static void search_send(struct timer *timer)
 {
     struct raft_transport *l = container_of(timer, struct raft_transport, search.backoff.timer);
     struct controller_search *q = &l->search;
-    const char *address;
 
     arena_reset(&q->arena);
-    if (!needs_address_search(l) || !(address = next_address_to_ask(l)))
+    const char *address = needs_address_search(l) ? next_address_to_ask(l) : NULL;
+
+    if (!address)
         return;
     raft_hello_fill(l, -1, &q->hello);
     q->call = (struct node_call){.to = to_address(address),
@@ -301,7 +311,6 @@ void controller_search_schedule(struct raft_transport *l)
 void controller_search_init(struct raft_transport *l)
 {
     raft_backoff_init(l, &l->search.backoff, search_send);
-    if (l->search.backoff.max_ms < BACKOFF_BACKGROUND_MAX_MS)
-        l->search.backoff.max_ms = BACKOFF_BACKGROUND_MAX_MS;
+    l->search.backoff.max_ms = max(l->search.backoff.max_ms, BACKOFF_BACKGROUND_MAX_MS);
     arena_init(&l->search.arena, l->node->heap, SIZE_MAX);
 }

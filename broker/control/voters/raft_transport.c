@@ -24,7 +24,7 @@
 #include "quorum/metadata_messages.h"
 #include <strings.h>
 
-enum { REJECTED_MS = 5000 }; /* until a peer that has rejected this node is dialled again */
+enum { REJECTED_MS = 5000 }; /* the wait before a peer that has rejected this node is dialled again */
 
 /* ---- events from net[0] to the control loop ---- */
 
@@ -74,7 +74,8 @@ static void event_post(struct transport_peer *p, enum peer_event_type event)
 
     t->peer = p;
     t->event = event;
-    t->err = p->call.err ? p->call.err : E_INVALID_REQUEST; /* the node at the address has rejected it */
+    /* A hello that has failed without an error of the call was rejected by the node at that address. */
+    t->err = p->call.err ? p->call.err : E_INVALID_REQUEST;
     t->directory_id = p->directory_id;
     loop_post(p->transport->control, &t->msg, on_peer_event);
 }
@@ -88,6 +89,7 @@ static void directory_set(struct transport_peer *p, const struct uuid *directory
     event_post(p, EVENT_HELLO);
 }
 
+/* Rule 2. */
 static void report_if_dead(struct transport_peer *p)
 {
     if (!p->refused || p->n_inbound > 0 || p->dead)
@@ -117,7 +119,7 @@ static void retry_in(struct transport_peer *p, int64_t ms)
     timer_set(p->transport->net, &p->backoff.timer, loop_now(p->transport->net) + ms * NS_PER_MS);
 }
 
-/* The hello has failed, and the caller has set the timer for the next one. */
+/* Ends a failed hello. The caller has already set the timer for the next hello. */
 static void on_hello_failed(struct transport_peer *p)
 {
     event_post(p, EVENT_UNREACHABLE);
@@ -126,7 +128,7 @@ static void on_hello_failed(struct transport_peer *p)
     controller_search_schedule(p->transport);
 }
 
-/* True if the other end is the expected node and accepts this one. Otherwise the reason is logged. */
+/* Returns true if the other end is the expected node, and accepts this node. Otherwise logs the reason. */
 static bool check_hello_response(struct transport_peer *p, const struct RaftHelloResponse *out)
 {
     bool other = out->node_id != p->node || uuid_is_zero(out->directory_id);
@@ -176,8 +178,8 @@ static void hello_done(struct node_call *call)
     retry_in(p, RAFT_PROBE_MS);
 }
 
-/* A peer that doesn't vote may get no messages for a long time, so a periodic hello detects when its
- * connection has ended. */
+/* Handles the response to a periodic hello. A peer that doesn't vote may get no messages for a long time, so
+ * only such a hello shows that its connection has ended. */
 static void probe_done(struct node_call *call)
 {
     struct transport_peer *p = container_of(call, struct transport_peer, call);
@@ -194,11 +196,13 @@ static void probe_done(struct node_call *call)
     retry_in(p, RAFT_PROBE_MS);
 }
 
-/* A peer that closes each new connection at once is dialled after a delay. */
+/* Dials the peer again at once. But if two connections in a row have ended right after they began, waits for
+ * a back-off first. */
 static void reconnect_peer(struct transport_peer *p)
 {
     struct raft_transport *l = p->transport;
-    bool soon = loop_now(l->net) - p->up_at < p->backoff.first_ms * NS_PER_MS, again = soon && p->ended_soon;
+    const bool soon = loop_now(l->net) - p->up_at < p->backoff.first_ms * NS_PER_MS;
+    const bool again = soon && p->ended_soon;
 
     if (p->state != TRANSPORT_PEER_CONNECTED)
         return;
@@ -291,6 +295,8 @@ struct voters_message {
     int32_t nodes[RAFT_PEERS_MAX];
 };
 
+/* From now on, the voters and the nodes in controller.quorum.voters are the peers that this node wants a
+ * connection to. */
 static void apply_new_voters(struct msg *msg)
 {
     struct voters_message *v = container_of(msg, struct voters_message, msg);
@@ -335,8 +341,8 @@ static void apply_new_address(struct msg *msg)
 {
     struct address_message *at = container_of(msg, struct address_message, msg);
     struct raft_transport *l = at->transport;
-    struct transport_peer *p =
-        l->ending || at->node < 0 || at->node == l->node->id ? NULL : transport_peer_add(l, at->node);
+    const bool is_other_node = at->node >= 0 && at->node != l->node->id;
+    struct transport_peer *p = is_other_node && !l->ending ? transport_peer_add(l, at->node) : NULL;
 
     if (p && peer_address_set(p, ADDRESS_FROM_OTHERS, slice_of(at->host, at->len), at->port))
         transport_peer_connect(p);
@@ -419,12 +425,16 @@ static struct transport_peer *find_known_peer(const struct raft_transport *l, in
 bool raft_transport_send(struct raft_transport *l, int32_t node, struct slice bytes)
 {
     struct transport_peer *p = find_known_peer(l, node);
-    struct raft_send *s;
 
-    if (!p || !p->up || l->stopping || p->n_waiting >= RAFT_TRANSPORT_MESSAGES ||
-        (p->n_waiting > 0 && p->bytes_waiting + bytes.len > RAFT_TRANSPORT_BYTES))
+    if (!p || !p->up || l->stopping)
         return false;
-    s = heap_alloc(l->node->heap, sizeof(*s) + bytes.len);
+    /* A single message may be larger than RAFT_TRANSPORT_BYTES. */
+    const bool exceeds_bytes = p->n_waiting > 0 && p->bytes_waiting + bytes.len > RAFT_TRANSPORT_BYTES;
+
+    if (p->n_waiting >= RAFT_TRANSPORT_MESSAGES || exceeds_bytes)
+        return false;
+    struct raft_send *s = heap_alloc(l->node->heap, sizeof(*s) + bytes.len);
+
     s->peer = p;
     arena_init(&s->arena, l->node->heap, SIZE_MAX);
     proto_defaults(&RaftRequest_type, &s->in);
@@ -446,7 +456,7 @@ static void connect_all_peers(struct msg *msg)
         transport_peer_connect(l->peers[i]);
 }
 
-/* This node's address for its peers: the first listener of controller.listener.names. */
+/* Returns the listener at which peers reach this node, which is the first of controller.listener.names. */
 static const struct config_listener *own_listener(const struct node *node)
 {
     struct config_list names = config_list(node->config, C_controller_listener_names);

@@ -80,7 +80,7 @@ struct object_id decode_id(struct decoder *d)
     id.stamp.ms = decode_natural(d, 8);
     id.stamp.metadata_offset = (int64_t)decode_int(d, 8);
     id.stamp.metadata_epoch = (int32_t)decode_int(d, 4);
-    id.stamp.epoch_mark = (uint32_t)decode_int(d, 4);
+    id.stamp.epoch_tag = (uint32_t)decode_int(d, 4);
     id.stamp.cluster = (uint32_t)decode_int(d, 4);
     id.random = decode_int(d, 8);
     return d->failed ? (struct object_id){0} : id;

@@ -4,7 +4,7 @@
  *
  *     object     "weir", version 2, kind 2, its content, and a seal. A pack has no seal
  *     seal       8 bytes: the XXH3 of all earlier bytes, xor the XXH3 of the object's name
- *     id         kind 1, ms 8, metadata offset 8, metadata epoch 4, epoch mark 4, cluster 4, random 8
+ *     id         kind 1, ms 8, metadata offset 8, metadata epoch 4, epoch tag 4, cluster 4, random 8
  *     ref        id, position 4, length 4, XXH3 8
  *     list of x  count 4, then each x
  *     document   version 1, codec 1 (0: none, 4: zstd), then its fields, compressed with that codec

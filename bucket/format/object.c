@@ -16,7 +16,7 @@ enum { NAMED_BYTES = OBJECT_ID_BYTES + 4 }; /* the id and its CRC32C */
 
 /* Two epochs with the same number have hardly begun in the same millisecond, so that time tells them
  * apart. */
-uint32_t epoch_mark_of(const struct image *image)
+uint32_t epoch_tag_of(const struct image *image)
 {
     return image->opening.epoch == image->epoch ? (uint32_t)image->opening.ms : 0;
 }
@@ -26,7 +26,7 @@ struct object_stamp object_stamp_now(struct io *io, const char *cluster_id, cons
     return (struct object_stamp){.ms = io_wall_ms(io),
                                  .metadata_offset = committed->offset,
                                  .metadata_epoch = committed->epoch,
-                                 .epoch_mark = epoch_mark_of(committed),
+                                 .epoch_tag = epoch_tag_of(committed),
                                  .cluster = (uint32_t)xxh3_64(SLICE(cluster_id)) | 1}; /* never 0 */
 }
 
@@ -46,7 +46,7 @@ static void put_id(const struct object_id *id, uint8_t to[OBJECT_ID_BYTES])
     put_be64(to + 1, (uint64_t)id->stamp.ms);
     put_be64(to + 9, (uint64_t)id->stamp.metadata_offset);
     put_be32(to + 17, (uint32_t)id->stamp.metadata_epoch);
-    put_be32(to + 21, id->stamp.epoch_mark);
+    put_be32(to + 21, id->stamp.epoch_tag);
     put_be32(to + 25, id->stamp.cluster);
     put_be64(to + 29, id->random);
 }

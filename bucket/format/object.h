@@ -38,11 +38,11 @@ struct object_stamp {
     int32_t metadata_epoch;
     /* Tells two metadata epochs with the same number apart, which can occur after the metadata has gone back
      * in time. 0 if it is unknown. */
-    uint32_t epoch_mark;
+    uint32_t epoch_tag;
     /* A hash of the id of the cluster that this metadata belongs to; 0 if there is none. */
     uint32_t cluster;
 };
-uint32_t epoch_mark_of(const struct image *image);
+uint32_t epoch_tag_of(const struct image *image);
 struct object_stamp object_stamp_now(struct io *io, const char *cluster_id, const struct image *committed);
 
 /* Identifies an object, and determines its name in the bucket. Names are relative to the cluster's folder, so

@@ -4,7 +4,7 @@
  *     index    a document: topic id 16, partition 4, first offset 8, list of blocks, list of aborted
  *     block    end offset 8, max timestamp 8, length 4, XXH3 8. It begins where the one before ends, in offsets and in bytes
  *     aborted  producer id 8, first 8, last 8, stable 8
- *     run      first 8, end 8, max timestamp 8, bytes 4, series 8, ref of the index
+ *     run      first 8, end 8, max timestamp 8, bytes 4, chain 8, ref of the index
  *
  * A writer's invariants, which assert_writer() checks:
  *  1. At most one run is open. Batches go only into an open run, and a pack is uploaded only while no run is
@@ -28,7 +28,7 @@ void runs_encode(const struct run *v, int n, struct bytes *to)
         encode_int(to, 8, v[i].end);
         encode_int(to, 8, v[i].max_timestamp);
         encode_int(to, 4, v[i].bytes);
-        encode_int(to, 8, v[i].series);
+        encode_int(to, 8, v[i].chain);
         encode_ref(to, &v[i].index);
     }
 }
@@ -42,7 +42,7 @@ void decode_runs(struct decoder *d, struct runs *out)
         r->end = decode_natural(d, 8);
         r->max_timestamp = (int64_t)decode_int(d, 8);
         r->bytes = (uint32_t)decode_int(d, 4);
-        r->series = decode_int(d, 8);
+        r->chain = decode_int(d, 8);
         r->index = decode_ref(d);
         decode_require(d, r->first <= r->end);
         decode_require(d, r->index.id.kind == OBJECT_PACK && r->index.len > 0);
@@ -283,14 +283,14 @@ size_t pack_size(const struct pack_writer *w)
     return w->content.len ? w->content.len - OBJECT_HEADER_BYTES : 0;
 }
 
-void pack_begin_run(struct pack_writer *w, struct uuid topic, int32_t partition, uint64_t series,
+void pack_begin_run(struct pack_writer *w, struct uuid topic, int32_t partition, uint64_t chain,
                     int64_t first)
 {
     assert_writer(w, false);
     if (w->content.len == 0)
         encode_header(&w->content, OBJECT_PACK);
     w->has_open_run = true;
-    w->run = (struct run){.first = first, .end = first, .max_timestamp = -1, .series = series};
+    w->run = (struct run){.first = first, .end = first, .max_timestamp = -1, .chain = chain};
     w->index.topic = topic;
     w->index.partition = partition;
     w->index.blocks.n = w->index.aborted.n = 0;

@@ -20,8 +20,8 @@ struct run {
     int64_t max_timestamp;
     uint32_t bytes; /* bytes of the batches, without the index */
     /* In a backup, the id that tells which partition these batches belong to: it equals that partition's
-     * point_partition.series. Always 0 in tiered storage. */
-    uint64_t series;
+     * point_partition.chain. Always 0 in tiered storage. */
+    uint64_t chain;
     struct object_ref index;
 };
 struct runs {
@@ -66,7 +66,7 @@ void pack_writer_drop(struct pack_writer *w);
 size_t pack_size(const struct pack_writer *w);
 /* Begins a new run (consecutive batches of one partition) in the object that is being built, at the offset
  * `first`. If the first batch that is added begins before `first`, the run begins with that batch. */
-void pack_begin_run(struct pack_writer *w, struct uuid topic, int32_t partition, uint64_t series,
+void pack_begin_run(struct pack_writer *w, struct uuid topic, int32_t partition, uint64_t chain,
                     int64_t first);
 /* Adds batches to the partition's run that pack_begin_run() has begun. The batches must be whole, already
  * validated, and in the order of their offsets. */

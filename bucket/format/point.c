@@ -2,7 +2,7 @@
  *
  *     point      id of the previous one, list of the bytes of the cluster's id, the same of the topics' defaults, generation 4,
  *                ref of the snapshot, list of partitions, list of summaries
- *     partition  topic id 16, index 4, start 8, runs from 8, end 8, ref of the catalog, series 8, time of the base 8, bytes 8,
+ *     partition  topic id 16, index 4, start 8, runs from 8, end 8, ref of the catalog, chain 8, time of the base 8, bytes 8,
  *                number of runs 4, last digest 4
  *
  * Version 2 adds these fields at the end:
@@ -56,7 +56,7 @@ static void encode_partition(struct bytes *to, const struct point_partition *p)
     encode_int(to, 8, p->runs_from);
     encode_int(to, 8, p->end);
     encode_ref(to, &p->catalog);
-    encode_int(to, 8, p->series);
+    encode_int(to, 8, p->chain);
     encode_int(to, 8, p->base_ms);
     encode_int(to, 8, p->bytes);
     encode_int(to, 4, p->n_runs);
@@ -71,7 +71,7 @@ static void decode_partition(struct decoder *d, struct point_partition *p)
     p->runs_from = decode_natural(d, 8);
     p->end = decode_natural(d, 8);
     p->catalog = decode_ref(d);
-    p->series = decode_int(d, 8);
+    p->chain = decode_int(d, 8);
     p->base_ms = decode_natural(d, 8);
     p->bytes = decode_natural(d, 8);
     p->n_runs = (int32_t)decode_natural(d, 4);

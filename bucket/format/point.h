@@ -27,9 +27,9 @@
 
 /* One partition in a restore point. Its records from the offset `start` to `runs_from` are in tiered storage,
  * and the object `catalog` lists them. Its records from `runs_from` to `end` were uploaded by the backup
- * itself, as runs (ranges of batches, see pack.h) that carry the id `series`. Those runs follow each other
+ * itself, as runs (ranges of batches, see pack.h) that carry the id `chain`. Those runs follow each other
  * without a gap, and the first run may begin before `runs_from`. Whenever the backup has to upload the
- * partition from its start again, the partition gets a new series id. */
+ * partition from its start again, the partition gets a new chain id. */
 struct point_partition {
     struct uuid topic;
     int32_t index;
@@ -38,7 +38,7 @@ struct point_partition {
      * and `runs_from` then equals `start`. */
     struct object_ref catalog;
     /* A random id, which marks the uploaded ranges of batches (runs) as this partition's. */
-    uint64_t series;
+    uint64_t chain;
     int64_t base_ms; /* when the backup last began to upload this partition from its start */
     int64_t bytes;   /* about how many bytes of the partition's batches the backup has uploaded */
     int32_t n_runs;
@@ -149,7 +149,7 @@ struct point_choice {
     int n;
     /* Those of point->pages that can list uploaded batches of the selected partitions. */
     VECTOR(const struct run_page *) pages;
-    struct map by_series;
+    struct map by_chain;
 };
 void point_choice_init(struct point_choice *x, struct bucket_call *c, const struct restore_point *point,
                        const int *chosen, int n);

@@ -9,16 +9,16 @@ static int compare_runs(const void *a, const void *b)
 {
     const struct run *x = a, *y = b;
 
-    if (x->series != y->series)
-        return COMPARE(x->series, y->series);
+    if (x->chain != y->chain)
+        return COMPARE(x->chain, y->chain);
     return COMPARE(x->end, y->end);
 }
 
 /* Returns the index of the first run of this chain that ends after `offset`. If there is no such run, returns
  * the index at which it would stand. */
-static int find_run(const struct runs *sorted, uint64_t series, int64_t offset)
+static int find_run(const struct runs *sorted, uint64_t chain, int64_t offset)
 {
-    const struct run key = {.series = series, .end = offset};
+    const struct run key = {.chain = chain, .end = offset};
     int low = 0;
     int high = sorted->n;
 
@@ -52,8 +52,8 @@ static void sort_runs(struct runs *runs)
 /* Returns the part of `sorted` that the partition needs, without copying it. */
 static struct runs runs_of_partition(const struct runs *sorted, const struct point_partition *p)
 {
-    const int from = find_run(sorted, p->series, p->runs_from);
-    const int n = find_run(sorted, p->series, p->end) - from;
+    const int from = find_run(sorted, p->chain, p->runs_from);
+    const int n = find_run(sorted, p->chain, p->end) - from;
 
     return (struct runs){.v = n ? sorted->v + from : NULL, .n = n, .capacity = n};
 }
@@ -108,13 +108,13 @@ void point_choice_init(struct point_choice *choice, struct bucket_call *c, const
 
     *choice = (struct point_choice){.point = point, .chosen = chosen, .n = chosen ? n : point->partitions.n};
     io_random(bucket_io(c->bucket), &seed, sizeof(seed));
-    map_init(&choice->by_series, c->heap, seed);
+    map_init(&choice->by_chain, c->heap, seed);
     for (int i = 0; i < choice->n; i++) {
         const struct point_partition *p = point_choice_at(choice, i);
 
         if (p->runs_from == p->end) /* the partition needs no run */
             continue;
-        map_put(&choice->by_series, slice_of(&p->series, sizeof(p->series)), (void *)p);
+        map_put(&choice->by_chain, slice_of(&p->chain, sizeof(p->chain)), (void *)p);
         has_first_byte[p->topic.b[0]] = true;
     }
     each (page, point->pages)
@@ -124,14 +124,13 @@ void point_choice_init(struct point_choice *choice, struct bucket_call *c, const
 
 void point_choice_drop(struct point_choice *choice)
 {
-    vector_drop(choice->by_series.heap, &choice->pages);
-    map_drop(&choice->by_series);
+    vector_drop(choice->by_chain.heap, &choice->pages);
+    map_drop(&choice->by_chain);
 }
 
 const struct point_partition *point_choice_find(const struct point_choice *choice, const struct run *run)
 {
-    const struct point_partition *p =
-        map_get(&choice->by_series, slice_of(&run->series, sizeof(run->series)));
+    const struct point_partition *p = map_get(&choice->by_chain, slice_of(&run->chain, sizeof(run->chain)));
 
     return p && run->end > p->runs_from && run->end <= p->end ? p : NULL;
 }

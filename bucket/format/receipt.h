@@ -58,7 +58,7 @@ struct receipt {
     /* The fields from here on are for the writer of the next restore point. */
     bool is_broken; /* objects of the last complete restore point are missing or damaged in the bucket */
     /* The bytes that the backup may spend on uploading records again in order to save space
-     * (broker/services/backup/series.h). */
+     * (broker/services/backup/chain.h). */
     int64_t renewal_credit;
     struct disk_hashes disks;
 };

@@ -209,7 +209,7 @@ static inline bool has_catalog(const struct restored_partition *p)
 
 static inline bool is_tiered_run(const struct run *run)
 {
-    return run->series == 0;
+    return run->chain == 0;
 }
 
 static inline struct ranges *holes_of_list(struct restored_partition *p, const struct run *run)

@@ -1,6 +1,6 @@
 /* Reads and writes the report of the damage, which is an object with one document (format/encoding.h):
  *
- *     damage  cluster 4, number of the point 4, list of series 8, list of ids, list of tiers, list of the bytes of the reason
+ *     damage  cluster 4, number of the point 4, list of chain ids 8, list of ids, list of tiers, list of the bytes of the reason
  *     tier    topic id 16, partition 4, end offset 8 */
 #include "bucket/sweep/damage.h"
 #include "bucket/format/encoding.h"
@@ -9,7 +9,7 @@
 #define DAMAGE_NAME "sweep/damage"
 enum { TIER_BYTES = 28 };
 
-static int compare_series(const void *a, const void *b)
+static int compare_chain_ids(const void *a, const void *b)
 {
     return COMPARE(*(const uint64_t *)a, *(const uint64_t *)b);
 }
@@ -19,9 +19,9 @@ void damage_add_point(struct backup_damage *d, struct arena *a, const struct res
 {
     for (int i = 0; i < point->partitions.n; i++)
         if (range_is_lost(&audit->partitions[i].runs))
-            *vector_add(a, &d->series) = point->partitions.v[i].series;
-    if (d->series.n > 1)
-        qsort(d->series.v, (size_t)d->series.n, sizeof(*d->series.v), compare_series);
+            *vector_add(a, &d->chains) = point->partitions.v[i].chain;
+    if (d->chains.n > 1)
+        qsort(d->chains.v, (size_t)d->chains.n, sizeof(*d->chains.v), compare_chain_ids);
     each_value (lost_page, audit->lost_pages)
         *vector_add(a, &d->objects) = lost_page;
     if (audit->is_snapshot_lost)
@@ -30,10 +30,10 @@ void damage_add_point(struct backup_damage *d, struct arena *a, const struct res
         d->why = arena_copy(a, SLICE(audit->why));
 }
 
-bool damage_has_series(const struct backup_damage *d, uint64_t series)
+bool damage_has_chain(const struct backup_damage *d, uint64_t chain)
 {
-    return d->series.n > 0 &&
-           bsearch(&series, d->series.v, (size_t)d->series.n, sizeof(series), compare_series);
+    return d->chains.n > 0 &&
+           bsearch(&chain, d->chains.v, (size_t)d->chains.n, sizeof(chain), compare_chain_ids);
 }
 
 bool damage_has_object(const struct backup_damage *d, const struct object_id *id)
@@ -57,10 +57,10 @@ static void decode_damage(struct decoder *d, void *out)
 
     decode_require(d, decode_int(d, 4) == read->cluster);
     damage->point = (uint32_t)decode_int(d, 4);
-    decode_vector(d, &damage->series, 8);
-    for (int i = 0; i < damage->series.n; i++) {
-        damage->series.v[i] = decode_int(d, 8);
-        decode_require(d, i == 0 || damage->series.v[i - 1] <= damage->series.v[i]);
+    decode_vector(d, &damage->chains, 8);
+    for (int i = 0; i < damage->chains.n; i++) {
+        damage->chains.v[i] = decode_int(d, 8);
+        decode_require(d, i == 0 || damage->chains.v[i - 1] <= damage->chains.v[i]);
     }
     decode_vector(d, &damage->objects, OBJECT_ID_BYTES);
     each (object, damage->objects)
@@ -90,9 +90,9 @@ enum err damage_write(struct bucket_call *c, uint32_t cluster, const struct back
 
     encode_int(&b, 4, cluster);
     encode_int(&b, 4, d->point);
-    encode_int(&b, 4, d->series.n);
-    each_value (series, d->series)
-        encode_int(&b, 8, series);
+    encode_int(&b, 4, d->chains.n);
+    each_value (chain, d->chains)
+        encode_int(&b, 8, chain);
     encode_int(&b, 4, d->objects.n);
     each (object, d->objects)
         encode_id(&b, object);

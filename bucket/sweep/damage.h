@@ -19,9 +19,9 @@ struct backup_damage {
     /* The number of a complete restore point that is itself missing or damaged, or that needs such objects. 0
      * if there is no such point. */
     uint32_t point;
-    /* The ids (point_partition.series) of the partitions whose backed-up batches are partly missing or
+    /* The ids (point_partition.chain) of the partitions whose backed-up batches are partly missing or
      * damaged; sorted. */
-    VECTOR(uint64_t) series;
+    VECTOR(uint64_t) chains;
     /* The missing or damaged pages (objects that list uploaded batches), and the first object of each
      * metadata snapshot that is missing or damaged. */
     VECTOR(struct object_id) objects;
@@ -35,7 +35,7 @@ struct backup_damage {
  * the partitions' batches, the objects that list those batches (pages), and the metadata snapshot. */
 void damage_add_point(struct backup_damage *d, struct arena *a, const struct restore_point *point,
                       const struct audit *audit);
-bool damage_has_series(const struct backup_damage *d, uint64_t series);
+bool damage_has_chain(const struct backup_damage *d, uint64_t chain);
 bool damage_has_object(const struct backup_damage *d, const struct object_id *id);
 
 /* Downloads the report that lists the backup's missing or damaged objects. If the report itself is missing or

@@ -13,14 +13,14 @@ static int find_span(const struct history *h, struct epoch_span key, bool *found
     while (low < high) {
         const int middle = (low + high) / 2;
         const struct epoch_span *s = &h->v[middle];
-        const bool is_before_key = s->epoch != key.epoch ? s->epoch < key.epoch : s->mark < key.mark;
+        const bool is_before_key = s->epoch != key.epoch ? s->epoch < key.epoch : s->tag < key.tag;
 
         if (is_before_key)
             low = middle + 1;
         else
             high = middle;
     }
-    *found = low < h->n && h->v[low].epoch == key.epoch && h->v[low].mark == key.mark;
+    *found = low < h->n && h->v[low].epoch == key.epoch && h->v[low].tag == key.tag;
     return low;
 }
 
@@ -65,7 +65,7 @@ const char *history_find_break(const struct history *h, struct arena *a)
         if ((int64_t)s->epoch - before->epoch >= RECOVER_EPOCHS / 2) /* rule 3 */
             return arena_printf(a, "the metadata was recovered (its epoch has leapt from %d to %d)",
                                 before->epoch, s->epoch);
-        if (s->epoch == before->epoch && before->mark) /* rule 1; an unknown tag is 0, and sorts first */
+        if (s->epoch == before->epoch && before->tag) /* rule 1; an unknown tag is 0, and sorts first */
             return arena_printf(a, "the metadata has gone back in time (its epoch %d has begun twice)",
                                 s->epoch);
         if (s->first <= highest_of_earlier_epochs) /* rule 2 */
@@ -97,13 +97,13 @@ bool history_is_ahead_of(const struct history *h, const struct image *image)
 
 bool stamp_fits_image(struct object_stamp stamp, const struct image *image)
 {
-    const uint32_t mark = epoch_mark_of(image);
+    const uint32_t tag = epoch_tag_of(image);
 
     if (stamp.metadata_epoch > image->epoch || stamp.metadata_offset > image->offset)
         return false; /* rule 4 */
-    if (!mark)
+    if (!tag)
         return true; /* the image doesn't know when and where its epoch has begun */
     if (stamp.metadata_epoch == image->epoch)
-        return !stamp.epoch_mark || stamp.epoch_mark == mark; /* rule 1 */
-    return stamp.metadata_offset < image->opening.offset;     /* rule 2 */
+        return !stamp.epoch_tag || stamp.epoch_tag == tag; /* rule 1 */
+    return stamp.metadata_offset < image->opening.offset;  /* rule 2 */
 }

@@ -3,10 +3,10 @@
  * objects that are still needed.
  *
  * Each object's name has a "stamp": the epoch and the offset that its writer had reached in the metadata log.
- * A stamp also has a "mark", which identifies the election that began the epoch. If the metadata has only
+ * A stamp also has a "tag", which identifies the election that began the epoch. If the metadata has only
  * moved forward, all stamps fit these rules, whatever the clocks say:
  *
- * 1. An epoch begins only once, so all stamps of an epoch have the same mark.
+ * 1. An epoch begins only once, so all stamps of an epoch have the same tag.
  * 2. A later epoch has higher offsets.
  * 3. Epochs rise in small steps. `weir quorum recover` makes a leap.
  * 4. No stamp is ahead of the current metadata.
@@ -26,20 +26,20 @@ enum { HISTORY_SPANS_MAX = 16384 };
  * names (stamps) of the bucket's objects. */
 struct epoch_span {
     int32_t epoch;
-    /* Tells two epochs with the same number apart (object_stamp.epoch_mark); 0 if it is unknown. */
-    uint32_t mark;
+    /* Tells two epochs with the same number apart (object_stamp.epoch_tag); 0 if it is unknown. */
+    uint32_t tag;
     int64_t first, last;
 };
 struct history {
-    VECTOR(struct epoch_span); /* sorted by epoch and mark */
+    VECTOR(struct epoch_span); /* sorted by epoch and tag */
 };
 
 static inline struct epoch_span span_of_stamp(struct object_stamp s)
 {
-    return (struct epoch_span){s.metadata_epoch, s.epoch_mark, s.metadata_offset, s.metadata_offset};
+    return (struct epoch_span){s.metadata_epoch, s.epoch_tag, s.metadata_offset, s.metadata_offset};
 }
 /* Adds `span`, a range of metadata offsets within one epoch, to the history. If the history already has a
- * span with the same epoch and `mark`, that span is widened instead. Returns true if the history had no such
+ * span with the same epoch and `tag`, that span is widened instead. Returns true if the history had no such
  * span. */
 bool history_add(struct history *h, struct arena *a, struct epoch_span span);
 bool history_covers(const struct history *h, struct epoch_span span);

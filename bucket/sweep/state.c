@@ -2,7 +2,7 @@
  *
  *     state  version 8, cluster 4, waited 8, idle 8, objects 8, id of the newest point, list of spans, list of accepted spans,
  *            list of candidates 8
- *     span   epoch 4, mark 4, first offset 8, last offset 8 */
+ *     span   epoch 4, tag 4, first offset 8, last offset 8 */
 #include "bucket/sweep/state.h"
 #include "base/check.h"
 #include "bucket/format/encoding.h"
@@ -15,7 +15,7 @@ static void encode_history(struct bytes *to, const struct history *h)
     encode_int(to, 4, h->n);
     each (span, *h) {
         encode_int(to, 4, span->epoch);
-        encode_int(to, 4, span->mark);
+        encode_int(to, 4, span->tag);
         encode_int(to, 8, span->first);
         encode_int(to, 8, span->last);
     }
@@ -59,7 +59,7 @@ static void decode_history(struct decoder *d, struct history *h)
     for (int i = 0; i < n && !d->failed; i++) {
         struct epoch_span span = {.epoch = (int32_t)decode_int(d, 4)};
 
-        span.mark = (uint32_t)decode_int(d, 4);
+        span.tag = (uint32_t)decode_int(d, 4);
         span.first = (int64_t)decode_int(d, 8);
         span.last = (int64_t)decode_int(d, 8);
         history_add(h, d->arena, span);

@@ -131,7 +131,7 @@ static bool add_image_to_history(struct sweep *s, const struct image *image)
 {
     struct epoch_span span = span_of_stamp(object_stamp_now(io_of(s), s->cluster_id, image));
 
-    if (span.mark) /* the image knows where its epoch has begun */
+    if (span.tag) /* the image knows where its epoch has begun */
         span.first = image->opening.offset;
     return history_add(&s->state.history, &s->arena, span);
 }
@@ -153,7 +153,7 @@ static void watch_state(struct sweep *s)
  * because only an audit may declare the damage over. */
 static bool is_audit_due(const struct sweep *s)
 {
-    const int64_t n = s->watch->n_damaged_rounds;
+    const int64_t n = s->watch->n_damaged_cycles;
 
     if (n <= 0)
         return false;
@@ -203,7 +203,7 @@ static enum err survey(struct sweep *s, const struct image *image)
     if (err)
         return err;
     s->had_damage = has_damage(s);
-    s->watch->n_damaged_rounds += s->had_damage;
+    s->watch->n_damaged_cycles += s->had_damage;
     if (is_held(s))
         return survey_during_hold(s, image);
     err = read_state(s, image);
@@ -614,16 +614,16 @@ static const char *find_reason_to_hold(struct sweep *s, const struct image *imag
 static enum err publish_damage(struct sweep *s)
 {
     if (has_damage(s)) {
-        s->watch->n_damaged_rounds = max(s->watch->n_damaged_rounds, 1);
+        s->watch->n_damaged_cycles = max(s->watch->n_damaged_cycles, 1);
         return damage_write(s->call, s->state.cluster, &s->damage);
     }
-    if (s->had_damage || s->watch->n_damaged_rounds > 0) {
+    if (s->had_damage || s->watch->n_damaged_cycles > 0) {
         const enum err err = damage_remove(s->call);
 
         if (err)
             return err;
     }
-    s->watch->n_damaged_rounds = 0;
+    s->watch->n_damaged_cycles = 0;
     return E_OK;
 }
 
@@ -690,7 +690,7 @@ static enum err remove_old_roots(struct sweep *s)
 /* Writes the state into the bucket, which makes this cycle's time and counts valid. */
 static enum err save_state(struct sweep *s)
 {
-    /* After a failure that may pass, the next cycle repeats the sweep. But a lost object stays lost, so
+    /* After a temporary failure, the next cycle repeats the sweep. But a lost object stays lost, so
      * repeating that sweep in each cycle would only cost requests. */
     const bool may_succeed_next_cycle = s->roots_err && !object_is_lost(s->roots_err);
 

@@ -1,18 +1,18 @@
 /* The garbage collection of the bucket: it expires old restore points, and removes the objects that nothing
- * needs any more. A broker, the "sweeper", makes a "round" every few minutes:
+ * needs any more. A broker, the "sweeper", makes a "cycle" every few minutes:
  *
  * 1. It gets the current metadata, and calls sweep_survey(), which only reads the bucket.
  * 2. It gets the current metadata again, and calls sweep_conclude(), which writes and removes.
  *
- * Most rounds only add the time that has passed to the sweeper's state (state.h). The first round in a new
+ * Most cycles only add the time that has passed to the sweeper's state (state.h). The first cycle in a new
  * epoch of the metadata also checks the stamps of all objects (history.h). Once a quarter of bucket.grace.ms
- * has passed, the round is a "sweep": it follows all references from the "roots", which are the restore
+ * has passed, the cycle is a "sweep": it follows all references from the "roots", which are the restore
  * points, the newest draft and the tiered partitions. An object is "doomed" when enough sweeps in a row have
  * found no root that needs it (rules.h).
  *
  * Each sweep also checks that the bucket has all objects that the cluster relies on (inspection.h), and
  * reports the lost ones to the writer of the restore points (damage.h). While something is lost, further
- * rounds repeat only that check, after pauses that double. So the end of the damage is noticed soon.
+ * cycles repeat only that check, after pauses that double. So the end of the damage is noticed soon.
  *
  * Loop:   these functions block (store/bucket.h).
  * Always:
@@ -29,25 +29,25 @@
  * 7. Only points of the newest lineage (format/point.h) expire. Its last complete point expires only when the
  *    backup has been turned off for the whole cluster.
  *
- * sweep.c asserts as much of these rules as one round can check. */
+ * sweep.c asserts as much of these rules as one cycle can check. */
 #pragma once
 #include "bucket/sweep/damage.h"
 #include "bucket/sweep/state.h"
 
-/* What the broker that runs the bucket's garbage collection keeps in memory from one round to the next. It
+/* What the broker that runs the bucket's garbage collection keeps in memory from one cycle to the next. It
  * measures for how long no other broker has changed the sweep_state in the bucket. It begins zeroed. */
 struct sweep_watch {
     uint64_t version; /* the sweep_state.version that this sweeper has seen last */
     int64_t since;    /* the io_clock() time at which this broker has first seen `version` */
-    /* How many rounds have found objects missing or damaged, since the last check that found none. */
-    int64_t n_damaged_rounds;
+    /* How many cycles have found objects missing or damaged, since the last check that found none. */
+    int64_t n_damaged_cycles;
 };
 
 struct sweep_amount {
     int64_t objects, bytes;
 };
 
-/* The phases of one round of the bucket's garbage collection. A round goes through the first four phases in
+/* The phases of one cycle of the bucket's garbage collection. A cycle goes through the first four phases in
  * this order, and may end in any of them. */
 enum sweep_phase {
     SWEEP_NEW,
@@ -70,11 +70,11 @@ struct sweep {
 
     /* Results. */
     char hold[BUCKET_WHY_MAX]; /* why the removal of objects is stopped (hold.h); empty if it isn't stopped */
-    /* This round is a full garbage collection (a sweep), which may remove objects. */
+    /* This cycle is a full garbage collection (a sweep), which may remove objects. */
     bool is_due;
-    /* This round has checked for missing or damaged objects, so `damage` is up to date. */
+    /* This cycle has checked for missing or damaged objects, so `damage` is up to date. */
     bool is_audited;
-    /* The error that this round has returned only means that objects are missing or damaged, and the report
+    /* The error that this cycle has returned only means that objects are missing or damaged, and the report
      * in the bucket (damage.h) already lists them. */
     bool has_reported_damage;
     struct backup_damage damage;
@@ -92,7 +92,7 @@ struct sweep {
     /* Only sweep.c uses these. */
     enum sweep_phase phase;
     struct arena arena;
-    /* The old drafts and the expired restore points that this round will remove, including points whose
+    /* The old drafts and the expired restore points that this cycle will remove, including points whose
      * upload was never confirmed by a receipt. */
     struct point_ids old_roots;
     /* The index in `points` of the first unexpired restore point of the cluster's current history (the newest
@@ -111,7 +111,7 @@ struct sweep {
 };
 
 enum err sweep_survey(struct sweep *s, const struct image *image);
-/* Does the second half of a round of garbage collection: it saves the sweep_state in the bucket, and removes
+/* Does the second half of a cycle of garbage collection: it saves the sweep_state in the bucket, and removes
  * expired restore points and unneeded objects. Call it only if sweep_survey() has succeeded, and with
  * metadata that was fetched after that call. */
 enum err sweep_conclude(struct sweep *s, const struct image *image);

@@ -7,6 +7,7 @@ request
         TopicId      uuid     0+
         Index        int32    0+
         LeaderEpoch  int32    0+
+        # The id of the chain that the uploaded runs belong to (broker/services/backup/chain.h).
         Series       int64    0+
         StartOffset  int64    0+
         EndOffset    int64    0+

@@ -15,7 +15,7 @@ from real.monitored import serve_metrics
 from real.monitoring.test_time_metrics import scrape
 
 SURVEY, KEEP, HOLD, GROUPS, DATA, SCHEMAS, RELEASE, END = range(8)
-LOG_CHANGED, SERIES_BROKEN = 95, 99
+LOG_CHANGED, CHAIN_BROKEN = 95, 99
 SMALL = ["transaction.state.log.num.partitions=1", "log.cleaner.backoff.ms=20", SEVERAL_LOOPS]
 ONE_REPLICA = ["transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
 
@@ -119,7 +119,7 @@ def test_a_slow_upload_gets_a_longer_hold(lone_node):
 
 @pytest.mark.basic
 def test_a_copy_is_the_log_as_of_the_cut(lone_node):
-    """Compaction waits for a copy. After it, neither that cut can be copied, nor a series be continued that lacks a purged tombstone."""
+    """Compaction waits for a copy. After it, neither that cut can be copied, nor a chain be continued that lacks a purged tombstone."""
     clients.create_topic(lone_node, "t", config={"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0",
                                                  "delete.retention.ms": "0"})
     write(lone_node)
@@ -129,13 +129,13 @@ def test_a_copy_is_the_log_as_of_the_cut(lone_node):
     first = copy(lone_node, marked, Compactions=marked["Compactions"])
     assert first["ErrorCode"] == 0
     assert copy(lone_node, marked, 1, LastDigest=first["LastDigest"])["ErrorCode"] == 0
-    assert copy(lone_node, marked, 1, LastDigest=first["LastDigest"] ^ 1)["ErrorCode"] == SERIES_BROKEN
+    assert copy(lone_node, marked, 1, LastDigest=first["LastDigest"] ^ 1)["ErrorCode"] == CHAIN_BROKEN
     cut(lone_node, END)
     until("it is compacted", lambda: copy(lone_node, marked, Compactions=marked["Compactions"])["ErrorCode"] == LOG_CHANGED)
 
     def is_purged():
         write(lone_node, key="other")
-        return copy(lone_node, mark(lone_node), 1, Rewrites=first["Rewrites"])["ErrorCode"] == SERIES_BROKEN
+        return copy(lone_node, mark(lone_node), 1, Rewrites=first["Rewrites"])["ErrorCode"] == CHAIN_BROKEN
     until("the tombstone is purged", is_purged)
 
 

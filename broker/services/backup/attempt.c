@@ -70,21 +70,21 @@ static void learn_complete_point(struct attempt *a)
  *   offsets that are published.
  * - All partitions whose tiered objects are lost. Every broker gets the whole list, because a follower may
  *   have the last copy of those records. */
-static void fill_survey(const struct attempt *a, struct attempt_leader *l, struct BackupCutRequest *in)
+static void fill_survey(const struct attempt *a, struct attempt_leader *leader, struct BackupCutRequest *in)
 {
     VECTOR(struct BackupCutRequest_Copy) copies = {0};
     VECTOR(struct BackupCutRequest_LostTier) lost_tiers = {0};
 
-    each (e, a->draft->entries) {
-        const struct point_partition *p = &e->series.saved;
+    each (entry, a->draft->entries) {
+        const struct point_partition *p = &entry->chain.saved;
 
-        if (draft_entry_lacks_tiered_records(e, a->metadata->image))
-            *vector_add(&l->arena, &lost_tiers) = (struct BackupCutRequest_LostTier){p->topic, p->index};
-        if (e->leader == l->call.to.node && e->lifetime == LIFETIME_COMPACTED)
-            *vector_add(&l->arena, &copies) = (struct BackupCutRequest_Copy){
+        if (draft_entry_lacks_tiered_records(entry, a->metadata->image))
+            *vector_add(&leader->arena, &lost_tiers) = (struct BackupCutRequest_LostTier){p->topic, p->index};
+        if (entry->leader == leader->call.to.node && entry->lifetime == LIFETIME_COMPACTED)
+            *vector_add(&leader->arena, &copies) = (struct BackupCutRequest_Copy){
                 .topic_id = p->topic,
                 .index = p->index,
-                .end_offset = e->renewal ? min(p->end, e->renewal->saved.end) : p->end};
+                .end_offset = entry->renewal ? min(p->end, entry->renewal->saved.end) : p->end};
     }
     in->copies.v = copies.v;
     in->copies.n = copies.n;
@@ -96,21 +96,22 @@ static void fill_survey(const struct attempt *a, struct attempt_leader *l, struc
 static enum attempt_need send_step(struct attempt *a, enum cut_step step,
                                    enum attempt_need (*then)(struct attempt *a))
 {
-    each (l, a->leaders) {
-        attempt_reset_call(l, API_BackupCut, CUT_TIMEOUT_MS);
+    each (leader, a->leaders) {
+        attempt_reset_call(leader, API_BackupCut, CUT_TIMEOUT_MS);
         /* A broker that has failed may still hold its commits and removals, so it gets CUT_END. */
-        if (l->has_failed && step < CUT_END)
+        if (leader->has_failed && step < CUT_END)
             continue;
-        struct BackupCutRequest *in = proto_new(&BackupCutRequest_type, &l->arena, 1);
+        struct BackupCutRequest *in = proto_new(&BackupCutRequest_type, &leader->arena, 1);
         in->attempt = a->id;
         in->step = step;
         in->point_state = (int8_t)a->complete.state;
         in->point_age_ms = max(io_wall_ms(a->node->io) - a->complete.ms, 0);
         if (step == CUT_SURVEY)
-            fill_survey(a, l, in);
-        l->call.in = in;
+            fill_survey(a, leader, in);
+        leader->call.in = in;
         /* The response may have twice as many partitions as the draft knows, because topics may be new. */
-        l->call.response_more = (size_t)a->draft->entries.n * 2 * sizeof(struct BackupCutResponse_Partition);
+        leader->call.response_more =
+            (size_t)a->draft->entries.n * 2 * sizeof(struct BackupCutResponse_Partition);
     }
     a->step = step;
     a->stage = then;
@@ -119,15 +120,15 @@ static enum attempt_need send_step(struct attempt *a, enum cut_step step,
 
 /* ---- 1. the survey ---- */
 
-static void blame_lost_tier(struct attempt *a, const struct draft_entry *e)
+static void blame_lost_tier(struct attempt *a, const struct draft_entry *entry)
 {
     char why[BUCKET_PROBLEM_MAX];
 
     snprintf(why, sizeof(why),
              "the bucket has lost some of its tiered records before offset %lld (if no replica uploads them "
              "again, put the objects back, or delete those records)",
-             (long long)e->lost_tier_end);
-    attempt_blame_partition(a, e, SLICE(why));
+             (long long)entry->lost_tier_end);
+    attempt_blame_partition(a, entry, SLICE(why));
 }
 
 /* Opens the draft, and asks all leaders how far their logs reach. Without the bucket or the controller, not
@@ -151,10 +152,10 @@ static enum attempt_need begin(struct attempt *a)
     follow_image(a);
     if (cluster_is_being_restored(image))
         attempt_fail(a, BEING_RESTORED);
-    each (e, a->draft->entries) {
-        e->has_failed = false;
-        if (draft_entry_lacks_tiered_records(e, image))
-            blame_lost_tier(a, e);
+    each (entry, a->draft->entries) {
+        entry->has_failed = false;
+        if (draft_entry_lacks_tiered_records(entry, image))
+            blame_lost_tier(a, entry);
     }
     return send_step(a, CUT_SURVEY, on_surveyed);
 }
@@ -174,8 +175,8 @@ static bool is_upload_in_doubt(const struct attempt *a)
 {
     if (a->n_given_up > 0)
         return true;
-    each (e, a->draft->entries)
-        if (!e->series.goal.log.is_trusted && !series_is_complete(&e->series))
+    each (entry, a->draft->entries)
+        if (!entry->chain.goal.log.is_trusted && !chain_is_complete(&entry->chain))
             return true;
     return false;
 }
@@ -191,8 +192,8 @@ static bool should_copy_backlog(const struct attempt *a, const struct attempt_le
     if (busiest && busiest->backlog_bytes > a->rest_bytes_max)
         return true;
     /* Only the uploads before the cut keep to backup.throttled.rate. */
-    each (l, a->leaders)
-        if (l->throttled_bytes > 0)
+    each (leader, a->leaders)
+        if (leader->throttled_bytes > 0)
             return true;
     return false;
 }
@@ -229,12 +230,12 @@ static void fail_backlog(struct attempt *a, const struct attempt_leader *busiest
 
     attempt_fail(a, "broker %d has about %lld MiB left to upload%s", busiest->call.to.node,
                  (long long)(busiest->backlog_bytes >> 20), is_throttled ? ", at backup.throttled.rate" : "");
-    each (e, a->draft->entries) {
-        const struct attempt_leader *l = attempt_find_leader(a, e->leader);
-        const bool is_leader_behind = l && l->backlog_bytes > SMALL_BACKLOG_BYTES;
+    each (entry, a->draft->entries) {
+        const struct attempt_leader *leader = attempt_find_leader(a, entry->leader);
+        const bool is_leader_behind = leader && leader->backlog_bytes > SMALL_BACKLOG_BYTES;
 
-        if (is_leader_behind && e->may_copy && !series_is_complete(&e->series))
-            attempt_fail_partition(a, e, SLICE_NULL);
+        if (is_leader_behind && entry->may_copy && !chain_is_complete(&entry->chain))
+            attempt_fail_partition(a, entry, SLICE_NULL);
     }
 }
 
@@ -400,9 +401,9 @@ static enum attempt_need publish(struct attempt *a)
 
     if (a->n_new_bases > 0)
         TRACE(a->node->io, backup_new_base, a->n_new_bases, STR(topic), a->new_base.index);
-    each (e, d->entries)
-        if (a->is_cut_confirmed && draft_entry_is_stale(e, a->metadata->image))
-            attempt_blame_partition(a, e, SLICE("the bucket lacks some of its records"));
+    each (entry, d->entries)
+        if (a->is_cut_confirmed && draft_entry_is_stale(entry, a->metadata->image))
+            attempt_blame_partition(a, entry, SLICE("the bucket lacks some of its records"));
 
     const bool is_point = a->is_cut_confirmed && !must_give_up(a);
     const bool has_news = is_point || d->new_runs.n > 0;
@@ -445,8 +446,8 @@ int64_t attempt_next_rest_bytes_max(const struct attempt *a)
 
 void attempt_drop(struct attempt *a)
 {
-    each (l, a->leaders)
-        arena_drop(&l->arena);
+    each (leader, a->leaders)
+        arena_drop(&leader->arena);
     vector_drop(a->node->heap, &a->leaders);
     vector_drop(a->node->heap, &a->early_offsets);
 }

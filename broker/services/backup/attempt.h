@@ -85,7 +85,7 @@ struct attempt {
     int64_t phase_began_ns; /* when the copy of the backlog began, and later when the cut began */
     struct object_stamp stamp;
     /* What the attempt uploads before it chooses the restore point's offsets. `renews`: whole partitions that
-     * are uploaded again to save space (series.h). `copies_backlog`: the records that aren't in the backup
+     * are uploaded again to save space (chain.h). `copies_backlog`: the records that aren't in the backup
      * yet. */
     bool renews, copies_backlog;
     bool has_skipped_backlog;

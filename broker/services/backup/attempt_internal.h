@@ -19,9 +19,9 @@ struct early_offsets {
 
 /* Returns true if a restore point needs this partition: the backup keeps its records, or it belongs to
  * __transaction_state. If any other partition fails, the attempt still writes its point. */
-static inline bool point_needs(const struct draft_entry *e)
+static inline bool point_needs(const struct draft_entry *entry)
 {
-    return e->keeps_records || e->step == CUT_HOLD;
+    return entry->keeps_records || entry->step == CUT_HOLD;
 }
 
 /* Returns bucket.grace.ms, capped so that it doesn't overflow in nanoseconds. */
@@ -37,24 +37,24 @@ void attempt_list_leaders(struct attempt *a);
 /* Returns NULL if the broker `id` takes no part in the attempt. */
 struct attempt_leader *attempt_find_leader(const struct attempt *a, int32_t id);
 /* Frees the leader's last request and response, and prepares a new call. That call is sent only if the caller
- * then sets l->call.in. */
-void attempt_reset_call(struct attempt_leader *l, int16_t api_key, int64_t timeout_ms);
+ * then sets leader->call.in. */
+void attempt_reset_call(struct attempt_leader *leader, int16_t api_key, int64_t timeout_ms);
 /* Returns true if the leader has responded. If the leader's call has failed, so has the broker
  * (attempt_fail_broker()). */
-bool attempt_check_response(struct attempt *a, struct attempt_leader *l);
+bool attempt_check_response(struct attempt *a, struct attempt_leader *leader);
 
 /* Notes a problem, which keeps the point from being complete. The operator sees only the first problem. */
 void attempt_fail(struct attempt *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Note a problem that names the partition or the broker. The partition or the broker still takes part. */
-void attempt_blame_partition(struct attempt *a, const struct draft_entry *e, struct slice why);
-void attempt_blame_broker(struct attempt *a, const struct attempt_leader *l, struct slice why);
+void attempt_blame_partition(struct attempt *a, const struct draft_entry *entry, struct slice why);
+void attempt_blame_broker(struct attempt *a, const struct attempt_leader *leader, struct slice why);
 /* Stops the partition's uploads in this attempt. That is a problem only if the point needs the partition. */
-void attempt_fail_partition(struct attempt *a, struct draft_entry *e, struct slice why);
+void attempt_fail_partition(struct attempt *a, struct draft_entry *entry, struct slice why);
 /* Notes a problem, and leaves the broker out of the attempt's further steps. The broker still gets CUT_END,
  * so that it resumes its commits and removals. */
-void attempt_fail_broker(struct attempt *a, struct attempt_leader *l, struct slice why);
+void attempt_fail_broker(struct attempt *a, struct attempt_leader *leader, struct slice why);
 /* Notes for the log that the partition's backup starts over, because its log has lost or changed records. */
-void attempt_note_new_base(struct attempt *a, const struct series *s);
+void attempt_note_new_base(struct attempt *a, const struct chain *chain);
 
 /* Returns the topic's name, or "?" if the attempt's image lacks the topic. */
 struct slice attempt_topic_name(const struct attempt *a, struct uuid id);
@@ -72,7 +72,7 @@ void attempt_confirm_offsets(struct attempt *a);
 
 /* ---- attempt_copies.c: what the leaders upload ---- */
 
-/* Starts the renewals (series.h) that are due, as far as the budget allows. Returns true if any renewal is
+/* Starts the renewals (chain.h) that are due, as far as the budget allows. Returns true if any renewal is
  * under way. */
 bool attempt_begin_renewals(struct attempt *a);
 /* Lets each renewal that has caught up replace its partition's old chain. The other renewals go on in a later

@@ -7,9 +7,9 @@
 
 struct attempt_leader *attempt_find_leader(const struct attempt *a, int32_t id)
 {
-    each (l, a->leaders)
-        if (l->call.to.node == id)
-            return l;
+    each (leader, a->leaders)
+        if (leader->call.to.node == id)
+            return leader;
     return NULL;
 }
 
@@ -17,46 +17,47 @@ static void add_leader(struct attempt *a, int32_t id)
 {
     if (id < 0 || attempt_find_leader(a, id))
         return;
-    struct attempt_leader *l = vector_add(a->node->heap, &a->leaders);
-    *l = (struct attempt_leader){.attempt = a, .call.to = to_node(id), .shares_bucket = id == a->node->id};
-    arena_init(&l->arena, a->node->heap, SIZE_MAX);
+    struct attempt_leader *leader = vector_add(a->node->heap, &a->leaders);
+    *leader =
+        (struct attempt_leader){.attempt = a, .call.to = to_node(id), .shares_bucket = id == a->node->id};
+    arena_init(&leader->arena, a->node->heap, SIZE_MAX);
 }
 
 void attempt_list_leaders(struct attempt *a)
 {
     struct image_brokers brokers = image_brokers_all(a->metadata->image);
 
-    each (e, a->draft->entries)
-        add_leader(a, e->leader);
+    each (entry, a->draft->entries)
+        add_leader(a, entry->leader);
     /* A broker that leads nothing takes part too, because it may get a new partition during the cut. */
     for (const struct image_broker *b; (b = image_brokers_next(&brokers));)
         if (!b->reg.fenced)
             add_leader(a, b->reg.id);
 }
 
-void attempt_reset_call(struct attempt_leader *l, int16_t api_key, int64_t timeout_ms)
+void attempt_reset_call(struct attempt_leader *leader, int16_t api_key, int64_t timeout_ms)
 {
-    arena_drop(&l->arena);
-    arena_init(&l->arena, l->attempt->node->heap, SIZE_MAX);
-    l->call = (struct node_call){.to = l->call.to,
-                                 .api_key = api_key,
-                                 .only_to_weir = true,
-                                 .as_broker = true,
-                                 .arena = &l->arena,
-                                 .timeout_ms = timeout_ms};
+    arena_drop(&leader->arena);
+    arena_init(&leader->arena, leader->attempt->node->heap, SIZE_MAX);
+    leader->call = (struct node_call){.to = leader->call.to,
+                                      .api_key = api_key,
+                                      .only_to_weir = true,
+                                      .as_broker = true,
+                                      .arena = &leader->arena,
+                                      .timeout_ms = timeout_ms};
 }
 
-bool attempt_check_response(struct attempt *a, struct attempt_leader *l)
+bool attempt_check_response(struct attempt *a, struct attempt_leader *leader)
 {
-    if (!l->call.in) /* no request was sent */
+    if (!leader->call.in) /* no request was sent */
         return false;
-    if (l->call.err == E_UNSUPPORTED_VERSION)
-        attempt_fail_broker(a, l, SLICE("it runs Kafka, or a weir without the backup"));
-    else if (l->call.err == E_CANCELED)
-        attempt_fail_broker(a, l, SLICE("it was fenced, or has restarted"));
-    else if (l->call.err)
-        attempt_fail_broker(a, l, SLICE(err_text(l->call.err)));
-    return !l->call.err;
+    if (leader->call.err == E_UNSUPPORTED_VERSION)
+        attempt_fail_broker(a, leader, SLICE("it runs Kafka, or a weir without the backup"));
+    else if (leader->call.err == E_CANCELED)
+        attempt_fail_broker(a, leader, SLICE("it was fenced, or has restarted"));
+    else if (leader->call.err)
+        attempt_fail_broker(a, leader, SLICE(err_text(leader->call.err)));
+    return !leader->call.err;
 }
 
 /* ---- problems ---- */
@@ -81,38 +82,39 @@ struct slice attempt_error_text(int16_t code, struct slice message)
     return message.p ? message : SLICE(err_text(err_of_wire(code)));
 }
 
-void attempt_blame_partition(struct attempt *a, const struct draft_entry *e, struct slice why)
+void attempt_blame_partition(struct attempt *a, const struct draft_entry *entry, struct slice why)
 {
-    const struct slice topic = attempt_topic_name(a, e->series.saved.topic);
+    const struct slice topic = attempt_topic_name(a, entry->chain.saved.topic);
 
-    if (e->leader < 0)
-        attempt_fail(a, "%.*s-%d has no leader", STR(topic), e->series.saved.index);
+    if (entry->leader < 0)
+        attempt_fail(a, "%.*s-%d has no leader", STR(topic), entry->chain.saved.index);
     else
-        attempt_fail(a, "%.*s-%d on broker %d: %.*s", STR(topic), e->series.saved.index, e->leader, STR(why));
+        attempt_fail(a, "%.*s-%d on broker %d: %.*s", STR(topic), entry->chain.saved.index, entry->leader,
+                     STR(why));
 }
 
-void attempt_fail_partition(struct attempt *a, struct draft_entry *e, struct slice why)
+void attempt_fail_partition(struct attempt *a, struct draft_entry *entry, struct slice why)
 {
-    e->may_copy = false;
-    if (!point_needs(e))
+    entry->may_copy = false;
+    if (!point_needs(entry))
         return;
-    e->has_failed = true;
-    attempt_blame_partition(a, e, why);
+    entry->has_failed = true;
+    attempt_blame_partition(a, entry, why);
 }
 
-void attempt_blame_broker(struct attempt *a, const struct attempt_leader *l, struct slice why)
+void attempt_blame_broker(struct attempt *a, const struct attempt_leader *leader, struct slice why)
 {
-    attempt_fail(a, "broker %d: %.*s", l->call.to.node, STR(why));
+    attempt_fail(a, "broker %d: %.*s", leader->call.to.node, STR(why));
 }
 
-void attempt_fail_broker(struct attempt *a, struct attempt_leader *l, struct slice why)
+void attempt_fail_broker(struct attempt *a, struct attempt_leader *leader, struct slice why)
 {
-    l->has_failed = true;
-    attempt_blame_broker(a, l, why);
+    leader->has_failed = true;
+    attempt_blame_broker(a, leader, why);
 }
 
-void attempt_note_new_base(struct attempt *a, const struct series *s)
+void attempt_note_new_base(struct attempt *a, const struct chain *chain)
 {
     a->n_new_bases++;
-    a->new_base = (struct partition_id){s->saved.topic, s->saved.index};
+    a->new_base = (struct partition_id){chain->saved.topic, chain->saved.index};
 }

@@ -152,7 +152,7 @@ static bool is_pack_finished(const struct copy *c)
      * no more. */
     if (c->has_rest || pack_size(c->pack) >= PACK_FULL_BYTES || !has_more_to_read(c))
         return true;
-    /* A pack below 1 MiB is shared even with a range that asks for a new pack (series.h). */
+    /* A pack below 1 MiB is shared even with a range that asks for a new pack (chain.h). */
     return in->ranges.v[out->results.n].begins_pack && pack_size(c->pack) >= BLOCK_BYTES;
 }
 
@@ -241,9 +241,9 @@ static enum err find_leader(const struct piece *piece, struct partition **p)
 
 /* Returns the error for a log that doesn't continue the chain. An unverified log may itself be what is wrong,
  * so the chain isn't given up before the log is verified. */
-static enum err refuse_series(const struct partition *p)
+static enum err refuse_chain(const struct partition *p)
 {
-    return partition_log_status(p).is_trusted ? E_SERIES_BROKEN : E_OFFSET_NOT_AVAILABLE;
+    return partition_log_status(p).is_trusted ? E_CHAIN_BROKEN : E_OFFSET_NOT_AVAILABLE;
 }
 
 /* Returns true if compaction may have purged a tombstone or a marker that the chain doesn't have yet, since
@@ -268,7 +268,7 @@ static bool match_last_batch(void *arg, const struct batch_view *head, int64_t a
 
 /* Checks that the log has the chain's last batch, directly before the range. Returns E_PENDING if the batch
  * must first be read from the disk, and continue_piece() is then called again. */
-static enum err prove_series(struct piece *piece, const struct partition *p)
+static enum err prove_chain(struct piece *piece, const struct partition *p)
 {
     const struct log_limits limits = {.up_to = partition_hw(p), .max_bytes = 1, .min_one = true};
     enum err err = records_find(&piece->reader, p, piece->rest.start_offset - 1, &limits);
@@ -277,13 +277,13 @@ static enum err prove_series(struct piece *piece, const struct partition *p)
         err = records_walk(&piece->reader, p, match_last_batch, &piece->rest);
     if (err || piece->rest.last_digest < 0)
         return err;
-    return refuse_series(p);
+    return refuse_chain(p);
 }
 
-/* Returns the operator's text for an error of refuse_series(), and NULL for most other errors. */
+/* Returns the operator's text for an error of refuse_chain(), and NULL for most other errors. */
 static const char *explain_refusal(enum err err)
 {
-    if (err == E_SERIES_BROKEN)
+    if (err == E_CHAIN_BROKEN)
         return "it needs a new base";
     if (err == E_OFFSET_NOT_AVAILABLE)
         return "its log isn't verified yet";
@@ -301,9 +301,9 @@ static void continue_piece(struct record_reader *reader)
     if (!err)
         err = find_leader(piece, &p);
     if (!err && piece->rest.last_digest >= 0)
-        err = prove_series(piece, p);
+        err = prove_chain(piece, p);
     if (!err && !piece->rest.is_base && may_miss_purge(piece, p, piece->rest.rewrites))
-        err = refuse_series(p);
+        err = refuse_chain(p);
     if (err == E_PENDING)
         return;
     if (err || piece->rest.start_offset == piece->rest.end_offset) {

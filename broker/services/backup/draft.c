@@ -20,8 +20,8 @@ enum {
 
 static int compare_entries(const void *a, const void *b)
 {
-    const struct point_partition *x = &((const struct draft_entry *)a)->series.saved;
-    const struct point_partition *y = &((const struct draft_entry *)b)->series.saved;
+    const struct point_partition *x = &((const struct draft_entry *)a)->chain.saved;
+    const struct point_partition *y = &((const struct draft_entry *)b)->chain.saved;
     const int order = compare_uuids(&x->topic, &y->topic);
 
     return order ? order : (x->index > y->index) - (x->index < y->index);
@@ -29,17 +29,17 @@ static int compare_entries(const void *a, const void *b)
 
 struct draft_entry *draft_find(const struct draft *d, struct uuid topic, int32_t index)
 {
-    const struct draft_entry key = {.series.saved = {.topic = topic, .index = index}};
+    const struct draft_entry key = {.chain.saved = {.topic = topic, .index = index}};
 
     if (d->entries.n == 0)
         return NULL;
     return bsearch(&key, d->entries.v, (size_t)d->entries.n, sizeof(key), compare_entries);
 }
 
-void draft_drop_renewal(struct draft *d, struct draft_entry *e)
+void draft_drop_renewal(struct draft *d, struct draft_entry *entry)
 {
-    heap_free(d->heap, e->renewal);
-    e->renewal = NULL;
+    heap_free(d->heap, entry->renewal);
+    entry->renewal = NULL;
 }
 
 /* Removes the entries of the partitions that were deleted, or whose topic a restore is filling. */
@@ -47,14 +47,14 @@ static void drop_deleted_entries(struct draft *d, const struct published *p)
 {
     int n = 0;
 
-    each (e, d->entries) {
-        const struct image_topic *t = image_topic_by_id(p->image, e->series.saved.topic);
-        const bool exists = t && image_partition(t, e->series.saved.index);
+    each (entry, d->entries) {
+        const struct image_topic *t = image_topic_by_id(p->image, entry->chain.saved.topic);
+        const bool exists = t && image_partition(t, entry->chain.saved.index);
 
         if (exists && !topic_is_being_restored(p->config, p->image, t->name))
-            d->entries.v[n++] = *e;
+            d->entries.v[n++] = *entry;
         else
-            draft_drop_renewal(d, e);
+            draft_drop_renewal(d, entry);
     }
     d->entries.n = n;
 }
@@ -73,18 +73,18 @@ static void follow_topic(struct draft *d, int n_sorted, const struct published *
     const enum lifetime lifetime = lifetime_of(&settings, topic_is_tiered(p->image, t->name));
     for (struct image_partitions it = image_partitions_from(t, 0); (ip = image_partitions_next(&it));) {
         const struct draft sorted = {.entries = {.v = d->entries.v, .n = n_sorted}};
-        struct draft_entry *e = draft_find(&sorted, t->id, partition_index(ip));
+        struct draft_entry *entry = draft_find(&sorted, t->id, partition_index(ip));
 
-        if (!e) {
-            e = vector_add(d->heap, &d->entries);
-            e->series = (struct series){.saved = {.topic = t->id, .index = partition_index(ip)}};
+        if (!entry) {
+            entry = vector_add(d->heap, &d->entries);
+            entry->chain = (struct chain){.saved = {.topic = t->id, .index = partition_index(ip)}};
         }
-        e->leader = ip->leader;
-        e->leader_epoch = ip->leader_epoch;
-        e->step = step;
-        e->lifetime = lifetime;
-        e->keeps_records = keeps_records;
-        e->lost_tier_end = 0;
+        entry->leader = ip->leader;
+        entry->leader_epoch = ip->leader_epoch;
+        entry->step = step;
+        entry->lifetime = lifetime;
+        entry->keeps_records = keeps_records;
+        entry->lost_tier_end = 0;
     }
 }
 
@@ -100,36 +100,36 @@ void draft_follow_image(struct draft *d, const struct published *p)
     if (d->entries.n > n_sorted)
         qsort(d->entries.v, (size_t)d->entries.n, sizeof(*d->entries.v), compare_entries);
     each (lost_tier, d->lost_tiers) {
-        struct draft_entry *e = draft_find(d, lost_tier->topic, lost_tier->index);
+        struct draft_entry *entry = draft_find(d, lost_tier->topic, lost_tier->index);
 
-        if (e)
-            e->lost_tier_end = lost_tier->end;
+        if (entry)
+            entry->lost_tier_end = lost_tier->end;
     }
 }
 
-bool draft_entry_lacks_tiered_records(const struct draft_entry *e, const struct image *image)
+bool draft_entry_lacks_tiered_records(const struct draft_entry *entry, const struct image *image)
 {
-    if (e->lost_tier_end == 0)
+    if (entry->lost_tier_end == 0)
         return false;
 
     /* The loss is over once retention or DeleteRecords has raised the start beyond the lost records. */
-    const struct image_tier *tier = image_tier(image, e->series.saved.topic, e->series.saved.index);
-    return tier && tier->start < min(e->lost_tier_end, tier->end);
+    const struct image_tier *tier = image_tier(image, entry->chain.saved.topic, entry->chain.saved.index);
+    return tier && tier->start < min(entry->lost_tier_end, tier->end);
 }
 
 /* Returns true if the bucket has all of the partition's records up to the offsets of the cut. */
-static bool has_records_of_cut(const struct draft_entry *e)
+static bool has_records_of_cut(const struct draft_entry *entry)
 {
-    return e->keeps_records && !e->has_failed && series_is_complete(&e->series);
+    return entry->keeps_records && !entry->has_failed && chain_is_complete(&entry->chain);
 }
 
-bool draft_entry_is_stale(const struct draft_entry *e, const struct image *image)
+bool draft_entry_is_stale(const struct draft_entry *entry, const struct image *image)
 {
-    if (e->step == CUT_HOLD) /* no point includes the partitions of __transaction_state */
+    if (entry->step == CUT_HOLD) /* no point includes the partitions of __transaction_state */
         return false;
-    if (e->keeps_records && !has_records_of_cut(e))
+    if (entry->keeps_records && !has_records_of_cut(entry))
         return true;
-    return draft_entry_lacks_tiered_records(e, image);
+    return draft_entry_lacks_tiered_records(entry, image);
 }
 
 /* ---- damage ---- */
@@ -147,13 +147,13 @@ static int give_up_damaged(struct draft *d, const struct backup_damage *damage)
     d->pages.n = n_intact_pages;
 
     int n_given_up = 0;
-    each (e, d->entries) {
+    each (entry, d->entries) {
         /* A lost page may have listed runs of a renewal. No audit would tell, because no point names the
          * renewals. */
         if (has_lost_pages)
-            draft_drop_renewal(d, e);
-        if (series_has_runs(&e->series) && damage_has_series(damage, e->series.saved.series)) {
-            series_begin_base(&e->series, &d->source);
+            draft_drop_renewal(d, entry);
+        if (chain_has_runs(&entry->chain) && damage_has_chain(damage, entry->chain.saved.chain)) {
+            chain_begin_base(&entry->chain, &d->source);
             n_given_up++;
         }
     }
@@ -244,7 +244,7 @@ static void continue_base(struct draft *d, const struct restore_point *base)
         return;
     d->base = base->id;
     each (partition, base->partitions)
-        vector_add(d->heap, &d->entries)->series = series_from_point(partition, d->last_complete.stamp.ms);
+        vector_add(d->heap, &d->entries)->chain = chain_from_point(partition, d->last_complete.stamp.ms);
     each_value (page, base->pages)
         *vector_add(d->heap, &d->pages) = page;
 }
@@ -432,27 +432,27 @@ static enum err write_snapshot(struct draft *d, struct bucket_call *c, const str
     return err;
 }
 
-/* Returns the partition as the publication stores it. The catalog in s->saved dates from the last time that
- * the leader has reported the partition's offsets, and the sweep may have removed that catalog since. So a
- * partition that lacks the records of this cut gets the image's catalog, and a partition in a draft gets no
+/* Returns the partition as the publication stores it. The catalog in chain->saved dates from the last time
+ * that the leader has reported the partition's offsets, and the sweep may have removed that catalog since. So
+ * a partition that lacks the records of this cut gets the image's catalog, and a partition in a draft gets no
  * catalog. */
-static struct point_partition save_entry(const struct draft_entry *e, const struct publication *p)
+static struct point_partition save_entry(const struct draft_entry *entry, const struct publication *p)
 {
     const struct image *image = p->metadata->image;
-    const struct series *s = &e->series;
-    struct point_partition saved = s->saved;
+    const struct chain *chain = &entry->chain;
+    struct point_partition saved = chain->saved;
 
     if (p->kind == OBJECT_DRAFT)
-        saved = series_join_tier(s, NULL);
-    else if (!has_records_of_cut(e))
-        saved = series_join_tier(s, image_tier(image, saved.topic, saved.index));
+        saved = chain_join_tier(chain, NULL);
+    else if (!has_records_of_cut(entry))
+        saved = chain_join_tier(chain, image_tier(image, saved.topic, saved.index));
     if (saved.runs_from == saved.end) { /* A partition without runs has no chain. */
-        saved.series = 0;
+        saved.chain = 0;
         saved.base_ms = 0;
         saved.bytes = 0;
         saved.n_runs = 0;
     }
-    saved.is_stale = p->kind == OBJECT_POINT && draft_entry_is_stale(e, image);
+    saved.is_stale = p->kind == OBJECT_POINT && draft_entry_is_stale(entry, image);
     ASSERT(!saved.is_stale || p->partial_why[0]);
     return saved;
 }

@@ -1,5 +1,5 @@
-/* The next restore point, as far as it is uploaded. This "draft" has a series of uploaded runs for each
- * partition (series.h), and the pages, which are the objects that list those runs.
+/* The next restore point, as far as it is uploaded. This "draft" has a chain of uploaded runs for each
+ * partition (chain.h), and the pages, which are the objects that list those runs.
  *
  * After a successful cut (cut.h), the draft is published as a restore point. Without a cut, it is published
  * as an object of the kind OBJECT_DRAFT. Such an object can't be restored, but it keeps the sweeper from
@@ -9,38 +9,38 @@
  * Memory: an entry for each partition, the runs since the last publication, and a few pages at a time
  *         (pages.h).
  * Always:
- * 1. `pages` and `new_runs` together have all runs of all series.
+ * 1. `pages` and `new_runs` together have all runs of all chains.
  * 2. Every object that the draft refers to is also referred to by `base`, or was written after draft_open().
- * 3. The draft continues no series, page or snapshot that an audit has found damaged before draft_open(). */
+ * 3. The draft continues no chain, page or snapshot that an audit has found damaged before draft_open(). */
 #pragma once
 #include "broker/node/bucket_health.h"
+#include "broker/services/backup/chain.h"
 #include "broker/services/backup/cut.h"
-#include "broker/services/backup/series.h"
 #include "bucket/sweep/damage.h"
 
 struct draft_entry {
-    struct series series;
-    /* A new upload of the whole partition, which will replace `series` once it has caught up. NULL if there
+    struct chain chain;
+    /* A new upload of the whole partition, which will replace `chain` once it has caught up. NULL if there
      * is none. */
-    struct series *renewal;
+    struct chain *renewal;
     /* Some of the partition's tiered records below this offset are missing or damaged in the bucket. 0 if
      * none are. */
     int64_t lost_tier_end;
     /* The fields from here to `keeps_records` are copied from the cluster's metadata. */
     int32_t leader, leader_epoch;
     uint8_t step;       /* the enum cut_step in which the leader reports this partition's offsets */
-    uint8_t lifetime;   /* how long the topic keeps its records, as an enum lifetime (series.h) */
+    uint8_t lifetime;   /* how long the topic keeps its records, as an enum lifetime (chain.h) */
     bool keeps_records; /* the topic's setting backup.enable */
     /* The partition's progress in the current attempt to write a restore point (attempt.c). */
     bool may_copy; /* the leader has reported the partition's offsets, and nothing has failed since */
-    /* The restore point needs this partition, and series.goal has the offsets chosen for that point. */
+    /* The restore point needs this partition, and chain.goal has the offsets chosen for that point. */
     bool is_cut;
     bool has_failed; /* the partition has failed in this attempt, so the point can't be complete */
 };
 
 struct draft {
     struct heap *heap;
-    struct series_source source;
+    struct chain_source source;
     /* How many calls of draft_publish() in a row have failed because a page (an object that lists uploaded
      * batches) was missing or damaged. After a few such failures, draft_open() searches for all such
      * pages. */
@@ -95,11 +95,11 @@ struct complete_point draft_complete_point(const struct draft *d, const struct i
 void draft_follow_image(struct draft *d, const struct published *p);
 /* Returns the partition's entry, or NULL if the draft has none. */
 struct draft_entry *draft_find(const struct draft *d, struct uuid topic, int32_t index);
-void draft_drop_renewal(struct draft *d, struct draft_entry *e);
-bool draft_entry_lacks_tiered_records(const struct draft_entry *e, const struct image *image);
+void draft_drop_renewal(struct draft *d, struct draft_entry *entry);
+bool draft_entry_lacks_tiered_records(const struct draft_entry *entry, const struct image *image);
 /* True if a restore point with the metadata `image` would lack some of the partition's records, and so would
  * have to be partial. */
-bool draft_entry_is_stale(const struct draft_entry *e, const struct image *image);
+bool draft_entry_is_stale(const struct draft_entry *entry, const struct image *image);
 
 struct publication {
     enum object_kind kind;   /* OBJECT_POINT or OBJECT_DRAFT */

@@ -14,18 +14,18 @@ struct page_writer {
     struct draft *draft;
     struct bucket_call *call;
     struct object_stamp stamp;
-    struct map series; /* all chains and renewals that have runs, by their ids */
+    struct map chains; /* all chains and renewals that have runs, by their ids */
 };
 
-static void add_series(struct page_writer *w, struct series *s)
+static void add_chain(struct page_writer *w, struct chain *chain)
 {
-    if (s && series_has_runs(s))
-        map_put(&w->series, slice_of(&s->saved.series, sizeof(s->saved.series)), s);
+    if (chain && chain_has_runs(chain))
+        map_put(&w->chains, slice_of(&chain->saved.chain, sizeof(chain->saved.chain)), chain);
 }
 
-static struct series *find_series(const struct page_writer *w, const struct run *run)
+static struct chain *find_chain(const struct page_writer *w, const struct run *run)
 {
-    return map_get(&w->series, slice_of(&run->series, sizeof(run->series)));
+    return map_get(&w->chains, slice_of(&run->chain, sizeof(run->chain)));
 }
 
 /* Appends the runs that some chain still needs to `to`. The dead runs are subtracted from their chains'
@@ -33,9 +33,9 @@ static struct series *find_series(const struct page_writer *w, const struct run 
 static void add_live_runs(struct page_writer *w, const struct runs *from, struct runs *to)
 {
     each (run, *from) {
-        struct series *s = find_series(w, run);
+        struct chain *chain = find_chain(w, run);
 
-        if (s && !series_drop_run(s, run))
+        if (chain && !chain_drop_run(chain, run))
             *vector_add(w->draft->heap, to) = *run;
     }
 }
@@ -109,9 +109,9 @@ static bool is_worth_cleaning(const struct page_writer *w, const struct run_page
     int n_dead = 0;
 
     each (run, *runs) {
-        const struct series *s = find_series(w, run);
+        const struct chain *chain = find_chain(w, run);
 
-        n_dead += !s || !series_needs_run(s, run);
+        n_dead += !chain || !chain_needs_run(chain, run);
     }
     const bool is_old =
         llabs(w->stamp.ms - page->ref.id.stamp.ms) > DEAD_RUN_MS; /* the clock may have jumped back */
@@ -186,7 +186,7 @@ static enum err split_scope(struct page_writer *w, struct page_scope scope)
         runs.n = 0;
         err = take_page(w, at, &runs);
         each (run, runs) {
-            const uint8_t first_byte = find_series(w, run)->saved.topic.b[0];
+            const uint8_t first_byte = find_chain(w, run)->saved.topic.b[0];
             struct runs *part = &parts[page_scope_of(first_byte, bits).prefix % SUBSCOPES];
 
             *vector_add(d->heap, part) = *run;
@@ -213,10 +213,10 @@ enum err draft_write_pages(struct draft *d, struct bucket_call *c, struct object
     struct page_scope scope;
     struct runs live = {0};
 
-    map_init(&w.series, d->heap, d->source.last_id);
+    map_init(&w.chains, d->heap, d->source.last_id);
     each (entry, d->entries) {
-        add_series(&w, &entry->series);
-        add_series(&w, entry->renewal);
+        add_chain(&w, &entry->chain);
+        add_chain(&w, entry->renewal);
     }
     add_live_runs(&w, &d->new_runs, &live);
     vector_drop(d->heap, &d->new_runs);
@@ -227,6 +227,6 @@ enum err draft_write_pages(struct draft *d, struct bucket_call *c, struct object
         err = clean_first_page(&w);
     for (int i = 0; !err && i < n_to_split && find_full_scope(d, &scope); i++)
         err = split_scope(&w, scope);
-    map_drop(&w.series);
+    map_drop(&w.chains);
     return err;
 }

@@ -52,8 +52,8 @@ static void on_step_done(struct msg *call);
 static void announce_lost_tiers(struct sweeper *s);
 static void notify_broker_after(struct sweeper *s, int32_t last, const struct BackupCutRequest *in);
 static void on_broker_notified(struct node_call *call);
-static void report_round(struct sweeper *s);
-static void end_round(struct sweeper *s);
+static void report_cycle(struct sweeper *s);
+static void end_cycle(struct sweeper *s);
 
 /* ---- a cycle, in the order of its steps ---- */
 
@@ -107,7 +107,7 @@ static void on_fresh_image(struct msg *call)
     if (s->fresh.err || atomic_load(&s->canceled)) {
         s->err = bucket_fail(&s->call, E_TIMEOUT,
                              "no controller has confirmed that this broker's metadata is current");
-        end_round(s);
+        end_cycle(s);
     } else if (image_may_be_stale(s)) {
         s->doubt = DOUBT_WAITS;
         wake_after(s, DOUBT_MS);
@@ -141,14 +141,14 @@ static void on_step_done(struct msg *call)
         if (is_backup_off && s->sweep.damage.tiers.n > 0)
             announce_lost_tiers(s);
         else
-            end_round(s);
+            end_cycle(s);
         return;
     }
 
     /* During a hold, only the result of an audit needs a conclusion. */
     const bool has_nothing_to_conclude = s->sweep.hold[0] && !s->sweep.is_audited;
     if (s->err || has_nothing_to_conclude || atomic_load(&s->canceled)) {
-        end_round(s);
+        end_cycle(s);
         return;
     }
     /* The operator learns of damage at once, and not only when the cycle ends. */
@@ -173,7 +173,7 @@ static void announce_lost_tiers(struct sweeper *s)
         in->lost_tiers.v[i] =
             (struct BackupCutRequest_LostTier){damage->tiers.v[i].topic, damage->tiers.v[i].index};
     if (!atomic_load(&s->canceled))
-        report_round(s);
+        report_cycle(s);
     notify_broker_after(s, -1, in);
 }
 
@@ -192,7 +192,7 @@ static void notify_broker_after(struct sweeper *s, int32_t last, const struct Ba
     while (b && !is_next_to_notify(b, last))
         b = image_brokers_next(&brokers);
     if (!b || atomic_load(&s->canceled)) {
-        end_round(s);
+        end_cycle(s);
         return;
     }
     s->notice = (struct node_call){.to = to_node(b->reg.id),
@@ -214,7 +214,7 @@ static void on_broker_notified(struct node_call *call)
 /* Shows the cycle's hold and error to the operator, or withdraws them. A sweep's error stays visible through
  * the cycles between two sweeps, which succeed without testing anything. Reported damage needn't be kept like
  * that, because every cycle reports it anew. */
-static void report_round(struct sweeper *s)
+static void report_cycle(struct sweeper *s)
 {
     struct node *node = s->serving->node;
     const bool is_held = s->sweep.hold[0];
@@ -228,14 +228,14 @@ static void report_round(struct sweeper *s)
 }
 
 /* Reports the cycle, and sets the timer for the next one. */
-static void end_round(struct sweeper *s)
+static void end_cycle(struct sweeper *s)
 {
     const bool is_cheap_failure = s->err && !s->sweep.is_due && !s->sweep.has_reported_damage;
     const bool hurries = s->sweep.hold[0] || is_cheap_failure;
     const int64_t between_sweeps_ms = s->sweep.settings.grace_ms / SWEEPS_PER_GRACE + 1;
 
     if (!atomic_load(&s->canceled) && s->err != E_CANCELED)
-        report_round(s);
+        report_cycle(s);
     sweep_drop(&s->sweep);
     s->step = IDLE;
     s->doubt = NO_DOUBT;
@@ -256,7 +256,7 @@ static void resign(struct sweeper *s)
     atomic_store(&s->canceled, true);
     timer_stop(&s->timer);
     if (s->doubt == DOUBT_WAITS)
-        end_round(s);
+        end_cycle(s);
 }
 
 /* Cancels the running cycle if a change of a setting may save objects that the cycle is about to remove. A

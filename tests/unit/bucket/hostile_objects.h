@@ -130,7 +130,7 @@ static inline bool use_damage(struct slice fields)
     struct backup_damage damage;
 
     ASSERT(!sealed_write(&w.call, "sweep/damage", 0, fields) && !damage_read(&w.call, 0, &w.arena, &damage));
-    (void)damage_has_series(&damage, 9);
+    (void)damage_has_chain(&damage, 9);
     return damage.why.len > 0;
 }
 

@@ -110,7 +110,7 @@ static inline struct slice sample_batch(int64_t offset, size_t len)
     return bytes_slice(&w.bytes);
 }
 
-/* A pack with one run of series 9. */
+/* A pack with one run of chain 9. */
 static inline struct run sample_run(int64_t first, int64_t end, size_t record_len)
 {
     struct pack_writer *pack = pack_writer_new(w.call.heap);
@@ -149,7 +149,7 @@ static inline struct sample sample_objects(void)
     ASSERT(!tier_catalog_write(&w.call, stamp(), &w.arena, &s.catalog, &s.catalog_ref));
     ASSERT(!page_write(&w.call, stamp(), &s.runs[2], 1, vector_add(&w.arena, &s.point.pages)));
     *vector_add(&w.arena, &s.point.partitions) = (struct point_partition){
-        .topic = TOPIC_ID, .runs_from = 4, .end = 6, .catalog = s.catalog_ref, .series = 9};
+        .topic = TOPIC_ID, .runs_from = 4, .end = 6, .catalog = s.catalog_ref, .chain = 9};
     image_seal(empty);
     ASSERT(!bucket_snapshot_write(&w.call, stamp(), empty, &w.arena, &s.point.snapshot));
     image_unref(empty, &w.free_list);

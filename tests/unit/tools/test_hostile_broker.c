@@ -319,7 +319,7 @@ static void write_point(struct command_run *r)
     image_seal(image);
     pack_begin_run(pack, id, 0, 9, 0);
     pack_end_run(pack, 5);
-    *vector_add(c.heap, &point.partitions) = (struct point_partition){.topic = id, .end = 5, .series = 9};
+    *vector_add(c.heap, &point.partitions) = (struct point_partition){.topic = id, .end = 5, .chain = 9};
     CHECK_OK(pack_upload(&c, pack, point.id.stamp, &r->tool.arena, &runs));
     CHECK_OK(page_write(&c, point.id.stamp, runs.v, 1, vector_add(c.heap, &point.pages)));
     CHECK_OK(bucket_snapshot_write(&c, point.id.stamp, image, &r->tool.arena, &point.snapshot));

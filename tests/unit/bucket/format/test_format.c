@@ -91,7 +91,7 @@ BUCKET_TEST(bucket_format, writes_golden_bytes_of_version_2)
     enum { SUMMARY_END = OBJECT_HEADER_BYTES + 35 };
     struct object_ref parts[] = {fixed_ref(OBJECT_SNAPSHOT), fixed_ref(OBJECT_SNAPSHOT)};
     struct run_page page = {fixed_ref(OBJECT_PAGE), 0, 2, 0x31, 0x32, 1, {4, 3}};
-    struct point_partition partition = {TOPIC_ID, 6, 1, 1, 5, .series = 0x41, 0x42, 0x43, 0x44, 0x45, true};
+    struct point_partition partition = {TOPIC_ID, 6, 1, 1, 5, .chain = 0x41, 0x42, 0x43, 0x44, 0x45, true};
     const struct object_id id = fixed_ref(OBJECT_POINT).id, receipt = point_receipt(&id);
     const struct restore_point point = {id,
                                         id,

@@ -338,7 +338,7 @@ BUCKET_TEST(bucket_sweep, remembers_a_fork_without_a_point)
     CHECK(exists(old.point.id) && exists(old.runs[2].index.id));
 }
 
-/* An archived pack can't be restored, although it is listed. The writer learns which series has lost it, until no point needs it. */
+/* An archived pack can't be restored, although it is listed. The writer learns which chain has lost it, until no point needs it. */
 BUCKET_TEST(bucket_sweep, takes_an_archived_pack_for_lost)
 {
     const struct sample s = sample_objects();
@@ -348,7 +348,7 @@ BUCKET_TEST(bucket_sweep, takes_an_archived_pack_for_lost)
     CHECK_OK(point_write(&w.call, &s.point, INT64_MAX));
     s3_server_archive(w.server, key_of(&s.runs[2].index.id), true);
     CHECK(sweep_times(1) == E_NOENT && !damage_read(&w.call, stamp().cluster, &w.arena, &damage));
-    CHECK(damage.point == 1 && damage_has_series(&damage, 9));
+    CHECK(damage.point == 1 && damage_has_chain(&damage, 9));
     write_point_after(&fresh.point, s.point.id, 1);
     CHECK(!run_round(&watch) && !damage_read(&w.call, stamp().cluster, &w.arena, &damage) && !damage.why.len);
 }
@@ -402,7 +402,7 @@ BUCKET_TEST(bucket_sweep, audits_the_reported_point_without_its_receipt)
     s3_server_remove(w.server, key_of(&lost.runs[2].index.id));
     struct sweep s = new_round(&watch);
     s.find_reported_point = report_point_1;
-    CHECK(!sweep_survey(&s, w.image) && damage_has_series(&s.damage, 9));
+    CHECK(!sweep_survey(&s, w.image) && damage_has_chain(&s.damage, 9));
     sweep_drop(&s);
 }
 

@@ -96,7 +96,7 @@ static void *serve_copy(const struct BackupCopyRequest *in, struct arena *a)
             x.last_ranges[i] = *r;
         out->results.v[i].last_digest = x.digest;
         out->results.v[i].error_code =
-            err_wire(r->last_digest >= 0 && r->last_digest != x.digest ? E_SERIES_BROKEN : x.copy_err);
+            err_wire(r->last_digest >= 0 && r->last_digest != x.digest ? E_CHAIN_BROKEN : x.copy_err);
         if (!image_topic_by_id(w.image, r->topic_id))
             out->results.v[i].error_code = err_wire(E_UNKNOWN_TOPIC_OR_PARTITION);
         if (out->results.v[i].error_code || n == 0)
@@ -380,7 +380,7 @@ BUCKET_TEST(backup_attempt, keeps_the_progress_of_a_base)
     end_owner();
 }
 
-/* A new leader continues a series only if it has its last batch, even if the offsets haven't changed. */
+/* A new leader continues a chain only if it has its last batch, even if the offsets haven't changed. */
 BUCKET_TEST(backup_attempt, takes_a_new_base_after_a_loss)
 {
     add_topic("t", 1, 10);

@@ -13,12 +13,12 @@ static void play_points(void)
     struct runs *runs;
 
     for (int i = 0; i < TOPICS; i++)
-        vector_add(d.heap, &d.entries)->series.saved = *vector_add(&w.arena, &point.partitions) =
-            (struct point_partition){.topic = {{i / 16, i % 16}}, .end = POINTS, .series = i + 1};
+        vector_add(d.heap, &d.entries)->chain.saved = *vector_add(&w.arena, &point.partitions) =
+            (struct point_partition){.topic = {{i / 16, i % 16}}, .end = POINTS, .chain = i + 1};
     for (int offset = 0; offset < POINTS; offset++) {
         for (int i = 0; i < TOPICS; i++)
             *vector_add(d.heap, &d.new_runs) =
-                (struct run){offset, offset + 1, .series = i + 1, .index = index};
+                (struct run){offset, offset + 1, .chain = i + 1, .index = index};
         if (offset % 10 == 9)
             CHECK_OK(draft_write_pages(&d, &w.call, stamp()));
     }

@@ -1,4 +1,4 @@
-#include "broker/services/backup/series.h"
+#include "broker/services/backup/chain.h"
 
 enum {
     /* A chain is "scattered" if it has more than SCATTERED_RUNS runs, whose average size is below
@@ -16,70 +16,71 @@ enum {
 };
 #define CREDIT_MAX (INT64_C(16) << 30) /* limits the burst of renewals after a long time without any */
 
-struct series series_from_point(const struct point_partition *saved, int64_t last_complete_point_ms)
+struct chain chain_from_point(const struct point_partition *saved, int64_t last_complete_point_ms)
 {
     /* A point doesn't store has_caught_up. But a base that began before the last complete point has reached
      * that point's offsets. */
-    return (struct series){.saved = *saved,
-                           .goal = {.start = saved->start, .runs_from = saved->runs_from},
-                           .proven_epoch = -1,
-                           .rewrites = -1,
-                           .has_caught_up = saved->base_ms <= last_complete_point_ms};
+    return (struct chain){.saved = *saved,
+                          .goal = {.start = saved->start, .runs_from = saved->runs_from},
+                          .proven_epoch = -1,
+                          .rewrites = -1,
+                          .has_caught_up = saved->base_ms <= last_complete_point_ms};
 }
 
-bool series_has_runs(const struct series *s)
+bool chain_has_runs(const struct chain *chain)
 {
-    return s->saved.runs_from < s->saved.end;
+    return chain->saved.runs_from < chain->saved.end;
 }
 
-bool series_is_proven(const struct series *s)
+bool chain_is_proven(const struct chain *chain)
 {
-    return s->proven_epoch == s->goal.log.leader_epoch;
+    return chain->proven_epoch == chain->goal.log.leader_epoch;
 }
 
-bool series_is_complete(const struct series *s)
+bool chain_is_complete(const struct chain *chain)
 {
-    return series_is_proven(s) && s->saved.end == s->goal.log.end;
+    return chain_is_proven(chain) && chain->saved.end == chain->goal.log.end;
 }
 
-int64_t series_backlog_bytes(const struct series *s)
+int64_t chain_backlog_bytes(const struct chain *chain)
 {
-    const struct log_status *log = &s->goal.log;
+    const struct log_status *log = &chain->goal.log;
 
-    if (s->saved.end >= log->end)
+    if (chain->saved.end >= log->end)
         return 0;
-    if (s->saved.end <= log->start)
+    if (chain->saved.end <= log->start)
         return log->bytes;
     /* The estimate assumes that the log's bytes are evenly spread over its offsets. */
-    return (int64_t)((__int128)log->bytes * (log->end - s->saved.end) / (log->end - log->start));
+    return (int64_t)((__int128)log->bytes * (log->end - chain->saved.end) / (log->end - log->start));
 }
 
-void series_begin_base(struct series *s, struct series_source *source)
+void chain_begin_base(struct chain *chain, struct chain_source *source)
 {
-    struct point_partition *p = &s->saved;
+    struct point_partition *p = &chain->saved;
 
-    p->start = s->goal.start;
-    p->runs_from = s->goal.runs_from;
+    p->start = chain->goal.start;
+    p->runs_from = chain->goal.runs_from;
     p->end = p->runs_from;
-    p->series = ++source->last_id;
+    p->chain = ++source->last_id;
     p->base_ms = source->now_ms;
     p->bytes = 0;
     p->n_runs = 0;
     p->last_digest = 0;
-    s->proven_epoch = s->goal.log.leader_epoch; /* an empty chain has no last batch to prove */
-    s->rewrites = -1;
-    s->has_caught_up = false;
+    chain->proven_epoch = chain->goal.log.leader_epoch; /* an empty chain has no last batch to prove */
+    chain->rewrites = -1;
+    chain->has_caught_up = false;
 }
 
 /* Returns true if the leader's log no longer has the records that the chain has uploaded. Either the log has
  * become shorter than the chain, or a repair has changed its records. The counts of repairs can be compared
  * only within one leader epoch. */
-static bool has_log_lost_records(const struct series *s, const struct log_status *log)
+static bool has_log_lost_records(const struct chain *chain, const struct log_status *log)
 {
-    const bool is_amended = s->proven_epoch == log->leader_epoch && s->goal.log.amendments != log->amendments;
-    const bool is_shorter = log->end < s->saved.end;
+    const bool is_amended =
+        chain->proven_epoch == log->leader_epoch && chain->goal.log.amendments != log->amendments;
+    const bool is_shorter = log->end < chain->saved.end;
 
-    if (!series_has_runs(s))
+    if (!chain_has_runs(chain))
         return false;
     return is_shorter || is_amended;
 }
@@ -87,25 +88,25 @@ static bool has_log_lost_records(const struct series *s, const struct log_status
 /* Returns true if the chain's runs can serve for the goal. They can't if they end before the first offset
  * that the goal needs from runs. Nor can they if there would be a gap between the tiered records and the
  * first run. */
-static bool runs_serve_goal(const struct series *s, const struct series_goal *goal)
+static bool runs_serve_goal(const struct chain *chain, const struct chain_goal *goal)
 {
-    const struct point_partition *p = &s->saved;
+    const struct point_partition *p = &chain->saved;
     const bool is_tiered = p->start < p->runs_from || goal->start < goal->runs_from;
     const bool leaves_gap = is_tiered && goal->runs_from < p->runs_from;
 
-    return series_has_runs(s) && p->end > goal->runs_from && !leaves_gap;
+    return chain_has_runs(chain) && p->end > goal->runs_from && !leaves_gap;
 }
 
-bool series_set_goal(struct series *s, const struct series_goal *goal, struct series_source *source)
+bool chain_set_goal(struct chain *chain, const struct chain_goal *goal, struct chain_source *source)
 {
-    struct point_partition *p = &s->saved;
-    const bool is_lost = has_log_lost_records(s, &goal->log);
+    struct point_partition *p = &chain->saved;
+    const bool is_lost = has_log_lost_records(chain, &goal->log);
 
-    s->goal = *goal;
-    if (!series_is_proven(s))
-        s->rewrites = -1; /* a new leader has its own count */
-    if (is_lost || !runs_serve_goal(s, goal)) {
-        series_begin_base(s, source);
+    chain->goal = *goal;
+    if (!chain_is_proven(chain))
+        chain->rewrites = -1; /* a new leader has its own count */
+    if (is_lost || !runs_serve_goal(chain, goal)) {
+        chain_begin_base(chain, source);
     } else if (goal->runs_from >= p->runs_from) {
         /* The chain's start never falls, though a new leader may still have records that the old leader had
          * deleted. */
@@ -115,15 +116,15 @@ bool series_set_goal(struct series *s, const struct series_goal *goal, struct se
     return !is_lost;
 }
 
-bool series_add_run(struct series *s, const struct run *run)
+bool chain_add_run(struct chain *chain, const struct run *run)
 {
-    struct point_partition *p = &s->saved;
+    struct point_partition *p = &chain->saved;
     /* The first run may begin before the chain does, because the start of a base may lie inside a batch. */
-    const bool continues_chain = series_has_runs(s) ? run->first == p->end : run->first <= p->end;
+    const bool continues_chain = chain_has_runs(chain) ? run->first == p->end : run->first <= p->end;
 
-    if (run->series != p->series || !continues_chain)
+    if (run->chain != p->chain || !continues_chain)
         return false;
-    if (run->end <= p->end || run->end > s->goal.log.end)
+    if (run->end <= p->end || run->end > chain->goal.log.end)
         return false;
     p->end = run->end;
     /* The counts come from a point in the bucket, so they may be so large that they would overflow. */
@@ -131,20 +132,20 @@ bool series_add_run(struct series *s, const struct run *run)
         p->bytes += run->bytes;
     if (p->n_runs < INT32_MAX)
         p->n_runs++;
-    s->has_caught_up |= p->end == s->goal.log.end;
+    chain->has_caught_up |= p->end == chain->goal.log.end;
     return true;
 }
 
-bool series_needs_run(const struct series *s, const struct run *run)
+bool chain_needs_run(const struct chain *chain, const struct run *run)
 {
-    return run->end > s->saved.runs_from;
+    return run->end > chain->saved.runs_from;
 }
 
-bool series_drop_run(struct series *s, const struct run *run)
+bool chain_drop_run(struct chain *chain, const struct run *run)
 {
-    struct point_partition *p = &s->saved;
+    struct point_partition *p = &chain->saved;
 
-    if (series_needs_run(s, run))
+    if (chain_needs_run(chain, run))
         return false;
     p->bytes = p->bytes > run->bytes ? p->bytes - run->bytes : 0;
     if (p->n_runs > 0)
@@ -154,27 +155,28 @@ bool series_drop_run(struct series *s, const struct run *run)
 
 /* Returns true if a point can have the tiered records `tier` in front of the chain's runs, without a gap.
  * Sets *catalog in that case. */
-static bool can_join_tier(const struct series *s, const struct image_tier *tier, struct object_ref *catalog)
+static bool can_join_tier(const struct chain *chain, const struct image_tier *tier,
+                          struct object_ref *catalog)
 {
     if (!tier || tier->start >= tier->end)
         return false;
-    if (series_has_runs(s) && tier->end < s->saved.runs_from)
+    if (chain_has_runs(chain) && tier->end < chain->saved.runs_from)
         return false;
     return object_ref_decode(tier->catalog, catalog) && catalog->id.kind == OBJECT_CATALOG;
 }
 
-struct point_partition series_join_tier(const struct series *s, const struct image_tier *tier)
+struct point_partition chain_join_tier(const struct chain *chain, const struct image_tier *tier)
 {
-    struct point_partition p = s->saved;
+    struct point_partition p = chain->saved;
 
-    if (!can_join_tier(s, tier, &p.catalog)) {
+    if (!can_join_tier(chain, tier, &p.catalog)) {
         p.catalog = (struct object_ref){0};
         p.start = p.runs_from;
         return p;
     }
     p.start = tier->start;
     p.runs_from = tier->end;
-    p.end = series_has_runs(s) ? max(p.end, tier->end) : tier->end;
+    p.end = chain_has_runs(chain) ? max(p.end, tier->end) : tier->end;
     return p;
 }
 
@@ -198,18 +200,18 @@ enum lifetime lifetime_of(const struct log_config *settings, bool is_tiered)
     return LIFETIME_UNLIMITED;
 }
 
-enum renewal series_renewal(const struct series *s, enum lifetime lifetime, int64_t now_ms,
-                            int64_t retention_ms)
+enum renewal chain_renewal(const struct chain *chain, enum lifetime lifetime, int64_t now_ms,
+                           int64_t retention_ms)
 {
-    const struct point_partition *p = &s->saved;
+    const struct point_partition *p = &chain->saved;
     const bool is_compacted = lifetime == LIFETIME_COMPACTED;
-    const int64_t log_bytes = s->goal.log.bytes;
+    const int64_t log_bytes = chain->goal.log.bytes;
     /* A factor between 1 and 2 that differs for each chain, so that chains that have begun together aren't
      * renewed together. */
-    const double spread = 1 + (double)(map_hash(p->series, SLICE("")) % 1024) / 1024;
+    const double spread = 1 + (double)(map_hash(p->chain, SLICE("")) % 1024) / 1024;
 
     /* An unverified log may lack records, so it must not replace a chain. */
-    if (!series_has_runs(s) || !s->goal.log.is_trusted)
+    if (!chain_has_runs(chain) || !chain->goal.log.is_trusted)
         return RENEWAL_NONE;
 
     /* The chain of a compacted log keeps the records that compaction has removed. */

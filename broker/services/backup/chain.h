@@ -1,15 +1,15 @@
 /* The rules for the backup of one partition. These functions do no I/O.
  *
- * The backup is incremental. Each upload adds a "run", a range of the log's batches. A "series" is the runs
- * that were copied from one log, one after the other without a gap. When the series can't be continued, the
- * backup uploads the partition from its start again. That is a new "base", and it begins a new series with a
+ * The backup is incremental. Each upload adds a "run", a range of the log's batches. A "chain" is the runs
+ * that were copied from one log, one after the other without a gap. When the chain can't be continued, the
+ * backup uploads the partition from its start again. That is a new "base", and it begins a new chain with a
  * new id.
  *
  * Always:
- * 1. start <= runs_from <= end (in `saved`), and the series has runs exactly if runs_from < end.
- * 2. The series grows, and goes into a restore point, only after the current leader has shown, in its current
- *    epoch, that its log has the series' last batch.
- * 3. No id is used for two series, so the runs of an old series never count for a new one. */
+ * 1. start <= runs_from <= end (in `saved`), and the chain has runs exactly if runs_from < end.
+ * 2. The chain grows, and goes into a restore point, only after the current leader has shown, in its current
+ *    epoch, that its log has the chain's last batch.
+ * 3. No id is used for two chains, so the runs of an old chain never count for a new one. */
 #pragma once
 #include "broker/data/replica/log_status.h"
 #include "bucket/format/point.h"
@@ -17,59 +17,60 @@
 #include "metadata/kinds/tiers.h"
 
 /* The offsets that a restore point must have of one partition: from `start` to log.end. */
-struct series_goal {
+struct chain_goal {
     struct log_status log;
     /* Tiered storage has the offsets from `start` up to `runs_from`. The backup uploads the offsets from
      * `runs_from` on. */
     int64_t start, runs_from;
 };
 
-struct series {
+struct chain {
     struct point_partition saved;
-    struct series_goal goal;
+    struct chain_goal goal;
     /* The leader epoch in which the leader has shown that its log still has the last uploaded batch, so that
      * the uploads can continue from there (rule 2). -1 if no leader has shown that. */
     int32_t proven_epoch;
     /* How often compaction or a repair had replaced segments of the leader's log (log_status.rewrites), at
      * the last upload in the leader epoch `proven_epoch`. -1 if that count is unknown. */
     int32_t rewrites;
-    /* The uploads have reached the end offset of a `goal` at least once since the series began. */
+    /* The uploads have reached the end offset of a `goal` at least once since the chain began. */
     bool has_caught_up;
 };
 
 /* Supplies the id and the start time whenever a partition's backup starts over, and so begins a new
- * series. */
-struct series_source {
+ * chain. */
+struct chain_source {
     uint64_t last_id;
     int64_t now_ms;
 };
 
-struct series series_from_point(const struct point_partition *saved, int64_t last_complete_point_ms);
-bool series_has_runs(const struct series *s);
-bool series_is_proven(const struct series *s);
-bool series_is_complete(const struct series *s);
-/* Estimates how many bytes of the partition still have to be uploaded to reach the end offset in s->goal. */
-int64_t series_backlog_bytes(const struct series *s);
+struct chain chain_from_point(const struct point_partition *saved, int64_t last_complete_point_ms);
+bool chain_has_runs(const struct chain *chain);
+bool chain_is_proven(const struct chain *chain);
+bool chain_is_complete(const struct chain *chain);
+/* Estimates how many bytes of the partition still have to be uploaded to reach the end offset in
+ * chain->goal. */
+int64_t chain_backlog_bytes(const struct chain *chain);
 
-/* Sets the offsets that the partition's backup (the series) must cover, and advances the backup's start
+/* Sets the offsets that the partition's backup (the chain) must cover, and advances the backup's start
  * offset to the log's start. Returns false if the log has lost or changed records that are already uploaded.
- * The series then starts over, and uploads the partition from its start. */
-bool series_set_goal(struct series *s, const struct series_goal *goal, struct series_source *source);
-void series_begin_base(struct series *s, struct series_source *source);
-/* Appends an uploaded run (a range of batches) to the partition's backup `s`. Returns false, and adds
- * nothing, if the run has another series id, doesn't continue the uploaded offsets, or goes beyond
- * s->goal. */
-bool series_add_run(struct series *s, const struct run *run);
-/* Returns false if the partition's backup `s` no longer needs the run (an uploaded range of batches), because
- * the run ends at or before s->saved.runs_from, the first offset that the backup needs. */
-bool series_needs_run(const struct series *s, const struct run *run);
-/* If the partition's backup `s` no longer needs the run (an uploaded range of batches), subtracts the run
+ * The chain then starts over, and uploads the partition from its start. */
+bool chain_set_goal(struct chain *chain, const struct chain_goal *goal, struct chain_source *source);
+void chain_begin_base(struct chain *chain, struct chain_source *source);
+/* Appends an uploaded run (a range of batches) to the partition's backup `chain`. Returns false, and adds
+ * nothing, if the run has another chain id, doesn't continue the uploaded offsets, or goes beyond
+ * chain->goal. */
+bool chain_add_run(struct chain *chain, const struct run *run);
+/* Returns false if the partition's backup `chain` no longer needs the run (an uploaded range of batches),
+ * because the run ends at or before chain->saved.runs_from, the first offset that the backup needs. */
+bool chain_needs_run(const struct chain *chain, const struct run *run);
+/* If the partition's backup `chain` no longer needs the run (an uploaded range of batches), subtracts the run
  * from the backup's counts of bytes and runs, and returns true. Otherwise returns false. */
-bool series_drop_run(struct series *s, const struct run *run);
+bool chain_drop_run(struct chain *chain, const struct run *run);
 /* Builds the restore point's entry for a partition whose leader hasn't reported its offsets. The entry covers
- * the partition's records in tiered storage (`tier`), followed by the records that the backup `s` has already
- * uploaded. `tier` may be NULL. */
-struct point_partition series_join_tier(const struct series *s, const struct image_tier *tier);
+ * the partition's records in tiered storage (`tier`), followed by the records that the backup `chain` has
+ * already uploaded. `tier` may be NULL. */
+struct point_partition chain_join_tier(const struct chain *chain, const struct image_tier *tier);
 
 /* ---- what is uploaded again, only to save space ----
  *
@@ -95,8 +96,8 @@ enum renewal {
      * starts over, and no restore point is complete until the new upload has caught up. */
     RENEWAL_OVERDUE
 };
-enum renewal series_renewal(const struct series *s, enum lifetime lifetime, int64_t now_ms,
-                            int64_t retention_ms);
+enum renewal chain_renewal(const struct chain *chain, enum lifetime lifetime, int64_t now_ms,
+                           int64_t retention_ms);
 
 /* Returns the new budget, in bytes, for uploading partitions again only to save space (renewals). Each byte
  * of new records earns a quarter of a byte of credit, and each restore point earns 1 MiB. A renewal begins

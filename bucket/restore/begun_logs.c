@@ -58,9 +58,8 @@ static enum err read_last_batch(struct restore *r, struct restored_partition *p)
     }
 
     struct batch_view batch;
-    if (batch_view(out->records, &batch) != E_OK ||
-        !batch_crc_ok(&batch)) /* a repair or another leader will help */
-        return E_KAFKA_STORAGE_ERROR;
+    if (batch_view(out->records, &batch) != E_OK || !batch_crc_ok(&batch))
+        return E_KAFKA_STORAGE_ERROR; /* temporary, because a repair or another leader will help */
     p->found = batch;
     p->found.p = NULL; /* only the header is kept, and the bytes go with the response */
     return E_OK;

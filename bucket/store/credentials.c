@@ -11,8 +11,8 @@
 enum {
     RENEW_S = 240, /* see rule 1 in credentials.h */
     RETRY_S = 10,  /* the time between attempts while a renewal fails */
-    LOCAL_TIMEOUT_MS =
-        2000, /* short, because outside Amazon's cloud nobody responds at the addresses above */
+    /* Short, because outside Amazon's cloud nobody responds at the addresses above. */
+    LOCAL_TIMEOUT_MS = 2000,
     TEXT_MAX = 64 << 10,
 };
 

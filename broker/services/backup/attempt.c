@@ -10,8 +10,8 @@ enum {
     /* If the backlog is copied within this time, the records that have arrived meanwhile are few enough to be
      * copied within REMOVAL_HOLD_MS. */
     SHORT_CATCH_UP_MS = 2000,
-    CATCH_UPS_MAX =
-        3, /* this many attempts in a row may only copy the backlog, without a problem being reported */
+    /* This many attempts in a row may only copy the backlog, without a problem being reported. */
+    CATCH_UPS_MAX = 3,
     CUT_TIMEOUT_MS = 5000,
 };
 

@@ -9,8 +9,8 @@
 enum {
     RENEWALS_MAX = 1024,            /* that are under way at once */
     TOPICS_WITH_OWN_PACKS_MAX = 16, /* for each leader */
-    COPY_READ_MS =
-        5000, /* a leader reads for at most this long, and then responds with what it has uploaded */
+    /* A leader reads for at most this long, and then responds with what it has uploaded. */
+    COPY_READ_MS = 5000,
 };
 
 static bool is_before_cut(const struct attempt *a)

@@ -125,8 +125,7 @@ static void take_response(struct attempt *a, struct attempt_leader *leader)
             continue;
         if (entry && entry->leader == leader->call.to.node)
             take_partition(a, entry, a->step, reported);
-        else if (entry &&
-                 reported->leader_epoch > entry->leader_epoch) /* the attempt's image is out of date */
+        else if (entry && reported->leader_epoch > entry->leader_epoch)
             attempt_fail_partition(a, entry, SLICE("its leader has changed"));
         else if (!entry && a->step >= CUT_KEEP)
             *vector_add(a->node->heap, &a->early_offsets) =

@@ -47,6 +47,7 @@ static void run_next_job(struct schedule *s, struct bucket_call *c)
 {
     const int i = s->n_begun++;
 
+    ASSERT(i < s->jobs->n);
     s->bytes_held += bytes_of(s, i);
     io_condition_wake(s->has_room);
     io_unlock(s->io);
@@ -63,6 +64,7 @@ static void take_next_result(struct schedule *s)
 {
     const int i = s->n_taken;
 
+    ASSERT(i < s->n_begun && s->has_ended[i]);
     io_unlock(s->io);
     const enum err err = s->jobs->take(s->call, s->jobs->state, i);
     io_lock(s->io);

@@ -1,6 +1,7 @@
 /* Marks the needed objects, by following the references that format/object.h shows. Packs and snapshots are
  * marked without being read. */
 #include "bucket/sweep/marking.h"
+#include "base/check.h"
 #include "base/containers/map.h"
 #include "metadata/kinds/tiers.h"
 
@@ -31,6 +32,7 @@ static void mark_object(struct marking *m, const struct object_id *id)
 /* Returns false if the set already had the key. The set must have a free slot. */
 static bool key_set_add(struct key_set *s, uint64_t key)
 {
+    ASSERT(s->n < s->capacity);
     size_t at = key % s->capacity;
 
     for (; s->slots[at]; at = (at + 1) % s->capacity)

@@ -6,6 +6,7 @@
  *     partition's loop              │                └► begin_piece() ─► on_exported() ─┘                    ▲
  *     pool                          └► upload_pack() ───────────────────────────────► on_pack_uploaded() ────┘ */
 #include "broker/services/backup/copy.h"
+#include "base/check.h"
 #include "broker/data/replica/export.h"
 #include "broker/data/replica/log_status.h"
 #include "broker/request/request.h"
@@ -416,6 +417,7 @@ static void read_on(struct timer *throttle)
 
 static void start_upload(struct copy *c)
 {
+    ASSERT(c->n_uploads < COPY_PACKS_MAX && !c->is_reading);
     struct net_loop *net = c->request->net;
     struct pack_job *upload = &c->uploads[c->n_uploads++];
 

@@ -1,4 +1,5 @@
 #include "broker/services/backup/owner.h"
+#include "base/check.h"
 #include "broker/services/backup/attempt.h"
 #include "broker/services/backup/fresh_image.h"
 #include <stdio.h>
@@ -145,6 +146,7 @@ static void begin_attempt(struct timer *timer)
     const bool may_be_partial =
         o->n_incomplete >= ATTEMPTS_UNTIL_PARTIAL && now - o->last_point_ns >= interval_ns(o);
 
+    ASSERT(!o->is_busy && o->n_calls == 0);
     o->is_busy = true;
     o->attempt = (struct attempt){.node = node,
                                   .draft = &o->draft,
@@ -229,6 +231,7 @@ static void on_response(struct node_call *call)
     struct attempt *a = container_of(call, struct attempt_leader, call)->attempt;
     struct backup_owner *o = container_of(a, struct backup_owner, attempt);
 
+    ASSERT(o->n_calls > 0);
     if (--o->n_calls == 0)
         start_stage(o);
 }

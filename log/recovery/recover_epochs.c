@@ -32,6 +32,33 @@ static enum err compare_at(struct log *log, const struct epochs *saved, int64_t 
     return epochs_at(saved, v.last_offset) == v.leader_epoch ? E_OK : E_MALFORMED;
 }
 
+static enum err note_last_synced_offset(struct log *log, const struct batch_view *v, void *last)
+{
+    if (v->last_offset < log->recovered)
+        *(int64_t *)last = v->last_offset;
+    return E_OK;
+}
+
+/* Only the log's last batch shows whether the file lacks rows at its end. If the disk has lost that batch,
+ * the last batch that can still be read takes its place. */
+static enum err compare_last_batch(struct log *log, const struct epochs *saved)
+{
+    int64_t last = log->recovered - 1;
+    struct batch_view v;
+    int64_t at;
+
+    if (last < log->start)
+        return E_OK;
+    enum err err = segment_find(log_segment_at(log, last), last, &at, &v);
+
+    if (err == E_EOF || err_damaged(err)) {
+        const int64_t last_row = saved->n > 0 ? saved->v[saved->n - 1].start : log->start;
+
+        err = log_visit_headers(log, last_row, NULL, note_last_synced_offset, &last);
+    }
+    return err ? err : compare_at(log, saved, last);
+}
+
 static enum err load_synced_epochs(struct recovery *r, struct epochs *saved)
 {
     struct log *log = r->log;
@@ -43,7 +70,7 @@ static enum err load_synced_epochs(struct recovery *r, struct epochs *saved)
         if (!err)
             err = compare_at(log, saved, saved->v[i].start);
     }
-    return err ? err : compare_at(log, saved, log->recovered - 1);
+    return err ? err : compare_last_batch(log, saved);
 }
 
 struct found_epochs {

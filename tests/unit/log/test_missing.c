@@ -247,6 +247,33 @@ TEST(missing, wrong_epochs_file_is_rebuilt)
     check_and_end(r);
 }
 
+static void open_and_check_readable_epochs(struct run *r)
+{
+    world_remove_manifest(&r->w);
+    CHECK_OK(world_start(&r->w, r->io));
+    CHECK(ranges_contain(log_damage(r->w.log), r->w.base[BATCHES - 1]));
+    for (int i = 0; i < BATCHES; i++)
+        if (!ranges_contain(log_damage(r->w.log), r->w.base[i]))
+            CHECK_EQ(epochs_at(log_epochs(r->w.log), r->w.base[i]), r->w.epoch[i]);
+    end_process(r);
+}
+
+/* Without a manifest, an outdated leader-epoch-checkpoint is noticed even if the log's last batch is lost. */
+TEST(missing, outdated_epochs_file_is_rebuilt_without_the_last_batch)
+{
+    static const char *const outdated[] = {"0\n0\n", "0\n1\n0 0\n"};
+
+    for (int i = 0; i < 2; i++) {
+        struct run *r = run_filled(STOP, false);
+
+        lose(r, BATCHES - 1, ALL_FILES);
+        CHECK_OK(sim_file_put(r->sim, 1, DIR "/" EPOCHS_FILE, outdated[i], strlen(outdated[i])));
+        step(r, open_and_check_readable_epochs);
+        sim_drop(r->sim);
+        free(r);
+    }
+}
+
 static void append_three_records(struct run *r)
 {
     struct log_append a = {.origin = LOG_FROM_LEADER};

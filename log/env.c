@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "log/log_internal.h"
 
-enum { FULL_RETRY_MS = 500 };
+enum { FULL_RETRY_MS = 500 }; /* how long appends are refused without a try, once the disk was found full */
 
 struct log_env *log_env_with_seed(const struct log_env_config *config, uint64_t seed)
 {
@@ -33,10 +33,10 @@ void log_env_drop(struct log_env *env)
     ASSERT(list_empty(&env->logs) && env->files_n == 0 && env->pages_n == 0);
     ASSERT(env->segments_n == 0 && env->owners.count == 0);
     map_drop(&env->owners);
-    each (dir, env->dirs) {
-        log_removals_drop(env->heap, &(*dir)->removals);
-        heap_free(env->heap, (*dir)->path);
-        heap_free(env->heap, *dir);
+    each_value (dir, env->dirs) {
+        log_removals_drop(env->heap, &dir->removals);
+        heap_free(env->heap, dir->path);
+        heap_free(env->heap, dir);
     }
     vector_drop(env->heap, &env->dirs);
     heap_free(env->heap, env);
@@ -49,12 +49,11 @@ void log_env_set_producer_expiration(struct log_env *env, int64_t ms)
 
 struct log_dir *log_env_dir(struct log_env *env, const char *path)
 {
-    struct log_dir *dir;
+    each_value (known, env->dirs)
+        if (strcmp(known->path, path) == 0)
+            return known;
 
-    for (int i = 0; i < env->dirs.n; i++)
-        if (strcmp(env->dirs.v[i]->path, path) == 0)
-            return env->dirs.v[i];
-    dir = heap_alloc(env->heap, sizeof *dir);
+    struct log_dir *dir = heap_alloc(env->heap, sizeof *dir);
     dir->path = heap_str(env->heap, SLICE(path));
     list_init(&dir->removals);
     *vector_add(env->heap, &env->dirs) = dir;
@@ -83,13 +82,16 @@ void log_mark_failed(struct log *log)
         config->log_failed(config->arg, log);
 }
 
-/* A directory that has vanished counts as a failed device. The metadata log has its log_dir to itself. */
+/* True if the error of one log has to take its whole log directory offline. That is so for an error of the
+ * device, and for any error of the metadata log, which has its log_dir to itself. */
 static bool concerns_directory(const struct log *log, enum err err)
 {
     int64_t bytes_free, bytes;
 
-    return err_of_device(err) || log->is_metadata ||
-           (err == E_NOENT && path_space(log->env->io, log->dir->path, &bytes_free, &bytes));
+    if (err_of_device(err) || log->is_metadata)
+        return true;
+    /* If a file is missing because the log directory has vanished, that counts as a failed device. */
+    return err == E_NOENT && path_space(log->env->io, log->dir->path, &bytes_free, &bytes) != E_OK;
 }
 
 void log_fail(struct log *log, enum err why, const char *doing)
@@ -103,36 +105,55 @@ void log_fail(struct log *log, enum err why, const char *doing)
     log_mark_failed(log);
 }
 
+/* Makes the log's directory refuse appends for FULL_RETRY_MS, because the disk is full (E_FULL) or the
+ * process has no more file descriptors (E_FILES). */
+static void note_dir_full(struct log *log, enum err err)
+{
+    const struct log_env *env = log->env;
+    struct log_dir *dir = log->dir;
+
+    if (!dir->full && err == E_FULL)
+        TRACE(env->io, log_dir_full, dir->path);
+    else if (!dir->full)
+        TRACE(env->io, log_too_many_open_files, dir->path);
+    dir->full = true;
+    dir->full_retry_ms = env->now_ms + FULL_RETRY_MS;
+    if (err == E_FULL && env->config.no_space)
+        env->config.no_space(env->config.arg, dir->path);
+}
+
 enum err log_handle_error(struct log *log, enum err err, const char *doing)
 {
     const struct log_env_config *config = &log->env->config;
-    struct log_dir *dir = log->dir;
 
     if (log_is_lent(log))
         return log_unavailable(log);
-    if (err == E_KAFKA_STORAGE_ERROR || dir->offline || (log->has_failed && !err_of_device(err)))
+    if (err == E_KAFKA_STORAGE_ERROR || log->dir->offline) /* the failure is already known */
+        return E_KAFKA_STORAGE_ERROR;
+    /* For a log that has already failed, only an error of the device is news: it fails the directory too. */
+    if (log->has_failed && !err_of_device(err))
         return E_KAFKA_STORAGE_ERROR;
     if (err_damaged(err))
         return E_CORRUPT_MESSAGE;
-    if (err == E_NOENT && log->state == LOG_VIEW) /* its task hands this to the log */
+    if (err == E_NOENT && log->state == LOG_VIEW) /* the view's task passes the error on to the real log */
         return err;
-    if (err == E_NOENT && log_is_loaded(log) && config->never_wait && config->needs_reindex(config->arg, log))
-        return E_FULL; /* log_restore_dir() follows */
+
+    /* The partition's directory may have vanished. A serving loop has another thread create it again, with
+     * log_restore_dir(). E_FULL makes the caller try again later. */
+    const bool may_restore_dir = err == E_NOENT && log_is_loaded(log) && config->never_wait;
+    if (may_restore_dir && config->needs_reindex(config->arg, log))
+        return E_FULL;
     if (err == E_FULL || err == E_FILES) {
-        if (!dir->full && err == E_FULL)
-            TRACE(log->env->io, log_dir_full, dir->path);
-        else if (!dir->full)
-            TRACE(log->env->io, log_too_many_open_files, dir->path);
-        dir->full = true;
-        dir->full_retry_ms = log->env->now_ms + FULL_RETRY_MS;
-        if (err == E_FULL && log->env->config.no_space)
-            log->env->config.no_space(log->env->config.arg, dir->path);
+        note_dir_full(log, err);
         return E_FULL;
     }
     log_fail(log, err, doing);
     return E_KAFKA_STORAGE_ERROR;
 }
 
+/* Asking for the disk's free space at each append would cost a system call. So each answer gives the loop a
+ * budget, which lasts for SPACE_CHECK_MS at most. Other loops and processes write to the disk too, so the
+ * budget is only a small part of the free space: 1 GB of 16 GB. */
 enum { SPACE_CHECK_MS = 1000, BUDGET_DIVISOR = 16 };
 
 /* True if `until_ms` is still in the future. If it is more than wait_ms away, the wall clock was set back,
@@ -147,19 +168,20 @@ bool log_is_still_full(const struct log *log, int64_t now_ms)
     return log->dir->full && is_still_waiting(now_ms, log->dir->full_retry_ms, FULL_RETRY_MS);
 }
 
-/* Other loops and processes write to the disk too. So a loop uses only a small part of the free space before
- * it checks again. */
 enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms)
 {
     struct log_dir *dir = log->dir;
     const struct log_env_config *config = &log->env->config;
     const unsigned releases = config->reserve_releases ? atomic_load(config->reserve_releases) : 0;
-    int64_t keep = config->keep_free, bytes_free, all;
+    const int64_t keep = config->keep_free;
+    int64_t bytes_free, all;
 
     if (keep == 0)
         return E_OK;
-    if (!dir->full && (int64_t)bytes <= dir->budget && releases == dir->budget_releases &&
-        is_still_waiting(now_ms, dir->budget_until_ms, SPACE_CHECK_MS)) {
+
+    const bool is_budget_valid = !dir->full && releases == dir->budget_releases &&
+                                 is_still_waiting(now_ms, dir->budget_until_ms, SPACE_CHECK_MS);
+    if (is_budget_valid && (int64_t)bytes <= dir->budget) {
         dir->budget -= (int64_t)bytes;
         return E_OK;
     }

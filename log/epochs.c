@@ -14,6 +14,7 @@ void epochs_drop(struct epochs *e)
     vector_drop(e->heap, e);
 }
 
+/* Checks only the first row and the last two, because each change touches one end of the array. */
 static void assert_epochs_valid(const struct epochs *e)
 {
     if (e->n)
@@ -32,7 +33,8 @@ bool epochs_assign(struct epochs *e, int32_t epoch, int64_t start)
         if (epoch == last->epoch && start >= last->start)
             return false;
     }
-    while (e->n && (e->v[e->n - 1].epoch >= epoch || e->v[e->n - 1].start >= start))
+    /* Epochs and start offsets must rise, so remove the rows that the new one contradicts. */
+    while (e->n && (epochs_latest(e) >= epoch || e->v[e->n - 1].start >= start))
         e->n--;
     *vector_add(e->heap, e) = (struct epoch_row){.epoch = epoch, .start = start};
     assert_epochs_valid(e);
@@ -55,9 +57,11 @@ bool epochs_truncate_start(struct epochs *e, int64_t start)
 
     while (n_before < e->n && e->v[n_before].start <= start)
         n_before++;
-    if (n_before == 0 || (n_before == 1 && e->v[0].start == start))
+    if (n_before == 0)
         return false;
-    e->v[n_before - 1].start = start;
+    if (n_before == 1 && e->v[0].start == start)
+        return false;
+    e->v[n_before - 1].start = start; /* the last of those rows has the epoch of the record at `start` */
     vector_remove(e, 0, n_before - 1);
     assert_epochs_valid(e);
     return true;
@@ -68,10 +72,15 @@ void epochs_merge(struct epochs *e, const struct epochs *more)
     struct epochs own = *e;
 
     epochs_init(e, own.heap);
+    /* Take the rows of both arrays in the order of their start offsets. */
     for (int i = 0, k = 0; i < own.n || k < more->n;) {
-        bool is_own = k == more->n || (i < own.n && own.v[i].start <= more->v[k].start);
-        struct epoch_row row = is_own ? own.v[i++] : more->v[k++];
+        const int64_t more_start = k < more->n ? more->v[k].start : INT64_MAX;
+        struct epoch_row row;
 
+        if (i < own.n && own.v[i].start <= more_start)
+            row = own.v[i++];
+        else
+            row = more->v[k++];
         if (row.epoch > epochs_latest(e))
             (void)epochs_assign(e, row.epoch, row.start);
     }
@@ -95,7 +104,8 @@ int32_t epochs_latest(const struct epochs *e)
 /* Counts the rows whose epoch (or start offset, unless by_epoch) is <= `key`. */
 static int count_up_to(const struct epochs *e, int64_t key, bool by_epoch)
 {
-    int lo = 0, hi = e->n;
+    int lo = 0;
+    int hi = e->n;
 
     while (lo < hi) {
         int mid = lo + (hi - lo) / 2;
@@ -120,11 +130,14 @@ struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t lo
         return (struct epoch_end){.epoch = -1, .end = -1};
     if (epoch == epochs_latest(e))
         return (struct epoch_end){.epoch = epoch, .end = log_end};
-    int n = count_up_to(e, epoch, true);
+
+    const int n = count_up_to(e, epoch, true); /* row n is the first later epoch */
+    ASSERT(n < e->n);
     return (struct epoch_end){.epoch = n ? e->v[n - 1].epoch : epoch, .end = e->v[n].start};
 }
 
-/* Reads a decimal number and the byte after it. */
+/* Takes a decimal number of at most `max` from the start of *s, and the separator `after` that must follow
+ * it. Returns false if *s doesn't begin that way. */
 static bool take_number(struct slice *s, char after, int64_t max, int64_t *out)
 {
     int64_t v = 0;
@@ -143,6 +156,8 @@ static bool take_number(struct slice *s, char after, int64_t max, int64_t *out)
     return true;
 }
 
+/* Adds the rows of leader-epoch-checkpoint to `e`. Returns false if the text is malformed, or its rows don't
+ * rise. */
 static bool parse_epochs_file(struct epochs *e, struct slice s)
 {
     int64_t version, n, epoch, start;
@@ -152,7 +167,9 @@ static bool parse_epochs_file(struct epochs *e, struct slice s)
     for (int64_t i = 0; i < n; i++) {
         if (!take_number(&s, ' ', INT32_MAX, &epoch) || !take_number(&s, '\n', INT64_MAX, &start))
             return false;
-        if (e->n > 0 && (epoch <= epochs_latest(e) || start <= e->v[e->n - 1].start))
+
+        const bool rises = e->n == 0 || (epoch > epochs_latest(e) && start > e->v[e->n - 1].start);
+        if (!rises)
             return false;
         (void)epochs_assign(e, (int32_t)epoch, start);
     }
@@ -179,6 +196,6 @@ enum err epochs_load(struct epochs *e, struct io *io, const char *dir)
 void epochs_encode(const struct epochs *e, struct bytes *out)
 {
     bytes_printf(out, "0\n%d\n", e->n);
-    for (int i = 0; i < e->n; i++)
-        bytes_printf(out, "%d %lld\n", e->v[i].epoch, (long long)e->v[i].start);
+    each (row, *e)
+        bytes_printf(out, "%d %lld\n", row->epoch, (long long)row->start);
 }

@@ -5,8 +5,10 @@ static struct extent extent_of(const struct log *log, uint32_t i)
 {
     const struct segment *s = log->segments[i];
 
-    return (struct extent){s->base, log_segment_end(log, i), s->row.size,
-                           s->unscanned ? -1 : s->row.max_timestamp};
+    return (struct extent){.base = s->base,
+                           .end = log_segment_end(log, i),
+                           .size = s->row.size,
+                           .max_timestamp = s->unscanned ? -1 : s->row.max_timestamp};
 }
 
 void log_list_extents(const struct log *log, int64_t offset, struct heap *heap, struct extents *out)

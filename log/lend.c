@@ -1,37 +1,39 @@
-/* The borrower gets a new struct log, to which the segments, files, epochs and producers move. The lender
- * keeps its own struct as a stand-in. So the two threads share no memory, whatever the lender does with its
- * pointer. */
+/* The thread that borrows a log gets a new struct log, to which the segments, files, epochs and producers
+ * move. The loop that lends the log keeps its own struct, as a "stand-in". So the two threads share no
+ * memory, whatever the loop does with its pointer. */
 #include "log/lend.h"
 #include "base/check.h"
 #include "log/log_internal.h"
 
-enum { FORK_FILES_MAX = 32, FORK_PAGES_MAX = 8 };
+enum { FORK_FILES_MAX = 32, FORK_PAGES_MAX = 8 }; /* a fork's open files and cached index pages */
 
 struct log_env *log_env_fork(struct log_env *home)
 {
     struct log_env_config config = home->config;
-    struct log_env *fork;
 
     config.codecs = codec_cache_new(home->heap);
     config.files_max = min(config.files_max, FORK_FILES_MAX);
     config.index_pages_max = FORK_PAGES_MAX;
     config.never_wait = false;
+    /* Failures and damage must be reported on the home loop, and not on the borrowing thread. */
     config.silent = true;
     config.failed = NULL;
     config.log_failed = NULL;
     config.damaged = NULL;
-    fork = log_env_with_seed(&config, home->seed);
+
+    struct log_env *fork = log_env_with_seed(&config, home->seed);
     fork->home = home;
     return fork;
 }
 
 struct log_dir *log_fork_dir(struct log_env *fork, const struct log_dir *dir)
 {
-    int known = fork->dirs.n;
+    const int n_before = fork->dirs.n;
     struct log_dir *copy = log_env_dir(fork, dir->path);
     char *path = copy->path;
 
-    if (fork->dirs.n > known) {
+    /* A new copy begins with the state of `dir`, but has its own path and its own list of removals. */
+    if (fork->dirs.n > n_before) {
         *copy = *dir;
         copy->path = path;
         list_init(&copy->removals);
@@ -60,7 +62,8 @@ static void move_state(struct log *to, const struct log *from)
     }
 }
 
-/* Leaves `log` with copies of what the accessors return. */
+/* Turns `log`, whose state has just moved to `lent`, into a stand-in. The fields of `log` still point to
+ * memory that `lent` now owns, so they are emptied, or get copies of what the accessors return. */
 static void make_stand_in(struct log *log, const struct log *lent)
 {
     struct heap *heap = log->env->heap;
@@ -72,18 +75,25 @@ static void make_stand_in(struct log *log, const struct log *lent)
     log->segments = NULL;
     log->segments_n = log->segments_capacity = 0;
     epochs_init(&log->epochs, heap);
-    for (int i = 0; i < lent->epochs.n; i++)
-        *vector_add(heap, &log->epochs) = lent->epochs.v[i];
+    each_value (row, lent->epochs)
+        *vector_add(heap, &log->epochs) = row;
     log->damage = NULL;
     if (lent->damage)
         ranges_add_all(&log_damage_edit(log)->ranges, heap, log_damage(lent));
     producers_init(&log->producers, heap, log->env->seed);
-    if (p->unstable_from < p->unstable_n) /* the last stable offset stays where it is */
-        producers_unstable_put(&log->producers, (struct unstable){p->unstable[p->unstable_from].first, -1,
-                                                                  p->unstable[p->unstable_from].began_ms});
+    /* The stand-in keeps the oldest unstable transaction as an open one, so that the last stable offset stays
+     * where it is. */
+    if (p->unstable_from < p->unstable_n) {
+        const struct unstable *oldest = &p->unstable[p->unstable_from];
+
+        producers_unstable_put(
+            &log->producers,
+            (struct unstable){.first = oldest->first, .marker = -1, .began_ms = oldest->began_ms});
+    }
 }
 
-/* The borrower's log. log_abandon() frees all of it. */
+/* The log that the borrowing thread uses. `log` is the first member, so log_abandon() frees the whole
+ * struct. */
 struct borrowed {
     struct log log;
     struct log *stand_in;
@@ -111,6 +121,7 @@ bool log_is_lent(const struct log *log)
     return log->state == LOG_LENT;
 }
 
+/* Moves the borrowed log's state back into its stand-in, and frees `b`. */
 static void take_back(struct borrowed *b)
 {
     struct log *log = b->stand_in;
@@ -126,10 +137,11 @@ static void take_back(struct borrowed *b)
     log_leave_owner(&b->log);
     list_remove(&b->log.link);
     heap_free(heap, b);
-    if (log->has_failed && !had_failed)
+    if (log->has_failed && !had_failed) /* the fork has no callback for that */
         log_mark_failed(log);
 }
 
+/* Tells the home environment what has happened to `copy`, the fork's copy of a log directory. */
 static void merge_dir(struct log_env *fork, struct log_dir *copy)
 {
     struct log_env *home = fork->home;
@@ -161,12 +173,13 @@ void log_env_join(struct log_env *fork)
 {
     struct log_env *home = fork->home;
 
+    ASSERT(home);
     list_each_safe (it, &fork->logs)
         take_back(container_of(it, struct borrowed, log.link));
     files_close_excess(home, NULL);
     add_counters(&home->counters, &fork->counters);
-    for (int i = 0; i < fork->dirs.n; i++)
-        merge_dir(fork, fork->dirs.v[i]);
+    each_value (dir, fork->dirs)
+        merge_dir(fork, dir);
     codec_cache_drop(fork->config.codecs);
     log_env_drop(fork);
 }

@@ -41,6 +41,7 @@ void log_config_init(struct log_config *c)
     };
 }
 
+/* Asserts what each state of the diagram in log_internal.h implies. */
 void log_assert_state(const struct log *log)
 {
     ASSERT((log->opening != NULL) == (log->state == LOG_LOADING));
@@ -73,7 +74,9 @@ void log_assert_valid(const struct log *log)
     ASSERT(log->start <= log->end);
     ASSERT(log->recovered <= log->synced && log->synced <= log->end);
     ASSERT(log->producers.end == log->end);
-    ASSERT(log->epochs.n == 0 || log->epochs.v[log->epochs.n - 1].start < log->end || log->end == log->start);
+
+    const bool is_empty = log->end == log->start;
+    ASSERT(is_empty || log->epochs.n == 0 || log->epochs.v[log->epochs.n - 1].start < log->end);
     if (!s)
         return;
     ASSERT(log->segments[0]->base <= log->start || log->segments_n == 1);
@@ -91,10 +94,11 @@ char *log_path(const struct log *log)
 void log_segments_splice(struct log *log, uint32_t first, uint32_t n, struct segment *const *fresh,
                          uint32_t fresh_n)
 {
-    uint32_t count = log->segments_n - n + fresh_n;
+    const uint32_t count = log->segments_n - n + fresh_n;
 
     ASSERT(first + n <= log->segments_n);
     if (count > log->segments_capacity) {
+        /* Most logs have only a few segments, and get no spare capacity. */
         log->segments_capacity = count < 4 ? count : count + count / 2;
         log->segments =
             heap_resize(log->env->heap, log->segments, log->segments_capacity * sizeof(struct segment *));
@@ -114,7 +118,8 @@ void log_segment_push(struct log *log, struct segment *s)
 
 uint32_t log_count_segments_up_to(const struct log *log, int64_t offset)
 {
-    uint32_t low = 0, high = log->segments_n;
+    uint32_t low = 0;
+    uint32_t high = log->segments_n;
 
     while (low < high) {
         uint32_t mid = low + (high - low) / 2;
@@ -158,9 +163,11 @@ int64_t log_segment_end(const struct log *log, uint32_t i)
 
 /* ---- open and close ---- */
 
-/* Kafka doesn't start on an incomplete partition.metadata. The rename rules that out after a kill, and the
- * sync after a power cut. weir needs the file only from the log's first sync on, so a directory that Kafka
- * has never used is spared the wait. */
+/* Writes partition.metadata, which has the topic's id, into the partition directory `path`.
+ *
+ * Kafka doesn't start on an incomplete partition.metadata. The rename rules such a file out after a kill, and
+ * the sync does so after a power cut. weir needs the file only from the log's first sync on, so a directory
+ * that Kafka has never used is spared the wait for that sync. */
 static enum err write_partition_metadata(struct log *log, const char *path)
 {
     char *name = path_join(log->env->heap, path, METADATA_FILE);
@@ -168,13 +175,15 @@ static enum err write_partition_metadata(struct log *log, const char *path)
     const bool syncs = log->from_kafka && !log->env->config.never_wait;
     char id[UUID_TEXT_LEN + 1];
     struct bytes text;
-    enum err err;
 
     bytes_init(&text, log->env->heap);
     uuid_text(log->topic_id, id);
     bytes_printf(&text, "version: 0\ntopic_id: %s", id);
-    err = whole_file_create(log->env->io, tmp, bytes_slice(&text));
-    if (err == E_EXISTS || (!err && syncs))
+
+    enum err err = whole_file_create(log->env->io, tmp, bytes_slice(&text));
+    const bool is_left_over = err == E_EXISTS; /* from an earlier attempt */
+    const bool needs_sync = !err && syncs;     /* which whole_file_create() doesn't do */
+    if (is_left_over || needs_sync)
         err = whole_file_write(log->env->io, tmp, bytes_slice(&text), syncs);
     if (!err)
         err = path_move(log->env->io, tmp, name);
@@ -198,7 +207,7 @@ enum err log_create_dir(struct log *log)
         log->dirty |= DIRTY_NAMES | DIRTY_PARENT;
     if (!err && !uuid_is_zero(log->topic_id))
         err = write_partition_metadata(log, path);
-    /* An incomplete directory would stay behind when the log is deleted or moved. */
+    /* Remove an incomplete directory, which would stay behind when the log is deleted or moved. */
     if (err && is_new && !path_remove(log->env->io, path))
         log->dirty = 0;
     heap_free(log->env->heap, path);
@@ -253,8 +262,6 @@ struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, 
 
 enum err log_load(struct log *log, const struct log_start *from)
 {
-    enum err err;
-
     ASSERT(log->state == LOG_UNLOADED);
     if (log_unavailable(log))
         return log_unavailable(log);
@@ -263,9 +270,11 @@ enum err log_load(struct log *log, const struct log_start *from)
     log->state = LOG_LOADING;
     log->opening = from;
     log->active_ms = io_wall_ms(log->env->io);
-    err = log_recover(log, from);
+
+    enum err err = log_recover(log, from);
     log->opening = NULL;
     log->state = err ? LOG_UNLOADED : LOG_OPEN;
+    /* Two errors are no fault of the disk, and go to the caller unchanged: see log_open(). */
     if (err && err != E_MALFORMED && err != E_OFFSET_OUT_OF_RANGE)
         err = log_handle_error(log, err, "opening a log");
     if (err)
@@ -276,7 +285,9 @@ enum err log_load(struct log *log, const struct log_start *from)
 
 bool log_is_loaded(const struct log *log)
 {
-    return (log->state == LOG_LENT ? log->lent.state : log->state) == LOG_OPEN;
+    const enum log_state state = log->state == LOG_LENT ? log->lent.state : log->state;
+
+    return state == LOG_OPEN;
 }
 
 enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
@@ -301,36 +312,41 @@ bool log_is_prepared(const struct log *log)
 enum err log_prepare_appends(struct log *log)
 {
     enum { CREATION_BYTES = 8192 }; /* a block for the directory, and one for partition.metadata */
-    int64_t now_ms = io_wall_ms(log->env->io);
-    enum err err = E_OK;
+    const int64_t now_ms = io_wall_ms(log->env->io);
 
     ASSERT(log_is_loaded(log));
     if (log_unavailable(log))
         return log_unavailable(log);
     log->env->now_ms = now_ms;
-    if (log->segments_n == 0) {
-        err = log_is_still_full(log, now_ms) ? E_FULL : log_check_space(log, CREATION_BYTES, now_ms);
-        if (!err)
-            err = log_roll(log, log->end, now_ms);
-    } else if ((err = segment_load_for_appends(log_active(log)))) {
-        return log_handle_error(log, err, "reading timestamps");
+    if (log->segments_n > 0) {
+        const enum err err = segment_load_for_appends(log_active(log));
+
+        return err ? log_handle_error(log, err, "reading timestamps") : E_OK;
     }
-    return err;
+    if (log_is_still_full(log, now_ms))
+        return E_FULL;
+
+    const enum err err = log_check_space(log, CREATION_BYTES, now_ms);
+    return err ? err : log_roll(log, log->end, now_ms);
 }
 
-/* Completes the indexes, and writes a snapshot of the producers. *snapshot is that file if it needs a
- * sync. */
+/* Writes what lets the next start skip the scan of this log: the active segment's last index rows, and a
+ * snapshot of the producers. If the snapshot needs a sync, *snapshot is set to its open file. */
 static enum err write_final_state(struct log *log, struct file **snapshot)
 {
     struct producers *p = &log->producers;
     struct segment *s = log_active(log);
     enum err err = log_restore_dir(log);
-    char *path;
 
     if (!err && s && !s->finished)
         err = segment_finish(s);
-    if (!err && s && (p->n > 0 || p->snapshot > 0)) {
-        path = log_path(log);
+
+    /* Even without producers, an older snapshot needs a successor, or the next start would scan from
+     * there. */
+    const bool needs_snapshot = p->n > 0 || p->snapshot > 0;
+    if (!err && s && needs_snapshot) {
+        char *path = log_path(log);
+
         err = snapshot_write(p, log->env->io, path);
         if (!err && p->snapshot_dirty)
             err = snapshot_open(p, log->env->io, path, snapshot);
@@ -344,39 +360,56 @@ static enum err write_final_state(struct log *log, struct file **snapshot)
 enum err log_finish(struct log *const *v, int n)
 {
     struct file *snapshots[FINISH_MAX] = {0};
-    enum err first = E_OK, err;
     int snapshots_n = 0;
+    enum err first_err = E_OK;
 
     ASSERT(n <= FINISH_MAX);
     for (int i = 0; i < n; i++) {
         if (log_unavailable(v[i]))
             continue;
-        err = write_final_state(v[i], &snapshots[snapshots_n]);
-        snapshots_n += snapshots[snapshots_n] != NULL;
-        first = first ? first : err;
+
+        const enum err err = write_final_state(v[i], &snapshots[snapshots_n]);
+        if (snapshots[snapshots_n])
+            snapshots_n++;
+        if (!first_err)
+            first_err = err;
     }
-    err = snapshots_n > 0 ? file_sync(snapshots, snapshots_n) : E_OK;
-    if (err)
-        first = log_handle_error(v[0], err, "closing a log");
+    /* log_sync() doesn't cover snapshots. One call syncs all of them, so that they share the wait for the
+     * disk. */
+    if (snapshots_n > 0) {
+        const enum err err = file_sync(snapshots, snapshots_n);
+
+        if (err)
+            first_err = log_handle_error(v[0], err, "closing a log");
+    }
     while (snapshots_n > 0)
         file_unref(snapshots[--snapshots_n]);
-    err = log_sync(v, n, LOG_SYNC_ALL);
-    return first ? first : err;
+
+    const enum err sync_err = log_sync(v, n, LOG_SYNC_ALL);
+    return first_err ? first_err : sync_err;
 }
 
 enum err log_close(struct log *log)
 {
-    enum err err = !log_unavailable(log) && log_active(log) ? log_finish(&log, 1) : E_OK;
+    enum err err = E_OK;
 
+    if (!log_unavailable(log) && log_active(log))
+        err = log_finish(&log, 1);
     log_abandon(log);
     return err;
 }
 
 enum err log_release_files(struct log *log)
 {
-    for (uint32_t i = 0; i < log->segments_n; i++)
-        if (!(log->config->durable && (log->segments[i]->unsynced | log->segments[i]->syncing)))
-            segment_release_files(log->segments[i]);
+    for (uint32_t i = 0; i < log->segments_n; i++) {
+        struct segment *s = log->segments[i];
+        /* A new descriptor may not report a failed write, so with log.durable a file stays open until it is
+         * synced. */
+        const bool must_stay_open = log->config->durable && (s->unsynced | s->syncing);
+
+        if (!must_stay_open)
+            segment_release_files(s);
+    }
     return log_unavailable(log);
 }
 
@@ -425,7 +458,7 @@ uint32_t log_rewrites(const struct log *log)
 
 int64_t log_size(const struct log *log)
 {
-    int64_t size = log->lent.size;
+    int64_t size = log->lent.size; /* 0, unless another thread has the segments */
 
     for (uint32_t i = 0; i < log->segments_n; i++)
         size += log->segments[i]->size;

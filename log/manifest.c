@@ -24,7 +24,8 @@ struct manifest_row manifest_row_empty(int64_t base)
     return (struct manifest_row){.base = base, .end = base, .max_timestamp = -1};
 }
 
-/* The layout is that of proto/batch.h. */
+/* Builds a batch's header from its parsed fields, in the layout of proto/batch.h. The original bytes can't
+ * serve: they may not be in memory, and an append sets the offset and the leader epoch only in the view. */
 static void encode_header(const struct batch_view *v, uint8_t head[BATCH_HEAD])
 {
     put_be64(head, (uint64_t)v->base_offset);
@@ -58,14 +59,14 @@ void manifest_row_add(struct manifest_row *row, const struct batch_view *header)
     row->size += (int64_t)header->len;
     row->last_len = (uint32_t)header->len;
     row->last_crc = header->crc;
-    if (header->max_timestamp > row->max_timestamp)
-        row->max_timestamp = header->max_timestamp;
+    row->max_timestamp = max(row->max_timestamp, header->max_timestamp);
 }
 
 bool manifest_rows_match(const struct manifest_row *a, const struct manifest_row *b)
 {
-    return a->base == b->base && a->end == b->end && a->size == b->size &&
-           a->max_timestamp == b->max_timestamp && a->headers_crc == b->headers_crc;
+    const bool has_same_extent = a->base == b->base && a->end == b->end && a->size == b->size;
+
+    return has_same_extent && a->max_timestamp == b->max_timestamp && a->headers_crc == b->headers_crc;
 }
 
 uint32_t batches_headers_crc(uint32_t crc, struct slice batches, int64_t end)
@@ -102,7 +103,11 @@ bool log_doubt_first_segment(struct log *log)
 {
     struct segment *s = log_is_lent(log) ? NULL : log_segment_at(log, log->start);
 
-    if (!s || s->doubted || !log_is_verified(log) || log->start >= s->row.end || !damage_is_all_deleted(s))
+    if (!s || s->doubted || !log_is_verified(log))
+        return false;
+
+    const bool has_live_records = log->start < s->row.end;
+    if (!has_live_records || !damage_is_all_deleted(s))
         return false;
     COVER(deleted_damage_makes_a_log_unverified);
     TRACE(log->env->io, log_first_segment_unconfirmed, log->name, (long long)s->base);
@@ -113,6 +118,7 @@ bool log_doubt_first_segment(struct log *log)
 
 void log_note_written_by_kafka(struct log *log)
 {
+    /* A log that has missed tombstones may have wrong records, whoever has written it last. */
     if (log_doubt(log) != DOUBT_NO_MANIFEST || log_damage_state(log)->missed_purges_below > 0)
         return;
     log->manifest.doubt = DOUBT_FROM_KAFKA;
@@ -159,9 +165,11 @@ const struct manifest_row *log_segment_row(const struct log *log, int64_t offset
 bool log_knows_headers_crc(const struct log *log, struct offset_range offsets, uint32_t *crc)
 {
     const struct segment *s = log_segment_at(log, offsets.first);
+    const bool is_one_segment = s && s->base == offsets.first && s->row.end == offsets.end;
 
-    if (!s || s->unscanned || s->row.compacted || s->base != offsets.first || s->row.end != offsets.end ||
-        log_damage(log)->n > 0)
+    if (!is_one_segment || log_damage(log)->n > 0)
+        return false;
+    if (s->unscanned || s->row.compacted)
         return false;
     *crc = s->row.headers_crc;
     return true;
@@ -173,8 +181,9 @@ int64_t log_newest_timestamp(const struct log *log, int64_t offset)
 
     for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base <= offset; i++) {
         const struct segment *s = log->segments[i];
+        const bool lacks_timestamps = s->row.size > 0 && s->row.max_timestamp < 0;
 
-        if (s->unscanned || (s->row.size > 0 && s->row.max_timestamp < 0))
+        if (s->unscanned || lacks_timestamps)
             return INT64_MAX;
         newest = max(s->row.max_timestamp, newest);
     }
@@ -205,22 +214,28 @@ void log_permit_compaction(struct log *log)
     log->manifest.may_compact = true;
 }
 
+static bool is_known_complete(const struct log *log)
+{
+    return log_damage(log)->n == 0 && log_is_verified(log);
+}
+
 enum err log_inherit_claim(struct log *copy, const struct log *original)
 {
-    enum err err;
-
     ASSERT(copy->start <= original->start && copy->end <= original->end);
-    if (log_damage(copy)->n > 0 || log_damage(original)->n > 0 || !log_is_verified(copy) ||
-        !log_is_verified(original))
+    if (!is_known_complete(copy) || !is_known_complete(original))
         return E_CORRUPT_MESSAGE;
+    /* The copy's leader epochs are as doubtful as the original's, so the copy gets the same recovered
+     * tail. */
     log_confirm_tail(copy, copy->end);
     copy->manifest.recovered_tail = log_recovered_tail(original);
     copy->manifest.dirty |= !range_is_empty(log_recovered_tail(copy));
     if (log_was_compacted(original))
         log_set_compacted(copy);
-    if (log_past_state(original) != PAST_NONE) /* the copy has the producers only at its own start */
+    /* The copy of a tiered log keeps its own start offset, because it has a producer snapshot only there. */
+    if (log_past_state(original) != PAST_NONE)
         return E_OK;
-    err = log_start_set(copy, original->start, original->start);
+
+    const enum err err = log_start_set(copy, original->start, original->start);
     if (err || copy->end < original->end || epochs_are_equal(&copy->epochs, &original->epochs))
         return err;
     (void)epochs_truncate_end(&copy->epochs, 0);
@@ -250,7 +265,10 @@ bool log_manifest_is_due(const struct log *log)
 {
     const struct log_manifest *m = &log->manifest;
 
-    return !log->is_metadata && log->segments_n > 0 && (m->dirty || m->generation != m->tip.generation);
+    if (log->is_metadata || log->segments_n == 0)
+        return false;
+    /* The generations differ if the writing of the last manifest has failed, or hasn't ended yet. */
+    return m->dirty || m->generation != m->tip.generation;
 }
 
 /* ---- from memory to the file's content, and back ---- */
@@ -264,8 +282,9 @@ int32_t log_partition_index(const struct log *log)
     return log_dir_parse(log->name, &kind, &topic, &index) ? index : -1;
 }
 
-/* An unverified log has taken the CRC of .txnindex from the file. If its scan finds that wrong, it isn't
- * complete before the rebuild. */
+/* Returns what the manifest saves of a segment. An unverified log has taken the CRC of .txnindex from that
+ * file itself. If the scrub has found the file wrong, the segment counts as unscanned until the file is
+ * rebuilt, so that no manifest vouches for the wrong CRC. */
 static struct manifest_segment describe_segment(const struct segment *s)
 {
     const bool has_wrong_crc = !log_is_verified(s->log) && s->to_reindex & REINDEX_ABORTED;
@@ -291,10 +310,11 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
     const struct manifest_row *last = &tip->active.row;
     struct log_manifest *own = &log->manifest;
     struct heap *heap = log->env->heap;
+    /* A truncation within damage leaves an unscanned segment, which only an unverified log may have. */
+    const bool becomes_unverified = log_is_verified(log) && tip->active.unscanned;
     struct manifest m = {.topic_id = log->topic_id,
                          .partition = log_partition_index(log),
-                         .doubt = log_is_verified(log) && tip->active.unscanned ? DOUBT_NO_MANIFEST
-                                                                                : log_doubt(log),
+                         .doubt = becomes_unverified ? DOUBT_NO_MANIFEST : log_doubt(log),
                          .compacted = own->compacted,
                          .past = own->past,
                          .start = start,
@@ -305,13 +325,15 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
                          .tip = *tip,
                          .epochs.heap = heap};
 
-    if (own->generation == 0)
+    if (own->generation == 0) /* the log's first manifest */
         io_random(log->env->io, &own->tip.log_id, sizeof(own->tip.log_id));
     m.tip.log_id = own->tip.log_id;
     m.tip.generation = ++own->generation;
+    /* List the segments before the last one, except those that lie wholly before `start`. */
     for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base < last->base; i++)
         if (start < last->base && start < log_segment_end(log, i))
             *vector_add(heap, &m.closed) = describe_segment(log->segments[i]);
+    /* An empty log saves no epochs, unless they describe its records in the bucket. */
     if (start < last->end || own->past == PAST_KEPT) {
         epochs_merge(&m.epochs, &log->epochs);
         (void)epochs_truncate_end(&m.epochs, last->end);
@@ -326,6 +348,8 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
 {
     enum log_doubt doubt = m->doubt;
 
+    ASSERT(log->segments_n == 0);
+    /* The closed segments come first, and then the active one. */
     for (int i = 0; i <= m->closed.n; i++) {
         const struct manifest_segment *saved = i < m->closed.n ? &m->closed.v[i] : &m->tip.active;
         struct segment *s = segment_new(log, saved->row.base, "");
@@ -339,8 +363,10 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
     }
     log->start = m->start;
     epochs_merge(&log->epochs, &m->epochs);
-    if (m->damage.n > 0 || m->reindex_from < INT64_MAX || m->compact_from < INT64_MAX ||
-        m->missed_purges_below > 0) {
+
+    /* Most logs have never had damage, and need no struct log_damage. */
+    const bool has_work_after_repair = m->reindex_from < INT64_MAX || m->compact_from < INT64_MAX;
+    if (m->damage.n > 0 || has_work_after_repair || m->missed_purges_below > 0) {
         ranges_add_all(&log_damage_edit(log)->ranges, log->env->heap, &m->damage);
         log->damage->reindex_from = m->reindex_from;
         log->damage->compact_from = m->compact_from;
@@ -363,13 +389,14 @@ struct offset_range log_recovered_tail(const struct log *log)
     return range_intersection(log->manifest.recovered_tail, (struct offset_range){log->start, log->end});
 }
 
-/* As a rule, the tail is confirmed before a checkpoint has saved it. */
 void log_confirm_tail(struct log *log, int64_t below)
 {
     if (range_is_empty(log->manifest.recovered_tail) || log_is_lent(log))
         return;
     log->manifest.recovered_tail =
         range_intersection(log_recovered_tail(log), (struct offset_range){below, INT64_MAX});
+    /* As a rule, the tail is confirmed before a checkpoint has saved it, and then nothing has to be
+     * written. */
     log->manifest.dirty |= !range_is_empty(log->manifest.tip.recovered_tail);
 }
 
@@ -378,9 +405,13 @@ int64_t log_made_up_from(const struct log *log, int32_t newest_epoch)
     const int64_t from = epochs_end_of(&log->epochs, newest_epoch, log->end).end;
     const struct offset_range tail = log_recovered_tail(log);
 
-    if (from < log->start || from >= log->end || from < log_segment_at(log, log->end - 1)->base)
+    if (from < log->start || from >= log->end)
         return log->end;
-    return !log_is_verified(log) || (tail.first <= from && from < tail.end) ? from : log->end;
+
+    const bool is_in_last_segment = from >= log_segment_at(log, log->end - 1)->base;
+    const bool is_in_tail = tail.first <= from && from < tail.end;
+    const bool lacks_checksum = !log_is_verified(log) || is_in_tail;
+    return is_in_last_segment && lacks_checksum ? from : log->end;
 }
 
 /* ---- before files are truncated, deleted or replaced ---- */
@@ -394,17 +425,29 @@ enum err log_manifest_remove(struct log *log)
     return err ? err : log_names_sync(log);
 }
 
+/* Durably writes a manifest file, and then removes the older ones. The file gets its real name only when it
+ * is complete and synced. If the partition's directory is missing, it is created. */
 static enum err write_manifest(struct log *log, int64_t generation, struct slice bytes)
 {
     struct io *io = log->env->io;
-    char *dir = log_path(log), *path = manifest_temporary_path(log->env->heap, dir, generation);
-    enum err err = log->dir_exists ? whole_file_write(io, path, bytes, true) : E_NOENT;
+    char *dir = log_path(log);
+    char *path = manifest_temporary_path(log->env->heap, dir, generation);
+    enum err err = E_NOENT;
 
-    if (err == E_NOENT && !(err = log_create_dir(log)))
+    if (log->dir_exists)
         err = whole_file_write(io, path, bytes, true);
-    if (err || (err = manifest_install(io, dir, generation)))
+    if (err == E_NOENT) {
+        err = log_create_dir(log);
+        if (!err)
+            err = whole_file_write(io, path, bytes, true);
+    }
+    if (!err)
+        err = manifest_install(io, dir, generation);
+    if (err)
         (void)!path_remove(io, path);
-    else if (!(err = dir_sync(io, dir)))
+    else
+        err = dir_sync(io, dir);
+    if (!err)
         err = manifest_remove_before(io, dir, generation);
     heap_free(log->env->heap, path);
     heap_free(log->env->heap, dir);
@@ -413,20 +456,24 @@ static enum err write_manifest(struct log *log, int64_t generation, struct slice
 
 enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_segment last)
 {
+    /* The producer state after the cut isn't known yet. With `has_producers`, recovery looks for
+     * producers. */
     struct manifest_tip tip = {
         .active = last, .recovered_tail = log_recovered_tail(log), .has_producers = true};
     struct bytes bytes;
-    enum err err;
 
     if (log->is_metadata)
         return E_OK;
     log->manifest.dirty = true;
     bytes_init(&bytes, log->env->heap);
     log_manifest_encode(log, start, &tip, &bytes);
-    err = write_manifest(log, tip.generation, bytes_slice(&bytes));
+
+    enum err err = write_manifest(log, tip.generation, bytes_slice(&bytes));
     bytes_drop(&bytes);
     if (!err)
         log->manifest.tip = tip;
+    /* A full disk must not stop a deletion. No manifest is better than one that describes deleted records
+     * (manifest.h, rule 6). */
     if (err == E_FULL && log->dir_exists)
         err = log_manifest_remove(log);
     if (!err)
@@ -434,26 +481,8 @@ enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_s
     return err;
 }
 
-static enum err remove_manifest(struct log_task *task)
-{
-    char *dir = log_path(task->view);
-    enum err err = manifest_remove_before(task->view->env->io, dir, task->manifest_generation);
-
-    heap_free(task->view->env->heap, dir);
-    return err ? err : log_names_sync(task->view);
-}
-
-static enum err on_manifest_synced(struct log_task *task, enum err err)
-{
-    struct log *log = task->log;
-
-    if (err != E_FULL || log->is_metadata)
-        return task->after_manifest(task, err);
-    if (log->manifest.n_writers > 0) /* a checkpoint's older manifest could appear after the removal */
-        return log_task_sync(task, LOG_SYNC_ALL, on_manifest_synced);
-    COVER(full_disk_removes_a_manifest);
-    return log_task_continue(task, remove_manifest, task->after_manifest);
-}
+static enum err on_manifest_synced(struct log_task *task, enum err err);
+static enum err remove_manifest(struct log_task *task);
 
 enum err log_task_save_manifest(struct log_task *task, log_advance_fn then)
 {
@@ -462,4 +491,29 @@ enum err log_task_save_manifest(struct log_task *task, log_advance_fn then)
     task->manifest_generation = task->log->manifest.generation + 1;
     task->after_manifest = then;
     return log_task_sync(task, LOG_SYNC_ALL, on_manifest_synced);
+}
+
+/* Continues the task after the sync. If the disk was too full for the new manifest, the old manifests are
+ * removed instead (manifest.h, rule 6). */
+static enum err on_manifest_synced(struct log_task *task, enum err err)
+{
+    struct log *log = task->log;
+
+    if (err != E_FULL || log->is_metadata)
+        return task->after_manifest(task, err);
+    /* Another sync is still writing an older manifest, which could appear after the removal. So try again. */
+    if (log->manifest.n_writers > 0)
+        return log_task_sync(task, LOG_SYNC_ALL, on_manifest_synced);
+    COVER(full_disk_removes_a_manifest);
+    return log_task_continue(task, remove_manifest, task->after_manifest);
+}
+
+/* On the task's thread: durably removes the manifests that are older than the task's attempt to write one. */
+static enum err remove_manifest(struct log_task *task)
+{
+    char *dir = log_path(task->view);
+    enum err err = manifest_remove_before(task->view->env->io, dir, task->manifest_generation);
+
+    heap_free(task->view->env->heap, dir);
+    return err ? err : log_names_sync(task->view);
 }

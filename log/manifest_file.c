@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 enum { VERSION = 0, CRC_BYTES = 4, FILE_BYTES_MAX = 1 << 28 };
+/* The flags of a manifest file, and below them the flags of a row. manifest_file.h has the format. */
 enum {
     LOG_UNVERIFIED = 1,
     LOG_COMPACTED = 2,
@@ -18,6 +19,8 @@ static const int DOUBT_FLAGS[] = {[DOUBT_FROM_KAFKA] = LOG_UNVERIFIED | LOG_FROM
                                   [DOUBT_WRONG_RECORDS] = LOG_UNVERIFIED | LOG_WRONG_RECORDS,
                                   [DOUBT_NO_MANIFEST] = LOG_UNVERIFIED,
                                   [DOUBT_UNEXPLAINED_GAP] = LOG_UNVERIFIED};
+static const int PAST_FLAGS[] = {
+    [PAST_NONE] = 0, [PAST_KEPT] = LOG_PAST_KEPT, [PAST_MISSING] = LOG_PAST_MISSING};
 enum { ROW_COMPACTED = 1, ROW_UNSCANNED = 2 };
 
 void manifest_drop(struct manifest *m)
@@ -29,14 +32,15 @@ void manifest_drop(struct manifest *m)
 
 const struct manifest_row *manifest_find_row(const struct manifest *m, int64_t base)
 {
-    for (int i = 0; i < m->closed.n; i++)
-        if (m->closed.v[i].row.base == base)
-            return &m->closed.v[i].row;
+    each (segment, m->closed)
+        if (segment->row.base == base)
+            return &segment->row;
     return m->tip.active.row.base == base ? &m->tip.active.row : NULL;
 }
 
 /* ---- encoding ---- */
 
+/* Appends `value` as a big-endian integer of `size` bytes. */
 static void put(struct bytes *out, int64_t value, size_t size)
 {
     uint8_t bytes[8];
@@ -47,6 +51,9 @@ static void put(struct bytes *out, int64_t value, size_t size)
 
 static void put_segment(struct bytes *out, const struct manifest_segment *s)
 {
+    const int compacted = s->row.compacted ? ROW_COMPACTED : 0;
+    const int unscanned = s->unscanned ? ROW_UNSCANNED : 0;
+
     put(out, s->row.base, 8);
     put(out, s->row.end, 8);
     put(out, s->row.size, 8);
@@ -54,7 +61,7 @@ static void put_segment(struct bytes *out, const struct manifest_segment *s)
     put(out, s->row.headers_crc, 4);
     put(out, s->row.aborted_n, 4);
     put(out, s->row.aborted_crc, 4);
-    put(out, (s->row.compacted ? ROW_COMPACTED : 0) | (s->unscanned ? ROW_UNSCANNED : 0), 1);
+    put(out, compacted | unscanned, 1);
     put(out, s->snapshot_crc, 4);
 }
 
@@ -74,12 +81,12 @@ static void put_tip(struct bytes *out, const struct manifest_tip *tip)
 
 void manifest_encode(struct manifest *m, struct bytes *out)
 {
-    const int past = m->past == PAST_MISSING ? LOG_PAST_MISSING : m->past == PAST_KEPT ? LOG_PAST_KEPT : 0;
+    const int compacted = m->compacted ? LOG_COMPACTED : 0;
 
     put(out, VERSION, 2);
     bytes_add(out, &m->topic_id, sizeof(m->topic_id));
     put(out, m->partition, 4);
-    put(out, DOUBT_FLAGS[m->doubt] | (m->compacted ? LOG_COMPACTED : 0) | past, 1);
+    put(out, DOUBT_FLAGS[m->doubt] | compacted | PAST_FLAGS[m->past], 1);
     put(out, m->start, 8);
     put(out, m->reindex_from, 8);
     put(out, m->compact_from, 8);
@@ -87,17 +94,17 @@ void manifest_encode(struct manifest *m, struct bytes *out)
     put(out, m->missed_purges_below, 8);
     put_tip(out, &m->tip);
     put(out, m->closed.n, 4);
-    for (int i = 0; i < m->closed.n; i++)
-        put_segment(out, &m->closed.v[i]);
+    each (segment, m->closed)
+        put_segment(out, segment);
     put(out, m->epochs.n, 4);
     each (epoch, m->epochs) {
         put(out, epoch->epoch, 4);
         put(out, epoch->start, 8);
     }
     put(out, m->damage.n, 4);
-    for (int i = 0; i < m->damage.n; i++) {
-        put(out, m->damage.v[i].first, 8);
-        put(out, m->damage.v[i].end, 8);
+    each (range, m->damage) {
+        put(out, range->first, 8);
+        put(out, range->end, 8);
     }
     m->tip.manifest_crc = crc32c(0, out->p, out->len);
     put(out, m->tip.manifest_crc, CRC_BYTES);
@@ -105,6 +112,8 @@ void manifest_encode(struct manifest *m, struct bytes *out)
 
 /* ---- decoding ---- */
 
+/* The unread part of a file. A read beyond the end, or of a value out of range, only clears `is_valid`. So a
+ * decoder checks for errors once, at its end. */
 struct input {
     struct slice rest;
     bool is_valid; /* once it is false, only zeros are read */
@@ -119,6 +128,7 @@ static void take_bytes(struct input *in, void *to, size_t size)
     in->rest = slice_of(in->rest.p + size, in->rest.len - size);
 }
 
+/* Reads a big-endian integer of `size` bytes. */
 static int64_t take(struct input *in, size_t size)
 {
     uint8_t bytes[8] = {0};
@@ -140,7 +150,7 @@ static int64_t take_offset(struct input *in, int64_t min)
     return take_within(in, 8, min, OFFSET_MAX + OFFSET_MAX / 2); /* appends may pass OFFSET_MAX */
 }
 
-/* Checks the CRC and the version. */
+/* Checks the file's CRC and version, and returns an input for the bytes between those two. */
 static struct input open_input(struct slice file)
 {
     struct input in = {.is_valid = file.len >= CRC_BYTES};
@@ -156,7 +166,6 @@ static struct input open_input(struct slice file)
 static struct manifest_segment take_segment(struct input *in, int64_t min_base)
 {
     struct manifest_segment s = {.row.base = take_offset(in, min_base)};
-    int64_t flags;
 
     s.row.end = take_offset(in, s.row.base);
     s.row.size = take_within(in, 8, 0, UINT32_MAX);
@@ -164,7 +173,8 @@ static struct manifest_segment take_segment(struct input *in, int64_t min_base)
     s.row.headers_crc = (uint32_t)take(in, 4);
     s.row.aborted_n = (uint32_t)take_within(in, 4, 0, INT32_MAX);
     s.row.aborted_crc = (uint32_t)take(in, 4);
-    flags = take(in, 1);
+
+    const int64_t flags = take(in, 1);
     s.row.compacted = flags & ROW_COMPACTED;
     s.unscanned = flags & ROW_UNSCANNED;
     s.snapshot_crc = (uint32_t)take(in, 4);
@@ -185,6 +195,8 @@ static void take_tip(struct input *in, struct manifest_tip *tip)
     tip->recovered_tail.end = take_offset(in, tip->recovered_tail.first);
 }
 
+/* Reads the closed segments, the leader epochs and the damage. Segments and epochs must be in rising order,
+ * and lie before the end that m->tip describes. */
 static void take_lists(struct input *in, struct manifest *m)
 {
     struct heap *heap = m->epochs.heap;
@@ -195,7 +207,7 @@ static void take_lists(struct input *in, struct manifest *m)
         const struct manifest_segment s = take_segment(in, next_base);
 
         *vector_add(heap, &m->closed) = s;
-        next_base = s.row.end > s.row.base ? s.row.end : s.row.base + 1;
+        next_base = max(s.row.end, s.row.base + 1); /* even an empty segment has a base offset of its own */
     }
     in->is_valid &= next_base <= m->tip.active.row.base;
     for (int64_t n = take(in, 4); n > 0 && in->is_valid; n--) {
@@ -210,21 +222,34 @@ static void take_lists(struct input *in, struct manifest *m)
     }
 }
 
+static enum log_doubt doubt_from_flags(int64_t flags)
+{
+    if (!(flags & LOG_UNVERIFIED))
+        return DOUBT_NONE;
+    if (flags & LOG_WRONG_RECORDS)
+        return DOUBT_WRONG_RECORDS;
+    return flags & LOG_FROM_KAFKA ? DOUBT_FROM_KAFKA : DOUBT_NO_MANIFEST;
+}
+
+static enum past_state past_from_flags(int64_t flags)
+{
+    if (flags & LOG_PAST_MISSING)
+        return PAST_MISSING;
+    return flags & LOG_PAST_KEPT ? PAST_KEPT : PAST_NONE;
+}
+
 bool manifest_decode(struct heap *heap, struct slice bytes, struct manifest *out)
 {
     struct input in = open_input(bytes);
-    int64_t flags;
 
     *out = (struct manifest){.epochs.heap = heap};
     take_bytes(&in, &out->topic_id, sizeof(out->topic_id));
     out->partition = (int32_t)take(&in, 4);
-    flags = take(&in, 1);
-    if (flags & LOG_UNVERIFIED)
-        out->doubt = flags & LOG_WRONG_RECORDS ? DOUBT_WRONG_RECORDS
-                     : flags & LOG_FROM_KAFKA  ? DOUBT_FROM_KAFKA
-                                               : DOUBT_NO_MANIFEST;
+
+    const int64_t flags = take(&in, 1);
+    out->doubt = doubt_from_flags(flags);
     out->compacted = flags & LOG_COMPACTED;
-    out->past = flags & LOG_PAST_MISSING ? PAST_MISSING : flags & LOG_PAST_KEPT ? PAST_KEPT : PAST_NONE;
+    out->past = past_from_flags(flags);
     out->start = take_offset(&in, 0);
     out->reindex_from = take_within(&in, 8, 0, INT64_MAX);
     out->compact_from = take_within(&in, 8, 0, INT64_MAX);
@@ -234,9 +259,10 @@ bool manifest_decode(struct heap *heap, struct slice bytes, struct manifest *out
     take_lists(&in, out);
     if (!in.is_valid || in.rest.len > 0)
         return false;
-    out->tip.manifest_crc = get_be32(in.rest.p);
-    return (out->closed.n > 0 ? out->closed.v : &out->tip.active)->row.base <= out->start &&
-           out->start <= out->tip.active.row.end;
+    out->tip.manifest_crc = get_be32(in.rest.p); /* the file's CRC follows the input */
+
+    const struct manifest_segment *first = out->closed.n > 0 ? &out->closed.v[0] : &out->tip.active;
+    return first->row.base <= out->start && out->start <= out->tip.active.row.end;
 }
 
 /* ---- a partition's file ---- */
@@ -272,12 +298,14 @@ enum err manifest_read(struct io *io, const char *dir, int64_t generation, struc
 {
     char *path = manifest_path(io_heap(io), dir, generation);
     struct bytes file;
-    enum err err;
 
     *out = (struct manifest){.epochs.heap = io_heap(io)};
     bytes_init(&file, io_heap(io));
-    err = whole_file_read(io, path, FILE_BYTES_MAX, &file);
-    if (!err && (!manifest_decode(io_heap(io), bytes_slice(&file), out) || out->tip.generation != generation))
+
+    enum err err = whole_file_read(io, path, FILE_BYTES_MAX, &file);
+    if (!err && !manifest_decode(io_heap(io), bytes_slice(&file), out))
+        err = E_MALFORMED;
+    if (!err && out->tip.generation != generation) /* the file's content belongs to another name */
         err = E_MALFORMED;
     bytes_drop(&file);
     heap_free(io_heap(io), path);
@@ -300,6 +328,7 @@ enum err manifest_install(struct io *io, const char *dir, int64_t generation)
     return err;
 }
 
+/* The generation numbers of the manifest files in a directory. */
 struct generations {
     struct heap *heap;
     VECTOR(int64_t);
@@ -317,12 +346,18 @@ static void collect_generation(void *arg, const char *name, bool is_dir)
 enum err manifest_remove_before(struct io *io, const char *dir, int64_t generation)
 {
     struct generations found = {.heap = io_heap(io)};
-    enum err err = generation > 1 ? dir_list(io, dir, collect_generation, &found) : E_OK;
+    enum err err = E_OK;
 
-    for (int i = 0; i < found.n && (!err || err == E_NOENT); i++) {
-        char *path = make_path(found.heap, dir, found.v[i], ".deleted");
+    if (generation > 1) /* nothing is older than the first generation */
+        err = dir_list(io, dir, collect_generation, &found);
+    each_value (listed, found) {
+        if (err && err != E_NOENT) /* another writer may remove the same files */
+            break;
 
-        err = found.v[i] < generation ? path_remove(io, path) : E_OK;
+        char *path = manifest_path(found.heap, dir, listed);
+        err = E_OK;
+        if (listed < generation)
+            err = path_remove(io, path);
         heap_free(found.heap, path);
     }
     vector_drop(found.heap, &found);
@@ -334,7 +369,7 @@ enum err manifest_remove_before(struct io *io, const char *dir, int64_t generati
 void manifest_checkpoint_add(struct bytes *rows, struct uuid topic_id, int32_t partition,
                              const struct manifest_tip *tip)
 {
-    if (tip->generation == 0)
+    if (tip->generation == 0) /* the log has no manifest */
         return;
     bytes_add(rows, &topic_id, sizeof(topic_id));
     put(rows, partition, 4);
@@ -345,13 +380,13 @@ void manifest_checkpoint_add(struct bytes *rows, struct uuid topic_id, int32_t p
 enum err manifest_checkpoint_save(struct io *io, const char *dir, struct slice rows)
 {
     struct bytes file;
-    enum err err;
 
     bytes_init(&file, io_heap(io));
     put(&file, VERSION, 2);
     bytes_add(&file, rows.p, rows.len);
     put(&file, crc32c(0, file.p, file.len), CRC_BYTES);
-    err = whole_file_replace(io, dir, MANIFEST_CHECKPOINT, bytes_slice(&file));
+
+    const enum err err = whole_file_replace(io, dir, MANIFEST_CHECKPOINT, bytes_slice(&file));
     bytes_drop(&file);
     return err;
 }
@@ -363,10 +398,10 @@ bool manifest_checkpoint_decode(struct slice file, manifest_tip_fn visit, void *
     while (in.is_valid && in.rest.len > 0) {
         struct uuid topic_id = {0};
         struct manifest_tip tip;
-        int32_t partition;
 
         take_bytes(&in, &topic_id, sizeof(topic_id));
-        partition = (int32_t)take_within(&in, 4, 0, INT32_MAX);
+
+        const int32_t partition = (int32_t)take_within(&in, 4, 0, INT32_MAX);
         tip.manifest_crc = (uint32_t)take(&in, CRC_BYTES);
         take_tip(&in, &tip);
         if (in.is_valid)
@@ -379,10 +414,10 @@ enum err manifest_checkpoint_load(struct io *io, const char *dir, manifest_tip_f
 {
     char *path = path_join(io_heap(io), dir, MANIFEST_CHECKPOINT);
     struct bytes file;
-    enum err err;
 
     bytes_init(&file, io_heap(io));
-    err = whole_file_read(io, path, FILE_BYTES_MAX, &file);
+
+    enum err err = whole_file_read(io, path, FILE_BYTES_MAX, &file);
     if (!err && !manifest_checkpoint_decode(bytes_slice(&file), visit, arg))
         err = E_MALFORMED;
     bytes_drop(&file);

@@ -31,12 +31,15 @@ void log_past_drop(struct log_past *past)
     bytes_drop(&past->producers);
 }
 
-/* A snapshot that was made after damage may lack what the damaged batches had. */
 void log_offload_before(struct log *log, int64_t offset)
 {
-    const bool is_missing = log_past_state(log) == PAST_MISSING ||
-                            log_damage_state(log)->reindex_from < offset ||
-                            (log->producers_missed && ranges_next(log_damage(log), 0).first < offset);
+    /* The snapshot at `offset` becomes the past's producer state. But a snapshot that was made after damage
+     * may lack what the damaged batches had, even if they are repaired by now. */
+    const bool lacks_repaired_batches = log_damage_state(log)->reindex_from < offset;
+    const bool lacks_damaged_batches =
+        log->producers_missed && ranges_next(log_damage(log), 0).first < offset;
+    const bool is_missing =
+        log_past_state(log) == PAST_MISSING || lacks_repaired_batches || lacks_damaged_batches;
 
     ASSERT(log->start <= offset && offset <= log->end);
     log_set_past_state(log, is_missing ? PAST_MISSING : PAST_KEPT);
@@ -47,6 +50,8 @@ void log_offload_before(struct log *log, int64_t offset)
 
 /* ---- adopting a past ---- */
 
+/* Durably writes the producer state of `past` to the log's snapshot file for past->end, and sets *crc to that
+ * file's CRC. Returns E_MALFORMED if the state is invalid. */
 static enum err save_producers(struct log *log, const struct log_past *past, uint32_t *crc)
 {
     char *dir = log_path(log);
@@ -57,7 +62,9 @@ static enum err save_producers(struct log *log, const struct log_past *past, uin
     if (past->producers.len > 0 && snapshot_decode_at(&p, bytes_slice(&past->producers), past->end))
         err = E_MALFORMED;
     p.end = past->end;
-    if (!err && !(err = snapshot_write(&p, log->env->io, dir)))
+    if (!err)
+        err = snapshot_write(&p, log->env->io, dir);
+    if (!err)
         err = snapshot_sync(log->env->io, dir, past->end);
     *crc = p.snapshot_crc;
     producers_drop(&p);
@@ -65,7 +72,8 @@ static enum err save_producers(struct log *log, const struct log_past *past, uin
     return err ? err : log_names_sync(log);
 }
 
-/* If the two conflict, the log's own epochs stay: they must match its batches. */
+/* Replaces the log's leader epochs before its start offset with `earlier`. If the two conflict, the log's own
+ * epochs stay, because they must match its batches. */
 static void prepend_epochs(struct log *log, const struct epochs *earlier)
 {
     struct epochs own = log->epochs;
@@ -75,8 +83,8 @@ static void prepend_epochs(struct log *log, const struct epochs *earlier)
     epochs_init(&log->epochs, own.heap);
     epochs_merge(&log->epochs, earlier);
     (void)epochs_truncate_end(&log->epochs, log->start);
-    for (int i = 0; i < own.n; i++)
-        (void)epochs_assign(&log->epochs, own.v[i].epoch, own.v[i].start);
+    each (row, own)
+        (void)epochs_assign(&log->epochs, row->epoch, row->start);
     epochs_drop(&own);
     log->epochs_dirty = true;
 }
@@ -84,19 +92,25 @@ static void prepend_epochs(struct log *log, const struct epochs *earlier)
 enum err log_adopt_past(struct log *log, const struct log_past *past)
 {
     uint32_t crc;
-    enum err err;
 
     if (log_unavailable(log))
         return log_unavailable(log);
     if (past->end < log->start || past->end > log->end || !log_segment_at(log, past->end))
         return E_OFFSET_OUT_OF_RANGE;
-    if ((err = save_producers(log, past, &crc)))
-        return err == E_MALFORMED ? err : log_handle_error(log, err, "saving producers");
+
+    enum err err = save_producers(log, past, &crc);
+    if (err == E_MALFORMED)
+        return err;
+    if (err)
+        return log_handle_error(log, err, "saving producers");
     log_offload_before(log, past->end);
     log_set_past_state(log, PAST_KEPT);
     log_segment_at(log, log->start)->snapshot_crc = crc;
     prepend_epochs(log, &past->epochs);
-    if ((err = log_producers_rebuild(log, log->start)) || (err = log_sync_rewritten_txn_indexes(log))) {
+    err = log_producers_rebuild(log, log->start);
+    if (!err)
+        err = log_sync_rewritten_txn_indexes(log);
+    if (err) { /* .txnindex may have lost rows, so consumers would read aborted records */
         log_fail(log, err, "rebuilding the index of aborted transactions");
         return E_KAFKA_STORAGE_ERROR;
     }
@@ -107,19 +121,19 @@ enum err log_adopt_past(struct log *log, const struct log_past *past)
 /* ---- from a log to its copy ---- */
 
 struct past_transfer {
-    struct log_past past;
-    char *dir;    /* of the original */
-    uint32_t crc; /* of its snapshot; 0: it has none */
+    struct log_past past; /* its producers are read only in past_transfer_apply(), which may wait */
+    char *dir;            /* the original log's directory */
+    uint32_t crc;         /* the CRC of the original's snapshot at its start offset; 0 if it has none */
 };
 
 struct past_transfer *past_transfer_new(const struct log *original)
 {
     const struct segment *first = log_segment_at(original, original->start);
-    struct past_transfer *t;
 
     if (log_past_state(original) == PAST_NONE)
         return NULL;
-    t = heap_alloc(original->env->heap, sizeof(*t));
+
+    struct past_transfer *t = heap_alloc(original->env->heap, sizeof(*t));
     log_past_init(&t->past, original->env->heap, original->start);
     epochs_merge(&t->past.epochs, &original->epochs);
     t->dir = log_path(original);
@@ -130,22 +144,25 @@ struct past_transfer *past_transfer_new(const struct log *original)
 enum err past_transfer_apply(struct past_transfer *t, struct log *copy, int64_t now_ms)
 {
     struct producers p;
-    enum err err;
 
+    /* The original log has gone on meanwhile, so its snapshot may be gone, or be another one by now. */
     producers_init(&p, copy->env->heap, copy->env->seed);
     if (t->crc && !snapshot_read(&p, copy->env->io, t->dir, t->past.end) && p.snapshot_crc == t->crc)
         snapshot_encode(&p, &t->past.producers);
     producers_drop(&p);
-    err = log_restart_offloaded(copy, t->past.end, now_ms);
-    return err || t->past.producers.len == 0 ? err : log_adopt_past(copy, &t->past);
+
+    const enum err err = log_restart_offloaded(copy, t->past.end, now_ms);
+    if (err || t->past.producers.len == 0)
+        return err;
+    return log_adopt_past(copy, &t->past);
 }
 
 void past_transfer_drop(struct past_transfer *t)
 {
-    struct heap *heap = t ? t->past.epochs.heap : NULL;
-
     if (!t)
         return;
+
+    struct heap *heap = t->past.epochs.heap;
     log_past_drop(&t->past);
     heap_free(heap, t->dir);
     heap_free(heap, t);

@@ -7,7 +7,12 @@
 #include "log/log_internal.h"
 #include "log/segment/aborted.h"
 
-enum { TIME_AHEAD = 65536, RECORD_MAX = 1 << 30, SEARCH_STEP_BYTES = 2 << 20, CHECK_BYTES_MAX = 256 << 10 };
+enum {
+    WALK_AHEAD = 65536,          /* the read-ahead of a walk over batch headers */
+    RECORD_MAX = 1 << 30,        /* the largest record that a search decompresses */
+    SEARCH_STEP_BYTES = 2 << 20, /* the work of one step of a search by timestamp */
+    CHECK_BYTES_MAX = 256 << 10  /* the most bytes that stop_before_transactions() looks at */
+};
 
 void log_range_drop(struct log_range *r)
 {
@@ -17,7 +22,19 @@ void log_range_drop(struct log_range *r)
     r->len = 0;
 }
 
-/* Like segment_find(), but only the offsets and the length in *head are certain to be set. */
+/* Returns the error for the caller of a read or a search. E_COLD and E_PENDING are no failures: they tell the
+ * caller to try again. */
+static enum err handle_read_error(struct log *log, enum err err, const char *doing)
+{
+    if (!err || err == E_COLD || err == E_PENDING)
+        return err;
+    return log_handle_error(log, err, doing);
+}
+
+/* ---- read by offset ---- */
+
+/* Like segment_find(), but finds one of the latest batches without a system call. Only the offsets and the
+ * length in *head are certain to be set. */
 static enum err find_batch(struct segment *s, int64_t offset, int64_t *at, struct batch_view *head)
 {
     if (s->tail && !s->damage && recent_find(&s->tail->recent, offset, at, head))
@@ -25,8 +42,8 @@ static enum err find_batch(struct segment *s, int64_t offset, int64_t *at, struc
     return segment_find(s, offset, at, head);
 }
 
-/* Finds the file position at which a read from `at` must stop: after the last batch below up_to, or at the
- * next damaged part. */
+/* Sets *end to the file position at which a read from the position `at` of segment i must stop: after the
+ * last batch below `up_to`, or at the next damaged part. */
 static enum err find_read_end_position(struct log *log, uint32_t i, int64_t at, int64_t up_to, int64_t *end)
 {
     struct segment *s = log->segments[i];
@@ -38,24 +55,28 @@ static enum err find_read_end_position(struct log *log, uint32_t i, int64_t at, 
         err = find_batch(s, up_to, end, &head);
     if (err && err != E_EOF && err != E_CORRUPT_MESSAGE)
         return err;
-    if (*end > damage_next(s, at))
-        *end = damage_next(s, at);
-    return *end > at ? E_OK : E_CORRUPT_MESSAGE; /* that search may have found the first batch damaged */
+    *end = min(*end, damage_next(s, at));
+    /* The search for `up_to` may have found that the batch at `at` is damaged. */
+    return *end > at ? E_OK : E_CORRUPT_MESSAGE;
 }
 
 enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out)
 {
     const struct segment *first = log_segment_at(log, from);
-    bool more = true, rebuilt = false;
+    uint32_t i = first ? log_segment_number(log, first) : 0;
+    bool needs_more = true;
+    bool has_rebuilt = false;
 
-    for (uint32_t i = first ? log_segment_number(log, first) : 0; more && i < log->segments_n;) {
-        uint32_t n = out->n;
-        enum err err =
-            log->segments[i]->row.aborted_n ? aborted_find(log->segments[i], from, upto, out, &more) : E_OK;
+    /* A transaction is listed in the segment of its marker, which may come long after `upto`. */
+    while (needs_more && i < log->segments_n) {
+        const int n_before = out->n;
+        enum err err = E_OK;
 
-        if (err == E_MALFORMED && !rebuilt) {
-            out->n = n;
-            rebuilt = true;
+        if (log->segments[i]->row.aborted_n > 0)
+            err = aborted_find(log->segments[i], from, upto, out, &needs_more);
+        if (err == E_MALFORMED && !has_rebuilt) { /* rebuild the wrong .txnindex, and search it again */
+            out->n = n_before;
+            has_rebuilt = true;
             err = log_rebuild_aborted(log->segments[i]);
         } else {
             i++;
@@ -66,23 +87,40 @@ enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct
     return E_OK;
 }
 
-/* Lowers *offset to that of a batch at or after the position `at`, if the index has one. A wrong row would
- * hide aborted transactions, so it counts only if its batch is there. */
-static enum err limit_to_position(struct segment *s, int64_t at, int64_t *offset)
+/* Lowers *offset to the offset in the index row, if the row's batch is at or after the file position `at`. A
+ * wrong row would hide aborted transactions, so the row counts only if its batch is really there. */
+static enum err limit_to_index_row(struct segment *s, struct index_row row, int64_t at, int64_t *offset)
 {
     struct segment_walk w;
-    struct index_row row;
+    enum err err = segment_walk_open(&w, s, 0);
+
+    if (err)
+        return err;
+    err = segment_walk_seek(&w, row);
+    if (!err && w.at >= at)
+        *offset = min(*offset, row.offset);
+    segment_walk_close(&w);
+    return err;
+}
+
+/* Lowers *offset to the last offset of a batch at or after the file position `at`, if the index has such a
+ * batch. A damaged index leaves *offset as it is. */
+static enum err limit_to_position(struct segment *s, int64_t at, int64_t *offset)
+{
     uint32_t n;
     enum err err = index_count_rows_before(s, at, &n);
 
-    if (!err && n < s->index_n && !(err = index_get(s, n, &row)) && !(err = segment_walk_open(&w, s, 0))) {
-        if (!(err = segment_walk_seek(&w, row)) && w.at >= at && row.offset < *offset)
-            *offset = row.offset;
-        segment_walk_close(&w);
+    if (!err && n < s->index_n) {
+        struct index_row row;
+
+        err = index_get(s, n, &row);
+        if (!err)
+            err = limit_to_index_row(s, row, at, offset);
     }
     return err_damaged(err) ? E_OK : err;
 }
 
+/* True if segment i or a later segment has an aborted transaction. */
 static bool has_aborted_from(const struct log *log, uint32_t i)
 {
     while (i < log->segments_n && log->segments[i]->row.aborted_n == 0)
@@ -90,68 +128,102 @@ static bool has_aborted_from(const struct log *log, uint32_t i)
     return i < log->segments_n;
 }
 
-/* Collects the aborted transactions that have records from `offset` to the position `cut`. If max_bytes has
- * cut the range before `end`, the index maps that position to an offset. */
+/* Adds to limits->aborted the aborted transactions that have records in a read of segment i. The read begins
+ * at `offset`, and ends at the file position `cut`. Without max_bytes it would have ended at the position
+ * `end`. */
 static enum err collect_aborted_in_range(struct log *log, uint32_t i, int64_t offset,
                                          const struct log_limits *limits, int64_t cut, int64_t end)
 {
     int64_t upto = log_segment_end(log, i);
-    enum err err =
-        cut < end && has_aborted_from(log, i) ? limit_to_position(log->segments[i], cut, &upto) : E_OK;
 
-    if (upto > limits->up_to)
-        upto = limits->up_to;
-    return err ? err : log_collect_aborted(log, offset, upto, limits->aborted);
+    /* A short read shouldn't list the transactions of the whole segment. The index gives an offset near
+     * `cut`. */
+    if (cut < end && has_aborted_from(log, i)) {
+        const enum err err = limit_to_position(log->segments[i], cut, &upto);
+
+        if (err)
+            return err;
+    }
+    return log_collect_aborted(log, offset, min(upto, limits->up_to), limits->aborted);
 }
 
-/* Damage may hide the marker of a transaction, and .txnindex may have been built without it. So before
- * damage, a read of committed records ends at the first batch of a transaction. So it does until a repair has
- * rebuilt .txnindex. Lowers *end to that batch. */
+/* True if .txnindex may lack an aborted transaction that has records from `offset` on. Damage may hide the
+ * transaction's marker, and .txnindex may have been built without that marker. After a repair, that stays so
+ * until .txnindex is rebuilt. */
+static bool may_miss_aborts(const struct log *log, int64_t offset)
+{
+    return ranges_next(log_damage(log), offset).first < INT64_MAX || log_awaits_reindex(log);
+}
+
+/* Lowers *end, the file position at which a read of committed records ends, to the first batch of a
+ * transaction. Nobody can tell whether that transaction was aborted (may_miss_aborts()). The read begins at
+ * the position `at`, with `base_offset`. Returns E_CORRUPT_MESSAGE if its very first batch is
+ * transactional. */
 static enum err stop_before_transactions(struct segment *s, int64_t at, int64_t base_offset, int64_t *end)
 {
     struct segment_walk w;
-    struct batch_view v;
-    int64_t checked = at;
-    enum err err = segment_walk_open(&w, s, TIME_AHEAD);
+    int64_t checked = at; /* no batch before this position is transactional */
+    enum err err = segment_walk_open(&w, s, WALK_AHEAD);
 
     if (err)
         return err;
     w.at = at;
     w.next = base_offset;
-    while (checked < *end && checked - at < CHECK_BYTES_MAX && !(err = segment_walk_head(&w, &v)) &&
-           !batch_is_transactional_data(&v))
+    while (checked < *end && checked - at < CHECK_BYTES_MAX) {
+        struct batch_view v;
+
+        err = segment_walk_head(&w, &v);
+        if (err || batch_is_transactional_data(&v))
+            break;
         checked = w.at;
+    }
     segment_walk_close(&w);
     if (err && err != E_EOF)
         return err;
-    *end = checked < *end ? checked : *end;
+    *end = min(checked, *end);
     return checked > at ? E_OK : E_CORRUPT_MESSAGE;
 }
 
+/* True if a read from `offset` has to compare its batch headers with the manifest. For a follower, that
+ * applies to the batches that the manifest on disk describes. */
+static bool must_check_headers(const struct log *log, int64_t offset, const struct log_limits *limits)
+{
+    if (limits->checks_header)
+        return true;
+    return limits->is_for_follower && offset < log->manifest.tip.active.row.end;
+}
+
+/* Does log_read() within segment i. Returns E_EOF if that segment has no batch at or after `offset`. */
 static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
                                   const struct log_limits *limits, struct log_range *out)
 {
     struct segment *s = log->segments[i];
+    const bool checks_headers = must_check_headers(log, offset, limits);
     struct batch_view head;
-    struct file *file;
-    int64_t at, cut, end = 0;
-    size_t max_len;
-    const bool scans =
-        limits->checks_header || (limits->is_for_follower && offset < log->manifest.tip.active.row.end);
-    enum err err = (scans ? segment_find : find_batch)(s, offset, &at, &head);
+    int64_t at;
+    enum err err;
 
+    if (checks_headers) /* that needs the first batch's whole header, which find_batch() may not give */
+        err = segment_find(s, offset, &at, &head);
+    else
+        err = find_batch(s, offset, &at, &head);
     if (err)
         return err;
     if (head.last_offset >= limits->up_to)
         return E_OK;
+
+    /* The reader may have the bytes up to the position `end`, and gets those up to `cut` in this read. */
+    int64_t end = 0;
     err = find_read_end_position(log, i, at, limits->up_to, &end);
-    if (!err && limits->aborted &&
-        (ranges_next(log_damage(log), offset).first < INT64_MAX || log_awaits_reindex(log)))
+    if (!err && limits->aborted && may_miss_aborts(log, offset))
         err = stop_before_transactions(s, at, head.base_offset, &end);
-    max_len = limits->min_one && head.len > limits->max_bytes ? head.len : limits->max_bytes;
-    cut = end - at < (int64_t)max_len ? end : at + (int64_t)max_len;
-    if (!err && scans)
+
+    const size_t max_len = limits->min_one ? max(head.len, limits->max_bytes) : limits->max_bytes;
+    int64_t cut = at + min(end - at, (int64_t)max_len);
+    if (!err && checks_headers)
         err = segment_check_headers(s, offset, &head, at, limits, &cut);
+
+    struct file *file;
     if (!err)
         err = segment_file(s, SEGMENT_LOG, &file);
     if (err)
@@ -164,7 +236,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     if (out->len == 0)
         return E_OK;
     out->file = file_ref(file);
-    out->is_unchecked = scans && (s->damage || !segment_has_row(s));
+    out->is_unchecked = checks_headers && (s->damage || !segment_has_row(s));
     out->warm = s->tail && recent_is_warm(&s->tail->recent, at, io_wall_ms(log->env->io));
     if (limits->aborted)
         err = collect_aborted_in_range(log, i, offset, limits, cut, end);
@@ -173,25 +245,29 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     return err;
 }
 
+/* Reads from the first segment that has a batch at or after `offset`. A read never skips damage: it ends
+ * before the first damaged offset, and fails if no batch comes before that offset. */
 static enum err read_from_segments(struct log *log, int64_t offset, const struct log_limits *limits,
                                    struct log_range *out)
 {
-    struct log_limits whole = *limits;
+    struct log_limits before_damage = *limits;
     int64_t damaged = ranges_next(log_damage(log), offset).first;
     enum err err = E_EOF;
 
     if (damaged <= offset)
         return E_CORRUPT_MESSAGE;
-    whole.up_to = min(damaged, limits->up_to);
-    /* E_EOF: compaction removed those offsets; read on in the next segment */
+    before_damage.up_to = min(damaged, limits->up_to);
+    /* After E_EOF, compaction has removed the rest of the segment, so the read goes on in the next one. */
     for (uint32_t i = log_segment_number(log, log_segment_at(log, offset));
          err == E_EOF && i < log->segments_n; i++)
-        err = read_from_segment(log, i, offset, &whole, out);
+        err = read_from_segment(log, i, offset, &before_damage, out);
     if (err && err != E_EOF)
         return err;
     /* The read may have passed damage that wasn't known before. */
     damaged = ranges_next(log_damage(log), offset).first;
-    if (damaged >= limits->up_to || (out->base_offset >= 0 && out->base_offset < damaged))
+
+    const bool begins_before_damage = out->base_offset >= 0 && out->base_offset < damaged;
+    if (damaged >= limits->up_to || begins_before_damage)
         return E_OK;
     log_range_drop(out);
     return E_CORRUPT_MESSAGE;
@@ -199,8 +275,7 @@ static enum err read_from_segments(struct log *log, int64_t offset, const struct
 
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out)
 {
-    int aborted_n = limits->aborted ? limits->aborted->n : 0;
-    enum err err;
+    const int aborted_n = limits->aborted ? limits->aborted->n : 0;
 
     *out = (struct log_range){.base_offset = -1};
     if (log_is_offline(log))
@@ -212,41 +287,51 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     if (offset == log->end || offset >= limits->up_to)
         return E_OK;
     cold_begin(log);
-    err = cold_end(log, read_from_segments(log, offset, limits, out), out);
-    if (err && limits->aborted)
+
+    const enum err err = cold_end(log, read_from_segments(log, offset, limits, out), out);
+    if (err && limits->aborted) /* a failed read adds no transactions */
         limits->aborted->n = aborted_n;
-    return err && err != E_COLD && err != E_PENDING ? log_handle_error(log, err, "reading") : err;
+    return handle_read_error(log, err, "reading");
 }
 
-/* Checks the CRC of the batch whose header the walk has just passed, and notes the damage if it is wrong. */
+/* ---- checking batches ---- */
+
+/* Checks the CRC of the batch whose header the walk has just passed. If the CRC is wrong, it records the
+ * damage, and returns E_CORRUPT_MESSAGE. */
 static enum err check_passed_batch(struct segment_walk *w, const struct batch_view *head)
 {
     struct batch_view whole;
-    enum err err;
 
     segment_walk_back(w, head);
-    err = segment_walk_batch(w, &whole);
+
+    enum err err = segment_walk_batch(w, &whole);
     if (err != E_CORRUPT_MESSAGE)
         return err;
     err = segment_walk_skip_damage(w);
     return err ? err : E_CORRUPT_MESSAGE;
 }
 
+/* Does the work of log_read_headers(). Damage within `range` gives E_CORRUPT_MESSAGE. */
 static enum err walk_headers(struct log *log, const struct log_range *range, log_header_fn visit, void *arg)
 {
-    int64_t end = range->at + (int64_t)range->len;
+    const int64_t end = range->at + (int64_t)range->len;
     struct segment_walk w;
-    struct batch_view v;
     enum err err = segment_walk_open(&w, log_segment_at(log, range->base_offset), BATCH_HEAD);
 
     if (err)
         return err;
     w.at = range->at;
     w.next = range->base_offset;
-    for (int64_t at = w.at; at < end; at = w.at) {
+    while (w.at < end) {
+        const int64_t at = w.at;
+        struct batch_view v;
+
         err = segment_walk_head(&w, &v);
-        if (err == E_EOF || (!err && w.at != at + (int64_t)v.len)) /* the walk has skipped damage */
+
+        const bool has_skipped_damage = !err && w.at != at + (int64_t)v.len;
+        if (err == E_EOF || has_skipped_damage)
             err = E_CORRUPT_MESSAGE;
+        /* The range may end within its last batch, which is then neither checked nor visited. */
         if (!err && w.at <= end && v.len <= COLD_SCAN_MAX)
             err = check_passed_batch(&w, &v);
         if (err || w.at > end || !visit(arg, &v, at))
@@ -259,45 +344,59 @@ static enum err walk_headers(struct log *log, const struct log_range *range, log
 enum err log_read_headers(struct log *log, const struct log_range *range, log_header_fn visit, void *arg,
                           struct log_range *cold)
 {
-    enum err err;
-
     cold_begin(log);
-    err = cold_end(log, walk_headers(log, range, visit, arg), cold);
-    return err && err != E_COLD && err != E_PENDING ? log_handle_error(log, err, "reading") : err;
+
+    const enum err err = cold_end(log, walk_headers(log, range, visit, arg), cold);
+    return handle_read_error(log, err, "reading");
 }
 
-/* A response fails as a whole if the file ends within its range. So this also looks at the end of a file that
- * is too short. */
+/* Has the segment scanned if its .log file is too short, and the lost end isn't known as damage yet. A
+ * response fails as a whole if the file ends within its range, wherever in the segment that range begins. */
+static enum err check_file_size(struct segment *s)
+{
+    int64_t size;
+    const enum err err = segment_file_size(s, SEGMENT_LOG, &size);
+
+    if (err || size >= s->size || damage_at_position(s, size))
+        return err;
+    if (cold_is_active(s))
+        return cold_defer_reindex(s, REINDEX_INDEXES);
+    return segment_rebuild_indexes(s);
+}
+
+/* Checks the CRCs of about `max_bytes` of the segment's batches from `offset` on, and records the first
+ * damage that it finds. */
 static enum err check_batches(struct segment *s, int64_t offset, int64_t max_bytes)
 {
     struct segment_walk w;
-    struct batch_view v;
-    int64_t size;
-    enum err err = segment_file_size(s, SEGMENT_LOG, &size);
+    enum err err = check_file_size(s);
 
-    if (!err && size < s->size && !damage_at_position(s, size))
-        err = cold_is_active(s) ? cold_defer_reindex(s, REINDEX_INDEXES) : segment_rebuild_indexes(s);
-    if (err || (err = segment_walk_to(&w, s, offset, TIME_AHEAD)))
+    if (!err)
+        err = segment_walk_to(&w, s, offset, WALK_AHEAD);
+    if (err)
         return err;
-    while (max_bytes > 0 && !err && !(err = segment_walk_head(&w, &v))) {
-        if (v.last_offset < offset)
-            continue;
-        err = check_passed_batch(&w, &v);
-        max_bytes -= (int64_t)v.len;
+    while (max_bytes > 0 && !err) {
+        struct batch_view v;
+
+        err = segment_walk_head(&w, &v);
+        if (!err && v.last_offset >= offset) {
+            err = check_passed_batch(&w, &v);
+            max_bytes -= (int64_t)v.len;
+        }
     }
     segment_walk_close(&w);
     return err;
 }
 
-/* The read that follows reports a failing disk. */
 int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes)
 {
+    const bool is_in_log = log->start <= offset && offset < log->end;
     struct log_range cold = {0};
 
-    if (log_unavailable(log) || offset < log->start || offset >= log->end ||
-        ranges_contain(log_damage(log), offset))
+    if (log_unavailable(log) || !is_in_log || ranges_contain(log_damage(log), offset))
         return 0;
     cold_begin(log);
+    /* Errors are ignored here, because the read that follows reports a failing disk. */
     (void)!cold_end(log, check_batches(log_segment_at(log, offset), offset, max_bytes), &cold);
     log_range_drop(&cold);
     return (int64_t)log->env->cold.peeked;
@@ -305,8 +404,8 @@ int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes)
 
 /* ---- search by timestamp ---- */
 
-/* Searches the records of a batch, skipping any that can't be decoded. E_TOO_SLOW: the step's time limit is
- * exceeded. */
+/* Sets s->found to the batch's first record with a matching timestamp, if there is one. Records that can't be
+ * decoded are skipped. Returns E_TOO_SLOW if the step's time limit is exceeded. */
 static enum err search_records(struct log_search *s, struct heap *heap, struct codec_cache *codecs,
                                const struct batch_view *v)
 {
@@ -325,6 +424,12 @@ static enum err search_records(struct log_search *s, struct heap *heap, struct c
     return err == E_TOO_SLOW ? err : E_OK;
 }
 
+/* True if `bytes` are an intact batch that begins at `base_offset`. Parses that batch into *v. */
+static bool is_expected_batch(struct slice bytes, int64_t base_offset, struct batch_view *v)
+{
+    return !batch_view(bytes, v) && v->base_offset == base_offset && batch_crc_ok(v);
+}
+
 enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_cache *codecs)
 {
     uint8_t *p = heap_resize(heap, NULL, s->batch.len);
@@ -332,8 +437,7 @@ enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_
     size_t got;
     enum err err = file_read(s->batch.file, s->batch.at, p, s->batch.len, &got);
 
-    s->batch_failed = !err && (batch_view(slice_of(p, got), &v) || v.base_offset != s->batch.base_offset ||
-                               !batch_crc_ok(&v));
+    s->batch_failed = !err && !is_expected_batch(slice_of(p, got), s->batch.base_offset, &v);
     if (!err && !s->batch_failed)
         err = search_records(s, heap, codecs, &v);
     heap_free(heap, p);
@@ -341,14 +445,18 @@ enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_
     return err ? E_KAFKA_STORAGE_ERROR : E_OK;
 }
 
-/* Charges `bytes` to the step's budget. A search without steps has no budget, and needs no codec cache
- * here. */
+/* Charges `bytes` to the budget of the search's current step, and returns E_TOO_SLOW if the budget is used
+ * up. A search without a time limit has no budget, and needs no codec cache here. */
 static enum err charge_search_budget(struct log *log, const struct log_search *s, size_t bytes)
 {
-    return s->short_on ? codec_spend(log->env->config.codecs, bytes) : E_OK;
+    if (!s->short_on)
+        return E_OK;
+    return codec_spend(log->env->config.codecs, bytes);
 }
 
-/* Searches the batch whose header the walk has just passed, or leaves it to log_search_batch(). */
+/* Searches the records of `v`, the batch whose header the walk has just passed. If that takes too long for
+ * this step, the batch is left to log_search_batch(), and the result is E_TOO_SLOW. A damaged batch is
+ * skipped. */
 static enum err search_batch(struct log *log, struct log_search *s, struct segment_walk *w,
                              struct batch_view *v)
 {
@@ -364,7 +472,9 @@ static enum err search_batch(struct log *log, struct log_search *s, struct segme
     }
     if (err == E_CORRUPT_MESSAGE) {
         s->damaged = true;
-        w->s->max_timestamp = INT64_MIN; /* it may have come from the damaged batch */
+        /* The segment's largest timestamp may have come from the damaged batch, so it has to be loaded
+         * again. */
+        w->s->max_timestamp = INT64_MIN;
         return segment_walk_skip_damage(w);
     }
     if (!err)
@@ -378,18 +488,26 @@ static enum err search_batch(struct log *log, struct log_search *s, struct segme
     return err;
 }
 
-/* Scans the batch headers of a segment from offset s->from on. */
+/* Continues the search in the batch headers of a segment, from the offset s->from on. In the phase
+ * SEARCH_LARGEST, it raises s->timestamp to the largest timestamp of a batch. In the phase SEARCH_RECORD, it
+ * looks into each batch that reaches s->timestamp. */
 static enum err search_headers(struct log *log, struct log_search *s, struct segment *segment)
 {
     struct segment_walk w;
-    struct batch_view v;
-    enum err err = s->phase == SEARCH_RECORD
-                       ? segment_walk_time(&w, segment, s->timestamp, s->from, TIME_AHEAD)
-                       : segment_walk_to(&w, segment, s->from, TIME_AHEAD);
+    enum err err;
 
+    if (s->phase == SEARCH_RECORD)
+        err = segment_walk_time(&w, segment, s->timestamp, s->from, WALK_AHEAD);
+    else
+        err = segment_walk_to(&w, segment, s->from, WALK_AHEAD);
     if (err)
         return err;
-    while (s->found.offset < 0 && !err && !(err = segment_walk_head(&w, &v)) && v.last_offset < s->up_to) {
+    while (s->found.offset < 0 && !err) {
+        struct batch_view v;
+
+        err = segment_walk_head(&w, &v);
+        if (err || v.last_offset >= s->up_to)
+            break;
         if (v.last_offset < s->from)
             continue;
         if (s->phase == SEARCH_RECORD && v.max_timestamp >= s->timestamp) {
@@ -401,88 +519,97 @@ static enum err search_headers(struct log *log, struct log_search *s, struct seg
             s->largest_from = s->from;
         }
         s->from = v.last_offset + 1;
-        err = charge_search_budget(log, s, min(v.len, TIME_AHEAD));
+        err = charge_search_budget(log, s, min(v.len, WALK_AHEAD));
     }
     segment_walk_close(&w);
     return err == E_EOF ? E_OK : err;
 }
 
+/* Continues the search in a segment that ends at the offset `end`. The segment's largest timestamp often
+ * makes it needless to read the batch headers. */
 static enum err search_segment(struct log *log, struct log_search *s, struct segment *segment, int64_t end)
 {
-    enum err err;
+    const bool is_partly_in_range = segment->base < s->from || end > s->up_to;
 
-    if (s->phase == SEARCH_LARGEST && (segment->base < s->from || end > s->up_to))
-        return search_headers(log, s, segment); /* only part of the segment is in the searched range */
-    err = segment_load_timestamps(segment);
+    if (s->phase == SEARCH_LARGEST &&
+        is_partly_in_range) /* its largest timestamp may lie outside the range */
+        return search_headers(log, s, segment);
+
+    const enum err err = segment_load_timestamps(segment);
     if (err || segment->size == 0)
         return err;
-    if (s->phase == SEARCH_RECORD)
-        return segment->max_timestamp >= s->timestamp ? search_headers(log, s, segment) : E_OK;
-    if (segment->max_timestamp > s->timestamp) {
+    if (s->phase == SEARCH_RECORD && segment->max_timestamp >= s->timestamp)
+        return search_headers(log, s, segment);
+    if (s->phase == SEARCH_LARGEST && segment->max_timestamp > s->timestamp) {
         s->timestamp = segment->max_timestamp;
         s->largest_from = s->from;
     }
     return E_OK;
 }
 
+/* Continues the search's current phase in the segments between the offsets s->from and s->up_to. */
 static enum err search_segments(struct log *log, struct log_search *s)
 {
     enum err err = E_OK;
 
     s->start = log->start;
-    if (s->from < log->start)
-        s->from = log->start;
+    s->from = max(s->from, log->start);
     for (uint32_t i = 0; i < log->segments_n && !err && s->found.offset < 0; i++) {
         struct segment *segment = log->segments[i];
-        int64_t end = log_segment_end(log, i);
-        bool loaded = segment->max_timestamp != INT64_MIN;
+        const int64_t end = log_segment_end(log, i);
+        const bool had_timestamps = segment->max_timestamp != INT64_MIN;
 
         if (end <= s->from || segment->base >= s->up_to)
             continue;
-        if (s->from < segment->base)
-            s->from = segment->base;
+        s->from = max(s->from, segment->base);
         err = search_segment(log, s, segment, end);
-        if (!err) {
-            s->from = end;
-            err = loaded || s->found.offset >= 0 ? E_OK : charge_search_budget(log, s, TIME_AHEAD);
-        }
+        if (err)
+            break;
+        s->from = end;
+        if (!had_timestamps && s->found.offset < 0) /* loading the segment's timestamps was work too */
+            err = charge_search_budget(log, s, WALK_AHEAD);
     }
     return err;
 }
 
+/* Runs the search until it ends, or has to pause. A search for the largest timestamp has two phases:
+ * SEARCH_LARGEST finds that timestamp, and SEARCH_RECORD then finds the first record that has it. Any other
+ * search has only the second phase. */
 static enum err continue_search(struct log *log, struct log_search *s)
 {
-    enum err err;
-
     if (s->phase == SEARCH_NEW) {
         s->found = (struct log_at){.offset = -1, .timestamp = -1, .leader_epoch = -1};
         s->phase = s->largest ? SEARCH_LARGEST : SEARCH_RECORD;
-        s->timestamp = s->largest ? -1 : s->timestamp;
+        if (s->largest)
+            s->timestamp = -1;
         s->from = 0;
         s->damaged = false;
     }
     if (s->phase == SEARCH_LARGEST) {
-        err = search_segments(log, s);
+        const enum err err = search_segments(log, s);
+
         if (err || s->timestamp < 0)
             return err;
         s->phase = SEARCH_RECORD;
         s->from = s->largest_from;
     }
-    err = search_segments(log, s);
-    if (err || !s->largest || s->found.offset >= 0 || !s->damaged)
+
+    const enum err err = search_segments(log, s);
+    const bool was_largest_damaged = s->largest && s->found.offset < 0 && s->damaged;
+    if (err || !was_largest_damaged)
         return err;
-    s->phase = SEARCH_NEW; /* search again, now skipping the damaged batch */
+    /* The damage is known now, so a new search skips that batch, and finds the largest timestamp of the
+     * others. */
+    s->phase = SEARCH_NEW;
     return continue_search(log, s);
 }
 
 enum err log_search(struct log *log, struct log_search *s)
 {
-    enum err err;
-
     ASSERT(!s->batch.file && !s->cold.file);
     if (log_unavailable(log))
         return log_unavailable(log);
-    if (s->truncations != log->truncations)
+    if (s->truncations != log->truncations) /* the batches that were searched so far may be gone */
         s->phase = SEARCH_NEW;
     else if (s->batch_failed)
         log_note_bad_batch(log, &s->batch);
@@ -491,11 +618,11 @@ enum err log_search(struct log *log, struct log_search *s)
     if (s->short_on)
         codec_short_begin(log->env->config.codecs, s->short_on, SEARCH_STEP_BYTES);
     cold_begin(log);
-    err = cold_end(log, continue_search(log, s), &s->cold);
+
+    const enum err err = cold_end(log, continue_search(log, s), &s->cold);
     if (s->short_on)
         codec_short_end(log->env->config.codecs);
     if (err == E_TOO_SLOW)
         return E_PENDING;
-    return err && err != E_PENDING && err != E_COLD ? log_handle_error(log, err, "searching by timestamp")
-                                                    : err;
+    return handle_read_error(log, err, "searching by timestamp");
 }

@@ -15,11 +15,15 @@ static const char *const STATE_NAMES[SET_ASIDE_STATES] = {"partial", "unconfirme
 
 bool set_aside_parse(const char *name, struct set_aside_file *out)
 {
-    struct slice rest = SLICE(name), prefix, state, time, id;
+    struct slice rest = SLICE(name);
+    struct slice prefix, state, time, id;
 
-    if (!slice_cut(&rest, '.', &prefix) || !slice_is(prefix, PREFIX) || !slice_cut(&rest, '.', &state) ||
-        !slice_cut(&rest, '.', &time) || !slice_cut(&rest, '.', &id))
+    if (!slice_cut(&rest, '.', &prefix) || !slice_is(prefix, PREFIX))
         return false;
+    if (!slice_cut(&rest, '.', &state) || !slice_cut(&rest, '.', &time) || !slice_cut(&rest, '.', &id))
+        return false;
+    /* What is left is <topic>-<partition>.<first offset>.log. A topic's name may have dots, so count from the
+     * end. */
     if (rest.len <= BASE_DIGITS + strlen(".log"))
         return false;
     out->partition = slice_of(rest.p, rest.len - strlen(".") - BASE_DIGITS - strlen(".log"));
@@ -31,33 +35,35 @@ bool set_aside_parse(const char *name, struct set_aside_file *out)
            uuid_parse(id, &out->topic_id);
 }
 
-/* The caller frees the result. */
+/* Returns the path for a new weir-set-aside file. The caller frees the path. */
 static char *make_path(const struct set_aside_origin *from, enum set_aside_state state, int64_t first_offset)
 {
     const size_t len = strlen(from->partition);
+    const char *short_name = from->partition + (len > LOG_NAME_MAX ? len - LOG_NAME_MAX : 0);
     char id[UUID_TEXT_LEN + 1];
     struct bytes path;
 
     uuid_text(from->topic_id, id);
     bytes_init(&path, io_heap(from->io));
     bytes_printf(&path, "%s/" PREFIX ".%s.%" PRId64 ".%s.%s.%0*" PRId64 ".log", from->dir, STATE_NAMES[state],
-                 io_wall_ms(from->io), id, from->partition + (len > LOG_NAME_MAX ? len - LOG_NAME_MAX : 0),
-                 BASE_DIGITS, first_offset);
+                 io_wall_ms(from->io), id, short_name, BASE_DIGITS, first_offset);
     return (char *)path.p;
 }
 
 /* ---- copying ---- */
 
+/* Copies the bytes of `from` to a new file at `path`, and syncs that file. The copy ends early if the source
+ * file does. */
 static enum err write_copy(struct io *io, const struct log_range *from, const char *path)
 {
     struct file *to;
-    uint8_t *buffer;
-    size_t got = 1;
     enum err err = file_open(io, path, FILE_WRITE | FILE_CREATE, &to);
 
     if (err)
         return err;
-    buffer = heap_resize(io_heap(io), NULL, COPY_BYTES);
+
+    uint8_t *buffer = heap_resize(io_heap(io), NULL, COPY_BYTES);
+    size_t got = 1; /* 0 at the end of the source file */
     for (size_t done = 0; done < from->len && got > 0 && !err; done += got) {
         const size_t left = from->len - done;
 
@@ -98,22 +104,29 @@ enum err set_range_aside(const struct set_aside_origin *from, const struct log_r
     return err;
 }
 
-/* The copy ends before the unused space of a preallocated file, because copying those zeros could fill the
- * disk. Recovery can't tell them from zeros at the end of the last batch, so it copies up to UNUSED_BYTES_MIN
- * of them. */
+/* Sets *end to the position in the segment's .log `file` at which a copy from `at` should end. The copy
+ * leaves out the unused space of a preallocated file, because those zeros could fill the disk. */
 static enum err find_end_of_copy(const struct segment *s, struct file *file, int64_t at, int64_t *end)
 {
-    int64_t limit = s->preallocated ? s->size : INT64_MAX, unused;
+    int64_t limit = s->preallocated ? s->size : INT64_MAX;
     enum err err = file_size(file, end);
 
-    if (!err && s->log->opening && !(err = tail_find_unused(s->log, file, at, *end, &unused)))
+    if (err)
+        return err;
+    if (s->log->opening) {
+        int64_t unused;
+
+        err = tail_find_unused(s->log, file, at, *end, &unused);
+        if (err)
+            return err;
+        /* Recovery can't tell unused space from zeros at the end of the last batch, so it copies up to
+         * UNUSED_BYTES_MIN of the zeros. */
         limit = unused > at ? unused + UNUSED_BYTES_MIN : at;
-    if (!err && *end > limit)
-        *end = limit;
-    return err;
+    }
+    *end = min(*end, limit);
+    return E_OK;
 }
 
-/* A damaged segment's file may be missing, or too short. */
 enum err segment_set_aside(struct segment *s, int64_t at, int64_t first_offset, bool is_committed)
 {
     struct log_range range = {.at = at, .base_offset = first_offset};
@@ -122,7 +135,7 @@ enum err segment_set_aside(struct segment *s, int64_t at, int64_t first_offset, 
     enum err err = file_open(s->log->env->io, path, 0, &range.file);
 
     heap_free(s->log->env->heap, path);
-    if (err)
+    if (err) /* a damaged segment's file may be missing, and then there is nothing to copy */
         return err == E_NOENT ? E_OK : err;
     err = find_end_of_copy(s, range.file, at, &end);
     if (!err && at < end) {
@@ -138,7 +151,8 @@ enum err segment_set_aside(struct segment *s, int64_t at, int64_t first_offset, 
     return err;
 }
 
-/* If damage hides the position of `offset`, the whole segment is kept. */
+/* Sets *at to the file position of the batch at `offset`. If damage hides that position, *at is 0, so that
+ * the whole segment is copied. */
 static enum err find_position(struct segment *s, int64_t offset, int64_t *at)
 {
     struct batch_view head;
@@ -154,27 +168,38 @@ bool set_aside_has_room(struct io *io, const char *dir, int64_t keep_free, int64
 {
     int64_t bytes_free, all;
 
-    return bytes == 0 || path_space(io, dir, &bytes_free, &all) || bytes <= (bytes_free - keep_free) / 2;
+    if (bytes == 0)
+        return true;
+    if (path_space(io, dir, &bytes_free, &all)) /* the free space is unknown */
+        return true;
+    return bytes <= (bytes_free - keep_free) / 2;
 }
 
+/* Copies the batches with these offsets, one file for each segment. If the copies don't fit, nothing is
+ * copied. That is no error if `is_optional` is set, and otherwise gives E_FULL. */
 static enum err set_offsets_aside(struct log *log, struct offset_range offsets, int64_t committed_end,
                                   int64_t max_bytes, bool is_optional)
 {
-    int64_t from = max(offsets.first, log->start), at = 0, bytes = 0;
-    const uint32_t end = log_count_segments_up_to(log, offsets.end - 1);
-    uint32_t first;
-    enum err err;
+    int64_t from = max(offsets.first, log->start);
 
     if (log_unavailable(log))
         return log_unavailable(log);
     if (from >= log->end || max_bytes == SET_ASIDE_NOTHING)
         return E_OK;
-    first = log_segment_number(log, log_segment_at(log, from));
-    err = find_position(log->segments[first], from, &at);
+
+    /* The copies come from the segments [first, end), and begin at the position `at` of the first one. */
+    const uint32_t first = log_segment_number(log, log_segment_at(log, from));
+    const uint32_t end = log_count_segments_up_to(log, offsets.end - 1);
+    int64_t at = 0;
+    enum err err = find_position(log->segments[first], from, &at);
+    if (err)
+        return log_handle_error(log, err, "setting records aside");
+
+    int64_t bytes = 0;
     for (uint32_t i = first; i < end; i++)
         bytes += log->segments[i]->size - (i == first ? at : 0);
-    if (!err && (bytes > max_bytes ||
-                 !set_aside_has_room(log->env->io, log->dir->path, log->env->config.keep_free, bytes))) {
+    if (bytes > max_bytes ||
+        !set_aside_has_room(log->env->io, log->dir->path, log->env->config.keep_free, bytes)) {
         if (is_optional)
             return E_OK;
         TRACE(log->env->io, log_set_aside_waits, log->name, (long long)bytes, log->dir->path);

@@ -4,10 +4,11 @@
  * index rows and leader epochs are on disk, too. `recovered` goes into the recovery checkpoint, and recovery
  * rebuilds what comes after it.
  *
- * 1. log_sync_add() moves the marks of what has changed from `unsynced` to `syncing`. So a later write marks
- *    its file again.
- * 2. A sync includes both kinds of marks. So it never relies on another sync that is still running.
- * 3. The last of a log's running syncs clears `syncing`. A sync that fails moves those marks back.
+ * 1. A segment has a flag in `unsynced` for each file that has changed, and a log has such flags in `dirty`.
+ *    log_sync_add() moves the flags to `syncing`. So a later write flags its file again.
+ * 2. A sync includes the files with either kind of flag. So it never relies on another sync that is still
+ *    running.
+ * 3. The last of a log's running syncs clears `syncing`. A sync that fails moves those flags back.
  * 4. An open file is synced through the descriptor that wrote it, because a new one may not report a failed
  *    write.
  * 5. A manifest gets its name only when all that it describes is on disk, names included.
@@ -19,35 +20,36 @@
 #include "log/unwritten.h"
 
 enum {
-    FILES_AT_ONCE = 1024,
+    FILES_AT_ONCE = 1024,       /* the most files in one call of file_sync() */
     OPENED_AT_ONCE = 64,        /* descriptors that a sync may have of its own */
     WRITE_BACK_FROM = 64 << 10, /* unwritten bytes of a file that are worth a wait of their own */
-    MUCH_BYTES = 1 << 20
+    MUCH_BYTES = 1 << 20        /* unwritten bytes from which a log's sync may take long */
 };
 #define EPOCHS_TMP_FILE EPOCHS_FILE ".tmp"
 
+/* A file to sync. It has either `file`, if the log had it open, or else `path`. */
 struct sync_file {
-    struct file *file; /* NULL: it is closed, and has a path */
+    struct file *file;
     char *path;
-    int part;
-    struct file_range unwritten;
+    int part;                    /* the index of the file's log in log_sync.parts */
+    struct file_range unwritten; /* for log_sync_write_back() */
 };
 
-/* What a sync covers of one log. */
+/* What a sync covers of one log. The values are those from the time of log_sync_add(). */
 struct sync_part {
-    struct log *log; /* not for log_sync_run() */
+    struct log *log; /* log_sync_run() must not use it, because it runs on another thread */
     enum log_sync_how how;
     int64_t end;
     int64_t active_base, active_size;
     uint32_t truncations;
-    bool is_metadata;        /* as in struct log_start */
-    bool recovers;           /* it advances the recovery point */
-    bool names_first;        /* it makes the name of the first segment durable */
-    char *dir;               /* the partition's directory, if that needs a sync */
-    struct bytes epochs;     /* the new leader-epoch-checkpoint; empty: it is unchanged */
-    struct bytes manifest;   /* the same */
-    struct manifest_tip tip; /* of a LOG_SYNC_ALL */
-    enum err err;            /* of this log alone */
+    bool is_metadata; /* as in struct log_start */
+    bool advances_recovery_point;
+    bool syncs_first_name;   /* the sync makes the name of the first segment durable (see log_roll()) */
+    char *dir;               /* the partition's directory, if that needs a sync; otherwise NULL */
+    struct bytes epochs;     /* the new leader-epoch-checkpoint; empty if that file is unchanged */
+    struct bytes manifest;   /* the new manifest file; empty if none is due */
+    struct manifest_tip tip; /* the log's new tip; only for LOG_SYNC_ALL */
+    enum err err;            /* an error that concerns this log alone */
 };
 
 struct log_sync {
@@ -56,20 +58,21 @@ struct log_sync {
     enum log_sync_how how;
     int64_t began_ms;
     const char *log_dir;
-    bool syncs_log_dir;
+    bool syncs_log_dir; /* a partition's directory is new, so its name needs a sync */
     VECTOR(struct sync_part) parts;
     VECTOR(struct sync_file) files;
     enum err add_err; /* the first error of a log that was left out */
-    enum err err;     /* of log_sync_run() */
+    enum err err;     /* an error of log_sync_run() that concerns all logs */
 };
 
+/* Returns a bit (1 << kind) for each enum segment_file that such a sync includes. */
 static uint8_t file_kinds_to_sync(enum log_sync_how how)
 {
     return how == LOG_SYNC_ALL ? (1 << SEGMENT_FILES) - 1 : 1 << SEGMENT_LOG;
 }
 
-/* Returns the number of the first segment that may have changed since the recovery point was at `recovered`.
- * That includes a segment which ends exactly there: a roll or a failed write may have changed it
+/* Returns the index of the first segment that may have changed since the recovery point was at `recovered`.
+ * That includes a segment which ends exactly there: a roll or a failed write may have changed that segment
  * afterwards. */
 static uint32_t first_changed_segment(const struct log *log, int64_t recovered)
 {
@@ -100,7 +103,7 @@ struct log_sync *log_sync_begin(struct io *io, enum log_sync_how how)
     return sync;
 }
 
-/* Adds a file to the newest part. */
+/* Adds a file of the log that was added last. The caller fills in the result. */
 static struct sync_file *add_file(struct log_sync *sync)
 {
     struct sync_file *f = vector_add(sync->heap, &sync->files);
@@ -109,6 +112,7 @@ static struct sync_file *add_file(struct log_sync *sync)
     return f;
 }
 
+/* Adds the segment's changed files to the sync, and moves their flags to `syncing` (rules 1, 2 and 4). */
 static void add_segment_files(struct log_sync *sync, struct segment *s, enum log_sync_how how)
 {
     uint8_t kinds = (s->unsynced | s->syncing) & file_kinds_to_sync(how);
@@ -128,13 +132,15 @@ static void add_segment_files(struct log_sync *sync, struct segment *s, enum log
     }
 }
 
-/* Only one sync at a time may write the epochs file. A second one leaves the recovery point to the first. */
+/* Encodes the log's leader epochs for the sync, if they have changed. Only one sync at a time may write
+ * leader-epoch-checkpoint. A second sync can't know that the epochs reach the disk, so it leaves the recovery
+ * point where it is. */
 static void add_epochs(struct sync_part *part)
 {
     struct log *log = part->log;
 
-    part->recovers = !log->saving_epochs;
-    if (part->recovers && log->epochs_dirty) {
+    part->advances_recovery_point = !log->saving_epochs;
+    if (part->advances_recovery_point && log->epochs_dirty) {
         epochs_encode(&log->epochs, &part->epochs);
         log->epochs_dirty = false;
         log->saving_epochs = true;
@@ -142,6 +148,7 @@ static void add_epochs(struct sync_part *part)
     }
 }
 
+/* Notes the log's present tip, and encodes a new manifest file if one is due. */
 static void add_manifest(struct sync_part *part)
 {
     struct log *log = part->log;
@@ -158,13 +165,15 @@ static void add_manifest(struct sync_part *part)
     log->dirty |= DIRTY_NAMES;
 }
 
+/* Adds what the log needs besides its segment files: syncs of directories, partition.metadata, and the
+ * temporary files for its epochs and its manifest. */
 static void add_names(struct log_sync *sync, struct sync_part *part)
 {
     struct log *log = part->log;
 
     log->syncing |= log->dirty;
     log->dirty = 0;
-    part->names_first = log->first_name_unsynced;
+    part->syncs_first_name = log->first_name_unsynced;
     if (log->syncing)
         part->dir = log_path(log);
     sync->log_dir = log->dir->path;
@@ -177,6 +186,7 @@ static void add_names(struct log_sync *sync, struct sync_part *part)
         add_file(sync)->path = manifest_temporary_path(sync->heap, part->dir, part->tip.generation);
 }
 
+/* Writes the index rows that wait in memory to their files, so that the sync includes them. */
 static enum err write_index_rows(struct log *log)
 {
     enum err err = E_OK;
@@ -223,64 +233,140 @@ void log_sync_add(struct log_sync *sync, struct log *log)
 
 /* ---- the wait for the disk, on any thread that may block ---- */
 
-/* Keeps an error that concerns only this log. Returns one that concerns all. */
+/* Returns `err` if it concerns all logs of the sync, as a failing or full disk does. Any other error is
+ * stored in the log's own part, and gives E_OK (rule 6). */
 static enum err confine_error(struct sync_part *part, enum err err)
 {
-    if (!err || err_of_device(err) || err == E_FULL || err == E_FILES)
+    const bool is_shortage = err == E_FULL || err == E_FILES;
+
+    if (!err || err_of_device(err) || is_shortage)
         return err;
     part->err = err;
     return E_OK;
 }
 
-/* A partition's directory that has vanished is made again: the log is damaged then, but the disk works.
- * Nothing would repair the metadata log, so its sync fails. Frees `path`. */
+/* Writes `content`, unless it is empty, to the file `path` in the partition's directory, without a sync.
+ * Frees `path`. */
 static enum err write_small_file(const struct log_sync *sync, const struct sync_part *part, char *path,
                                  const struct bytes *content)
 {
-    enum err err = content->len > 0 ? whole_file_write(sync->io, path, bytes_slice(content), false) : E_OK;
+    enum err err = E_OK;
 
-    if (err == E_NOENT && !part->is_metadata && (!(err = dir_make(sync->io, part->dir)) || err == E_EXISTS))
+    if (content->len > 0)
         err = whole_file_write(sync->io, path, bytes_slice(content), false);
+    /* A partition's directory that has vanished is made again: the log is damaged then, but the disk works.
+     * Nothing would repair the metadata log, so its sync fails. */
+    if (err == E_NOENT && !part->is_metadata) {
+        err = dir_make(sync->io, part->dir);
+        if (!err || err == E_EXISTS)
+            err = whole_file_write(sync->io, path, bytes_slice(content), false);
+    }
     heap_free(sync->heap, path);
     return err;
 }
 
+/* Writes the log's new leader epochs and its new manifest to their temporary files. */
 static enum err write_small_files(const struct log_sync *sync, const struct sync_part *part)
 {
-    const char *dir = part->dir;
-    enum err err = write_small_file(sync, part, path_join(sync->heap, dir, EPOCHS_TMP_FILE), &part->epochs);
+    char *epochs_path = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
+    const enum err err = write_small_file(sync, part, epochs_path, &part->epochs);
 
-    return err ? err
-               : write_small_file(sync, part, manifest_temporary_path(sync->heap, dir, part->tip.generation),
-                                  &part->manifest);
+    if (err)
+        return err;
+
+    char *manifest_path = manifest_temporary_path(sync->heap, part->dir, part->tip.generation);
+    return write_small_file(sync, part, manifest_path, &part->manifest);
 }
 
+/* Syncs as many files as one call of file_sync() may have, from the index *next on, and advances *next past
+ * those files. */
+static enum err sync_next_files(const struct log_sync *sync, int *next)
+{
+    struct file *files[FILES_AT_ONCE];
+    int n = 0;
+    int n_opened = 0;
+    enum err err = E_OK;
+
+    for (; *next < sync->files.n && n < FILES_AT_ONCE && n_opened < OPENED_AT_ONCE; ++*next) {
+        const struct sync_file *f = &sync->files.v[*next];
+
+        if (f->file) {
+            files[n++] = file_ref(f->file);
+            continue;
+        }
+
+        const enum err open_err = file_open(sync->io, f->path, FILE_WRITE, &files[n]);
+        if (!open_err) {
+            n++;
+            n_opened++;
+        } else if (open_err != E_NOENT) { /* a missing file belongs to a segment that was deleted meanwhile */
+            err = confine_error(&sync->parts.v[f->part], open_err);
+        }
+        if (err)
+            break;
+    }
+    if (err == E_FILES && n_opened > 0) /* the next call can use the descriptors that this call closes */
+        err = E_OK;
+    if (!err && n > 0 && file_sync(files, n))
+        err = E_IO; /* never E_FULL: the kernel may have dropped the data, so nobody may retry */
+    while (n > 0)
+        file_unref(files[--n]);
+    return err;
+}
+
+/* Gives the new leader-epoch-checkpoint its real name. If the file has vanished, the log can do without
+ * it. */
+static enum err rename_epochs_file(const struct log_sync *sync, const struct sync_part *part)
+{
+    char *from = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
+    char *to = path_join(sync->heap, part->dir, EPOCHS_FILE);
+    enum err err = E_OK;
+
+    if (part->epochs.len > 0)
+        err = path_move(sync->io, from, to);
+    heap_free(sync->heap, from);
+    heap_free(sync->heap, to);
+    return err == E_NOENT ? E_OK : err;
+}
+
+/* Syncs the partition's directory. If that directory has vanished, a sync of the log directory shows whether
+ * the disk still works. */
 static enum err sync_names(const struct log_sync *sync, const struct sync_part *part)
 {
-    enum err err = dir_sync(sync->io, part->dir);
+    const enum err err = dir_sync(sync->io, part->dir);
 
-    return err == E_NOENT && !part->is_metadata ? dir_sync(sync->io, sync->log_dir) : err;
+    if (err == E_NOENT && !part->is_metadata)
+        return dir_sync(sync->io, sync->log_dir);
+    return err;
+}
+
+/* Gives the new manifest its real name. If the disk has lost the temporary file, that is no error, because
+ * the disk could as well have lost the manifest a moment later. */
+static enum err install_manifest(const struct log_sync *sync, const struct sync_part *part)
+{
+    if (part->manifest.len == 0)
+        return E_OK;
+
+    const enum err err = manifest_install(sync->io, part->dir, part->tip.generation);
+    return err == E_NOENT ? E_OK : err;
 }
 
 static enum err sync_manifest_name(const struct log_sync *sync, const struct sync_part *part)
 {
-    return part->manifest.len > 0 ? sync_names(sync, part) : E_OK;
+    if (part->manifest.len == 0)
+        return E_OK;
+    return sync_names(sync, part);
 }
 
 static enum err remove_old_manifests(const struct log_sync *sync, const struct sync_part *part)
 {
-    return part->manifest.len > 0 ? manifest_remove_before(sync->io, part->dir, part->tip.generation) : E_OK;
+    if (part->manifest.len == 0)
+        return E_OK;
+    return manifest_remove_before(sync->io, part->dir, part->tip.generation);
 }
 
-static enum err install_manifest(const struct log_sync *sync, const struct sync_part *part)
-{
-    enum err err =
-        part->manifest.len > 0 ? manifest_install(sync->io, part->dir, part->tip.generation) : E_OK;
-
-    return err == E_NOENT ? E_OK : err; /* the disk has lost it, as it could have a moment later */
-}
-
-/* The next attempt has another name. */
+/* Removes the temporary manifest after a failed sync. The next sync uses another name, so it wouldn't
+ * overwrite this file. */
 static enum err discard_manifest(const struct log_sync *sync, const struct sync_part *part)
 {
     char *path = manifest_temporary_path(sync->heap, part->dir, part->tip.generation);
@@ -291,74 +377,61 @@ static enum err discard_manifest(const struct log_sync *sync, const struct sync_
     return E_OK;
 }
 
-static enum err rename_epochs_file(const struct log_sync *sync, const struct sync_part *part)
-{
-    char *from = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
-    char *to = path_join(sync->heap, part->dir, EPOCHS_FILE);
-    enum err err = part->epochs.len > 0 ? path_move(sync->io, from, to) : E_OK;
-
-    heap_free(sync->heap, from);
-    heap_free(sync->heap, to);
-    return err == E_NOENT ? E_OK : err;
-}
-
-/* Syncs some of the files from number *next on, and advances *next. A missing file belongs to a segment that
- * was deleted meanwhile. */
-static enum err sync_next_files(const struct log_sync *sync, int *next)
-{
-    struct file *files[FILES_AT_ONCE];
-    int n = 0, opened = 0;
-    enum err err = E_OK;
-
-    while (*next < sync->files.n && n < FILES_AT_ONCE && opened < OPENED_AT_ONCE) {
-        const struct sync_file *f = &sync->files.v[*next];
-
-        if (f->file)
-            files[n++] = file_ref(f->file);
-        else if (!(err = file_open(sync->io, f->path, FILE_WRITE, &files[n])))
-            n++, opened++;
-        if (err != E_NOENT && confine_error(&sync->parts.v[f->part], err))
-            break;
-        err = E_OK;
-        ++*next;
-    }
-    if (err == E_FILES && opened > 0) /* the next round has their descriptors */
-        err = E_OK;
-    if (!err && n > 0 && file_sync(files, n))
-        err = E_IO; /* never E_FULL: the kernel may have dropped the data, so nobody may retry */
-    while (n > 0)
-        file_unref(files[--n]);
-    return err;
-}
-
+/* Runs `step` for each log whose directory needs a sync, and that has had no error yet. Stops at an error
+ * that concerns all logs. */
 static enum err in_each_directory(const struct log_sync *sync,
                                   enum err (*step)(const struct log_sync *sync, const struct sync_part *part))
 {
-    enum err err = E_OK;
+    each (part, sync->parts) {
+        if (!part->dir || part->err)
+            continue;
 
-    for (int i = 0; i < sync->parts.n && !err; i++)
-        if (sync->parts.v[i].dir && !sync->parts.v[i].err)
-            err = confine_error(&sync->parts.v[i], step(sync, &sync->parts.v[i]));
-    return err;
+        const enum err err = confine_error(part, step(sync, part));
+        if (err)
+            return err;
+    }
+    return E_OK;
 }
 
-/* Each step is done for all logs before the next one begins, so that they share the commits of the file
- * system's journal. If a full disk refuses a small file, the sync fails, but records and truncations still
- * reach the disk. */
+void log_sync_write_back(struct log_sync *sync)
+{
+    each (f, sync->files) {
+        const int64_t end = f->unwritten.at + f->unwritten.len;
+        struct file_range piece = {.file = f->file, .at = f->unwritten.at};
+
+        if (!f->file) /* nobody appends to a closed file, so its sync holds up nobody */
+            continue;
+        for (; end - piece.at >= WRITE_BACK_FROM; piece.at += piece.len) {
+            piece.len = min(end - piece.at, PIECE_BYTES_ALONE);
+            if (file_write_back(&piece, 1))
+                return; /* the sync of the file will report the error */
+        }
+    }
+}
+
+/* Each step is done for all logs before the next step begins, so that the logs share the commits of the file
+ * system's journal. */
 void log_sync_run(struct log_sync *sync)
 {
-    enum err err = E_OK, small_err = in_each_directory(sync, write_small_files);
+    /* If a full disk refuses the epochs or the manifest, the sync fails. But that error is held back, so that
+     * records and truncations still reach the disk. */
+    enum err small_files_err = in_each_directory(sync, write_small_files);
+    enum err err = E_OK;
 
     for (int next = 0; next < sync->files.n && !err;)
         err = sync_next_files(sync, &next);
-    if (!err && !small_err)
-        small_err = in_each_directory(sync, rename_epochs_file);
+    if (!err && !small_files_err)
+        small_files_err = in_each_directory(sync, rename_epochs_file);
     if (!err)
         err = in_each_directory(sync, sync_names);
     if (!err && sync->syncs_log_dir)
         err = dir_sync(sync->io, sync->log_dir);
     if (!err)
-        err = small_err ? small_err : in_each_directory(sync, install_manifest);
+        err = small_files_err;
+
+    /* All that the manifests describe is on disk now (rule 5). */
+    if (!err)
+        err = in_each_directory(sync, install_manifest);
     if (!err)
         err = in_each_directory(sync, sync_manifest_name);
     if (!err)
@@ -368,64 +441,62 @@ void log_sync_run(struct log_sync *sync)
     sync->err = err;
 }
 
-/* Closed files are skipped, because nobody appends to them. An error shows in the sync of the file. */
-void log_sync_write_back(struct log_sync *sync)
-{
-    each (f, sync->files) {
-        const int64_t end = f->unwritten.at + f->unwritten.len;
-        struct file_range piece = {.file = f->file, .at = f->unwritten.at};
-
-        for (; f->file && end - piece.at >= WRITE_BACK_FROM; piece.at += piece.len) {
-            piece.len = min(end - piece.at, PIECE_BYTES_ALONE);
-            if (file_write_back(&piece, 1))
-                return;
-        }
-    }
-}
-
 /* ---- the end, on the logs' loop ---- */
 
-static void end_syncing_marks(const struct sync_part *part, bool failed)
+/* Updates the `syncing` flags of the log and its segments when a sync has ended (rule 3). */
+static void settle_syncing_flags(const struct sync_part *part, bool failed)
 {
     struct log *log = part->log;
-    bool last = --log->syncs_n == 0;
 
+    ASSERT(log->syncs_n > 0);
+    log->syncs_n--;
+
+    const bool is_last_sync = log->syncs_n == 0;
     for (uint32_t i = first_changed_segment(log, log->recovered); i < log->segments_n; i++) {
         struct segment *s = log->segments[i];
-        bool complete =
-            !failed && part->recovers && log_segment_end(log, i) < part->end; /* no later sync looks at it */
+        /* The recovery point is about to pass this segment, so no later sync would clear its flags. */
+        const bool is_passed =
+            !failed && part->advances_recovery_point && log_segment_end(log, i) < part->end;
 
         if (failed)
             s->unsynced |= s->syncing & file_kinds_to_sync(part->how);
-        if (last || complete)
+        if (is_last_sync || is_passed)
             s->syncing = 0;
     }
     if (failed)
         log->dirty |= log->syncing;
-    if (last)
+    if (is_last_sync)
         log->syncing = 0;
 }
 
+/* True if the tip `a` is at least as new as `b`. The syncs of a log may end in any order. */
 static bool is_newer_tip(const struct manifest_tip *a, const struct manifest_tip *b)
 {
-    return a->generation == b->generation ? a->active.row.end >= b->active.row.end
-                                          : a->generation > b->generation;
+    if (a->generation != b->generation)
+        return a->generation > b->generation;
+    return a->active.row.end >= b->active.row.end;
 }
 
+/* Completes the sync for one log. After a success, it advances the log's synced offset, its tip and its
+ * recovery point. */
 static enum err end_part(const struct log_sync *sync, const struct sync_part *part)
 {
     struct log *log = part->log;
-    enum err err = sync->err || log_unavailable(log) ? log_handle_error(log, sync->err, "syncing") : E_OK;
+    enum err err = E_OK;
 
+    if (sync->err || log_unavailable(log))
+        err = log_handle_error(log, sync->err, "syncing");
     if (part->err)
         err = log_handle_error(log, part->err, "syncing");
-    end_syncing_marks(part, err != E_OK);
+    settle_syncing_flags(part, err != E_OK);
     if (part->epochs.len > 0) {
         log->saving_epochs = false;
         log->epochs_dirty |= err != E_OK;
     }
-    log->manifest.n_writers -= part->manifest.len > 0;
+    if (part->manifest.len > 0)
+        log->manifest.n_writers--;
     log->env->counters.syncs++;
+    /* After a truncation, the offsets that this sync has covered may have other, unsynced records. */
     if (err || part->truncations != log->truncations)
         return err;
     log_mark_written(log, part->active_base, part->active_size);
@@ -435,9 +506,9 @@ static enum err end_part(const struct log_sync *sync, const struct sync_part *pa
     }
     if (part->tip.generation > 0 && is_newer_tip(&part->tip, &log->manifest.tip))
         log->manifest.tip = part->tip;
-    if (part->names_first)
+    if (part->syncs_first_name)
         log->first_name_unsynced = false;
-    if (part->recovers && part->end > log->recovered)
+    if (part->advances_recovery_point && part->end > log->recovered)
         log->recovered = part->end;
     log_assert_valid(log);
     return E_OK;
@@ -446,12 +517,13 @@ static enum err end_part(const struct log_sync *sync, const struct sync_part *pa
 enum err log_sync_end(struct log_sync *sync)
 {
     struct heap *h = sync->heap;
-    enum err first = sync->add_err;
+    enum err first_err = sync->add_err;
 
     each (part, sync->parts) {
         enum err err = end_part(sync, part);
 
-        first = first ? first : err;
+        if (!first_err)
+            first_err = err;
         heap_free(h, part->dir);
         bytes_drop(&part->manifest);
         bytes_drop(&part->epochs);
@@ -464,13 +536,14 @@ enum err log_sync_end(struct log_sync *sync)
     vector_drop(h, &sync->parts);
     vector_drop(h, &sync->files);
     heap_free(h, sync);
-    return first;
+    return first_err;
 }
 
 enum err log_sync(struct log *const *v, int n, enum log_sync_how how)
 {
-    enum err first = E_OK;
+    enum err first_err = E_OK;
 
+    /* Neighbours in `v` that are in the same log directory share one sync. */
     for (int i = 0; i < n;) {
         const struct log_dir *dir = v[i]->dir;
         struct log_sync *sync = log_sync_begin(v[i]->env->io, how);
@@ -478,10 +551,12 @@ enum err log_sync(struct log *const *v, int n, enum log_sync_how how)
         while (i < n && v[i]->dir == dir)
             log_sync_add(sync, v[i++]);
         log_sync_run(sync);
-        enum err err = log_sync_end(sync);
-        first = first ? first : err;
+
+        const enum err err = log_sync_end(sync);
+        if (!first_err)
+            first_err = err;
     }
-    return first;
+    return first_err;
 }
 
 /* ---- when to sync ---- */
@@ -493,8 +568,10 @@ bool log_has_much_to_sync(const struct log *log)
 
 bool log_flush_due(const struct log *log)
 {
-    return log_unsynced(log) && (log->config->durable || log_manifest_is_required(log) ||
-                                 log->end - log->synced >= log->config->flush_messages);
+    if (!log_unsynced(log))
+        return false;
+    return log->config->durable || log_manifest_is_required(log) ||
+           log->end - log->synced >= log->config->flush_messages;
 }
 
 int64_t log_sync_due(const struct log *log)
@@ -504,7 +581,7 @@ int64_t log_sync_due(const struct log *log)
     if (!log_unsynced(log))
         return INT64_MAX;
     if (log->first_name_unsynced && log->segments_n > 0 && log_roll_is_near(log))
-        return 0;
+        return 0; /* at once, so that the roll needn't wait: see log_roll() */
     if (log->config->flush_ms == INT64_MAX ||
         __builtin_add_overflow(log->unsynced_ms, log->config->flush_ms, &due))
         return INT64_MAX;

@@ -1,6 +1,6 @@
-/* A view opens its segments' files by name, with descriptors of its own. It may read the active segment up to
- * the size that it had when the view was made. It never rebuilds an index, because the log's loop may be
- * using that file. */
+/* A task's view opens the files of its segments by name, with descriptors of its own. The view may read the
+ * active segment up to the size that the segment had when the view was made. The view never rebuilds an
+ * index, because the log's loop may be using that file. */
 #include "log/task.h"
 #include "base/check.h"
 #include "log/damage/damage.h"
@@ -14,32 +14,39 @@ bool log_task_is_stale(const struct log_task *task)
     return task->truncations != task->log->truncations;
 }
 
+/* Gives the task's log what was found through `copy`, a segment of the view: timestamps, damage and wrong
+ * indexes. */
+static void learn_from_segment(struct log_task *task, const struct segment *copy)
+{
+    struct segment *s = log_segment_at(task->log, copy->base);
+
+    if (!s || s->base != copy->base) /* the log no longer has that segment */
+        return;
+    /* If the segment has grown meanwhile, the copy's largest timestamp may be out of date. */
+    if (s->size == copy->size)
+        segment_learn_from(s, copy);
+    else
+        damage_learn_from(s, copy);
+    s->to_reindex |= copy->to_reindex;
+    task->needs_reindex |= copy->to_reindex != 0;
+}
+
 void log_task_drop_view(struct log_task *task)
 {
     struct log *view = task->view;
-    struct log_env *env;
 
     if (!view)
         return;
-    for (uint32_t i = 0; i < view->segments_n && !log_task_is_stale(task); i++) {
-        const struct segment *copy = view->segments[i];
-        struct segment *s = log_segment_at(task->log, copy->base);
-
-        if (!s || s->base != copy->base)
-            continue;
-        if (s->size == copy->size)
-            segment_learn_from(s, copy);
-        else
-            damage_learn_from(s, copy);
-        s->to_reindex |= copy->to_reindex;
-        task->needs_reindex |= copy->to_reindex != 0;
-    }
+    /* After a truncation, the log may have other records than the view has seen. */
+    for (uint32_t i = 0; i < view->segments_n && !log_task_is_stale(task); i++)
+        learn_from_segment(task, view->segments[i]);
     for (int i = 0; i < log_damage(view)->n && !log_task_is_stale(task); i++)
         log_note_damage(task->log, log_damage(view)->v[i]);
     if (view->has_failed && !log_is_offline(task->log))
         log_mark_failed(task->log);
     log_assert_state(view);
-    env = view->env;
+
+    struct log_env *env = view->env;
     log_abandon(view);
     log_env_join(env);
     task->view = NULL;
@@ -47,14 +54,16 @@ void log_task_drop_view(struct log_task *task)
 
 void log_task_view(struct log_task *task, uint32_t first, uint32_t n)
 {
-    struct log *log = task->log, *view;
-    struct log_env *fork;
+    struct log *log = task->log;
 
     log_task_drop_view(task);
-    fork = log_env_fork(log->env);
-    fork->config.files_max = 2 * SEGMENT_FILES;
+
+    struct log_env *fork = log_env_fork(log->env);
+    fork->config.files_max = 2 * SEGMENT_FILES; /* enough to read one segment and write another */
     task->config = *log->config;
-    task->view = view = log_new(fork, log_fork_dir(fork, log->dir), log->name, &log->topic_id, &task->config);
+
+    struct log *view = log_new(fork, log_fork_dir(fork, log->dir), log->name, &log->topic_id, &task->config);
+    task->view = view;
     view->state = LOG_VIEW;
     view->has_failed = log->has_failed;
     view->from_kafka = log->from_kafka;
@@ -88,20 +97,24 @@ void log_task_work(struct log_task *task)
 enum err log_task_advance(struct log_task *task, int64_t now_ms)
 {
     struct log *log = task->log;
-    enum err err;
 
     log->env->now_ms = now_ms;
     if (task->view)
         task->view->env->now_ms = now_ms;
-    if (task->sync)
+    if (task->sync) /* the work was a sync, which has to be completed on the log's loop */
         task->err = log_sync_end(task->sync);
     task->sync = NULL;
-    if (log_unavailable(log) || (task->view && log_unavailable(task->view)))
+
+    const bool has_view_failed = task->view && log_unavailable(task->view);
+    if (log_unavailable(log) || has_view_failed)
         task->err = E_KAFKA_STORAGE_ERROR;
     task->canceled |= log_task_is_stale(task);
-    err = task->advance(task, task->err);
+
+    enum err err = task->advance(task, task->err);
     if (err == E_PENDING)
         return err;
+
+    /* The task has ended. The wrong indexes that it has found can be rebuilt now. */
     log_task_drop_view(task);
     if (task->needs_reindex && log->env->config.never_wait)
         (void)log->env->config.needs_reindex(log->env->config.arg, log);
@@ -134,10 +147,14 @@ enum err log_task_run(struct log_task *task, int64_t now_ms)
 
 /* ---- common work ---- */
 
+/* Like segment_load_timestamps(), for a segment of a view. A view can't rebuild a wrong index, so it reads
+ * all batch headers instead. */
 static enum err load_timestamps(struct segment *s)
 {
-    enum err err = s->max_timestamp == INT64_MIN ? segment_load_timestamps_below(s, s->size) : E_OK;
+    enum err err = E_OK;
 
+    if (s->max_timestamp == INT64_MIN)
+        err = segment_load_timestamps_below(s, s->size);
     if (err == E_MALFORMED) /* an index is wrong */
         err = segment_scan_timestamps(s);
     return err ? err : segment_load_timestamps(s);
@@ -152,6 +169,7 @@ enum err log_task_load_timestamps(struct log_task *task)
     return err;
 }
 
+/* The work of log_task_sync(). log_task_advance() gets the result from log_sync_end(). */
 static enum err run_sync(struct log_task *task)
 {
     log_sync_write_back(task->sync);
@@ -161,6 +179,7 @@ static enum err run_sync(struct log_task *task)
 
 enum err log_task_sync(struct log_task *task, enum log_sync_how how, log_advance_fn then)
 {
+    ASSERT(!task->sync);
     task->sync = log_sync_begin(task->log->env->io, how);
     log_sync_add(task->sync, task->log);
     return log_task_continue(task, run_sync, then);

@@ -1,7 +1,8 @@
 /* Removes records: at the end of a log (truncation), at its start (DeleteRecords), or all of them.
  *
- * The manifest is cut first (manifest.h, 6). What a crash then leaves of the old records lies beyond it, and
- * counts as far as it is unbroken. Segments are renamed newest first, which leaves Kafka no gap either. */
+ * The manifest is cut first (manifest.h, rule 6). If a crash then leaves some of the old records, they lie
+ * beyond the manifest, and recovery keeps them as far as they are unbroken. Segments are renamed newest
+ * first, so that Kafka finds no gap either. */
 #include "base/check.h"
 #include "base/cover.h"
 #include "base/whole_file.h"
@@ -15,8 +16,10 @@ static enum err restart_log(struct log *log, int64_t offset, enum past_state pas
 
 enum err segment_mark_deleted(struct segment *s)
 {
-    enum err err = *s->suffix ? E_OK : segment_rename(s, ".deleted");
+    if (*s->suffix) /* an earlier attempt has already renamed the files */
+        return E_OK;
 
+    const enum err err = segment_rename(s, ".deleted");
     if (err != E_FULL)
         return err;
     s->suffix = ".deleted";
@@ -34,17 +37,21 @@ enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms)
     return E_OK;
 }
 
-/* Drops the segments from number `first` on. */
-static enum err segments_drop(struct log *log, uint32_t first, int64_t now_ms)
+/* Deletes the segments from the index `first` on, newest first. */
+static enum err drop_segments_from(struct log *log, uint32_t first, int64_t now_ms)
 {
-    enum err err = E_OK;
+    while (log->segments_n > first) {
+        const enum err err = log_segment_drop(log, log_active(log), now_ms);
 
-    while (log->segments_n > first && !(err = log_segment_drop(log, log_active(log), now_ms)))
+        if (err)
+            return err;
         log->segments_n--;
-    return err;
+    }
+    return E_OK;
 }
 
-/* Once records are gone the log can't go back, so even a lack of space takes it offline. */
+/* Takes the log offline after an error in the middle of a truncation. Once records are gone the log can't go
+ * back, so that applies even to a lack of space. */
 static enum err fail_halfway(struct log *log, enum err err)
 {
     log_fail(log, err, "truncating");
@@ -61,32 +68,36 @@ static enum err adjust_state_to_new_end(struct log *log)
     return log_producers_rebuild(log, log->end);
 }
 
-/* Syncs a truncation immediately. Otherwise a power cut could bring the old bytes back after newly appended
+/* Syncs a truncation immediately. Otherwise a power cut could bring the old bytes back behind newly appended
  * ones. */
-static enum err truncation_sync(struct log *log)
+static enum err sync_truncation(struct log *log)
 {
     log->dirty |= DIRTY_NAMES;
     log->manifest.dirty = true;
-    log->manifest.recovered_tail = log_recovered_tail(log);
-    if (log->manifest.required_end > log->end)
-        log->manifest.required_end = log->end;
+    log->manifest.recovered_tail = log_recovered_tail(log); /* leaves out the truncated offsets */
+    log->manifest.required_end = min(log->manifest.required_end, log->end);
     return log_sync(&log, 1, LOG_SYNC_ALL);
 }
 
-/* Returns the row that the segment had at the last checkpoint, or an empty one if that isn't known or reaches
- * past `offset`. */
+/* ---- finding the "cut": the manifest's description of what a truncation leaves of a segment ---- */
+
+/* Returns the row that the segment had at the last checkpoint, so that only the later batch headers need to
+ * be read. Returns an empty row if that row isn't known, or reaches past `offset`. */
 static struct manifest_row find_checkpointed_row(const struct segment *s, int64_t offset)
 {
     const struct log_manifest *m = &s->log->manifest;
     const struct manifest_segment *saved = &m->tip.active;
+    const bool is_tip_current = log_has_manifest(s->log) && m->tip.generation == m->generation;
+    const bool describes_segment = !saved->unscanned && saved->row.base == s->base;
 
-    if (log_has_manifest(s->log) && m->tip.generation == m->generation && !saved->unscanned &&
-        saved->row.base == s->base && saved->row.end <= offset)
+    if (is_tip_current && describes_segment && saved->row.end <= offset)
         return saved->row;
     return manifest_row_empty(s->base);
 }
 
-/* Moves the end of an incomplete row to the last index row before `offset`. */
+/* Moves the end of `row` to the last indexed batch before `offset`, without reading the batches in between.
+ * The row's checksums are then wrong, so this is only for a segment that has none. A wrong index leaves the
+ * row as it is. */
 static enum err skip_by_index(struct segment *s, int64_t offset, struct manifest_row *row)
 {
     struct segment_walk w;
@@ -100,16 +111,23 @@ static enum err skip_by_index(struct segment *s, int64_t offset, struct manifest
     return E_OK;
 }
 
-/* Makes the row of the batches before `offset`. Headers from the disk count only if the later ones complete
- * the segment's row. */
+/* Computes the row of the segment's batches before `offset` from their headers on the disk. The disk may be
+ * wrong, so the result counts only if adding the later headers gives the segment's known row (manifest.h,
+ * rule 3). Otherwise cut->unscanned is set. */
 static enum err read_row_before(struct segment *s, int64_t offset, struct manifest_segment *cut)
 {
     struct batch_reader reader;
-    enum err err;
+    enum err err = E_OK;
 
-    *cut = (struct manifest_segment){find_checkpointed_row(s, offset), !segment_has_row(s), s->snapshot_crc};
-    err = cut->unscanned ? skip_by_index(s, offset, &cut->row) : E_OK;
-    if (err || cut->row.end == offset || (err = segment_open_reader(s, &reader)))
+    *cut = (struct manifest_segment){.row = find_checkpointed_row(s, offset),
+                                     .unscanned = !segment_has_row(s),
+                                     .snapshot_crc = s->snapshot_crc};
+    if (cut->unscanned)
+        err = skip_by_index(s, offset, &cut->row);
+    if (err || cut->row.end == offset)
+        return err;
+    err = segment_open_reader(s, &reader);
+    if (err)
         return err;
     err = batch_reader_extend_row(&reader, &cut->row, offset);
     if (!err && !cut->unscanned) {
@@ -122,42 +140,66 @@ static enum err read_row_before(struct segment *s, int64_t offset, struct manife
     return err;
 }
 
-/* Damaged offsets may have been committed, so the log still ends at `offset`. A damaged part may have good
- * batches, which stay. */
+/* Corrects the size and the end offset in `row`, for a cut that no checksum confirms. read_row_before() has
+ * stopped at the first bad header, which may lie long before `offset`. Damaged offsets may have been
+ * committed, so the log keeps claiming them, and still ends at `offset`. */
 static enum err find_unchecked_cut(struct segment *s, int64_t offset, struct manifest_row *row)
 {
     struct batch_view head = {.base_offset = offset};
     int64_t at = s->size;
-    enum err err = segment_find(s, offset, &at, &head);
+    const enum err err = segment_find(s, offset, &at, &head);
+    const bool is_in_damage = err == E_CORRUPT_MESSAGE;
 
-    if (err && err != E_EOF &&
-        (err != E_CORRUPT_MESSAGE || (s->log->is_metadata && head.base_offset != offset)))
+    if (err && err != E_EOF && !is_in_damage)
         return err;
-    if (err == E_CORRUPT_MESSAGE && at < row->size && !s->log->is_metadata)
-        at = row->size;
-    if (err || at != row->size || ranges_contain(log_damage(s->log), offset - 1))
-        row->end = !err && head.base_offset < offset ? head.base_offset : offset;
+    /* The metadata log can't claim damaged offsets, so it can be cut only where the damaged part begins. */
+    if (is_in_damage && s->log->is_metadata && head.base_offset != offset)
+        return err;
+    /* A damaged part may begin with good batches, which `row` has counted. Those batches stay. */
+    if (is_in_damage && !s->log->is_metadata)
+        at = max(at, row->size);
+
+    const bool is_row_right = !err && at == row->size && !ranges_contain(log_damage(s->log), offset - 1);
+    if (!is_row_right) /* if `offset` lies inside a batch, that whole batch goes */
+        row->end = err ? offset : min(head.base_offset, offset);
     row->size = at;
     return E_OK;
 }
 
-/* Finds what is left of the segment without the batches from `offset` on. Its last batch may lie before a
- * gap. */
+/* Adds to `row` the count and the CRC of the .txnindex entries that stay. A wrong .txnindex is rebuilt
+ * first. */
+static enum err describe_kept_aborts(struct segment *s, struct manifest_row *row)
+{
+    enum err err = aborted_describe_before(s, row->end, row);
+
+    if (err != E_MALFORMED)
+        return err;
+    err = log_rebuild_aborted(s);
+    return err ? err : aborted_describe_before(s, row->end, row);
+}
+
+/* Finds what is left of the segment without the batches from `offset` on. The cut may end before `offset`,
+ * because the last batch that stays may lie before a gap. */
 static enum err find_cut(struct segment *s, int64_t offset, struct manifest_segment *cut)
 {
     enum err err = E_OK;
 
-    *cut = (struct manifest_segment){manifest_row_empty(s->base), false, s->snapshot_crc};
-    if (offset >= s->row.end)
-        *cut = (struct manifest_segment){s->row, s->unscanned, s->snapshot_crc};
-    else if (offset > s->base && !(err = read_row_before(s, offset, cut)) && cut->unscanned)
-        err = find_unchecked_cut(s, offset, &cut->row);
-    if (!err && (err = aborted_describe_before(s, cut->row.end, &cut->row)) == E_MALFORMED &&
-        !(err = log_rebuild_aborted(s)))
-        err = aborted_describe_before(s, cut->row.end, &cut->row);
-    return err;
+    *cut = (struct manifest_segment){.row = manifest_row_empty(s->base), .snapshot_crc = s->snapshot_crc};
+    if (offset >= s->row.end) { /* all batches stay */
+        cut->row = s->row;
+        cut->unscanned = s->unscanned;
+    } else if (offset > s->base) {
+        err = read_row_before(s, offset, cut);
+        if (!err && cut->unscanned)
+            err = find_unchecked_cut(s, offset, &cut->row);
+    }
+    return err ? err : describe_kept_aborts(s, &cut->row);
 }
 
+/* ---- truncation ---- */
+
+/* Writes a manifest that ends at the cut, if the manifest on disk describes records that are about to go. A
+ * manifest may describe only what is on disk, so the log may need a sync first. */
 static enum err cut_manifest(struct log *log, const struct manifest_segment *cut)
 {
     enum err err = E_OK;
@@ -169,17 +211,22 @@ static enum err cut_manifest(struct log *log, const struct manifest_segment *cut
     return err ? err : log_manifest_save_cut(log, log->start, *cut);
 }
 
+/* Truncates the files of the segment `s` to the cut, deletes the later segments, and lowers the log's end
+ * offset. The indexes go first, because an error there still leaves all records in place. */
 static enum err cut_files(struct log *log, struct segment *s, const struct manifest_segment *cut)
 {
     enum err err = index_truncate(s, cut->row.end);
 
-    if (err == E_MALFORMED) /* an index has lost rows; a search rebuilds it if it needs them */
+    if (err ==
+        E_MALFORMED) /* an index has lost rows, so empty both; a search rebuilds them if it needs them */
         err = index_keep_rows(s, 0, 0);
     if (err)
         return err;
     log->truncations++;
-    if ((err = segments_drop(log, log_segment_number(log, s) + 1, log->env->now_ms)) ||
-        (err = segment_truncate(s, &cut->row)))
+    err = drop_segments_from(log, log_segment_number(log, s) + 1, log->env->now_ms);
+    if (!err)
+        err = segment_truncate(s, &cut->row);
+    if (err)
         return fail_halfway(log, err);
     if (cut->unscanned && !s->unscanned) {
         COVER(truncation_in_damage_leaves_the_log_unverified);
@@ -193,21 +240,28 @@ static enum err cut_files(struct log *log, struct segment *s, const struct manif
 
 enum err log_truncate(struct log *log, int64_t offset)
 {
-    struct segment *s;
-    struct manifest_segment cut;
-    enum err err;
-
     if (log_unavailable(log))
         return log_unavailable(log);
     ASSERT(offset >= log->start);
     if (offset >= log->end)
         return E_OK;
-    s = log_segment_at(log, offset);
-    err = find_cut(s, offset, &cut);
-    if (!err && cut.row.end < log->start)
-        return restart_log(log, log->start, log_past_state(log) == PAST_NONE ? PAST_NONE : PAST_MISSING,
-                           log->env->now_ms);
-    if (err || (err = cut_manifest(log, &cut)) || (err = cut_files(log, s, &cut)))
+
+    struct segment *s = log_segment_at(log, offset);
+    struct manifest_segment cut;
+    enum err err = find_cut(s, offset, &cut);
+
+    /* The log's start offset may lie within the batch that goes, or in a gap. Then the log begins anew
+     * there. */
+    if (!err && cut.row.end < log->start) {
+        const enum past_state past = log_past_state(log) == PAST_NONE ? PAST_NONE : PAST_MISSING;
+
+        return restart_log(log, log->start, past, log->env->now_ms);
+    }
+    if (!err)
+        err = cut_manifest(log, &cut);
+    if (!err)
+        err = cut_files(log, s, &cut);
+    if (err)
         return log_handle_error(log, err, "truncating");
     err = segment_load_for_appends(s); /* may find a damaged part that extends to the log's end */
     if (!err || err == E_FULL)         /* no space to rebuild an index: the next append tries again */
@@ -216,8 +270,8 @@ enum err log_truncate(struct log *log, int64_t offset)
         return fail_halfway(log, err);
     log->env->counters.truncations++;
     TRACE(log->env->io, log_truncated, log->name, (long long)log->end);
-    err = truncation_sync(log);
-    if (!err && log_end_is_damaged(log))
+    err = sync_truncation(log);
+    if (!err && log_end_is_damaged(log)) /* new records never go into a damaged segment */
         err = log_roll_durably(log);
     log_assert_valid(log);
     return err;
@@ -225,6 +279,7 @@ enum err log_truncate(struct log *log, int64_t offset)
 
 void log_truncate_unsynced(struct log *log)
 {
+    /* The failed sync has taken the log directory offline, and log_truncate() would refuse to work there. */
     log->dir->offline = false;
     for (uint32_t i = 0; i < log->segments_n; i++)
         segment_files_close(log->segments[i]); /* a descriptor whose sync has failed can't be written to */
@@ -233,30 +288,39 @@ void log_truncate_unsynced(struct log *log)
     log->dir->offline = true;
 }
 
-/* The metadata log has no manifest, and a power cut may undo any rename that isn't synced. So its segments
- * are dropped in synced steps:
- * 1. Those that begin at `offset` or later. If only they came back, recovery would take them for the new log.
+/* ---- restarting a log, and moving its offsets ---- */
+
+/* Deletes all segments of a log that is about to restart at `offset`.
+ *
+ * The metadata log has no manifest, and a power cut may undo any rename that isn't synced. So its segments
+ * are deleted in three steps, each with a sync:
+ * 1. The segments that begin at `offset` or later. If only they came back, recovery would take them for the
+ *    new log.
  * 2. The last of the others, if it reaches `offset`. Recovery discards a log that ends earlier, also in
- *    Kafka, so a gap in it does no harm.
- * 3. The rest. If one of them came back beside the new segment, the two could overlap. */
+ *    Kafka, so a gap in such a log does no harm.
+ * 3. The rest. If one of those came back beside the new segment, the two could overlap. */
 static enum err drop_all_segments(struct log *log, int64_t offset, int64_t now_ms)
 {
-    const uint32_t earlier = log_count_segments_up_to(log, offset - 1) ?: 1;
-    const uint32_t kept_after_step[] = {earlier, log->end < offset ? 0 : earlier - 1, 0};
-    enum err err = E_OK;
-
     if (!log->is_metadata || !log->dir_exists)
-        return segments_drop(log, 0, now_ms);
-    for (int step = 0; step < 3 && !err && log->segments_n > 0; step++)
-        if (!(err = segments_drop(log, kept_after_step[step], now_ms)))
+        return drop_segments_from(log, 0, now_ms);
+
+    const uint32_t n_earlier = max(log_count_segments_up_to(log, offset - 1), 1U);
+    const uint32_t kept_after_step[] = {n_earlier, log->end < offset ? 0 : n_earlier - 1, 0};
+    enum err err = E_OK;
+    for (int step = 0; step < 3 && !err && log->segments_n > 0; step++) {
+        err = drop_segments_from(log, kept_after_step[step], now_ms);
+        if (!err)
             err = log_names_sync(log);
+    }
     return err;
 }
 
+/* Deletes all records, and gives the log one empty segment at `offset`. `past` says whether the earlier
+ * records exist in the bucket. An empty manifest is written first, so that a crash can't make the deleted
+ * segments look like damage. */
 static enum err restart_log(struct log *log, int64_t offset, enum past_state past, int64_t now_ms)
 {
     const enum past_state old_past = log_past_state(log);
-    enum err err;
 
     if (log_unavailable(log))
         return log_unavailable(log);
@@ -264,13 +328,16 @@ static enum err restart_log(struct log *log, int64_t offset, enum past_state pas
         return E_OFFSET_OUT_OF_RANGE;
     log->env->now_ms = now_ms;
     log_set_past_state(log, past);
-    if ((err = log_manifest_save_cut(log, offset,
-                                     (struct manifest_segment){.row = manifest_row_empty(offset)}))) {
+
+    enum err err =
+        log_manifest_save_cut(log, offset, (struct manifest_segment){.row = manifest_row_empty(offset)});
+    if (err) {
         log_set_past_state(log, old_past);
         return log_handle_error(log, err, "resetting a log");
     }
     log->truncations++;
-    if ((err = drop_all_segments(log, offset, now_ms)))
+    err = drop_all_segments(log, offset, now_ms);
+    if (err)
         return fail_halfway(log, err);
     log->manifest.compacted = false;
     log->manifest.purged_below = 0;
@@ -279,14 +346,14 @@ static enum err restart_log(struct log *log, int64_t offset, enum past_state pas
     log->start = log->end = log->synced = log->recovered = offset;
     log->epochs_dirty |= epochs_truncate_end(&log->epochs, 0);
     log_damage_trim(log);
-    if (log->dir_exists)
+    if (log->dir_exists) /* this removes the producer snapshots of the deleted records */
         err = log_producers_rebuild(log, offset);
     producers_clear(&log->producers, offset);
     if (!err)
         err = log_roll(log, offset, now_ms);
     if (err)
         return log_handle_error(log, err, "resetting a log");
-    err = truncation_sync(log);
+    err = sync_truncation(log);
     log_assert_valid(log);
     return err;
 }
@@ -296,12 +363,14 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     return restart_log(log, offset, PAST_NONE, now_ms);
 }
 
-/* Later records go first. A crash could bring them back, and nothing would show any more that they continue
- * another history. */
 enum err log_restart_offloaded(struct log *log, int64_t offset, int64_t now_ms)
 {
-    const enum err err = log->end > offset ? log_restart_at(log, 0, now_ms) : E_OK;
+    enum err err = E_OK;
 
+    /* Records beyond `offset` are deleted in a step of their own. Otherwise a crash could bring them back,
+     * and nothing would show any more that they continue another history than the bucket's. */
+    if (log->end > offset)
+        err = log_restart_at(log, 0, now_ms);
     return err ? err : restart_log(log, offset, PAST_MISSING, now_ms);
 }
 
@@ -313,7 +382,12 @@ enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
         return log_unavailable(log);
     ASSERT(offset >= log->end);
     log->env->now_ms = now_ms;
-    err = log->segments_n == 0 ? log_roll(log, log->end, now_ms) : log_prepare_roll(log);
+    /* The name of a new segment stores the new end offset. A log without segments needs another one before
+     * that, for its start offset. */
+    if (log->segments_n == 0)
+        err = log_roll(log, log->end, now_ms);
+    else
+        err = log_prepare_roll(log);
     if (!err)
         err = log_roll(log, offset, now_ms);
     if (err)
@@ -334,14 +408,16 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
         return E_OFFSET_OUT_OF_RANGE;
     if (log_unavailable(log))
         return log_unavailable(log);
+    /* In a tiered log, `offset` may lie among the records that only the bucket has. Then only their leader
+     * epochs go. Once `offset` reaches the local start offset, the log has no such records left. */
     if (log_past_state(log) != PAST_NONE && epochs_truncate_start(&log->epochs, offset))
         log->epochs_dirty = log->manifest.dirty = true;
     if (offset >= log->start)
         log_set_past_state(log, PAST_NONE);
     if (offset <= log->start)
         return E_OK;
-    /* Damage may have hidden the marker of a transaction that seems open, and no repair will bring it
-     * back. */
+    /* Damage may have hidden the marker of a transaction that seems open. No repair will bring back a marker
+     * that is deleted now, so the producer state has to be rebuilt without that transaction. */
     if (log->producers_missed && log->producers.open_n > 0 && ranges_next(log_damage(log), 0).first < offset)
         log_damage_edit(log)->reindex_from = log->start;
     log->start = offset;
@@ -354,46 +430,59 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
 
 /* ---- deleting and renaming a log ---- */
 
-/* Finds out whether a log that wasn't loaded has a directory. E_MALFORMED: it is another topic's. */
+/* For the deletion of a log that wasn't loaded: returns E_MALFORMED if the directory with the log's name
+ * belongs to another topic. */
 static enum err find_own_directory(struct log *log)
 {
     struct uuid id;
     enum err err = log_dir_topic_id(log->env->io, log->dir->path, log->name, &id);
 
-    log->dir_exists = true; /* or else the rename finds nothing */
+    log->dir_exists = true; /* if that is wrong, the rename just finds nothing */
     return !err && !uuid_eq(id, log->topic_id) ? E_MALFORMED : E_OK;
 }
 
-static enum err delete_log_directory(struct log *log, int64_t now_ms, bool sync)
+/* Renames the partition's directory to a unique name that ends in -delete, and schedules its removal. With
+ * `syncs`, the rename is durable when the call returns. */
+static enum err rename_for_deletion(struct log *log, int64_t now_ms, bool syncs)
 {
     struct log_env *env = log->env;
-    char *name, *from, *to;
-    enum err err = log->dir->offline || log_is_lent(log) ? log_unavailable(log)
-                   : log_is_loaded(log)                  ? E_OK
-                                                         : find_own_directory(log);
 
-    if (err || !log->dir_exists) {
-        log_abandon(log);
-        return err;
-    }
     for (uint32_t i = 0; i < log->segments_n; i++)
         segment_files_close(log->segments[i]);
-    name = log_dir_unique_name(env->io, log->name, "-delete");
-    from = log_path(log);
-    to = path_join(env->heap, log->dir->path, name);
-    err = log_removals_rename_directory(env->io, from, to);
-    if (!err && sync)
+
+    char *name = log_dir_unique_name(env->io, log->name, "-delete");
+    char *from = log_path(log);
+    char *to = path_join(env->heap, log->dir->path, name);
+    enum err err = log_removals_rename_directory(env->io, from, to);
+    if (!err && syncs)
         err = dir_sync(env->io, log->dir->path);
-    log->dir->deletions_unsynced |= !err && !sync;
+    else if (!err)
+        log->dir->deletions_unsynced = true;
     heap_free(env->heap, name);
     heap_free(env->heap, from);
-    if (err) {
-        heap_free(env->heap, to);
-        err = err == E_NOENT && !log_is_loaded(log) ? E_OK : log_handle_error(log, err, "deleting a log");
-    } else {
+    if (!err) {
         TRACE(env->io, log_deleted, log->name, to);
         log_remove_directory_later(log, to, now_ms);
+        return E_OK;
     }
+    heap_free(env->heap, to);
+    if (err == E_NOENT && !log_is_loaded(log)) /* the log had no directory */
+        return E_OK;
+    return log_handle_error(log, err, "deleting a log");
+}
+
+/* Deletes the log, and frees it whatever the result. A log that has failed can still be deleted, as long as
+ * its log directory works. */
+static enum err delete_log_directory(struct log *log, int64_t now_ms, bool syncs)
+{
+    enum err err = E_OK;
+
+    if (log->dir->offline || log_is_lent(log))
+        err = log_unavailable(log);
+    else if (!log_is_loaded(log))
+        err = find_own_directory(log);
+    if (!err && log->dir_exists)
+        err = rename_for_deletion(log, now_ms, syncs);
     log_abandon(log);
     return err;
 }
@@ -411,8 +500,10 @@ enum err log_delete_unsynced(struct log *log, int64_t now_ms)
 void log_deletions_sync(struct log_env *env)
 {
     each_value (dir, env->dirs) {
-        enum err err = dir->deletions_unsynced && !dir->offline ? dir_sync(env->io, dir->path) : E_OK;
+        enum err err = E_OK;
 
+        if (dir->deletions_unsynced && !dir->offline)
+            err = dir_sync(env->io, dir->path);
         /* Without space or a descriptor, the next call tries again. */
         dir->deletions_unsynced = err == E_FULL || err == E_FILES;
         if (err && !dir->deletions_unsynced)
@@ -423,7 +514,8 @@ void log_deletions_sync(struct log_env *env)
 enum err log_rename(struct log *log, const char *name)
 {
     struct log_env *env = log->env;
-    char *from = log_path(log), *to = path_join(env->heap, log->dir->path, name);
+    char *from = log_path(log);
+    char *to = path_join(env->heap, log->dir->path, name);
     enum err err = log_unavailable(log);
 
     for (uint32_t i = 0; i < log->segments_n; i++)
@@ -436,13 +528,17 @@ enum err log_rename(struct log *log, const char *name)
     }
     heap_free(env->heap, from);
     heap_free(env->heap, to);
-    return err && err != E_EXISTS ? log_handle_error(log, err, "renaming a log") : err;
+    if (!err || err == E_EXISTS)
+        return err;
+    return log_handle_error(log, err, "renaming a log");
 }
 
 enum err log_sync_name(struct log *log)
 {
-    enum err err = log_unavailable(log) ? log_unavailable(log) : dir_sync(log->env->io, log->dir->path);
+    enum err err = log_unavailable(log);
 
+    if (!err)
+        err = dir_sync(log->env->io, log->dir->path);
     return err ? log_handle_error(log, err, "renaming a log") : E_OK;
 }
 

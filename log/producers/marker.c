@@ -1,11 +1,12 @@
 #include "log/producers/marker.h"
 #include "proto/bigend.h"
 
-enum { KEY = 4, VALUE = 6 };
+enum { KEY = 4, VALUE = 6 }; /* the bytes of a marker's key and value; marker.h has their layout */
 
 void marker_build(const struct marker *m, int64_t now_ms, struct bytes *out)
 {
-    uint8_t key[KEY] = {0, 0, 0, m->commit}, value[VALUE] = {0};
+    uint8_t key[KEY] = {0, 0, 0, m->commit};
+    uint8_t value[VALUE] = {0};
     struct batch_record record = {
         .timestamp = now_ms, .key = slice_of(key, sizeof(key)), .value = slice_of(value, sizeof(value))};
     struct batch_spec s;
@@ -29,11 +30,15 @@ bool marker_read(const struct batch_view *v, struct marker *m)
     if (!(v->attributes & BATCH_CONTROL) || batch_codec(v) != CODEC_NONE)
         return false;
     record_iter_open(&it, NULL, NULL, v, v->len); /* uncompressed, so the iterator needs no close */
-    if (record_next(&it, &r) || r.key.len < KEY || r.value.len < VALUE || r.key.p[2] || r.key.p[3] > 1)
+    if (record_next(&it, &r) || r.key.len < KEY || r.value.len < VALUE)
+        return false;
+
+    const uint16_t type = get_be16(r.key.p + 2);
+    if (type > 1) /* another kind of control record, such as the metadata log has */
         return false;
     *m = (struct marker){.producer_id = v->producer_id,
                          .producer_epoch = v->producer_epoch,
-                         .commit = r.key.p[3] == 1,
+                         .commit = type == 1,
                          .coordinator_epoch = (int32_t)get_be32(r.value.p + 2)};
     return true;
 }

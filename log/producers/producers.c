@@ -22,6 +22,7 @@ void producers_init(struct producers *p, struct heap *h, uint64_t seed)
     *p = (struct producers){.heap = h, .seed = seed};
 }
 
+/* Adds `more`, which may be negative, to the open transactions of this log and of the log's owner. */
 static void adjust_open_transaction_count(struct producers *p, int64_t more)
 {
     p->open_n = (uint32_t)(p->open_n + more);
@@ -59,13 +60,15 @@ static void index_rebuild(struct producers *p)
         p->index[find_index_slot(p, p->rows[i].id)] = i + 1;
 }
 
-/* Most partitions have one producer or none, so the table begins small. A large one grows by half. */
+/* Makes room for more producers. Most partitions have one producer or none, so the table begins small. A
+ * large table grows by half. */
 static void grow_table(struct producers *p)
 {
     uint32_t slots = 2;
 
     p->capacity = p->capacity < 2 ? p->capacity + 1 : p->capacity + (p->capacity + 1) / 2;
     p->rows = heap_resize(p->heap, p->rows, p->capacity * sizeof(*p->rows));
+    /* The index has a power of two of slots, and is at most three quarters full. */
     while (slots < p->capacity + p->capacity / 3 + 1)
         slots *= 2;
     if (slots != p->index_mask + 1 || !p->index) {
@@ -87,7 +90,8 @@ static struct producer *find_producer(const struct producers *p, int64_t id)
 
 static int compare_offsets(const void *a, const void *b)
 {
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    const int64_t x = *(const int64_t *)a;
+    const int64_t y = *(const int64_t *)b;
 
     return (x > y) - (x < y);
 }
@@ -101,25 +105,37 @@ static void shrink_table(struct producers *p, uint32_t left)
     grow_table(p);
 }
 
-/* Age is measured by offset, because clients choose the timestamps. The median is estimated from a sample. */
-void producers_evict_older_half(struct producers *p)
+/* Estimates the median of the producers' last offsets from a random sample, so that the table needn't be
+ * sorted. */
+static int64_t estimate_median_offset(const struct producers *p)
 {
     enum { SAMPLE = 63 };
     int64_t sample[SAMPLE];
-    uint32_t left = 0;
 
+    for (uint32_t i = 0; i < SAMPLE; i++) {
+        const uint64_t random = map_hash(p->seed + (uint64_t)p->end, slice_of(&i, sizeof(i)));
+
+        sample[i] = producer_last_offset(&p->rows[random % p->n]);
+    }
+    qsort(sample, SAMPLE, sizeof(*sample), compare_offsets);
+    return sample[SAMPLE / 2];
+}
+
+void producers_evict_older_half(struct producers *p)
+{
     if (p->n == 0)
         return;
-    for (uint32_t i = 0; i < SAMPLE; i++)
-        sample[i] = producer_last_offset(
-            &p->rows[map_hash(p->seed + (uint64_t)p->end, slice_of(&i, sizeof(i))) % p->n]);
-    qsort(sample, SAMPLE, sizeof(*sample), compare_offsets);
+
+    /* A producer's age is measured by its last offset, because clients choose the timestamps. */
+    const int64_t median = estimate_median_offset(p);
+    uint32_t left = 0;
     for (uint32_t i = 0; i < p->n; i++)
-        if (p->rows[i].txn_first >= 0 || producer_last_offset(&p->rows[i]) > sample[SAMPLE / 2])
+        if (p->rows[i].txn_first >= 0 || producer_last_offset(&p->rows[i]) > median)
             p->rows[left++] = p->rows[i];
     shrink_table(p, left);
 }
 
+/* Returns the producer with this id, and adds it if it is unknown. That may evict other producers. */
 static struct producer *find_or_add(struct producers *p, int64_t id)
 {
     struct producer *r = find_producer(p, id);
@@ -144,62 +160,80 @@ const struct producer *producers_get(const struct producers *p, int64_t id)
     return find_producer(p, id);
 }
 
+/* Returns the remembered batch of the producer `r` that has the same epoch and sequence numbers as `b`, or
+ * NULL. */
 static const struct producer_past *find_duplicate_batch(const struct producer *r,
                                                         const struct producer_batch *b)
 {
-    int32_t delta = (int32_t)(b->last_offset - b->base_offset);
-    int32_t last = producer_sequence_add(b->base_sequence, delta);
+    const int32_t delta = (int32_t)(b->last_offset - b->base_offset);
+    const int32_t last_sequence = producer_sequence_add(b->base_sequence, delta);
 
-    for (int i = 0; r->epoch == b->epoch && i < r->n; i++)
-        if (r->past[i].last_sequence == last && r->past[i].offset_delta == delta)
+    if (r->epoch != b->epoch)
+        return NULL;
+    for (int i = 0; i < r->n; i++)
+        if (r->past[i].last_sequence == last_sequence && r->past[i].offset_delta == delta)
             return &r->past[i];
     return NULL;
 }
 
 bool producer_ends_with(const struct producer *r, const struct producer_batch *b)
 {
-    return r->id == b->producer_id && producer_last_offset(r) == b->last_offset && !b->control &&
-           find_duplicate_batch(r, b);
+    if (b->control || r->id != b->producer_id)
+        return false;
+    return producer_last_offset(r) == b->last_offset && find_duplicate_batch(r, b);
 }
 
+/* Checks that a client's batch has the next sequence number of its known producer `r`. */
 static enum err check_sequence(const struct producer *r, const struct producer_batch *b)
 {
-    if (r->epoch == -1)
+    if (r->epoch == -1) /* as in Kafka, a producer without an epoch may begin anywhere */
         return E_OK;
-    if (r->epoch != b->epoch)
-        return b->base_sequence == 0 ? E_OK : E_OUT_OF_ORDER_SEQUENCE_NUMBER;
-    int32_t last = producer_last_sequence(r);
-    int32_t next = last == -1 ? 0 : producer_sequence_add(last, 1);
+
+    const int32_t last = producer_last_sequence(r);
+    const bool begins_anew = r->epoch != b->epoch || last == -1;
+    const int32_t next = begins_anew ? 0 : producer_sequence_add(last, 1);
     return b->base_sequence == next ? E_OK : E_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }
 
-/* True for a delayed marker of transaction version 2 that would end the producer's next transaction. Epoch
- * INT16_MAX is exempt, because it can't be bumped. */
+/* True for a delayed marker of transaction version 2 that would end the producer's next transaction. In that
+ * version, a marker has a greater epoch than the transaction that it ends. Epoch INT16_MAX is exempt, because
+ * it can't be bumped. */
 static bool is_stale_marker(const struct producer *r, const struct producer_batch *b)
 {
-    return b->control && b->transaction_version >= 2 && b->epoch == r->epoch && r->txn_first >= 0 &&
-           b->epoch != INT16_MAX;
+    const bool must_bump_epoch = b->control && b->transaction_version >= 2 && b->epoch != INT16_MAX;
+
+    return must_bump_epoch && b->epoch == r->epoch && r->txn_first >= 0;
+}
+
+/* Checks the batch of an unknown producer, which may begin at any sequence number, because its earlier
+ * records may have been deleted. But in transaction version 2, each transaction has a new epoch, and so
+ * begins at 0. */
+static enum err check_unknown_producer(const struct producer_batch *b, enum producer_origin origin)
+{
+    const bool must_begin_at_zero = origin == FROM_CLIENT && b->transactional && b->transaction_version >= 2;
+
+    return must_begin_at_zero && b->base_sequence != 0 ? E_OUT_OF_ORDER_SEQUENCE_NUMBER : E_OK;
 }
 
 enum err producers_check(const struct producers *p, const struct producer_batch *b,
                          enum producer_origin origin, struct producer_past *past)
 {
     const struct producer *r = find_producer(p, b->producer_id);
-    const struct producer_past *duplicate;
     enum err err = E_OK;
 
     if (origin == FROM_CLIENT && b->epoch < -1)
         return E_INVALID_PRODUCER_EPOCH;
     if (origin == FROM_LEADER)
         return E_OK;
-    if (!r) {
-        bool nonzero_start =
-            origin == FROM_CLIENT && b->transactional && b->transaction_version >= 2 && b->base_sequence != 0;
-        return nonzero_start ? E_OUT_OF_ORDER_SEQUENCE_NUMBER : E_OK;
-    }
-    if (origin == FROM_CLIENT && !b->control && (duplicate = find_duplicate_batch(r, b))) {
-        *past = *duplicate;
-        return E_DUPLICATE_SEQUENCE_NUMBER;
+    if (!r)
+        return check_unknown_producer(b, origin);
+    if (origin == FROM_CLIENT && !b->control) {
+        const struct producer_past *duplicate = find_duplicate_batch(r, b);
+
+        if (duplicate) {
+            *past = *duplicate;
+            return E_DUPLICATE_SEQUENCE_NUMBER;
+        }
     }
     if (b->epoch < r->epoch || is_stale_marker(r, b))
         return E_INVALID_PRODUCER_EPOCH;
@@ -224,7 +258,8 @@ static void assert_producer_valid(const struct producer *r)
 /* Returns the index of the first unstable transaction that begins at or after offset `first`. */
 static uint32_t first_unstable_from(const struct producers *p, int64_t first)
 {
-    uint32_t low = p->unstable_from, high = p->unstable_n;
+    uint32_t low = p->unstable_from;
+    uint32_t high = p->unstable_n;
 
     while (low < high) {
         uint32_t mid = low + (high - low) / 2;
@@ -244,14 +279,21 @@ static struct unstable *find_unstable_transaction(const struct producers *p, int
     return at < p->unstable_n && p->unstable[at].first == first ? &p->unstable[at] : NULL;
 }
 
-/* Makes space for one more unstable transaction. First removes those whose markers are replicated, because
- * many can accumulate after a transaction that stays open. */
+/* True if the transaction holds back the last stable offset at the high watermark `hw`: the transaction is
+ * open, or its marker isn't replicated yet. */
+static bool is_unstable_at(const struct unstable *u, int64_t hw)
+{
+    return u->marker < 0 || u->marker >= hw;
+}
+
+/* Makes space for one more unstable transaction. It first removes the transactions whose markers are
+ * replicated, because many of those can accumulate behind one that stays open. */
 static void unstable_grow(struct producers *p)
 {
     uint32_t left = 0;
 
     for (uint32_t i = p->unstable_from; i < p->unstable_n; i++)
-        if (p->unstable[i].marker < 0 || p->unstable[i].marker >= p->replicated)
+        if (is_unstable_at(&p->unstable[i], p->replicated))
             p->unstable[left++] = p->unstable[i];
     p->unstable_from = 0;
     p->unstable_n = left;
@@ -263,13 +305,12 @@ static void unstable_grow(struct producers *p)
 
 void producers_unstable_put(struct producers *p, struct unstable u)
 {
-    uint32_t at;
-
     if (find_unstable_transaction(p, u.first))
         return;
     if (p->unstable_n == p->unstable_capacity)
         unstable_grow(p);
-    at = first_unstable_from(p, u.first);
+
+    const uint32_t at = first_unstable_from(p, u.first);
     memmove(p->unstable + at + 1, p->unstable + at, (p->unstable_n - at) * sizeof(*p->unstable));
     p->unstable[at] = u;
     p->unstable_n++;
@@ -277,12 +318,14 @@ void producers_unstable_put(struct producers *p, struct unstable u)
 
 int64_t producers_last_stable_offset(struct producers *p, int64_t hw)
 {
-    const struct unstable *u = p->unstable + p->unstable_from;
-
     p->replicated = hw;
-    for (; p->unstable_from < p->unstable_n; p->unstable_from++, u++)
-        if (u->marker < 0 || u->marker >= hw)
+    /* Forget the oldest transactions as far as they have become stable. */
+    for (; p->unstable_from < p->unstable_n; p->unstable_from++) {
+        const struct unstable *u = &p->unstable[p->unstable_from];
+
+        if (is_unstable_at(u, hw))
             return min(u->first, hw);
+    }
     p->unstable_from = p->unstable_n = 0;
     return hw;
 }
@@ -294,7 +337,7 @@ int64_t producers_oldest_open_ms(struct producers *p, int64_t now_ms)
 
         if (u->marker >= 0)
             continue;
-        if (u->began_ms <= 0 || u->began_ms > now_ms)
+        if (u->began_ms <= 0 || u->began_ms > now_ms) /* a producer's timestamp may be anything */
             u->began_ms = now_ms;
         return now_ms - u->began_ms;
     }
@@ -303,14 +346,17 @@ int64_t producers_oldest_open_ms(struct producers *p, int64_t now_ms)
 
 bool producers_describe_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out)
 {
-    const struct producer *r = b->control && b->aborts ? find_producer(p, b->producer_id) : NULL;
+    if (!b->control || !b->aborts)
+        return false;
 
+    const struct producer *r = find_producer(p, b->producer_id);
     if (!r || r->txn_first < 0)
         return false;
     *out = (struct aborted){.producer_id = b->producer_id,
                             .first = r->txn_first,
                             .last = b->last_offset,
                             .stable = b->last_offset + 1};
+    /* If another transaction is still open, the oldest such transaction has the last stable offset. */
     for (uint32_t i = p->unstable_from; i < p->unstable_n; i++)
         if (p->unstable[i].marker < 0 && p->unstable[i].first != r->txn_first) {
             out->stable = p->unstable[i].first;
@@ -321,19 +367,24 @@ bool producers_describe_abort(const struct producers *p, const struct producer_b
 
 /* ---- apply ---- */
 
+/* Ends the producer's open transaction, if it has one. The transaction stays unstable until its marker is
+ * replicated. */
 static void apply_marker(struct producers *p, struct producer *r, const struct producer_batch *b)
 {
-    struct unstable *u = r->txn_first >= 0 ? find_unstable_transaction(p, r->txn_first) : NULL;
+    if (r->txn_first >= 0) {
+        struct unstable *u = find_unstable_transaction(p, r->txn_first);
 
-    if (u)
-        u->marker = b->last_offset;
-    if (b->coordinator_epoch >= 0) /* else compaction has emptied the marker */
+        if (u)
+            u->marker = b->last_offset;
+        adjust_open_transaction_count(p, -1);
+    }
+    if (b->coordinator_epoch >= 0) /* otherwise compaction has emptied the marker */
         r->coordinator_epoch = b->coordinator_epoch;
-    adjust_open_transaction_count(p, -(r->txn_first >= 0));
     r->txn_first = -1;
     r->last_timestamp = b->max_timestamp;
 }
 
+/* Remembers the batch as the producer's newest, and opens a transaction if the batch is the first of one. */
 static void apply_data(struct producers *p, struct producer *r, const struct producer_batch *b)
 {
     int32_t delta = (int32_t)(b->last_offset - b->base_offset);
@@ -348,10 +399,12 @@ static void apply_data(struct producers *p, struct producer *r, const struct pro
                                              .offset_delta = delta};
     r->last_timestamp = b->max_timestamp;
     if (b->transactional && r->txn_first == -1) {
+        const int64_t began_ms = b->appended_ms ? b->appended_ms : b->max_timestamp;
+
         r->txn_first = b->base_offset;
         adjust_open_transaction_count(p, 1);
-        producers_unstable_put(
-            p, (struct unstable){r->txn_first, -1, b->appended_ms ? b->appended_ms : b->max_timestamp});
+        producers_unstable_put(p,
+                               (struct unstable){.first = r->txn_first, .marker = -1, .began_ms = began_ms});
     }
 }
 
@@ -360,7 +413,7 @@ void producers_apply(struct producers *p, const struct producer_batch *b)
     struct producer *r = find_or_add(p, b->producer_id);
 
     ASSERT(b->last_offset >= p->end && b->last_offset >= b->base_offset);
-    if (r->epoch != b->epoch) {
+    if (r->epoch != b->epoch) { /* a new epoch has its own sequence numbers */
         r->n = 0;
         r->epoch = b->epoch;
     }
@@ -385,20 +438,22 @@ void producers_put(struct producers *p, const struct producer *row)
     adjust_open_transaction_count(p, (row->txn_first >= 0) - (r->txn_first >= 0));
     *r = *row;
     if (r->txn_first >= 0)
-        producers_unstable_put(p, (struct unstable){r->txn_first, -1, r->last_timestamp});
+        producers_unstable_put(
+            p, (struct unstable){.first = r->txn_first, .marker = -1, .began_ms = r->last_timestamp});
     assert_producer_valid(r);
 }
 
 uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiration_ms)
 {
-    uint32_t left = 0, had = p->n;
+    const uint32_t had = p->n;
+    uint32_t left = 0;
 
     for (uint32_t i = 0; i < had; i++) {
         const struct producer *r = &p->rows[i];
         if (r->txn_first >= 0 || r->last_timestamp > now_ms - expiration_ms)
             p->rows[left++] = *r;
     }
-    if (left == 0) {
+    if (left == 0) { /* free all memory, but remember the newest snapshot */
         const int64_t snapshot = p->snapshot;
         const uint32_t snapshot_crc = p->snapshot_crc;
 
@@ -418,5 +473,8 @@ bool producers_need_batch(const struct producers *p, int64_t producer_id, int16_
 
     if (!r)
         return false;
-    return r->n ? producer_last_offset(r) == last_offset : control && r->epoch == epoch;
+    if (r->n > 0)
+        return producer_last_offset(r) == last_offset;
+    return control &&
+           r->epoch == epoch; /* the producer has no batch in its epoch, so only a marker shows it */
 }

@@ -14,8 +14,9 @@ enum {
     SNAPSHOT_FILE_MAX = 1 << 30,
 };
 
-/* Kafka drops each expired row by itself. So no row has a later timestamp than the producer's last row, which
- * it would then replace. */
+/* Writes the row for one of the producer's batches; `is_last` is set for its newest batch. Kafka drops each
+ * expired row by itself. So no row gets a later timestamp than the producer's last row, or that earlier row
+ * would outlive the last one, and replace it. */
 static void encode_row(const struct producer *r, const struct producer_past *batch, bool is_last, uint8_t *to)
 {
     const bool has_own_timestamp = !is_last && batch->timestamp < r->last_timestamp;
@@ -36,16 +37,20 @@ void snapshot_encode(const struct producers *p, struct bytes *out)
     uint32_t n_rows = 0;
 
     for (uint32_t i = 0; i < p->n; i++)
-        n_rows += p->rows[i].n ? p->rows[i].n : 1;
-    const size_t len = SNAPSHOT_HEAD + (size_t)n_rows * SNAPSHOT_ROW;
-    uint8_t *head = bytes_more(out, len), *to = head + SNAPSHOT_HEAD;
+        n_rows += max(p->rows[i].n, 1);
 
-    for (uint32_t i = 0; i < p->n; i++, to += SNAPSHOT_ROW) {
+    const size_t len = SNAPSHOT_HEAD + (size_t)n_rows * SNAPSHOT_ROW;
+    uint8_t *head = bytes_more(out, len);
+    uint8_t *to = head + SNAPSHOT_HEAD;
+    for (uint32_t i = 0; i < p->n; i++) {
         const struct producer *r = &p->rows[i];
 
-        for (int j = 0; j < r->n - 1; j++, to += SNAPSHOT_ROW)
+        for (int j = 0; j < r->n - 1; j++) {
             encode_row(r, &r->past[j], false, to);
+            to += SNAPSHOT_ROW;
+        }
         encode_row(r, r->n ? &r->past[r->n - 1] : &no_batch, true, to);
+        to += SNAPSHOT_ROW;
     }
     ASSERT(to == head + len);
     put_be16(head, SNAPSHOT_VERSION);
@@ -87,12 +92,14 @@ enum err snapshot_decode(struct producers *p, struct slice s)
         return E_CORRUPT_MESSAGE;
     if ((uint64_t)get_be32(s.p + SNAPSHOT_CRC_FROM) * SNAPSHOT_ROW != s.len - SNAPSHOT_HEAD)
         return E_MALFORMED;
+    /* Check all rows first, so that an invalid snapshot adds nothing. */
     for (size_t at = SNAPSHOT_HEAD; at < s.len; at += SNAPSHOT_ROW)
         if (row_producer_id(s.p + at) < 0)
             return E_MALFORMED;
     for (size_t at = SNAPSHOT_HEAD; at < s.len;) {
         struct producer r = {.id = row_producer_id(s.p + at)};
 
+        /* The rows of one producer follow each other. */
         for (; at < s.len && row_producer_id(s.p + at) == r.id; at += SNAPSHOT_ROW)
             decode_row(s.p + at, &r);
         producers_put(p, &r);
@@ -121,6 +128,7 @@ static char *snapshot_path(struct heap *h, const char *dir, int64_t offset)
     return path_join(h, dir, name);
 }
 
+/* Sets *out to the offset in the name of a snapshot file. Returns false if `name` is no such name. */
 static bool parse_snapshot_offset(const char *name, int64_t *out)
 {
     uint64_t v = 0;
@@ -223,8 +231,8 @@ enum err snapshot_remove_before(struct io *io, const char *dir, int64_t offset)
     return err;
 }
 
-/* Durably deletes the snapshots outside the log's range. After a truncation they would describe records that
- * no longer exist. */
+/* Durably deletes the snapshots outside (log_start, log_end]. After a truncation, such a snapshot would
+ * describe records that no longer exist. */
 static enum err remove_snapshots_outside_log(struct io *io, const char *dir, const struct snapshot_list *l,
                                              int64_t log_start, int64_t log_end)
 {
@@ -237,7 +245,9 @@ static enum err remove_snapshots_outside_log(struct io *io, const char *dir, con
         err = snapshot_remove(io, dir, l->v[i]);
         removed = true;
     }
-    return !err && removed ? dir_sync(io, dir) : err;
+    if (err || !removed)
+        return err;
+    return dir_sync(io, dir);
 }
 
 enum err snapshot_read(struct producers *p, struct io *io, const char *dir, int64_t offset)
@@ -266,14 +276,16 @@ enum err snapshot_reload(struct producers *p, struct io *io, const char *dir, in
     if (err)
         return err;
     err = remove_snapshots_outside_log(io, dir, &l, log_start, log_end);
-    for (int i = l.n; i-- > 0 && !err;) {
-        int64_t at = l.v[i];
+    /* Try the snapshots from the newest to the oldest, until one is valid. */
+    for (int i = l.n - 1; i >= 0 && !err; i--) {
+        const int64_t at = l.v[i];
+
         if (at <= log_start || at > log_end)
             continue;
         err = snapshot_read(p, io, dir, at);
         if (!err) {
             p->end = p->snapshot = at;
-            p->snapshot_dirty = true;
+            p->snapshot_dirty = true; /* nothing tells whether the file was synced */
             (void)producers_expire(p, now_ms, expiration_ms);
             break;
         }

@@ -3,7 +3,7 @@
 #include "log/log_internal.h"
 #include "proto/bigend.h"
 
-enum { PAGE_ROWS = 120 };
+enum { PAGE_ROWS = 120 }; /* the rows that one read gets: 4,080 bytes */
 
 void aborted_encode(const struct aborted *a, uint8_t row[ABORTED_ROW])
 {
@@ -21,9 +21,13 @@ static bool row_decode(const uint8_t row[ABORTED_ROW], struct aborted *a)
                           .first = (int64_t)get_be64(row + 10),
                           .last = (int64_t)get_be64(row + 18),
                           .stable = (int64_t)get_be64(row + 26)};
-    return row[0] == 0 && row[1] == 0 && a->producer_id >= 0 && a->first >= 0 && a->first <= a->last;
+    const bool has_version_0 = row[0] == 0 && row[1] == 0;
+    const bool has_valid_offsets = a->first >= 0 && a->first <= a->last;
+
+    return has_version_0 && a->producer_id >= 0 && has_valid_offsets;
 }
 
+/* Cuts the segment's .txnindex after its first `n` rows. */
 static enum err rows_truncate(struct segment *s, uint32_t n)
 {
     struct file *file;
@@ -49,7 +53,7 @@ enum err aborted_add(struct segment *s, const struct aborted *a)
     if (err)
         return err;
     err = file_write(file, (int64_t)s->aborted_n * ABORTED_ROW, &bytes, 1);
-    if (err) {
+    if (err) { /* the failed write may have left a part of the row */
         enum err undo_err = rows_truncate(s, s->aborted_n);
 
         return undo_err ? undo_err : err;
@@ -69,12 +73,14 @@ enum err aborted_undo_add(struct segment *s, uint32_t old_crc)
     return rows_truncate(s, --s->row.aborted_n);
 }
 
-/* The rows that one read returns. */
+/* The rows that one read of .txnindex returns. */
 struct rows {
     uint32_t n;
     struct aborted v[PAGE_ROWS];
 };
 
+/* Reads `n` rows from the index `i` on, or as many as the file has. Returns E_MALFORMED if a row is invalid,
+ * or if the file has become shorter. */
 static enum err rows_read(struct segment *s, uint32_t i, uint32_t n, struct rows *out)
 {
     uint8_t bytes[PAGE_ROWS * ABORTED_ROW];
@@ -82,11 +88,13 @@ static enum err rows_read(struct segment *s, uint32_t i, uint32_t n, struct rows
     size_t got = 0;
     enum err err = segment_file(s, SEGMENT_ABORTED, &file);
 
+    ASSERT(n <= PAGE_ROWS);
     n = min(n, s->aborted_n - i);
+
+    const size_t len = (size_t)n * ABORTED_ROW;
     if (!err)
-        err = cold_read(s, SEGMENT_ABORTED, file, (int64_t)i * ABORTED_ROW, bytes, (size_t)n * ABORTED_ROW,
-                        &got);
-    if (!err && got < (size_t)n * ABORTED_ROW)
+        err = cold_read(s, SEGMENT_ABORTED, file, (int64_t)i * ABORTED_ROW, bytes, len, &got);
+    if (!err && got < len)
         err = E_MALFORMED;
     for (out->n = 0; !err && out->n < n; out->n++)
         if (!row_decode(bytes + (size_t)out->n * ABORTED_ROW, &out->v[out->n]))
@@ -97,7 +105,8 @@ static enum err rows_read(struct segment *s, uint32_t i, uint32_t n, struct rows
 /* Finds the index of the first row whose marker is at or after `offset`. */
 static enum err find_first_row_from(struct segment *s, int64_t offset, uint32_t *out)
 {
-    uint32_t low = 0, high = s->aborted_n;
+    uint32_t low = 0;
+    uint32_t high = s->aborted_n;
     struct rows one;
 
     while (low < high) {
@@ -116,55 +125,67 @@ static enum err find_first_row_from(struct segment *s, int64_t offset, uint32_t 
     return E_OK;
 }
 
-/* Extends *row by the file's rows that follow it, up to `n` in all, while their markers are before
- * `offset`. */
-static enum err extend_row(struct segment *s, uint32_t n, int64_t offset, struct manifest_row *row)
+/* Adds further rows of .txnindex to the count and the CRC in `summary`, until it has `n` rows, or a row's
+ * marker is at or after `offset`. Returns E_MALFORMED if the markers' offsets don't rise. */
+static enum err extend_summary(struct segment *s, uint32_t n, int64_t offset, struct manifest_row *summary)
 {
-    uint8_t bytes[ABORTED_ROW];
-    int64_t last = s->base - 1;
-    struct rows rows;
+    int64_t last_marker = s->base - 1;
 
-    while (row->aborted_n < n) {
-        const uint32_t left = n - row->aborted_n;
-        enum err err = rows_read(s, row->aborted_n, left < PAGE_ROWS ? left : PAGE_ROWS, &rows);
+    while (summary->aborted_n < n) {
+        struct rows rows;
+        const enum err err =
+            rows_read(s, summary->aborted_n, min(n - summary->aborted_n, (uint32_t)PAGE_ROWS), &rows);
 
-        for (uint32_t i = 0; !err && i < rows.n; last = rows.v[i++].last) {
-            if (rows.v[i].last >= offset || rows.v[i].last <= last)
-                return rows.v[i].last >= offset ? E_OK : E_MALFORMED;
-            aborted_encode(&rows.v[i], bytes);
-            row->aborted_crc = crc32c(row->aborted_crc, bytes, sizeof(bytes));
-            row->aborted_n++;
-        }
         if (err)
             return err;
+        each (aborted, rows) {
+            uint8_t bytes[ABORTED_ROW];
+
+            if (aborted->last >= offset)
+                return E_OK;
+            if (aborted->last <= last_marker)
+                return E_MALFORMED;
+            aborted_encode(aborted, bytes);
+            summary->aborted_crc = crc32c(summary->aborted_crc, bytes, sizeof(bytes));
+            summary->aborted_n++;
+            last_marker = aborted->last;
+        }
     }
     return E_OK;
 }
 
 enum err aborted_describe_before(struct segment *s, int64_t offset, struct manifest_row *row)
 {
-    struct manifest_row all;
-    enum err err;
-
     row->aborted_n = row->aborted_crc = 0;
     if (offset <= s->base)
         return E_OK;
-    err = s->aborted_n < s->row.aborted_n ? E_MALFORMED : extend_row(s, s->row.aborted_n, offset, row);
-    all = *row;
-    if (!err)
-        err = extend_row(s, s->row.aborted_n, INT64_MAX, &all);
-    return !err && all.aborted_crc != s->row.aborted_crc ? E_MALFORMED : err;
+    if (s->aborted_n < s->row.aborted_n) /* the file has lost rows */
+        return E_MALFORMED;
+
+    enum err err = extend_summary(s, s->row.aborted_n, offset, row);
+    if (err)
+        return err;
+
+    /* The manifest has only the CRC of the whole file. So the later rows are needed to confirm the earlier
+     * ones. */
+    struct manifest_row all = *row;
+    err = extend_summary(s, s->row.aborted_n, INT64_MAX, &all);
+    if (err)
+        return err;
+    return all.aborted_crc == s->row.aborted_crc ? E_OK : E_MALFORMED;
 }
 
 enum err aborted_keep(struct segment *s, const struct manifest_row *row)
 {
-    enum err err = s->aborted_n > row->aborted_n ? rows_truncate(s, row->aborted_n) : E_OK;
+    if (s->aborted_n > row->aborted_n) {
+        const enum err err = rows_truncate(s, row->aborted_n);
 
-    if (!err) {
-        s->row.aborted_n = row->aborted_n;
-        s->row.aborted_crc = row->aborted_crc;
+        if (err)
+            return err;
     }
-    return err;
+    s->row.aborted_n = row->aborted_n;
+    s->row.aborted_crc = row->aborted_crc;
+    return E_OK;
 }
 
 enum err aborted_truncate(struct segment *s, int64_t offset)
@@ -182,12 +203,16 @@ enum err aborted_load(struct segment *s, bool has_row)
 
     if (err)
         return err;
-    s->aborted_n = (uint32_t)((size + ABORTED_ROW - 1) / ABORTED_ROW); /* so a torn row is truncated too */
+    s->aborted_n = (uint32_t)divide_rounding_up(size, ABORTED_ROW); /* so a torn row is truncated too */
     if (has_row)
         return aborted_truncate(s, INT64_MAX);
-    s->unsynced |= s->row.end >= s->log->recovered ? 1 << SEGMENT_ABORTED : 0;
-    err = extend_row(s, s->aborted_n, s->row.end, &s->row);
-    return !err && s->row.aborted_n < s->aborted_n ? E_MALFORMED : err;
+    /* The next manifest will describe this file, which the last process may not have synced. */
+    if (s->row.end >= s->log->recovered)
+        s->unsynced |= 1 << SEGMENT_ABORTED;
+    err = extend_summary(s, s->aborted_n, s->row.end, &s->row);
+    if (!err && s->row.aborted_n < s->aborted_n) /* some rows have markers that the segment lacks */
+        return E_MALFORMED;
+    return err;
 }
 
 enum err aborted_verify(struct segment *s)
@@ -200,12 +225,16 @@ enum err aborted_verify(struct segment *s)
     return err;
 }
 
-/* A compaction deletes records on the word of these rows, so a view always verifies them. */
+/* True if a search has to compare .txnindex with the manifest first. A short file costs only one read, so it
+ * is compared each time. A long file is compared once after it is opened. */
 static bool must_verify(const struct segment *s)
 {
     const struct log_file *f = s->files[SEGMENT_ABORTED];
+    const bool is_verified = f && f->is_verified;
 
-    return s->log->state == LOG_VIEW || s->row.aborted_n <= PAGE_ROWS || !f || !f->is_verified;
+    if (s->log->state == LOG_VIEW) /* a compaction deletes records on the word of these rows */
+        return true;
+    return s->row.aborted_n <= PAGE_ROWS || !is_verified;
 }
 
 enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct aborted_list *out, bool *more)
@@ -215,19 +244,25 @@ enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct abor
     enum err err = E_OK;
 
     *more = true;
-    if (s->tail && from > s->tail->aborted_last)
-        return err;
+    if (s->tail && from > s->tail->aborted_last) /* a consumer that keeps up needs no file */
+        return E_OK;
     if (must_verify(s))
         err = aborted_verify(s);
     if (!err && s->aborted_n > 0)
         err = find_first_row_from(s, from, &i);
     for (; !err && *more && i < s->aborted_n; i += rows.n) {
         err = rows_read(s, i, PAGE_ROWS, &rows);
-        for (uint32_t j = 0; !err && *more && j < rows.n; j++) {
-            if (rows.v[j].first < upto)
-                *vector_add(out->heap, out) = rows.v[j];
+        if (err)
+            return err;
+        each (aborted, rows) {
+            if (aborted->first < upto)
+                *vector_add(out->heap, out) = *aborted;
             out->rows_read++;
-            *more = rows.v[j].stable < upto;
+            /* No transaction that was aborted later begins before this row's last stable offset. */
+            if (aborted->stable >= upto) {
+                *more = false;
+                break;
+            }
         }
     }
     return err;

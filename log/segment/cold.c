@@ -3,11 +3,12 @@
 #include "base/whole_file.h"
 #include "log/log_internal.h"
 
+/* How much a read that has met cold bytes asks for: see ask_for_range(). */
 enum { LOG_AHEAD = 256 << 10, INDEX_WINDOW = 4 << 20 };
 enum {
     SECTOR = 4096,
     BAD_SECTORS_MAX = 8, /* in one read; each may take the disk seconds */
-    UNREADABLE = 0xa5    /* not 0, which records often have, so that the CRC fails */
+    UNREADABLE = 0xa5    /* fills a bad sector; not 0, which records often have, so that the CRC fails */
 };
 
 void cold_begin(struct log *log)
@@ -23,10 +24,15 @@ enum err cold_end(struct log *log, enum err err, struct log_range *needed)
     if (env->cold.needed.file) {
         ASSERT(err == E_COLD);
         *needed = env->cold.needed;
-    } else if (err == E_COLD || (err == E_NOENT && env->config.never_wait)) {
-        return env->config.needs_reindex(env->config.arg, log) ? E_PENDING : E_KAFKA_STORAGE_ERROR;
+        return err;
     }
-    return err;
+
+    /* E_COLD without a range asks for log_reindex(). That call also restores a directory that has
+     * vanished. */
+    const bool may_lack_directory = err == E_NOENT && env->config.never_wait;
+    if (err != E_COLD && !may_lack_directory)
+        return err;
+    return env->config.needs_reindex(env->config.arg, log) ? E_PENDING : E_KAFKA_STORAGE_ERROR;
 }
 
 void cold_inspect(struct log *view, enum inspect how)
@@ -40,32 +46,39 @@ bool cold_is_active(const struct segment *s)
     return s->log->env->cold.active;
 }
 
-/* Asks for more than is missing, so that the next try gets far. A search in an index jumps about, so it gets
- * the whole neighbourhood, which is usually the whole file. A walk over batches begins anew at each try, so
- * it gets at least as much again as it has read. */
+/* Sets cold->needed to a range around the `len` cold bytes at the position `at` of `file`, and returns
+ * E_COLD. The range has more than is missing, so that the read's next try gets far. */
 static enum err ask_for_range(struct cold *cold, enum segment_file kind, struct file *file, int64_t at,
                               size_t len)
 {
-    int64_t from = kind == SEGMENT_LOG ? at : at - at % INDEX_WINDOW, size;
-    int64_t end = kind == SEGMENT_LOG ? at + LOG_AHEAD + (int64_t)cold->peeked : from + INDEX_WINDOW;
-    enum err err = file_size(file, &size);
+    int64_t from, end, size;
+    const enum err err = file_size(file, &size);
 
     if (err)
         return err;
-    if (end > size)
-        end = size;
-    if (end < at + (int64_t)len)
-        end = at + (int64_t)len;
+    if (kind == SEGMENT_LOG) {
+        /* A walk over batches begins anew at each try, so it gets at least as much again as it has read. */
+        from = at;
+        end = at + LOG_AHEAD + (int64_t)cold->peeked;
+    } else {
+        /* A search in an index jumps about, so it gets the whole neighbourhood, which is usually the whole
+         * file. */
+        from = at - at % INDEX_WINDOW;
+        end = from + INDEX_WINDOW;
+    }
+    end = max(min(end, size), at + (int64_t)len);
     cold->needed = (struct log_range){.file = file_ref(file), .at = from, .len = (size_t)(end - from)};
     return E_COLD;
 }
 
 /* ---- bad sectors ---- */
 
-/* True if the disk itself, and not the page cache, can supply another file of the log. */
+/* True if the disk itself, and not the page cache, can supply another file of the log. That tells a few bad
+ * sectors from a disk that has failed. */
 static bool does_disk_work(const struct log *log)
 {
-    char *dir = log_path(log), *path = path_join(log->env->heap, dir, METADATA_FILE);
+    char *dir = log_path(log);
+    char *path = path_join(log->env->heap, dir, METADATA_FILE);
     struct file *file;
     uint8_t byte;
     size_t got;
@@ -80,7 +93,8 @@ static bool does_disk_work(const struct log *log)
     return !err;
 }
 
-/* It bypasses the page cache, where a bad sector makes a whole large folio fail. */
+/* Reads like file_read(), but one sector at a time, and fills each unreadable sector with UNREADABLE. It
+ * bypasses the page cache, where one bad sector makes a whole large folio fail. */
 static enum err read_around_bad_sectors(struct file *file, int64_t at, uint8_t *to, size_t len, size_t *got)
 {
     int64_t size;
@@ -88,15 +102,15 @@ static enum err read_around_bad_sectors(struct file *file, int64_t at, uint8_t *
     enum err err = file_size(file, &size);
 
     for (*got = 0; !err && *got < len && at < size;) {
-        size_t piece = SECTOR - (size_t)(at % SECTOR), piece_got;
+        const size_t rest_of_sector = SECTOR - (size_t)(at % SECTOR);
+        size_t piece = min(rest_of_sector, min(len - *got, (size_t)(size - at)));
+        size_t piece_got;
 
-        piece = piece < len - *got ? piece : len - *got;
-        piece = (int64_t)piece < size - at ? piece : (size_t)(size - at);
         err = file_inspect(file, INSPECT_DISK, at, to + *got, piece, &piece_got);
         if (err == E_IO && ++n_bad <= BAD_SECTORS_MAX) {
             memset(to + *got, UNREADABLE, piece);
             err = E_OK;
-        } else if (piece_got < piece) { /* the file has been trimmed meanwhile */
+        } else if (piece_got < piece) { /* the file has been trimmed meanwhile, so end the loop */
             size = at;
             piece = piece_got;
         }
@@ -106,13 +120,21 @@ static enum err read_around_bad_sectors(struct file *file, int64_t at, uint8_t *
     return err;
 }
 
+/* Reads for a background task. If the disk works otherwise, bad sectors become damaged batches, and don't
+ * take the log directory offline. */
 static enum err read_for_view(struct segment *s, struct file *file, int64_t at, void *to, size_t len,
                               size_t *got)
 {
-    enum inspect how = s->log->env->cold.inspect;
-    enum err err = how ? file_inspect(file, how, at, to, len, got) : file_read(file, at, to, len, got);
+    const enum inspect how = s->log->env->cold.inspect;
+    enum err err;
 
-    return err == E_IO && does_disk_work(s->log) ? read_around_bad_sectors(file, at, to, len, got) : err;
+    if (how)
+        err = file_inspect(file, how, at, to, len, got);
+    else
+        err = file_read(file, at, to, len, got);
+    if (err == E_IO && does_disk_work(s->log))
+        return read_around_bad_sectors(file, at, to, len, got);
+    return err;
 }
 
 /* ---- reads ---- */
@@ -121,15 +143,17 @@ enum err cold_read(struct segment *s, enum segment_file kind, struct file *file,
                    size_t len, size_t *got)
 {
     struct cold *cold = &s->log->env->cold;
-    enum err err;
 
     cold->peeked += len;
     if (s->log->state == LOG_VIEW)
         return read_for_view(s, file, at, to, len, got);
     if (!cold->active)
         return file_read(file, at, to, len, got);
-    err = file_peek(file, at, to, len, got);
-    return err == E_COLD ? ask_for_range(cold, kind, file, at, len) : err;
+
+    const enum err err = file_peek(file, at, to, len, got);
+    if (err == E_COLD)
+        return ask_for_range(cold, kind, file, at, len);
+    return err;
 }
 
 void cold_expect(struct segment *s, size_t bytes)
@@ -154,21 +178,29 @@ enum err cold_defer_reindex(struct segment *s, enum reindex what)
 
 enum err cold_check_scan(struct segment *s, int64_t bytes)
 {
-    return cold_is_active(s) && bytes > COLD_SCAN_MAX ? segment_rebuild_indexes(s) : E_OK;
+    if (!cold_is_active(s) || bytes <= COLD_SCAN_MAX)
+        return E_OK;
+    return segment_rebuild_indexes(s); /* here that only asks for log_reindex(), which scans the segment */
 }
 
-/* Without space for new indexes it reads all batches. Otherwise the search would ask for this again and
+/* ---- log_reindex(): the work that reads have left to another thread ---- */
+
+/* Loads the segment's timestamps. If that needs new indexes, and the disk has no space for them, it reads all
+ * batch headers instead. Otherwise the search that needs the timestamps would ask for them again and
  * again. */
 static enum err reindex_timestamps(struct segment *s)
 {
-    enum err err = segment_load_timestamps(s);
+    const enum err err = segment_load_timestamps(s);
 
-    return err == E_FULL ? segment_scan_timestamps(s) : err;
+    if (err == E_FULL)
+        return segment_scan_timestamps(s);
+    return err;
 }
 
+/* Rebuilds what s->to_reindex asks for. */
 static enum err reindex_segment(struct segment *s)
 {
-    uint8_t what = s->to_reindex;
+    const uint8_t what = s->to_reindex;
     enum err err = E_OK;
 
     s->to_reindex = 0;
@@ -176,7 +208,8 @@ static enum err reindex_segment(struct segment *s)
         err = segment_rebuild_indexes(s);
     if (!err && what & REINDEX_TIMESTAMPS)
         err = reindex_timestamps(s);
-    if (what & REINDEX_ABORTED && s->files[SEGMENT_ABORTED]) /* its name may lead to another file by now */
+    /* The name of .txnindex may lead to another file by now, so the rebuild has to open it anew. */
+    if (what & REINDEX_ABORTED && s->files[SEGMENT_ABORTED])
         files_close(s->files[SEGMENT_ABORTED]);
     if (!err && what & REINDEX_ABORTED)
         err = log_rebuild_aborted(s);
@@ -185,8 +218,10 @@ static enum err reindex_segment(struct segment *s)
 
 enum err log_reindex(struct log *log)
 {
-    enum err err = log_unavailable(log) ? log_unavailable(log) : log_restore_dir(log);
+    enum err err = log_unavailable(log);
 
+    if (!err)
+        err = log_restore_dir(log);
     for (uint32_t i = 0; i < log->segments_n && !err; i++)
         err = reindex_segment(log->segments[i]);
     if (!err && log_awaits_reindex(log))

@@ -50,20 +50,26 @@ void files_move(struct segment *s, struct log_env *to)
     }
 }
 
-/* Indexes can be rebuilt, and they would stay open until the next checkpoint. */
+/* True if the file may be closed to save descriptors. With log.durable, a .log file stays open until it is
+ * synced, because a new descriptor may not report a failed write. That doesn't apply to indexes: they can be
+ * rebuilt, and they would stay open until the next checkpoint. */
 static bool is_file_closable(const struct log_file *f)
 {
-    return f->kind != SEGMENT_LOG ||
-           !(f->segment->log->config->durable && (f->segment->unsynced | f->segment->syncing) & 1 << f->kind);
+    const struct segment *s = f->segment;
+    const bool awaits_sync = (s->unsynced | s->syncing) & 1 << f->kind;
+
+    return f->kind != SEGMENT_LOG || !s->log->config->durable || !awaits_sync;
 }
 
 int log_files_awaiting_sync(const struct log *log)
 {
     if (!log->config->durable || !log_unsynced(log) || log_is_lent(log))
         return 0;
+    /* One .log file for the segment that has the offset `synced`, and one for each later segment. */
     return (int)(log->segments_n - log_count_segments_up_to(log, log->synced)) + 1;
 }
 
+/* Moves the file to the end of env->files, so that it is the last to be closed. */
 static void mark_used(struct log_env *env, struct log_file *f)
 {
     f->used_ms = env->now_ms;
@@ -71,8 +77,9 @@ static void mark_used(struct log_env *env, struct log_file *f)
     list_add(&env->files, &f->link);
 }
 
-/* Closes files until at most files_max are open, except those of `keep`, which is in use. If many in a row
- * can't be closed, it leaves the rest to the next call. */
+/* Closes the least recently used files until at most files_max are open. The files of `keep`, a segment that
+ * is in use, stay open. After KEPT_MAX files that can't be closed, it leaves the rest to the next call, so
+ * that one call stays short. */
 void files_close_excess(struct log_env *env, const struct segment *keep)
 {
     enum { KEPT_MAX = 4 * SEGMENT_FILES };
@@ -89,8 +96,8 @@ void files_close_excess(struct log_env *env, const struct segment *keep)
     }
 }
 
-/* Frees the buffers of the active segments whose .log is closed. It visits all logs, so it does that only
- * once in FILE_IDLE_MS. */
+/* Frees the buffers of the active segments whose .log is closed. That means visiting all logs, so it happens
+ * only once in FILE_IDLE_MS. */
 static void release_idle_segments(struct log_env *env)
 {
     if (llabs(env->now_ms - env->released_ms) < FILE_IDLE_MS)
@@ -117,10 +124,13 @@ void files_close_idle(struct log_env *env)
     release_idle_segments(env);
 }
 
-/* log_handle_error() names no file. */
+/* Tells the operator which file has failed, because the message of log_handle_error() names no file. A
+ * missing file and a lack of space or descriptors aren't the fault of one file. */
 static void name_failed_file(const struct log_env *env, const char *path, enum err err)
 {
-    if (err && err != E_NOENT && err != E_FULL && err != E_FILES)
+    const bool is_shortage = err == E_FULL || err == E_FILES;
+
+    if (err && err != E_NOENT && !is_shortage)
         TRACE(env->io, log_file_failed, path, err_text(err));
 }
 
@@ -128,11 +138,12 @@ static void name_failed_file(const struct log_env *env, const char *path, enum e
 static enum err open_or_create(struct segment *s, enum segment_file kind, int how, struct file **out)
 {
     struct log_env *env = s->log->env;
-    bool temporary = s->rebuilding && (kind == SEGMENT_INDEX || kind == SEGMENT_TIME);
-    char *path = segment_path(s, kind, temporary ? REBUILD_SUFFIX : s->suffix);
+    const bool is_index = kind == SEGMENT_INDEX || kind == SEGMENT_TIME;
+    char *path = segment_path(s, kind, s->rebuilding && is_index ? REBUILD_SUFFIX : s->suffix);
     enum err err = file_open(env->io, path, how, out);
 
-    if (err == E_NOENT && strcmp(s->suffix, ".swap") == 0) { /* compaction has just given it its final name */
+    /* The task that swaps segments may have given the file its final name a moment ago (clean/swap.h). */
+    if (err == E_NOENT && strcmp(s->suffix, ".swap") == 0) {
         heap_free(env->heap, path);
         path = segment_path(s, kind, "");
         err = file_open(env->io, path, FILE_WRITE, out);
@@ -146,20 +157,22 @@ static enum err open_or_create(struct segment *s, enum segment_file kind, int ho
     return err;
 }
 
+/* Sets *out to the segment's file from the environment's cache of open files. If the file isn't in the cache,
+ * it is opened with the flags `how`. */
 static enum err open_segment_file(struct segment *s, enum segment_file kind, int how, struct file **out)
 {
     struct log_env *env = s->log->env;
     struct log_file *f = s->files[kind];
-    struct file *file;
-    enum err err;
 
     if (f) {
         mark_used(env, f);
         *out = f->file;
         return E_OK;
     }
-    err = open_or_create(s, kind, how, &file);
-    /* The process has run out of descriptors: lower files_max and retry. */
+
+    struct file *file;
+    enum err err = open_or_create(s, kind, how, &file);
+    /* If the process has run out of descriptors, halve the cache for good, and try again. */
     if (err == E_FILES && env->files_n > SEGMENT_FILES) {
         env->config.files_max = max(env->files_n / 2, SEGMENT_FILES);
         files_close_excess(env, s);
@@ -193,22 +206,25 @@ enum err segment_create_log(struct segment *s)
 
 enum err segment_rename(struct segment *s, const char *suffix)
 {
+    /* The .log is always renamed first, because Kafka deletes the indexes that it finds beside a .log.swap.
+     * When a suffix is removed, .txnindex is next. That order, and a sync after `sync_after`, keep a power
+     * cut from leaving a .log with both indexes, but without its aborted transactions. */
+    static const enum segment_file TO_SUFFIX[] = {SEGMENT_LOG, SEGMENT_INDEX, SEGMENT_TIME, SEGMENT_ABORTED};
+    static const enum segment_file TO_PLAIN[] = {SEGMENT_LOG, SEGMENT_ABORTED, SEGMENT_TIME, SEGMENT_INDEX};
+    const enum segment_file *order = *suffix ? TO_SUFFIX : TO_PLAIN;
+    const enum segment_file sync_after = *suffix ? SEGMENT_LOG : SEGMENT_ABORTED;
     struct log_env *env = s->log->env;
     enum err err = E_OK;
 
     segment_files_close(s);
-    /* The .log is renamed first, because Kafka deletes the indexes that it finds beside a .log.swap. When a
-     * suffix is removed, .txnindex is next. The sync keeps a power cut from leaving a .log with both indexes,
-     * but without its aborted transactions. */
     for (int i = 0; i < SEGMENT_FILES && !err; i++) {
-        enum segment_file kind = (enum segment_file)(*suffix || i == 0 ? i : SEGMENT_FILES - i);
-        char *from = segment_path(s, kind, s->suffix);
-        char *to = segment_path(s, kind, suffix);
+        char *from = segment_path(s, order[i], s->suffix);
+        char *to = segment_path(s, order[i], suffix);
 
         err = path_move(env->io, from, to);
         if (err == E_NOENT)
             err = E_OK;
-        if (!err && kind == (*suffix ? SEGMENT_LOG : SEGMENT_ABORTED) && s->aborted_n > 0)
+        if (!err && order[i] == sync_after && s->aborted_n > 0)
             err = log_names_sync(s->log);
         heap_free(env->heap, from);
         heap_free(env->heap, to);
@@ -227,7 +243,8 @@ enum err segment_indexes_install(struct segment *s)
     ASSERT(s->rebuilding && s->finished);
     for (int i = SEGMENT_INDEX; i <= SEGMENT_TIME && !err; i++) {
         enum segment_file kind = (enum segment_file)i;
-        char *from = segment_path(s, kind, REBUILD_SUFFIX), *to = segment_path(s, kind, s->suffix);
+        char *from = segment_path(s, kind, REBUILD_SUFFIX);
+        char *to = segment_path(s, kind, s->suffix);
         struct file *file;
 
         err = segment_file(s, kind, &file);
@@ -249,9 +266,13 @@ enum err segment_sync(struct segment *s)
     enum err err = E_OK;
     int n = 0;
 
-    for (int kind = 0; kind < SEGMENT_FILES && !err; kind++)
-        if (s->unsynced & 1 << kind && !(err = segment_file(s, (enum segment_file)kind, &files[n])))
-            file_ref(files[n++]);
+    for (int kind = 0; kind < SEGMENT_FILES && !err; kind++) {
+        if (!(s->unsynced & 1 << kind))
+            continue;
+        err = segment_file(s, (enum segment_file)kind, &files[n]);
+        if (!err)
+            file_ref(files[n++]); /* opening the next file may close this one */
+    }
     if (!err && n > 0)
         err = file_sync(files, n);
     if (!err)
@@ -279,14 +300,14 @@ enum err segment_open_reader(struct segment *s, struct batch_reader *out)
 
 enum err segment_remove_files(struct segment *s)
 {
-    enum err err = E_OK;
-
     segment_files_close(s);
-    for (int kind = 0; kind < SEGMENT_FILES && (!err || err == E_NOENT); kind++) {
+    for (int kind = 0; kind < SEGMENT_FILES; kind++) {
         char *path = segment_path(s, (enum segment_file)kind, "");
+        const enum err err = path_remove(s->log->env->io, path);
 
-        err = path_remove(s->log->env->io, path);
         heap_free(s->log->env->heap, path);
+        if (err && err != E_NOENT)
+            return err;
     }
-    return err == E_NOENT ? E_OK : err;
+    return E_OK;
 }

@@ -1,5 +1,6 @@
-/* The two index files of a segment, .index and .timeindex. Rows are read through a few cached pages, and
- * added through the segment's tail. */
+/* The two index files of a segment, .index and .timeindex. Rows are read through a few cached pages. New rows
+ * gather in the segment's "tail" (struct segment_tail), in memory, and are written to the files together. So
+ * an index consists of the rows in its file, followed by the rows in the tail. */
 #include "base/check.h"
 #include "log/log_internal.h"
 #include "proto/bigend.h"
@@ -21,9 +22,9 @@ static uint32_t row_count(const struct segment *s, enum segment_file kind)
 
 static uint32_t rows_in_file(const struct segment *s, enum segment_file kind)
 {
-    const struct segment_tail *t = s->tail;
-
-    return row_count(s, kind) - (!t ? 0 : kind == SEGMENT_INDEX ? t->index_n : t->time_n);
+    if (!s->tail)
+        return row_count(s, kind);
+    return row_count(s, kind) - (kind == SEGMENT_INDEX ? s->tail->index_n : s->tail->time_n);
 }
 
 static uint8_t *tail_rows(const struct segment *s, enum segment_file kind)
@@ -52,7 +53,7 @@ void index_pages_drop(struct segment *s)
         page_drop(s->pages);
 }
 
-/* Marks a page as the one used last. */
+/* Makes the page the most recently used one, both of its segment and of the environment's cache. */
 static void page_touch(struct index_page *page)
 {
     struct segment *s = page->segment;
@@ -69,21 +70,22 @@ static void page_touch(struct index_page *page)
     list_add(&s->log->env->pages, &page->link);
 }
 
+/* Reads a page of an index file into the cache. If the cache is full, the least recently used page goes. */
 static enum err page_load(struct segment *s, enum segment_file kind, uint32_t number, struct index_page **out)
 {
     struct log_env *env = s->log->env;
-    struct index_page *page;
+    const uint32_t page_bytes = rows_per_page(kind) * row_size(kind);
     struct file *file;
     uint8_t bytes[INDEX_PAGE_BYTES];
     size_t got;
     enum err err = segment_file(s, kind, &file);
 
     if (!err)
-        err = cold_read(s, kind, file, (int64_t)number * rows_per_page(kind) * row_size(kind), bytes,
-                        (size_t)rows_per_page(kind) * row_size(kind), &got);
+        err = cold_read(s, kind, file, (int64_t)number * page_bytes, bytes, page_bytes, &got);
     if (err)
         return err;
-    page = heap_alloc(env->heap, sizeof *page + got);
+
+    struct index_page *page = heap_alloc(env->heap, sizeof *page + got);
     memcpy(page->bytes, bytes, got);
     page->segment = s;
     page->kind = kind;
@@ -111,40 +113,42 @@ static struct index_page *page_find(const struct segment *s, enum segment_file k
 
 /* ---- reading rows ---- */
 
-/* Returns the bytes of row i. E_MALFORMED: the file has become shorter. */
+/* Points *out to the bytes of row i, in the tail or in a cached page. Returns E_MALFORMED if the file has
+ * become shorter. */
 static enum err row_find(struct segment *s, enum segment_file kind, uint32_t i, const uint8_t **out)
 {
-    uint32_t number = i / rows_per_page(kind), in_file = rows_in_file(s, kind);
-    struct index_page *page;
-    enum err err = E_OK;
+    const uint32_t n_in_file = rows_in_file(s, kind);
 
     ASSERT(i < row_count(s, kind));
-    if (i >= in_file) {
-        *out = tail_rows(s, kind) + (size_t)(i - in_file) * row_size(kind);
+    if (i >= n_in_file) {
+        *out = tail_rows(s, kind) + (size_t)(i - n_in_file) * row_size(kind);
         return E_OK;
     }
-    page = page_find(s, kind, number);
+
+    const uint32_t number = i / rows_per_page(kind);
+    const uint32_t i_in_page = i % rows_per_page(kind);
+    struct index_page *page = page_find(s, kind, number);
+    enum err err = E_OK;
     if (page)
         page_touch(page);
     else
         err = page_load(s, kind, number, &page);
     if (err)
         return err;
-    i %= rows_per_page(kind);
-    if (i >= page->rows)
+    if (i_in_page >= page->rows)
         return E_MALFORMED;
-    *out = page->bytes + (size_t)i * row_size(kind);
+    *out = page->bytes + (size_t)i_in_page * row_size(kind);
     return E_OK;
 }
 
 enum err index_load_row_counts(struct segment *s)
 {
     int64_t index_bytes, time_bytes;
-    enum err err;
 
     if (s->index_n != INDEX_UNKNOWN)
         return E_OK;
-    err = segment_file_size(s, SEGMENT_INDEX, &index_bytes);
+
+    enum err err = segment_file_size(s, SEGMENT_INDEX, &index_bytes);
     if (!err)
         err = segment_file_size(s, SEGMENT_TIME, &time_bytes);
     if (err)
@@ -178,43 +182,58 @@ enum err index_load_last_rows(struct segment *s)
 {
     struct index_row row = {.at = 0};
     struct time_row time = {.timestamp = -1};
-    enum err err;
 
     if (s->indexed_at >= 0)
         return E_OK;
-    err = index_load_row_counts(s);
+
+    enum err err = index_load_row_counts(s);
     if (!err && s->index_n > 0)
         err = index_get(s, s->index_n - 1, &row);
     if (!err && s->time_n > 0)
         err = time_get(s, s->time_n - 1, &time);
     if (err && err != E_MALFORMED) /* an index that has lost rows must not stop appends */
         return err;
-    s->indexed_at =
-        row.at < s->size && row.at <= INT32_MAX ? (int32_t)row.at : 0; /* the row may be damaged */
+
+    const bool is_row_plausible = row.at < s->size && row.at <= INT32_MAX; /* the row may be damaged */
+    s->indexed_at = is_row_plausible ? (int32_t)row.at : 0;
     s->max_indexed = time.timestamp >= s->max_timestamp;
     return E_OK;
 }
 
 /* ---- searching ---- */
 
-/* Each column of both indexes rises from row to row. */
+/* The two columns of .index, and the two of .timeindex. Each column rises from row to row, so one binary
+ * search serves all four. */
 enum column { INDEX_OFFSET, INDEX_POSITION, TIME_TIMESTAMP, TIME_OFFSET };
+
+static enum segment_file column_file(enum column column)
+{
+    return column == INDEX_OFFSET || column == INDEX_POSITION ? SEGMENT_INDEX : SEGMENT_TIME;
+}
 
 static enum err column_get(struct segment *s, enum column column, uint32_t i, int64_t *value)
 {
-    struct index_row row = {0};
-    struct time_row time = {0};
-    enum err err = column < TIME_TIMESTAMP ? index_get(s, i, &row) : time_get(s, i, &time);
+    enum err err;
 
-    *value = (const int64_t[]){row.offset, row.at, time.timestamp, time.offset}[column];
+    if (column_file(column) == SEGMENT_INDEX) {
+        struct index_row row = {0};
+
+        err = index_get(s, i, &row);
+        *value = column == INDEX_OFFSET ? row.offset : row.at;
+    } else {
+        struct time_row row = {0};
+
+        err = time_get(s, i, &row);
+        *value = column == TIME_OFFSET ? row.offset : row.timestamp;
+    }
     return err;
 }
 
-/* Narrows a search for `offset` to the tail or to the most recently used page, if it lies in one of them. */
+/* Narrows the binary search for `offset` in .index to the tail, or to the most recently used page, if the
+ * offset lies in one of those. A consumer that reads in order then needs no other page. */
 static void narrow_search_range(const struct segment *s, int64_t offset, uint32_t *low, uint32_t *high)
 {
     const struct index_page *page = s->pages;
-    uint32_t first;
 
     if (s->tail && s->tail->index_n > 0 && s->base + get_be32(s->tail->index) <= offset) {
         *low = rows_in_file(s, SEGMENT_INDEX) + 1;
@@ -222,24 +241,27 @@ static void narrow_search_range(const struct segment *s, int64_t offset, uint32_
     }
     if (!page || page->kind != SEGMENT_INDEX || page->rows == 0)
         return;
-    first = page->number * rows_per_page(SEGMENT_INDEX);
-    if (first + page->rows <= *high && s->base + get_be32(page->bytes) <= offset &&
-        offset < s->base + get_be32(page->bytes + (size_t)(page->rows - 1) * INDEX_ROW)) {
-        *low = first + 1;
-        *high = first + page->rows;
+
+    const uint32_t first_row = page->number * rows_per_page(SEGMENT_INDEX);
+    const int64_t first_offset = s->base + get_be32(page->bytes);
+    const int64_t last_offset = s->base + get_be32(page->bytes + (size_t)(page->rows - 1) * INDEX_ROW);
+    if (first_row + page->rows <= *high && first_offset <= offset && offset < last_offset) {
+        *low = first_row + 1;
+        *high = first_row + page->rows;
     }
 }
 
-/* Counts the leading rows whose value in `column` is <= `max`. The last of them is <= `max` even if the index
- * is damaged. */
+/* Sets *n to the number of leading rows whose value in `column` is <= `max`. The last of those rows is <=
+ * `max` even if the index is damaged. */
 static enum err count_rows_up_to(struct segment *s, enum column column, int64_t max, uint32_t *n)
 {
-    uint32_t low = 0, high;
     enum err err = index_load_row_counts(s);
 
     if (err)
         return err;
-    high = column < TIME_TIMESTAMP ? s->index_n : s->time_n;
+
+    uint32_t low = 0;
+    uint32_t high = row_count(s, column_file(column));
     if (max == INT64_MAX)
         low = high;
     else if (column == INDEX_OFFSET)
@@ -273,7 +295,9 @@ enum err index_floor(struct segment *s, int64_t offset, struct index_row *out)
     enum err err = count_rows_up_to(s, INDEX_OFFSET, offset, &n);
 
     *out = (struct index_row){.offset = s->base};
-    return err || n == 0 ? err : index_get(s, n - 1, out);
+    if (err || n == 0)
+        return err;
+    return index_get(s, n - 1, out);
 }
 
 enum err index_count_rows_before(struct segment *s, int64_t at, uint32_t *n)
@@ -287,7 +311,9 @@ enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out)
     enum err err = count_rows_up_to(s, TIME_TIMESTAMP, timestamp, &n);
 
     *out = (struct time_row){.timestamp = -1, .offset = s->base};
-    return err || n == 0 ? err : time_get(s, n - 1, out);
+    if (err || n == 0)
+        return err;
+    return time_get(s, n - 1, out);
 }
 
 /* ---- adding and removing rows ---- */
@@ -297,7 +323,6 @@ static enum err rows_write(struct segment *s, enum segment_file kind, uint32_t *
 {
     uint32_t first = rows_in_file(s, kind);
     struct slice rows = slice_of(tail_rows(s, kind), (size_t)*n * row_size(kind));
-    struct index_page *last;
     struct file *file;
     enum err err = segment_file(s, kind, &file);
 
@@ -305,9 +330,10 @@ static enum err rows_write(struct segment *s, enum segment_file kind, uint32_t *
         return err;
     err = file_write(file, (int64_t)first * row_size(kind), &rows, 1);
     s->unsynced |= (uint8_t)(1 << kind);
-    last = page_find(s, kind, first / rows_per_page(kind));
-    if (last)
-        page_drop(last);
+
+    struct index_page *outdated = page_find(s, kind, first / rows_per_page(kind)); /* it lacks the new rows */
+    if (outdated)
+        page_drop(outdated);
     if (!err)
         *n = 0;
     return err;
@@ -316,23 +342,28 @@ static enum err rows_write(struct segment *s, enum segment_file kind, uint32_t *
 enum err segment_tail_write(struct segment *s)
 {
     struct segment_tail *t = s->tail;
-    enum err err;
 
-    if (!t || (t->index_n == 0 && t->time_n == 0))
+    if (!t)
         return E_OK;
-    err = rows_write(s, SEGMENT_INDEX, &t->index_n);
+    if (t->index_n == 0 && t->time_n == 0)
+        return E_OK;
+
+    const enum err err = rows_write(s, SEGMENT_INDEX, &t->index_n);
     return err ? err : rows_write(s, SEGMENT_TIME, &t->time_n);
 }
 
 enum err index_row_add(struct segment *s, struct index_row row)
 {
     struct segment_tail *t = segment_tail(s);
-    enum err err = t->index_n == INDEX_TAIL_MAX ? segment_tail_write(s) : E_OK;
-    uint8_t *p;
 
-    if (err)
-        return err;
-    p = t->index + (size_t)t->index_n++ * INDEX_ROW;
+    if (t->index_n == INDEX_TAIL_MAX) {
+        const enum err err = segment_tail_write(s);
+
+        if (err)
+            return err;
+    }
+
+    uint8_t *p = t->index + (size_t)t->index_n++ * INDEX_ROW;
     put_be32(p, (uint32_t)(row.offset - s->base));
     put_be32(p + 4, (uint32_t)row.at);
     s->index_n++;
@@ -342,17 +373,18 @@ enum err index_row_add(struct segment *s, struct index_row row)
 
 enum err time_row_add(struct segment *s)
 {
-    struct segment_tail *t;
-    enum err err;
-    uint8_t *p;
-
     if (s->max_indexed || s->max_timestamp < 0)
         return E_OK;
-    t = segment_tail(s);
-    err = t->time_n == INDEX_TAIL_MAX ? segment_tail_write(s) : E_OK;
-    if (err)
-        return err;
-    p = t->time + (size_t)t->time_n++ * TIME_ROW;
+
+    struct segment_tail *t = segment_tail(s);
+    if (t->time_n == INDEX_TAIL_MAX) {
+        const enum err err = segment_tail_write(s);
+
+        if (err)
+            return err;
+    }
+
+    uint8_t *p = t->time + (size_t)t->time_n++ * TIME_ROW;
     put_be64(p, (uint64_t)s->max_timestamp);
     put_be32(p + 8, (uint32_t)(s->max_timestamp_offset - s->base));
     s->time_n++;
@@ -360,9 +392,11 @@ enum err time_row_add(struct segment *s)
     return E_OK;
 }
 
+/* Cuts an index file after its first `n` rows. */
 static enum err rows_keep(struct segment *s, enum segment_file kind, uint32_t n)
 {
-    int64_t size, bytes = (int64_t)n * row_size(kind);
+    const int64_t bytes = (int64_t)n * row_size(kind);
+    int64_t size;
     struct file *file;
     enum err err = segment_file(s, kind, &file);
 

@@ -1,16 +1,17 @@
 #include "log/segment/recent.h"
 #include "base/check.h"
 
-/* False also if the clock was set back. */
-static bool is_younger_than(const struct recent_mark *m, int64_t age_ms, int64_t now_ms)
+/* True if the sample was taken less than `age_ms` ago. If the clock was set back, the age is unknown, and the
+ * result is false. */
+static bool is_younger_than(const struct recent_sample *sample, int64_t age_ms, int64_t now_ms)
 {
-    return m->ms <= now_ms && now_ms - m->ms < age_ms;
+    return sample->ms <= now_ms && now_ms - sample->ms < age_ms;
 }
 
 void recent_add(struct recent *r, int64_t base_offset, int64_t last_offset, int64_t at, size_t len,
                 int64_t now_ms)
 {
-    struct recent_mark here = {.at = at, .ms = now_ms};
+    const struct recent_sample here = {.at = at, .ms = now_ms};
 
     ASSERT(r->n == 0 || at == r->end);
     if (r->n == 0) {
@@ -26,11 +27,13 @@ void recent_add(struct recent *r, int64_t base_offset, int64_t last_offset, int6
 
 bool recent_find(const struct recent *r, int64_t offset, int64_t *at, struct batch_view *head)
 {
+    /* Go back from the newest batch, and keep the oldest batch so far in *at and *head. */
     *at = r->end;
     for (uint64_t age = 0; age < r->n && age < RECENT_BATCHES; age++) {
         const struct recent_batch *b = &r->ring[(r->n - 1 - age) % RECENT_BATCHES];
 
-        if (b->base_offset + b->last_offset_delta < offset) /* compaction has left a gap after this batch */
+        /* If compaction has left a gap after this batch, the result is the batch after the gap. */
+        if (b->base_offset + b->last_offset_delta < offset)
             return age > 0;
         *at -= b->len;
         head->base_offset = b->base_offset;
@@ -42,11 +45,13 @@ bool recent_find(const struct recent *r, int64_t offset, int64_t *at, struct bat
     return false;
 }
 
-/* A batch is up to RECENT_MS younger than its mark, so the mark counts for twice that time. */
 bool recent_is_warm(const struct recent *r, int64_t at, int64_t now_ms)
 {
-    const struct recent_mark *m = at >= r->newer.at ? &r->newer : &r->older;
+    const struct recent_sample *sample = at >= r->newer.at ? &r->newer : &r->older;
 
-    return r->n > 0 && at >= m->at && r->end - at <= RECENT_BYTES &&
-           is_younger_than(m, 2 * RECENT_MS, now_ms);
+    if (r->n == 0 || at < sample->at) /* nothing tells when these bytes were appended */
+        return false;
+    /* A batch is up to RECENT_MS younger than the sample before it, so the sample counts for twice that
+     * time. */
+    return r->end - at <= RECENT_BYTES && is_younger_than(sample, 2 * RECENT_MS, now_ms);
 }

@@ -19,7 +19,7 @@ struct recent {
     } ring[RECENT_BATCHES];
     /* Two samples of when bytes were appended: all bytes from the file position `at` on were appended at the
      * wall-clock time `ms` or later. The two samples are at least RECENT_MS apart. */
-    struct recent_mark {
+    struct recent_sample {
         int64_t at;
         int64_t ms;
     } newer, older;

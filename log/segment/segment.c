@@ -26,7 +26,7 @@ struct segment_tail *segment_tail(struct segment *s)
 {
     if (!s->tail) {
         s->tail = heap_alloc(s->log->env->heap, sizeof *s->tail);
-        s->tail->aborted_last = s->log->end;
+        s->tail->aborted_last = s->log->end; /* an upper bound that needs no read of .txnindex */
     }
     return s->tail;
 }
@@ -98,10 +98,13 @@ enum err segment_index_batch(struct segment *s, const struct batch_view *b, int6
     if (at == 0)
         s->first_timestamp = b->max_timestamp;
     s->finished = false;
-    /* The first batch after damage always gets a row, which leads the next process to it. */
-    if (err || at > INT32_MAX ||
-        at - s->indexed_at <= (damage_at_position(s, at - 1) ? 0 : segment_index_interval(s)))
+    if (err || at > INT32_MAX) /* an index row has 31 bits for the position */
         return err;
+
+    /* The first batch after damage always gets a row, which leads the next process to that batch. */
+    const int32_t interval = damage_at_position(s, at - 1) ? 0 : segment_index_interval(s);
+    if (at - s->indexed_at <= interval)
+        return E_OK;
     err = index_row_add(s, (struct index_row){.offset = b->last_offset, .at = at});
     return err ? err : time_row_add(s);
 }
@@ -115,17 +118,19 @@ enum err segment_load_for_appends(struct segment *s)
 
 bool segment_is_loaded_for_appends(const struct segment *s)
 {
-    return s->max_timestamp != INT64_MIN && (s->size == 0 || s->first_timestamp != INT64_MIN) &&
-           s->indexed_at >= 0;
+    const bool knows_first_timestamp = s->size == 0 || s->first_timestamp != INT64_MIN;
+
+    return s->max_timestamp != INT64_MIN && knows_first_timestamp && s->indexed_at >= 0;
 }
 
+/* Extends the .log `file` of an empty segment to segment.bytes, if the topic has the setting
+ * `preallocate`. */
 static enum err preallocate(struct segment *s, struct file *file)
 {
-    enum err err;
-
     if (!s->log->config->preallocate || s->size > 0 || s->preallocated)
         return E_OK;
-    err = file_resize(file, s->log->config->segment_bytes);
+
+    const enum err err = file_resize(file, s->log->config->segment_bytes);
     s->preallocated = !err;
     return err;
 }
@@ -133,7 +138,8 @@ static enum err preallocate(struct segment *s, struct file *file)
 enum err segment_append(struct segment *s, const struct slice *bytes, int n, const struct batch_view *batches,
                         int batches_n)
 {
-    int64_t at = s->size, now_ms = io_wall_ms(s->log->env->io);
+    const int64_t at = s->size;
+    const int64_t now_ms = io_wall_ms(s->log->env->io);
     struct file *file;
     enum err err = segment_file(s, SEGMENT_LOG, &file);
 
@@ -174,6 +180,7 @@ enum err segment_finish(struct segment *s)
         err = time_row_add(s);
     if (!err)
         err = segment_tail_write(s);
+    /* Create both index files even if they have no rows. Recovery would rebuild a missing index. */
     if (!err)
         err = segment_file(s, SEGMENT_INDEX, &file);
     if (!err)
@@ -182,7 +189,7 @@ enum err segment_finish(struct segment *s)
         err = segment_file(s, SEGMENT_LOG, &file);
         if (!err)
             err = file_resize(file, s->size);
-        s->preallocated = err;
+        s->preallocated = err != E_OK;
         s->unsynced |= 1 << SEGMENT_LOG;
     }
     if (err)
@@ -233,7 +240,7 @@ enum err segment_truncate(struct segment *s, const struct manifest_row *row)
     s->unwritten = 0; /* a sync follows */
     s->preallocated = s->finished = false;
     damage_forget(s);
-    s->max_timestamp = s->size > 0 ? INT64_MIN : -1;
+    s->max_timestamp = s->size > 0 ? INT64_MIN : -1; /* the largest timestamp may be gone, so load it anew */
     s->max_timestamp_offset = s->base;
     s->first_timestamp = INT64_MIN;
     s->unsynced |= 1 << SEGMENT_LOG;

@@ -9,17 +9,19 @@
 
 static bool ends_with(const char *name, const char *end)
 {
-    size_t n = strlen(name), m = strlen(end);
+    const size_t n = strlen(name);
+    const size_t m = strlen(end);
 
     return n >= m && strcmp(name + n - m, end) == 0;
 }
 
-/* Names are sorted, so the files of one segment come together. */
+/* Adds a file whose name is the offset `base` followed by `suffix`. dir_list() sorts the names, so the files
+ * of one segment come together. */
 static void add_numbered_file(struct listing *l, int64_t base, const char *suffix)
 {
     l->has_swap |= ends_with(suffix, ".cleaned") || ends_with(suffix, ".swap");
-    if (strcmp(suffix, LIMIT_SUFFIX) == 0 && base < l->limit)
-        l->limit = base;
+    if (strcmp(suffix, LIMIT_SUFFIX) == 0)
+        l->limit = min(l->limit, base);
     for (int kind = 0; kind < SEGMENT_FILES; kind++) {
         if (strcmp(suffix, segment_file_endings[kind]) != 0)
             continue;
@@ -29,10 +31,13 @@ static void add_numbered_file(struct listing *l, int64_t base, const char *suffi
     }
 }
 
+/* Adds one entry of the directory to the listing `arg`. A manifest's name ends in .deleted too, so manifests
+ * are recognized first. Unknown files are ignored. */
 static void add_name(void *arg, const char *name, bool is_dir)
 {
     struct listing *l = arg;
-    const int64_t generation = manifest_parse_name(name), base = strtoll(name, NULL, 10);
+    const int64_t generation = manifest_parse_name(name);
+    const int64_t base = strtoll(name, NULL, 10);
 
     if (is_dir)
         return;
@@ -61,33 +66,38 @@ void listing_drop(struct listing *l)
 
 static int compare_base(const void *key, const void *element)
 {
-    const int64_t base = *(const int64_t *)key, other = ((const struct listed_segment *)element)->base;
+    const int64_t base = *(const int64_t *)key;
+    const int64_t other = ((const struct listed_segment *)element)->base;
 
     return (base > other) - (base < other);
 }
 
 bool listing_has_file(const struct listing *l, int64_t base, enum segment_file kind)
 {
-    const struct listed_segment *s =
-        l->segments.n > 0 ? bsearch(&base, l->segments.v, (size_t)l->segments.n, sizeof(*s), compare_base)
-                          : NULL;
+    if (l->segments.n == 0)
+        return false;
 
+    const struct listed_segment *s =
+        bsearch(&base, l->segments.v, (size_t)l->segments.n, sizeof(*s), compare_base);
     return s && s->kinds & 1 << kind;
 }
 
+/* Removes the *.deleted and *.tmp files that the last process has left. */
 static enum err remove_leftovers(struct recovery *r)
 {
     const struct bytes *names = &r->listing.leftovers;
-    enum err err = E_OK;
 
-    for (size_t at = 0; at < names->len && (!err || err == E_NOENT);
-         at += strlen((char *)names->p + at) + 1) {
-        char *path = path_join(r->listing.heap, r->path, (char *)names->p + at);
+    for (size_t at = 0; at < names->len;) {
+        const char *name = (const char *)names->p + at;
+        char *path = path_join(r->listing.heap, r->path, name);
+        const enum err err = path_remove(r->log->env->io, path);
 
-        err = path_remove(r->log->env->io, path);
         heap_free(r->listing.heap, path);
+        if (err && err != E_NOENT)
+            return err;
+        at += strlen(name) + 1;
     }
-    return err == E_NOENT ? E_OK : err;
+    return E_OK;
 }
 
 enum err listing_add_segments(struct recovery *r, int64_t from)
@@ -100,7 +110,7 @@ enum err listing_add_segments(struct recovery *r, int64_t from)
         const int64_t base = l->segments.v[i].base;
         struct segment *s = log_segment_at(log, base);
 
-        if (s && s->base == base)
+        if (s && s->base == base) /* the manifest has this segment */
             continue;
         s = segment_new(log, base, "");
         if (base >= from && listing_has_file(l, base, SEGMENT_LOG)) {
@@ -111,6 +121,7 @@ enum err listing_add_segments(struct recovery *r, int64_t from)
             log->dirty |= DIRTY_NAMES;
         }
     }
+    /* The timestamps and the indexes of all segments are loaded when they are first needed. */
     for (uint32_t i = 0; i < log->segments_n; i++) {
         struct segment *s = log->segments[i];
 
@@ -135,12 +146,10 @@ static char *make_limit_path(const struct recovery *r)
 
 enum err recovery_write_limit(struct recovery *r, int64_t offset)
 {
-    char *path;
-    enum err err;
-
     r->listing.limit = offset;
-    path = make_limit_path(r);
-    err = whole_file_write(r->log->env->io, path, SLICE(""), false);
+
+    char *path = make_limit_path(r);
+    enum err err = whole_file_write(r->log->env->io, path, SLICE(""), false);
     heap_free(r->listing.heap, path);
     if (!err)
         err = log_names_sync(r->log);
@@ -150,8 +159,10 @@ enum err recovery_write_limit(struct recovery *r, int64_t offset)
 enum err recovery_remove_limit(struct recovery *r)
 {
     char *path = make_limit_path(r);
-    enum err err = r->listing.limit < INT64_MAX ? path_remove(r->log->env->io, path) : E_OK;
+    enum err err = E_OK;
 
+    if (r->listing.limit < INT64_MAX)
+        err = path_remove(r->log->env->io, path);
     heap_free(r->listing.heap, path);
     return err;
 }

@@ -1,32 +1,36 @@
-/* Finds the leader epochs of a log without a manifest. leader-epoch-checkpoint has no checksum, so it is
- * compared with the batches on both sides of each row. After any difference the epochs are read from all
- * batches. The log has no epochs meanwhile, so no batch is blamed. */
+/* Finds the leader epochs of a log without a manifest. leader-epoch-checkpoint has no checksum, so each of
+ * its rows is compared with the batches on both sides of the row's offset. After any difference, the epochs
+ * are read from all batches. The log has no epochs meanwhile, so no batch counts as damaged for having
+ * another epoch than the file says. */
 #include "log/recovery/recovery.h"
 
-/* If a log is copied into another cluster, its epochs begin anew, and the file loses the rows of the older
- * batches. */
+/* True if the batch lies before the file's first row, and yet has a higher epoch. That is no error: if a log
+ * is copied into another cluster, its epochs begin anew, and the file loses the rows of the older batches. */
 static bool is_from_earlier_cluster(const struct epochs *saved, const struct batch_view *v)
 {
     return saved->n > 0 && v->last_offset < saved->v[0].start && v->leader_epoch > saved->v[0].epoch;
 }
 
-/* E_MALFORMED: the batch at `offset` has another epoch than `saved` says. The first row may begin within a
- * batch, at the log's start. */
+/* Compares `saved`, the epochs from the file, with the batch at `offset`. Returns E_MALFORMED if that batch
+ * has another epoch. Only a readable batch before the recovery point is compared. */
 static enum err compare_at(struct log *log, const struct epochs *saved, int64_t offset)
 {
     struct batch_view v;
     int64_t at;
-    enum err err;
 
     if (offset < log->start || offset >= log->recovered)
         return E_OK;
-    err = segment_find(log_segment_at(log, offset), offset, &at, &v);
-    if (err || v.leader_epoch == -1 || v.last_offset >= log->recovered || is_from_earlier_cluster(saved, &v))
+
+    const enum err err = segment_find(log_segment_at(log, offset), offset, &at, &v);
+    if (err)
         return err == E_EOF || err_damaged(err) ? E_OK : err;
-    /* Replicas have different empty batches, so no other replica could correct the epoch of one.
-     * So the file counts, and the scan finds that batch damaged if it differs. */
+    if (v.leader_epoch == -1 || v.last_offset >= log->recovered || is_from_earlier_cluster(saved, &v))
+        return E_OK;
+    /* Replicas have different empty batches, so no other replica could correct the epoch of one. So the file
+     * counts, and the scrub finds that batch damaged if it differs. */
     if (v.count == 0 && log->opening->is_replicated && offset < log->recovered - 1)
         return E_OK;
+    /* The file's first row may begin within a batch, at the log's start offset. */
     if (epochs_at(saved, max(v.base_offset, log->start)) != v.leader_epoch)
         return E_MALFORMED;
     return epochs_at(saved, v.last_offset) == v.leader_epoch ? E_OK : E_MALFORMED;
@@ -59,6 +63,8 @@ static enum err compare_last_batch(struct log *log, const struct epochs *saved)
     return err ? err : compare_at(log, saved, last);
 }
 
+/* Loads the epochs before the recovery point from leader-epoch-checkpoint. Returns E_MALFORMED if the batches
+ * contradict the file. The last synced batch is compared too, because the file may lack its last rows. */
 static enum err load_synced_epochs(struct recovery *r, struct epochs *saved)
 {
     struct log *log = r->log;
@@ -73,12 +79,15 @@ static enum err load_synced_epochs(struct recovery *r, struct epochs *saved)
     return err ? err : compare_last_batch(log, saved);
 }
 
+/* The epochs that were found so far. */
 struct found_epochs {
     struct epochs epochs;
-    bool is_confirmed; /* the last one, by the file or by a second batch */
+    bool is_confirmed; /* the file or a second batch has the latest of the epochs too */
 };
 
-/* Epochs never fall. So one that only a single batch has is dropped if the next batch has a lower one. */
+/* Adds the batch's leader epoch to the found_epochs `arg`, if it is a new one. Epochs never fall, and no CRC
+ * covers them. So an epoch that only a single batch has is dropped again if the next batch has a lower
+ * one. */
 static enum err add_epoch(struct log *log, const struct batch_view *v, void *arg)
 {
     struct found_epochs *found = arg;
@@ -100,13 +109,15 @@ enum err recovery_adopt_epochs(struct recovery *r)
     enum err err = load_synced_epochs(r, &found.epochs);
     const bool is_malformed = err == E_MALFORMED;
 
-    if (err == E_NOENT || is_malformed) {
-        from = found.epochs.n = 0;
+    if (err == E_NOENT || is_malformed) { /* read the epochs from all batches */
+        found.epochs.n = 0;
+        from = 0;
         err = E_OK;
     }
     if (!err && from < log->end)
         err = log_visit_headers(log, from, NULL, add_epoch, &found);
-    /* Kafka leaves the file empty until the replica has an epoch. */
+    /* A log without epochs gets no warning, because Kafka leaves the file empty until the replica has an
+     * epoch. */
     if (is_malformed && found.epochs.n > 0)
         TRACE(log->env->io, log_epochs_rebuilt, log->name);
     epochs_drop(&log->epochs);

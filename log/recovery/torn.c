@@ -4,7 +4,7 @@
 #include "log/log_internal.h"
 #include "proto/batch.h"
 
-enum { SECTOR = 512 };
+enum { SECTOR = 512 }; /* the smallest unit that a disk writes, and so that a power cut can lose */
 
 static bool is_all_zero(struct slice s)
 {
@@ -19,10 +19,9 @@ static bool is_all_zero(struct slice s)
 static bool has_zeroed_sector(struct slice bytes, int64_t at)
 {
     for (size_t i = 0; i < bytes.len;) {
-        size_t n = SECTOR - (size_t)((at + (int64_t)i) % SECTOR);
+        const size_t rest_of_sector = SECTOR - (size_t)((at + (int64_t)i) % SECTOR);
+        const size_t n = min(rest_of_sector, bytes.len - i);
 
-        if (n > bytes.len - i)
-            n = bytes.len - i;
         if (is_all_zero(slice_of(bytes.p + i, n)))
             return true;
         i += n;
@@ -38,8 +37,8 @@ static bool batch_has_zeroed_sector(struct slice batch, int64_t at)
            has_zeroed_sector(slice_of(batch.p + BATCH_HEAD, batch.len - BATCH_HEAD), at + BATCH_HEAD);
 }
 
-/* True if all records of the batch are there, and only its length says otherwise. That can't be told of a
- * compressed batch. */
+/* True if `rest` has all records of the batch `v`, so that only the batch's length says that it goes on. That
+ * can't be told of a compressed batch. */
 static bool has_all_records(struct heap *h, struct slice rest, struct batch_view v)
 {
     struct record_iter it;
@@ -56,6 +55,7 @@ static bool has_all_records(struct heap *h, struct slice rest, struct batch_view
     return n == v.count;
 }
 
+/* Classifies `rest`, the bytes of a file from its invalid batch at the position `at` on. */
 static enum tail classify_bytes(struct heap *h, struct slice rest, int64_t at)
 {
     struct batch_view v;
@@ -68,18 +68,22 @@ static enum tail classify_bytes(struct heap *h, struct slice rest, int64_t at)
         return has_zeroed_sector(slice_of(rest.p, BATCH_HEAD), at) ? TAIL_HAS_HOLE : TAIL_DAMAGED;
     if (v.len <= rest.len)
         return batch_has_zeroed_sector(slice_of(rest.p, v.len), at) ? TAIL_HAS_HOLE : TAIL_DAMAGED;
+    /* The batch claims more bytes than the file has. Either the file was cut short, or the length is
+     * damaged. */
     return v.count > 0 && has_all_records(h, rest, v) ? TAIL_DAMAGED : TAIL_CUT_SHORT;
 }
 
-/* If the batch header is all zeros, the rest of the file isn't read. */
 enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out)
 {
-    size_t len = size - at < TORN_READ_BYTES ? (size_t)(size - at) : TORN_READ_BYTES, got;
-    uint8_t *buf = heap_alloc(h, BATCH_HEAD);
-    enum err err;
-
     ASSERT(size > at);
-    err = file_read(file, at, buf, min(len, BATCH_HEAD), &got);
+
+    const size_t len = (size_t)min(size - at, TORN_READ_BYTES);
+    uint8_t *buf = heap_alloc(h, BATCH_HEAD);
+    size_t got;
+    enum err err = file_read(file, at, buf, min(len, BATCH_HEAD), &got);
+
+    /* A header of zeros already decides the matter, so the rest of the file is read only for another
+     * header. */
     if (!err && !is_all_zero(slice_of(buf, got))) {
         buf = heap_resize(h, buf, len);
         err = file_read(file, at, buf, len, &got);
@@ -93,42 +97,50 @@ enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t si
 enum err tail_find_final_zeros(struct heap *h, struct file *file, int64_t at, int64_t *out)
 {
     uint8_t *buf = heap_alloc(h, UNUSED_BYTES_MIN);
-    size_t got;
     enum err err;
 
     *out = at;
-    while (!(err = file_skip_hole(file, at, &at)) &&
-           !(err = file_read(file, at, buf, UNUSED_BYTES_MIN, &got)) && got > 0) {
-        size_t used = got;
+    for (;;) {
+        size_t got;
 
+        err = file_skip_hole(file, at, &at); /* a hole of a sparse file is zeros, and needn't be read */
+        if (!err)
+            err = file_read(file, at, buf, UNUSED_BYTES_MIN, &got);
+        if (err || got == 0)
+            break;
+
+        size_t used = got;
         while (used > 0 && !buf[used - 1])
             used--;
         if (used > 0)
-            *out = (at + (int64_t)used + SECTOR - 1) / SECTOR * SECTOR;
+            *out = divide_rounding_up(at + (int64_t)used, SECTOR) * SECTOR;
         at += (int64_t)got;
     }
     heap_free(h, buf);
     return err == E_EOF ? E_OK : err;
 }
 
-/* `preallocate` may have been turned off since the file was created. So a sparse file also counts as
- * preallocated if its last UNUSED_BYTES_MIN bytes were never written. */
+/* True if the zeros at the end of this .log file may be space that was never used. `preallocate` may have
+ * been turned off since the file was created. So a sparse file also counts as preallocated if its last
+ * UNUSED_BYTES_MIN bytes were never written. */
 static bool is_preallocated(const struct log *log, struct file *file, int64_t size)
 {
     int64_t data;
 
     if (log->is_metadata)
         return false;
-    return log->config->preallocate ||
-           (size >= UNUSED_BYTES_MIN && file_skip_hole(file, size - UNUSED_BYTES_MIN, &data) == E_EOF);
+    if (log->config->preallocate)
+        return true;
+    return size >= UNUSED_BYTES_MIN && file_skip_hole(file, size - UNUSED_BYTES_MIN, &data) == E_EOF;
 }
 
 enum err tail_find_unused(const struct log *log, struct file *file, int64_t at, int64_t size, int64_t *out)
 {
     int64_t zeros = size;
-    enum err err =
-        is_preallocated(log, file, size) ? tail_find_final_zeros(log->env->heap, file, at, &zeros) : E_OK;
+    enum err err = E_OK;
 
+    if (is_preallocated(log, file, size))
+        err = tail_find_final_zeros(log->env->heap, file, at, &zeros);
     *out = min(zeros, size);
     return err;
 }

@@ -4,20 +4,18 @@
 
 const struct damage *damage_at_position(const struct segment *s, int64_t at)
 {
-    const struct damage *d = s->damage;
-
-    while (d && (at < d->at || at >= d->end))
-        d = d->next;
-    return d;
+    for (const struct damage *d = s->damage; d; d = d->next)
+        if (d->at <= at && at < d->end)
+            return d;
+    return NULL;
 }
 
 const struct damage *damage_with_offset(const struct segment *s, int64_t offset)
 {
-    const struct damage *d = s->damage;
-
-    while (d && (offset < d->first || offset > d->last))
-        d = d->next;
-    return d;
+    for (const struct damage *d = s->damage; d; d = d->next)
+        if (d->first <= offset && offset <= d->last)
+            return d;
+    return NULL;
 }
 
 int64_t damage_next(const struct segment *s, int64_t at)
@@ -25,8 +23,8 @@ int64_t damage_next(const struct segment *s, int64_t at)
     int64_t first = s->size;
 
     for (const struct damage *d = s->damage; d; d = d->next)
-        if (d->at > at && d->at < first)
-            first = d->at;
+        if (d->at > at)
+            first = min(first, d->at);
     return first;
 }
 
@@ -35,13 +33,14 @@ bool damage_is_all_deleted(const struct segment *s)
     int64_t last = -1;
 
     for (const struct damage *d = s->damage; d; d = d->next)
-        if (d->first <= d->last && d->last > last)
-            last = d->last;
+        if (damage_has_offsets(d))
+            last = max(last, d->last);
     return last >= 0 && last < s->log->start;
 }
 
 const struct manifest_row *log_checkpointed_row(const struct log *log)
 {
+    /* If Kafka has written the log since, weir's checkpoint is out of date. */
     if (log->opening && !log_has_manifest(log) && !log->opening->past.written_by_kafka)
         return &log->opening->tip.active.row;
     return &log->manifest.tip.active.row;
@@ -57,15 +56,22 @@ void damage_forget(struct segment *s)
     }
 }
 
-/* Returns false if the part lies within a known one. */
+static bool part_contains(const struct damage *outer, const struct damage *inner)
+{
+    const bool has_bytes = outer->at <= inner->at && inner->end <= outer->end;
+
+    return has_bytes && outer->first <= inner->first && inner->last <= outer->last;
+}
+
+/* Adds a copy of `part` to the segment's damage. Returns false, and adds nothing, if the part lies within a
+ * known one. */
 static bool remember_part(struct segment *s, const struct damage *part)
 {
-    struct damage *d;
-
-    for (d = s->damage; d; d = d->next)
-        if (d->at <= part->at && part->end <= d->end && d->first <= part->first && part->last <= d->last)
+    for (const struct damage *known = s->damage; known; known = known->next)
+        if (part_contains(known, part))
             return false;
-    d = heap_alloc(s->log->env->heap, sizeof *d);
+
+    struct damage *d = heap_alloc(s->log->env->heap, sizeof *d);
     *d = *part;
     d->next = s->damage;
     s->damage = d;
@@ -82,14 +88,16 @@ void damage_add(struct segment *s, const struct damage *part)
 {
     const struct offset_range offsets = {part->first, part->last + 1};
     struct log *log = s->log;
-    char *path;
 
     if (!remember_part(s, part))
         return;
-    path = segment_path(s, SEGMENT_LOG, s->suffix);
+
+    /* The operator's message depends on whether the file has lost its end, has bad bytes that nobody needs,
+     * or has damaged records. */
+    char *path = segment_path(s, SEGMENT_LOG, s->suffix);
     if (part->at == part->end)
         log_note_missing(log, offsets);
-    else if (part->first > part->last || part->last < log->start)
+    else if (!damage_has_offsets(part) || part->last < log->start)
         TRACE(log->env->io, log_junk, log->name, path, (long long)part->at, (long long)part->end);
     else if (!log->is_metadata) /* nothing repairs the metadata log, so log_note_damage() has other advice */
         TRACE(log->env->io, log_damaged, log->name, path, (long long)part->at, (long long)part->end,
@@ -114,13 +122,16 @@ void log_note_bad_batch(struct log *log, const struct log_range *range)
 
 enum err log_restore_dir(struct log *log)
 {
+    /* A log without segments has nothing to lose, and nothing could repair the metadata log. */
+    const bool may_restore = log->segments_n > 0 && !log->is_metadata && !log_unavailable(log);
     char *path = log_path(log);
-    const bool is_lost = log->segments_n > 0 && !log->is_metadata && !log_unavailable(log) &&
-                         path_check_writable(log->env->io, path) == E_NOENT;
-    enum err err = is_lost ? dir_make(log->env->io, path) : E_OK;
+    const bool is_lost = may_restore && path_check_writable(log->env->io, path) == E_NOENT;
+    enum err err = E_OK;
 
+    if (is_lost)
+        err = dir_make(log->env->io, path);
     heap_free(log->env->heap, path);
-    if (err == E_NOENT)
+    if (err == E_NOENT) /* the whole log directory has vanished */
         log_dir_fail(log->env, log->dir, err, "restoring a partition's directory");
     if (err && err != E_EXISTS)
         return log_handle_error(log, err, "restoring a partition's directory");
@@ -131,7 +142,8 @@ enum err log_restore_dir(struct log *log)
         segment_files_close(log->segments[i]);
         damage_add_whole(log->segments[i]);
     }
-    if (log->state == LOG_VIEW) /* the scrub finds the other files missing */
+    if (log->state ==
+        LOG_VIEW) /* a view writes no files for the log; the scrub finds the other files missing */
         return E_OK;
     log->epochs_dirty = log->manifest.dirty = true;
     err = log_create_dir(log);

@@ -16,6 +16,12 @@ struct damage {
     int64_t first, last;
 };
 
+/* True if the damaged part has taken records, and isn't only bad bytes between or after the batches. */
+static inline bool damage_has_offsets(const struct damage *part)
+{
+    return part->first <= part->last;
+}
+
 /* damage_at_position() and damage_with_offset() return the damaged part that contains the file position or
  * the offset, or NULL if there is none. */
 const struct damage *damage_at_position(const struct segment *s, int64_t at);

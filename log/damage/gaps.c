@@ -4,22 +4,28 @@
 #include "log/clean/purges.h"
 #include "log/log_internal.h"
 
-enum { HEADS_AHEAD = 64 << 10 };
+enum { HEADS_AHEAD = 64 << 10 }; /* the read-ahead of a walk over batch headers */
 
+/* True if `offset` lies within the log, in the gap between a segment's last batch and the next segment. */
 static bool is_between_segments(const struct log *log, int64_t offset)
 {
     const struct segment *s = log_segment_at(log, offset);
+    const bool is_in_log = offset >= log->start && offset < log->end;
 
-    return s && offset >= s->row.end && offset >= log->start && offset < log->end;
+    return is_in_log && s && offset >= s->row.end;
 }
 
 bool log_may_have_gap_near(const struct log *log, int64_t offset)
 {
     const struct segment *s = log_segment_at(log, offset);
 
-    return is_between_segments(log, offset) ||
-           (s &&
-            (s->row.compacted || (s->unscanned && log->config->cleanup_compact && s != log_active(log))));
+    if (!s)
+        return false;
+    if (s->row.compacted || is_between_segments(log, offset))
+        return true;
+    /* Nothing is known about an unscanned segment's gaps, except that compaction leaves the active segment
+     * alone. */
+    return s->unscanned && log->config->cleanup_compact && s != log_active(log);
 }
 
 int64_t log_gaps_end(const struct log *log)
@@ -62,9 +68,13 @@ bool log_may_have_lost(const struct log *log, int64_t offset, bool awaits_copy)
 {
     if (awaits_copy && offset < log_missed_purges_below(log))
         return true;
-    return !log_is_verified(log) &&
-           (awaits_copy || (!log_was_compacted(log) && !log->config->cleanup_compact)) &&
-           is_between_segments(log, offset);
+    if (log_is_verified(log))
+        return false;
+
+    const bool may_be_compacted = log_was_compacted(log) || log->config->cleanup_compact;
+    if (may_be_compacted && !awaits_copy)
+        return false;
+    return is_between_segments(log, offset);
 }
 
 void log_doubt_gaps(struct log *log, int64_t compacted_below)
@@ -84,7 +94,7 @@ void log_note_hole(struct log *log, struct offset_range offsets)
 {
     ASSERT(offsets.first < offsets.end && !log_is_verified(log));
     TRACE(log->env->io, log_has_hole, log->name, (long long)offsets.first, (long long)offsets.end - 1);
-    if (!log_segment_at(log, offsets.first)) {
+    if (!log_segment_at(log, offsets.first)) { /* a segment without a file stands for the lost offsets */
         struct segment *missing = segment_new(log, offsets.first, "");
 
         COVER(unverified_log_has_lost_its_first_segments);
@@ -96,6 +106,44 @@ void log_note_hole(struct log *log, struct offset_range offsets)
     log_assert_valid(log);
 }
 
+/* ---- the search for a gap. While it runs, gap.first is the next offset to look at, and the gap is empty ---- */
+
+static enum err choose_next_segment(struct log_task *task, enum err err);
+static enum err search_segment(struct log_task *task);
+
+void gap_search_init(struct gap_search *g, struct log *log, int64_t from)
+{
+    g->gap = (struct offset_range){max(from, log->start), 0};
+    log_task_init(&g->task, log, "verifying", choose_next_segment);
+}
+
+/* Goes through the segments until a gap is found. Only a segment whose row says that it is compacted has to
+ * be read. Any other segment can have a gap only after its last batch. */
+static enum err choose_next_segment(struct log_task *task, enum err err)
+{
+    struct offset_range *gap = &container_of(task, struct gap_search, task)->gap;
+    const struct log *log = task->log;
+
+    if (err)
+        return err;
+    if (task->canceled)
+        return E_CANCELED;
+    for (uint32_t i = 0; i < log->segments_n && range_is_empty(*gap); i++) {
+        const struct segment *s = log->segments[i];
+
+        if (log_segment_end(log, i) <= gap->first)
+            continue;
+        if (s->row.compacted) {
+            log_task_view(task, i, 1);
+            return log_task_continue(task, search_segment, choose_next_segment);
+        }
+        *gap = (struct offset_range){max(s->row.end, gap->first), log_segment_end(log, i)};
+    }
+    return E_OK;
+}
+
+/* On the task's thread: moves gap->first past the segment's batches as long as they follow each other. The
+ * gap then ends at the next batch, or at the segment's end. */
 static enum err search_segment(struct log_task *task)
 {
     struct offset_range *gap = &container_of(task, struct gap_search, task)->gap;
@@ -105,37 +153,12 @@ static enum err search_segment(struct log_task *task)
 
     if (err)
         return err;
-    while (!(err = segment_walk_head(&w, &v)) && v.base_offset <= gap->first)
-        gap->first = v.last_offset < gap->first ? gap->first : v.last_offset + 1;
+    while (!(err = segment_walk_head(&w, &v))) {
+        if (v.base_offset > gap->first)
+            break;
+        gap->first = max(gap->first, v.last_offset + 1);
+    }
     gap->end = err ? task->view->end : v.base_offset;
     segment_walk_close(&w);
     return err == E_EOF ? E_OK : err;
-}
-
-static enum err choose_next_segment(struct log_task *task, enum err err)
-{
-    struct offset_range *gap = &container_of(task, struct gap_search, task)->gap;
-    const struct log *log = task->log;
-
-    if (err || task->canceled)
-        return err ? err : E_CANCELED;
-    for (uint32_t i = 0; i < log->segments_n && gap->first >= gap->end; i++) {
-        const struct segment *s = log->segments[i];
-
-        if (log_segment_end(log, i) <= gap->first)
-            continue;
-        if (s->row.compacted) {
-            log_task_view(task, i, 1);
-            return log_task_continue(task, search_segment, choose_next_segment);
-        }
-        *gap =
-            (struct offset_range){s->row.end > gap->first ? s->row.end : gap->first, log_segment_end(log, i)};
-    }
-    return E_OK;
-}
-
-void gap_search_init(struct gap_search *g, struct log *log, int64_t from)
-{
-    g->gap = (struct offset_range){from > log->start ? from : log->start, 0};
-    log_task_init(&g->task, log, "verifying", choose_next_segment);
 }

@@ -1,4 +1,5 @@
-/* The offsets that a log has lost. Its manifest keeps them across restarts. */
+/* Keeps the set of offsets that a log has lost, log_damage(). The log's manifest saves that set across
+ * restarts. */
 #include "log/log_internal.h"
 
 static const struct log_damage NO_DAMAGE = {.reindex_from = INT64_MAX, .compact_from = INT64_MAX};
@@ -21,9 +22,9 @@ bool log_awaits_reindex(const struct log *log)
 bool log_end_is_damaged(const struct log *log)
 {
     const struct segment *s = log_active(log);
+    const bool lacks_its_file = s->size == 0 && s->row.end > s->base;
 
-    return s->damage || (s->size == 0 && s->row.end > s->base) ||
-           ranges_next(log_damage(log), s->base).first < INT64_MAX;
+    return s->damage || lacks_its_file || ranges_next(log_damage(log), s->base).first < INT64_MAX;
 }
 
 struct log_damage *log_damage_edit(struct log *log)
@@ -39,15 +40,13 @@ struct log_damage *log_damage_edit(struct log *log)
 void log_note_damage(struct log *log, struct offset_range r)
 {
     const struct log_env_config *config = &log->env->config;
-    struct offset_range known;
 
-    if (log->is_metadata)
+    if (log->is_metadata) { /* nothing repairs the metadata log, so only tell the operator */
         TRACE(log->env->io, metadata_log_damaged, (long long)r.first);
-    r.first = max(r.first, log->start);
-    r.end = min(r.end, log->end);
-    known = ranges_next(log_damage(log), r.first);
-    if (log->is_metadata || log_is_lent(log) || r.first >= r.end ||
-        (known.first <= r.first && r.end <= known.end))
+        return;
+    }
+    r = range_intersection(r, (struct offset_range){log->start, log->end});
+    if (log_is_lent(log) || ranges_cover(log_damage(log), r))
         return;
     ranges_add(&log_damage_edit(log)->ranges, log->env->heap, r);
     if (config->damaged && log_is_loaded(log))
@@ -56,11 +55,8 @@ void log_note_damage(struct log *log, struct offset_range r)
 
 void log_note_missing(struct log *log, struct offset_range r)
 {
-    struct offset_range known;
-
     r.first = max(r.first, log->start);
-    known = ranges_next(log_damage(log), r.first);
-    if (r.first < r.end && (known.first > r.first || known.end < r.end))
+    if (!ranges_cover(log_damage(log), r))
         TRACE(log->env->io, log_offsets_missing, log->name, (long long)r.first, (long long)r.end - 1);
     log_note_damage(log, r);
 }
@@ -69,7 +65,9 @@ void log_damage_trim(struct log *log)
 {
     const struct ranges *set = log_damage(log);
 
-    if (set->n == 0 || (set->v[0].first >= log->start && set->v[set->n - 1].end <= log->end))
+    if (set->n == 0)
+        return;
+    if (set->v[0].first >= log->start && set->v[set->n - 1].end <= log->end) /* no new manifest is needed */
         return;
     ranges_remove(&log_damage_edit(log)->ranges, log->env->heap, (struct offset_range){0, log->start});
     ranges_remove(&log->damage->ranges, log->env->heap, (struct offset_range){log->end, INT64_MAX});

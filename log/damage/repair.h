@@ -1,21 +1,21 @@
 /* Repairs a damaged range of a log. It writes new segments for the range beside the old segments, and then
  * swaps them in (clean/swap.h). The batches come from the log itself, and from other replicas, which are
- * called "sources". A "piece" is one response of a source. A "pass" is one attempt to replace one range. A
- * pass runs as a task (task.h), so the log takes appends and reads meanwhile.
+ * called "sources". A "piece" is one response of a source. A struct repair is one attempt to replace one
+ * range. It runs as a task (task.h), so the log takes appends and reads meanwhile.
  *
  * Order:  call repair_prepare() and repair_new(). Run repair_task() to its end, and call repair_supply()
  *         whenever repair_needs() returns true. Then call repair_finish().
  * Always:
- * 1. A pass replaces its whole range, or changes nothing. It never changes the log's start or end offset.
+ * 1. A repair replaces its whole range, or changes nothing. It never changes the log's start or end offset.
  *    There are two exceptions for REPAIR_COPY. If the source contradicts the log's leader epochs, the log
  *    becomes unverified (manifest.h). If the source contradicts the batch before the range, and the log is
- *    unverified, that batch's last offset is marked as damaged, so that the next pass begins a segment
+ *    unverified, that batch's last offset is marked as damaged, so that the next repair begins a segment
  *    earlier.
  * 2. A batch is written only if its CRC is right, and its offsets and its leader epoch continue those of the
  *    batch before it.
  * 3. Offsets stay in log_damage() until the producer state and .txnindex include their batches. After a
- *    crash, the pass is repeated.
- * 4. A pass leaves as much of the disk free as appends do.
+ *    crash, the repair is repeated.
+ * 4. A repair leaves as much of the disk free as appends do.
  *
  * Loop:   that of the log, but never during log_task_work(). repair_prepare() and repair_finish() wait for
  *         the disk, so a serving loop has another thread call them (lend.h).
@@ -36,7 +36,7 @@ enum repair_method {
     REPAIR_FILL
 };
 
-/* What one attempt (pass) to repair a range of a log has to do. A "source" is another replica that supplies
+/* What one attempt to repair a range of a log has to do. A "source" is another replica that supplies
  * batches. */
 struct repair_order {
     enum repair_method method;
@@ -94,7 +94,7 @@ struct offset_range repair_segment_offsets(const struct log *log, int64_t offset
  * segment that contains `offset`, and of the directly following damaged segments whose leader epochs the log
  * doesn't know. If those segments were left out, the last repaired epoch would seem to continue through
  * them. */
-struct offset_range repair_pass_offsets(const struct log *log, int64_t offset);
+struct offset_range repair_offsets_to_replace(const struct log *log, int64_t offset);
 /* Prepares the log for a repair. It rolls the active segment if the repair will replace that segment. The
  * manifest then covers the damaged offsets, so that recovery after a crash doesn't end the log at the damage.
  * Returns E_FULL if the disk has no room for the new segments. */

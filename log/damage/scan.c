@@ -5,7 +5,12 @@
 #include "log/damage/damage.h"
 #include "log/log_internal.h"
 
-enum { SCAN_AHEAD = 64 << 10, MARK_BYTES = 256 << 10, PAST_ROW_BYTES = 32 << 10, SMALL_BATCH = 4096 };
+enum {
+    SCAN_AHEAD = 64 << 10,      /* the read-ahead of a scan */
+    WAYPOINT_BYTES = 256 << 10, /* the distance between two of segment_scans.waypoints */
+    PAST_ROW_BYTES = 32 << 10,  /* the smallest distance between two of segment.past_rows */
+    SMALL_BATCH = 4096 /* a walk over the headers of larger batches gains nothing from a read-ahead */
+};
 
 enum err segment_scan_open(struct segment_walk *w, struct segment *s, const struct manifest_row *seen,
                            size_t ahead)
@@ -20,47 +25,60 @@ enum err segment_scan_open(struct segment_walk *w, struct segment *s, const stru
 
 static bool has_damaged_offsets(const struct segment *s)
 {
-    const struct damage *d = s->damage;
-
-    while (d && d->last < d->first)
-        d = d->next;
-    return d;
+    for (const struct damage *d = s->damage; d; d = d->next)
+        if (damage_has_offsets(d))
+            return true;
+    return false;
 }
 
-/* Damage before the log's start is never repaired, so nothing would remove bytes without records after the
- * start. */
+/* True if the segment's only damaged records lie before the log's start offset, and it also has "junk", bad
+ * bytes without records, after that offset. Damage before the start offset is never repaired, so nothing
+ * would ever remove the junk. */
 static bool has_junk_behind_deleted_damage(const struct segment *s)
 {
     bool has_junk = false;
 
     for (const struct damage *d = s->damage; d; d = d->next) {
-        if (d->first <= d->last && d->last >= s->log->start)
+        if (damage_has_offsets(d) && d->last >= s->log->start)
             return false;
         has_junk |= d->first > s->log->start;
     }
     return has_junk && has_damaged_offsets(s);
 }
 
+/* Ends a scan by comparing `seen` with the manifest's row (rule 2). Returns E_CORRUPT_MESSAGE if only that
+ * comparison shows damage, and otherwise E_EOF. */
+static enum err compare_at_end(struct segment *s, const struct manifest_row *seen)
+{
+    const bool seems_intact = s->size > 0 && !has_damaged_offsets(s);
+
+    if (seems_intact && !manifest_rows_match(seen, &s->row)) {
+        COVER(only_the_manifest_shows_damage);
+        damage_add_whole(s);
+        return E_CORRUPT_MESSAGE;
+    }
+    if (has_junk_behind_deleted_damage(s)) /* have a repair replace the segment */
+        damage_add_whole(s);
+    return E_EOF;
+}
+
 enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, enum err err,
                             const struct batch_view *v)
 {
-    struct segment *s = w->s;
-
     if (!err) {
         manifest_row_add(seen, v);
-    } else if (err == E_CORRUPT_MESSAGE && !(err = segment_walk_skip_damage(w))) {
-        seen->size = w->at;
-        seen->end = w->next;
-        err = E_CORRUPT_MESSAGE;
-    } else if (err == E_EOF && segment_has_row(s) && s->size > 0 && !has_damaged_offsets(s) &&
-               !manifest_rows_match(seen, &s->row)) {
-        COVER(only_the_manifest_shows_damage);
-        damage_add_whole(s);
-        err = E_CORRUPT_MESSAGE;
-    } else if (err == E_EOF && segment_has_row(s) && has_junk_behind_deleted_damage(s)) {
-        damage_add_whole(s);
+        return E_OK;
     }
-    return err;
+    if (err == E_EOF && segment_has_row(w->s))
+        return compare_at_end(w->s, seen);
+    if (err != E_CORRUPT_MESSAGE)
+        return err;
+    err = segment_walk_skip_damage(w);
+    if (err)
+        return err;
+    seen->size = w->at;
+    seen->end = w->next;
+    return E_CORRUPT_MESSAGE;
 }
 
 enum err segment_scan_next(struct segment_walk *w, struct manifest_row *seen, struct batch_view *v)
@@ -76,15 +94,18 @@ enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t e
 
     if (err)
         return err;
-    while ((!err || err == E_CORRUPT_MESSAGE) && w.at < end)
+    while (w.at < end) {
         err = segment_scan_next(&w, seen, &v);
+        if (err && err != E_CORRUPT_MESSAGE) /* the scan goes on behind damage */
+            break;
+    }
     segment_walk_close(&w);
     return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
 }
 
 enum err log_check_segment(struct log *log, int64_t *offset)
 {
-    struct segment *s = log_segment_at(log, *offset > log->start ? *offset : log->start);
+    struct segment *s = log_segment_at(log, max(*offset, log->start));
     struct manifest_row seen = manifest_row_empty(s ? s->base : 0);
     enum err err = log_sync(&log, 1, LOG_SYNC_DATA);
 
@@ -117,26 +138,33 @@ void segment_scans_drop(struct segment *s)
         return;
     abort_check_drop(s->scans->aborts);
     vector_drop(s->log->env->heap, &s->scans->surveyed);
-    vector_drop(s->log->env->heap, &s->scans->marks);
+    vector_drop(s->log->env->heap, &s->scans->waypoints);
     heap_free(s->log->env->heap, s->scans);
     s->scans = NULL;
 }
 
 /* ---- past rows ---- */
 
-/* A row goes once its neighbours are nearer to each other than to the end. So a scan reads at most twice what
- * the reader lacks. */
-void segment_extend_row(struct segment *s, const struct batch_view *v)
+/* Adds the segment's present row to s->past_rows, and thins out the older ones. A past row goes once its two
+ * neighbours are nearer to each other than to the segment's end. So the distances grow with the age, and a
+ * scan reads at most twice what the reader lacks. */
+static void add_past_row(struct segment *s)
 {
     const struct manifest_row *past = s->past_rows.v;
-    const int n = s->past_rows.n;
 
-    if (s->row.size - (n > 0 ? past[n - 1].size : 0) >= PAST_ROW_BYTES) {
-        for (int i = n - 2; i > 0; i--)
-            if (past[i + 1].size - past[i - 1].size <= s->row.size - past[i + 1].size)
-                vector_remove(&s->past_rows, i, 1);
-        *vector_add(s->log->env->heap, &s->past_rows) = s->row;
-    }
+    for (int i = s->past_rows.n - 2; i > 0; i--)
+        if (past[i + 1].size - past[i - 1].size <= s->row.size - past[i + 1].size)
+            vector_remove(&s->past_rows, i, 1);
+    *vector_add(s->log->env->heap, &s->past_rows) = s->row;
+}
+
+void segment_extend_row(struct segment *s, const struct batch_view *v)
+{
+    const int n = s->past_rows.n;
+    const int64_t last_past_size = n > 0 ? s->past_rows.v[n - 1].size : 0;
+
+    if (s->row.size - last_past_size >= PAST_ROW_BYTES)
+        add_past_row(s);
     manifest_row_add(&s->row, v);
 }
 
@@ -148,86 +176,101 @@ void segment_forget_rows_after(struct segment *s, int64_t size)
 
 /* ---- the headers of a range ---- */
 
-/* A read, and the nearest rows around it that are known to be right. They include the batches that the search
- * for `offset` has passed over. */
+/* A read, and the nearest rows around it that are known to be right. The read's headers are right if a scan
+ * from `before` arrives at `after`. */
 struct bracket {
-    int64_t offset, at, end;
+    /* The offset that the reader has asked for. `before` doesn't reach past it, so that the scan includes the
+     * batches that the search for this offset has passed over. */
+    int64_t offset;
+    int64_t at, end; /* the read's file positions */
     struct manifest_row before, after;
 };
 
+/* Moves the bracket's two rows nearer to the read, if `rows` has nearer ones. */
 static void narrow_bracket(struct bracket *b, const struct manifest_row *rows, int n)
 {
     for (int i = 0; i < n; i++) {
-        if (rows[i].end <= b->offset && rows[i].size <= b->at && rows[i].size > b->before.size)
+        const bool is_before_read = rows[i].end <= b->offset && rows[i].size <= b->at;
+
+        if (is_before_read && rows[i].size > b->before.size)
             b->before = rows[i];
         else if (rows[i].size >= b->end && rows[i].size < b->after.size)
             b->after = rows[i];
     }
 }
 
-static void drop_marks(struct segment *s)
+static void drop_waypoints(struct segment *s)
 {
     if (!s->scans)
         return;
-    vector_drop(s->log->env->heap, &s->scans->marks);
+    vector_drop(s->log->env->heap, &s->scans->waypoints);
     s->scans->n_confirmed = 0;
 }
 
-/* The reader has left the segment before this one. Without dropping its marks, the copy of a whole disk would
- * fill the memory. */
-static void begin_marks(struct segment *s, const struct manifest_row *first)
+/* Begins the segment's waypoints anew with `first`, a row that is known to be right. It also drops the
+ * waypoints of the previous segment, which the reader has left. Otherwise the copy of a whole disk would fill
+ * the memory. */
+static void begin_waypoints(struct segment *s, const struct manifest_row *first)
 {
     const uint32_t i = log_segment_number(s->log, s);
 
     if (i > 0)
-        drop_marks(s->log->segments[i - 1]);
-    drop_marks(s);
-    *vector_add(s->log->env->heap, &s->scans->marks) = *first;
+        drop_waypoints(s->log->segments[i - 1]);
+    drop_waypoints(s);
+    *vector_add(s->log->env->heap, &s->scans->waypoints) = *first;
 }
 
-/* Scans the segment from its last mark to its end, and sets further marks. A serving loop does that in
- * several calls. */
-static enum err confirm_marks(struct segment *s, struct segment_scans *scans)
+/* Scans the segment from its last waypoint to its end, and sets further waypoints on the way. If the scan
+ * matches the manifest, all waypoints are confirmed. A serving loop needs several calls for a long
+ * segment. */
+static enum err confirm_waypoints(struct segment *s, struct segment_scans *scans)
 {
-    struct manifest_row seen = scans->marks.v[scans->marks.n - 1];
-    enum err err;
+    struct manifest_row seen = scans->waypoints.v[scans->waypoints.n - 1];
+    const int64_t began = seen.size;
 
-    for (const int64_t began = seen.size; s->size - seen.size > MARK_BYTES;) {
+    while (s->size - seen.size > WAYPOINT_BYTES) {
         if (cold_is_active(s) && seen.size - began > COLD_SCAN_MAX)
             return cold_pause(s, seen.size);
-        if ((err = segment_scan_to(s, &seen, seen.size + MARK_BYTES)) || s->damage)
+
+        const enum err err = segment_scan_to(s, &seen, seen.size + WAYPOINT_BYTES);
+        if (err || s->damage)
             return err;
-        *vector_add(s->log->env->heap, &scans->marks) = seen;
+        *vector_add(s->log->env->heap, &scans->waypoints) = seen;
     }
-    err = segment_scan_to(s, &seen, INT64_MAX);
+
+    const enum err err = segment_scan_to(s, &seen, INT64_MAX);
     if (!err && !s->damage)
-        scans->n_confirmed = scans->marks.n;
+        scans->n_confirmed = scans->waypoints.n;
     return err;
 }
 
-/* One scan to the segment's end confirms its marks. Later reads only look them up. */
-static enum err narrow_by_marks(struct segment *s, struct bracket *b)
+/* Narrows the bracket with the segment's waypoints. The first read pays for one scan to the segment's end,
+ * which confirms the waypoints. Later reads only look them up. */
+static enum err narrow_by_waypoints(struct segment *s, struct bracket *b)
 {
     struct segment_scans *scans = segment_scans(s);
     enum err err = E_OK;
 
-    if (scans->marks.n == 0 || scans->marks.v[0].size > b->at)
-        begin_marks(s, &b->before);
-    if (scans->n_confirmed == 0 || scans->marks.v[scans->n_confirmed - 1].size < b->end)
-        err = confirm_marks(s, scans);
-    narrow_bracket(b, scans->marks.v, scans->n_confirmed);
+    if (scans->waypoints.n == 0 || scans->waypoints.v[0].size > b->at)
+        begin_waypoints(s, &b->before);
+    if (scans->n_confirmed == 0 || scans->waypoints.v[scans->n_confirmed - 1].size < b->end)
+        err = confirm_waypoints(s, scans);
+    narrow_bracket(b, scans->waypoints.v, scans->n_confirmed);
     return err;
 }
 
-/* Scans from a known row before the read to one after it. */
+/* Confirms the headers of the read of `offset` between the file positions `at` and `end`, by a scan from a
+ * known row before the read to one after it. A difference is recorded as damage of the segment. */
 static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, int64_t end)
 {
-    struct bracket b = {offset, at, end, .before = manifest_row_empty(s->base), .after = s->row};
+    struct bracket b = {
+        .offset = offset, .at = at, .end = end, .before = manifest_row_empty(s->base), .after = s->row};
     enum err err = E_OK;
 
     narrow_bracket(&b, s->past_rows.v, s->past_rows.n);
-    if (b.after.size - b.before.size > 2 * (end - at + MARK_BYTES))
-        err = narrow_by_marks(s, &b);
+    /* If the scan would be far longer than the read, each of the following reads would repeat that scan. */
+    if (b.after.size - b.before.size > 2 * (end - at + WAYPOINT_BYTES))
+        err = narrow_by_waypoints(s, &b);
     if (!err && !s->damage)
         err = segment_scan_to(s, &b.before, b.after.size);
     if (!err && !s->damage && !manifest_rows_match(&b.before, &b.after))
@@ -235,6 +278,9 @@ static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, 
     return err;
 }
 
+/* Checks the headers of a read where no checksum can: each batch must fit its neighbours and the log's leader
+ * epochs. The read begins with the batch `first`, at the position `at`. Lowers *end to the first damaged
+ * part. */
 static enum err walk_headers(struct segment *s, const struct batch_view *first, int64_t at, int64_t *end)
 {
     struct segment_walk w;
@@ -248,15 +294,15 @@ static enum err walk_headers(struct segment *s, const struct batch_view *first, 
     while (!err && w.at < *end)
         err = segment_walk_head(&w, &v);
     segment_walk_close(&w);
-    if (damage_next(s, at) < *end)
-        *end = damage_next(s, at);
+    *end = min(*end, damage_next(s, at));
     if (err && err != E_EOF)
         return err;
     return damage_at_position(s, at) ? E_CORRUPT_MESSAGE : E_OK;
 }
 
-/* Damage before the log's start isn't in log_damage(), so the reader would wait for a repair that never
- * comes. */
+/* Refuses a read from a damaged segment. If all of the segment's damage lies before the log's start offset,
+ * it isn't in log_damage(), and the reader would wait for a repair that never comes. So the whole segment is
+ * then marked as damaged. */
 static enum err refuse_damaged(struct segment *s)
 {
     if (ranges_next(log_damage(s->log), s->base).first >= s->row.end)
@@ -273,18 +319,25 @@ enum err segment_check_headers(struct segment *s, int64_t offset, const struct b
 
     if (err)
         return err;
-    *end = *end < end_max ? *end : end_max;
+    *end = min(*end, end_max); /* one read must not keep a serving loop busy for long */
     cold_expect(s, (size_t)(*end - at));
     if (!segment_has_row(s))
         return walk_headers(s, first, at, end);
-    err = s->damage ? E_OK : compare_with_row(s, offset, at, *end);
+    if (!s->damage)
+        err = compare_with_row(s, offset, at, *end);
     if (err || !s->damage)
         return err;
+
+    /* The segment is damaged, so the manifest's checksum can't confirm its other batches. */
     if (limits->needs_whole_segment)
         return refuse_damaged(s);
+
     /* Without gaps, a walk knows each offset and epoch. But a file of the wrong size may be another log's,
-     * whose first batches fit by chance. */
-    if (limits->is_for_follower || (!s->row.compacted && (size == s->row.size || s->preallocated)))
+     * whose first batches fit by chance. A follower gets the batches in any case, because they may be the
+     * last copy. */
+    const bool has_right_size = size == s->row.size || s->preallocated;
+    const bool can_walk_confirm = !s->row.compacted && has_right_size;
+    if (limits->is_for_follower || can_walk_confirm)
         return walk_headers(s, first, at, end);
     return refuse_damaged(s);
 }

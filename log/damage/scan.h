@@ -60,10 +60,11 @@ void segment_forget_rows_after(struct segment *s, int64_t size);
 struct segment_scans {
     uint32_t truncations;
     /* Summaries (size, end offset and checksum) of the segment's batches up to rising file positions, from
-     * where the scan began. Later checks can start and stop at these positions, which are called "marks". */
-    VECTOR(struct manifest_row) marks;
-    /* How many entries of `marks` are known to be right, because the scan that computed them has matched the
-     * manifest. */
+     * where the scan began. Later checks can start and stop at these positions, which are called
+     * "waypoints". */
+    VECTOR(struct manifest_row) waypoints;
+    /* How many entries of `waypoints` are known to be right, because the scan that computed them has matched
+     * the manifest. */
     int n_confirmed;
     /* Summaries (size, end offset and checksum) of the segment's batches up to rising file positions, which
      * another thread has computed from the batch headers (struct survey in stretch.h). */

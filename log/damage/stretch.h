@@ -4,7 +4,7 @@
  * A "row" (manifest.h) summarizes a segment's batches up to some position, with the CRC of their headers. A
  * "stretch" is the bytes between two rows of a segment that are known to be right (scan.h). The stretch's
  * batches are right if adding them to the first row gives the second row. A long stretch is "surveyed" first:
- * a pass over its batch headers computes further rows, which divide the long stretch into short ones.
+ * a walk over its batch headers computes further rows, which divide the long stretch into short ones.
  *
  * Loop:   that of the log, and no other thread may have the log (lend.h). The functions that take bytes do no
  *         I/O, and run anywhere.
@@ -30,7 +30,7 @@ bool stretch_is_short(const struct stretch *s);
  * batches aren't checked, because damage in deleted records is never repaired. */
 bool stretch_has_batches(const struct stretch *s, struct slice bytes, int64_t from);
 
-/* A pass over the batch headers of a long stretch (a byte range of a segment with known checksums). It
+/* A walk over the batch headers of a long stretch (a byte range of a segment with known checksums). It
  * computes checksums at positions in between, so that the range can then be read and checked in short
  * parts. */
 struct survey {
@@ -40,8 +40,8 @@ struct survey {
     struct manifest_row seen;
     VECTOR(struct manifest_row) rows;
 };
-/* Continues the pass over a segment's batch headers with `bytes`, which the caller has read from the file
- * position s->seen.size. Returns false if the bytes aren't those that the manifest describes. The pass is
+/* Continues the walk over a segment's batch headers with `bytes`, which the caller has read from the file
+ * position s->seen.size. Returns false if the bytes aren't those that the manifest describes. The walk is
  * complete when s->seen.size equals s->of.after.size. */
 bool survey_add(struct survey *s, struct heap *heap, struct slice bytes);
 /* Stores the intermediate checksums that the completed survey `s` has computed in their segment, so that

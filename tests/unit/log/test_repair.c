@@ -717,9 +717,9 @@ static void lose_the_first_epochs(struct repair_world *w)
     }
     log_raise_doubt(w->logs[0], DOUBT_NO_MANIFEST);
     log_note_hole(w->logs[0], (struct offset_range){0, 2});
-    CHECK_EQ(repair_pass_offsets(w->logs[0], 0).end, 1);
+    CHECK_EQ(repair_offsets_to_replace(w->logs[0], 0).end, 1);
     (void)epochs_truncate_start(&w->logs[0]->epochs, 2);
-    CHECK_EQ(repair_pass_offsets(w->logs[0], 0).end, 2);
+    CHECK_EQ(repair_offsets_to_replace(w->logs[0], 0).end, 2);
 }
 
 /* Damaged segments before the first known epoch are replaced together, so that no crash between them leaves a wrong epoch. */

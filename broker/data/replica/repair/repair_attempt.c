@@ -116,7 +116,7 @@ static void find_damaged_segment(struct msg *step)
     const int64_t first = max(ranges_next(log_damage(p->log), r->wanted).first, r->wanted);
 
     if (first < log_end(p->log))
-        attempt_ask_replicas(r, repair_pass_offsets(p->log, first), first);
+        attempt_ask_replicas(r, repair_offsets_to_replace(p->log, first), first);
     else
         end_attempt(r);
 }

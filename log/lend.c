@@ -147,7 +147,7 @@ static void merge_dir(struct log_env *fork, struct log_dir *copy)
     struct log_env *home = fork->home;
     struct log_dir *dir = log_env_dir(home, copy->path);
 
-    log_removals_pass_home(fork, copy);
+    log_removals_move_home(fork, copy);
     dir->deletions_unsynced |= copy->deletions_unsynced;
     if (copy->full && copy->full_retry_ms > dir->full_retry_ms) {
         dir->full = true;

@@ -268,7 +268,7 @@ void log_remove_segment_later(struct log *log, const struct segment *s, int64_t 
 void log_remove_directory_later(struct log *log, char *path, int64_t now_ms);
 /* Moves the files that wait for removal in the log directory `dir` from `fork`, another thread's temporary
  * environment (lend.h), to the original environment. */
-void log_removals_pass_home(struct log_env *fork, struct log_dir *dir);
+void log_removals_move_home(struct log_env *fork, struct log_dir *dir);
 /* Returns the copy of the log directory `dir` that belongs to the temporary environment `fork` (lend.h). */
 struct log_dir *log_fork_dir(struct log_env *fork, const struct log_dir *dir);
 /* Returns true if the log's disk was found full a moment ago. No append is tried then. */

@@ -12,44 +12,58 @@ enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache
     if (v->attributes & BATCH_CONTROL)
         return E_OK;
     record_iter_open(&it, h, codecs, v, record_max);
-    for (int64_t before = v->base_offset - 1; !(err = record_next(&it, &r)); before = r.offset) {
-        /* weir refuses a batch with such offsets, but Kafka may have stored it. */
-        if (r.offset <= before || r.offset > v->last_offset)
+    int64_t previous_offset = v->base_offset - 1;
+    while (!(err = record_next(&it, &r))) {
+        /* The bitmap needs rising offsets. weir refuses a batch without them, but Kafka may have stored
+         * one. */
+        if (r.offset <= previous_offset || r.offset > v->last_offset)
             clean_map_drop_bitmap(m);
-        if (r.key.p && r.offset >= from && r.offset < *end && !clean_map_put(m, r.key, r.offset)) {
+
+        const bool belongs_in_map = r.key.p && r.offset >= from && r.offset <= v->last_offset;
+        if (belongs_in_map && !clean_map_put(m, r.key, r.offset)) { /* the map is full */
             *end = r.offset;
             break;
         }
+        previous_offset = r.offset;
     }
     record_iter_close(&it);
     return err == E_EOF ? E_OK : err;
 }
 
+/* True if the batch has a delete horizon, which takes the place of its base timestamp, and that time has
+ * come. */
 static bool has_passed_horizon(const struct clean_rules *rules, const struct batch_view *v)
 {
     return v->attributes & BATCH_DELETE_HORIZON && rules->now_ms >= v->base_timestamp;
 }
 
-static bool clean_may_purge(const struct clean_rules *rules, const struct batch_view *v)
+static bool may_purge(const struct clean_rules *rules, const struct batch_view *v)
 {
     return !rules->no_purges && has_passed_horizon(rules, v);
 }
 
-/* How many records at these offsets of the batch are outdated. -1: only their keys can tell. */
+/* Returns how many of the batch's records at the offsets `first` to `last` are outdated, by the map's bitmap.
+ * Returns -1 if the bitmap doesn't cover them, so that only their keys can tell. */
 static int64_t count_outdated(const struct clean_rules *rules, const struct batch_view *v, int64_t first,
                               int64_t last)
 {
     const bool is_mapped = v->base_offset >= rules->map->bitmap_from && v->last_offset < rules->map_end;
 
-    return is_mapped ? clean_map_count_outdated(rules->map, first, last) : -1;
+    if (!is_mapped)
+        return -1;
+    return clean_map_count_outdated(rules->map, first, last);
 }
 
+/* True if the map has a later record with the same key. The bitmap is asked first, which saves hashing the
+ * key. */
 static bool record_is_outdated(const struct clean_rules *rules, const struct batch_view *v,
                                const struct record *r)
 {
     const int64_t outdated = count_outdated(rules, v, r->offset, r->offset);
 
-    return outdated >= 0 ? outdated : r->offset < clean_map_get(rules->map, r->key);
+    if (outdated >= 0)
+        return outdated > 0;
+    return r->offset < clean_map_get(rules->map, r->key);
 }
 
 static bool record_is_kept(const struct clean_rules *rules, const struct batch_view *v,
@@ -59,16 +73,18 @@ static bool record_is_kept(const struct clean_rules *rules, const struct batch_v
         return true;
     if (!r->key.p || record_is_outdated(rules, v, r))
         return false;
-    return r->value.p || !clean_may_purge(rules, v);
+    return r->value.p || !may_purge(rules, v); /* a tombstone stays until its delete horizon */
 }
 
-/* True if `r`, which is kept, is a tombstone whose delete.retention.ms begins with this cleaning. */
+/* True if `r`, a record that is kept, is a tombstone whose delete.retention.ms begins with this
+ * compaction. */
 static bool needs_horizon(const struct clean_rules *rules, const struct batch_view *v, const struct record *r)
 {
     return !r->value.p && !(v->attributes & BATCH_DELETE_HORIZON) && v->last_offset < rules->map_end;
 }
 
-/* Reads up to the first record for which the batch has to be rewritten. E_EOF: there is none. */
+/* Looks for a record for which the batch has to be rewritten. Returns E_OK if there is one, and E_EOF if the
+ * batch can stay as it is. */
 static enum err find_change(const struct clean_rules *rules, const struct batch_view *v)
 {
     struct record_iter it;
@@ -76,17 +92,26 @@ static enum err find_change(const struct clean_rules *rules, const struct batch_
     enum err err;
 
     record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
-    do
-        err = record_next(&it, &r);
-    while (!err && record_is_kept(rules, v, &r) && !needs_horizon(rules, v, &r));
+    while (!(err = record_next(&it, &r)))
+        if (!record_is_kept(rules, v, &r) || needs_horizon(rules, v, &r))
+            break;
     record_iter_close(&it);
     return err;
 }
 
-/* Writes nothing if no record is kept. Timestamps count from the delete horizon, so a record that needs one
- * makes it start over. */
+/* Returns the delete horizon for a batch that gets one now. */
+static int64_t new_delete_horizon(const struct clean_rules *rules)
+{
+    int64_t horizon_ms;
+
+    return __builtin_add_overflow(rules->now_ms, rules->delete_retention_ms, &horizon_ms) ? INT64_MAX
+                                                                                          : horizon_ms;
+}
+
+/* Appends to `out` a batch with the records of `v` that are kept, and sets *records to their number. It
+ * writes nothing if no record is kept. With `sets_horizon`, a batch that has no delete horizon gets one. */
 static enum err write_kept_records(const struct clean_rules *rules, const struct batch_view *v,
-                                   bool new_horizon, struct bytes *out, int32_t *records)
+                                   bool sets_horizon, struct bytes *out, int32_t *records)
 {
     struct batch_spec spec;
     struct batch_builder builder;
@@ -98,14 +123,13 @@ static enum err write_kept_records(const struct clean_rules *rules, const struct
     spec.codec = batch_codec(v);
     if (v->attributes & BATCH_DELETE_HORIZON)
         spec.delete_horizon = v->base_timestamp;
-    else if (new_horizon &&
-             __builtin_add_overflow(rules->now_ms, rules->delete_retention_ms, &spec.delete_horizon))
-        spec.delete_horizon = INT64_MAX;
+    else if (sets_horizon)
+        spec.delete_horizon = new_delete_horizon(rules);
     batch_builder_open(&builder, &spec, out);
     record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
     while (!(err = record_next(&it, &r)))
         if (record_is_kept(rules, v, &r)) {
-            if (!new_horizon && needs_horizon(rules, v, &r))
+            if (!sets_horizon && needs_horizon(rules, v, &r))
                 break;
             batch_builder_copy(&builder, &r);
         }
@@ -115,36 +139,46 @@ static enum err write_kept_records(const struct clean_rules *rules, const struct
         batch_builder_close(&builder, rules->codecs);
     else
         batch_builder_cancel(&builder);
+    /* The loop has stopped at a tombstone that needs a horizon. The timestamps of all records count from the
+     * horizon, so the batch has to be written anew. */
     if (!err)
         return write_kept_records(rules, v, true, out, records);
     return err == E_EOF ? E_OK : err;
 }
 
-/* Sets *records to 0, and writes nothing, if no record is kept. */
+/* Appends the compacted form of a batch of data to `out`. If no record is kept, it sets *records to 0, and
+ * writes nothing. A batch is rewritten only if it changes, and isn't even decompressed if the bitmap shows
+ * that all its records are outdated. */
 static enum err compact_records(const struct clean_rules *rules, const struct batch_view *v,
                                 struct bytes *out, int32_t *records)
 {
     const int64_t outdated = count_outdated(rules, v, v->base_offset, v->last_offset);
-    enum err err;
 
     *records = 0;
     if (v->count == 0 || outdated == v->count)
         return E_OK;
-    err = outdated > 0 ? E_OK : find_change(rules, v);
+    if (outdated > 0)
+        return write_kept_records(rules, v, false, out, records);
+
+    const enum err err = find_change(rules, v);
+    if (!err)
+        return write_kept_records(rules, v, false, out, records);
     if (err != E_EOF)
-        return err ? err : write_kept_records(rules, v, false, out, records);
+        return err;
     *records = v->count;
     bytes_add(out, v->p, v->len);
     return E_OK;
 }
 
-/* Epoch 0 doesn't count, because no replica has records of an earlier one. */
+/* True if the batch is the first of its leader epoch. Epoch 0 doesn't count, because no replica has records
+ * of an earlier epoch. */
 static bool begins_leader_epoch(const struct clean_rules *rules, const struct batch_view *v)
 {
     return v->leader_epoch > 0 && v->leader_epoch > epochs_at(rules->epochs, v->base_offset - 1);
 }
 
-/* Only transactions that have ended are compacted, and no producer retries a batch of such a transaction. */
+/* True if the batch is one of its producer's last five, which the producer may send again. Only transactions
+ * that have ended are compacted, and no producer retries a batch of such a transaction. */
 static bool may_be_retried(const struct clean_rules *rules, const struct batch_view *v)
 {
     struct producer_batch b;
@@ -157,9 +191,12 @@ static bool may_be_retried(const struct clean_rules *rules, const struct batch_v
            original.last_offset == v->last_offset;
 }
 
+/* True if the batch's header has to stay even without records. batch.h gives the reasons. */
 static bool must_keep_header(const struct clean_rules *rules, const struct batch_view *v)
 {
-    if (v->last_offset + 1 >= rules->upto || begins_leader_epoch(rules, v))
+    const bool ends_new_segment = v->last_offset + 1 >= rules->upto;
+
+    if (ends_new_segment || begins_leader_epoch(rules, v))
         return true;
     if (may_be_retried(rules, v))
         return true;
@@ -167,13 +204,13 @@ static bool must_keep_header(const struct clean_rules *rules, const struct batch
                                                        v->last_offset, v->attributes & BATCH_CONTROL);
 }
 
-/* Writes what stays of a batch that has lost all its records. */
+/* Writes what stays of a batch that has lost all its records: the header alone or, if empty batches are
+ * forbidden, the header with a tombstone for the batch's first key. */
 static enum err write_header(const struct clean_rules *rules, const struct batch_view *v, struct bytes *out)
 {
     struct batch_spec spec;
     struct record_iter it;
     struct record first;
-    enum err err;
 
     batch_spec_init_from(&spec, v);
     if (!rules->no_empty_batches || v->count == 0) {
@@ -181,7 +218,9 @@ static enum err write_header(const struct clean_rules *rules, const struct batch
         return E_OK;
     }
     record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
-    if (!(err = record_next(&it, &first))) {
+
+    const enum err err = record_next(&it, &first);
+    if (!err) {
         spec.v = &(struct batch_record){
             .timestamp = first.timestamp, .key = first.key, .offset_delta = first.offset_delta};
         spec.n = 1;
@@ -191,23 +230,24 @@ static enum err write_header(const struct clean_rules *rules, const struct batch
     return err;
 }
 
-/* Compacts a transaction marker. If the producer state depends on the marker, its record is kept, so that its
- * epochs stay known. */
+/* Compacts a transaction marker. An obsolete marker first gets a delete horizon, and a later compaction
+ * removes it. A marker whose header has to stay keeps its record too, so that the coordinator's epoch stays
+ * known. */
 static enum err compact_marker(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
                                struct bytes *out, int32_t *records)
 {
-    bool removed = obsolete && (v->count == 0 || clean_may_purge(rules, v)) && !must_keep_header(rules, v);
+    const bool has_horizon = v->attributes & BATCH_DELETE_HORIZON;
+    const bool may_go = v->count == 0 || may_purge(rules, v);
 
-    if (obsolete && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
+    if (obsolete && v->count > 0 && !has_horizon)
         return write_kept_records(rules, v, true, out, records);
-    if (removed)
+    if (obsolete && may_go && !must_keep_header(rules, v))
         *records = 0;
     else
         bytes_add(out, v->p, v->len);
     return E_OK;
 }
 
-/* A batch keeps its delete horizon when its tombstones are gone, so only the records can tell. */
 bool clean_is_purge_due(const struct clean_rules *rules, const struct batch_view *v, bool obsolete)
 {
     struct record_iter it;
@@ -218,11 +258,15 @@ bool clean_is_purge_due(const struct clean_rules *rules, const struct batch_view
         return false;
     if (v->attributes & BATCH_CONTROL)
         return obsolete && !must_keep_header(rules, v);
-    if (obsolete)
+    if (obsolete) /* aborted tombstones have deleted nothing, so no copy of the log needs them */
         return false;
+    /* A batch keeps its delete horizon when its tombstones are gone, so only the records can tell. */
     record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
-    while (!is_due && record_next(&it, &r) == E_OK)
-        is_due = r.key.p && !r.value.p && r.offset < rules->map_end && !record_is_outdated(rules, v, &r);
+    while (!is_due && record_next(&it, &r) == E_OK) {
+        const bool is_tombstone = r.key.p && !r.value.p;
+
+        is_due = is_tombstone && r.offset < rules->map_end && !record_is_outdated(rules, v, &r);
+    }
     record_iter_close(&it);
     return is_due;
 }
@@ -243,5 +287,7 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
         *records = 0;
     else
         err = compact_records(rules, v, out, records);
-    return !err && *records == 0 && must_keep_header(rules, v) ? write_header(rules, v, out) : err;
+    if (!err && *records == 0 && must_keep_header(rules, v))
+        err = write_header(rules, v, out);
+    return err;
 }

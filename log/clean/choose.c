@@ -13,19 +13,30 @@ static int64_t segment_end(const struct clean_view *v, uint32_t i)
     return i + 1 < v->n ? v->segments[i + 1].base : v->log_end;
 }
 
-/* The base of the first segment that must not be cleaned. */
+/* Returns the base offset of the first segment that must not be compacted yet: it reaches past the last
+ * stable offset, has dirty records (from the offset `from` on) that are too young, or is the active
+ * segment. */
 static int64_t first_uncleanable_offset(const struct clean_view *v, const struct log_config *c, int64_t from,
                                         int64_t now_ms)
 {
     for (uint32_t i = 0; i + 1 < v->n; i++) {
         const struct clean_segment *s = &v->segments[i];
-        bool unstable = segment_end(v, i) > v->stable_end;
-        bool young = c->min_compaction_lag_ms > 0 && segment_end(v, i) > from &&
-                     s->largest_timestamp > now_ms - c->min_compaction_lag_ms;
+        const bool unstable = segment_end(v, i) > v->stable_end;
+        const bool young = c->min_compaction_lag_ms > 0 && segment_end(v, i) > from &&
+                           s->largest_timestamp > now_ms - c->min_compaction_lag_ms;
+
         if (unstable || young)
             return s->base;
     }
     return v->segments[v->n - 1].base;
+}
+
+/* True if the first record of the dirty segment `s` is older than max.compaction.lag.ms. */
+static bool is_overdue(const struct clean_segment *s, const struct log_config *c, int64_t now_ms)
+{
+    const bool has_lag_limit = c->max_compaction_lag_ms < now_ms; /* the default is INT64_MAX */
+
+    return has_lag_limit && s->first_timestamp > 0 && s->first_timestamp < now_ms - c->max_compaction_lag_ms;
 }
 
 struct clean_range clean_range_of(const struct clean_view *v, const struct log_config *c, int64_t now_ms)
@@ -34,39 +45,42 @@ struct clean_range clean_range_of(const struct clean_view *v, const struct log_c
     struct clean_range r = {.from = first_dirty_offset(v)};
     bool overdue = false;
 
-    r.upto = first_uncleanable_offset(v, c, r.from, now_ms);
-    if (r.upto < r.from)
-        r.upto = r.from;
+    r.upto = max(first_uncleanable_offset(v, c, r.from, now_ms), r.from);
     for (uint32_t i = 0; i + 1 < v->n; i++) {
         const struct clean_segment *s = &v->segments[i];
+
         if (segment_end(v, i) <= r.from) {
             r.clean_bytes += s->bytes;
             continue;
         }
         if (s->base < r.upto && r.from < r.upto)
             r.dirty_bytes += s->bytes;
-        overdue |= s->first_timestamp > 0 && c->max_compaction_lag_ms < now_ms &&
-                   s->first_timestamp < now_ms - c->max_compaction_lag_ms;
+        overdue |= is_overdue(s, c, now_ms);
     }
-    if (r.dirty_bytes > 0)
+    if (r.dirty_bytes > 0) {
         r.ratio = (double)r.dirty_bytes / (double)(r.clean_bytes + r.dirty_bytes);
-    r.due = r.dirty_bytes > 0 && (overdue || r.ratio > c->min_cleanable_dirty_ratio);
+        r.due = overdue || r.ratio > c->min_cleanable_dirty_ratio;
+    }
     return r;
 }
 
 uint32_t clean_count_mergeable(const struct clean_view *v, const struct log_config *c, uint32_t first,
                                int64_t upto)
 {
-    int64_t bytes = v->segments[first].bytes, index_bytes = v->segments[first].index_bytes;
-    uint32_t n = 1;
-
     ASSERT(first < v->n && v->segments[first].base < upto);
-    for (uint32_t i = first + 1; i < v->n && v->segments[i].base < upto && n < CLEAN_GROUP_MAX; i++, n++) {
+
+    int64_t bytes = v->segments[first].bytes;
+    int64_t index_bytes = v->segments[first].index_bytes;
+    uint32_t n = 1;
+    for (uint32_t i = first + 1; i < v->n && v->segments[i].base < upto && n < CLEAN_GROUP_MAX; i++) {
         bytes += v->segments[i].bytes;
         index_bytes += v->segments[i].index_bytes;
-        if (bytes > c->segment_bytes || index_bytes > c->segment_index_bytes ||
-            segment_end(v, i) - 1 - v->segments[first].base > INT32_MAX)
+        if (bytes > c->segment_bytes || index_bytes > c->segment_index_bytes)
             break;
+        if (segment_end(v, i) - 1 - v->segments[first].base >
+            INT32_MAX) /* an index stores 31 bits of an offset */
+            break;
+        n++;
     }
     return n;
 }

@@ -1,5 +1,5 @@
 /* Compacts one log, as Kafka's log cleaner does: of all records with the same key, only the last one stays.
- * The work runs as a task (task.h), so the log takes appends and reads meanwhile. There are two passes:
+ * The work runs as a task (task.h), so the log takes appends and reads meanwhile. It has two phases:
  *
  * 1. Map: read the part of the log that isn't compacted yet, and note the last offset of each key, for as
  *    many keys as fit in memory (clean/map.h).

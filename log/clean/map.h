@@ -1,13 +1,13 @@
 /* The offset map of log compaction. It knows which records are outdated by a later record with the same key,
- * within a limited amount of memory. The first pass of compaction fills the map, and the second pass queries
- * it. The "dirty" offsets are those that aren't compacted yet.
+ * within a limited amount of memory. The first phase of compaction fills the map, and the second phase
+ * queries it. The "dirty" offsets are those that aren't compacted yet.
  *
  * A hash table has the last offset of each key. It stores a hash of 128 bits in place of the key, so a slot
  * takes 24 bytes whatever the key's length. If two keys had the same hash, compaction would wrongly delete
  * the older key's record. So nobody must be able to construct such keys: the hash is SipHash-2-4-128, with a
  * new random key for each compaction. (Kafka uses MD5, for which anyone can construct collisions.)
  *
- * In addition, a bitmap marks each offset that a later offset has replaced in the table. So the second pass
+ * In addition, a bitmap marks each offset that a later offset has replaced in the table. So the second phase
  * needn't look up the key of a dirty record, and doesn't decompress a batch whose records are all outdated.
  * The bitmap covers as many of the dirty offsets as its share of the memory allows.
  *

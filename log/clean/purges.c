@@ -8,11 +8,12 @@ int64_t log_purged_below(const struct log *log)
 
 void log_note_purges(struct log *log, int64_t below)
 {
-    const int64_t own = log_purged_below(log) < log->end ? log_purged_below(log) : log->end;
-    const int64_t both = below > own && below <= OFFSET_MAX ? below : own;
+    int64_t purged_below = min(log_purged_below(log), log->end);
 
-    log->manifest.dirty |= both != log->manifest.purged_below;
-    log->manifest.purged_below = both;
+    if (below <= OFFSET_MAX) /* a larger value can only come from a faulty source */
+        purged_below = max(purged_below, below);
+    log->manifest.dirty |= purged_below != log->manifest.purged_below;
+    log->manifest.purged_below = purged_below;
 }
 
 bool log_may_miss_purges(const struct log *copy, int64_t source_purged_below)
@@ -37,7 +38,7 @@ void log_note_original(struct log *copy, const struct log *original)
     const uint32_t repairs = log_damage_state(original)->repairs;
 
     log_note_purges(copy, log_purged_below(original));
-    if (repairs > 0)
+    if (repairs > 0) /* an undamaged log needs no struct log_damage */
         log_damage_edit(copy)->repairs = repairs;
 }
 
@@ -45,7 +46,7 @@ bool log_may_continue_copy(const struct log *copy, const struct log *original)
 {
     if (log_damage(copy)->n > 0 || !log_is_verified(copy) || copy->start > original->start)
         return false;
-    if (copy->start == copy->end)
+    if (copy->start == copy->end) /* an empty copy can have missed nothing */
         return true;
     return log_damage_state(copy)->repairs == log_damage_state(original)->repairs &&
            !log_may_miss_purges(copy, log_purged_below(original));

@@ -14,7 +14,8 @@ void clean_txns_drop(struct clean_txns *t)
 
 static int compare_producer_and_offset(const void *a, const void *b)
 {
-    const struct aborted *x = a, *y = b;
+    const struct aborted *x = a;
+    const struct aborted *y = b;
 
     if (x->producer_id != y->producer_id)
         return x->producer_id < y->producer_id ? -1 : 1;
@@ -30,7 +31,8 @@ void clean_txns_sort(struct clean_txns *t)
 const struct aborted *clean_txns_find_aborted(const struct clean_txns *t, int64_t producer_id, int64_t offset)
 {
     const struct aborted batch = {.producer_id = producer_id, .first = offset};
-    int low = 0, high = t->aborted.n;
+    int low = 0;
+    int high = t->aborted.n;
 
     while (low < high) { /* find the last transaction that begins at or before the batch */
         int mid = low + (high - low) / 2;
@@ -40,9 +42,11 @@ const struct aborted *clean_txns_find_aborted(const struct clean_txns *t, int64_
         else
             high = mid;
     }
-    if (low == 0 || t->aborted.v[low - 1].producer_id != producer_id || t->aborted.v[low - 1].last <= offset)
+    if (low == 0)
         return NULL;
-    return &t->aborted.v[low - 1];
+
+    const struct aborted *found = &t->aborted.v[low - 1];
+    return found->producer_id == producer_id && found->last > offset ? found : NULL;
 }
 
 bool clean_txns_is_aborted(const struct clean_txns *t, const struct batch_view *v)
@@ -51,6 +55,7 @@ bool clean_txns_is_aborted(const struct clean_txns *t, const struct batch_view *
            clean_txns_find_aborted(t, v->producer_id, v->base_offset);
 }
 
+/* Returns the producer's index in t->open, or t->open.n if the producer has no open transaction. */
 static int find_open_transaction(const struct clean_txns *t, int64_t producer_id)
 {
     int i = 0;
@@ -62,18 +67,17 @@ static int find_open_transaction(const struct clean_txns *t, int64_t producer_id
 
 bool clean_txns_visit(struct clean_txns *t, const struct batch_view *v)
 {
-    int at;
-
     if (!(v->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) || v->producer_id < 0)
         return false;
-    at = find_open_transaction(t, v->producer_id);
+
+    const int at = find_open_transaction(t, v->producer_id);
+    const bool is_open = at < t->open.n;
     if (v->attributes & BATCH_CONTROL) {
-        if (at == t->open.n)
-            return true;
-        t->open.v[at] = t->open.v[--t->open.n];
-        return false;
+        if (is_open) /* the marker ends the transaction */
+            t->open.v[at] = t->open.v[--t->open.n];
+        return !is_open;
     }
-    if (at == t->open.n)
+    if (!is_open)
         *vector_add(t->aborted.heap, &t->open) = v->producer_id;
     return clean_txns_is_aborted(t, v);
 }

@@ -7,7 +7,11 @@
 
 #define CHECKSUM_TOPIC "#crc32c"
 
-enum { CHECKPOINT_MAX = 1 << 28, KEY_MAX = 300 };
+enum {
+    CHECKPOINT_MAX = 1 << 28, /* the bytes of the largest file that is read */
+    TOPIC_BYTES_MAX = 249,    /* Kafka's limit for a topic's name */
+    KEY_MAX = 300             /* enough for "<topic>-<partition>" */
+};
 
 const char *const checkpoint_names[ROWS_KINDS] = {
     [ROWS_RECOVERY] = CHECKPOINT_RECOVERY, [ROWS_START] = CHECKPOINT_LOG_START, [ROWS_HW] = CHECKPOINT_HW,
@@ -31,7 +35,7 @@ static struct slice format_row_key(char *to, struct slice topic, int32_t partiti
 {
     int n = snprintf(to, KEY_MAX, "%.*s-%d", STR(topic), partition);
 
-    return slice_of(to, (size_t)n < KEY_MAX ? (size_t)n : KEY_MAX - 1);
+    return slice_of(to, min((size_t)n, (size_t)KEY_MAX - 1));
 }
 
 void checkpoint_set(struct checkpoint *c, struct slice topic, int32_t partition, int64_t offset)
@@ -65,44 +69,61 @@ int64_t checkpoint_get(const struct checkpoint *c, struct slice topic, int32_t p
     return row ? row->offset : -1;
 }
 
-/* Returns the next line, NUL-terminated in place, or false at the end of the text. */
+/* Sets *line to the line at *at, and advances *at to the next one. The line's newline is overwritten with a
+ * NUL. Returns false at `end`, the end of the text. */
 static bool take_line(char **at, char *end, char **line)
 {
-    char *stop;
-
     if (*at >= end)
         return false;
-    stop = memchr(*at, '\n', (size_t)(end - *at));
+
+    char *newline = memchr(*at, '\n', (size_t)(end - *at));
+    char *line_end = newline ? newline : end;
+    *line_end = 0;
     *line = *at;
-    *at = stop ? stop + 1 : end;
-    *(stop ? stop : end) = 0;
+    *at = newline ? newline + 1 : end;
     return true;
 }
 
+/* Parses all of `text` as a decimal number that isn't negative. */
+static bool parse_number(const char *text, int64_t *out)
+{
+    char *end;
+
+    *out = strtoll(text, &end, 10);
+    return end != text && *end == 0 && *out >= 0;
+}
+
+/* Parses the number after the line's last space, and cuts both off the line. Something must be left before
+ * them. */
+static bool cut_last_number(char *line, int64_t *out)
+{
+    char *space = strrchr(line, ' ');
+
+    if (!space || space == line || !parse_number(space + 1, out))
+        return false;
+    *space = 0;
+    return true;
+}
+
+/* Adds the row `topic partition offset` to the checkpoint, unless it is the checksum row. Returns false if
+ * the line is invalid. */
 static bool row_parse(struct checkpoint *c, char *line)
 {
-    char *last = strrchr(line, ' '), *end;
-    char *middle;
-    int64_t offset;
-    long partition;
+    int64_t offset, partition;
 
-    if (!last || last == line)
+    if (!cut_last_number(line, &offset) || !cut_last_number(line, &partition))
         return false;
-    offset = strtoll(last + 1, &end, 10);
-    if (*end || end == last + 1 || offset < 0)
+
+    const struct slice topic = SLICE(line);
+    if (partition > INT32_MAX || topic.len > TOPIC_BYTES_MAX)
         return false;
-    *last = 0;
-    middle = strrchr(line, ' ');
-    if (!middle || middle == line)
-        return false;
-    partition = strtol(middle + 1, &end, 10);
-    if (*end || end == middle + 1 || partition < 0 || partition > INT32_MAX || middle - line > 249)
-        return false;
-    if (line[0] != CHECKSUM_TOPIC[0])
-        checkpoint_set(c, slice_of(line, (size_t)(middle - line)), (int32_t)partition, offset);
+    if (line[0] != CHECKSUM_TOPIC[0]) /* no topic's name has a '#' */
+        checkpoint_set(c, topic, (int32_t)partition, offset);
     return true;
 }
 
+/* True if the file has a checksum row that doesn't match the text before that row. Kafka's files have no such
+ * row. */
 static bool is_checksum_wrong(const char *text)
 {
     const char *row = strstr(text, CHECKSUM_TOPIC " ");
@@ -110,34 +131,39 @@ static bool is_checksum_wrong(const char *text)
     return row && strtoll(strrchr(row, ' '), NULL, 10) != crc32c(0, text, (size_t)(row - text));
 }
 
+/* Adds the rows of a checkpoint file to `c`. The `len` bytes of `text` must be followed by a NUL, and are
+ * changed. */
 static enum err checkpoint_parse(struct checkpoint *c, char *text, size_t len)
 {
-    char *at = text, *line, *end;
-    long count;
+    char *at = text;
+    char *end = text + len;
+    char *line;
+    int64_t n_rows;
 
-    if (!take_line(&at, text + len, &line) || strcmp(line, "0") != 0 || !take_line(&at, text + len, &line))
+    if (!take_line(&at, end, &line) || strcmp(line, "0") != 0) /* the version */
         return E_MALFORMED;
-    count = strtol(line, &end, 10);
-    if (*end || end == line || count < 0)
+    if (!take_line(&at, end, &line) || !parse_number(line, &n_rows))
         return E_MALFORMED;
-    for (; count > 0; count--)
-        if (!take_line(&at, text + len, &line) || !row_parse(c, line))
+    for (; n_rows > 0; n_rows--)
+        if (!take_line(&at, end, &line) || !row_parse(c, line))
             return E_MALFORMED;
-    return at < text + len ? E_MALFORMED : E_OK;
+    return at < end ? E_MALFORMED : E_OK;
 }
 
 enum err checkpoint_load(struct checkpoint *c, struct io *io, const char *dir, const char *name)
 {
     char *path = path_join(c->heap, dir, name);
     struct bytes text;
-    enum err err;
 
     bytes_init(&text, c->heap);
-    err = whole_file_read(io, path, CHECKPOINT_MAX, &text);
+
+    enum err err = whole_file_read(io, path, CHECKPOINT_MAX, &text);
     if (!err && text.len > 0) {
         *bytes_more(&text, 1) = 0;
-        err = is_checksum_wrong((char *)text.p) ? E_CORRUPT_MESSAGE
-                                                : checkpoint_parse(c, (char *)text.p, text.len - 1);
+        if (is_checksum_wrong((char *)text.p))
+            err = E_CORRUPT_MESSAGE;
+        else
+            err = checkpoint_parse(c, (char *)text.p, text.len - 1);
     }
     bytes_drop(&text);
     heap_free(c->heap, path);
@@ -146,7 +172,8 @@ enum err checkpoint_load(struct checkpoint *c, struct io *io, const char *dir, c
 
 bool checkpoint_is_written_by_kafka(struct io *io, const char *dir, const char *name)
 {
-    char *path = path_join(io_heap(io), dir, name), end[sizeof(CHECKSUM_TOPIC " 2147483647 4294967295\n")];
+    char *path = path_join(io_heap(io), dir, name);
+    char end[sizeof(CHECKSUM_TOPIC " 2147483647 4294967295\n")]; /* room for the longest checksum row */
     struct file *file;
     int64_t size;
     size_t got;
@@ -157,26 +184,31 @@ bool checkpoint_is_written_by_kafka(struct io *io, const char *dir, const char *
         return false;
     err = file_size(file, &size);
     if (!err)
-        err = file_read(file, size > (int64_t)sizeof(end) ? size - (int64_t)sizeof(end) : 0, end, sizeof(end),
-                        &got);
+        err = file_read(file, max(size - (int64_t)sizeof(end), 0), end, sizeof(end), &got);
     file_unref(file);
-    return !err && (got == 0 || (end[got - 1] == '\n' && !memchr(end, CHECKSUM_TOPIC[0], got)));
+    if (err)
+        return false;
+    if (got == 0) /* weir never writes an empty checkpoint */
+        return true;
+    return end[got - 1] == '\n' && !memchr(end, CHECKSUM_TOPIC[0], got);
 }
 
 enum err checkpoint_save(const struct checkpoint *c, struct io *io, const char *dir, const char *name)
 {
+    /* The checksum row's partition differs between directories only where Kafka needs that (checkpoint.h). */
+    const bool is_cleaner = strcmp(name, CHECKPOINT_CLEANER) == 0;
+    const uint32_t checksum_partition = is_cleaner ? crc32c(0, dir, strlen(dir)) & INT32_MAX : 0;
     struct bytes text;
-    enum err err;
 
     bytes_init(&text, c->heap);
     bytes_printf(&text, "0\n%u\n", c->rows.count + 1);
     map_each (struct checkpoint_row, row, &c->rows)
         bytes_printf(&text, "%.*s %d %" PRId64 "\n", (int)row->topic_len, row->key, row->partition,
                      row->offset);
-    bytes_printf(&text, CHECKSUM_TOPIC " %" PRIu32 " %" PRIu32 "\n",
-                 strcmp(name, CHECKPOINT_CLEANER) == 0 ? crc32c(0, dir, strlen(dir)) & INT32_MAX : 0,
+    bytes_printf(&text, CHECKSUM_TOPIC " %" PRIu32 " %" PRIu32 "\n", checksum_partition,
                  crc32c(0, text.p, text.len));
-    err = whole_file_replace(io, dir, name, bytes_slice(&text));
+
+    const enum err err = whole_file_replace(io, dir, name, bytes_slice(&text));
     bytes_drop(&text);
     return err;
 }

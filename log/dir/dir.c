@@ -14,22 +14,29 @@
 #define CLEAN_FILE ".kafka_cleanshutdown"
 #define BOOT_FILE  "weir-boot-id"
 #define KAFKA_FILE "weir-from-kafka"
-enum { SMALL_MAX = 65536 };
+enum {
+    SMALL_MAX = 65536,     /* the bytes of the largest file that read_small_file() reads */
+    NAME_BYTES_MAX = 255,  /* of a file's name */
+    TOPIC_BYTES_MAX = 249, /* Kafka's limit for a topic's name */
+    ID_DIGITS = 32 /* the hexadecimal digits of a boot id, or of the random id in a directory's name */
+};
 
+/* Reads the file dir/name into `out`, as a string with a NUL. Call bytes_drop(out) whatever the result. */
 static enum err read_small_file(struct io *io, const char *dir, const char *name, struct bytes *out)
 {
     char *path = path_join(io_heap(io), dir, name);
-    enum err err;
 
     bytes_init(out, io_heap(io));
-    err = whole_file_read(io, path, SMALL_MAX, out);
+
+    const enum err err = whole_file_read(io, path, SMALL_MAX, out);
     if (!err)
         *bytes_more(out, 1) = 0;
     heap_free(io_heap(io), path);
     return err;
 }
 
-/* Reads a properties file. E_MALFORMED: it can't be parsed, or its version isn't `version`. */
+/* Reads the properties file dir/name. Returns E_MALFORMED if the file can't be parsed, or its version isn't
+ * `version`. */
 static enum err properties_read(struct io *io, const char *dir, const char *name, const char *version,
                                 struct arena *a, struct properties *out)
 {
@@ -49,13 +56,16 @@ static enum err properties_read(struct io *io, const char *dir, const char *name
 
 static bool meta_parse(const struct properties *p, struct log_meta *out)
 {
-    const char *cluster = properties_get(p, "cluster.id"), *node = properties_get(p, "node.id");
+    const char *cluster = properties_get(p, "cluster.id");
+    const char *node = properties_get(p, "node.id");
     const char *directory = properties_get(p, "directory.id");
     int64_t n;
 
-    if (!cluster || !*cluster || strlen(cluster) >= sizeof out->cluster_id || !node ||
-        !slice_int(SLICE(node), 0, INT32_MAX, &n) || !directory ||
-        !uuid_parse(SLICE(directory), &out->directory_id))
+    if (!cluster || !*cluster || strlen(cluster) >= sizeof out->cluster_id)
+        return false;
+    if (!node || !slice_int(SLICE(node), 0, INT32_MAX, &n))
+        return false;
+    if (!directory || !uuid_parse(SLICE(directory), &out->directory_id))
         return false;
     out->node_id = (int32_t)n;
     memcpy(out->cluster_id, cluster, strlen(cluster) + 1);
@@ -75,6 +85,7 @@ enum err log_meta_read(struct io *io, const char *dir, struct log_meta *out)
     return err;
 }
 
+/* Checks that the file dir/name exists and is writable, without opening it. */
 static enum err check_file(struct io *io, const char *dir, const char *name)
 {
     char *path = path_join(io_heap(io), dir, name);
@@ -98,13 +109,13 @@ enum err log_meta_write(struct io *io, const char *dir, const struct log_meta *m
 {
     char id[UUID_TEXT_LEN + 1];
     struct bytes text;
-    enum err err;
 
     uuid_text(meta->directory_id, id);
     bytes_init(&text, io_heap(io));
     bytes_printf(&text, "#\nversion=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", meta->cluster_id,
                  meta->node_id, id);
-    err = whole_file_replace(io, dir, META_FILE, bytes_slice(&text));
+
+    const enum err err = whole_file_replace(io, dir, META_FILE, bytes_slice(&text));
     bytes_drop(&text);
     return err;
 }
@@ -114,15 +125,17 @@ enum err log_dir_make(struct io *io, const char *dir)
     char *prefix = heap_str(io_heap(io), SLICE(dir));
     enum err err = E_OK;
 
-    for (char *slash = prefix; !err && *slash;) {
-        slash++;
-        slash += strcspn(slash, "/");
-        char was = *slash;
-        *slash = 0;
+    /* Cut the path off after each of its components in turn: /a, /a/b, /a/b/c. */
+    for (char *end = prefix; !err && *end;) {
+        end++;
+        end += strcspn(end, "/");
+
+        const char saved = *end;
+        *end = 0;
         err = dir_make(io, prefix);
         if (err == E_EXISTS)
             err = E_OK;
-        *slash = was;
+        *end = saved;
     }
     heap_free(io_heap(io), prefix);
     return err;
@@ -139,7 +152,8 @@ enum err log_dir_lock(struct io *io, const char *dir, struct file **out)
 
 /* ---- checks of permissions ---- */
 
-/* The dot makes it fail for a file, and for a directory that can't be entered. */
+/* Checks that `dir` is a directory in which this process can create files. The check asks for dir/. so that
+ * it fails for a file, and for a directory that can't be entered. */
 static enum err check_dir_writable(struct io *io, const char *dir)
 {
     char *inside = path_join(io_heap(io), dir, ".");
@@ -151,14 +165,16 @@ static enum err check_dir_writable(struct io *io, const char *dir)
 
 enum err log_dir_check_make(struct io *io, const char *dir, struct arena *a, const char **obstacle)
 {
-    char *path = arena_str(a, SLICE(dir)), *slash;
+    char *path = arena_str(a, SLICE(dir));
     enum err err;
 
+    /* Go up to the nearest directory that exists, which is where log_dir_make() would have to write. */
     *obstacle = path;
     while ((err = check_dir_writable(io, path)) == E_NOENT) {
-        if (path_check_writable(io, path) != E_NOENT)
+        if (path_check_writable(io, path) != E_NOENT) /* the path exists, but isn't a directory */
             return E_EXISTS;
-        slash = strrchr(path, '/');
+
+        char *slash = strrchr(path, '/');
         if (!slash || slash == path) {
             *obstacle = slash ? "/" : ".";
             return check_dir_writable(io, *obstacle);
@@ -168,15 +184,17 @@ enum err log_dir_check_make(struct io *io, const char *dir, struct arena *a, con
     return err;
 }
 
+/* The state of log_dir_check_writable(). */
 struct write_check {
     struct io *io;
     struct arena *arena;
-    const char *dir; /* the one that is being listed */
-    const char *obstacle;
-    enum err err;
+    const char *dir;      /* the directory that is being listed */
+    const char *obstacle; /* the path that `err` is about */
+    enum err err;         /* the first error */
 };
 
-/* Records the first obstacle. What is gone doesn't count, because a running node deletes files. */
+/* Records `path` as the obstacle if `err` is the first error. A path that is gone doesn't count, because a
+ * running node deletes files. */
 static void note_obstacle(struct write_check *c, const char *path, enum err err)
 {
     if (c->err || !err || err == E_NOENT)
@@ -193,7 +211,8 @@ static void check_file_writable(struct write_check *c, const char *name)
     heap_free(io_heap(c->io), path);
 }
 
-/* Other files may be read-only: Kafka leaves its snapshots so. */
+/* Checks a partition's file if it is a .log file. Other files may be read-only: Kafka leaves its snapshots
+ * so. */
 static void check_if_segment(void *arg, const char *name, bool is_dir)
 {
     const char *ending = strrchr(name, '.');
@@ -206,15 +225,16 @@ static void check_partition(void *arg, const char *name, enum log_dir_kind kind,
                             int32_t index)
 {
     struct write_check *c = arg;
-    const char *dir = c->dir;
-    char *path;
+    const char *log_dir = c->dir;
 
     if (kind != LOG_DIR_LIVE || c->err)
         return;
-    c->dir = path = path_join(io_heap(c->io), dir, name);
+
+    char *path = path_join(io_heap(c->io), log_dir, name);
+    c->dir = path;
     note_obstacle(c, path, check_dir_writable(c->io, path));
     note_obstacle(c, path, dir_list(c->io, path, check_if_segment, c));
-    c->dir = dir;
+    c->dir = log_dir;
     heap_free(io_heap(c->io), path);
 }
 
@@ -233,7 +253,7 @@ enum err log_dir_check_writable(struct io *io, const char *dir, struct arena *a,
 
 /* ---- clean-shutdown marker and boot id ---- */
 
-static void format_boot_id(struct io *io, char out[33])
+static void format_boot_id(struct io *io, char out[ID_DIGITS + 1])
 {
     uint8_t id[16];
 
@@ -242,13 +262,15 @@ static void format_boot_id(struct io *io, char out[33])
         snprintf(out + (size_t)2 * i, 3, "%02x", id[i]);
 }
 
+/* Sets the fields of `out` that say whether Kafka has run on the directory: recently, by its checkpoint
+ * files, or at any time, by the file weir-from-kafka. */
 static void find_signs_of_kafka(struct io *io, const char *dir, struct log_dir_last_run *out)
 {
     struct bytes text;
 
-    for (int i = 0; i < ROWS_TOPICS; i++)
-        out->kafka_checkpoints |=
-            (uint8_t)(checkpoint_is_written_by_kafka(io, dir, checkpoint_names[i]) << i);
+    for (int i = 0; i < ROWS_TOPICS; i++) /* the files before ROWS_TOPICS are Kafka's */
+        if (checkpoint_is_written_by_kafka(io, dir, checkpoint_names[i]))
+            out->kafka_checkpoints |= (uint8_t)(1 << i);
     out->written_by_kafka |= out->kafka_checkpoints != 0;
     out->from_kafka = read_small_file(io, dir, KAFKA_FILE, &text) == E_OK || out->written_by_kafka;
     bytes_drop(&text);
@@ -260,36 +282,50 @@ enum err log_dir_take_from_kafka(struct io *io, const char *dir)
     enum err err = path_remove(io, path);
 
     heap_free(io_heap(io), path);
-    return err && err != E_NOENT ? err : whole_file_replace(io, dir, KAFKA_FILE, SLICE(""));
+    if (err && err != E_NOENT)
+        return err;
+    return whole_file_replace(io, dir, KAFKA_FILE, SLICE(""));
+}
+
+/* Returns what follows `prefix` in `text`, or NULL if `text` doesn't contain it. */
+static const char *find_after(const char *text, const char *prefix)
+{
+    const char *found = strstr(text, prefix);
+
+    return found ? found + strlen(prefix) : NULL;
+}
+
+/* Takes the fields from the JSON of a clean-shutdown marker (dir.h). A missing or invalid field keeps its
+ * value in `out`. */
+static void parse_clean_marker(const char *text, struct log_dir_last_run *out)
+{
+    const char *epoch = find_after(text, "\"brokerEpoch\":");
+    const char *id = find_after(text, "\"incarnationId\":\"");
+
+    if (epoch)
+        out->broker_epoch = strtoll(epoch, NULL, 10);
+    if (id)
+        (void)uuid_parse(slice_of(id, strcspn(id, "\"")), &out->incarnation);
+    out->written_by_kafka = !id; /* Kafka writes no incarnationId */
+    out->is_complete = strstr(text, "\"complete\":true") != NULL;
 }
 
 enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out)
 {
     struct bytes text;
-    char boot[33];
-    const char *epoch, *id;
+    char boot[ID_DIGITS + 1];
     enum err err = read_small_file(io, dir, CLEAN_FILE, &text);
 
     *out = (struct log_dir_last_run){.clean = !err, .broker_epoch = -1};
-    if (!err) {
-        epoch = strstr((char *)text.p, "\"brokerEpoch\":");
-        if (epoch)
-            out->broker_epoch = strtoll(epoch + strlen("\"brokerEpoch\":"), NULL, 10);
-        id = strstr((char *)text.p, "\"incarnationId\":\"");
-        out->written_by_kafka = !id;
-        out->is_complete = strstr((char *)text.p, "\"complete\":true");
-        if (id) {
-            id += strlen("\"incarnationId\":\"");
-            (void)uuid_parse(slice_of(id, strcspn(id, "\"")), &out->incarnation); /* else it stays zero */
-        }
-    }
+    if (!err)
+        parse_clean_marker((char *)text.p, out);
     bytes_drop(&text);
     if (err && err != E_NOENT)
         return err;
     find_signs_of_kafka(io, dir, out);
     err = read_small_file(io, dir, BOOT_FILE, &text);
     format_boot_id(io, boot);
-    out->same_boot = !err && slice_eq(slice_of(text.p, strlen((char *)text.p)), SLICE(boot));
+    out->same_boot = !err && strcmp((char *)text.p, boot) == 0;
     bytes_drop(&text);
     return err == E_NOENT ? E_OK : err;
 }
@@ -297,7 +333,7 @@ enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_la
 enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_dir_last_run *past)
 {
     char *path = path_join(io_heap(io), dir, CLEAN_FILE);
-    char boot[33];
+    char boot[ID_DIGITS + 1];
     enum err err = path_remove(io, path);
 
     heap_free(io_heap(io), path);
@@ -306,8 +342,9 @@ enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_d
         return err;
     if (!past->same_boot) {
         err = whole_file_replace(io, dir, BOOT_FILE, SLICE(boot)); /* also syncs the directory */
+        /* On a full disk the old boot id stays, which only makes the next recovery longer. */
         if (err != E_FULL)
-            return err; /* on a full disk the old boot id stays, which only makes the next recovery longer */
+            return err;
     }
     return dir_sync(io, dir); /* even if the marker was missing: its removal may not be durable yet */
 }
@@ -326,6 +363,7 @@ enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch
 
 /* ---- partitions ---- */
 
+/* Parses the bytes from `p` up to `end` as a partition's number. */
 static bool parse_decimal(const char *p, const char *end, int32_t *out)
 {
     int64_t n = 0;
@@ -341,37 +379,46 @@ static bool parse_decimal(const char *p, const char *end, int32_t *out)
     return n <= INT32_MAX;
 }
 
-static bool is_32_hex_digits(const char *p, size_t n)
+/* Returns the length of `name` without the suffix .<32 hexadecimal digits><ending>, or 0 if it has no such
+ * suffix. */
+static size_t length_before_suffix(const char *name, const char *ending)
 {
-    return n == 32 && strspn(p, "0123456789abcdef") >= 32;
+    const size_t suffix_len = strlen(".") + ID_DIGITS + strlen(ending);
+
+    if (strlen(name) <= suffix_len)
+        return 0;
+
+    const size_t len = strlen(name) - suffix_len;
+    const char *digits = name + len + 1;
+    const bool has_suffix = name[len] == '.' && strspn(digits, "0123456789abcdef") >= ID_DIGITS &&
+                            strcmp(digits + ID_DIGITS, ending) == 0;
+    return has_suffix ? len : 0;
 }
 
 bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topic, int32_t *partition)
 {
     static const struct {
-        const char *end;
+        const char *ending;
         enum log_dir_kind kind;
     } kinds[] = {{"-delete", LOG_DIR_DELETE}, {"-stray", LOG_DIR_STRAY}, {"-future", LOG_DIR_FUTURE}};
-    const char *end = name + strlen(name);
-    const char *dash;
+    size_t len = strlen(name); /* of <topic>-<n> */
 
     *kind = LOG_DIR_LIVE;
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        size_t n = strlen(kinds[i].end);
+        const size_t len_before = length_before_suffix(name, kinds[i].ending);
 
-        /* <topic>-<n>.<32 hexadecimal digits><end> */
-        if ((size_t)(end - name) <= n + 33 || strcmp(end - n, kinds[i].end) != 0 ||
-            !is_32_hex_digits(end - n - 32, 32) || end[-(ptrdiff_t)n - 33] != '.')
-            continue;
-        *kind = kinds[i].kind;
-        end -= n + 33;
-        break;
+        if (len_before > 0) {
+            *kind = kinds[i].kind;
+            len = len_before;
+            break;
+        }
     }
-    dash = memrchr(name, '-', (size_t)(end - name));
-    if (!dash || dash == name || dash - name > 249)
+
+    const char *dash = memrchr(name, '-', len); /* the topic may have dashes too */
+    if (!dash || dash == name || dash - name > TOPIC_BYTES_MAX)
         return false;
     *topic = slice_of(name, (size_t)(dash - name));
-    return parse_decimal(dash + 1, end, partition);
+    return parse_decimal(dash + 1, name + len, partition);
 }
 
 struct dir_listing {
@@ -397,35 +444,35 @@ enum err log_dir_list(struct io *io, const char *dir, log_dir_cb visit, void *ar
     return dir_list(io, dir, on_dir_entry, &l);
 }
 
-/* If the result is too long for a file name, the topic is shortened, as in Kafka. */
-enum { NAME_BYTES_MAX = 255 };
 char *log_dir_unique_name(struct io *io, const char *name, const char *ending)
 {
     const char *partition = strrchr(name, '-');
-    size_t topic = (size_t)(partition - name);
-    size_t topic_max =
-        NAME_BYTES_MAX - strlen(partition) - strlen(".") - 2 * sizeof(struct uuid) - strlen(ending);
+    const size_t topic_len = (size_t)(partition - name);
+    /* If the result would be too long for a file name, the topic is shortened, as in Kafka. */
+    const size_t topic_max = NAME_BYTES_MAX - strlen(partition) - strlen(".") - ID_DIGITS - strlen(ending);
     struct bytes to;
     uint8_t id[sizeof(struct uuid)];
 
     io_random(io, id, sizeof id);
     bytes_init(&to, io_heap(io));
-    bytes_printf(&to, "%.*s%s.", (int)min(topic, topic_max), name, partition);
+    bytes_printf(&to, "%.*s%s.", (int)min(topic_len, topic_max), name, partition);
     for (size_t i = 0; i < sizeof id; i++)
         bytes_printf(&to, "%02x", id[i]);
     bytes_printf(&to, "%s", ending);
     return (char *)to.p;
 }
 
+/* Renames dir/name to <partition>.<random id><ending>, with the function `move`. */
 static enum err rename_with_ending(struct io *io, const char *dir, const char *name, const char *partition,
                                    const char *ending,
                                    enum err (*move)(struct io *, const char *, const char *))
 {
-    char *marked = log_dir_unique_name(io, partition, ending);
-    char *from = path_join(io_heap(io), dir, name), *to = path_join(io_heap(io), dir, marked);
+    char *new_name = log_dir_unique_name(io, partition, ending);
+    char *from = path_join(io_heap(io), dir, name);
+    char *to = path_join(io_heap(io), dir, new_name);
     enum err err = move(io, from, to);
 
-    heap_free(io_heap(io), marked);
+    heap_free(io_heap(io), new_name);
     heap_free(io_heap(io), from);
     heap_free(io_heap(io), to);
     return err;
@@ -452,9 +499,12 @@ enum err log_dir_topic_id(struct io *io, const char *dir, const char *name, stru
 
     arena_init(&arena, io_heap(io), SIZE_MAX);
     enum err err = properties_read(io, path, "partition.metadata", "0", &arena, &p);
-    const char *id = err ? NULL : properties_get(&p, "topic_id");
-    if (!err && (!id || !uuid_parse(SLICE(id), out)))
-        err = E_MALFORMED;
+    if (!err) {
+        const char *id = properties_get(&p, "topic_id");
+
+        if (!id || !uuid_parse(SLICE(id), out))
+            err = E_MALFORMED;
+    }
     arena_drop(&arena);
     heap_free(io_heap(io), path);
     return err;

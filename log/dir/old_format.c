@@ -11,7 +11,8 @@
 
 enum { LENGTH_AT = 8, HEAD_BYTES = 18, TIMESTAMP_BYTES = 8, MESSAGE_BYTES_MAX = 128 << 20 };
 
-/* Of a message or a batch; 0: the header is incomplete. */
+/* Returns the total size of the message or batch that begins with `head`, or 0 if `head` is too short to
+ * tell. */
 static size_t message_bytes(struct slice head)
 {
     return head.len >= HEAD_BYTES ? (size_t)get_be32(head.p + LENGTH_AT) + BATCH_PREFIX : 0;
@@ -19,43 +20,48 @@ static size_t message_bytes(struct slice head)
 
 bool is_old_format(struct slice bytes)
 {
-    size_t len = message_bytes(bytes), at;
+    const size_t len = message_bytes(bytes);
 
     if (len == 0 || len > bytes.len || bytes.p[BATCH_MAGIC_AT] >= 2)
         return false;
-    at = HEAD_BYTES + (bytes.p[BATCH_MAGIC_AT] == 1 ? TIMESTAMP_BYTES : 0);
-    for (int field = 0; field < 2; field++) {
-        uint32_t n;
 
-        if (at + sizeof(n) > len)
+    /* In a real message, the key and the value fill the rest exactly. In a damaged batch they hardly will. */
+    size_t at = HEAD_BYTES + (bytes.p[BATCH_MAGIC_AT] == 1 ? TIMESTAMP_BYTES : 0);
+    for (int field = 0; field < 2; field++) {
+        if (at + sizeof(uint32_t) > len)
             return false;
-        n = get_be32(bytes.p + at);
-        at += sizeof(n) + (n == UINT32_MAX ? 0 : n);
+
+        const uint32_t field_len = get_be32(bytes.p + at);
+        const bool is_null = field_len == UINT32_MAX;
+        at += sizeof(uint32_t) + (is_null ? 0 : field_len);
     }
     return at == len;
 }
 
+/* The state of log_dir_find_old_formats(). */
 struct search {
     struct io *io;
     const char *dir;
     old_format_cb visit;
     void *arg;
-    enum err err;
+    enum err err; /* the first error */
     struct checkpoint log_starts;
-    /* of one partition */
+    /* The partition that is being searched. */
     const char *partition;
     char *path;
-    int64_t end; /* the first batch from this offset on is the last one to check */
-    bool is_checked;
+    int64_t end;     /* the first batch from this offset on is the last one to check */
+    bool is_checked; /* the search has found an old message, or has reached `end` */
 };
 
-/* A running broker deletes files. */
+/* Keeps the first error. A missing file is none, because a running broker deletes files. */
 static void note_error(struct search *s, enum err err)
 {
     if (!s->err && err != E_NOENT)
         s->err = err;
 }
 
+/* Reads the `len` bytes at the position `at`, and reports the partition if they are a message in an old
+ * format. */
 static enum err report_if_old(struct search *s, struct file *file, int64_t at, size_t len)
 {
     uint8_t *message = heap_resize(io_heap(s->io), NULL, len);
@@ -69,7 +75,8 @@ static enum err report_if_old(struct search *s, struct file *file, int64_t at, s
     return err;
 }
 
-/* Damage and preallocated zeros end the walk through a segment. */
+/* Walks through the headers of one segment until the partition is checked. Damage and preallocated zeros end
+ * the walk through the segment. */
 static enum err check_headers(struct search *s, struct file *file)
 {
     uint8_t head[HEAD_BYTES];
@@ -88,18 +95,20 @@ static enum err check_headers(struct search *s, struct file *file)
     return err;
 }
 
+/* Checks a file of the partition, if that file has records. The files come in the order of their offsets. */
 static void check_if_segment(void *arg, const char *name, bool is_dir)
 {
     struct search *s = arg;
     const char *ending = strchr(name, '.');
-    struct file *file;
-    char *path;
-    enum err err;
 
-    if (s->is_checked || !ending || (strcmp(ending, ".log") != 0 && strcmp(ending, ".log.swap") != 0))
+    if (s->is_checked || !ending)
         return;
-    path = path_join(io_heap(s->io), s->path, name);
-    err = file_open(s->io, path, 0, &file);
+    if (strcmp(ending, ".log") != 0 && strcmp(ending, ".log.swap") != 0)
+        return;
+
+    char *path = path_join(io_heap(s->io), s->path, name);
+    struct file *file;
+    enum err err = file_open(s->io, path, 0, &file);
     if (!err) {
         err = check_headers(s, file);
         file_unref(file);
@@ -109,15 +118,16 @@ static void check_if_segment(void *arg, const char *name, bool is_dir)
 }
 
 /* Returns the offset below which messages of an old format may lie. Kafka forgets all leader epochs when it
- * appends such a message, so there is none after the first epoch begins. Usually that is at the log's start,
- * and nothing has to be searched. */
+ * appends such a message, so there is none after the first epoch begins. Usually that epoch begins at the
+ * log's start offset. The result is then 0, and only the first batch is checked. */
 static int64_t find_end_of_search(const struct search *s, int64_t log_start)
 {
     struct epochs epochs;
-    int64_t end;
+    int64_t end = INT64_MAX;
 
     epochs_init(&epochs, io_heap(s->io));
-    end = epochs_load(&epochs, s->io, s->path) || epochs.n == 0 ? INT64_MAX : epochs.v[0].start;
+    if (epochs_load(&epochs, s->io, s->path) == E_OK && epochs.n > 0)
+        end = epochs.v[0].start;
     epochs_drop(&epochs);
     return end > log_start ? end : 0;
 }
@@ -140,11 +150,11 @@ static void check_partition(void *arg, const char *name, enum log_dir_kind kind,
 enum err log_dir_find_old_formats(struct io *io, const char *dir, old_format_cb visit, void *arg)
 {
     struct search s = {.io = io, .dir = dir, .visit = visit, .arg = arg};
-    enum err err;
 
     checkpoint_init(&s.log_starts, io_heap(io), 0);
     (void)!checkpoint_load(&s.log_starts, io, dir, CHECKPOINT_LOG_START); /* it only shortens the search */
-    err = log_dir_list(io, dir, check_partition, &s);
+
+    const enum err err = log_dir_list(io, dir, check_partition, &s);
     checkpoint_drop(&s.log_starts);
     return err ? err : s.err;
 }

@@ -13,8 +13,7 @@
  * gives false. */
 bool is_old_format(struct slice bytes);
 
-/* log_dir_find_old_formats() calls `visit` once for every partition in `dir` that has a message in format 0
- * or
- * 1. For most partitions it reads only the leader epochs and one batch header. */
+/* log_dir_find_old_formats() calls `visit` once for every partition in `dir` that has a message in an old
+ * format. For most partitions it reads only the leader epochs and one batch header. */
 typedef void (*old_format_cb)(void *arg, const char *partition, int format);
 enum err log_dir_find_old_formats(struct io *io, const char *dir, old_format_cb visit, void *arg);

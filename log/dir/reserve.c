@@ -4,7 +4,7 @@
 
 enum { BLOCK = 1 << 16, BLOCKS = LOG_RESERVE_BYTES / BLOCK, SECTOR = 512 };
 
-/* Writes random bytes, which no file system can compress. */
+/* Durably writes the reserve file. Its bytes are random, so that no file system can compress them. */
 static enum err write_reserve(struct io *io, const char *dir, const char *path)
 {
     uint8_t *block = heap_alloc(io_heap(io), BLOCK);
@@ -27,28 +27,30 @@ static enum err write_reserve(struct io *io, const char *dir, const char *path)
     return err;
 }
 
-static enum err check_reserve_complete(struct io *io, const char *path, bool *whole)
+/* Sets *is_complete if the reserve file exists with its full size. */
+static enum err check_reserve_complete(struct io *io, const char *path, bool *is_complete)
 {
     struct file *f;
     int64_t size;
     enum err err = file_open(io, path, 0, &f);
 
-    *whole = false;
+    *is_complete = false;
     if (err)
         return err == E_NOENT ? E_OK : err;
     err = file_size(f, &size);
-    *whole = size >= LOG_RESERVE_BYTES;
+    *is_complete = size >= LOG_RESERVE_BYTES;
     file_unref(f);
     return err;
 }
 
+/* Deletes the reserve file. The counter rises first, so that no append takes the freed space on an old
+ * budget. */
 static enum err release_reserve(struct io *io, const char *dir, const char *path, atomic_uint *releases)
 {
-    enum err err;
-
     if (releases)
         atomic_fetch_add(releases, 1);
-    err = path_remove(io, path);
+
+    const enum err err = path_remove(io, path);
     if (err == E_NOENT)
         return E_OK;
     if (!err)
@@ -59,19 +61,20 @@ static enum err release_reserve(struct io *io, const char *dir, const char *path
 enum err log_reserve_update(struct io *io, const char *dir, atomic_uint *releases, bool *on_reserve)
 {
     int64_t bytes_free, bytes;
-    bool whole;
-    char *path;
-    enum err err;
 
     *on_reserve = false;
     if (path_space(io, dir, &bytes_free, &bytes))
         return E_OK;
-    path = path_join(io_heap(io), dir, LOG_RESERVE_FILE);
-    err = check_reserve_complete(io, path, &whole);
-    *on_reserve = bytes_free < LOG_RESERVE_BYTES || (!whole && bytes_free < (int64_t)3 * LOG_RESERVE_BYTES);
+
+    char *path = path_join(io_heap(io), dir, LOG_RESERVE_FILE);
+    bool has_reserve;
+    enum err err = check_reserve_complete(io, path, &has_reserve);
+    /* Writing the file needs more free space than keeping it, or it would be written and deleted in turns. */
+    const int64_t bytes_needed = has_reserve ? LOG_RESERVE_BYTES : 3 * LOG_RESERVE_BYTES;
+    *on_reserve = bytes_free < bytes_needed;
     if (!err && *on_reserve)
         err = release_reserve(io, dir, path, releases);
-    else if (!err && !whole)
+    else if (!err && !has_reserve)
         err = write_reserve(io, dir, path);
     if (err == E_FULL) { /* another writer took the space first: delete the partial file */
         *on_reserve = true;

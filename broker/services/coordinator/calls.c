@@ -14,7 +14,8 @@ void coordinator_call_use_quota(const struct coordinator_call *call, int64_t bef
                      (double)(loop_spent(owner->loop) - before_ns), QUOTA_COUNT, loop_now(owner->loop));
 }
 
-/* Only in a group can a small request take long, by an assignment. */
+/* Lets the core decide the call. The time counts against the client's request quota only for groups, because
+ * only there can a small request take long, by causing an assignment. */
 static void run_core(struct coordinator *c, struct coordinator_call *call, struct step_time now)
 {
     const bool is_timed = c->kind == &group_coordinator && c->owner->image->quotas.count > 0;
@@ -27,8 +28,9 @@ static void run_core(struct coordinator *c, struct coordinator_call *call, struc
         c->kind->decided(c, call);
 }
 
-/* Offset commits are refused while their log floods the disk, and the client retries. If a commit waited here
- * instead, it could overwrite a later one, and would delay the heartbeats on its connection. */
+/* Returns true for an offset commit while the coordinator's log is written faster than its disk can follow.
+ * Such a commit is refused, and the client retries. If the commit waited here instead, it could overwrite a
+ * later commit, and would delay the heartbeats on its connection. */
 static bool yields_to_disk(const struct coordinator *c, int16_t api)
 {
     const struct partition_id id = {c->topic_id, c->partition};
@@ -41,7 +43,6 @@ static bool yields_to_disk(const struct coordinator *c, int16_t api)
 void coordinator_call_decide(struct coordinator_call *call)
 {
     struct coordinator *c;
-    struct step_time now;
     enum err err = coordinator_find(call->shard->owner, call->calls->kind, call->item.id.index, &c);
 
     if (!err && yields_to_disk(c, call->request.api))
@@ -52,7 +53,8 @@ void coordinator_call_decide(struct coordinator_call *call)
     }
     if (c->kind->defer && c->kind->defer(c, call))
         return;
-    now = coordinator_now(c);
+    const struct step_time now = coordinator_now(c);
+
     call->request.commits_alone = coordinator_commits_alone(c);
     run_core(c, call, now);
     coordinator_finish_step(c, now);
@@ -76,6 +78,7 @@ static void continue_listing(struct shard_turn *turn)
 
 void coordinator_call_return(struct coordinator_call *call, enum err err)
 {
+    /* A long listing goes on in a further step, after the loop has done other work. */
     if (!err && call->request.listing.continues) {
         call->request.listing.continues = false;
         shard_await_turn(call->shard, &call->next_step, continue_listing);
@@ -101,6 +104,8 @@ static bool waits_for_other_members(int16_t api)
     return api == API_JoinGroup || api == API_SyncGroup;
 }
 
+/* Runs after this loop's calls were decided. Each call that still waits has a hold on the shard, beside the
+ * shard's own hold. */
 static void on_all_calls_arrived(struct shard *shard)
 {
     struct coordinator_calls *calls = shard->scatter->state;
@@ -239,11 +244,14 @@ void coordinator_calls_send_each(struct coordinator_calls *calls, int32_t n, ele
 struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *calls,
                                                 const struct coordinator_call *after)
 {
-    const struct shard *next_shard =
-        after ? scatter_shard(calls->scatter, after->item.owner)->next : calls->scatter->shards;
-    struct scatter_item *item = after && after->item.next ? after->item.next
-                                : next_shard              ? next_shard->first
-                                                          : NULL;
+    struct scatter_item *item = after ? after->item.next : NULL;
 
+    if (!item) { /* go on with the calls of the next loop */
+        const struct shard *shard = calls->scatter->shards;
+
+        if (after)
+            shard = scatter_shard(calls->scatter, after->item.owner)->next;
+        item = shard ? shard->first : NULL;
+    }
     return item ? container_of(item, struct coordinator_call, item) : NULL;
 }

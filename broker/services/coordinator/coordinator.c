@@ -19,7 +19,7 @@ enum {
     LOAD_RETRY_MS = 1000
 };
 
-/* The first ones are in the order of FindCoordinator's key types. */
+/* The first KEY_TYPES kinds are in the order of FindCoordinator's key types. */
 static const struct coordinator_kind *const kinds[] = {&group_coordinator, &transaction_coordinator,
                                                        &share_coordinator, &registry_coordinator};
 enum { KEY_TYPES = 3, KINDS = sizeof(kinds) / sizeof(kinds[0]) };
@@ -33,16 +33,16 @@ struct coordinator_set {
     struct list list;       /* struct coordinator.link */
     struct step_effects fx; /* of the current step */
     struct codec_cache *codecs;
-    struct coordinator *loading; /* the one that is being loaded; NULL: none */
+    struct coordinator *loading; /* the coordinator that is being loaded, or NULL */
     struct msg load;
     struct timer retry; /* retries partitions that failed to load */
     struct record_reader reader;
     bool posted; /* `load` or `reader` is under way */
     bool stopped;
-    struct msg *stop_call; /* returned when that has ended */
+    struct msg *stop_call; /* a stop's call, which is returned when `posted` has ended */
     bool registered;       /* the newest image has this process's registration */
     struct bytes chunk;    /* what was read from the log of `loading` */
-    struct slice rest;     /* the part of it that isn't replayed yet */
+    struct slice rest;     /* the part of `chunk` that isn't replayed yet */
 };
 
 struct coordinators {
@@ -115,7 +115,7 @@ struct coordinator *coordinators_next(struct serving_loop *owner, const struct c
 
 /* ---- the log ---- */
 
-/* Translates errors of Produce, which a coordinator's clients don't expect. */
+/* Translates an error of the log into one that a coordinator's clients know how to handle. */
 static enum err to_coordinator_error(enum err err)
 {
     switch (err) {
@@ -137,22 +137,26 @@ static enum err to_coordinator_error(enum err err)
     }
 }
 
-/* Call it with an epoch in which this broker leads. Each leader has its own epoch, so no other broker can
- * have written to the log between two consecutive ones. For example, the epoch rises by one when a replica is
- * removed. */
+/* Returns true if no other broker can have written to the log since the coordinator began. This broker must
+ * lead in `leader_epoch`. Each leader has an epoch of its own, so nobody else has led between two consecutive
+ * epochs. The epoch rises by one, for example, when a replica is removed. */
 static bool has_led_without_a_break(const struct coordinator *c, int32_t leader_epoch)
 {
     return leader_epoch == c->leader_epoch ||
            (c->phase == COORDINATOR_ACTIVE && leader_epoch - 1 == c->leader_epoch);
 }
 
+/* Finds the coordinator's partition. Fails unless this broker has led the partition ever since the
+ * coordinator began. */
 static enum err find_led_partition(struct coordinator *c, struct partition **p)
 {
-    enum err err = partition_find(c->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, p);
+    const enum err err =
+        partition_find(c->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, p);
 
-    return !err && !has_led_without_a_break(c, partition_replication(*p)->leader_epoch)
-               ? E_NOT_LEADER_OR_FOLLOWER
-               : err;
+    if (err)
+        return err;
+    return has_led_without_a_break(c, partition_replication(*p)->leader_epoch) ? E_OK
+                                                                               : E_NOT_LEADER_OR_FOLLOWER;
 }
 
 static enum err batch_append(struct coordinator *c, struct partition *p, struct slice batch,
@@ -163,19 +167,19 @@ static enum err batch_append(struct coordinator *c, struct partition *p, struct 
                            .origin = LOG_FROM_COORDINATOR,
                            .now_ms = io_wall_ms(c->owner->node->io),
                            .transaction_version = transaction_version};
-    enum err err;
 
     if (!replication_enough(partition_replication(p)))
         return E_NOT_ENOUGH_REPLICAS;
-    err = partition_append(ps, p, &a);
+    const enum err err = partition_append(ps, p, &a);
+
     if (err)
         return err;
     c->end = a.last_offset + 1;
     return E_OK;
 }
 
-/* max.message.bytes limits each record, and not the batch: a group with very many offsets or members must be
- * deleted or changed as a whole. */
+/* For a coordinator, max.message.bytes limits each record, and not the batch. A group with very many offsets
+ * or members must still be deleted or changed in a single batch. */
 static bool has_oversized_record(const struct partition *p, const struct step_effects *fx)
 {
     size_t most = (size_t)partition_settings(p)->max_message_bytes;
@@ -321,8 +325,8 @@ static void apply_effects(struct coordinator *c, struct step_time now, struct li
     if (fx->records.n > 0)
         c->kind->appended(c->core, fx, append_records(c, fx), now);
     send_responses(c);
-    for (int i = 0; i < fx->tasks.n; i++)
-        c->kind->start_task(c, fx->tasks.v[i]);
+    each_value (task, fx->tasks)
+        c->kind->start_task(c, task);
     each (event, fx->events)
         events_add(node->events, event);
     list_take(again, &fx->again);
@@ -331,8 +335,8 @@ static void apply_effects(struct coordinator *c, struct step_time now, struct li
 
 static void set_timer(struct coordinator *c)
 {
-    int64_t due = c->kind->due ? c->kind->due(c->core) : INT64_MAX,
-            now_ms = loop_now(c->owner->loop) / NS_PER_MS;
+    const int64_t due = c->kind->due ? c->kind->due(c->core) : INT64_MAX;
+    const int64_t now_ms = loop_now(c->owner->loop) / NS_PER_MS;
 
     if (due == INT64_MAX)
         timer_stop(&c->timer);
@@ -392,19 +396,22 @@ static void open_core(struct coordinator *c)
 
 static void load_next_chunk(struct msg *msg);
 
-/* Returns the next partition to load, or NULL. *later is then the time of the earliest retry. */
+/* Returns the next coordinator whose loading can go on now. If there is none, returns NULL, and sets *later
+ * to the time of the earliest retry. */
 static struct coordinator *next_to_load(struct coordinator_set *set, int64_t *later)
 {
     *later = INT64_MAX;
     list_each (it, &set->list) {
         struct coordinator *c = container_of(it, struct coordinator, link);
 
-        if (((c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED) && !c->may_be_corrected) ||
-            c->preparing)
+        const bool has_finished = c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED;
+
+        /* An unverified log is looked at again and again, because a correction would void what was loaded. */
+        if ((has_finished && !c->may_be_corrected) || c->preparing)
             continue;
         if (c->not_before_ns <= loop_now(set->owner->loop))
             return c;
-        *later = c->not_before_ns < *later ? c->not_before_ns : *later;
+        *later = min(*later, c->not_before_ns);
     }
     return NULL;
 }
@@ -435,7 +442,8 @@ static void on_log_prepared(struct msg *call)
     heap_free(w->set->owner->node->heap, w);
 }
 
-/* A coordinator appends without waiting, so its log needs its files from the beginning. */
+/* Has the pool open or create the log's files. A coordinator appends without waiting, so the files must exist
+ * before the first request. */
 static void prepare_log(struct coordinator *c)
 {
     struct preparation *w = heap_alloc(c->owner->node->heap, sizeof(*w));
@@ -451,6 +459,7 @@ static void retry_load(struct timer *t)
     schedule_loading(container_of(t, struct coordinator_set, retry));
 }
 
+/* Lets other coordinators load, and continues this one in `ms` at the earliest. */
 static void pause_loading(struct coordinator *c, int64_t ms)
 {
     bytes_drop(&c->set->chunk);
@@ -459,8 +468,8 @@ static void pause_loading(struct coordinator *c, int64_t ms)
     c->not_before_ns = loop_now(c->owner->loop) + ms * NS_PER_MS;
 }
 
-/* Loading begins anew when the log is whole, because the repair of a compacted log may also change what lies
- * before the damage. */
+/* Drops what was loaded, and waits until the log is whole. Loading then begins anew, because the repair of a
+ * compacted log may also change the records before the damage. */
 static void wait_for_repair(struct coordinator *c)
 {
     pause_loading(c, LOAD_RETRY_MS);
@@ -472,6 +481,8 @@ static void wait_for_repair(struct coordinator *c)
         close_core(c);
 }
 
+/* Ends the loading. Records that can't be decoded fail the coordinator; after any other error, loading is
+ * tried again. */
 static void load_end(struct coordinator *c, enum err err)
 {
     struct coordinator_set *set = c->set;
@@ -500,10 +511,12 @@ static void load_end(struct coordinator *c, enum err err)
     coordinator_finish_step(c, now);
 }
 
+/* Hands a batch's records to the core. The records of a transaction stay pending until its marker comes. A
+ * record that the core can't use is only counted. */
 static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
 {
     struct coordinator_set *set = c->set;
-    bool pending = v->attributes & BATCH_TRANSACTIONAL && set->kind->replay_pending;
+    const bool pending = (v->attributes & BATCH_TRANSACTIONAL) && set->kind->replay_pending;
     struct record_iter it;
     struct record r;
     struct marker m;
@@ -512,10 +525,13 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
     if (!(v->attributes & BATCH_CONTROL)) {
         record_iter_open(&it, set->owner->node->heap, set->codecs, v, RECORD_MAX);
         while (!(err = record_next(&it, &r))) {
-            struct slice owner = owner_of_log_record(&r);
+            const struct slice owner = owner_of_log_record(&r);
 
-            c->skipped += (pending ? set->kind->replay_pending(c->core, v->producer_id, r.key, r.value, owner)
-                                   : set->kind->replay(c->core, r.key, r.value, owner)) != E_OK;
+            if (pending)
+                c->skipped +=
+                    set->kind->replay_pending(c->core, v->producer_id, r.key, r.value, owner) != E_OK;
+            else
+                c->skipped += set->kind->replay(c->core, r.key, r.value, owner) != E_OK;
         }
         record_iter_close(&it);
         if (err != E_EOF)
@@ -532,8 +548,8 @@ static void on_reader_resumed(struct record_reader *reader)
     load_next_chunk(&container_of(reader, struct coordinator_set, reader)->load);
 }
 
-/* Reads the next chunk. The partition's end may lie after its last batch, because compaction removes
- * batches. */
+/* Reads the next chunk of the log. If there is no further batch, loading has reached the partition's end,
+ * which may lie after the last batch because compaction removes batches. */
 static enum err read_chunk(struct coordinator *c, struct partition *p)
 {
     struct coordinator_set *set = c->set;
@@ -544,16 +560,19 @@ static enum err read_chunk(struct coordinator *c, struct partition *p)
                                       .checks_header = true};
     enum err err = records_find(&set->reader, p, c->end, &limits);
 
-    if (!err && !set->reader.range.file)
+    if (!err && !set->reader.range.file) {
         c->end = partition_end(p);
-    else if (!err && !(err = records_copy(&set->reader, p, &set->chunk)))
-        set->rest = bytes_slice(&set->chunk);
+    } else if (!err) {
+        err = records_copy(&set->reader, p, &set->chunk);
+        if (!err)
+            set->rest = bytes_slice(&set->chunk);
+    }
     set->posted |= err == E_PENDING;
     return err;
 }
 
-/* Replays up to STEP_BYTES of batches from the buffer. One with a wrong CRC is read again, as the first of
- * the next chunk. */
+/* Replays up to STEP_BYTES of batches from the chunk. A batch that is incomplete or has a wrong CRC ends the
+ * chunk, and is read again as the first batch of the next chunk. */
 static enum err replay_chunk(struct coordinator *c)
 {
     struct coordinator_set *set = c->set;
@@ -583,15 +602,14 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
         return E_OFFSET_NOT_AVAILABLE;
     if (c->phase == COORDINATOR_DAMAGED)
         open_core(c);
-    if (c->end < partition_start(p))
-        c->end = partition_start(p);
+    c->end = max(c->end, partition_start(p));
     if (c->set->rest.len == 0 && c->end < partition_end(p))
         err = read_chunk(c, p);
     return err ? err : replay_chunk(c);
 }
 
-/* Loading waits if a better log is about to replace this one. If the log is corrected later, loading starts
- * again. */
+/* Takes the next step of loading a coordinator. Loading waits while a better log is about to replace this
+ * one. If the log is corrected after loading has begun, loading starts again. */
 static void continue_loading(struct coordinator *c)
 {
     struct partition *p = NULL;
@@ -609,7 +627,11 @@ static void continue_loading(struct coordinator *c)
         pause_loading(c, LOAD_RETRY_MS);
     } else if (!err && partition_holds_back_readers(p)) {
         pause_loading(c, UNVERIFIED_POLL_MS);
-    } else if ((err = err ? err : replay_next_chunk(c, p)) != E_PENDING) {
+    } else {
+        if (!err)
+            err = replay_next_chunk(c, p);
+        if (err == E_PENDING) /* on_reader_resumed() continues */
+            return;
         if (err && p && partition_damage(p)->n > 0)
             wait_for_repair(c);
         else if (err || c->end == partition_end(p))
@@ -681,9 +703,9 @@ static void coordinator_end(struct coordinator *c)
     heap_free(c->owner->node->heap, c);
 }
 
-/* Returns the partition if this loop is to coordinate it, else NULL. Until this process has registered, the
- * image shows the leaderships of the previous process. They don't count, because after a power failure the
- * log may lack records that the other replicas have. */
+/* Returns the partition if this loop is to coordinate it, and otherwise NULL. Until this process has
+ * registered, the image shows the leaderships of the previous process. Those leaderships don't count, because
+ * after a power failure the log may lack records that the other replicas have. */
 static const struct image_partition *partition_if_led_here(const struct coordinator_set *set,
                                                            const struct image_topic *topic, int32_t index)
 {
@@ -691,13 +713,12 @@ static const struct image_partition *partition_if_led_here(const struct coordina
 
     if (set->kind->runs_for && !set->kind->runs_for(set->owner->node->config, index))
         return NULL;
-    return set->registered && ip && ip->leader == set->owner->node->id &&
-                   partition_loop(set->owner->node, topic->name, index) == set->owner
-               ? ip
-               : NULL;
+    if (!set->registered || !ip || ip->leader != set->owner->node->id)
+        return NULL;
+    return partition_loop(set->owner->node, topic->name, index) == set->owner ? ip : NULL;
 }
 
-/* NULL also while it is being restored. */
+/* Returns the topic, or NULL if it doesn't exist or is still being restored from a backup. */
 static const struct image_topic *find_open_topic(const struct published *p, struct slice name)
 {
     return topic_is_being_restored(p->config, p->image, name) ? NULL : image_topic_by_name(p->image, name);
@@ -710,8 +731,12 @@ static void follow_leaders(struct coordinator_set *set, const struct published *
 {
     const struct image_topic *topic = find_open_topic(now, SLICE(set->kind->topic));
 
-    if (set->stopped || (old && topic == find_open_topic(old, SLICE(set->kind->topic)) &&
-                         set->registered == partitions_registered(set->owner->partitions)))
+    if (set->stopped)
+        return;
+    /* An unchanged topic has the same address in both images. */
+    const bool is_same_topic = old && topic == find_open_topic(old, SLICE(set->kind->topic));
+
+    if (is_same_topic && set->registered == partitions_registered(set->owner->partitions))
         return;
     set->registered = partitions_registered(set->owner->partitions);
     list_each_safe (it, &set->list) {

@@ -9,8 +9,8 @@ static inline uint32_t next_code_point(struct slice *rest)
     return *rest->p++;
 }
 
-/* Removes and hashes the ASCII at the start, four characters in a step. One request can have megabytes of
- * ids. */
+/* Removes the ASCII characters at the start of *rest, and returns their hash. One request can have megabytes
+ * of ids, so each step hashes four characters. */
 static uint32_t hash_ascii_prefix(struct slice *rest)
 {
     const uint8_t *p = rest->p;
@@ -29,7 +29,7 @@ int32_t java_hash(struct slice utf8)
 
     while (utf8.len > 0) {
         uint32_t c = next_code_point(&utf8);
-        if (c >= 0x10000) {
+        if (c >= 0x10000) { /* Java's strings have two UTF-16 surrogates for such a character */
             h = 31 * h + (0xd800 + ((c - 0x10000) >> 10));
             c = 0xdc00 + ((c - 0x10000) & 0x3ff);
         }
@@ -69,5 +69,7 @@ int32_t key_partition(struct slice id, int32_t partitions)
 {
     int32_t h = java_hash(id);
 
-    return h == INT32_MIN || partitions == 0 ? 0 : (h < 0 ? -h : h) % partitions;
+    if (h == INT32_MIN || partitions == 0) /* Kafka's abs() makes 0 of INT32_MIN */
+        return 0;
+    return (h < 0 ? -h : h) % partitions;
 }

@@ -4,7 +4,9 @@ static const char HEADER_KEY[] = "user";
 
 struct account *owner_after_write(struct account *owner, struct account *user)
 {
-    return !user || (account_rank(user) == USER_SUPER && owner_name(owner).p) ? owner : user;
+    const bool is_admin_on_owned_item = user && account_rank(user) == USER_SUPER && owner_name(owner).p;
+
+    return !user || is_admin_on_owned_item ? owner : user; /* rules 2 and 3 of owner.h */
 }
 
 struct slice owner_name(const struct account *owner)
@@ -14,9 +16,11 @@ struct slice owner_name(const struct account *owner)
 
 struct account *owner_after_record(struct accounts *all, struct account *owner, struct slice name)
 {
-    bool stays = owner && (!name.p || (account_user(owner).p && slice_eq(account_user(owner), name)));
+    const bool names_owner = owner && account_user(owner).p && slice_eq(account_user(owner), name);
 
-    return stays ? account_ref(owner) : account_open(all, name);
+    if (names_owner || (owner && !name.p))
+        return account_ref(owner);
+    return account_open(all, name);
 }
 
 void step_name_owner(struct step_effects *fx, struct slice name)
@@ -49,8 +53,8 @@ struct slice owner_of_log_record(const struct record *r)
     return SLICE_NULL;
 }
 
-/* One user gets less than half of the request, because this broker may take over all items of one that
- * fails. */
+/* The list of all items must fit into one response. One user gets less than half of that, because this broker
+ * may take over all items of a broker that fails. */
 bool list_has_room(const struct accounts *all, const struct account *user, enum account_kind list,
                    size_t bytes, size_t request_max)
 {

@@ -58,6 +58,7 @@ void *step_list_next(struct step_request *r, const struct map *items)
 {
     struct step_listing *l = &r->listing;
 
+    /* A map with another seed belongs to a coordinator that was loaded anew, so the position is void. */
     if (l->visited == 0)
         l->seed = items->seed;
     l->is_stale = l->seed != items->seed;
@@ -67,8 +68,8 @@ void *step_list_next(struct step_request *r, const struct map *items)
     return l->continues ? NULL : map_next(items, &l->at);
 }
 
-/* An arena keeps what an array outgrows. So the array grows in few steps, and not far beyond the number of
- * items. */
+/* An arena doesn't free the memory that an array has outgrown. So the array grows in few large steps, but not
+ * far beyond the number of items. */
 void *step_list_reserve(struct step_request *r, const struct map *items, void *v, int32_t n, size_t size)
 {
     size_t had = (size_t)n, most = max(items->count, had);

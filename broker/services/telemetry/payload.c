@@ -7,8 +7,8 @@
 #include <math.h>
 #include <stdio.h>
 
-/* The memory for protobuf-c, for each byte of the payload. The payloads of real clients need less than half
- * of it. */
+/* The limit on protobuf-c's memory, for each byte of the payload. The payloads of real clients need less than
+ * half of this limit. */
 enum { DECODED_PER_BYTE = 32, DECODED_MIN = 4096 };
 enum { TEMPORALITY_DELTA = 1 };
 
@@ -66,7 +66,8 @@ static bool is_reserved_label(const char *name)
     return !is_letter((uint8_t)name[0]);
 }
 
-/* An attribute is left out if its name is reserved or taken. False: the attributes exceed a limit. */
+/* Adds the attributes as labels, but leaves out those whose names are reserved or taken. Returns false if the
+ * attributes exceed a limit. */
 static bool labels_add(struct labels *labels, Otlp__Attribute *const *attributes, size_t n)
 {
     if (n > (size_t)(SAMPLE_LABELS_MAX - labels->n))
@@ -91,7 +92,7 @@ static bool labels_add(struct labels *labels, Otlp__Attribute *const *attributes
     return true;
 }
 
-/* False: the value is too long. */
+/* Appends a label with its value as text. Returns false if the value is too long. */
 static bool label_write(struct bytes *to, const struct label *label)
 {
     const Otlp__Value *v = label->value;
@@ -115,6 +116,7 @@ static bool label_write(struct bytes *to, const struct label *label)
 
 /* ---- samples ---- */
 
+/* Appends the metric's name for Prometheus. A suffix makes sure that just the counters end with _total. */
 static void name_write(struct bytes *to, struct slice name, bool is_counter)
 {
     const struct slice standard = SLICE("org.apache.kafka."), total = SLICE("_total");
@@ -135,7 +137,7 @@ static bool is_requested(const struct prefixes *requested, struct slice name)
     return false;
 }
 
-/* False: the point is dropped. */
+/* Adds a sample for one data point. Returns false if the point has to be dropped. */
 static bool point_add(struct decoder *d, const Otlp__Resource *resource, const Otlp__Metric *metric,
                       const Otlp__Point *point)
 {
@@ -147,8 +149,11 @@ static bool point_add(struct decoder *d, const Otlp__Resource *resource, const O
 
     if (!isfinite(s.value)) /* Java's average of no measurements: there is nothing to show */
         return true;
-    if (++d->points > POINTS_MAX || d->bytes > SAMPLES_BYTES_MAX || name.len == 0 ||
-        name.len > SAMPLE_TEXT_MAX || (s.is_counter && s.value < 0) || !is_requested(d->requested, name))
+    if (++d->points > POINTS_MAX || d->bytes > SAMPLES_BYTES_MAX)
+        return false;
+    if (name.len == 0 || name.len > SAMPLE_TEXT_MAX || !is_requested(d->requested, name))
+        return false;
+    if (s.is_counter && s.value < 0)
         return false;
 
     struct labels labels = {0};
@@ -162,7 +167,7 @@ static bool point_add(struct decoder *d, const Otlp__Resource *resource, const O
     bool fits = true;
     for (int i = 0; i < labels.n && fits; i++)
         fits = label_write(&d->text, &labels.v[i]);
-    d->bytes += d->text.len; /* also if it is dropped, so that the limit bounds the work */
+    d->bytes += d->text.len; /* even for a point that is dropped, so that the limit bounds the work */
     if (!fits)
         return false;
     s.name.p = arena_copy(d->arena, bytes_slice(&d->text)).p;
@@ -206,7 +211,9 @@ static enum err decompress(const struct payload *p, struct codec_cache *codecs, 
     while (!(err = codec_next(stream, &piece)) && piece.len > 0 && piece.len <= p->bytes_max - to->len)
         bytes_add(to, piece.p, piece.len);
     codec_close(stream);
-    return err ? E_INVALID_RECORD : piece.len > 0 ? E_TELEMETRY_TOO_LARGE : E_OK;
+    if (err)
+        return E_INVALID_RECORD;
+    return piece.len > 0 ? E_TELEMETRY_TOO_LARGE : E_OK;
 }
 
 enum err payload_decode(const struct payload *p, struct codec_cache *codecs, struct arena *a,

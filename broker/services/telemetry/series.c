@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/text/prometheus.h"
 
-enum { ENTRY_OVERHEAD = 80 }; /* of a map's row and of the allocator */
+enum { ENTRY_OVERHEAD = 80 }; /* the bytes that a map's row and the allocator add to each entry */
 
 struct family {
     struct list series; /* the oldest first; never empty */
@@ -51,7 +51,7 @@ static struct series *next_in_family(const struct series *s)
                : container_of(s->in_family.next, struct series, in_family);
 }
 
-/* Leaves the series' text in t->key. */
+/* Returns the series of this client's sample, or NULL. Either way, the series' text is left in t->key. */
 static struct series *series_find(struct series_table *t, const struct series_set *set,
                                   const struct sample *sample)
 {
@@ -90,6 +90,7 @@ static void series_remove(struct series_table *t, struct series_set *set, struct
 {
     struct family *f = s->family;
 
+    /* A running scrape may be about to write this series. */
     list_each (it, &t->scrapes) {
         struct scrape *scrape = container_of(it, struct scrape, link);
 
@@ -153,6 +154,8 @@ void scrape_begin(struct scrape *s, struct series_table *t)
 bool scrape_write_next(struct scrape *s, struct bytes *to, size_t len)
 {
     for (const size_t end = to->len + len; to->len < end;) {
+        /* A series or family that is newer than the scrape is left out, because the scrape may have written
+         * an earlier one with the same text. */
         if (s->next && s->next->serial <= s->serial) {
             bytes_add(to, s->next->text, s->next->len);
             prometheus_write_value(to, s->next->value);

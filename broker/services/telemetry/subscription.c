@@ -5,9 +5,9 @@
 #include "config/settings.h"
 #include <stdio.h>
 
-enum { INTERVAL_MS_MAX = 300000 }; /* as in Kafka, a subscription can only shorten it */
+enum { INTERVAL_MS_MAX = 300000 }; /* As in Kafka, a subscription can only shorten this push interval. */
 
-/* Returns the name of the subscription after `previous`. Null: there is none. */
+/* Returns the name of the subscription after `previous`, or a null slice if there is none. */
 static struct slice next_name(struct image_configs *walk, struct slice previous)
 {
     const struct image_config *c;
@@ -25,7 +25,8 @@ bool subscriptions_exist(const struct image *image)
     return next_name(&walk, SLICE_NULL).p != NULL;
 }
 
-/* Kafka's formula: the checksum of "[a, b]60000", XOR Java's hash code of the instance id. */
+/* Computes the subscription's id by Kafka's formula: the checksum of a text such as "[a, b]60000", XOR Java's
+ * hash code of the instance id. */
 static int32_t compute_id(const struct subscription *s, struct uuid instance)
 {
     uint32_t id = crc32c(0, "[", 1);
@@ -47,8 +48,8 @@ struct subscription subscription_none(struct uuid instance)
     return s;
 }
 
-/* True if `rules` has no pattern for `name`, or if `value` matches it. As in Kafka, the last pattern of a
- * name counts. */
+/* Returns true if `rules` has no pattern for `name`, or if `value` matches that pattern. As in Kafka, the
+ * last pattern for a name counts. */
 static bool rule_matches(struct config_list rules, const char *name, struct slice value, struct heap *heap)
 {
     for (int i = rules.n - 1; i >= 0; i--) {
@@ -83,6 +84,8 @@ static bool client_matches(struct config_list rules, const struct client_identit
            rule_matches(rules, "client_id", c->client_id, heap);
 }
 
+/* Adds a prefix of metrics' names to a sorted set. "*" stands for all metrics, and replaces the other
+ * prefixes. */
 static void prefix_add(struct prefixes *to, struct slice prefix, struct arena *a)
 {
     int at = 0;

@@ -17,15 +17,16 @@ struct user {
     struct share {
         struct user *user;
         size_t used;
-        struct deadline rank; /* at -used, so the queue's first one is the largest */
+        struct deadline rank; /* The queue is sorted by -used, so its first share is the largest. */
     } shares[RESOURCES];
 };
 
-/* What Kafka's rules need. It begins anew when the subscription changes. */
+/* The state for Kafka's rules on how often a client may send requests. It begins anew when the subscription
+ * changes. */
 struct pacing {
     int32_t subscription_id;
-    int64_t due_at; /* an interval after the last request that was in time */
-    bool may_push;  /* before then: the first push comes at a random time */
+    int64_t due_at; /* one interval after the last request that was accepted */
+    bool may_push;  /* The client may push before due_at, because its first push comes at a random time. */
     /* The client may subscribe early, because its last push had an outdated subscription. */
     bool may_subscribe;
     bool terminated;
@@ -82,7 +83,7 @@ static void count_use(struct telemetry *t, struct user *u, enum resource r, int6
     deadline_set(&t->limits[r].ranks, &s->rank, s->used > 0 ? -(int64_t)s->used : INT64_MAX);
 }
 
-/* Some of the resource must be in use. */
+/* Returns the share of the user who has most of the resource. Some of the resource must be in use. */
 static struct share *largest_share(const struct telemetry *t, enum resource r)
 {
     return container_of(deadlines_first(&t->limits[r].ranks), struct share, rank);
@@ -114,6 +115,7 @@ static void remove_client(struct telemetry *t, struct client_instance *c)
     heap_free(t->heap, c);
 }
 
+/* Makes room by removing the longest-silent client of the user who has most of the resource. */
 static void evict_client(struct telemetry *t, enum resource r)
 {
     remove_client(t, list_first(&largest_share(t, r)->user->clients, struct client_instance, link));
@@ -126,6 +128,7 @@ static void expire_clients(struct telemetry *t, int64_t now)
         remove_client(t, container_of(deadlines_first(&t->expiries), struct client_instance, expiry));
 }
 
+/* Writes the labels that identify a client, its user and instance id, into t->text. */
 static void write_key(struct telemetry *t, const struct client_identity *id)
 {
     char instance[UUID_TEXT_LEN + 1];
@@ -171,6 +174,7 @@ static struct client_instance *find_or_add_client(struct telemetry *t, const str
 
 /* ---- requests ---- */
 
+/* Returns the client, and notes that it was just seen. */
 static struct client_instance *begin_request(struct telemetry *t, const struct client_identity *id,
                                              const struct subscription *s, int64_t now)
 {
@@ -215,8 +219,8 @@ static enum err pace_push(struct pacing *p, const struct push *push, int32_t int
     return push->err;
 }
 
-/* A user takes memory only from users who have more. Its own clients keep theirs, or their counters would
- * begin anew all the time. */
+/* Replaces the client's series. If memory is short, clients of users who have more are evicted. The user's
+ * own clients are never evicted for this, or their counters would begin anew all the time. */
 static void store_samples(struct telemetry *t, struct client_instance *c, const struct samples *samples)
 {
     const struct limit *limit = &t->limits[BYTES];
@@ -275,8 +279,11 @@ static int compare_summaries(const void *a, const void *b)
     const struct client_summary *x = a, *y = b;
     int order = slice_cmp(x->client_id, y->client_id);
 
-    order = order ? order : slice_cmp(x->software_name, y->software_name);
-    return order ? order : slice_cmp(x->software_version, y->software_version);
+    if (order == 0)
+        order = slice_cmp(x->software_name, y->software_name);
+    if (order == 0)
+        order = slice_cmp(x->software_version, y->software_version);
+    return order;
 }
 
 struct client_summaries telemetry_summarize(const struct telemetry *t, struct arena *a)
@@ -314,7 +321,7 @@ struct client_summaries telemetry_summarize(const struct telemetry *t, struct ar
 
 size_t telemetry_bytes_max(uint64_t node_memory)
 {
-    return node_memory / MEMORY_DIVISOR < BYTES_MAX ? (size_t)(node_memory / MEMORY_DIVISOR) : BYTES_MAX;
+    return (size_t)min(node_memory / MEMORY_DIVISOR, BYTES_MAX);
 }
 
 struct telemetry *telemetry_new(struct heap *heap, uint64_t seed, size_t clients_max, size_t bytes_max)

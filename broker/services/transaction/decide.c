@@ -9,11 +9,10 @@
 /* Decides the next state of a transaction: after a request, after a timeout, and when its markers are
  * written. The transaction in memory doesn't change here: the new state is a record.
  *
- * Version 1 (EndTxn up to 4): a producer keeps its epoch when its transaction ends. InitProducerId and a
- * timeout
- *                             raise the epoch.
- * Version 2 (EndTxn from 5, KIP-890): the epoch also rises at the end of each transaction. So a late request
- *                             is recognised by its old epoch. */
+ * - Version 1 (EndTxn up to 4): a producer keeps its epoch when its transaction ends. InitProducerId and a
+ *   timeout raise the epoch.
+ * - Version 2 (EndTxn from 5, KIP-890): the epoch also rises at the end of each transaction. So a late
+ *   request is recognised by its old epoch. */
 
 static const int64_t NO_ID = -1;
 
@@ -143,7 +142,7 @@ void transaction_time_out(struct step *s, struct transaction *t)
 
 /* ---- EndTxn ---- */
 
-/* True if the producer still uses its old id because the response with the new one was lost. */
+/* Returns true if the producer still uses its old id, because the response with its new id was lost. */
 static bool missed_new_producer_id(const struct TransactionLogValue *v, int64_t producer_id, int16_t epoch)
 {
     return producer_id != v->producer_id && producer_id == v->previous_producer_id && epoch == EPOCH_MAX &&
@@ -188,26 +187,35 @@ static void end_transaction_v2(struct step *s, struct step_request *r, struct tr
 {
     const struct EndTxnRequest *in = r->in;
     const struct TransactionLogValue *state = &t->state;
-    bool is_new = missed_new_producer_id(state, in->producer_id, in->producer_epoch);
-    bool again = is_new || in->producer_epoch + 1 == state->producer_epoch;
-    struct TransactionLogValue v = draft_next_record(s, t);
-    int64_t id = NO_ID;
+    const bool has_old_id = missed_new_producer_id(state, in->producer_id, in->producer_epoch);
+    const bool is_retry = has_old_id || in->producer_epoch + 1 == state->producer_epoch;
+    const int8_t status = state->transaction_status;
+    const bool is_fenced = is_retry ? !is_complete(status) : in->producer_epoch != state->producer_epoch;
+    /* A retry must ask for the outcome that the transaction had. Only an open transaction can commit. */
+    const bool contradicts_state = is_retry ? in->committed != (status == TRANSACTION_COMPLETE_COMMIT)
+                                            : in->committed && status != TRANSACTION_ONGOING;
 
-    if (is_ending(state->transaction_status)) {
+    if (is_ending(status)) {
         wait_for_end(s, t, r);
-    } else if (state->producer_id != in->producer_id && !is_new) {
+    } else if (state->producer_id != in->producer_id && !has_old_id) {
         transaction_respond(s, r, E_INVALID_PRODUCER_ID_MAPPING);
-    } else if (again ? !is_complete(state->transaction_status)
-                     : in->producer_epoch != state->producer_epoch) {
+    } else if (is_fenced) {
         transaction_respond(s, r, E_PRODUCER_FENCED);
-    } else if (again ? in->committed != (state->transaction_status == TRANSACTION_COMPLETE_COMMIT)
-                     : in->committed && state->transaction_status != TRANSACTION_ONGOING) {
+    } else if (contradicts_state) {
         transaction_respond(s, r, E_INVALID_TXN_STATE);
-    } else if (again && state->producer_epoch <= EPOCH_MAX) {
+    } else if (is_retry && state->producer_epoch <= EPOCH_MAX) {
         respond_ended(s, r, *state);
-    } else if (!epochs_exhausted(state) || (id = take_producer_id(s, r)) != NO_ID) {
-        if (again)
-            replace_producer_id(&v, id); /* it timed out with its last epoch */
+    } else {
+        struct TransactionLogValue v = draft_next_record(s, t);
+        int64_t id = NO_ID;
+
+        if (epochs_exhausted(state)) {
+            id = take_producer_id(s, r);
+            if (id == NO_ID)
+                return;
+        }
+        if (is_retry)
+            replace_producer_id(&v, id); /* the transaction has timed out with the producer's last epoch */
         else
             v = build_end_record(s, t, in->committed, 2, false, id);
         transaction_add_record(s, t->id, &v);
@@ -232,7 +240,8 @@ void transaction_end(struct step *s, struct step_request *r)
 
 /* ---- AddPartitionsToTxn ---- */
 
-/* Before a broker appends a producer's batch, it asks whether the partition belongs to the transaction. */
+/* Answers a broker that asks, before it appends a producer's batch, whether the partitions belong to the
+ * transaction. */
 static void verify_partitions(struct step *s, struct step_request *r, const struct transaction *t)
 {
     const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in = r->in;
@@ -267,8 +276,9 @@ static void add_partitions(struct step *s, struct step_request *r, const struct 
     transaction_respond(s, r, E_OK);
 }
 
-/* Waits only if the transaction began to end recently. A broker sends the requests of all its producers over
- * one connection, and responses keep their order, so a long wait would block the other producers. */
+/* Lets the request wait for the transaction's end, but only if the transaction began to end recently. A
+ * broker sends the requests of all its producers over one connection, and responses keep their order, so a
+ * long wait would block the other producers. */
 static void wait_briefly(struct step *s, struct transaction *t, struct step_request *r)
 {
     if (s->now.wall_ms - t->state.transaction_last_update_timestamp_ms < s->ts->config.wait_ms)
@@ -339,17 +349,17 @@ static void issue_next_epoch(struct step *s, struct step_request *r, const struc
     const struct InitProducerIdRequest *in = r->in;
     struct TransactionLogValue v = draft_next_record(s, t);
     bool resumes = in->producer_id != NO_ID;
-    bool present = in->producer_id == v.producer_id && in->producer_epoch == v.producer_epoch;
-    bool again = in->producer_epoch == v.last_producer_epoch &&
-                 (in->producer_id == v.producer_id ||
-                  missed_new_producer_id(&t->state, in->producer_id, in->producer_epoch));
+    bool has_current_epoch = in->producer_id == v.producer_id && in->producer_epoch == v.producer_epoch;
+    bool is_retry = in->producer_epoch == v.last_producer_epoch &&
+                    (in->producer_id == v.producer_id ||
+                     missed_new_producer_id(&t->state, in->producer_id, in->producer_epoch));
     int64_t id;
 
-    if (resumes && !present && !again) {
+    if (resumes && !has_current_epoch && !is_retry) {
         transaction_respond(s, r, E_PRODUCER_FENCED);
         return;
     }
-    if (again && v.producer_epoch <= EPOCH_MAX) {
+    if (is_retry && v.producer_epoch <= EPOCH_MAX) {
         v.previous_producer_id = t->state.previous_producer_id; /* the producer may retry again */
     } else if (epochs_exhausted(&v)) {
         id = take_producer_id(s, r);
@@ -363,7 +373,8 @@ static void issue_next_epoch(struct step *s, struct step_request *r, const struc
     respond_init(s, r, v);
 }
 
-/* A new producer uses the transactional id. The open transaction of the previous one is aborted first. */
+/* Handles InitProducerId while a transaction is open. That transaction is aborted, and the request is decided
+ * again afterwards. */
 static void fence_old_producer(struct step *s, struct step_request *r, struct transaction *t)
 {
     const struct InitProducerIdRequest *in = r->in;

@@ -35,6 +35,8 @@ const struct ListTransactionsRequest *transactions_list_prepare(const struct Lis
                                                                 struct arena *a)
 {
     struct ListTransactionsRequest *to = arena_alloc(a, sizeof(*to));
+    /* Every coordinator gets this request. So the filters are prepared once: the states without duplicates,
+     * and the producer ids sorted. */
     uint32_t seen = 0;
 
     *to = *in;
@@ -178,7 +180,8 @@ static void refuse_describe(struct step_request *r, int16_t code)
     }
 }
 
-/* Old clients don't know PRODUCER_FENCED. */
+/* Returns INVALID_PRODUCER_EPOCH in place of PRODUCER_FENCED for request versions that don't know that
+ * error. */
 static enum err error_for_client_version(const struct step_request *r, enum err err)
 {
     int16_t since = r->api == API_InitProducerId ? 4 : 2;

@@ -5,11 +5,11 @@
 #include "proto/schema/WriteTxnMarkers.h"
 
 enum {
-    REQUESTS_MAX = 4,  /* in flight to one leader, on one channel */
-    MARKERS_MAX = 500, /* of one request; another user's marker may wait behind all that are in flight */
+    REQUESTS_MAX = 4,  /* the most requests in flight to one leader, on one channel */
+    MARKERS_MAX = 500, /* in one request; another user's marker may wait behind all that are in flight */
     RETRY_MAX_MS = 512,
     MIN_ISR_RETRY_MAX_MS = 4096, /* long, because a change of the ISR ends the back-off */
-    PARTITION_GONE = -2          /* in place of a leader */
+    PARTITION_GONE = -2          /* marker_queue.leader of a partition that was deleted */
 };
 
 /* One partition of a transaction. */
@@ -18,14 +18,14 @@ struct ending_partition {
     struct ending *ending;
     struct slice topic;
     int32_t partition;
-    struct marker_queue *queue;     /* NULL: it is written, or its ending has not begun */
-    struct ending_partition **slot; /* its slot in a request that is in flight */
+    struct marker_queue *queue;     /* NULL before ending_begin(), and once the marker is written */
+    struct ending_partition **slot; /* the marker's place in a request that is in flight, or NULL */
 };
 
 _Static_assert(sizeof(struct ending_partition) <= TRANSACTION_MARKER_BYTES,
                "a transaction reserves this memory");
 
-/* The markers of one user for one partition. It exists while there are any. */
+/* The unwritten markers of one user for one partition. A queue exists only while it has markers. */
 struct marker_queue {
     struct send_item item;
     struct marker_sender *all;
@@ -51,12 +51,14 @@ struct marker_sender {
 
 /* ---- queues ---- */
 
+/* After a failure, only one marker of the queue may be in flight (rule 2 of marker_sender.h). */
 static bool may_send(const struct marker_queue *q)
 {
     return !list_empty(&q->unsent) && q->leader != -1 && (q->item.failures == 0 || list_empty(&q->sent));
 }
 
-/* Follows each change of a queue: lets it wait for a turn if it may send, and frees it if it is empty. */
+/* Runs after each change of a queue. Lets the queue wait for its turn if it may send, and frees the queue if
+ * it is empty. */
 static void queue_advance(struct marker_queue *q)
 {
     struct marker_sender *s = q->all;
@@ -93,6 +95,8 @@ static void marker_resend(struct ending_partition *m)
     list_add(&m->queue->unsent, &m->link);
 }
 
+/* Takes over the partition's state from the newest image. Any change ends the back-off, and a new leader gets
+ * the markers in flight again. */
 static void queue_follow_image(struct marker_queue *q)
 {
     const struct image_topic *topic = image_topic_by_name(q->all->owner->image, q->topic);
@@ -149,7 +153,7 @@ static void finish_marker(struct ending_partition *m)
     forget_failures(m->queue);
     leave_queue(m);
     if (--m->ending->left == 0)
-        s->written(m->ending); /* may drop it */
+        s->written(m->ending); /* may free the ending */
 }
 
 static void retry_marker_later(struct ending_partition *m, enum err err)
@@ -241,7 +245,8 @@ static void send_markers(struct send_queue *from)
     sender_send(request);
 }
 
-/* A queue whose partition only lacks a leader waits for the next image. */
+/* The marker of a deleted partition counts as written. A partition that only lacks a leader waits for the
+ * next image. */
 static void on_no_leader(struct send_item *item, enum err why)
 {
     struct marker_queue *q = container_of(item, struct marker_queue, item);
@@ -252,8 +257,8 @@ static void on_no_leader(struct send_item *item, enum err why)
 
 /* ---- responses ---- */
 
-/* Returns the error for one marker. A transaction's markers follow each other, so the search resumes at
- * *at. */
+/* Returns the response's error for one marker. The markers of a transaction follow each other, so the search
+ * begins at *at, where the previous marker was found. */
 static enum err marker_error(const struct WriteTxnMarkersResponse *out, const struct ending_partition *m,
                              int32_t *at)
 {
@@ -281,12 +286,13 @@ static void on_markers_response(struct send_request *request)
 
     for (int32_t i = 0; i < r->n; i++) {
         struct ending_partition *m = r->markers[i];
-        enum err err;
 
         if (!m)
             continue;
-        err = request->call.err ? request->call.err : marker_error(request->call.out, m, &at);
-        /* The partition knows a later epoch of this producer, so this transaction has already ended there. */
+        const enum err err = request->call.err ? request->call.err : marker_error(request->call.out, m, &at);
+
+        /* INVALID_PRODUCER_EPOCH means that the partition knows a later epoch of this producer, so this
+         * transaction has already ended there. */
         if (!err || err == E_INVALID_PRODUCER_EPOCH)
             finish_marker(m);
         else
@@ -326,7 +332,9 @@ void ending_init(struct ending *e, struct heap *heap, const struct transaction_e
     e->transactional_id = arena_copy(&e->arena, end->transactional_id);
     for (int32_t i = 0; i < end->topics_n; i++)
         e->n += end->topics[i].n;
-    e->left = e->n = e->n > 0 ? e->n : 1; /* without partitions: a dummy, which counts as written */
+    /* A transaction without partitions gets a dummy, whose topic doesn't exist, and so counts as written. */
+    e->n = max(e->n, 1);
+    e->left = e->n;
     e->partitions = m = arena_array(&e->arena, *e->partitions, e->n);
     m->ending = e;
     m->topic = SLICE("");

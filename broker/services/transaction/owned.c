@@ -32,8 +32,8 @@ void transactions_list_owned(struct step *s, struct step_request *r)
     transaction_respond_now(s, r, E_OK);
 }
 
-/* An early expiry. An idle id owes no markers, so nothing is left hanging. Its producer can begin no further
- * transaction, because the coordinator doesn't know its producer id any more. */
+/* Removing an id is an early expiry. An idle id owes no markers, so no transaction is left hanging. The id's
+ * producer can begin no further transaction, because the coordinator no longer knows its producer id. */
 void transactions_remove_owned(struct step *s, struct step_request *r)
 {
     const struct owned_removal *in = r->in;

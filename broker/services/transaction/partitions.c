@@ -49,11 +49,12 @@ static topic_partitions merge_topic_entries(struct arena *a, const topic_partiti
 {
     topic_partitions to = {.topic = same[0].topic};
     size_t count = 0;
-    int32_t *ids;
 
     for (int32_t i = 0; i < n; i++)
         count += (size_t)same[i].partition_ids.n;
-    to.partition_ids.v = ids = arena_array(a, ids[0], count);
+    int32_t *ids = arena_array(a, int32_t, count);
+
+    to.partition_ids.v = ids;
     count = 0;
     for (int32_t i = 0; i < n; i++)
         each_value (partition_id, same[i].partition_ids)
@@ -69,12 +70,12 @@ static topic_partitions merge_topic_entries(struct arena *a, const topic_partiti
 bool transaction_add(struct arena *a, struct TransactionLogValue *v, const added_topic *topics, int32_t n)
 {
     int32_t count = max(v->transaction_partitions.n, 0);
-    topic_partitions *all;
 
     v->transaction_partitions.n = count;
     if (has_all_partitions(v, topics, n))
         return false;
-    all = arena_array(a, all[0], count + n);
+    topic_partitions *all = arena_array(a, topic_partitions, count + n);
+
     if (count > 0)
         memcpy(all, v->transaction_partitions.v, (size_t)count * sizeof(all[0]));
     for (int32_t i = 0; i < n; i++)
@@ -106,16 +107,15 @@ void *transaction_copy_partitions(struct heap *heap, struct TransactionLogValue 
 {
     const topic_partitions *from = v->transaction_partitions.v;
     int32_t n = v->transaction_partitions.n;
-    topic_partitions *to;
-    int32_t *ids;
-    uint8_t *text;
 
     if (n <= 0) {
         v->transaction_partitions.v = NULL;
         return NULL;
     }
-    to = heap_alloc(heap, transaction_partitions_size(v));
-    ids = (int32_t *)(to + n);
+    /* One allocation has the topics' entries, then all partition numbers, and then the topics' names. */
+    topic_partitions *to = heap_alloc(heap, transaction_partitions_size(v));
+    int32_t *ids = (int32_t *)(to + n);
+
     v->transaction_partitions.v = to;
     for (int32_t i = 0; i < n; i++) {
         int32_t count = from[i].partition_ids.n;
@@ -127,7 +127,8 @@ void *transaction_copy_partitions(struct heap *heap, struct TransactionLogValue 
         qsort(ids, (size_t)count, sizeof(ids[0]), compare_int32s); /* Kafka doesn't sort them */
         ids += count;
     }
-    text = (uint8_t *)ids;
+    uint8_t *text = (uint8_t *)ids;
+
     for (int32_t i = 0; i < n; i++) {
         to[i].topic = slice_of(memcpy(text, from[i].topic.p, from[i].topic.len), from[i].topic.len);
         text += from[i].topic.len;

@@ -16,7 +16,7 @@ enum {
     PARTITIONS_MAX = 5000, /* a request takes no more checks once it has this many */
 };
 
-/* For the sender, the first check of a chain stands for all. */
+/* Returns the first check of the chain for which the sender's item stands, or NULL. */
 static struct transaction_check *check_of(struct send_item *item)
 {
     return item ? container_of(item, struct transaction_check, item) : NULL;
@@ -89,21 +89,18 @@ static int result_order(const void *left, const void *right)
     return slice_cmp(a->topic, b->topic);
 }
 
-/* Kafka responds in any order. */
+/* Gives each partition of the chain its error from the response. Kafka lists the partitions in any order, so
+ * the results are sorted first. */
 static void read_partition_results(struct transaction_check *first,
                                    const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result,
                                    struct arena *a)
 {
     VECTOR(struct partition_result) all = {0};
 
-    each (topic_result, result->topic_results) {
-        const struct AddPartitionsToTxnResponse_AddPartitionsToTxnTopicResult *t = topic_result;
-
-        for (int32_t j = 0; j < t->results_by_partition.n; j++)
+    each (topic, result->topic_results)
+        each (p, topic->results_by_partition)
             *vector_add(a, &all) =
-                (struct partition_result){t->name, t->results_by_partition.v[j].partition_index,
-                                          t->results_by_partition.v[j].partition_error_code};
-    }
+                (struct partition_result){topic->name, p->partition_index, p->partition_error_code};
     if (all.n == 0)
         return;
     qsort(all.v, (size_t)all.n, sizeof(all.v[0]), result_order);
@@ -126,16 +123,19 @@ void transaction_check_read(struct transaction_check *first, const struct AddPar
         return;
     }
     set_all_errors(first, out->error_code ? err_of_wire(out->error_code) : E_UNKNOWN_SERVER_ERROR);
-    for (int32_t i = 0; i < out->results_by_transaction.n; i++)
-        if (slice_eq(out->results_by_transaction.v[i].transactional_id, first->transactional_id))
-            read_partition_results(first, &out->results_by_transaction.v[i], a);
+    each (result, out->results_by_transaction)
+        if (slice_eq(result->transactional_id, first->transactional_id))
+            read_partition_results(first, result, a);
 }
 
-/* True if Kafka has refused the check only because the producer's previous transaction is still ending. */
+/* Returns true if Kafka has refused the check only because the producer's previous transaction is still
+ * ending, and there is time for another attempt. */
 static bool should_retry(const struct transaction_check *c, int32_t broker)
 {
-    return c->add && c->partitions_n > 0 && c->partitions[0].err == E_CONCURRENT_TRANSACTIONS &&
-           loop_now(c->owner->loop) < c->retry_until_ns &&
+    const bool is_still_ending =
+        c->add && c->partitions_n > 0 && c->partitions[0].err == E_CONCURRENT_TRANSACTIONS;
+
+    return is_still_ending && loop_now(c->owner->loop) < c->retry_until_ns &&
            program_of_node(c->owner->image, broker) == PROGRAM_KAFKA;
 }
 
@@ -150,7 +150,8 @@ static void take_response(struct transaction_check *c, struct send_request *r)
         return_checks(c);
 }
 
-/* If the coordinator can't be reached, the checks that wait for it fail too. */
+/* Ends the request's checks. If the coordinator can't be reached, the checks that are still queued for it
+ * fail too. */
 static void on_coordinator_response(struct send_request *r)
 {
     for (struct send_item *item; r->call.err && (item = sender_take(r->queue));)
@@ -183,7 +184,7 @@ static int32_t topics_add(struct arena *a, struct AddPartitionsToTxnRequest_AddP
     return n;
 }
 
-/* Returns the number of partitions. */
+/* Fills in the request's entry for one chain of checks. Returns the number of partitions. */
 static int32_t fill_transaction(struct arena *a,
                                 struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *t,
                                 const struct transaction_check *first)
@@ -211,7 +212,8 @@ static bool has_transactional_id(const struct list *checks, struct slice id)
     return false;
 }
 
-/* A request may name a transactional id only once. */
+/* Sends the queued checks in one request. A request may name a transactional id only once, so further checks
+ * for the same id go back into the queue. */
 static void send_checks(struct send_queue *q)
 {
     VECTOR(struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction) transactions = {0};
@@ -261,7 +263,8 @@ static const struct sender_kind TRANSACTION_CHECKS = {.purpose = "transactions",
                                                       .responded = on_coordinator_response,
                                                       .failed = fail_check};
 
-/* It leaves at once if it can. In a shared request it would wait for the slowest check. */
+/* Sends the check at once if the queue has room, without waiting for the end of the loop's turn. In a shared
+ * request, the check would have to wait for the slowest of the others. */
 static void send_check(struct msg *msg)
 {
     struct transaction_check *c = container_of(msg, struct transaction_check, msg);
@@ -275,8 +278,8 @@ static void send_check(struct msg *msg)
     sender_flush(sender);
 }
 
-/* Each check of the chain is a call that returns to its own serving loop. The first one takes all of them to
- * its loop. */
+/* Each check of the chain is a call that returns to its own serving loop. The first check's loop sends the
+ * request for all of them. */
 void transaction_check_start(struct transaction_check *first)
 {
     ASSERT(first);

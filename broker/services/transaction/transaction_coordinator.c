@@ -22,7 +22,7 @@ struct transaction_shared {
  * committed. */
 struct prepared {
     struct list link;
-    struct coordinator *coordinator; /* NULL: this broker doesn't coordinate it any more */
+    struct coordinator *coordinator; /* NULL once this broker no longer coordinates the transaction */
     struct coordinator_wait wait;
     bool waits;
     int64_t began_ns;
@@ -31,6 +31,8 @@ struct prepared {
 
 /* ---- prepared transactions ---- */
 
+/* Frees the prepared transaction. While it waits for its record's commit, on_prepare_committed() frees it
+ * later. */
 static void prepared_drop(struct prepared *p)
 {
     struct heap *heap = p->ending.arena.heap;
@@ -61,7 +63,8 @@ static void on_prepare_committed(struct coordinator_wait *w, enum err err)
     p->waits = false;
     if (!p->coordinator) {
         prepared_drop(p);
-    } else if (err == E_COORDINATOR_NOT_AVAILABLE) { /* it may still commit */
+    } else if (err ==
+               E_COORDINATOR_NOT_AVAILABLE) { /* the wait has timed out, but the record may still commit */
         p->waits = true;
         coordinator_wait(p->coordinator, &p->wait);
     } else if (!err) {
@@ -71,6 +74,8 @@ static void on_prepare_committed(struct coordinator_wait *w, enum err err)
     }
 }
 
+/* The core has appended a PrepareCommit or PrepareAbort record. The markers follow when that record has
+ * committed. */
 static void start_ending(struct coordinator *c, const void *task)
 {
     struct transaction_shared *shared = c->shared;
@@ -100,6 +105,7 @@ static void cancel_endings(struct coordinator *c)
 
 /* ---- commit_hold.h ---- */
 
+/* Returns true if the call is a commit that must wait, because the backup is choosing a restore point. */
 static bool defer_commit(struct coordinator *c, struct coordinator_call *call)
 {
     struct transaction_shared *shared = c->shared;

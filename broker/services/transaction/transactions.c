@@ -31,9 +31,10 @@ static bool is_fatal_to_producer(enum err err)
     return err == E_PRODUCER_FENCED || err == E_INVALID_TXN_STATE || err == E_INVALID_PRODUCER_ID_MAPPING;
 }
 
-/* A coordinator may have been replaced without knowing it, and its successor may have given the producer a
- * new epoch. So a fatal error waits for a record that only the true coordinator can commit: the deletion of
- * the empty transactional id, which no producer can have. */
+/* Responds once all records so far have committed. A coordinator may have been replaced without knowing it,
+ * and its successor may have given the producer a new epoch. So an error that is fatal to the producer also
+ * waits for a record that only the true coordinator can commit: the deletion of the empty transactional id,
+ * which no producer can have. */
 void transaction_respond(struct step *s, struct step_request *r, enum err err)
 {
     if (is_fatal_to_producer(err) && !r->commits_alone)
@@ -59,11 +60,13 @@ void transaction_add_record(struct step *s, struct slice id, const struct Transa
     step_name_owner(s->fx, owner_name(owner_after_write(t ? t->owner : NULL, s->user)));
 }
 
+/* Asks the runtime to write the transaction's markers. The task gets copies, because the state may change
+ * first. */
 static void add_marker_task(struct step_effects *fx, const struct transaction *t)
 {
     struct TransactionLogValue state = t->state;
     int32_t n = state.transaction_partitions.n;
-    struct transaction_topic *topics = arena_array(&fx->arena, topics[0], n);
+    struct transaction_topic *topics = arena_array(&fx->arena, struct transaction_topic, n);
     struct transaction_end *end = arena_alloc(&fx->arena, sizeof(*end));
 
     for (int32_t i = 0; i < n; i++) {
@@ -114,7 +117,7 @@ size_t transaction_size(const struct transaction *t)
     return sizeof(*t) + 2 * sizeof(struct map_row) + t->id.len + transaction_partitions_size(&t->state);
 }
 
-/* sign -1: takes the charge back. */
+/* Charges the id's memory to its owner if `sign` is 1, and takes the charge back if `sign` is -1. */
 static void charge_owner(const struct transaction *t, int sign)
 {
     account_charge(t->owner, ACCOUNT_TRANSACTIONS, sign * (int64_t)transaction_size(t));
@@ -161,30 +164,34 @@ void transactions_close(void *core, enum err err, struct step_effects *fx)
 
 /* ---- Time ---- */
 
-/* Sets the deadline of a transactional id. A step whose append failed is repeated at retry_ms. */
+/* Returns when the next step for this transactional id is due: the timeout of an open transaction, the expiry
+ * of an idle id, or, while the transaction ends, its completion or the timeout of a waiting request. Only
+ * that last timeout may lie before `retry_ms`. */
+static int64_t next_deadline_ms(const struct transactions *ts, const struct transaction *t,
+                                struct step_time now, int64_t retry_ms)
+{
+    const struct TransactionLogValue *state = &t->state;
+    const bool is_open = state->transaction_status == TRANSACTION_ONGOING;
+
+    if (is_ending(state->transaction_status)) {
+        const struct step_request *first = list_first(&t->waiting, struct step_request, link);
+        const int64_t completion_ms = t->marked ? retry_ms : NEVER;
+
+        return first ? min(first->deadline_ms, completion_ms) : completion_ms;
+    }
+    if (is_open && state->transaction_timeout_ms == NO_TIMEOUT)
+        return NEVER;
+    const int64_t wall_ms = is_open ? state->transaction_start_timestamp_ms + state->transaction_timeout_ms
+                                    : state->transaction_last_update_timestamp_ms + ts->config.expiration_ms;
+
+    return max(now.ms + wall_ms - now.wall_ms, retry_ms);
+}
+
+/* Sets the deadline of a transactional id. A step whose append has failed is repeated at `retry_ms`. */
 static void schedule_deadline(struct transactions *ts, struct transaction *t, struct step_time now,
                               int64_t retry_ms)
 {
-    const struct TransactionLogValue *state = &t->state;
-    const struct step_request *first = list_first(&t->waiting, struct step_request, link);
-    int64_t due, wall;
-
-    if (is_ending(state->transaction_status)) {
-        due = t->marked ? retry_ms : NEVER;
-        if (first && first->deadline_ms < due)
-            due = first->deadline_ms;
-    } else if (state->transaction_status == TRANSACTION_ONGOING &&
-               state->transaction_timeout_ms == NO_TIMEOUT) {
-        due = NEVER;
-    } else {
-        wall = state->transaction_status == TRANSACTION_ONGOING
-                   ? state->transaction_start_timestamp_ms + state->transaction_timeout_ms
-                   : state->transaction_last_update_timestamp_ms + ts->config.expiration_ms;
-        due = now.ms + wall - now.wall_ms;
-        if (due < retry_ms)
-            due = retry_ms;
-    }
-    deadline_set(&ts->deadlines, &t->due, due);
+    deadline_set(&ts->deadlines, &t->due, next_deadline_ms(ts, t, now, retry_ms));
 }
 
 static struct transaction *first_due_transaction(const struct transactions *ts, struct step_time now)
@@ -253,8 +260,8 @@ static void normalize_stored_state(struct TransactionLogValue *v)
         v->next_producer_id = -1;
 }
 
-/* Applies a record. No other function changes stored state. *out is the record's transactional id, or NULL if
- * the record deletes it. */
+/* Applies a record. No other function changes stored state. *out gets the record's transactional id, or NULL
+ * if the record deletes the id, and *was gets the id's previous state. */
 static enum err apply_record(struct transactions *ts, struct slice key, struct slice value,
                              struct slice owner, struct transaction **out, struct TransactionLogValue *was)
 {
@@ -323,8 +330,8 @@ void transactions_loaded(void *core, struct step_time now, struct step_effects *
     }
 }
 
-/* Refuses the requests that wait for an abort that couldn't be appended. Requests that wait for markers still
- * wait. */
+/* Refuses the step's requests after its records couldn't be appended, and also the requests that wait for one
+ * of its aborts. Requests that wait for markers go on waiting. */
 static void handle_failed_append(struct transactions *ts, struct step_effects *fx, enum err err,
                                  struct step_time now)
 {
@@ -424,8 +431,10 @@ void transactions_on_markers_written(struct transactions *ts, struct slice trans
     struct step s = {.ts = ts, .now = now, .fx = fx};
     struct transaction *t = transaction_find(ts, transactional_id);
 
-    if (!t || !is_ending(t->state.transaction_status) || t->state.producer_id != producer_id ||
-        t->state.producer_epoch != epoch)
+    const bool is_same_producer =
+        t && t->state.producer_id == producer_id && t->state.producer_epoch == epoch;
+
+    if (!is_same_producer || !is_ending(t->state.transaction_status))
         return; /* a duplicate report */
     t->marked = true;
     transaction_complete(&s, t);

@@ -24,6 +24,8 @@ static void insert_value(struct once_aggregate *a, struct slice packed)
     once_fetch(&a->query->database, a->insert);
 }
 
+/* Moves a percentile's values from memory into a table, where all further values go too. The table is created
+ * once, and emptied for each group that needs it. */
 static void move_to_table(struct once_aggregate *a)
 {
     struct once_database *d = once_database(a->query);
@@ -43,6 +45,7 @@ static void move_to_table(struct once_aggregate *a)
     a->is_in_table = true;
 }
 
+/* Keeps the current row's argument for a percentile, which ignores NULL. */
 static void add_value(struct once_aggregate *a)
 {
     if (a->arguments[0].kind == SQL_NULL)
@@ -77,7 +80,7 @@ static struct sql_value unpack_value(struct once_aggregate *a, struct slice pack
     return value;
 }
 
-/* Gets `n` values in their order, beginning with that at `index`. */
+/* Puts into `out` the `n` values that begin at position `index` in the sorted order of all values. */
 static void fetch_sorted(struct once_aggregate *a, int64_t index, int n, struct sql_value *out)
 {
     ASSERT(index >= 0 && index + n <= a->count);
@@ -94,6 +97,8 @@ static void fetch_sorted(struct once_aggregate *a, int64_t index, int n, struct 
         out[i] = unpack_value(a, a->values.v[index + i]);
 }
 
+/* Returns the percentile of the values that were added. A rank between two values gives their weighted mean,
+ * as the median of 10 and 20 is 15. */
 static struct sql_value find_percentile(struct once_aggregate *a)
 {
     struct sql_value found[2] = {0};
@@ -105,7 +110,8 @@ static struct sql_value find_percentile(struct once_aggregate *a)
     const struct sql_rank rank = sql_percentile_rank(a->call.bound, a->count);
 
     fetch_sorted(a, rank.index, rank.weight > 0 ? 2 : 1, found);
-    if (rank.weight > 0 && found[0].real != found[1].real) /* their difference might overflow */
+    /* Each value is weighted on its own, because the difference of the two might overflow. */
+    if (rank.weight > 0 && found[0].real != found[1].real)
         found[0].real = found[0].real * (1 - rank.weight) + found[1].real * rank.weight;
     a->state.len = 0;
     sql_value_pack(&a->state, &found[0]);

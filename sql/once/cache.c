@@ -1,6 +1,6 @@
-/* The copies of a server, and their files. A process locks the first free one of the directories NAME,
- * NAME.1, NAME.2 and so on, so that servers may share a state directory. A file is named after a hash of its
- * table's declaration. */
+/* Manages a SQL server's local copies of tables, and their files. A process locks the first free one of the
+ * directories NAME, NAME.1, NAME.2 and so on, so that servers may share a state directory. A file is named
+ * after a hash of its table's declaration. */
 #include "sql/once/cache.h"
 #include "base/check.h"
 #include "base/containers/map.h"
@@ -17,30 +17,30 @@
 #include <unistd.h>
 
 enum {
-    COPIES_MAX = 32, /* that haven't ended */
+    COPIES_MAX = 32, /* Copies that have ended don't count. */
     DIRECTORIES_MAX = 100,
-    AGE_MAX_MS = 5000,
-    CATALOG_DELAY_MAX_MS = 2000,
-    UNUSED_MAX_MS = 60 * 60 * 1000,
+    AGE_MAX_MS = 5000,              /* how far a copy may be behind its topic when a query gets it */
+    CATALOG_DELAY_MAX_MS = 2000,    /* A read of the catalog that takes longer counts as late. */
+    UNUSED_MAX_MS = 60 * 60 * 1000, /* An unused copy ends after this time, but its file stays. */
     UNUSED_FILE_MAX_S = 7 * 24 * 3600,
     SWEEP_INTERVAL_MS = 60 * 60 * 1000,
     NAP_NS = 2 * 1000 * 1000,
-    NAME_LEN = 16,
+    NAME_LEN = 16, /* the hexadecimal digits of a file's name */
 };
 
 struct sql_table_cache {
     struct heap *heap;
     struct sql_cluster *cluster;
-    char *path;             /* NULL: the files are temporary */
-    DIR *directory;         /* it holds the lock */
-    struct sql_error error; /* why there is no directory; empty: none was wanted */
+    char *path;             /* the directory's path; NULL if the files are temporary */
+    DIR *directory;         /* stays open, to hold the lock on the directory */
+    struct sql_error error; /* why the directory couldn't be used; empty if there was no failure */
 
-    pthread_mutex_t lock;              /* for the rest */
+    pthread_mutex_t lock;              /* guards the fields below */
     VECTOR(struct once_copy *) copies; /* the least recently used one is first */
     struct arena tables_arena;
     struct map tables_by_name, tables_by_file;
     int64_t version;
-    int64_t asked_ms; /* since when the catalog is awaited; ONCE_NEVER: it isn't */
+    int64_t asked_ms; /* when the pending read of the catalog began; ONCE_NEVER if none is pending */
     int64_t sweep_due_ms;
 };
 
@@ -49,7 +49,7 @@ void once_nap(void)
     nanosleep(&(struct timespec){.tv_nsec = NAP_NS}, NULL);
 }
 
-/* Without its directory and its ending. */
+/* Returns the name of the file for a table's declaration, without the directory and the extension. */
 static struct slice name_file(struct arena *a, struct slice saved_source)
 {
     return SLICE(arena_printf(a, "%0*" PRIx64, NAME_LEN, map_hash(0, saved_source)));
@@ -71,6 +71,7 @@ static void free_copy(struct once_copy *c)
     heap_free(c->arena.heap, c);
 }
 
+/* Frees the copies whose threads have finished, and which no query uses any more. */
 static void free_closed_copies(struct sql_table_cache *cache)
 {
     for (int i = cache->copies.n - 1; i >= 0; i--) {
@@ -84,6 +85,8 @@ static void free_closed_copies(struct sql_table_cache *cache)
     }
 }
 
+/* Creates a copy of the table, and starts its thread. `saved` is the table's declaration. `previous` is the
+ * table's ended copy or NULL; the new thread waits until that copy has closed the file. */
 static struct once_copy *start_copy(struct sql_table_cache *cache, const struct sql_source *source,
                                     struct slice saved, struct once_copy *previous, struct sql_error *e)
 {
@@ -99,7 +102,8 @@ static struct once_copy *start_copy(struct sql_table_cache *cache, const struct 
     c->cluster = sql_cluster_fork(cache->cluster);
     c->active_ms = sql_cluster_monotonic_ms(c->cluster);
     c->complete_ms = ONCE_NEVER;
-    if ((c->previous = previous))
+    c->previous = previous;
+    if (previous)
         previous->users++;
     pthread_mutex_init(&c->lock, NULL);
     if (system_start_thread(&c->thread, once_follow_topic, c) == 0)
@@ -110,7 +114,8 @@ static struct once_copy *start_copy(struct sql_table_cache *cache, const struct 
     return NULL;
 }
 
-/* Ends the least recently used copy, if there are too many. */
+/* Makes room for one more copy: at the limit, ends the least recently used copy that has no users. Fails if
+ * all copies are in use. */
 static bool make_room(struct sql_table_cache *cache, struct sql_error *e)
 {
     struct once_copy *unused = NULL;
@@ -123,12 +128,17 @@ static bool make_room(struct sql_table_cache *cache, struct sql_error *e)
         if (!c->has_ended && c->users == 0)
             unused = c;
     }
-    if (n >= COPIES_MAX && unused)
-        end_copy(unused);
-    return n < COPIES_MAX || unused || sql_fail(e, "all %d copies are in use", COPIES_MAX);
+    if (n < COPIES_MAX)
+        return true;
+    if (!unused)
+        return sql_fail(e, "all %d copies are in use", COPIES_MAX);
+    end_copy(unused);
+    return true;
 }
 
-/* Of the copies of one table, the newest is the last in the list, and all others have ended. */
+/* Returns the table's running copy, or starts one, and counts the caller as a user. The copy moves to the end
+ * of the list, as the most recently used one. So the search from the end finds a table's newest copy; all its
+ * older copies have ended. */
 static struct once_copy *use_copy(struct sql_table_cache *cache, const struct sql_source *source,
                                   struct slice saved, struct sql_error *e)
 {
@@ -141,10 +151,15 @@ static struct once_copy *use_copy(struct sql_table_cache *cache, const struct sq
 
     struct once_copy *c = at >= 0 ? cache->copies.v[at] : NULL;
 
-    if (c && !c->has_ended)
+    if (c && !c->has_ended) {
         vector_remove(&cache->copies, at, 1);
-    else if (!make_room(cache, e) || !(c = start_copy(cache, source, saved, c, e)))
-        return NULL;
+    } else {
+        if (!make_room(cache, e))
+            return NULL;
+        c = start_copy(cache, source, saved, c, e);
+        if (!c)
+            return NULL;
+    }
     c->users++;
     c->used_ms = sql_cluster_monotonic_ms(cache->cluster);
     return *vector_add(cache->heap, &cache->copies) = c;
@@ -154,7 +169,9 @@ static struct once_copy *use_copy(struct sql_table_cache *cache, const struct sq
 
 #define give_notice(q, ...) (q)->o->output->notice((q)->o->output, arena_printf((q)->arena, __VA_ARGS__))
 
-/* Keeps the query from reading the topic, which would wait for the cluster. False: the query has failed. */
+/* Decides about a query while the cluster is unavailable. Returns true, with a notice, if the query accepts
+ * the copy's stale rows. Otherwise fails the query at once, because reading the topic would only wait for the
+ * cluster. */
 static bool accept_old_rows(struct once_query *q, struct once_copy *c)
 {
     const int64_t wall_ms = sql_cluster_wall_ms(q->o->cluster);
@@ -175,8 +192,9 @@ static bool accept_old_rows(struct once_query *q, struct once_copy *c)
     return once_database_fail(&q->database, &e);
 }
 
-/* False also if the copy is stuck for an unknown reason. The query then reads the topic itself, and so gets
- * either new rows or the reason. */
+/* Waits until the copy is recent enough for the query, and reports the copy's progress meanwhile. Returns
+ * false if the query has failed, or the copy has ended or is stuck for an unknown reason. In the last two
+ * cases the query reads the topic itself, and so gets either new rows or the reason. */
 static bool wait_until_fresh(struct once_query *q, struct once_copy *c)
 {
     const int64_t began_ms = sql_cluster_monotonic_ms(q->o->cluster);
@@ -231,6 +249,8 @@ void once_copy_release(struct once_copy *c)
         c->users--;
 }
 
+/* Fails a query whose copy was emptied, or whose file has failed, while the query was reading it. The caller
+ * holds the copy's lock. */
 static void fail_lost_copy(struct once_query *q, struct once_copy *c)
 {
     const struct once_database *d = &c->file.database;
@@ -260,7 +280,7 @@ struct slice once_copy_next(struct once_copy *c, struct once_step *s, struct sli
 
             s->key.len = 0;
             bytes_add(&s->key, key.p, key.len);
-            bytes_add(&s->key, "", 1);
+            bytes_add(&s->key, "", 1); /* A zero byte more gives the smallest key after this one. */
             packed = arena_copy(&s->values, once_column(rows, 0));
             sqlite3_reset(rows);
         }
@@ -278,9 +298,9 @@ void sql_table_cache_forget(struct sql_table_cache *cache, const char *topic)
     if (!cache)
         return;
     pthread_mutex_lock(&cache->lock);
-    for (int i = 0; i < cache->copies.n; i++)
-        if (strcmp(cache->copies.v[i]->source->topic, topic) == 0)
-            end_copy(cache->copies.v[i]);
+    each_value (copy, cache->copies)
+        if (strcmp(copy->source->topic, topic) == 0)
+            end_copy(copy);
     pthread_mutex_unlock(&cache->lock);
 }
 
@@ -294,6 +314,7 @@ void sql_table_cache_await_catalog(struct sql_table_cache *cache)
     pthread_mutex_unlock(&cache->lock);
 }
 
+/* Rebuilds the two maps of the declared tables, after the catalog has changed. */
 static void list_tables(struct sql_table_cache *cache, const struct sql_sources *sources)
 {
     struct arena *a = &cache->tables_arena;
@@ -319,8 +340,9 @@ static void list_tables(struct sql_table_cache *cache, const struct sql_sources 
     bytes_drop(&saved);
 }
 
-/* A query may know a newer catalog, so a copy that was used since the catalog was asked stays. True: no
- * dropped table has a copy. */
+/* Ends the copies of dropped tables, and the copies that have been unused for long. A copy stays if it was
+ * used after this read of the catalog began, because that query may know a newer catalog. Returns true if no
+ * dropped table has a copy left. */
 static bool end_unneeded_copies(struct sql_table_cache *cache)
 {
     bool is_done = true;
@@ -335,6 +357,8 @@ static bool end_unneeded_copies(struct sql_table_cache *cache)
     return is_done;
 }
 
+/* Returns true if a copy has this file, or if the file belongs to a declared table and was written within
+ * UNUSED_FILE_MAX_S. */
 static bool is_file_needed(struct sql_table_cache *cache, const char *file)
 {
     const struct slice name = slice_head(SLICE(file), NAME_LEN);
@@ -348,6 +372,8 @@ static bool is_file_needed(struct sql_table_cache *cache, const char *file)
             time(NULL) - status.st_mtime < UNUSED_FILE_MAX_S);
 }
 
+/* Removes the databases that aren't needed any more. The test for ".db" also matches their ".db-wal"
+ * files. */
 static void sweep_files(struct sql_table_cache *cache)
 {
     rewinddir(cache->directory);
@@ -370,6 +396,7 @@ void sql_table_cache_set_catalog(struct sql_table_cache *cache, int64_t version,
         cache->sweep_due_ms = ONCE_NEVER;
     }
     free_closed_copies(cache);
+    /* The file of a dropped table can go only after its copy, so the sweep stays due until then. */
     if (!end_unneeded_copies(cache)) {
         cache->sweep_due_ms = ONCE_NEVER;
     } else if (cache->directory && cache->asked_ms >= cache->sweep_due_ms) {
@@ -397,6 +424,8 @@ const struct sql_source *sql_table_cache_recall(struct sql_table_cache *cache, s
 
 /* ---- the cache ---- */
 
+/* Creates and locks the first of the directories `name`, `name`.1 and so on that no other process has
+ * locked. */
 static bool lock_directory(struct sql_table_cache *cache, const char *name, struct sql_error *e)
 {
     for (int i = 0; i < DIRECTORIES_MAX; i++) {
@@ -404,10 +433,13 @@ static bool lock_directory(struct sql_table_cache *cache, const char *name, stru
 
         if (!sql_make_state_dir(path, e))
             return false;
-        if (!(cache->directory = opendir(path)))
+        cache->directory = opendir(path);
+        if (!cache->directory)
             return sql_fail(e, "can't open the directory %s: %s", path, strerror(errno));
-        if (flock(dirfd(cache->directory), LOCK_EX | LOCK_NB) == 0)
-            return (cache->path = heap_str(cache->heap, SLICE(path)));
+        if (flock(dirfd(cache->directory), LOCK_EX | LOCK_NB) == 0) {
+            cache->path = heap_str(cache->heap, SLICE(path));
+            return true;
+        }
         closedir(cache->directory);
         cache->directory = NULL;
     }
@@ -434,8 +466,8 @@ void sql_table_cache_drop(struct sql_table_cache *cache)
 {
     if (!cache)
         return;
-    for (int i = 0; i < cache->copies.n; i++)
-        end_copy(cache->copies.v[i]);
+    each_value (copy, cache->copies)
+        end_copy(copy);
     each_value (copy, cache->copies)
         pthread_join(copy->thread, NULL);
     each_value (copy, cache->copies)

@@ -34,12 +34,14 @@ static const sqlite3_io_methods *get_plain_methods(const sqlite3_file *file)
     return container_of(file->pMethods, struct once_copy_file, checked_methods)->plain_methods;
 }
 
+/* Returns a page's checksum. It includes the offset, so that a page at the wrong place is noticed too. */
 static uint64_t hash_page(const void *page, int64_t offset)
 {
     return htole64(xxh3_64(slice_of(page, CHECKED_BYTES)) + (uint64_t)offset);
 }
 
-/* SQLite reads a page, or a part of one. */
+/* Replaces SQLite's xRead(). SQLite may ask for only a part of a page, but the whole page is read, to verify
+ * its checksum. */
 static int read_checked(sqlite3_file *file, void *out, int n, sqlite3_int64 offset)
 {
     const int skipped = (int)(offset % PAGE_BYTES);
@@ -52,13 +54,14 @@ static int read_checked(sqlite3_file *file, void *out, int n, sqlite3_int64 offs
     const uint64_t checksum = hash_page(page, offset - skipped);
 
     memcpy(out, page + skipped, n);
-    if (code == SQLITE_IOERR_SHORT_READ && offset < PAGE_BYTES) /* a new file */
+    if (code == SQLITE_IOERR_SHORT_READ && offset < PAGE_BYTES) /* A new file has no first page yet. */
         return code;
-    return code == SQLITE_OK && memcmp(page + CHECKED_BYTES, &checksum, CHECKSUM_BYTES) == 0
-               ? SQLITE_OK
-               : SQLITE_IOERR_DATA;
+    if (code != SQLITE_OK || memcmp(page + CHECKED_BYTES, &checksum, CHECKSUM_BYTES) != 0)
+        return SQLITE_IOERR_DATA;
+    return SQLITE_OK;
 }
 
+/* Replaces SQLite's xWrite(), and puts the checksum into the bytes that each page reserves for it. */
 static int write_checked(sqlite3_file *file, const void *bytes, int n, sqlite3_int64 offset)
 {
     uint8_t page[PAGE_BYTES];
@@ -73,7 +76,8 @@ static int write_checked(sqlite3_file *file, const void *bytes, int n, sqlite3_i
     return get_plain_methods(file)->xWrite(file, page, PAGE_BYTES, offset);
 }
 
-/* The write-ahead log has checksums of its own. */
+/* Makes SQLite read and write the database file through the two functions above. The write-ahead log needs no
+ * such hooks, because it has checksums of its own. */
 static void check_pages(struct once_copy_file *f)
 {
     sqlite3 *connection = f->database.connection;
@@ -105,6 +109,7 @@ static bool load_misfits(const struct doc *saved, struct once_misfits *m)
     return doc_int(doc_at(saved, 0), 0, INT64_MAX / 2, &m->count);
 }
 
+/* Writes f->contents into the file, as the JSON that the head of this file shows. */
 static void put_contents(struct once_copy_file *f, const char *boot_id)
 {
     const struct once_contents *c = &f->contents;
@@ -117,10 +122,10 @@ static void put_contents(struct once_copy_file *f, const char *boot_id)
     json_str(&j, "boot", boot_id);
     json_str(&j, "topicId", id);
     json_open(&j, "read", '[');
-    for (int i = 0; i < c->read.n; i++) {
+    each (range, c->read) {
         json_open(&j, NULL, '[');
-        json_int(&j, NULL, c->read.v[i].start);
-        json_int(&j, NULL, c->read.v[i].end);
+        json_int(&j, NULL, range->start);
+        json_int(&j, NULL, range->end);
         json_close(&j, ']');
     }
     json_close(&j, ']');
@@ -138,6 +143,8 @@ static void put_contents(struct once_copy_file *f, const char *boot_id)
     bytes_drop(&text);
 }
 
+/* Fills f->contents from the saved JSON. Returns false if the JSON is malformed, or if the file wasn't closed
+ * before the machine last booted (invariant 2). */
 static bool parse_contents(struct once_copy_file *f, const struct doc *saved)
 {
     struct once_contents *c = &f->contents;
@@ -153,13 +160,19 @@ static bool parse_contents(struct once_copy_file *f, const struct doc *saved)
             return false;
     }
     c->is_whole = doc_is(doc_get(saved, "whole"), DOC_TRUE);
-    return uuid_parse(doc_string(doc_get(saved, "topicId")), &c->topic_id) &&
-           doc_int(doc_get(saved, "time"), 0, INT64_MAX, &c->time_ms) &&
-           load_misfits(doc_get(saved, "skipped"), &c->losses.skipped) &&
-           load_misfits(doc_get(saved, "incomplete"), &c->losses.incomplete) &&
-           (!boot_id || (boot_id[0] && strcmp(boot_id, f->boot_id) == 0)); /* invariant 2 */
+
+    const bool is_well_formed = uuid_parse(doc_string(doc_get(saved, "topicId")), &c->topic_id) &&
+                                doc_int(doc_get(saved, "time"), 0, INT64_MAX, &c->time_ms) &&
+                                load_misfits(doc_get(saved, "skipped"), &c->losses.skipped) &&
+                                load_misfits(doc_get(saved, "incomplete"), &c->losses.incomplete);
+    const bool was_closed = !boot_id;
+    const bool is_same_boot = boot_id && boot_id[0] && strcmp(boot_id, f->boot_id) == 0;
+
+    return is_well_formed && (was_closed || is_same_boot);
 }
 
+/* Loads f->contents. Returns false if the file is new or unusable, or was made for another declaration or
+ * release (invariant 4). */
 static bool load_contents(struct once_copy_file *f)
 {
     sqlite3_stmt *select = once_prepare(
@@ -184,10 +197,11 @@ static void open_database(struct once_copy_file *f)
     struct once_database *d = &f->database;
 
     *d = (struct once_database){0};
-    if (once_database_check(
-            d, sqlite3_open_v2(f->path ?: "", &d->connection,
-                               SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL)) &&
-        f->path)
+
+    const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
+    const int code = sqlite3_open_v2(f->path ?: "", &d->connection, flags, NULL); /* "": a temporary file */
+
+    if (once_database_check(d, code) && f->path)
         check_pages(f);
     once_execute(d,
                  "PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF; PRAGMA secure_delete = OFF; "
@@ -225,7 +239,8 @@ void once_copy_file_clear(struct once_copy_file *f)
     once_latest_create(&f->latest, d, 0, true);
 }
 
-/* Invariant 2. Afterwards the disk has all that was saved before. */
+/* Writes the boot id and syncs the file, for invariant 2. Afterwards the disk also has all that was saved
+ * before. */
 static void sync_boot_id(struct once_copy_file *f, const char *boot_id)
 {
     once_execute(&f->database, "PRAGMA synchronous = FULL");
@@ -238,7 +253,8 @@ void once_copy_file_open(struct once_copy_file *f)
     ASSERT(!f->database.connection);
     system_read_boot_id(f->boot_id);
     open_database(f);
-    if ((f->is_saved = load_contents(f))) {
+    f->is_saved = load_contents(f);
+    if (f->is_saved) {
         sync_boot_id(f, f->boot_id);
         once_execute(&f->database, "BEGIN");
         once_latest_create(&f->latest, &f->database, 0, true);
@@ -263,8 +279,8 @@ void once_copy_file_close(struct once_copy_file *f)
     if (f->path && f->contents.read.n > 0) {
         once_copy_file_save(f);
         once_execute(&f->database, "COMMIT");
-        /* The rows must reach the disk before the mark that says so. SQLite syncs only after a change, which
-         * this boot id is. */
+        /* The rows must reach the disk before the null boot id, which says that the file is safe. SQLite
+         * syncs only after a change, so the first call writes an empty id, which matches no boot. */
         sync_boot_id(f, "");
         sync_boot_id(f, NULL);
     }

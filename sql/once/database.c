@@ -93,6 +93,7 @@ struct slice once_column(sqlite3_stmt *statement, int index)
 
 void once_pack_number(struct bytes *out, int64_t number)
 {
+    /* With the sign bit flipped, negative numbers sort before positive ones. */
     uint64_t packed = htobe64((uint64_t)number ^ UINT64_C(1) << 63);
 
     bytes_add(out, &packed, sizeof(packed));

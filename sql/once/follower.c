@@ -1,6 +1,7 @@
-/* Once a second, the thread asks where its topic ends, and checks that the topic still has the same id. When
- * it has read that far, the copy is known to be as new as that check. After an outage or a change of the
- * topic, it connects again, as it does after a restart. */
+/* Keeps a server's local copy of a table up to date. Once a second, the thread asks where its topic ends, and
+ * checks that the topic still has the same id. When the thread has read that far, the copy is known to be as
+ * new as that check. After an outage or a change of the topic, the thread connects again, as it does after a
+ * restart. */
 #include "sql/once/follower.h"
 #include "base/check.h"
 #include "sql/once/cache.h"
@@ -8,21 +9,26 @@
 enum {
     CHECK_INTERVAL_MS = 1000,
     SAVE_INTERVAL_MS = 1000,
-    PATIENCE_MS = 3000, /* so an outage is known before the rows are too old for queries */
-    PAUSE_MS = 30000,   /* a thread that has stood still for so long connects again */
+    /* The time limit for requests. It is short, so that an outage is known before the rows are too old for
+     * queries. */
+    PATIENCE_MS = 3000,
+    PAUSE_MS = 30000, /* A thread that has stood still for so long connects again. */
     RETRY_MS = 200,
     WAIT_MS = 100,
 };
 
+/* The state that only the copy's thread uses. */
 struct follower {
     struct once_copy *copy;
     struct once_contents *contents;
-    struct arena arena, scratch; /* the first lasts for a connection */
+    struct arena arena;   /* lasts for one connection to the topic */
+    struct arena scratch; /* lasts for one follow_step() */
     struct sql_reader *reader;
     struct sql_decoder *decoder;
     struct sql_value *row;
     struct bytes key, packed;
 
+    /* The topic's ranges of offsets at the last check, and the time at which that check began. */
     struct once_ranges checked;
     int64_t checked_ms, checked_wall_ms;
     int n_behind; /* partitions that haven't reached the ends of `checked` */
@@ -35,7 +41,7 @@ static int64_t now_ms(const struct follower *f)
     return sql_cluster_monotonic_ms(f->copy->cluster);
 }
 
-/* False: the file has failed. */
+/* Releases the copy's lock after a change of the file. Returns false if the file has failed. */
 static bool unlock_file(struct follower *f)
 {
     const bool has_failed = f->copy->file.database.has_failed;
@@ -46,6 +52,8 @@ static bool unlock_file(struct follower *f)
 
 /* ---- comparing the copy with the topic ---- */
 
+/* Finds the topic's current ranges. The time is taken before the request, so the ranges cover all that was
+ * committed by that time. */
 static bool ask_for_ends(struct follower *f, struct arena *a, struct once_ranges *out)
 {
     f->checked_ms = now_ms(f);
@@ -53,6 +61,8 @@ static bool ask_for_ends(struct follower *f, struct arena *a, struct once_ranges
     return once_ranges_find(f->copy->cluster, a, f->copy->source->topic, out, &f->error);
 }
 
+/* Returns true if the topic can be the one that the copy has read: it has the same id, and no partition is
+ * missing or has gone backwards. */
 static bool is_same_topic(const struct once_contents *c, struct uuid id, const struct once_ranges *now)
 {
     bool is_same = uuid_eq(id, c->topic_id) && now->n >= c->read.n;
@@ -62,8 +72,9 @@ static bool is_same_topic(const struct once_contents *c, struct uuid id, const s
     return is_same;
 }
 
-/* An unread tombstone stays for delete.retention.ms from the time of the contents on. Half of that is left
- * for catching up. */
+/* Sets *may_be_gone if compaction may have removed a tombstone that the copy hasn't read, so that the copy
+ * would keep a deleted row. Such a tombstone stays for delete.retention.ms after the copy was last complete.
+ * The copy's age counts twice, which leaves half of that time for catching up. */
 static bool check_tombstones(struct follower *f, bool *may_be_gone)
 {
     const struct once_contents *c = f->contents;
@@ -99,6 +110,7 @@ static bool adopt_ranges(struct follower *f, const struct once_ranges *now)
     return unlock_file(f);
 }
 
+/* Empties the copy, so that it is built again from the start of the topic with this id. */
 static void begin_anew(struct follower *f, struct uuid id)
 {
     struct once_copy *c = f->copy;
@@ -111,24 +123,26 @@ static void begin_anew(struct follower *f, struct uuid id)
     pthread_mutex_unlock(&c->lock);
 }
 
-/* Invariants 1 and 2. */
+/* Compares the copy with its topic, empties the copy if its rows can't be kept (invariants 1 and 2), and
+ * opens a reader at the first unread offsets. */
 static bool connect_to_topic(struct follower *f)
 {
     struct once_copy *c = f->copy;
     struct once_contents *contents = f->contents;
     struct sql_topic_id id;
-    bool must_rebuild;
 
     if (!sql_cluster_find_topic_id(c->cluster, c->source->topic, SQL_ALL_BROKERS, &id, &f->error) ||
         !ask_for_ends(f, &f->arena, &f->checked))
         return false;
     if (uuid_is_zero(id.uuid))
         return sql_fail(&f->error, "the topic has no id");
-    if (!(must_rebuild = !is_same_topic(contents, id.uuid, &f->checked)) &&
-        !check_tombstones(f, &must_rebuild))
+
+    bool must_rebuild = !is_same_topic(contents, id.uuid, &f->checked);
+    if (!must_rebuild && !check_tombstones(f, &must_rebuild))
         return false;
     if (must_rebuild)
         begin_anew(f, id.uuid);
+    /* A partition that is new to the copy is read from its start. */
     for (int i = contents->read.n; i < f->checked.n; i++)
         *vector_add(c->file.heap, &contents->read) =
             (struct sql_range){i, f->checked.v[i].start, f->checked.v[i].start};
@@ -141,15 +155,18 @@ static bool connect_to_topic(struct follower *f)
         unread.v[i].start = contents->read.v[i].end;
     c->records = 0;
     c->total = once_ranges_size(&unread);
-    for (int i = 0; i < unread.n; i++)
-        unread.v[i].end = SQL_NO_END;
-    return (f->reader = sql_reader_open(c->cluster, c->source->topic, unread.v, unread.n, &f->error));
+    each (range, unread) /* The ends served only to show the progress. The reader never ends. */
+        range->end = SQL_NO_END;
+    f->reader = sql_reader_open(c->cluster, c->source->topic, unread.v, unread.n, &f->error);
+    return f->reader != NULL;
 }
 
 /* ---- following ---- */
 
 enum step { GO_ON, CONNECT_AGAIN, FAILED };
 
+/* Asks for the topic's new ends, which the copy must reach next. Returns CONNECT_AGAIN if the topic was
+ * replaced, has more partitions, or has lost unread records. */
 static enum step check_topic(struct follower *f)
 {
     struct once_copy *c = f->copy;
@@ -161,13 +178,15 @@ static enum step check_topic(struct follower *f)
         return FAILED;
     if (now.n != f->checked.n || !is_same_topic(f->contents, id.uuid, &now))
         return CONNECT_AGAIN;
+    /* If retention has overtaken the reader, the reader would return deleted records, or fail. */
     for (int i = 0; i < now.n; i++)
-        if (now.v[i].start >
-            f->contents->read.v[i].end) /* the reader would return deleted records, or fail */
+        if (now.v[i].start > f->contents->read.v[i].end)
             return CONNECT_AGAIN;
     return adopt_ranges(f, &now) ? GO_ON : FAILED;
 }
 
+/* Stores a record's row or tombstone in the copy. A record that doesn't fit is only counted. Decoding happens
+ * outside the lock, which queries wait for. */
 static bool apply_record(struct follower *f, const struct sql_record *record)
 {
     struct once_copy *c = f->copy;
@@ -190,18 +209,24 @@ static bool apply_record(struct follower *f, const struct sql_record *record)
     return unlock_file(f);
 }
 
+/* Notes that the copy has read the partition up to `offset`, and whether the partition has thereby reached
+ * its checked end. */
 static void advance(struct follower *f, int32_t partition, int64_t offset, int64_t time_ms)
 {
-    int64_t *position = &f->contents->read.v[partition].end, end = f->checked.v[partition].end;
+    int64_t *position = &f->contents->read.v[partition].end;
+    const int64_t end = f->checked.v[partition].end;
 
     if (offset <= *position)
         return;
-    f->n_behind -= *position < end && offset >= end;
+    if (*position < end && offset >= end)
+        f->n_behind--;
     *position = offset;
     f->copy->active_ms = time_ms;
 }
 
-/* A new file is saved only when it is whole or closed, because it is filled faster in one transaction. */
+/* Tells queries how new the copy is, when it has reached the checked ends. Saves the file then, and at
+ * intervals. A new file isn't saved until it is whole or closed, because it is filled faster in one
+ * transaction. */
 static bool publish_progress(struct follower *f, int64_t time_ms)
 {
     struct once_copy *c = f->copy;
@@ -221,6 +246,8 @@ static bool publish_progress(struct follower *f, int64_t time_ms)
     return unlock_file(f);
 }
 
+/* Applies the next record, or waits briefly if there is none. Also checks the topic's ends when that is
+ * due. */
 static enum step follow_step(struct follower *f)
 {
     struct once_copy *c = f->copy;
@@ -242,16 +269,18 @@ static enum step follow_step(struct follower *f)
         return GO_ON;
     sql_cluster_wait(c->cluster, WAIT_MS);
 
-    /* A reader reports no outage, so a copy that waits for records asks whether the partitions have
-     * leaders. */
-    return time_ms - c->active_ms < CHECK_INTERVAL_MS || f->n_behind == 0 ||
-                   once_ranges_find(c->cluster, &f->scratch, c->source->topic, &(struct once_ranges){0},
-                                    &f->error)
-               ? GO_ON
-               : FAILED;
+    if (time_ms - c->active_ms < CHECK_INTERVAL_MS || f->n_behind == 0)
+        return GO_ON;
+
+    /* The records that the copy waits for don't come. A reader reports no outage, so ask for the offsets,
+     * which fails if a partition has no leader. */
+    struct once_ranges unused = {0};
+    return once_ranges_find(c->cluster, &f->scratch, c->source->topic, &unused, &f->error) ? GO_ON : FAILED;
 }
 
-/* Once an outage is known, requests may take their usual time, so that a slow cluster gets a copy too. */
+/* Connects to the topic, and follows it until the copy ends, a call fails or the topic changes. Once an
+ * outage is known, the requests for connecting may take their usual time, so that a slow cluster gets a copy
+ * too. */
 static enum step connect_and_follow(struct follower *f)
 {
     struct once_copy *c = f->copy;
@@ -270,7 +299,8 @@ static enum step connect_and_follow(struct follower *f)
     return step;
 }
 
-/* Invariant 3. */
+/* Follows the topic. During an outage, tells queries the reason, and keeps trying. Any other error ends the
+ * copy (invariant 3). */
 static void follow_until_ended(struct follower *f)
 {
     struct once_copy *c = f->copy;
@@ -288,6 +318,8 @@ static void follow_until_ended(struct follower *f)
     }
 }
 
+/* Opens the copy's file, after the table's previous copy has closed it. The wait counts as activity, so that
+ * queries don't take this copy for stuck. */
 static void open_file(struct follower *f)
 {
     struct once_copy *c = f->copy;

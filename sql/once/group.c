@@ -1,5 +1,5 @@
-/* Aggregates. The input is sorted by the keys, and for sessions by time. So only one group is in memory, and
- * its rows keep their order. */
+/* The step for GROUP BY and aggregates. The input is sorted by the keys, and for sessions also by time. So
+ * only one group, the *open* one, is in memory, and its rows keep their order. */
 #include "sql/once/aggregate.h"
 
 struct aggregate {
@@ -8,17 +8,20 @@ struct aggregate {
 };
 
 struct group {
-    struct once_step step; /* its `key` is that of the open group */
+    struct once_step step; /* step.key has the packed key of the open group */
     struct once_slots keys;
-    int64_t gap_ms;
+    int64_t gap_ms; /* the gap that ends a session window; 0 without sessions */
     int time_slot;
     VECTOR(struct aggregate) aggregates;
-    sqlite3_stmt *add_seen, *clear_seen; /* of a table with the open group's arguments of DISTINCT */
+    /* These work on a table of the arguments that the open group's aggregates with DISTINCT have seen. */
+    sqlite3_stmt *add_seen, *clear_seen;
 
     bool is_open, is_finished;
     int64_t first_time, last_time, sequence;
 };
 
+/* For an aggregate with DISTINCT: returns true if the open group hasn't had the current arguments before. All
+ * aggregates share one table, so each entry begins with the aggregate's slot. */
 static bool is_first_occurrence(struct group *g, const struct aggregate *a)
 {
     struct once_query *q = g->step.query;
@@ -52,6 +55,8 @@ static void open_group(struct group *g, struct slice key, int64_t time)
         once_fetch(&g->step.query->database, g->clear_seen);
 }
 
+/* Adds the current row to each aggregate of the open group. Fails the query if the aggregates together grow
+ * too large. */
 static void add_row(struct group *g, int64_t time)
 {
     struct once_query *q = g->step.query;
@@ -73,7 +78,8 @@ static void add_row(struct group *g, int64_t time)
     }
 }
 
-/* Sets all slots but the keys, which the next group's first row may still need. Returns those packed. */
+/* Puts the open group's aggregates and session bounds into the row, and returns the group's packed key. The
+ * caller unpacks that key later, because the key's slots still hold the next group's first row. */
 static struct slice close_group(struct group *g)
 {
     struct once_step *s = &g->step;
@@ -95,11 +101,14 @@ static void start_group(struct once_step *s)
     struct group *g = (struct group *)s;
 
     g->is_open = g->is_finished = false;
+    /* Without keys there is exactly one group, even for an empty input: COUNT(*) then gives 0. */
     if (g->keys.n == 0 && g->gap_ms == 0)
         open_group(g, SLICE(""), 0);
     once_start(s->left.step);
 }
 
+/* Reads rows until a group is complete, and returns that group's row. A group is known to be complete only
+ * when the first row of the next group arrives, or the input ends. */
 static bool next_group(struct once_step *s)
 {
     struct group *g = (struct group *)s;
@@ -135,15 +144,19 @@ struct once_step *once_group_new(struct once_step *input, const struct once_term
 {
     static const struct once_kind kind = {"aggregate",          sizeof(struct group), .hides_inputs = true,
                                           .start = start_group, .next = next_group,   .stop = stop_group};
-    static const struct sql_window instant = {.size_ms = 1,
-                                              .advance_ms = 1}; /* it starts at the row's time */
+    /* Sessions need each row's time in a slot. A window of 1 ms provides that, as its start. */
+    static const struct sql_window instant = {.size_ms = 1, .advance_ms = 1};
     struct once_query *q = input->query;
     struct group *g = once_step_new(q, &kind, input);
 
     if (keys->n == 0 && gap_ms == 0)
         return &g->step;
-    struct once_step *sort =
-        once_sort_new(gap_ms > 0 ? once_windows_new(input, &instant, times) : input, SQL_UNSET);
+
+    struct once_step *unsorted = input;
+    if (gap_ms > 0)
+        unsorted = once_windows_new(input, &instant, times);
+
+    struct once_step *sort = once_sort_new(unsorted, SQL_UNSET);
     g->step.left.step = sort;
     for (int i = 0; i < keys->n; i++) {
         once_add_term(sort, &sort->left.keys, &keys->v[i]);
@@ -159,7 +172,7 @@ struct once_step *once_group_new(struct once_step *input, const struct once_term
         g->gap_ms = gap_ms;
         g->time_slot = *vector_add(q->arena, &sort->slots) = time.slot;
         once_add_term(sort, &sort->left.keys, &time);
-        for (int i = 0; i < 2; i++)
+        for (int i = 0; i < 2; i++) /* the session's start and end */
             once_slot_new(q, &g->step, sql_type_of(SQL_BIGINT));
     }
     once_need_slots(q, sort->slots);

@@ -1,12 +1,15 @@
-/* A join stores its right input in a table with an index of keys and times, and searches that for each row of
- * its left input. */
+/* The join step. It stores its right input in a table with an index of keys and times, and searches that
+ * table for each row of its left input. A right or full join ends with the stored rows that found no
+ * partner. */
 #include "sql/once/scan.h"
 
 struct join {
     struct once_step step;
     struct once_pairing pairing;
     sqlite3_stmt *insert, *clear, *search, *mark, *unmarked;
-    int64_t run; /* counts the starts. A stored row is marked with the last run in which it had a partner */
+    /* Counts the starts of the step. Each stored row has the number of the last run in which it had a
+     * partner, so a new run needn't reset the rows. */
+    int64_t run;
     enum { NEEDS_LEFT_ROW, SEARCHES, LISTS_UNMARKED } state;
     bool has_partner;
 };
@@ -18,18 +21,22 @@ struct join {
         (y) = old_;                                                                                          \
     })
 
-/* How many records needn't be stored if this step is a left input. */
+/* Returns the most records that a scan below `s` reads straight from its topic. That many records needn't be
+ * stored if `s` is the left input. */
 static int64_t count_streamed(const struct once_step *s)
 {
     if (!s)
         return 0;
     if (s->kind->hides_inputs)
         return s->kind == &once_scan ? once_scan_count_streamed(s) : 0;
-    int64_t left = count_streamed(s->left.step), right = count_streamed(s->right.step);
+
+    const int64_t left = count_streamed(s->left.step);
+    const int64_t right = count_streamed(s->right.step);
     return max(left, right);
 }
 
-/* The larger stream becomes the left input, where LIMIT can end it. */
+/* Swaps the inputs of an inner join if the right one is the larger stream. The left input isn't stored, and
+ * LIMIT can end it early. */
 static void choose_sides(struct join *j)
 {
     struct once_step *s = &j->step;
@@ -43,7 +50,8 @@ static void choose_sides(struct join *j)
     SWAP(p->within.before_ms, p->within.after_ms);
 }
 
-/* False: the row can't have a partner. */
+/* Packs the key of the input's current row into step.key, and sets *time to the row's time for WITHIN, or to
+ * 0. Returns false if the row has no key or no time, and so can't have a partner. */
 static bool find_key(struct join *j, const struct once_input *input, const struct once_slots *times,
                      int64_t *time)
 {
@@ -52,6 +60,8 @@ static bool find_key(struct join *j, const struct once_input *input, const struc
     return *time != INT64_MIN && once_pack_key(&j->step, &input->keys);
 }
 
+/* Fills the table with the right input's rows. A row without a key is stored only if an outer join must
+ * return it; its NULL key matches nothing. */
 static void store_right_input(struct join *j)
 {
     struct once_step *s = &j->step;
@@ -73,20 +83,22 @@ static void store_right_input(struct join *j)
     once_stop(s->right.step);
 }
 
+/* Creates and fills the table of the right input. The index comes last, which is faster than updating it for
+ * each row. */
 static void create_table(struct join *j)
 {
     struct once_database *d = once_database(j->step.query);
     int t = j->step.query->n_tables++;
 
-    once_execute(d, "CREATE TABLE t%d(key, time, mark, carried)", t);
+    once_execute(d, "CREATE TABLE t%d(key, time, paired_run, carried)", t);
     j->insert = once_prepare(d, "INSERT INTO t%d VALUES (?, ?, 0, ?)", t);
     j->clear = once_prepare(d, "DELETE FROM t%d", t);
     store_right_input(j);
     once_execute(d, "CREATE INDEX i%d ON t%d(key, time)", t, t);
     j->search = once_prepare(
         d, "SELECT carried, rowid FROM t%d INDEXED BY i%d WHERE key = ? AND time BETWEEN ? AND ?", t, t);
-    j->mark = once_prepare(d, "UPDATE t%d SET mark = ?1 WHERE rowid = ?2 AND mark != ?1", t);
-    j->unmarked = once_prepare(d, "SELECT carried FROM t%d WHERE mark != ?", t);
+    j->mark = once_prepare(d, "UPDATE t%d SET paired_run = ?1 WHERE rowid = ?2 AND paired_run != ?1", t);
+    j->unmarked = once_prepare(d, "SELECT carried FROM t%d WHERE paired_run != ?", t);
 }
 
 static void start_join(struct once_step *s)
@@ -105,6 +117,8 @@ static void start_join(struct once_step *s)
     once_start(s->left.step);
 }
 
+/* Starts the search for the partners of the current left row: the stored rows with the same key, whose time
+ * is in the range of WITHIN. min() and max() keep that range from overflowing. */
 static void begin_search(struct join *j)
 {
     const struct sql_within *within = &j->pairing.within;
@@ -120,6 +134,7 @@ static void begin_search(struct join *j)
     j->has_partner = false;
 }
 
+/* Loads the next row of the search for which the join's conditions hold. Returns false if there is none. */
 static bool next_partner(struct join *j)
 {
     struct once_step *s = &j->step;
@@ -159,6 +174,7 @@ static bool next_joined(struct once_step *s)
             return true;
         }
     }
+    /* The left input has ended. A right or full join now returns the stored rows that had no partner. */
     j->state = LISTS_UNMARKED;
     set_nulls(s->query, &s->left.carried);
     return j->pairing.keeps_right && once_fetch(&s->query->database, j->unmarked) &&

@@ -1,6 +1,7 @@
 #include "sql/once/latest.h"
 
-/* A tombstone stays, because it hides its key's older records in other partitions. */
+/* The table has a row for each key and partition, and `rows` picks the latest of a key's rows. A tombstone
+ * stays in the table, because it hides its key's older records in other partitions. */
 void once_latest_create(struct once_latest *l, struct once_database *d, int t, bool is_searched)
 {
     l->database = d;

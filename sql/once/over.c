@@ -1,15 +1,18 @@
-/* Calls with OVER. The rows are stored in their order, so a row's id is its position. SQLite finds the ranks,
- * and the positions at which frames begin and end. Values and aggregates then come from the arguments that
- * are stored at those positions. */
+/* The step for a call with OVER. The rows are stored in their sorted order, so a row's id is its position.
+ * SQLite finds the ranks, and the positions at which frames begin and end. Values and aggregates then come
+ * from the arguments that are stored at those positions. */
 #include "sql/once/aggregate.h"
 #include <stdlib.h>
 
 static const struct window_function {
     const char *name;
-    const char *sql;    /* ?1 is the argument `count` */
-    enum sql_kind kind; /* of the result. SQL_NULL: `sql` gives the position of the row that has the result */
+    const char *sql; /* SQLite's expression, in which ?1 is the argument number `count` */
+    /* The kind of the result. With SQL_NULL, `sql` gives the position of the row whose first argument is the
+     * result. */
+    enum sql_kind kind;
     int arguments_min, arguments_max;
-    int count, count_min; /* which argument is a constant number, from 1; 0: none */
+    int count;     /* which argument must be a constant number, counted from 1; 0 if none */
+    int count_min; /* the smallest value of that argument */
 } functions[] = {
     {"ROW_NUMBER", "row_number() OVER w", SQL_BIGINT, 0, 0, 0, 0},
     {"RANK", "rank() OVER w", SQL_BIGINT, 0, 0, 0, 0},
@@ -23,30 +26,35 @@ static const struct window_function {
     {"LAST_VALUE", "last_value(id) OVER w", SQL_NULL, 1, 1, 0, 0},
     {"NTH_VALUE", "nth_value(id, ?1) OVER w", SQL_NULL, 2, 2, 2, 1},
 };
-enum { N_FUNCTIONS = sizeof(functions) / sizeof(functions[0]), DEFAULT_ARGUMENT = 2 };
+enum { N_FUNCTIONS = sizeof(functions) / sizeof(functions[0]) };
+enum { DEFAULT_ARGUMENT = 2 }; /* the index of the default value among the arguments of LAG and LEAD */
 enum { COLUMN_CARRIED, COLUMN_ID, COLUMN_RESULT, COLUMN_FRAME_SIZE };
 
 struct over {
     struct once_step step;
-    const struct window_function *function; /* NULL: an aggregate */
+    const struct window_function *function; /* NULL if the call is an aggregate */
     struct once_call call;
     struct once_terms partition, order;
     struct sql_frame frame;
     int64_t count;
     sqlite3_stmt *insert, *clear, *rows, *find;
 
-    /* Of the positions from `start` to before `end`; a window function uses only its arguments. */
+    /* The aggregate of the rows at the positions from `start` to before `end`. A window function uses only
+     * the aggregate's array of arguments. */
     struct once_aggregate aggregate;
     int64_t start, end;
 };
 
 /* ---- storing ---- */
 
+/* Returns true if a frame's bound is "n PRECEDING" or "n FOLLOWING", and not CURRENT ROW or UNBOUNDED. */
 static bool is_distance(int64_t bound)
 {
     return bound != 0 && bound != INT64_MIN && bound != INT64_MAX;
 }
 
+/* Returns true for a frame such as RANGE 5 PRECEDING, for which SQLite must compute with the ORDER BY
+ * value. */
 static bool measures_distance(const struct sql_frame *frame)
 {
     return frame->kind == SQL_FRAME_RANGE && (is_distance(frame->start) || is_distance(frame->end));
@@ -56,11 +64,13 @@ static const char *bound_text(struct arena *a, int64_t bound)
 {
     if (is_distance(bound))
         return arena_printf(a, "%lld %s", llabs(bound), bound < 0 ? "PRECEDING" : "FOLLOWING");
-    return bound == 0 ? "CURRENT ROW" : bound < 0 ? "UNBOUNDED PRECEDING" : "UNBOUNDED FOLLOWING";
+    if (bound == 0)
+        return "CURRENT ROW";
+    return bound < 0 ? "UNBOUNDED PRECEDING" : "UNBOUNDED FOLLOWING";
 }
 
-/* The index gives SQLite the rows without another sort, and so those of equal rank in the order of their
- * ids. */
+/* Creates the table of the rows, and the statement that applies the window to them. With the index, SQLite
+ * needs no further sort, and so keeps rows of equal rank in the order of their ids. */
 static void create_table(struct over *o)
 {
     struct once_query *q = o->step.query;
@@ -105,6 +115,7 @@ static void bind_measure(struct over *o, int index)
         sqlite3_bind_int64(o->insert, index, term->is_descending ? ~value->integer : value->integer);
 }
 
+/* Stores all rows of the input, because a frame may reach forward to any later row. */
 static void start_over(struct once_step *s)
 {
     struct over *o = (struct over *)s;
@@ -128,6 +139,8 @@ static void start_over(struct once_step *s)
 
 /* ---- results ---- */
 
+/* Loads the arguments of the stored row at `position` into o->aggregate.arguments. Returns false if there is
+ * no such row, or if the query has failed. */
 static bool load_arguments(struct over *o, int64_t position)
 {
     struct once_query *q = o->step.query;
@@ -145,7 +158,9 @@ static bool load_arguments(struct over *o, int64_t position)
     return once_check_size(q, once_aggregate_size(&o->aggregate)) && once_goes_on(q);
 }
 
-/* Only exact numbers are retracted: the errors of doubles would add up. */
+/* Returns the aggregate of the rows from `start` to before `end`. If the frame has only slid forward, the
+ * previous row's aggregate is updated; otherwise it is computed anew. Only exact numbers are retracted,
+ * because the rounding errors of doubles would add up. */
 static struct sql_value aggregate_frame(struct over *o, int64_t start, int64_t end)
 {
     const struct sql_call *call = o->call.bound;
@@ -165,6 +180,8 @@ static struct sql_value aggregate_frame(struct over *o, int64_t start, int64_t e
     return result;
 }
 
+/* Returns the call's result for the current row. SQLite has computed a rank, the last position and the size
+ * of an aggregate's frame, or the position of the row that has the value. */
 static struct sql_value find_result(struct over *o)
 {
     int64_t number = sqlite3_column_int64(o->rows, COLUMN_RESULT);
@@ -177,6 +194,7 @@ static struct sql_value find_result(struct over *o)
         return SQL_DOUBLE_VALUE(sqlite3_column_double(o->rows, COLUMN_RESULT));
     if (load_arguments(o, number))
         return o->aggregate.arguments[0];
+    /* There is no such row. LAG and LEAD may have a default, which is evaluated on the current row. */
     if (o->call.arguments.n > DEFAULT_ARGUMENT && load_arguments(o, sqlite3_column_int64(o->rows, COLUMN_ID)))
         return o->aggregate.arguments[DEFAULT_ARGUMENT];
     return SQL_NULL_VALUE;
@@ -203,6 +221,7 @@ static void stop_over(struct once_step *s)
 
 /* ---- planning ---- */
 
+/* Looks up the window function `name`, and checks the call's arguments. */
 static bool bind_function(struct over *o, const char *name, struct sql_error *e)
 {
     const struct window_function *f = functions;
@@ -230,6 +249,7 @@ static bool bind_function(struct over *o, const char *name, struct sql_error *e)
     }
     if (n <= DEFAULT_ARGUMENT)
         return true;
+    /* The result is either the value or the default, so both are cast to a common type. */
     arguments[0].cast = arguments[DEFAULT_ARGUMENT].cast = sql_type_common(
         o->step.query->arena, once_term_type(&arguments[0]), once_term_type(&arguments[DEFAULT_ARGUMENT]));
     return arguments[0].cast ||
@@ -252,7 +272,8 @@ static bool check_frame(const struct over *o, const struct once_terms *order, st
     return true;
 }
 
-/* Each term is computed once, before the sort. */
+/* Adds the terms of PARTITION BY or ORDER BY as keys of the sort below this step, and appends to `out` terms
+ * that read their values. So each term is computed only once, before the sort. */
 static void add_sort_keys(struct over *o, const struct once_terms *terms, struct once_terms *out)
 {
     struct once_query *q = o->step.query;
@@ -270,6 +291,15 @@ static void add_sort_keys(struct over *o, const struct once_terms *terms, struct
     }
 }
 
+static const struct sql_type *result_type(const struct over *o)
+{
+    if (o->call.bound)
+        return o->call.bound->type;
+    if (o->function->kind == SQL_NULL)
+        return once_term_type(&o->call.arguments.v[0]);
+    return sql_type_of(o->function->kind);
+}
+
 struct once_step *once_over_new(struct once_step *input, const struct sql_node *node,
                                 const struct once_call *call, const struct once_terms *partition,
                                 const struct once_terms *order, struct sql_error *e)
@@ -280,8 +310,9 @@ struct once_step *once_over_new(struct once_step *input, const struct sql_node *
     struct over *o = once_step_new(q, &kind, input);
 
     o->call = *call;
-    o->frame = node->over->frame.kind == SQL_FRAME_DEFAULT ? (struct sql_frame){SQL_FRAME_RANGE, INT64_MIN, 0}
-                                                           : node->over->frame;
+    o->frame = node->over->frame;
+    if (o->frame.kind == SQL_FRAME_DEFAULT) /* RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW */
+        o->frame = (struct sql_frame){SQL_FRAME_RANGE, INT64_MIN, 0};
     once_aggregate_init(&o->aggregate, q, call);
     if (!check_frame(o, order, e) || (!call->bound && !bind_function(o, node->name.text, e)))
         return NULL;
@@ -292,9 +323,6 @@ struct once_step *once_over_new(struct once_step *input, const struct sql_node *
     }
     each (argument, call->arguments)
         once_add_term(&o->step, &o->step.left.keys, argument);
-    once_slot_new(q, &o->step,
-                  call->bound                     ? call->bound->type
-                  : o->function->kind == SQL_NULL ? once_term_type(&call->arguments.v[0])
-                                                  : sql_type_of(o->function->kind));
+    once_slot_new(q, &o->step, result_type(o));
     return &o->step;
 }

@@ -1,5 +1,5 @@
-/* The steps of a SELECT come in this order: FROM and WHERE, WINDOW, GROUP BY, HAVING, OVER, table functions,
- * the items, DISTINCT, ORDER BY, LIMIT. */
+/* Plans the clauses of a SELECT. The steps come in this order: FROM and WHERE, WINDOW, GROUP BY, HAVING,
+ * OVER, table functions, the items, DISTINCT, ORDER BY, LIMIT. */
 #include "sql/once/plan.h"
 #include "base/text/text.h"
 
@@ -44,7 +44,8 @@ static bool find_item(struct once_block *b, const struct sql_node *node, int n_c
 
 /* ---- WINDOW, GROUP BY and HAVING ---- */
 
-/* A session's bounds get their slots later, from the grouping. */
+/* Plans the WINDOW clause, and adds WINDOWSTART and WINDOWEND to the scope. A session's bounds are known only
+ * after the grouping, so plan_groups() replaces their slots. */
 static bool plan_window(struct once_block *b)
 {
     const struct sql_window *window = &b->select->window;
@@ -71,6 +72,7 @@ static bool plan_window(struct once_block *b)
     return true;
 }
 
+/* Returns true if the SELECT needs a step for grouping, as it does for an aggregate even without GROUP BY. */
 static bool is_grouped(const struct sql_select *select)
 {
     bool found = select->group_by.n > 0 || select->having || select->window.kind != SQL_WINDOW_NONE;
@@ -82,6 +84,8 @@ static bool is_grouped(const struct sql_select *select)
     return found;
 }
 
+/* Compiles a term of GROUP BY into `keys`. The term may name an item of SELECT, by its number or its
+ * alias. */
 static bool add_group_key(struct once_block *b, const struct sql_node *node, struct once_terms *keys)
 {
     struct once_term *key = vector_add(b->at.query->arena, keys);
@@ -101,6 +105,7 @@ static bool add_group_key(struct once_block *b, const struct sql_node *node, str
            sql_fail_at(b->at.error, node->place, "GROUP BY can't use the bounds of its session");
 }
 
+/* Plans GROUP BY and HAVING. The aggregates are added later, as the compiler meets them. */
 static bool plan_groups(struct once_block *b)
 {
     const struct sql_window *window = &b->select->window;
@@ -112,15 +117,19 @@ static bool plan_groups(struct once_block *b)
     for (int i = 0; i < b->select->group_by.n; i++)
         if (!add_group_key(b, b->select->group_by.v[i], &keys))
             return false;
+    /* The start and the end of a tumbling or hopping window are two more keys. */
     for (int i = 0; window->kind != SQL_WINDOW_NONE && gap_ms == 0 && i < 2; i++)
         *vector_add(q->arena, &keys) = once_slot_term(q, b->step->slots.v[i]);
     b->first_grouped_slot = q->slots.n;
     b->step = b->group = once_group_new(b->step, &keys, gap_ms, b->times);
+    /* Later clauses read a key from its slot. A constant key is forgotten, so that the same constant
+     * elsewhere stays a constant. */
     for (int i = b->select->group_by.n; i-- > 0;) {
         b->known.v[i].slot = b->group->slots.v[i];
         if (sql_expression_constant(keys.v[i].expression))
             vector_remove(&b->known, i, 1);
     }
+    /* The scope's last two columns are the session's bounds, which the grouping computes. */
     for (int i = 0; gap_ms > 0 && i < 2; i++)
         b->scope.columns.v[b->scope.columns.n - 2 + i].slot = b->group->slots.v[keys.n + i];
     if (!b->select->having)
@@ -135,7 +144,8 @@ static bool plan_groups(struct once_block *b)
 
 /* ---- the result ---- */
 
-/* An item that is just a column keeps its slot. So the conditions of an outer SELECT reach the scan. */
+/* Compiles the items of SELECT into the columns of `out`. An item that is just a column keeps its slot, so
+ * that the conditions of an outer SELECT can reach the scan. Any other item gets a new slot in `compute`. */
 static bool plan_items(struct once_block *b, struct once_step *compute, struct once_relation *out)
 {
     struct once_query *q = b->at.query;
@@ -146,17 +156,22 @@ static bool plan_items(struct once_block *b, struct once_step *compute, struct o
         if (!once_compile(b, item->value, &term))
             return false;
         const struct sql_type *type = once_term_type(&term);
-        if (term.slot < 0)
+        int slot = term.slot;
+
+        if (slot < 0) {
             once_add_term(compute, &compute->terms, &term);
+            slot = once_slot_new(q, compute, type);
+        }
         *vector_add(q->arena, &out->columns) = (struct sql_scope_column){
             .field = {item->alias.text, type, item->keeps_case},
-            .slot = term.slot < 0 ? once_slot_new(q, compute, type) : term.slot,
+            .slot = slot,
             .is_time = type->kind == SQL_BIGINT && sql_node_is_time(&b->scope, item->value)};
     }
     return true;
 }
 
-/* Moves the columns to the slots of a step for DISTINCT, UNION or their kin. */
+/* Makes `term` a key of the step `s` for DISTINCT, UNION, INTERSECT or EXCEPT, and moves the result's column
+ * to a new slot of that step. */
 static void combine_column(struct once_step *s, const struct once_term *term, struct sql_scope_column *column)
 {
     once_add_term(s, &s->left.keys, term);
@@ -164,6 +179,8 @@ static void combine_column(struct once_step *s, const struct once_term *term, st
     column->slot = once_slot_new(s->query, s, column->field.type);
 }
 
+/* Compiles ORDER BY into `keys`. A term that names or repeats a column of the result just reads that column's
+ * slot. */
 static bool compile_order(struct once_block *b, const struct once_relation *result, struct once_terms *keys)
 {
     b->clause.has_aliases = true;
@@ -191,6 +208,9 @@ static void append_step(struct once_block *b, struct once_step *s)
     b->step = s;
 }
 
+/* Plans a SELECT without UNION, INTERSECT or EXCEPT, except for its sort and LIMIT. The last steps are
+ * appended only at the end, because compiling the items and ORDER BY may add steps for OVER, which must run
+ * before them. */
 static bool plan_single(struct once_block *b, struct once_relation *out, struct once_terms *order)
 {
     struct once_query *q = b->at.query;
@@ -217,6 +237,8 @@ static bool plan_single(struct once_block *b, struct once_relation *out, struct 
     return true;
 }
 
+/* Plans UNION, INTERSECT or EXCEPT. Each column gets the left query's name, and a type that fits both
+ * queries. */
 static bool plan_combination(struct once_block *b, struct once_relation *out, struct once_terms *order)
 {
     struct once_query *q = b->at.query;
@@ -232,8 +254,8 @@ static bool plan_combination(struct once_block *b, struct once_relation *out, st
     b->step = once_combine_new(out->step, right.step, b->select->combination);
     for (int i = 0; i < out->columns.n; i++) {
         struct sql_scope_column *column = &out->columns.v[i];
-        struct once_term first = once_slot_term(q, column->slot),
-                         second = once_slot_term(q, right.columns.v[i].slot);
+        struct once_term first = once_slot_term(q, column->slot);
+        struct once_term second = once_slot_term(q, right.columns.v[i].slot);
 
         if (!once_unify(&b->at, &first, &second, place))
             return sql_fail_at(b->at.error, place, "in column %d, %s", i + 1, b->at.error->message);
@@ -247,18 +269,22 @@ static bool plan_combination(struct once_block *b, struct once_relation *out, st
 
 static void plan_order_and_limit(struct once_block *b, const struct once_terms *order)
 {
-    int64_t limit = b->select->limit, offset = b->select->offset;
+    const int64_t limit = b->select->limit;
+    const int64_t offset = b->select->offset;
 
-    if (order->n > 0)
-        b->step = once_sort_new(b->step, limit == SQL_UNSET || offset > INT64_MAX - limit ? SQL_UNSET
-                                                                                          : limit + offset);
-    for (int i = 0; i < order->n; i++)
-        once_add_term(b->step, &b->step->left.keys, &order->v[i]);
+    if (order->n > 0) {
+        /* With LIMIT, the sort needs to keep only its first rows. */
+        const bool keeps_all = limit == SQL_UNSET || offset > INT64_MAX - limit;
+
+        b->step = once_sort_new(b->step, keeps_all ? SQL_UNSET : limit + offset);
+    }
+    each (key, *order)
+        once_add_term(b->step, &b->step->left.keys, key);
     if (limit != SQL_UNSET || offset > 0)
         b->step = once_limit_new(b->step, offset, limit);
 }
 
-/* A query of WITH is planned at each use. */
+/* Makes the queries of a WITH clause known by their names. They aren't planned here, but at each use. */
 static bool declare_named_queries(struct once_setting *at, const struct sql_named_queries *queries)
 {
     for (int i = 0; i < queries->n; i++) {
@@ -289,9 +315,14 @@ bool once_plan(struct once_setting at, const struct sql_select *select, struct o
     if (select->partition_by.n > 0)
         return sql_fail_at(at.error, select->partition_by.v[0]->place,
                            "PARTITION BY needs EMIT CHANGES, or a query that writes to a stream");
-    if (!once_check_limits(&b.at, select->place) || !declare_named_queries(&b.at, &select->with) ||
-        !(select->combination == SQL_SINGLE ? plan_single : plan_combination)(&b, out, &order))
+    if (!once_check_limits(&b.at, select->place) || !declare_named_queries(&b.at, &select->with))
         return false;
+    if (select->combination == SQL_SINGLE) {
+        if (!plan_single(&b, out, &order))
+            return false;
+    } else if (!plan_combination(&b, out, &order)) {
+        return false;
+    }
     plan_order_and_limit(&b, &order);
     out->step = b.step;
     return true;

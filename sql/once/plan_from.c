@@ -1,16 +1,17 @@
-/* FROM and WHERE. Each condition goes as near to the sources as it can. There it narrows a scan, or gives a
- * join a key. */
+/* Plans FROM and WHERE. Each condition is placed as near to the sources as possible, where it can narrow a
+ * scan or give a join a key. */
 #include "base/check.h"
 #include "sql/once/plan.h"
 #include "sql/once/scan.h"
 #include <strings.h>
 
+/* One operand of the ANDs in a WHERE or ON clause. */
 struct condition {
     const struct sql_node *node;
     struct sql_scope scope; /* as it was when the condition was compiled */
     struct once_term term;
-    bool is_volatile; /* it must be evaluated where it is written */
-    bool is_equality;
+    bool is_volatile; /* The condition calls a function such as RANDOM(), so it must not be moved. */
+    bool is_equality; /* The two `sides` can be the keys of a join. */
     struct once_term sides[2];
 };
 struct conditions {
@@ -29,6 +30,8 @@ struct members {
 
 /* ---- conditions ---- */
 
+/* Fills c->sides if the condition is "x = y" or "x IS NOT DISTINCT FROM y". Only in the second form does NULL
+ * match NULL. */
 static void find_sides(struct once_block *b, struct condition *c)
 {
     const struct sql_expression *x = c->term.expression;
@@ -36,15 +39,18 @@ static void find_sides(struct once_block *b, struct condition *c)
 
     if (c->is_volatile || (c->node->kind != SQL_NODE_EQUAL && !is_not_distinct))
         return;
+
+    const struct sql_expression *comparison = is_not_distinct ? sql_expression_operand(x, 0) : x;
     for (int i = 0; i < 2; i++) {
-        c->sides[i] = once_make_term(
-            &b->at, sql_expression_operand(is_not_distinct ? sql_expression_operand(x, 0) : x, i));
+        c->sides[i] = once_make_term(&b->at, sql_expression_operand(comparison, i));
         c->sides[i].rejects_null = !is_not_distinct;
         c->sides[i].rejects_failure = true;
     }
     c->is_equality = once_unify(&b->at, &c->sides[0], &c->sides[1], c->node->place);
 }
 
+/* Compiles each operand of the ANDs in `node` on its own, so that each can be placed on its own. `node` may
+ * be NULL. */
 static bool split_conditions(struct once_block *b, const struct sql_node *node, struct conditions *out)
 {
     if (!node)
@@ -64,8 +70,8 @@ static bool split_conditions(struct once_block *b, const struct sql_node *node, 
     return true;
 }
 
-/* The side of an equality by which the rows of `right` can be found from those of `left`. -1: there is
- * none. */
+/* Checks whether the condition can serve as the key for joining `left` and `right`. Returns the index of the
+ * equality's side that reads `right`, whose rows are stored, or -1 if the condition can't serve. */
 static int find_stored_side(const struct condition *c, const struct once_step *left,
                             const struct once_step *right)
 {
@@ -79,7 +85,8 @@ static int find_stored_side(const struct condition *c, const struct once_step *l
     return -1;
 }
 
-/* Equal keys prove the condition, unless they can have a NaN. */
+/* Gives the condition to the join, as a pair of keys if possible, and else as a term to evaluate. Keys of
+ * type DOUBLE need both, because two NaNs have the same key but aren't equal. */
 static void add_to_join(struct once_step *join, const struct condition *c)
 {
     int stored = find_stored_side(c, join->left.step, join->right.step);
@@ -97,14 +104,19 @@ static bool can_move(const struct condition *c, const struct once_step *to)
     return !c->is_volatile && once_provides(to, &c->term);
 }
 
-/* A correlated condition on its right input would make a join store that again for each start. */
+/* Returns true if the condition may move into the join's right input. A correlated condition may not, because
+ * the join would then have to store that input again at each start. */
 static bool can_move_right(const struct condition *c, const struct once_step *join)
 {
     return can_move(c, join->right.step) && !c->term.is_correlated;
 }
 
+/* Pushes the condition down the tree of steps at *at, as far as it can go. The condition ends as part of an
+ * inner join, or in a filter. It doesn't move to a side that an outer join fills with NULLs, where it would
+ * miss those rows. */
 static void place_condition(struct once_step **at, const struct condition *c)
 {
+    /* A correlated subquery runs many times, so its uncorrelated part is stored, and runs only once. */
     if (c->term.is_correlated && !once_is_correlated(*at) && (*at)->kind != &once_single_row)
         *at = once_store_new(*at);
 
@@ -127,7 +139,8 @@ static void place_condition(struct once_step **at, const struct condition *c)
 
 /* ---- sources ---- */
 
-/* `lambda` is the innermost one around the node, or NULL. */
+/* Returns true if the expression may read a column other than a pseudo column or a lambda's parameter.
+ * `lambda` is the innermost lambda around the node, or NULL. */
 static bool may_read_fields(const struct sql_node *node, const struct sql_node *lambda)
 {
     if (!node)
@@ -159,6 +172,8 @@ bool sql_select_needs_sample(const struct sql_select *s)
     return needs;
 }
 
+/* Plans a subquery or a query of WITH as the item `m` of FROM, and adds its columns to the scope. A column
+ * named ROWTIME gives the rows their time, for WINDOW and WITHIN. */
 static bool add_query(struct once_block *b, struct once_setting at, const struct sql_select *select,
                       struct member *m)
 {
@@ -179,12 +194,16 @@ static bool add_query(struct once_block *b, struct once_setting at, const struct
     return true;
 }
 
+/* Plans one item of FROM, and appends it to `members`. A name means a query of WITH if there is one, and
+ * otherwise a stream, a table or a topic. */
 static bool add_member(struct once_block *b, const struct sql_from *from, struct members *members)
 {
     struct once_query *q = b->at.query;
     struct member *m = vector_add(q->arena, members);
 
-    m->qualifier = from->alias.text ?: from->name.text ?: arena_printf(q->arena, "QUERY%d", members->n);
+    m->qualifier = from->alias.text ?: from->name.text;
+    if (!m->qualifier)
+        m->qualifier = arena_printf(q->arena, "QUERY%d", members->n);
     for (struct member *other = members->v; other < m; other++)
         if (strcasecmp(other->qualifier, m->qualifier) == 0)
             return sql_fail_at(b->at.error, from->place, "FROM has %s twice; give each its own alias",
@@ -215,6 +234,8 @@ static bool add_member(struct once_block *b, const struct sql_from *from, struct
 
 /* ---- joins ---- */
 
+/* Returns the index of the first waiting item that an equality connects with the `joined` ones, or 0 if there
+ * is none. */
 static int find_connected(const struct once_step *joined, const struct members *waiting,
                           const struct conditions *conditions)
 {
@@ -225,8 +246,8 @@ static int find_connected(const struct once_step *joined, const struct members *
     return 0;
 }
 
-/* Inner joins may have any order. So a source waits until an equality connects it with the others. This
- * empties both lists. */
+/* Joins the waiting items to b->step, places the conditions, and empties both lists. Inner joins may have any
+ * order, so items that an equality connects go first; that avoids pairing each row with each. */
 static bool join_inner(struct once_block *b, struct members *waiting, struct conditions *conditions)
 {
     while (waiting->n > 0 && once_check_limits(&b->at, b->select->place)) {
@@ -235,6 +256,8 @@ static bool join_inner(struct once_block *b, struct members *waiting, struct con
         b->step = once_join_new(b->step, waiting->v[next].step, &(struct once_pairing){0});
         vector_remove(waiting, next, 1);
     }
+    /* Uncorrelated conditions go first, so that they reduce the rows which are stored for the correlated
+     * ones. */
     for (int is_correlated = 0; is_correlated <= 1; is_correlated++)
         for (int i = 0; i < conditions->n && once_check_limits(&b->at, b->select->place); i++)
             if (conditions->v[i].term.is_correlated == is_correlated)
@@ -243,6 +266,8 @@ static bool join_inner(struct once_block *b, struct members *waiting, struct con
     return once_check_limits(&b->at, b->select->place);
 }
 
+/* Joins the item `m` at its place in FROM, as an outer join or a join with WITHIN requires. A condition of ON
+ * may filter a side beforehand, unless the join keeps all rows of that side. */
 static bool join_in_order(struct once_block *b, const struct sql_from *from, const struct member *m)
 {
     struct once_pairing pairing = {.keeps_left = from->join == SQL_JOIN_LEFT || from->join == SQL_JOIN_FULL,
@@ -261,13 +286,13 @@ static bool join_in_order(struct once_block *b, const struct sql_from *from, con
     if (!split_conditions(b, from->on, &on))
         return false;
     b->step = once_join_new(b->step, m->step, &pairing);
-    for (int i = 0; i < on.n; i++) {
-        if (!pairing.keeps_right && can_move_right(&on.v[i], b->step))
-            place_condition(&b->step->right.step, &on.v[i]);
-        else if (!pairing.keeps_left && can_move(&on.v[i], b->step->left.step))
-            place_condition(&b->step->left.step, &on.v[i]);
+    each (condition, on) {
+        if (!pairing.keeps_right && can_move_right(condition, b->step))
+            place_condition(&b->step->right.step, condition);
+        else if (!pairing.keeps_left && can_move(condition, b->step->left.step))
+            place_condition(&b->step->left.step, condition);
         else
-            add_to_join(b->step, &on.v[i]);
+            add_to_join(b->step, condition);
     }
     return true;
 }

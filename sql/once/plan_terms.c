@@ -2,6 +2,8 @@
  * and subquery in them. */
 #include "sql/once/plan.h"
 
+/* Notes that the term reads `slot`. A slot of an outer query becomes a parameter of the surrounding subquery
+ * instead, and makes the term correlated. */
 static void add_read(const struct once_setting *at, struct once_term *term, int slot)
 {
     struct once_slots *slots = slot < at->outer_slots ? &at->subquery->parameters : &term->reads;
@@ -11,12 +13,14 @@ static void add_read(const struct once_setting *at, struct once_term *term, int 
         *vector_add(at->query->arena, slots) = slot;
 }
 
+/* Notes that the term needs the result of the subquery `s`, and so reads all that the subquery reads from
+ * outside. */
 static void add_subquery(const struct once_setting *at, struct once_term *term, struct once_subquery *s)
 {
     *vector_add(at->query->arena, &term->subqueries) = s;
     term->is_correlated |= s->sought.is_correlated;
-    for (int i = 0; i < s->sought.reads.n; i++)
-        add_read(at, term, s->sought.reads.v[i]);
+    each_value (slot, s->sought.reads)
+        add_read(at, term, slot);
     each_value (parameter, s->parameters)
         add_read(at, term, parameter);
 }
@@ -67,8 +71,9 @@ void once_set_order(struct once_term *key, const struct sql_order_term *order)
 bool once_unify(const struct once_setting *at, struct once_term *x, struct once_term *y, struct slice place)
 {
     struct arena *a = at->query->arena;
-    const struct sql_type *first = once_term_type(x), *second = once_term_type(y),
-                          *common = sql_type_common(a, first, second);
+    const struct sql_type *first = once_term_type(x);
+    const struct sql_type *second = once_term_type(y);
+    const struct sql_type *common = sql_type_common(a, first, second);
 
     if (!common)
         return sql_fail_at(at->error, place, "%s and %s don't mix; use CAST", sql_type_text(a, first),
@@ -80,10 +85,11 @@ bool once_unify(const struct once_setting *at, struct once_term *x, struct once_
 
 /* ---- names ---- */
 
-/* A name that the user has given wins over a column. A generated one doesn't. */
+/* An alias that the user has given wins over a column of the same name, but a generated alias doesn't. */
 bool once_find_alias(const struct once_block *b, const struct sql_node *node, int *index)
 {
-    int best = 0, rival = 0;
+    int best = 0;  /* how well the item at *index fits the name */
+    int rival = 0; /* the best fit that two different items have shared */
 
     *index = -1;
     for (int i = 0; node->kind == SQL_NODE_COLUMN && !node->qualifier.text && i < b->items.n; i++) {
@@ -94,7 +100,8 @@ bool once_find_alias(const struct once_block *b, const struct sql_node *node, in
 
         if (fit == SQL_FIT_NONE || (!is_given && sql_scope_find(&b->scope, node, &(struct sql_error){0})))
             continue;
-        fit += is_given * SQL_FIT_EXACT;
+        if (is_given) /* Any given alias beats all generated ones. */
+            fit += SQL_FIT_EXACT;
         if (fit == best && !sql_nodes_equal(&b->scope, item->value, b->items.v[*index].value))
             rival = fit;
         if (fit > best) {
@@ -107,6 +114,8 @@ bool once_find_alias(const struct once_block *b, const struct sql_node *node, in
                        node->name.text);
 }
 
+/* Fails if an expression after the grouping reads a column of this SELECT that isn't a key, because a group
+ * has no single value for that column. */
 static bool check_grouped(const struct once_block *b, int slot, struct slice place)
 {
     if (!b->clause.is_grouped || slot < b->first_slot || slot >= b->first_grouped_slot ||
@@ -122,6 +131,7 @@ static bool check_grouped(const struct once_block *b, int slot, struct slice pla
 
 /* ---- subqueries and calls: each returns its slot, or -1 ---- */
 
+/* Plans EXISTS (SELECT …), x IN (SELECT …), or a subquery that gives one value. */
 static int plan_subquery(struct once_block *b, const struct sql_node *node)
 {
     struct once_query *q = b->at.query;
@@ -149,8 +159,9 @@ static int plan_subquery(struct once_block *b, const struct sql_node *node)
     each_value (parameter, s->parameters)
         if (!check_grouped(b, parameter, node->place))
             return -1;
+    /* The expressions that read the parameters may all have been left out of the plan. */
     if (!once_is_correlated(s->step))
-        s->parameters.n = 0; /* the expressions that read them were left out */
+        s->parameters.n = 0;
     s->slot = once_slot_new(
         q, NULL, node->kind == SQL_NODE_QUERY ? once_term_type(&s->column) : sql_type_of(SQL_BOOLEAN));
     q->slots.v[s->slot].subquery = s;
@@ -159,19 +170,22 @@ static int plan_subquery(struct once_block *b, const struct sql_node *node)
 
 static bool compile_all(struct once_block *b, const struct sql_nodes *nodes, struct once_terms *out)
 {
-    for (int i = 0; i < nodes->n; i++)
-        if (!once_compile(b, nodes->v[i], vector_add(b->at.query->arena, out)))
+    each_value (node, *nodes)
+        if (!once_compile(b, node, vector_add(b->at.query->arena, out)))
             return false;
     return true;
 }
 
+/* Resolves the function of an aggregate or table function call, and compiles its arguments into `call`. The
+ * compiler sees the call without DISTINCT and OVER, which the steps handle. */
 static bool bind_call(struct once_block *b, const struct sql_node *node, struct once_call *call)
 {
     struct sql_node plain = *node;
 
     plain.is_distinct = false;
     plain.over = NULL;
-    /* DISTINCT keeps its values in a file, so there may be any number of them. */
+    /* COUNT_DISTINCT(x) runs as COUNT(DISTINCT x), which keeps its values in a file, and so has no limit on
+     * their number. */
     if (!node->over && node->operands.n == 1 && strcmp(node->name.text, "COUNT_DISTINCT") == 0) {
         plain.name.text = "COUNT";
         call->is_distinct = true;
@@ -215,14 +229,18 @@ static int plan_table_function(struct once_block *b, const struct sql_node *node
     return once_explode_add(b->explode, call);
 }
 
+/* Appends the step for a call with OVER, which is an aggregate or a window function such as RANK. */
 static int plan_over(struct once_block *b, const struct sql_node *node, bool is_aggregate,
                      struct once_call *call)
 {
     struct once_terms partition = {0}, order = {0};
 
     b->clause = (struct once_clause){.is_grouped = b->clause.is_grouped};
-    if (!(is_aggregate ? bind_call(b, node, call) : compile_all(b, &node->operands, &call->arguments)) ||
-        !compile_all(b, &node->over->partition_by, &partition))
+    if (is_aggregate && !bind_call(b, node, call))
+        return -1;
+    if (!is_aggregate && !compile_all(b, &node->operands, &call->arguments))
+        return -1;
+    if (!compile_all(b, &node->over->partition_by, &partition))
         return -1;
     for (int i = 0; i < node->over->order_by.n; i++) {
         if (!once_compile(b, node->over->order_by.v[i].value, vector_add(b->at.query->arena, &order)))
@@ -235,6 +253,7 @@ static int plan_over(struct once_block *b, const struct sql_node *node, bool is_
 
 /* ---- the callback of the compiler ---- */
 
+/* Sets *out to an expression that reads `slot`. Returns false if `slot` is -1. */
 static bool supply_slot(struct once_block *b, int slot, const struct sql_expression **out)
 {
     if (slot >= 0)
@@ -242,15 +261,18 @@ static bool supply_slot(struct once_block *b, int slot, const struct sql_express
     return slot >= 0;
 }
 
+/* Returns the slot in which a step already stores the value of this expression, or -1. */
 static int find_known(const struct once_block *b, const struct sql_node *node)
 {
-    for (int i = 0; i < b->known.n; i++)
-        if (sql_nodes_equal(&b->scope, node, b->known.v[i].node))
-            return b->known.v[i].slot;
+    each (known, b->known)
+        if (sql_nodes_equal(&b->scope, node, known->node))
+            return known->slot;
     return -1;
 }
 
-/* The compiler refuses a call that this leaves to it, unless it is a scalar one. */
+/* Supplies an aggregate, a table function or a call with OVER from a slot, which equal calls share. If the
+ * clause doesn't allow the call, *out stays unset; the compiler then refuses the call, as it does any that
+ * isn't scalar. */
 static bool supply_call(struct once_block *b, const struct sql_node *node, enum sql_function_kind kind,
                         const struct sql_expression **out)
 {
@@ -261,20 +283,28 @@ static bool supply_call(struct once_block *b, const struct sql_node *node, enum 
         return sql_fail_at(b->at.error, node->place,
                            "OVER can only be in SELECT and ORDER BY, outside aggregates and other calls with "
                            "OVER; use a subquery");
-    if (!node->over &&
-        !(is_aggregate ? b->clause.is_grouped : b->clause.has_table_functions && !node->is_distinct))
+
+    const bool is_allowed =
+        is_aggregate ? b->clause.is_grouped : b->clause.has_table_functions && !node->is_distinct;
+    if (!node->over && !is_allowed)
         return true;
+
     int slot = find_known(b, node);
     if (slot < 0) {
-        slot = node->over     ? plan_over(b, node, is_aggregate, &call)
-               : is_aggregate ? plan_aggregate(b, node, &call)
-                              : plan_table_function(b, node, &call);
+        if (node->over)
+            slot = plan_over(b, node, is_aggregate, &call);
+        else if (is_aggregate)
+            slot = plan_aggregate(b, node, &call);
+        else
+            slot = plan_table_function(b, node, &call);
         *vector_add(b->at.query->arena, &b->known) = (struct once_known){node, slot};
     }
     return supply_slot(b, slot, out);
 }
 
-/* It may change the clause. */
+/* Sets *out for the nodes that the compiler can't handle alone: aliases of items, calls that need a step,
+ * keys of GROUP BY, and subqueries. Leaves *out unset for any other node. May change b->clause, which
+ * once_supply() restores. */
 static bool supply_node(struct once_block *b, const struct sql_node *node, const struct sql_expression **out)
 {
     const struct sql_function *function =

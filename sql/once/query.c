@@ -8,6 +8,8 @@ static void count_failure(struct sql_context *c, const struct sql_error *e)
     once_count_misfit(&((struct once_query *)c)->failed_terms, e);
 }
 
+/* Plans the query, and describes its columns in `result`. The caller calls close_query() afterwards, even
+ * after a failure. */
 static bool open_query(struct once_query *q, const struct sql_select *select, struct once_relation *plan,
                        struct sql_result *result, struct sql_error *e)
 {
@@ -50,19 +52,28 @@ static void close_query(struct once_query *q)
     sql_context_drop(&q->context);
 }
 
+/* Tells the user in one notice how often an expression has failed, and where and why it first did. */
 static void report_failed_terms(struct once_query *q)
 {
     const struct once_misfits *m = &q->failed_terms;
     struct slice place = m->first.place;
 
-    if (m->count > 0)
-        q->o->output->notice(
-            q->o->output,
-            arena_printf(q->arena, "an expression failed %s, and gave NULL or dropped its row: %s%s%s",
-                         m->count == 1 ? "once" : arena_printf(q->arena, "%lld times", (long long)m->count),
-                         place.p ? arena_str(q->arena, place) : "", place.p ? ": " : "", m->first.message));
+    if (m->count == 0)
+        return;
+
+    const char *how_often = "once";
+    if (m->count > 1)
+        how_often = arena_printf(q->arena, "%lld times", (long long)m->count);
+
+    const char *where = place.p ? arena_str(q->arena, place) : "";
+    const char *text =
+        arena_printf(q->arena, "an expression failed %s, and gave NULL or dropped its row: %s%s%s", how_often,
+                     where, place.p ? ": " : "", m->first.message);
+    q->o->output->notice(q->o->output, text);
 }
 
+/* Copies the result's columns from the query's row into `values`. Fails the query if the row is too large to
+ * send. */
 static bool gather_row(struct once_query *q, const struct once_relation *plan, struct sql_value *values)
 {
     struct sql_error e;

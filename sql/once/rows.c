@@ -1,4 +1,4 @@
-/* The steps that need only one row at a time. */
+/* The steps of a one-time query that need only one row at a time, and so store nothing in SQLite. */
 #include "sql/once/step.h"
 
 /* ---- SELECT without FROM ---- */
@@ -37,6 +37,7 @@ const struct once_kind once_filter = {"filter", sizeof(struct once_step), .next 
 
 /* ---- the items of SELECT ---- */
 
+/* Removes the items that no later step reads, such as the unused columns of a subquery. */
 static void remove_unneeded_terms(struct once_step *s)
 {
     for (int i = s->slots.n - 1; i >= 0; i--) {
@@ -65,14 +66,17 @@ struct explode {
     struct once_step step;
     VECTOR(struct once_call) calls;
     struct arena arena;       /* lasts for one row of the input */
-    struct sql_value *arrays; /* one for each call */
-    int index, length;
+    struct sql_value *arrays; /* the results of each call for that row */
+    int index;                /* the position in the arrays that gives the next row */
+    int length;               /* the length of the longest array */
 };
 
+/* Returns the call's results for the current row, as an array. A failure or NULL gives an empty array. */
 static struct sql_value call_table_function(struct explode *x, const struct once_call *call)
 {
     struct once_query *q = x->step.query;
-    struct sql_value *arguments = arena_array(&x->arena, struct sql_value, call->arguments.n), array;
+    struct sql_value *arguments = arena_array(&x->arena, struct sql_value, call->arguments.n);
+    struct sql_value array;
     struct sql_error e;
 
     for (int i = 0; i < call->arguments.n; i++)
@@ -86,6 +90,8 @@ static struct sql_value call_table_function(struct explode *x, const struct once
     return ok && array.kind != SQL_NULL ? array : SQL_ITEMS_VALUE(SQL_ARRAY, NULL, 0);
 }
 
+/* Returns a row with the next result of each call; a call that has run out gives NULL. An input row for which
+ * no call has a result is dropped. */
 static bool next_exploded(struct once_step *s)
 {
     struct explode *x = (struct explode *)s;
@@ -140,7 +146,8 @@ struct windows {
     struct once_step step;
     const struct sql_window *window;
     struct once_slots times;
-    int64_t time, next_start;
+    int64_t time;       /* of the current input row */
+    int64_t next_start; /* the start of that row's next window; negative if there is none */
 };
 
 static void start_windows(struct once_step *s)
@@ -149,7 +156,8 @@ static void start_windows(struct once_step *s)
     once_start(s->left.step);
 }
 
-/* As in Kafka Streams, no window starts before 1970. */
+/* Returns the current input row with its next window, from the latest window to the earliest, and then goes
+ * on to the next input row. As in Kafka Streams, no window starts before 1970. */
 static bool next_window(struct once_step *s)
 {
     struct windows *w = (struct windows *)s;

@@ -9,14 +9,15 @@
 enum {
     WAIT_MS = 50,
     RECORDS_PER_TICK = 256,
-    KEYS_MAX = 10000,
+    KEYS_MAX = 10000,        /* If a condition allows more keys, the scan reads the whole table. */
     KEY_BYTES_MAX = 4 << 20, /* of all keys that a scan looks up */
     FIRST_SLICE_RECORDS = 128,
     SLICE_GROWTH = 8,
-    GROWING_SLICE_BYTES_MAX = 4 << 20,
-    RECORD_OVERHEAD_BYTES = 32,
+    GROWING_SLICE_BYTES_MAX = 4 << 20, /* After a slice of this size, the next slice is no wider. */
+    RECORD_OVERHEAD_BYTES = 32,        /* counts towards a slice's size, so that empty records count too */
 };
 
+/* A topic that the query reads, with all scans of that topic. */
 struct once_topic {
     const char *name;
     VECTOR(struct scan *) scans;
@@ -28,32 +29,35 @@ struct scan {
     struct once_step step;
     const struct sql_source *source;
     struct once_topic *topic;
-    struct once_bounds *bounds, *pseudo_bounds; /* for each slot */
-    const struct sql_demand *demands;           /* for each column */
+    struct once_bounds *bounds;        /* for each slot */
+    struct once_bounds *pseudo_bounds; /* the part of `bounds` for the pseudo columns */
+    const struct sql_demand *demands;  /* for each column */
     struct once_slots needed;
     bool has_keys;
-    VECTOR(struct slice) keys; /* sorted: no other row of the table is wanted */
+    VECTOR(struct slice) keys; /* with `has_keys`: the only keys of the table that are wanted, sorted */
 
     struct once_ranges ranges;
     struct sql_decoder *decoder;
     struct sql_reader *reader;
 
-    /* in slices */
+    /* For a scan that reads its topic in slices. */
     struct once_ranges unread;
     bool is_descending;
     int64_t slice_width;
     size_t slice_bytes;
 
-    /* stored */
+    /* For a scan whose rows are stored in SQLite first. */
     struct once_latest latest;
     sqlite3_stmt *insert, *rows;
 
-    /* from the cache */
+    /* For a scan that looks up its keys in the server's local copy of a table. */
     struct once_copy *copy;
     int next_key;
     struct slice last_key; /* of the search that is under way */
 };
 
+/* Returns true if the scan passes its rows on as it reads them. A table must be stored, to find each key's
+ * latest row, and so must a topic that several scans share. */
 static bool is_streamed(const struct scan *s)
 {
     return !s->source->is_table && s->topic->scans.n == 1;
@@ -70,7 +74,8 @@ struct once_step *once_scan_new(struct once_query *q, const struct sql_source *s
                                 struct sql_scope *scope)
 {
     struct scan *s = once_step_new(q, &once_scan, NULL);
-    int first_slot = q->slots.n, first_column = scope->columns.n;
+    const int first_slot = q->slots.n;
+    const int first_column = scope->columns.n;
 
     s->source = source;
     s->bounds = arena_array(q->arena, *s->bounds, sql_source_slots(source));
@@ -78,12 +83,17 @@ struct once_step *once_scan_new(struct once_query *q, const struct sql_source *s
     for (int i = 0; i < sql_source_slots(source); i++) {
         int pseudo = i - source->columns.n;
 
-        once_slot_new(q, &s->step, pseudo < 0 ? source->columns.v[i].field.type : sql_type_of(SQL_BIGINT));
-        q->slots.v[first_slot + i].is_key = pseudo < 0 ? source->columns.v[i].part == SQL_IN_KEY
-                                                       : pseudo == SQL_WINDOWSTART || pseudo == SQL_WINDOWEND;
+        if (pseudo < 0) {
+            once_slot_new(q, &s->step, source->columns.v[i].field.type);
+            q->slots.v[first_slot + i].is_key = source->columns.v[i].part == SQL_IN_KEY;
+        } else {
+            once_slot_new(q, &s->step, sql_type_of(SQL_BIGINT));
+            q->slots.v[first_slot + i].is_key = pseudo == SQL_WINDOWSTART || pseudo == SQL_WINDOWEND;
+        }
         s->bounds[i] = ONCE_NO_BOUNDS;
     }
     s->demands = sql_source_add_to_scope(source, qualifier, first_slot, scope);
+    /* Not all pseudo columns are BIGINT. The scope knows their types. */
     for (int i = first_column; i < scope->columns.n; i++) {
         const struct sql_scope_column *column = &scope->columns.v[i];
 
@@ -97,13 +107,15 @@ int once_scan_slot(const struct once_step *s, enum sql_pseudo_column column)
     return s->slots.v[s->slots.n - SQL_PSEUDO_COLUMNS + (int)column];
 }
 
-/* A table is narrowed only by its key. Any other condition could bring back an older row. */
+/* A stream is narrowed by the positions of its records. A table is narrowed only by its key, because skipping
+ * a key's latest record for any other reason would bring back an older row. */
 void once_scan_narrow(struct once_step *step, const struct sql_scope *scope, const struct sql_node *condition)
 {
     struct scan *s = (struct scan *)step;
 
     for (int i = 0; i < step->slots.n; i++) {
-        int slot = step->slots.v[i], pseudo = i - s->source->columns.n;
+        const int slot = step->slots.v[i];
+        const int pseudo = i - s->source->columns.n;
         bool is_position = pseudo == SQL_ROWPARTITION || pseudo == SQL_ROWOFFSET ||
                            (pseudo == SQL_ROWTIME && !s->source->timestamp_column);
 
@@ -117,7 +129,8 @@ static int compare_keys(const void *x, const void *y)
     return slice_cmp(*(const struct slice *)x, *(const struct slice *)y);
 }
 
-/* Lists each combination of the values that the key's columns may have. */
+/* Fills s->keys with each combination of the values that the conditions allow for the key's columns. Returns
+ * false if a column's values aren't listed, or if there are too many keys. */
 static bool list_keys(struct scan *s)
 {
     struct arena *a = s->step.query->arena;
@@ -135,8 +148,13 @@ static bool list_keys(struct scan *s)
     }
     for (int combination = 0; combination < n; combination++) {
         s->step.key.len = 0;
-        for (int i = 0, rest = combination; i < columns.n; rest /= columns.v[i++]->list.n)
-            sql_value_pack(&s->step.key, &columns.v[i]->list.v[rest % columns.v[i]->list.n]);
+        /* The combination's number has one digit for each column, in the base of that column's number of
+         * values. */
+        int rest = combination;
+        each_value (column, columns) {
+            sql_value_pack(&s->step.key, &column->list.v[rest % column->list.n]);
+            rest /= column->list.n;
+        }
         *vector_add(a, &s->keys) = arena_copy(a, bytes_slice(&s->step.key));
         if (a->used - used > KEY_BYTES_MAX)
             return false;
@@ -146,6 +164,8 @@ static bool list_keys(struct scan *s)
     return columns.n > 0;
 }
 
+/* Ends the scan's planning: lists the needed slots and the wanted keys, and joins the other scans of the same
+ * topic. */
 static void complete_scan(struct once_step *step)
 {
     struct scan *s = (struct scan *)step;
@@ -190,12 +210,15 @@ static bool allows(const struct once_bounds *b, int64_t number)
     return is_listed && number >= b->min && number <= b->max;
 }
 
-/* Timestamps aren't ordered, so their upper bound says nothing about offsets. */
+/* Narrows the scan's ranges by the conditions on ROWPARTITION, ROWOFFSET and ROWTIME. Only the lower bound of
+ * ROWTIME helps: timestamps aren't ordered, so an early one may come at any later offset. */
 static bool narrow_ranges(struct scan *s, struct sql_error *e)
 {
     struct once_query *q = s->step.query;
     const struct once_bounds *offset = &s->pseudo_bounds[SQL_ROWOFFSET];
-    int64_t time = s->pseudo_bounds[SQL_ROWTIME].min, *by_time = arena_array(q->arena, *by_time, s->ranges.n);
+    const int64_t time = s->pseudo_bounds[SQL_ROWTIME].min;
+    /* For each partition, the first offset at that time or later; negative if there is none. */
+    int64_t *by_time = arena_array(q->arena, *by_time, s->ranges.n);
 
     if (time > 0 && !sql_cluster_find_offsets(q->o->cluster, s->topic->name, s->ranges.n, time, by_time, e))
         return false;
@@ -211,8 +234,9 @@ static bool narrow_ranges(struct scan *s, struct sql_error *e)
     return true;
 }
 
-/* All columns of a declared table must fit, so that each query and the cache agree on which row is the
- * latest. Returns whether the query can miss fields. */
+/* Creates a decoder for the needed columns. For a declared table it decodes all columns, so that each query
+ * and the server's copy skip the same records, and agree on which row is the latest. Returns true if the
+ * query's result can lack fields that a record has. */
 static bool create_decoder(struct scan *s)
 {
     struct once_query *q = s->step.query;
@@ -227,6 +251,7 @@ static bool create_decoder(struct scan *s)
     return sql_decoder_watch(s->decoder, s->demands);
 }
 
+/* Returns for each partition the smallest range that covers the ranges of all scans of the topic. */
 static struct once_ranges cover_scans(struct arena *a, const struct once_topic *t)
 {
     struct once_ranges all = once_ranges_copy(a, &t->scans.v[0]->ranges);
@@ -244,6 +269,8 @@ static struct once_ranges cover_scans(struct arena *a, const struct once_topic *
     return all;
 }
 
+/* Fixes the offsets that each scan of the topic will read, and adds them to the total of the query's
+ * progress. */
 static bool begin_topic(struct once_query *q, struct once_topic *t, struct sql_error *e)
 {
     struct once_ranges all;
@@ -261,6 +288,8 @@ static bool begin_topic(struct once_query *q, struct once_topic *t, struct sql_e
     return true;
 }
 
+/* Returns true if the server's local copy of a table serves the query. That needs a single scan, which looks
+ * up keys and uses no pseudo column that the copy lacks. */
 static bool begin_from_cache(struct once_query *q)
 {
     if (!q->o->cache || q->topics.n != 1 || q->topics.v[0]->scans.n != 1)
@@ -269,10 +298,12 @@ static bool begin_from_cache(struct once_query *q)
     int n_copied = s->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS;
     if (!s->has_keys || s->needed.v[s->needed.n - 1] >= s->step.slots.v[n_copied])
         return false;
-    if (!(s->copy = once_copy_acquire(q, s->source, &s->topic->losses)))
+    s->copy = once_copy_acquire(q, s->source, &s->topic->losses);
+    if (!s->copy)
         return false;
     s->needed = (struct once_slots){.v = s->step.slots.v, .n = n_copied};
-    if (s->topic->losses.incomplete.count > 0 && !create_decoder(s)) /* a copy counts for every query */
+    /* The copy counts the records with unknown fields for all queries, but this query may lack no field. */
+    if (s->topic->losses.incomplete.count > 0 && !create_decoder(s))
         s->topic->losses.incomplete.count = 0;
     return true;
 }
@@ -291,6 +322,8 @@ bool once_scans_begin(struct once_query *q)
     return !q->database.has_failed;
 }
 
+/* Tells the user about the topic's records that were skipped, and about those with fields that have no
+ * column. */
 static void report_losses(struct once_query *q, const struct once_topic *t)
 {
     const struct once_misfits *skipped = &t->losses.skipped, *incomplete = &t->losses.incomplete;
@@ -309,9 +342,12 @@ static void report_losses(struct once_query *q, const struct once_topic *t)
         (long long)incomplete->count, incomplete->count == 1 ? "" : "s", t->name,
         incomplete->count == 1 ? "" : " the first", incomplete->first.message);
 
-    /* The result has all columns that DESCRIBE shows for a stream or a table, and ksqlDB's clients expect no
-     * more. */
-    (t->scans.v[0]->source->is_undeclared ? output->notice : sql_output_hint)(output, text);
+    /* A declared source gets only a hint: the result has all columns that DESCRIBE shows, and ksqlDB's
+     * clients expect no more. */
+    if (t->scans.v[0]->source->is_undeclared)
+        output->notice(output, text);
+    else
+        sql_output_hint(output, text);
 }
 
 void once_scans_end(struct once_query *q)
@@ -332,8 +368,10 @@ static void open_reader(struct scan *s, const struct once_ranges *ranges)
     struct once_query *q = s->step.query;
     struct sql_error e;
 
-    if (once_ranges_size(ranges) > 0 &&
-        !(s->reader = sql_reader_open(q->o->cluster, s->topic->name, ranges->v, ranges->n, &e)))
+    if (once_ranges_size(ranges) <= 0)
+        return;
+    s->reader = sql_reader_open(q->o->cluster, s->topic->name, ranges->v, ranges->n, &e);
+    if (!s->reader)
         once_database_fail(&q->database, &e);
 }
 
@@ -345,6 +383,8 @@ static void stop_scan(struct once_step *step)
     s->reader = NULL;
 }
 
+/* Waits for the reader's next record. Returns false at the end of the ranges, or if the query is interrupted
+ * or has failed. */
 static bool read_record(struct scan *s, struct sql_record *out)
 {
     struct once_query *q = s->step.query;
@@ -365,7 +405,8 @@ static bool read_record(struct scan *s, struct sql_record *out)
     return false;
 }
 
-/* `is_counted` is shared by the scans that see this record. */
+/* Decodes the record into the scan's slots. All scans that see this record share *is_counted, so that a
+ * record which doesn't fit is counted only once. */
 static enum once_decoded decode_record(struct scan *s, const struct sql_record *record, bool *is_counted)
 {
     struct sql_error e;
@@ -405,20 +446,21 @@ bool once_scan_has_slice(const struct once_step *step)
     return once_ranges_size(&((const struct scan *)step)->unread) > 0;
 }
 
-/* Moves the highest or lowest offsets from `unread` to `ranges`. Slices grow while they are small, to get
- * across gaps. */
+/* Moves the next slice, which has the highest or the lowest offsets, from `unread` to `ranges`. While slices
+ * have few bytes, each is SLICE_GROWTH times as wide as the last, to get quickly across gaps in the
+ * offsets. */
 static void cut_slice(struct scan *s)
 {
     int64_t low = INT64_MAX, high = 0, partitions = 0;
 
-    for (struct sql_range *r = s->unread.v; r < s->unread.v + s->unread.n; r++) {
+    each (r, s->unread) {
         if (r->start < r->end) {
             low = min(low, r->start);
             high = max(high, r->end);
             partitions++;
         }
     }
-    ASSERT(partitions > 0); /* once_scan_has_slice() */
+    ASSERT(partitions > 0); /* The caller has asked once_scan_has_slice(). */
     if (s->slice_bytes < GROWING_SLICE_BYTES_MAX && s->slice_width < INT64_MAX / SLICE_GROWTH)
         s->slice_width *= SLICE_GROWTH;
     s->slice_width =
@@ -460,7 +502,8 @@ static bool wants_key(const struct scan *s, struct slice key)
            (s->keys.n > 0 && bsearch(&key, s->keys.v, (size_t)s->keys.n, sizeof(key), compare_keys));
 }
 
-/* Puts it into the step's `key`. */
+/* Puts the key of a table's record into step.key. If the key's schema id is in a header and the table is
+ * undeclared, the id is made part of the key's bytes first. */
 static bool pack_key(struct scan *s, struct sql_record record)
 {
     struct once_query *q = s->step.query;
@@ -475,6 +518,8 @@ static bool pack_key(struct scan *s, struct sql_record record)
     return true;
 }
 
+/* Stores the record's row for one scan. The reader covers the ranges of all scans of the topic, so the record
+ * may lie outside this scan's range. */
 static void store_record(struct scan *s, const struct sql_record *record, bool *is_counted)
 {
     struct once_query *q = s->step.query;
@@ -493,6 +538,7 @@ static void store_record(struct scan *s, const struct sql_record *record, bool *
     }
 }
 
+/* Reads the topic once, and stores the rows for all of its scans. */
 static void store_topic(struct scan *s)
 {
     struct once_topic *t = s->topic;
@@ -522,10 +568,12 @@ static void set_search_key(struct scan *s, struct slice key, int64_t window_star
     }
 }
 
+/* Prepares the search of the copy for the next wanted key: from step.key to last_key. For a windowed table,
+ * that range covers the windows that the conditions allow. Returns false if no key is left. */
 static bool begin_next_search(struct scan *s)
 {
-    const struct once_bounds *start = &s->pseudo_bounds[SQL_WINDOWSTART],
-                             *end = &s->pseudo_bounds[SQL_WINDOWEND];
+    const struct once_bounds *start = &s->pseudo_bounds[SQL_WINDOWSTART];
+    const struct once_bounds *end = &s->pseudo_bounds[SQL_WINDOWEND];
     const struct sql_window *window = &s->source->window;
     int64_t first_start = window->kind != SQL_WINDOW_SESSION && end->min > 0
                               ? max(start->min, end->min - window->size_ms)
@@ -534,6 +582,7 @@ static bool begin_next_search(struct scan *s)
     if (s->next_key == s->keys.n)
         return false;
     struct slice key = s->keys.v[s->next_key];
+    /* A condition may list a key twice, but its rows must come only once. */
     while (s->next_key < s->keys.n && slice_eq(key, s->keys.v[s->next_key]))
         s->next_key++;
     set_search_key(s, key, min(start->max, end->max), INT64_MAX);

@@ -1,5 +1,5 @@
-/* ORDER BY, DISTINCT, UNION and its kin. Each is one statement on the virtual table input(), which has the
- * rows of an earlier step. */
+/* The steps for ORDER BY, DISTINCT, UNION, INTERSECT and EXCEPT. Each is one statement of SQLite on the
+ * virtual table input(), through which SQLite pulls the rows of an earlier step. */
 #include "base/containers/map.h"
 #include "sql/once/scan.h"
 
@@ -7,6 +7,7 @@ enum { BUNDLES_BYTES_MAX = 4 << 20, BUNDLE_BYTES_MAX = 64 << 10, BUNDLE_OVERHEAD
 
 static const char POINTER_TYPE[] = "once_feed";
 
+/* The argument of input(), which says whose rows the virtual table has. */
 struct feed {
     struct sorter *sorter;
     const struct once_input *input;
@@ -15,11 +16,11 @@ struct feed {
 struct sorter {
     struct once_step step;
     const char *sql;
-    bool is_stable;
+    bool is_stable; /* `sequence` is appended to each key, so that rows with equal keys keep their order */
     int64_t sequence;
     struct feed feeds[2];
     sqlite3_stmt *rows;
-    struct once_step *sliced; /* a scan whose slices are sorted one after the other; NULL: none */
+    struct once_step *sliced; /* a scan whose slices are sorted one after the other, or NULL */
 
     bool makes_bundles;
     struct map bundles;
@@ -35,6 +36,7 @@ struct bundle {
     struct bytes rows; /* each is a zero byte, and its carried values */
 };
 
+/* Advances the input to its next row that has a key, and packs that key into s->key. */
 static bool next_with_key(struct once_step *s, const struct once_input *input)
 {
     do {
@@ -45,6 +47,8 @@ static bool next_with_key(struct once_step *s, const struct once_input *input)
     return true;
 }
 
+/* Appends the current row to a bundle's rows, and returns the added bytes. The zero byte lets even a row
+ * without carried values be counted. */
 static size_t append_row(struct once_step *s, struct bytes *rows)
 {
     struct slice packed = once_pack_slots(s->query, &s->left.carried);
@@ -54,7 +58,8 @@ static size_t append_row(struct once_step *s, struct bytes *rows)
     return 1 + slice_copy_to(to + 1, packed).len;
 }
 
-/* False: the input has ended. */
+/* Reads input rows into bundles, until this sort's share of the memory is used or one bundle is full. Returns
+ * false if the input has ended. */
 static bool fill_bundles(struct sorter *sorter)
 {
     struct once_step *s = &sorter->step;
@@ -73,13 +78,16 @@ static bool fill_bundles(struct sorter *sorter)
             bytes += BUNDLE_OVERHEAD_BYTES + s->key.len;
         }
         bytes += append_row(s, &b->rows);
-        if (b->rows.len > BUNDLE_BYTES_MAX) /* while SQLite merges, it holds a bundle of each run */
+        /* Bundles must stay small, because SQLite holds one of each sorted run while it merges the runs. */
+        if (b->rows.len > BUNDLE_BYTES_MAX)
             break;
     }
+    /* Bundles pay only if they have two rows or more on average. */
     sorter->makes_bundles = n_rows >= 2 * sorter->bundles.count;
     return true;
 }
 
+/* Removes any one bundle from the map, and makes it the current row of the virtual table. */
 static void take_bundle(struct sorter *sorter)
 {
     struct bundle *b = map_next(&sorter->bundles, &(uint32_t){0});
@@ -118,6 +126,7 @@ static int disconnect_table(sqlite3_vtab *table)
     return SQLITE_OK;
 }
 
+/* Accepts only the plan of SQLite that passes the argument of input() to start_cursor(). */
 static int choose_index(sqlite3_vtab *table, sqlite3_index_info *info)
 {
     for (int i = 0; i < info->nConstraint; i++) {
@@ -141,6 +150,8 @@ static int close_cursor(sqlite3_vtab_cursor *cursor)
     return SQLITE_OK;
 }
 
+/* Moves to the virtual table's next row, which is a bundle if any is waiting, and else a single row of the
+ * input. */
 static int advance_cursor(sqlite3_vtab_cursor *cursor)
 {
     struct cursor *c = (struct cursor *)cursor;
@@ -173,7 +184,8 @@ static int is_at_end(sqlite3_vtab_cursor *cursor)
     return !((struct cursor *)cursor)->has_row;
 }
 
-/* SQLite compares text bytewise too, and sorts it faster than blobs. */
+/* Gives SQLite a column as text, which it compares bytewise like a blob, but sorts faster. A single row's
+ * carried values are packed only when SQLite asks for them. */
 static int get_column(sqlite3_vtab_cursor *cursor, sqlite3_context *context, int column)
 {
     struct sorter *sorter = ((struct cursor *)cursor)->feed->sorter;
@@ -204,6 +216,8 @@ int once_register_inputs(sqlite3 *connection)
 
 /* ---- the steps ---- */
 
+/* Prepares the statement at the first start. The inputs are started later, by SQLite, through
+ * start_cursor(). */
 static void start_sorter(struct once_step *s)
 {
     struct sorter *sorter = (struct sorter *)s;
@@ -219,6 +233,8 @@ static void start_sorter(struct once_step *s)
         sorter->sliced = NULL;
 }
 
+/* Returns the next row of the current bundle, and fetches the next bundle when that one is used up. With a
+ * sliced scan, fetching after the statement's end runs the statement again, on the next slice. */
 static bool next_sorted(struct once_step *s)
 {
     struct sorter *sorter = (struct sorter *)s;
@@ -232,7 +248,7 @@ static bool next_sorted(struct once_step *s)
             return false;
         }
     }
-    sorter->rest = slice_of(sorter->rest.p + 1, sorter->rest.len - 1);
+    sorter->rest = slice_of(sorter->rest.p + 1, sorter->rest.len - 1); /* skips the row's zero byte */
     for (int i = 0; i < s->left.carried.n; i++) {
         int slot = s->left.carried.v[i];
 
@@ -266,8 +282,8 @@ static void stop_sorter(struct once_step *s)
     sorter->rest = SLICE_NULL;
 }
 
-/* Finds the scan of ORDER BY ROWOFFSET. Equal offsets are sorted by partition, so that the same query gives
- * the same rows. */
+/* Detects ORDER BY ROWOFFSET over a scan, which can then be read and sorted slice by slice, so that LIMIT
+ * ends it early. Equal offsets are sorted by partition, so that the same query gives the same rows. */
 static void find_sliced_scan(struct once_step *s)
 {
     struct once_step *scan = s->left.step;
@@ -318,9 +334,10 @@ struct once_step *once_combine_new(struct once_step *left, struct once_step *rig
     struct sorter *sorter = once_step_new(left->query, &kinds[how], left);
 
     sorter->step.right.step = right;
-    sorter->sql = how == SQL_SINGLE ? "SELECT DISTINCT key FROM input(?1)"
-                                    : arena_printf(left->query->arena,
-                                                   "SELECT key FROM input(?1) %s SELECT key FROM input(?2)",
-                                                   kinds[how].name);
+    if (how == SQL_SINGLE)
+        sorter->sql = "SELECT DISTINCT key FROM input(?1)";
+    else
+        sorter->sql = arena_printf(left->query->arena,
+                                   "SELECT key FROM input(?1) %s SELECT key FROM input(?2)", kinds[how].name);
     return &sorter->step;
 }

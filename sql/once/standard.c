@@ -21,6 +21,7 @@ static enum sql_ksql_rule rule_of(const struct sql_value *value)
     return value->kind == SQL_DOUBLE ? value->rule : SQL_KSQL_NONE;
 }
 
+/* Returns the value that standard SQL would have given, if `rule` has produced this aggregate's result. */
 static struct sql_value without_rule(enum sql_ksql_rule rule, struct sql_value value)
 {
     if (rule_of(&value) != rule)
@@ -28,6 +29,7 @@ static struct sql_value without_rule(enum sql_ksql_rule rule, struct sql_value v
     return rule == SQL_KSQL_STDDEV_IS_VARIANCE ? SQL_DOUBLE_VALUE(sqrt(value.real)) : SQL_NULL_VALUE;
 }
 
+/* Returns true if the rule is in the set `met`, and isn't yet known to make a difference. */
 static bool is_open(const struct once_query *q, enum sql_ksql_rule rule, unsigned met)
 {
     return (met & ~q->standard.differing) >> rule & 1;
@@ -49,11 +51,12 @@ unsigned once_rules_of_reads(const struct once_query *q, const struct once_term 
     return rules & ~(1u << SQL_KSQL_NONE);
 }
 
-/* The value lies in `a`. The term's subqueries have run. */
+/* Evaluates the term again without `rule`, which is also undone for the aggregates that the term reads. The
+ * row is restored afterwards, and the result is allocated in `a`. The term's subqueries must have run. */
 static struct sql_value evaluate_without(struct once_query *q, enum sql_ksql_rule rule,
                                          const struct once_term *term, struct arena *a)
 {
-    struct sql_value *own = arena_array(a, struct sql_value, term->reads.n), value;
+    struct sql_value *own = arena_array(a, struct sql_value, term->reads.n);
     const struct arena scratch = q->context.scratch;
     struct sql_error ignored;
 
@@ -62,7 +65,7 @@ static struct sql_value evaluate_without(struct once_query *q, enum sql_ksql_rul
         q->row[term->reads.v[i]] = without_rule(rule, own[i]);
     }
     q->context.scratch = *a;
-    value = sql_evaluate_without(rule, term->expression, q->row);
+    struct sql_value value = sql_evaluate_without(rule, term->expression, q->row);
     *a = q->context.scratch;
     q->context.scratch = scratch;
     for (int i = 0; i < term->reads.n; i++)
@@ -73,7 +76,7 @@ static struct sql_value evaluate_without(struct once_query *q, enum sql_ksql_rul
     return value;
 }
 
-/* A term with RANDOM() would differ for another reason. */
+/* A term that calls RANDOM() isn't checked, because its second value would differ for another reason. */
 void once_check_term(struct once_query *q, const struct once_term *term, unsigned met,
                      const struct sql_value *value)
 {
@@ -91,8 +94,9 @@ void once_check_term(struct once_query *q, const struct once_term *term, unsigne
     arena_drop(&a);
 }
 
-/* A condition can't be evaluated again if it has RANDOM(), or a subquery that hasn't run. Such a one counts
- * as it did, or else as true. */
+/* Returns true if the step's conditions would all hold without `rule`. A condition can't be evaluated again
+ * if it has RANDOM(), or a subquery that hasn't run. Such a condition keeps its earlier result, or counts as
+ * true if it had none. */
 static bool terms_hold_without(struct once_step *s, enum sql_ksql_rule rule, int n_evaluated, bool holds)
 {
     for (int i = 0; i < s->terms.n; i++) {
@@ -135,9 +139,12 @@ void once_report_rules(struct once_query *q)
     for (enum sql_ksql_rule rule = 0; rule < SQL_KSQL_RULES; rule++) {
         const struct slice place = q->standard.places[rule];
 
-        if (q->standard.differing >> rule & 1)
-            sql_output_hint(
-                output, place.p ? arena_printf(q->arena, "%s: %s", arena_str(q->arena, place), notices[rule])
-                                : notices[rule]);
+        if (!(q->standard.differing >> rule & 1))
+            continue;
+
+        const char *text = notices[rule];
+        if (place.p)
+            text = arena_printf(q->arena, "%s: %s", arena_str(q->arena, place), text);
+        sql_output_hint(output, text);
     }
 }

@@ -32,8 +32,8 @@ int once_slot_new(struct once_query *q, struct once_step *producer, const struct
 
 bool once_slots_have(const struct once_slots *slots, int slot)
 {
-    for (int i = 0; i < slots->n; i++)
-        if (slots->v[i] == slot)
+    each_value (other, *slots)
+        if (other == slot)
             return true;
     return false;
 }
@@ -78,12 +78,13 @@ static bool contains(const struct once_step *s, const struct once_step *part)
 
 bool once_provides(const struct once_step *s, const struct once_term *term)
 {
-    for (int i = 0; i < term->reads.n; i++)
-        if (!contains(s, s->query->slots.v[term->reads.v[i]].producer))
+    each_value (slot, term->reads)
+        if (!contains(s, s->query->slots.v[slot].producer))
             return false;
     return true;
 }
 
+/* Marks the slots that the term reads as needed, and ends the planning of the term's subqueries. */
 static void need_term(struct once_query *q, const struct once_term *term)
 {
     once_need_slots(q, term->reads);
@@ -97,6 +98,8 @@ static void need_term(struct once_query *q, const struct once_term *term)
     }
 }
 
+/* Lists in `out` the needed slots that `from` and its inputs set, and that `s` doesn't set itself. A step
+ * that stores rows must store these values with them. */
 static void find_carried(const struct once_step *s, const struct once_step *from, struct once_slots *out)
 {
     if (!from)
@@ -110,6 +113,8 @@ static void find_carried(const struct once_step *s, const struct once_step *from
     }
 }
 
+/* Ends the planning of one input of `s`. A correlated step is started many times, so an uncorrelated input of
+ * it gets a step that stores its rows. A join stores its right input anyway. */
 static void complete_input(struct once_step *s, struct once_input *input)
 {
     bool is_stored = s->kind == &once_join && input == &s->right;
@@ -203,6 +208,7 @@ void once_count_misfit(struct once_misfits *m, const struct sql_error *why)
         m->first = *why;
 }
 
+/* SQLite calls this during a long statement, and aborts the statement if the result isn't 0. */
 static int on_progress(void *query)
 {
     return !once_tick(query);
@@ -228,14 +234,15 @@ bool once_check_size(struct once_query *q, size_t bytes)
            once_fail(q, SLICE_NULL, "a row of this query is too large; select fewer or smaller values");
 }
 
-/* Adds to *met the rules that the term has met, as in standard.h. */
+/* Evaluates the term and its cast, and allocates the value in `a`, which serves as the context's scratch
+ * arena meanwhile. Adds to *met the rules of ksqlDB that the term has met (see standard.h). */
 static bool evaluate(struct once_query *q, const struct once_term *term, struct arena *a,
                      struct sql_value *out, unsigned *met)
 {
     struct sql_error e;
 
-    for (int i = 0; i < term->subqueries.n; i++)
-        once_subquery_run(term->subqueries.v[i], a);
+    each_value (subquery, term->subqueries)
+        once_subquery_run(subquery, a);
     *out = SQL_NULL_VALUE;
     if (!once_goes_on(q))
         return false;
@@ -269,7 +276,8 @@ bool once_evaluate(struct once_query *q, const struct once_term *term, struct ar
 
     if (met & ~q->standard.differing)
         once_check_term(q, term, met, out);
-    /* The value is checked now. So COALESCE(AVG(x), 0) passes it on, but not its rule. */
+    /* The value has been checked, so it loses its rule. Otherwise COALESCE(AVG(x), 0) would pass on the rule
+     * of AVG, although its result is the same in standard SQL. */
     if (out->kind == SQL_DOUBLE)
         out->rule = SQL_KSQL_NONE;
     return ok;
@@ -284,7 +292,8 @@ bool once_terms_hold(struct once_step *s)
     int n = 0;
 
     for (; holds && n < s->terms.n; n++) {
-        first = met ? first : &s->terms.v[n];
+        if (!met)
+            first = &s->terms.v[n];
         holds = evaluate(s->query, &s->terms.v[n], &s->values, &value, &met) && value.kind != SQL_NULL &&
                 value.integer;
     }
@@ -297,9 +306,9 @@ int64_t once_row_time(const struct once_query *q, const struct once_slots *times
 {
     int64_t latest = INT64_MIN;
 
-    for (int i = 0; i < times->n; i++)
-        if (q->row[times->v[i]].kind != SQL_NULL)
-            latest = max(latest, q->row[times->v[i]].integer);
+    each_value (slot, *times)
+        if (q->row[slot].kind != SQL_NULL)
+            latest = max(latest, q->row[slot].integer);
     return latest;
 }
 
@@ -313,6 +322,8 @@ bool once_pack_key(struct once_step *s, const struct once_terms *keys)
 
         if ((!ok && term->rejects_failure) || (value.kind == SQL_NULL && term->rejects_null))
             return false;
+        /* Keys are compared bytewise. A leading 1 sorts NULL last, and inverted bytes sort in descending
+         * order. */
         if (term->null_is_largest)
             *bytes_more(&s->key, 1) = value.kind == SQL_NULL;
         sql_value_pack(&s->key, &value);
@@ -349,7 +360,7 @@ bool once_unpack_slots(struct once_step *s, const struct once_slots *slots, stru
 {
     struct once_query *q = s->query;
 
-    for (int i = 0; i < slots->n; i++)
-        once_unpack(q, &s->values, &packed, q->slots.v[slots->v[i]].type, &q->row[slots->v[i]]);
+    each_value (slot, *slots)
+        once_unpack(q, &s->values, &packed, q->slots.v[slot].type, &q->row[slot]);
     return !q->database.has_failed;
 }

@@ -1,11 +1,12 @@
-/* Runs the subqueries in expressions. One that isn't correlated runs once. A correlated one runs once for
- * each set of parameters. */
+/* Runs the subqueries in expressions. An uncorrelated subquery runs once. A correlated one runs once for each
+ * set of parameters, which are the values that it reads from outer queries. */
 #include "sql/once/step.h"
 
 struct once_results {
-    /* Without parameters: the result. For IN: that for a value which isn't in the table. */
+    /* The result of a subquery without parameters. For IN, the result for a value that isn't in the table. */
     struct sql_value constant;
-    sqlite3_stmt *put, *get; /* of a table with the results by parameters, or with the values of IN */
+    /* These work on a table of the known results. Its key is the parameters, and the value that IN seeks. */
+    sqlite3_stmt *put, *get;
 };
 
 #define BOOLEAN(is_true) SQL_INTEGER_VALUE(SQL_BOOLEAN, is_true)
@@ -40,6 +41,7 @@ static void remember(struct once_subquery *s, const struct sql_value *sought, co
     once_fetch(&q->database, s->results->put);
 }
 
+/* Looks up the result for the current parameters and `sought`. Returns false if no result is stored. */
 static bool recall(struct once_subquery *s, const struct sql_value *sought, struct arena *a,
                    struct sql_value *result)
 {
@@ -61,7 +63,8 @@ static bool next_value(struct once_subquery *s, struct sql_value *out)
     return true;
 }
 
-/* As with a list, IN is never NULL. Without parameters, this stores the values for all later searches. */
+/* Runs IN (SELECT …), and returns true if a row equals `sought`. As with a list, the result is never NULL. A
+ * subquery without parameters instead stores all its values for later searches, and returns false. */
 static bool find_value(struct once_subquery *s, const struct sql_value *sought)
 {
     struct sql_value value;
@@ -75,6 +78,7 @@ static bool find_value(struct once_subquery *s, const struct sql_value *sought)
     return false;
 }
 
+/* Runs the subquery's steps for the current parameters, and returns the result, which is allocated in `a`. */
 static struct sql_value run(struct once_subquery *s, const struct sql_value *sought, struct arena *a)
 {
     struct sql_value result = SQL_NULL_VALUE;
@@ -97,8 +101,10 @@ static struct sql_value run(struct once_subquery *s, const struct sql_value *sou
 void once_subquery_run(struct once_subquery *s, struct arena *a)
 {
     struct once_query *q = s->step->query;
-    struct sql_value sought = SQL_NULL_VALUE, *result = &q->row[s->slot];
-    bool is_in = s->node->kind == SQL_NODE_IN_QUERY, has_table = is_in || s->parameters.n > 0;
+    struct sql_value sought = SQL_NULL_VALUE;
+    struct sql_value *result = &q->row[s->slot];
+    const bool is_in = s->node->kind == SQL_NODE_IN_QUERY;
+    const bool has_table = is_in || s->parameters.n > 0;
 
     if (!s->results) {
         s->results = arena_alloc(q->arena, sizeof(*s->results));

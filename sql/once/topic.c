@@ -10,7 +10,8 @@ bool once_ranges_find(struct sql_cluster *c, struct arena *a, const char *topic,
     if (n == 0)
         return sql_fail(e, "there is no topic %s", topic);
 
-    int64_t *starts = arena_alloc(a, 2 * (size_t)n * sizeof(*starts)), *ends = starts + n;
+    int64_t *starts = arena_array(a, int64_t, 2 * (size_t)n);
+    int64_t *ends = starts + n;
     if (!sql_cluster_find_offsets(c, topic, n, SQL_LAST_STABLE, ends, e) ||
         !sql_cluster_find_offsets(c, topic, n, SQL_LOG_START, starts, e))
         return false;

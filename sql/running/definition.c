@@ -17,6 +17,7 @@ enum { VERSION = 1 };
 
 /* ---- planning ---- */
 
+/* A resolver that gives the planner the definition's own copies of the sources, by their place in FROM. */
 struct own_sources {
     struct sql_resolver resolver;
     const struct sql_definition *definition;
@@ -50,7 +51,7 @@ const struct sql_plan *sql_definition_plan(const struct sql_definition *d, struc
         sql_fail(e, "the stored statement is no query of its sources");
     }
     if (!plan)
-        e->place = SLICE_NULL; /* the caller doesn't show this text */
+        e->place = SLICE_NULL; /* The place points into the stored text, which the caller doesn't show. */
     return plan;
 }
 
@@ -111,12 +112,15 @@ static bool check_same_inputs(const struct sql_definition *x, const struct sql_d
     return same || sql_fail(e, "a changed query must read the same streams and tables, in the same order");
 }
 
+/* Checks that the records of the new sink `y` fit beside those of the old sink `x`: the only allowed change
+ * is further value columns at the end. */
 static bool check_sink_extends(const struct sql_source *x, const struct sql_source *y, struct sql_error *e)
 {
     if (!have_same_topic(x, y) || !serdes_equal(&x->key, &y->key) || !serdes_equal(&x->value, &y->value))
         return sql_fail(e, "a changed query must write to the same topic, in the same formats");
     for (int i = 0; i < x->columns.n; i++) {
-        const struct sql_column *old = &x->columns.v[i], *now = i < y->columns.n ? &y->columns.v[i] : NULL;
+        const struct sql_column *old = &x->columns.v[i];
+        const struct sql_column *now = i < y->columns.n ? &y->columns.v[i] : NULL;
 
         if (!now || now->part != old->part || strcmp(now->field.name, old->field.name) != 0 ||
             !sql_type_equal(now->field.type, old->field.type))
@@ -131,6 +135,8 @@ static bool check_sink_extends(const struct sql_source *x, const struct sql_sour
     return true;
 }
 
+/* Plans the query, and returns the text that describes the form of its state. Returns NULL if planning
+ * fails. */
 static const char *find_layout(struct arena *a, const struct sql_definition *d, struct sql_error *e)
 {
     struct sql_context context;
@@ -143,20 +149,31 @@ static const char *find_layout(struct arena *a, const struct sql_definition *d, 
     return plan ? plan->state_layout : NULL;
 }
 
+static bool check_same_layout(struct arena *a, const struct sql_definition *earlier,
+                              const struct sql_definition *later, struct sql_error *e)
+{
+    const char *old_layout = find_layout(a, earlier, e);
+    if (!old_layout)
+        return false;
+
+    const char *layout = find_layout(a, later, e);
+    if (!layout)
+        return false;
+    return strcmp(old_layout, layout) == 0 ||
+           sql_fail(e, "a changed query must keep its joins, groups, windows and aggregates, "
+                       "because it continues their state");
+}
+
 bool sql_definition_may_replace(struct heap *heap, const struct sql_definition *earlier,
                                 const struct sql_definition *later, struct sql_error *e)
 {
-    const char *old_layout, *layout;
     struct arena a;
 
     arena_init(&a, heap, SIZE_MAX);
 
     const bool ok = check_same_inputs(earlier, later, e) &&
                     check_sink_extends(earlier->sink, later->sink, e) &&
-                    (old_layout = find_layout(&a, earlier, e)) && (layout = find_layout(&a, later, e)) &&
-                    (strcmp(old_layout, layout) == 0 ||
-                     sql_fail(e, "a changed query must keep its joins, groups, windows and aggregates, "
-                                 "because it continues their state"));
+                    check_same_layout(&a, earlier, later, e);
 
     arena_drop(&a);
     return ok;
@@ -181,16 +198,16 @@ struct sql_definition *sql_definition_copy(struct arena *a, const struct sql_def
     copy->accepted_gap = copy_text(a, d->accepted_gap);
     copy->has_narrow_types = d->has_narrow_types;
     copy->sink = sql_source_copy(a, d->sink);
-    for (int i = 0; i < d->types.n; i++)
-        *vector_add(a, &copy->types) = (struct sql_field){.name = copy_text(a, d->types.v[i].name),
-                                                          .type = sql_type_copy(a, d->types.v[i].type)};
-    for (int i = 0; i < d->inputs.n; i++)
-        *vector_add(a, &copy->inputs) = sql_source_copy(a, d->inputs.v[i]);
-    for (int i = 0; i < d->settings.n; i++)
-        *vector_add(a, &copy->settings) = (struct property){.name = copy_text(a, d->settings.v[i].name),
-                                                            .value = copy_text(a, d->settings.v[i].value)};
-    for (int i = 0; i < d->starts.n; i++)
-        *vector_add(a, &copy->starts) = d->starts.v[i];
+    each (type, d->types)
+        *vector_add(a, &copy->types) =
+            (struct sql_field){.name = copy_text(a, type->name), .type = sql_type_copy(a, type->type)};
+    each_value (input, d->inputs)
+        *vector_add(a, &copy->inputs) = sql_source_copy(a, input);
+    each (setting, d->settings)
+        *vector_add(a, &copy->settings) =
+            (struct property){.name = copy_text(a, setting->name), .value = copy_text(a, setting->value)};
+    each_value (start, d->starts)
+        *vector_add(a, &copy->starts) = start;
     return copy;
 }
 
@@ -254,6 +271,7 @@ static bool load_properties(struct arena *a, const struct doc *saved, struct pro
     return true;
 }
 
+/* Loads the definition's types, settings, inputs and start offsets. */
 static bool load_lists(struct arena *a, const struct doc *saved, struct sql_definition *d,
                        struct sql_error *e)
 {
@@ -263,16 +281,20 @@ static bool load_lists(struct arena *a, const struct doc *saved, struct sql_defi
     if (!load_properties(a, doc_get(saved, "types"), &types, e) ||
         !load_properties(a, doc_get(saved, "settings"), &d->settings, e))
         return false;
-    for (int i = 0; i < types.n; i++) {
-        const struct sql_type *type = sql_parse_type(a, SLICE(types.v[i].value), e);
+    each (declared, types) {
+        const struct sql_type *type = sql_parse_type(a, SLICE(declared->value), e);
 
         if (!type)
             return fail_damaged(e);
-        *vector_add(a, &d->types) = (struct sql_field){.name = types.v[i].name, .type = type};
+        *vector_add(a, &d->types) = (struct sql_field){.name = declared->name, .type = type};
     }
-    for (int i = 0; (item = doc_at(doc_get(saved, "inputs"), i)); i++)
-        if (!(*vector_add(a, &d->inputs) = sql_source_load(a, item, e)))
+    for (int i = 0; (item = doc_at(doc_get(saved, "inputs"), i)); i++) {
+        const struct sql_source **input = vector_add(a, &d->inputs);
+
+        *input = sql_source_load(a, item, e);
+        if (!*input)
             return false;
+    }
     for (int i = 0; (item = doc_at(doc_get(saved, "starts"), i)); i++) {
         int64_t input, partition, offset;
 
@@ -296,14 +318,20 @@ struct sql_definition *sql_definition_load(struct arena *a, const struct doc *sa
     d->creator_host = copy_text(a, doc_str(doc_get(saved, "creatorHost")));
     d->accepted_gap = copy_text(a, doc_str(doc_get(saved, "acceptedGap")));
     d->has_narrow_types = !doc_is(doc_get(saved, "wideTypes"), DOC_TRUE);
-    /* The state's topic names a file, and is deleted with the query. */
-    if (version > VERSION)
+    if (version > VERSION) {
         sql_fail(e, "a newer version of weir has stored this query; use that version");
-    else if (version < VERSION || !d->id || !d->text || !d->state_topic ||
-             !topic_name_ok(SLICE(d->state_topic)) ||
-             !slice_starts_with(SLICE(d->state_topic), SQL_INTERNAL_PREFIX))
+        return NULL;
+    }
+
+    /* The state's topic names a file, and is deleted with the query, so it must not be just any name. */
+    const bool has_valid_topic = d->state_topic && topic_name_ok(SLICE(d->state_topic)) &&
+                                 slice_starts_with(SLICE(d->state_topic), SQL_INTERNAL_PREFIX);
+    if (version < VERSION || !d->id || !d->text || !has_valid_topic) {
         fail_damaged(e);
-    else if ((d->sink = sql_source_load(a, doc_get(saved, "sink"), e)) && load_lists(a, saved, d, e))
-        return d;
-    return NULL;
+        return NULL;
+    }
+    d->sink = sql_source_load(a, doc_get(saved, "sink"), e);
+    if (!d->sink || !load_lists(a, saved, d, e))
+        return NULL;
+    return d;
 }

@@ -1,15 +1,19 @@
 /* Takes rows from a merge to a flow.
  *
- * With unfinished work, the flow stores what its results and the processing log need of the record that has
- * caused it. These are numbers of 8 bytes: the input, the partition, the offset, whether the headers are
- * unreadable, and their count. Then follow the name and the value of each header, each with its length first,
- * or -1 for null. If a header names a schema, the key and the value follow in the same form. The version is
- * that of the work. */
+ * If the flow has unfinished work at a commit, it also stores the work's *cause*: what the results and the
+ * processing log need of the record that has caused the work. The cause begins with numbers of 8 bytes: the
+ * input, the partition, the offset, whether the headers are unreadable, and the count of headers. Then follow
+ * the name and the value of each header, each with its length first, or -1 for null. If a header names a
+ * schema, the record's key and value follow in the same form. The format has the version of the work. */
 #include "sql/running/driver.h"
 #include "base/check.h"
 #include "sql/flow/state.h"
 
-enum { STEP_MS = 20, REFRESH_MS = 2000, FINISH_MS = 2000 };
+enum {
+    STEP_MS = 20,      /* how long a step works before it returns to its caller */
+    REFRESH_MS = 2000, /* how often new partitions and end offsets are looked up */
+    FINISH_MS = 2000,  /* how long an interrupted query may go on */
+};
 
 void sql_driver_add_problem(struct sql_driver *d, enum sql_problem problem, const char *reason)
 {
@@ -35,7 +39,8 @@ static void on_late(struct sql_flow_output *o)
     d->problem(d, SQL_PROBLEM_TIME, "a row came too late for a window whose grace period had ended");
 }
 
-/* An interrupted query gets a little time to finish its rows, so that it can commit them. */
+/* Tells the flow whether it may go on working. An interrupted query gets a little time to finish its rows, so
+ * that it can commit them. */
 static bool goes_on(struct sql_flow_output *o, struct sql_error *e)
 {
     struct sql_driver *d = (struct sql_driver *)o;
@@ -46,7 +51,8 @@ static bool goes_on(struct sql_flow_output *o, struct sql_error *e)
     }
     const int64_t now_ms = sql_cluster_monotonic_ms(d->runner->cluster);
 
-    d->finish_due_ms = d->finish_due_ms ?: now_ms + FINISH_MS;
+    if (d->finish_due_ms == 0)
+        d->finish_due_ms = now_ms + FINISH_MS;
     return now_ms < d->finish_due_ms || sql_fail_interrupted(e);
 }
 
@@ -62,6 +68,8 @@ static bool should_pause(struct sql_flow_output *o)
     return monotonic_ms(o) >= ((struct sql_driver *)o)->pause_due_ms;
 }
 
+/* Encodes the current record as the cause of unfinished work, in the form that the head of this file
+ * describes. */
 static void pack_cause(struct sql_flow_output *o, struct bytes *out)
 {
     const struct sql_merged *cause = ((struct sql_driver *)o)->current;
@@ -83,6 +91,7 @@ static void pack_cause(struct sql_flow_output *o, struct bytes *out)
     }
 }
 
+/* If an earlier run has left unfinished work, decodes the work's cause, and makes it the current record. */
 static bool load_cause(struct sql_driver *d, struct sql_cache *rows, struct sql_error *e)
 {
     struct sql_state s = {d->plan->context, rows};
@@ -116,7 +125,8 @@ static bool load_cause(struct sql_driver *d, struct sql_cache *rows, struct sql_
     return sql_cache_check(rows, e);
 }
 
-/* Call it after each call of the flow, with its result. */
+/* Must follow each call of the flow, whose result is `ok`. Lets go of the current record and the scratch
+ * memory, unless unfinished work still needs them. Returns `ok`. */
 static bool end_call(struct sql_driver *d, bool ok)
 {
     d->flow_has_failed = !ok;
@@ -142,8 +152,11 @@ bool sql_driver_open(struct sql_driver *d, struct sql_cache *rows, const struct 
     d->output.monotonic_ms = d->works_in_parts ? monotonic_ms : NULL;
     d->output.pack_cause = pack_cause;
     d->output.wants_every_change |= d->runner->wants_every_change || (cache && strcmp(cache, "0") == 0);
-    return (d->flow = sql_flow_new(d->plan, rows, &d->output, e)) && load_cause(d, rows, e) &&
-           (d->merge = sql_merge_open(d->runner->cluster, d->plan, starts, e));
+    d->flow = sql_flow_new(d->plan, rows, &d->output, e);
+    if (!d->flow || !load_cause(d, rows, e))
+        return false;
+    d->merge = sql_merge_open(d->runner->cluster, d->plan, starts, e);
+    return d->merge != NULL;
 }
 
 void sql_driver_close(struct sql_driver *d)
@@ -154,22 +167,23 @@ void sql_driver_close(struct sql_driver *d)
     d->flow = NULL;
 }
 
+/* Gives the merge's next record to the flow. A record that can't be decoded is only reported. */
 static enum sql_read process_record(struct sql_driver *d, struct sql_error *e)
 {
     const enum sql_read read = sql_merge_next(d->merge, &d->current, e);
 
     if (read != SQL_READ_RECORD)
         return read;
-    ASSERT(!d->flow_has_failed); /* flow.h: it must be dropped then */
+    ASSERT(!d->flow_has_failed); /* flow.h demands that a failed flow is dropped. */
     d->needs_flush = true;
     d->counts.read++;
     if (d->current->misfit)
         sql_driver_add_problem(d, SQL_PROBLEM_DECODING, d->current->misfit);
     else if (d->current->unknown.place)
         sql_driver_add_problem(d, SQL_PROBLEM_UNKNOWN_FIELD, d->current->unknown.place);
-    return end_call(d, d->current->misfit || sql_flow_push(d->flow, &d->current->arrival, e))
-               ? read
-               : SQL_READ_FAILED;
+
+    const bool ok = d->current->misfit || sql_flow_push(d->flow, &d->current->arrival, e);
+    return end_call(d, ok) ? SQL_READ_RECORD : SQL_READ_FAILED;
 }
 
 enum sql_read sql_driver_step(struct sql_driver *d, struct sql_error *e)

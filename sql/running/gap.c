@@ -1,4 +1,5 @@
-/* The rows of the store. Numbers are in decimal, and I is the number of an input that is a table.
+/* Detects and accepts gaps in a query's input. It keeps these rows in the store. Numbers are in decimal, and
+ * I is the number of an input that is a table.
  *
  *   #gaps          the text of sql_gap_check.accepted. It is missing until the query accepts a gap
  *   #results       the id of the results' topic, in base64url. An older state may lack it
@@ -19,27 +20,29 @@
 
 enum {
     ACCEPTED_BYTES_MAX = 2000,
-    CURRENT_MS = 5000,       /* a running query that is less behind doesn't ask for delete.retention.ms */
-    IDLE_RENEWAL_MS = 60000, /* a query without other changes commits the time of a table so seldom */
+    CURRENT_MS = 5000, /* A running query that is less far behind doesn't ask for delete.retention.ms. */
+    IDLE_RENEWAL_MS = 60000, /* how often a query without other changes commits a table's row "#complete" */
 };
 
+/* All losses that one check has found. */
 struct gap {
     struct sql_cluster *cluster;
     struct arena *arena;
     VECTOR(const char *) losses; /* what is missing, in words */
-    uint64_t hash;
+    uint64_t hash;               /* becomes the gap's name */
 };
 
+/* What a check knows about one input topic. */
 struct input {
     const char *topic;
     const struct sql_positions *positions;
-    /* What the ids tell. A topic that `weir restore` may have made has the same records in the same places,
-     * so it counts as the same. */
+    /* Whether the topic's id is the one that the query has stored. A topic that `weir restore` may have made
+     * has the same records in the same places, so it counts as the same. */
     enum { ID_UNKNOWN, ID_SAME, ID_NEW } identity;
 
     struct sql_offsets starts, ends;
     bool is_new, may_lack_tombstones;
-    struct sql_positions behind; /* the positions behind the gap */
+    struct sql_positions behind; /* the positions at which the query goes on if the gap is accepted */
 };
 
 #define add_loss(g, ...) (*vector_add((g)->arena, &(g)->losses) = arena_printf((g)->arena, __VA_ARGS__))
@@ -76,9 +79,12 @@ static bool compare_last_records(struct gap *g, const struct input *in, bool *di
     return read == SQL_READ_END;
 }
 
+/* Returns true if the topic was probably deleted and created again after the query had read from it. Without
+ * an id to go by, a changed record or a missing partition is taken as the sign. */
 static bool is_new_topic(const struct input *in, const bool *differs)
 {
-    bool has_read = false, has_changed = in->ends.n < in->positions->n;
+    bool has_read = false;
+    bool has_changed = in->ends.n < in->positions->n;
 
     for (int i = 0; i < in->positions->n; i++) {
         has_read |= in->positions->v[i].next_offset > 0;
@@ -87,7 +93,9 @@ static bool is_new_topic(const struct input *in, const bool *differs)
     return in->identity != ID_SAME && (has_changed || (in->identity == ID_NEW && has_read));
 }
 
-/* In a partition that was added since, the query stands at offset 0. */
+/* Compares the query's position in partition `i` with the offsets that the partition has now, and adds any
+ * loss to the gap. Returns the position at which the query can go on. In a partition that was added since the
+ * last commit, the query stands at offset 0. */
 static struct sql_position pass_partition(struct gap *g, const struct input *in, int i, bool differs)
 {
     const struct sql_position old =
@@ -117,7 +125,7 @@ static struct sql_position pass_partition(struct gap *g, const struct input *in,
     return (struct sql_position){.next_offset = next, .last_offset = -1};
 }
 
-/* Adds the input's losses to the gap, and fills in the rest of `in`. */
+/* Adds the input's lost records to the gap, and fills in `starts`, `ends`, `is_new` and `behind` of `in`. */
 static bool find_losses(struct gap *g, struct input *in, struct sql_error *e)
 {
     bool *differs = arena_array(g->arena, bool, in->positions->n);
@@ -133,7 +141,8 @@ static bool find_losses(struct gap *g, struct input *in, struct sql_error *e)
     if (!sql_cluster_find_offsets(g->cluster, in->topic, in->ends.n, SQL_LAST_STABLE, in->ends.v, e) ||
         !compare_last_records(g, in, differs, e))
         return false;
-    if ((in->is_new = is_new_topic(in, differs)))
+    in->is_new = is_new_topic(in, differs);
+    if (in->is_new)
         add_loss(g,
                  "the topic %s no longer has the records that the query has read; it may have been deleted "
                  "and created again. All records that it has now are still to be read",
@@ -141,22 +150,27 @@ static bool find_losses(struct gap *g, struct input *in, struct sql_error *e)
     else if (in->ends.n < in->positions->n)
         add_loss(g, "the topic %s has %d partitions, but the query has read %d", in->topic, in->ends.n,
                  in->positions->n);
-    for (int i = 0; i < in->ends.n; i++)
-        *vector_add(g->arena, &in->behind) =
-            in->is_new ? (struct sql_position){.next_offset = in->starts.v[i], .last_offset = -1}
-                       : pass_partition(g, in, i, i < in->positions->n && differs[i]);
+    for (int i = 0; i < in->ends.n; i++) {
+        struct sql_position next = {.next_offset = in->starts.v[i], .last_offset = -1};
+
+        if (!in->is_new)
+            next = pass_partition(g, in, i, i < in->positions->n && differs[i]);
+        *vector_add(g->arena, &in->behind) = next;
+    }
     return true;
 }
 
 static const char *describe_gap(const struct gap *g)
 {
     ASSERT(g->losses.n > 0);
-    return g->losses.n == 1 ? g->losses.v[0]
-                            : arena_printf(g->arena, "%s (and %d more such loss%s)", g->losses.v[0],
-                                           g->losses.n - 1, g->losses.n == 2 ? "" : "es");
+    if (g->losses.n == 1)
+        return g->losses.v[0];
+    return arena_printf(g->arena, "%s (and %d more such loss%s)", g->losses.v[0], g->losses.n - 1,
+                        g->losses.n == 2 ? "" : "es");
 }
 
-/* Only a query that starts can name a gap. */
+/* Fails with a retriable error, so that the query restarts. Only a starting query can name a gap, because the
+ * name comes from the committed positions. */
 static bool fail_until_restart(struct sql_error *e, const char *loss)
 {
     sql_fail(e, "%s", loss);
@@ -177,7 +191,7 @@ bool sql_gap_rule_out(struct sql_cluster *c, struct arena *a, const struct sql_d
 
 /* ---- tombstones ---- */
 
-/* A missing row is 0. */
+/* Reads a number from the store. A missing row gives 0, and put_number() stores 0 by deleting the row. */
 static bool load_number(struct sql_store *s, struct arena *a, const char *key, int64_t *number,
                         struct sql_error *e)
 {
@@ -199,15 +213,17 @@ struct unread_ranges {
     VECTOR(struct sql_range);
 };
 
-/* A query that stands at offset 0 has no key that a tombstone could delete. */
+/* Adds a range of offsets in which a lost tombstone would matter. A range from offset 0 doesn't count,
+ * because the query then has no key yet that a tombstone could delete. */
 static void add_unread(struct arena *a, struct unread_ranges *unread, struct sql_range range)
 {
     if (range.start > 0 && range.start < range.end)
         *vector_add(a, unread) = range;
 }
 
-/* Sets *loss if the ranges may have lost a tombstone, and else clears it. Their records are at most `age_ms`
- * old. */
+/* Sets *loss to a description if the `unread` ranges may have lost a tombstone, and else to NULL. That is so
+ * if a tombstone of the age `age_ms`, which no record in the ranges exceeds, can have expired, and an offset
+ * is missing that no accepted gap covers. */
 static bool find_lost_tombstones(struct sql_store *s, struct arena *a, int input, const char *topic,
                                  const struct unread_ranges *unread, int64_t age_ms, const char **loss,
                                  struct sql_error *e)
@@ -238,7 +254,8 @@ static bool find_lost_tombstones(struct sql_store *s, struct arena *a, int input
     return true;
 }
 
-/* For a query that starts, after find_losses(). */
+/* Adds a loss to the gap if compaction may have removed tombstones of this table that a starting query hasn't
+ * read. Call it after find_losses(). */
 static bool check_tombstones(struct gap *g, struct sql_store *s, int input, struct input *in,
                              struct sql_error *e)
 {
@@ -253,15 +270,17 @@ static bool check_tombstones(struct gap *g, struct sql_store *s, int input, stru
     if (!find_lost_tombstones(s, g->arena, input, in->topic, &unread,
                               sql_cluster_wall_ms(g->cluster) - complete_ms, &loss, e))
         return false;
-    if ((in->may_lack_tombstones = loss)) {
+    in->may_lack_tombstones = loss != NULL;
+    if (loss) {
         add_loss(g, "%s", loss);
         add_to_hash(g, SLICE("tombstones"));
     }
     return true;
 }
 
-/* The gap covers all that the table has now. So a short delete.retention.ms doesn't stop the query again
- * while it catches up. */
+/* Notes in the store that the user has accepted the table's lost tombstones. That covers all offsets that the
+ * table has now, so that a short delete.retention.ms doesn't stop the query again while it catches up. A new
+ * topic starts with nothing accepted. */
 static bool accept_tombstones(struct sql_store *s, struct arena *a, int input, const struct input *in,
                               struct sql_error *e)
 {
@@ -274,14 +293,16 @@ static bool accept_tombstones(struct sql_store *s, struct arena *a, int input, c
     return put_number(s, a, arena_printf(a, COMPLETE_KEY, input), sql_cluster_wall_ms(s->cluster), e);
 }
 
-/* An offset that exists now has also existed when it was read. */
+/* The check runs after the records were read, which is safe: an offset that exists now also existed then. */
 bool sql_gap_watch_tombstones(struct sql_store *s, struct arena *a, int input, const char *topic,
                               const struct sql_positions *saved, const struct sql_merge *merge,
                               struct sql_error *e)
 {
     const struct sql_positions current = sql_merge_positions(merge, a, input);
-    const int64_t now_ms = sql_cluster_wall_ms(s->cluster), complete_ms = sql_merge_complete_ms(merge, input);
-    const char *key = arena_printf(a, COMPLETE_KEY, input), *loss = NULL;
+    const int64_t now_ms = sql_cluster_wall_ms(s->cluster);
+    const int64_t complete_ms = sql_merge_complete_ms(merge, input);
+    const char *key = arena_printf(a, COMPLETE_KEY, input);
+    const char *loss = NULL;
     struct unread_ranges passed = {0};
     bool has_begun = false;
     int64_t stored_ms;
@@ -300,14 +321,19 @@ bool sql_gap_watch_tombstones(struct sql_store *s, struct arena *a, int input, c
         return false;
     if (loss)
         return fail_until_restart(e, loss);
-    return complete_ms - stored_ms < (passed.n > 0 ? 1 : IDLE_RENEWAL_MS) ||
-           put_number(s, a, key, complete_ms, e);
+
+    /* A query that has read nothing new renews the time only seldom, because that costs a commit. */
+    const int64_t renewal_ms = passed.n > 0 ? 1 : IDLE_RENEWAL_MS;
+    if (complete_ms - stored_ms < renewal_ms)
+        return true;
+    return put_number(s, a, key, complete_ms, e);
 }
 
 /* ---- results ---- */
 
-/* Puts the rows for the topic that exists now. They are committed only if there is no gap, or if it is
- * accepted. */
+/* Adds a loss to the gap if the results' topic was created again after the query had written to it. Also
+ * changes the store's rows to describe the present topic. Those changes are committed only if there is no
+ * gap, or if the gap is accepted. */
 static bool check_results(struct gap *g, struct sql_gap_check *c, struct sql_error *e)
 {
     const struct sql_source *sink = c->log->query->sink;
@@ -328,7 +354,9 @@ static bool check_results(struct gap *g, struct sql_gap_check *c, struct sql_err
     if (has_id && !sql_store_put(c->store, RESULTS_KEY, id, e))
         return false;
 
-    const bool is_new = (has_id && stored && !c->results_id.may_be_restored) || (ends.n > 0 && ends.sum == 0);
+    const bool has_other_id = has_id && stored && !c->results_id.may_be_restored;
+    const bool was_never_written = ends.n > 0 && ends.sum == 0;
+    const bool is_new = has_other_id || was_never_written;
 
     if (!is_new || c->written == lost)
         return true;
@@ -342,6 +370,7 @@ static bool check_results(struct gap *g, struct sql_gap_check *c, struct sql_err
 
 /* ---- naming and accepting ---- */
 
+/* Looks up the id of the input's topic, and compares it with the stored id to set in->identity. */
 static bool identify_topic(struct sql_gap_check *c, int index, struct input *in, struct sql_error *e)
 {
     struct sql_topic_id now;
@@ -356,18 +385,22 @@ static bool identify_topic(struct sql_gap_check *c, int index, struct input *in,
     return true;
 }
 
-/* Invariant 1. It hashes texts, so that servers of any byte order agree. */
+/* Adds the input's positions and its topic's fate to the gap's name (invariant 1). Numbers are hashed as
+ * text, so that servers of any byte order agree. */
 static void add_to_name(struct gap *g, const struct input *in, struct uuid id)
 {
-    add_to_hash(g, in->is_new ? slice_of(id.b, sizeof(id.b))
-                              : SLICE(arena_printf(g->arena, "%d partitions remain",
-                                                   min(in->behind.n, in->positions->n))));
+    if (in->is_new)
+        add_to_hash(g, slice_of(id.b, sizeof(id.b)));
+    else
+        add_to_hash(
+            g, SLICE(arena_printf(g->arena, "%d partitions remain", min(in->behind.n, in->positions->n))));
     each (position, *in->positions)
         add_to_hash(g, SLICE(arena_printf(g->arena, "%" PRId64 " %" PRIx64, position->next_offset,
                                           position->last_hash)));
 }
 
-/* Invariant 2. */
+/* Moves the query's positions past the gap, and records the gap in the processing log and in the store, all
+ * in one transaction (invariant 2). */
 static bool accept_gap(struct sql_gap_check *c, const struct gap *g, const struct input *inputs,
                        struct sql_error *e)
 {
@@ -377,18 +410,22 @@ static bool accept_gap(struct sql_gap_check *c, const struct gap *g, const struc
     const char *newest = arena_printf(c->arena, "'%s': %s", d->accepted_gap, describe_gap(g));
 
     for (int i = 0; i < d->inputs.n; i++) {
-        if (!sql_positions_replace(c->store, c->arena, i, c->positions[i].n, &inputs[i].behind, e) ||
-            (inputs[i].is_new && !sql_positions_put_id(c->store, c->arena, i, c->topic_ids[i], e)) ||
-            (d->inputs.v[i]->is_table && !accept_tombstones(c->store, c->arena, i, &inputs[i], e)))
+        if (!sql_positions_replace(c->store, c->arena, i, c->positions[i].n, &inputs[i].behind, e))
+            return false;
+        if (inputs[i].is_new && !sql_positions_put_id(c->store, c->arena, i, c->topic_ids[i], e))
+            return false;
+        if (d->inputs.v[i]->is_table && !accept_tombstones(c->store, c->arena, i, &inputs[i], e))
             return false;
         c->positions[i] = inputs[i].behind;
     }
     each_value (loss, g->losses)
         sql_processing_log_add(c->log, SQL_PROBLEM_GAP, NULL,
                                arena_printf(c->arena, "%s: %s", accepted, loss));
-    c->accepted =
-        c->accepted ? arena_printf(c->arena, "%s. Before that, %.*s", newest, ACCEPTED_BYTES_MAX, c->accepted)
-                    : newest;
+    if (c->accepted)
+        c->accepted =
+            arena_printf(c->arena, "%s. Before that, %.*s", newest, ACCEPTED_BYTES_MAX, c->accepted);
+    else
+        c->accepted = newest;
     if (!sql_store_put(c->store, GAPS_KEY, c->accepted, e) ||
         !sql_processing_log_send(c->log, c->store->writer, e) || !sql_store_commit(c->store, e))
         return false;

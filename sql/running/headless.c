@@ -1,7 +1,7 @@
 /* Runs the queries of a file in turns, on one thread. After a retriable error, all of them start again.
  *
- * A query that reads the results of another waits until that has caught up once. Otherwise a join would take
- * a table that is still being built for a complete one. */
+ * A query that reads the results of another query waits until that query has caught up once. Otherwise a
+ * join would take a table that is still being built for a complete one. */
 #include "sql/running/task.h"
 #include <stdio.h>
 
@@ -26,35 +26,43 @@ static bool has_complete_inputs(const struct file *f, const struct query *q)
     return true;
 }
 
+/* Gives the query one turn, unless it still waits for an earlier query. When the query has caught up for the
+ * first time, its results are made visible to the later queries, which start on them. */
 static bool step_query(const struct file *f, struct query *q, struct sql_error *e)
 {
     enum sql_step step = SQL_STEP_IDLE;
 
     if (!has_complete_inputs(f, q)) {
         sql_task_report(q->task, SQL_QUERY_RUNNING, NULL);
-    } else if ((step = sql_task_step(q->task, e)) == SQL_STEP_IDLE && !q->has_caught_up) {
-        q->has_caught_up = true;
-        return q == &f->v[f->n - 1] || sql_task_publish(q->task, e);
+    } else {
+        step = sql_task_step(q->task, e);
+        if (step == SQL_STEP_IDLE && !q->has_caught_up) {
+            const bool is_last = q == &f->v[f->n - 1];
+
+            q->has_caught_up = true;
+            return is_last || sql_task_publish(q->task, e);
+        }
     }
     if (step == SQL_STEP_IDLE)
         q->step_due_ms = sql_cluster_monotonic_ms(f->runner->cluster) + SQL_TASK_PACE_MS;
     return step != SQL_STEP_FAILED;
 }
 
-/* Returns the query that has failed, or was interrupted. */
+/* Starts all queries, and runs them until one fails or the process is interrupted. Returns the failed query,
+ * or any query after an interruption. */
 static struct query *run_queries(const struct file *f, struct sql_error *e)
 {
     struct sql_cluster *c = f->runner->cluster;
     int64_t due_ms;
 
-    for (struct query *q = f->v; q < f->v + f->n; q++) {
+    each (q, *f) {
         q->has_caught_up = false;
         if (!sql_task_start(q->task, e))
             return q;
     }
     do {
         due_ms = INT64_MAX;
-        for (struct query *q = f->v; q < f->v + f->n; q++) {
+        each (q, *f) {
             if (sql_cluster_monotonic_ms(c) >= q->step_due_ms && !step_query(f, q, e))
                 return q;
             due_ms = min(q->step_due_ms, due_ms);
@@ -64,18 +72,22 @@ static struct query *run_queries(const struct file *f, struct sql_error *e)
     return f->v;
 }
 
-/* Also says in the error which query has failed. */
+/* Stops all queries, and reports their states, unless another process has taken over and now reports them.
+ * Puts the id of the failed query in front of the error's message. */
 static void stop_queries(const struct file *f, const struct query *failed, struct sql_error *e)
 {
     const struct sql_error cause = *e;
 
-    for (struct query *q = f->v; q < f->v + f->n; q++) {
+    each (q, *f) {
         const bool has_error = q == failed && !e->interrupted;
 
         sql_task_stop(q->task);
-        if (!sql_task_has_successor(failed->task))
-            sql_task_report(q->task, has_error ? SQL_QUERY_ERROR : SQL_QUERY_WAITING,
-                            has_error ? e->message : NULL);
+        if (sql_task_has_successor(failed->task))
+            continue;
+        if (has_error)
+            sql_task_report(q->task, SQL_QUERY_ERROR, e->message);
+        else
+            sql_task_report(q->task, SQL_QUERY_WAITING, NULL);
     }
     if (!e->interrupted)
         snprintf(e->message, sizeof(e->message), "%.200s: %.800s", failed->definition->id, cause.message);

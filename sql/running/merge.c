@@ -1,10 +1,11 @@
-/* Each input has one reader, whose records wait in a queue for each partition. Only the first of a queue is
- * decoded. */
+/* Each input has one reader, whose records wait in a queue for each partition. Only the first record of a
+ * queue is decoded, to learn its time. */
 #include "sql/running/merge.h"
 #include "base/check.h"
 #include "base/compression/codec.h"
 
-/* A pause discards what was fetched ahead, so a queue should hold a producer's largest batch. */
+/* The limits for all queues of one input, and for one queue. Pausing a partition discards what was fetched
+ * ahead, so a queue should hold a producer's largest batch. */
 enum { INPUT_BYTES = 64 << 20, QUEUE_BYTES = 2 << 20 };
 
 struct queued {
@@ -19,9 +20,10 @@ struct partition {
     int32_t number;
     struct sql_position position;
     int64_t fetched; /* all records before this offset have been queued */
-    int64_t end;
-    int64_t goal; /* its end at the input's goal_ms */
-    bool is_awaited, is_paused;
+    int64_t end;     /* the last stable offset, as last looked up */
+    int64_t goal;    /* what `end` was at the input's goal_ms */
+    bool is_awaited; /* The queue is empty, but there are unread records before `end`. */
+    bool is_paused;
     struct queued *first, *last;
     size_t bytes;
 
@@ -40,7 +42,9 @@ struct input {
     int n_read; /* the partitions that the reader has */
     VECTOR(struct partition *) partitions;
     int n_awaited;
-    int64_t complete_ms, goal_ms; /* the first becomes the second when all partitions reach their goals */
+    /* All records that were committed before `complete_ms` have been returned. The same holds for `goal_ms`
+     * as soon as all partitions have reached their goals. */
+    int64_t complete_ms, goal_ms;
 };
 
 /* A partition that has records in its queue is `returned`, `undecoded`, or in `ready`. */
@@ -52,7 +56,7 @@ struct sql_merge {
     int n_inputs;
     struct partition *returned, *undecoded;
     VECTOR(struct partition *) ready; /* the earliest is last */
-    bool has_returned;                /* a record, since the last SQL_READ_CAUGHT_UP */
+    bool has_returned;                /* A record was returned since the last SQL_READ_CAUGHT_UP. */
 };
 
 uint64_t sql_record_hash(const struct sql_record *record)
@@ -62,29 +66,38 @@ uint64_t sql_record_hash(const struct sql_record *record)
 
 /* ---- queues ---- */
 
-/* Call it after each change of the queue or the offsets. */
+/* Works out again whether the merge waits for the partition, and whether the partition is paused. Must follow
+ * each change of the partition's queue or offsets. */
 static void update_partition(struct partition *p)
 {
     struct input *in = p->input;
-    const size_t share = INPUT_BYTES / in->partitions.n, limit = min(share, QUEUE_BYTES);
+    const size_t share = INPUT_BYTES / in->partitions.n;
+    const size_t limit = min(share, QUEUE_BYTES);
     const bool is_awaited = !p->first && p->fetched < p->end;
 
     in->n_awaited += is_awaited - p->is_awaited;
     p->is_awaited = is_awaited;
     if (!p->first)
         p->position.next_offset = p->fetched;
-    if (p->is_paused ? p->bytes <= limit / 2 : p->bytes > limit && p->first != p->last) {
+
+    /* A paused partition resumes only at half the limit, so that it doesn't switch with each record. A single
+     * record, however large, causes no pause. */
+    const bool must_resume = p->is_paused && p->bytes <= limit / 2;
+    const bool must_pause = !p->is_paused && p->bytes > limit && p->first != p->last;
+    if (must_resume || must_pause) {
         p->is_paused = !p->is_paused;
         sql_reader_set_paused(in->reader, p->number, p->is_paused);
     }
 }
 
+/* Copies the bytes to *at, moves *at behind them, and returns the copy. A null slice stays null. */
 static struct slice place_bytes(uint8_t **at, struct slice bytes)
 {
     *at += bytes.len;
     return bytes.p ? slice_of(memcpy(*at - bytes.len, bytes.p, bytes.len), bytes.len) : SLICE_NULL;
 }
 
+/* Appends a copy of the record to the partition's queue, in a single allocation. */
 static void enqueue(struct sql_merge *m, struct partition *p, const struct sql_record *r)
 {
     size_t size = sizeof(struct queued) + r->key.len + r->value.len;
@@ -103,7 +116,10 @@ static void enqueue(struct sql_merge *m, struct partition *p, const struct sql_r
         q->headers[i].name = place_bytes(&at, r->headers[i].name);
         q->headers[i].value = place_bytes(&at, r->headers[i].value);
     }
-    *(p->first ? &p->last->next : &p->first) = q;
+    if (p->first)
+        p->last->next = q;
+    else
+        p->first = q;
     p->last = q;
     p->bytes += size;
 }
@@ -132,6 +148,8 @@ static void add_partition(struct sql_merge *m, struct input *in, struct sql_posi
     *vector_add(&m->arena, &in->partitions) = p;
 }
 
+/* Opens a new reader for all known partitions of the input, at the first offsets that aren't queued. The old
+ * reader stays if that fails. */
 static bool replace_reader(struct sql_merge *m, struct input *in, struct sql_error *e)
 {
     struct sql_range *ranges = arena_array(&m->scratch, struct sql_range, in->partitions.n);
@@ -151,8 +169,9 @@ static bool replace_reader(struct sql_merge *m, struct input *in, struct sql_err
     return true;
 }
 
-/* Too few partitions may only mean that this broker's metadata is behind. If one is really gone, the reader
- * notices it. */
+/* Adds the topic's new partitions to the input, and makes sure that the reader has them all. Too few
+ * partitions are no error, because this broker's metadata may be behind; if a partition is really gone, the
+ * reader notices that. */
 static bool find_partitions(struct sql_merge *m, struct input *in, struct sql_error *e)
 {
     const char *topic = in->source->topic;
@@ -181,7 +200,8 @@ static bool has_reached_goal(const struct input *in)
     return true;
 }
 
-/* The ends were looked up at `asked_ms` or later. */
+/* If the input has reached its goal, makes the current ends its next goal. Those ends were looked up at
+ * `asked_ms` or later. */
 static void renew_goal(struct input *in, int64_t asked_ms)
 {
     if (!has_reached_goal(in))
@@ -199,7 +219,8 @@ int64_t sql_merge_complete_ms(const struct sql_merge *m, int input)
     return has_reached_goal(in) ? in->goal_ms : in->complete_ms;
 }
 
-/* Tables are asked last, so that their ends include all that was written before a stream's record. */
+/* Looks up the end offsets of all inputs. Tables are asked last, so that their ends include all that was
+ * written before any record within a stream's ends. */
 static bool find_ends(struct sql_merge *m, struct sql_error *e)
 {
     arena_reset(&m->scratch);
@@ -251,7 +272,8 @@ int64_t sql_merge_lag(const struct sql_merge *m)
 
     for (int i = 0; i < m->n_inputs; i++)
         each_value (p, m->inputs[i].partitions)
-            lag += p->end > p->position.next_offset ? p->end - p->position.next_offset : 0;
+            if (p->end > p->position.next_offset)
+                lag += p->end - p->position.next_offset;
     return lag;
 }
 
@@ -263,12 +285,16 @@ static bool comes_before(const struct partition *x, const struct partition *y)
         return x->time_ms < y->time_ms;
     if (x->input->source->is_table != y->input->source->is_table)
         return x->input->source->is_table;
-    return x->input != y->input ? x->input < y->input : x->number < y->number;
+    if (x->input != y->input)
+        return x->input < y->input;
+    return x->number < y->number;
 }
 
+/* Inserts the partition into m->ready, at the place for the time of its first record. */
 static void make_ready(struct sql_merge *m, struct partition *p)
 {
-    int low = 0, high = m->ready.n;
+    int low = 0;
+    int high = m->ready.n;
 
     while (low < high) {
         const int middle = (low + high) / 2;
@@ -281,6 +307,9 @@ static void make_ready(struct sql_merge *m, struct partition *p)
     *vector_insert(&m->arena, &m->ready, low) = p;
 }
 
+/* Decodes the first record of the partition m->undecoded, and makes that partition ready. A record that
+ * doesn't fit gets the time -1, so that it is returned at once. After a failure, m->undecoded stays set for
+ * the next try. */
 static bool decode_first(struct sql_merge *m, struct sql_error *e)
 {
     struct partition *p = m->undecoded;
@@ -332,7 +361,9 @@ static bool read_input(struct sql_merge *m, struct input *in, struct sql_error *
     return true;
 }
 
-/* Returns SQL_READ_RECORD if the last of `ready` is the earliest of all. */
+/* Reads from the inputs until no partition is awaited and a row is ready. Returns SQL_READ_RECORD then, and
+ * the last of m->ready has the earliest row of all. Returns SQL_READ_WAIT or SQL_READ_CAUGHT_UP if the
+ * readers have nothing more for now. */
 static enum sql_read fill_queues(struct sql_merge *m, struct sql_error *e)
 {
     bool must_wait = false;
@@ -352,7 +383,8 @@ static enum sql_read fill_queues(struct sql_merge *m, struct sql_error *e)
     return m->ready.n > 0 ? SQL_READ_RECORD : SQL_READ_CAUGHT_UP;
 }
 
-/* No earlier row can still arrive: each partition with unread records has its first one in `ready`. */
+/* Asserts that no earlier row can still arrive: each partition with unread records has its first one in
+ * m->ready. */
 static void assert_none_is_awaited(const struct sql_merge *m)
 {
     ASSERT(!m->returned && !m->undecoded);
@@ -383,14 +415,17 @@ enum sql_read sql_merge_next(struct sql_merge *m, const struct sql_merged **out,
             *out = &p->merged;
             break;
         }
-        if (m->has_returned) { /* the caller decides how often the ends are looked up */
+        /* The record is newer than the known ends, so the ends must be looked up again. First the caller
+         * learns that it has caught up, and so decides how often that happens. */
+        if (m->has_returned) {
             read = SQL_READ_CAUGHT_UP;
             break;
         }
         if (!find_ends(m, e))
             return SQL_READ_FAILED;
     }
-    m->has_returned &= read != SQL_READ_CAUGHT_UP;
+    if (read == SQL_READ_CAUGHT_UP)
+        m->has_returned = false;
     return read;
 }
 
@@ -413,8 +448,8 @@ struct sql_merge *sql_merge_open(struct sql_cluster *c, const struct sql_plan *p
                            .source = planned->source,
                            .decoder = sql_decoder_new(m->heap, c, planned->source, planned->is_used)};
         (void)sql_decoder_watch(m->inputs[i].decoder, planned->demands);
-        for (int k = 0; k < starts[i].n; k++)
-            add_partition(m, &m->inputs[i], starts[i].v[k]);
+        each_value (start, starts[i])
+            add_partition(m, &m->inputs[i], start);
     }
     if (sql_merge_refresh(m, e))
         return m;
@@ -427,10 +462,10 @@ void sql_merge_close(struct sql_merge *m)
     if (!m)
         return;
     for (struct input *in = m->inputs; in < m->inputs + m->n_inputs; in++) {
-        each (partition, in->partitions) {
-            while ((*partition)->first)
-                dequeue(m, *partition);
-            arena_drop(&(*partition)->arena);
+        each_value (p, in->partitions) {
+            while (p->first)
+                dequeue(m, p);
+            arena_drop(&p->arena);
         }
         sql_reader_close(in->reader);
         sql_decoder_drop(in->decoder);

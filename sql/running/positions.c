@@ -1,6 +1,6 @@
-/* Partition P of input I has the row "#position I P". Its value is next_offset and last_offset in decimal,
- * and last_hash in hex, with blanks between them. The row "#topic I" has the id of their topic, in base64url.
- * It is missing if no id was ever known. */
+/* In the query's state, partition P of input I has the row "#position I P". The row's value is next_offset
+ * and last_offset in decimal, and last_hash in hex, with blanks between them. The row "#topic I" has the id
+ * of the input's topic, in base64url; that row is missing if no id was ever known. */
 #include "sql/running/positions.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -39,7 +39,7 @@ bool sql_positions_confirm_id(struct sql_store *s, struct arena *a, int input, c
         return false;
     if (!uuid_is_zero(now.uuid) && !uuid_eq(now.uuid, id)) {
         sql_fail(e, "the topic %s has a new id", topic);
-        e->retriable = true; /* the next start decides, from what is committed */
+        e->retriable = true; /* The next start decides from the committed state whether this is a gap. */
         return false;
     }
     return uuid_is_zero(id) || uuid_eq(stored, id) || sql_positions_put_id(s, a, input, id, e);

@@ -1,5 +1,5 @@
-/* A line is JSON. Its members `logger`, `level`, `time` and `message` are as in ksqlDB, and the others say
- * where the record is. */
+/* A line of the processing log is JSON. Its members `logger`, `level`, `time` and `message` are as in ksqlDB.
+ * The other members are weir's, and say where the record is. */
 #include "sql/running/processing_log.h"
 #include "base/text/text.h"
 #include <inttypes.h>
@@ -51,15 +51,17 @@ void sql_processing_log_add(struct sql_processing_log *log, enum sql_problem pro
 {
     const int64_t now_ms = sql_cluster_monotonic_ms(log->cluster);
 
+    /* A query that reads the processing log writes nothing to it, because each line could cause another. */
     each_value (input, log->query->inputs)
         if (strcmp(input->topic, log->topic) == 0)
-            return; /* the line could cause the next one, for ever */
+            return;
     if (now_ms >= log->period_end_ms) {
         log->period_end_ms = now_ms + PERIOD_MS;
         log->n_in_period = 0;
     }
     if (log->n_in_period < SQL_LOG_LINES_MAX) {
         log->n_in_period++;
+        /* ksqlDB has no message types for weir's warnings, so they count as errors of processing. */
         if (sql_problem_is_warning(problem))
             add_line(log, "WARN", SQL_PROBLEM_EXPRESSION, cause, reason);
         else

@@ -1,5 +1,5 @@
-/* Push queries. Their state is in a temporary file, and ends with them. They wait for an unavailable
- * cluster. */
+/* Runs push queries. A push query keeps its state in a temporary file, which ends with the query. While the
+ * cluster is unavailable, the query waits. */
 #include "sql/flow/steps.h"
 #include "sql/running/driver.h"
 #include <inttypes.h>
@@ -17,9 +17,10 @@ struct push {
     sqlite3 *db;
     struct sql_cache rows;
     int64_t limit;
-    /* For each input: the records before these only build the state. NULL: none do. */
+    /* For each input, the end offsets at the query's start. Earlier records only build the state, and their
+     * results aren't shown. NULL if all results are shown. */
     struct sql_offsets *old_ends;
-    bool is_live; /* it has caught up once */
+    bool is_live; /* The query has caught up at least once. */
     int64_t flush_due_ms, notice_due_ms;
     struct sql_counts noticed;
     struct sql_error first_misfit, first_failure, first_incomplete; /* since the last notices */
@@ -30,6 +31,7 @@ static bool has_reached_limit(const struct push *p)
     return p->driver.counts.written == p->limit;
 }
 
+/* Returns true if the current record is from before the query's start, and its results are to be hidden. */
 static bool is_about_old_record(const struct push *p)
 {
     const struct sql_merged *cause = p->driver.current;
@@ -52,12 +54,23 @@ static bool on_change(struct sql_flow_output *o, const struct sql_change *change
 
 /* ---- notices ---- */
 
+static struct sql_error *first_error_of(struct push *p, enum sql_problem problem)
+{
+    switch (problem) {
+    case SQL_PROBLEM_EXPRESSION:
+        return &p->first_failure;
+    case SQL_PROBLEM_UNKNOWN_FIELD:
+        return &p->first_incomplete;
+    default:
+        return &p->first_misfit;
+    }
+}
+
+/* Keeps the first problem of each kind as an example for the next notice. The driver counts them all. */
 static void on_problem(struct sql_driver *d, enum sql_problem problem, const char *reason)
 {
     struct push *p = (struct push *)d;
-    struct sql_error *first = problem == SQL_PROBLEM_EXPRESSION      ? &p->first_failure
-                              : problem == SQL_PROBLEM_UNKNOWN_FIELD ? &p->first_incomplete
-                                                                     : &p->first_misfit;
+    struct sql_error *first = first_error_of(p, problem);
 
     if (problem == SQL_PROBLEM_TIME || first->message[0])
         return;
@@ -78,11 +91,14 @@ static void give_count(struct push *p, int64_t count, const char *noun, const ch
                                                   count == 1 ? "" : "s", verb, detail));
 }
 
+/* Tells the user how many problems of each kind there were since the last notices. */
 static void give_notices(struct push *p)
 {
     const struct sql_counts *now = &p->driver.counts;
-    const int64_t skipped = now->skipped - p->noticed.skipped, failed = now->failed - p->noticed.failed,
-                  late = now->late - p->noticed.late, incomplete = now->incomplete - p->noticed.incomplete;
+    const int64_t skipped = now->skipped - p->noticed.skipped;
+    const int64_t failed = now->failed - p->noticed.failed;
+    const int64_t late = now->late - p->noticed.late;
+    const int64_t incomplete = now->incomplete - p->noticed.incomplete;
 
     give_count(p, skipped, "record", "didn't fit", p->first_misfit.message);
     give_count(p, incomplete, "record", "had fields that the result lacks", p->first_incomplete.message);
@@ -97,6 +113,8 @@ static void give_notices(struct push *p)
 
 /* ---- running ---- */
 
+/* Flushes the results that the flow holds back, if that is due, and reports the progress. Once the query is
+ * live, it has no total any more, and gives notices as it runs. */
 static bool show_progress(struct push *p, bool has_caught_up, struct sql_error *e)
 {
     const int64_t read = p->driver.counts.read;
@@ -114,13 +132,16 @@ static bool show_progress(struct push *p, bool has_caught_up, struct sql_error *
     return true;
 }
 
+/* Runs the query until its LIMIT, and returns true then. A retriable error of the cluster gives one notice
+ * and further tries. Any other error or an interruption returns false. */
 static bool run_steps(struct push *p, struct sql_error *e)
 {
     enum sql_read read = SQL_READ_RECORD;
 
     p->flush_due_ms = sql_cluster_monotonic_ms(p->cluster) + FLUSH_MS;
     while (!has_reached_limit(p)) {
-        const int64_t began_ms = sql_cluster_monotonic_ms(p->cluster), read_before = p->driver.counts.read;
+        const int64_t began_ms = sql_cluster_monotonic_ms(p->cluster);
+        const int64_t read_before = p->driver.counts.read;
         const bool was_failing = read == SQL_READ_FAILED;
 
         read = sql_driver_step(&p->driver, e);
@@ -142,8 +163,9 @@ static bool run_steps(struct push *p, struct sql_error *e)
     return true;
 }
 
-/* With 'latest', a query skips the old records of streams. A join, a group or a condition needs the old rows
- * of a table, so it reads those. */
+/* Finds the offsets at which the query starts. With 'auto.offset.reset' = 'latest', it skips the old records
+ * of streams. A table's old records are skipped only if their results are hidden anyway, and no join, group
+ * or condition needs the old rows. */
 static bool find_starts(struct push *p, const struct properties *settings, struct sql_positions *starts,
                         struct sql_error *e)
 {
@@ -165,7 +187,8 @@ static bool find_starts(struct push *p, const struct properties *settings, struc
                 (struct sql_position){.next_offset = ends[i].v[k], .last_offset = -1};
     }
     p->old_ends = hides_old_rows ? ends : NULL;
-    p->driver.output.wants_every_change = hides_old_rows; /* so each change has one record as its cause */
+    /* To hide the changes that old records cause, each change must have a single record as its cause. */
+    p->driver.output.wants_every_change = hides_old_rows;
     return true;
 }
 
@@ -182,7 +205,7 @@ static bool open_push(struct push *p, const struct properties *settings, struct 
                      NULL, NULL, NULL))
         return sql_fail(e, "can't keep the state in a temporary file: %s", sqlite3_errmsg(p->db));
     sql_cache_open(&p->rows, p->db, p->context.seed);
-    sql_cache_load(&p->rows); /* the flow reports an error */
+    sql_cache_load(&p->rows); /* An error stays in the cache, and the flow reports it. */
     return sql_driver_open(&p->driver, &p->rows, starts, settings, e);
 }
 

@@ -1,4 +1,4 @@
-/* Writes and reads the topic of reports. */
+/* Writes and reads the topic that has the status reports of persistent queries. */
 #include "sql/running/reporter.h"
 #include <pthread.h>
 
@@ -7,12 +7,12 @@ struct sql_reporter {
     struct sql_cluster *cluster;
     struct arena scratch;
     const char *service_id;
-    struct sql_writer *writer; /* NULL: not needed yet, or it has failed */
-    int64_t retry_ms;
+    struct sql_writer *writer; /* NULL before the first report, and after a failure */
+    int64_t retry_ms;          /* After a failure, reports are dropped until this time. */
 };
 
-/* Each reader reads all of the newest segment, so it is as small as Kafka allows. Reports that nobody renews
- * stay. */
+/* The newest segment isn't compacted, and each reader reads all of it, so segments are as small as Kafka
+ * allows. The topic has no retention, so that a report which nobody renews stays. */
 bool sql_reports_create_topic(struct sql_cluster *c, struct arena *a, const char *service_id,
                               struct sql_error *e)
 {
@@ -27,7 +27,6 @@ bool sql_reports_read(struct sql_cluster *c, struct arena *a, const char *servic
                       struct sql_error *e)
 {
     const char *topic = sql_report_topic(a, service_id);
-    struct sql_reader *reader;
     struct sql_record record;
     enum sql_read read;
     int32_t partitions;
@@ -38,7 +37,9 @@ bool sql_reports_read(struct sql_cluster *c, struct arena *a, const char *servic
         return false;
     if (partitions == 0)
         return true;
-    if (!(reader = sql_reader_open_whole(c, topic, e)))
+
+    struct sql_reader *reader = sql_reader_open_whole(c, topic, e);
+    if (!reader)
         return false;
     map_init(&latest, a->heap, sql_cluster_random(c));
     while ((read = sql_read_record(c, reader, &record, e)) == SQL_READ_RECORD)

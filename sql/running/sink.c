@@ -1,20 +1,22 @@
-/* Turns changes into records that their topic accepts. */
+/* Turns the changes of a query's result into records that the output topic accepts. */
 #include "sql/running/sink.h"
 #include "base/text/text.h"
 
 enum {
-    DEFAULT_BATCH_BYTES = 1048588, /* Kafka's */
+    DEFAULT_BATCH_BYTES = 1048588, /* Kafka's default of max.message.bytes */
     WRITER_BYTES_MAX = 32 << 20,
-    FRAMING_BYTES = 100, /* of a batch with one record, at most */
+    FRAMING_BYTES = 100, /* the most that a batch adds to the key and value of its only record */
     HEADER_FRAMING_BYTES = 10,
-    DELIVERY_MS = 60000, /* a record ages on its way to the broker */
+    DELIVERY_MS = 60000, /* how much a record may age on its way to the broker */
 };
 
+/* Returns a topic's numeric setting, or `otherwise` if the setting is missing or negative. */
 static int64_t get_limit(const struct properties *settings, const char *name, int64_t otherwise)
 {
+    const char *text = properties_get(settings, name) ?: "";
     int64_t limit;
 
-    return slice_int(SLICE(properties_get(settings, name) ?: ""), 0, INT64_MAX, &limit) ? limit : otherwise;
+    return slice_int(SLICE(text), 0, INT64_MAX, &limit) ? limit : otherwise;
 }
 
 const char *sql_sink_check_retention(struct arena *a, const struct sql_source *sink,
@@ -41,7 +43,8 @@ const char *sql_sink_check_retention(struct arena *a, const struct sql_source *s
         sink->topic, sink->topic, needed_ms);
 }
 
-/* For a user who may not read them, the topic has the defaults. */
+/* Reads the topic's limits from its settings. If the user may not read the settings, the defaults are
+ * assumed. */
 static bool read_limits(struct sql_sink *s, struct sql_cluster *c, struct sql_error *e)
 {
     const struct sql_plan *plan = s->driver->plan;
@@ -66,12 +69,15 @@ static bool read_limits(struct sql_sink *s, struct sql_cluster *c, struct sql_er
     return true;
 }
 
-/* The columns of INSERT INTO may be narrower than those of its stream. */
+/* Checks that the query's columns can be cast to the sink's, and makes room for a cast row if any type
+ * differs. That happens with INSERT INTO, whose columns may be narrower than those of its stream. */
 static bool match_columns(struct sql_sink *s, struct sql_error *e)
 {
     const struct sql_plan *plan = s->driver->plan;
-    const struct sql_columns *from = &plan->result.columns, *to = &s->source->columns;
-    bool fits = from->n == to->n, is_same = true;
+    const struct sql_columns *from = &plan->result.columns;
+    const struct sql_columns *to = &s->source->columns;
+    bool fits = from->n == to->n;
+    bool is_same = true;
 
     for (int i = 0; fits && i < to->n; i++) {
         fits = sql_can_cast(from->v[i].field.type, to->v[i].field.type);
@@ -82,6 +88,16 @@ static bool match_columns(struct sql_sink *s, struct sql_error *e)
     return fits || sql_fail(e, "the query's columns don't fit those of %s", s->source->name);
 }
 
+/* Returns the option with which `weir topics --create` gives the sink's topic the right cleanup policy. */
+static const char *cleanup_option(const struct sql_source *sink)
+{
+    if (!sink->is_table)
+        return "";
+    return sink->window.kind ? " --config cleanup.policy=compact,delete" : " --config cleanup.policy=compact";
+}
+
+/* Counts the partitions of the sink's topic. If there is no such topic, fails with the command that creates
+ * it. */
 static bool count_partitions(const struct sql_sink *s, int32_t *partitions, struct sql_error *e)
 {
     if (!sql_cluster_count_partitions(s->driver->runner->cluster, s->source->topic, partitions, e))
@@ -91,11 +107,8 @@ static bool count_partitions(const struct sql_sink *s, int32_t *partitions, stru
     sql_fail(e,
              "there is no topic %s for the results. If it was deleted, run `weir topics --create --topic "
              "%s%s`; the query then says how to go on",
-             s->source->topic, s->source->topic,
-             !s->source->is_table     ? ""
-             : s->source->window.kind ? " --config cleanup.policy=compact,delete"
-                                      : " --config cleanup.policy=compact");
-    e->retriable = true; /* this broker may not know a new topic yet */
+             s->source->topic, s->source->topic, cleanup_option(s->source));
+    e->retriable = true; /* This broker may not know a new topic yet. */
     return false;
 }
 
@@ -124,7 +137,7 @@ bool sql_sink_confirm_topic(const struct sql_sink *s, struct sql_error *e)
     if (uuid_eq(now.uuid, s->topic_id.uuid))
         return true;
     sql_fail(e, "the topic %s has a new id", s->source->topic);
-    e->retriable = true; /* the next start decides, from what is committed */
+    e->retriable = true; /* The next start decides from the committed state whether this is a gap. */
     return false;
 }
 
@@ -137,7 +150,8 @@ void sql_sink_close(struct sql_sink *s)
 static bool encode_change(struct sql_sink *s, struct sql_change change, struct sql_record *out,
                           struct sql_error *e)
 {
-    const struct sql_columns *from = &s->driver->plan->result.columns, *to = &s->source->columns;
+    const struct sql_columns *from = &s->driver->plan->result.columns;
+    const struct sql_columns *to = &s->source->columns;
 
     if (s->values) {
         arena_reset(&s->scratch);
@@ -150,7 +164,7 @@ static bool encode_change(struct sql_sink *s, struct sql_change change, struct s
     return sql_encode(s->encoder, &change, out, e);
 }
 
-/* NULL: the topic accepts it. */
+/* Returns why the topic would refuse the record, or NULL if the topic accepts it. */
 static const char *find_refusal(const struct sql_sink *s, const struct sql_record *r)
 {
     size_t bytes = FRAMING_BYTES + r->key.len + r->value.len;
@@ -164,8 +178,9 @@ static const char *find_refusal(const struct sql_sink *s, const struct sql_recor
     return NULL;
 }
 
-/* A group or a joined row keeps its newest time. So leaving a result out for its time would lose all later
- * ones of its key, too. */
+/* Changes a timestamp that the topic would refuse, and reports that as a warning. The result can't simply be
+ * left out: a group or a joined row keeps its newest time, so the later results of its key would be lost
+ * too. */
 static void fit_time(const struct sql_sink *s, struct sql_record *r)
 {
     const int64_t now_ms = s->driver->plan->context->now_ms;
@@ -189,7 +204,6 @@ bool sql_sink_write(struct sql_sink *s, struct sql_writer *writer, const struct 
 {
     const struct sql_merged *cause = s->driver->current;
     struct sql_record record;
-    const char *refusal;
 
     if (!encode_change(s, *change, &record, e)) {
         if (!sql_is_misfit(e))
@@ -197,14 +211,18 @@ bool sql_sink_write(struct sql_sink *s, struct sql_writer *writer, const struct 
         sql_driver_add_problem(s->driver, SQL_PROBLEM_ENCODING, e->message);
         return true;
     }
-    if (cause && !s->source->is_table) { /* a group's row comes from many records */
+    /* Only a stream's result gets the headers of its cause, because a table's row may come from many
+     * records. */
+    if (cause && !s->source->is_table) {
         sql_encoder_pass_headers(s->encoder, cause->record, &record);
         if (cause->record->has_unreadable_headers)
             sql_driver_add_problem(
                 s->driver, SQL_PROBLEM_EXPRESSION,
                 "the record has more headers than can be read, so they are left out of its result");
     }
-    if ((refusal = find_refusal(s, &record))) {
+
+    const char *refusal = find_refusal(s, &record);
+    if (refusal) {
         sql_driver_add_problem(s->driver, SQL_PROBLEM_WRITING, refusal);
         return true;
     }

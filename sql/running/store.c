@@ -28,7 +28,8 @@
 
 enum { WAIT_MS = 100, LOCK_TIMEOUT_MS = 3000 };
 
-/* Writing a row takes 2 to 10 µs, and what the file lacks must be read from the topic at the next start. */
+/* These decide when the file is written. Writing a row takes 2 to 10 µs, but whatever the file lacks must be
+ * read from the topic at the next start. */
 enum {
     FILE_INTERVAL_MS = 30 * 1000,
     FILE_ROWS_PER_MS = 10, /* the interval grows with the unwritten rows: by 100 s for a million */
@@ -61,8 +62,8 @@ static bool fail_old_state(const struct sql_store *s, struct sql_error *e)
                                    "continue it. Keep running it with 0.2.0, or write to another topic");
 }
 
-/* A row that changed at another time would miss the topic, and a commit after a failed one might write a
- * checkpoint without its rows. */
+/* Asserts that the store may be used. A row that changed while the store isn't open would never reach the
+ * topic, and a commit after a failed one might write a checkpoint without its rows. */
 static void assert_open(const struct sql_store *s)
 {
     ASSERT(s->state == SQL_STORE_OPEN);
@@ -86,7 +87,6 @@ bool sql_store_create_topic(struct sql_cluster *cluster, struct arena *a, const 
 bool sql_store_peek(struct sql_store *s, struct arena *a, const char *key, const char **value,
                     struct sql_error *e)
 {
-    struct sql_reader *reader;
     struct sql_record record;
     enum sql_read read;
     int32_t partitions;
@@ -96,7 +96,9 @@ bool sql_store_peek(struct sql_store *s, struct arena *a, const char *key, const
         return false;
     if (partitions == 0)
         return true;
-    if (!(reader = sql_reader_open_whole(s->cluster, s->topic, e)))
+
+    struct sql_reader *reader = sql_reader_open_whole(s->cluster, s->topic, e);
+    if (!reader)
         return false;
     do
         read = sql_read_record(s->cluster, reader, &record, e);
@@ -107,7 +109,9 @@ bool sql_store_peek(struct sql_store *s, struct arena *a, const char *key, const
     const bool is_old = read == SQL_READ_RECORD && slice_is(record.key, OLD_FIRST_KEY);
 
     sql_reader_close(reader);
-    return is_old ? fail_old_state(s, e) : read != SQL_READ_FAILED;
+    if (is_old)
+        return fail_old_state(s, e);
+    return read != SQL_READ_FAILED;
 }
 
 static bool send_record(struct sql_store *s, struct slice key, struct slice value, struct sql_error *e)
@@ -134,7 +138,7 @@ static bool commit_with_record(struct sql_store *s, const char *key, const char 
         e->retriable = true;
         return false;
     }
-    if (*offset < s->unseen_offset)
+    if (*offset < s->unseen_offset) /* Offsets go back only if the topic was created again. */
         return fail_deleted(s, e);
     s->unseen_offset = *offset + 2; /* the commit marker follows the record */
     return true;
@@ -167,7 +171,8 @@ static void close_file(struct sql_store *s)
     s->db = NULL;
 }
 
-/* Locks the file, and begins a transaction. Because of invariant 3, nothing has to be synced. */
+/* Opens and locks the file, and begins a transaction. Nothing has to be synced, because a damaged file is
+ * noticed and rebuilt (invariant 3). */
 static bool open_file(struct sql_store *s, const char *path, bool is_new, struct sql_error *e)
 {
     close_file(s);
@@ -178,7 +183,8 @@ static bool open_file(struct sql_store *s, const char *path, bool is_new, struct
            execute(s, "PRAGMA journal_size_limit = 16000000; PRAGMA cache_size = -4000; BEGIN EXCLUSIVE", e);
 }
 
-/* A new file is filled without a journal, and gets one here. */
+/* Commits the file with the checkpoint that it names from now on, and begins the next transaction. A new file
+ * is filled without a journal, and gets one here. */
 static bool commit_file(struct sql_store *s, int64_t checkpoint_offset, struct sql_error *e)
 {
     char sql[128];
@@ -195,6 +201,7 @@ static bool commit_file(struct sql_store *s, int64_t checkpoint_offset, struct s
     return true;
 }
 
+/* Writes all changed rows to the file, which is then up to date with the last checkpoint. */
 static bool write_file(struct sql_store *s, struct sql_error *e)
 {
     s->state = SQL_STORE_IN_DOUBT;
@@ -211,8 +218,11 @@ bool sql_store_update_file(struct sql_store *s, struct sql_error *e)
     const int64_t due_ms = s->file_ms + FILE_INTERVAL_MS + rows / FILE_ROWS_PER_MS;
 
     assert_open(s);
-    return s->file_offset == s->checkpoint_offset ||
-           (rows < UNWRITTEN_ROWS_MAX && sql_cluster_monotonic_ms(s->cluster) < due_ms) || write_file(s, e);
+    if (s->file_offset == s->checkpoint_offset)
+        return true;
+    if (rows < UNWRITTEN_ROWS_MAX && sql_cluster_monotonic_ms(s->cluster) < due_ms)
+        return true;
+    return write_file(s, e);
 }
 
 /* ---- changing and committing ---- */
@@ -236,6 +246,7 @@ bool sql_store_put(struct sql_store *s, const char *key, const char *value, stru
     return sql_cache_check(&s->rows, e);
 }
 
+/* The cache calls this to send a changed row to the topic, within the current Kafka transaction. */
 static bool send_row(struct sql_cache *rows, struct slice key, struct slice value, struct sql_error *e)
 {
     struct sql_store *s = container_of(rows, struct sql_store, rows);
@@ -294,8 +305,11 @@ static enum sql_read read_record(struct sql_store *s, struct sql_reader *reader,
 {
     const enum sql_read read = sql_read_record(s->cluster, reader, record, e);
 
-    if (read == SQL_READ_RECORD && !s->is_assigned && slice_is(record->key, OWNER_KEY) &&
-        record->offset > s->first_owner_offset && slice_cmp(record->value, SLICE(s->owner.text)) > 0) {
+    if (read != SQL_READ_RECORD || s->is_assigned || !slice_is(record->key, OWNER_KEY))
+        return read;
+
+    /* An owner's text begins with its start time, so the process that started later has the greater text. */
+    if (record->offset > s->first_owner_offset && slice_cmp(record->value, SLICE(s->owner.text)) > 0) {
         s->has_successor = true;
         sql_fail(e, "another process has taken this query over, so this process is fenced and stops");
         return SQL_READ_FAILED;
@@ -326,6 +340,9 @@ bool sql_store_check_owner(struct sql_store *s, struct sql_error *e)
     return !s->writer || !is_contested || fail_contested(s, e);
 }
 
+/* Fences all other writers, and commits this process's owner record, whose offset goes to *offset (invariant
+ * 4). A process that was the owner before first looks for a successor, so that it doesn't fence that
+ * successor. */
 static bool become_owner(struct sql_store *s, int64_t *offset, struct sql_error *e)
 {
     int32_t partitions;
@@ -352,14 +369,15 @@ static bool become_owner(struct sql_store *s, int64_t *offset, struct sql_error 
 
 struct restore {
     struct sql_store *store;
-    char path[PATH_MAX]; /* empty: a temporary file */
+    char path[PATH_MAX]; /* empty for a temporary file */
     int64_t log_start, owner_offset;
     struct checkpoint checkpoint; /* the last one that was read */
-    int64_t checkpoint_offset;    /* -1: none */
-    bool agrees;                  /* the file has the checksum of that checkpoint */
+    int64_t checkpoint_offset;    /* -1 if none was read */
+    bool agrees;                  /* The restored rows have the checksum of that checkpoint. */
 };
 
-/* A record that we haven't written needs no check here, because it changes the checksum. */
+/* Applies one record of the state's topic: stores a row, or notes a checkpoint. A record that another program
+ * has written needs no check here, because it changes the checksum. */
 static bool apply_record(struct restore *r, const struct sql_record *record, struct sql_error *e)
 {
     if (slice_is(record->key, OWNER_KEY))
@@ -412,7 +430,7 @@ static bool choose_path(struct restore *r, struct sql_error *e)
 
 /* Opens the file of an earlier run, and returns the offset of its checkpoint, or -1 if the file is of no
  * use. */
-static int64_t open_cache(struct restore *r)
+static int64_t open_old_file(struct restore *r)
 {
     struct sql_store *s = r->store;
     const int64_t deadline_ms = sql_cluster_monotonic_ms(s->cluster) + LOCK_TIMEOUT_MS;
@@ -443,6 +461,8 @@ static int64_t open_cache(struct restore *r)
     return offset;
 }
 
+/* Replaces the file by a new one, and fills that from the whole topic. If the checksum is still wrong then,
+ * the topic itself is damaged. */
 static bool rebuild_file(struct restore *r, struct sql_error *e)
 {
     struct sql_store *s = r->store;
@@ -470,11 +490,11 @@ bool sql_store_open(struct sql_store *s, struct sql_error *e)
         !sql_cluster_find_offsets(s->cluster, s->topic, 1, SQL_LOG_START, &r.log_start, e))
         return false;
 
-    const int64_t cached = s->directory ? open_cache(&r) : -1;
+    const int64_t cached = s->directory ? open_old_file(&r) : -1;
 
-    /* If it is the file that fails, a new one may do. */
-    if (cached >= r.log_start && cached < r.owner_offset && !apply_records(&r, cached, e) &&
-        !s->rows.has_failed)
+    /* Try the old file first. If the file itself fails, a new one may still work. */
+    const bool is_file_usable = cached >= r.log_start && cached < r.owner_offset;
+    if (is_file_usable && !apply_records(&r, cached, e) && !s->rows.has_failed)
         return false;
     if ((!r.agrees || r.checkpoint_offset < 0) && !rebuild_file(&r, e))
         return false;
@@ -485,10 +505,12 @@ bool sql_store_open(struct sql_store *s, struct sql_error *e)
 
 void sql_store_close(struct sql_store *s)
 {
-    struct sql_error ignored; /* the topic has it all */
+    struct sql_error ignored; /* A failed write loses nothing, because the topic has all rows. */
+    const bool may_write = s->state == SQL_STORE_OPEN && s->directory && !sql_store_has_changes(s);
 
-    if (s->state == SQL_STORE_OPEN && s->directory && !sql_store_has_changes(s) &&
-        s->file_offset != s->checkpoint_offset && sql_cache_count_unwritten(&s->rows) <= CLOSING_ROWS_MAX)
+    /* A file that is up to date makes the next start faster. */
+    if (may_write && s->file_offset != s->checkpoint_offset &&
+        sql_cache_count_unwritten(&s->rows) <= CLOSING_ROWS_MAX)
         write_file(s, &ignored);
     close_file(s);
     sql_writer_close(s->writer);

@@ -37,48 +37,49 @@
 
 enum {
     WAIT_MS = 10,
-    UNKNOWN_FIELD_MS = 60000,
-    BUSY_COMMIT_MS = 1000,
-    OWNER_CHECK_MS = 1000,
-    QUIET_HOLD_MS = 3000,
-    PAUSE_MS = 3000,
+    UNKNOWN_FIELD_MS = 60000, /* the shortest time between two log lines about unknown fields */
+    BUSY_COMMIT_MS = 1000,    /* how often a query commits while it is behind */
+    OWNER_CHECK_MS = 1000,    /* how often an idle query looks for a process that has taken over */
+    QUIET_HOLD_MS = 3000,     /* A query that is held for longer reports itself as paused. */
+    PAUSE_MS = 3000,          /* A query that tries no commit for so long checks its inputs for a gap. */
     PROGRESS_REPORT_MS = 1000,
     NOTICE_MS = 60000,
-    NOTICED_LAG_MIN = 10000,
+    NOTICED_LAG_MIN = 10000, /* in records; a smaller lag gives no notice */
     DELAY_MIN_MS = 1000,
     DELAY_MAX_MS = 16000,
 };
 
-/* From a start to its stop. */
+/* The part of a task that lasts from one start of the query to the next stop. */
 struct run {
     struct sql_driver driver;
     struct sql_store *store;
-    bool is_sound;      /* it has started, and nothing has failed since */
-    bool is_unfinished; /* the stored layout says so */
+    bool is_sound;      /* The run has started, and nothing has failed since. */
+    bool is_unfinished; /* The stored layout says that the flow has unfinished work. */
     struct arena arena;
     struct sql_context context;
     struct sql_sink sink;
     struct sql_processing_log log;
-    struct sql_positions *saved; /* for each input */
-    struct uuid *topic_ids;      /* likewise, from before the first read */
+    struct sql_positions *saved; /* for each input, the positions that the store has */
+    struct uuid *topic_ids;      /* for each input, its topic's id from before the first read */
     int64_t commit_due_ms, owner_due_ms, lag_notice_due_ms, problem_notice_due_ms, unknown_field_due_ms;
     int64_t watched_ms; /* when check_inputs_after_pause() last ran */
-    int64_t stepped_ms; /* when it last read, or started */
+    int64_t stepped_ms; /* when the run started, or last made a step */
 };
 
 struct sql_task {
     struct sql_runner runner;
     struct sql_task_options options;
-    const struct sql_definition *definition; /* that runs */
-    const struct sql_definition *wanted; /* the same, except during the unfinished work of an earlier one */
+    /* The definition that runs, and the one that should run. They differ only while the unfinished work of an
+     * earlier definition is completed. */
+    const struct sql_definition *definition, *wanted;
     struct arena arena, scratch;
     struct sql_store store;
-    struct run *run; /* NULL: it is stopped */
+    struct run *run; /* NULL while the query is stopped */
 
-    struct sql_report report; /* of what is committed; without inputs until that is known */
+    struct sql_report report; /* describes what is committed; has no inputs until that is known */
     struct sql_error last_error;
-    int64_t reported_ms; /* 0: never */
-    bool has_progressed; /* since then */
+    int64_t reported_ms; /* when the last report was sent; 0 if none was */
+    bool has_progressed; /* The query has committed since the last report. */
 };
 
 static int64_t now_ms(const struct sql_task *t)
@@ -88,6 +89,7 @@ static int64_t now_ms(const struct sql_task *t)
 
 /* ---- reports and notices ---- */
 
+/* Updates the task's report with the counts and positions that have just been committed. */
 static void note_progress(struct sql_task *t)
 {
     const struct run *run = t->run;
@@ -99,10 +101,12 @@ static void note_progress(struct sql_task *t)
         struct sql_report_input *input = vector_add(&t->arena, &t->report.inputs);
 
         input->topic = t->definition->inputs.v[i]->topic;
-        for (int k = 0; k < run->saved[i].n; k++)
-            input->position += run->saved[i].v[k].next_offset;
+        each (position, run->saved[i])
+            input->position += position->next_offset;
+        /* A record with unfinished work doesn't count yet, because a query that waits for this query must get
+         * all results of that record. */
         if (run->driver.current && run->driver.current->arrival.input == i)
-            input->position--; /* a query that waits for this one must get all results of that record */
+            input->position--;
     }
 }
 
@@ -112,7 +116,8 @@ static void note_gaps(struct sql_task *t, const char *accepted)
         t->report.accepted_gaps = arena_str(&t->arena, SLICE(accepted));
 }
 
-/* A task that has never started repeats what the last process has reported. */
+/* Takes over the counts and positions that the query's last process has reported, so that a task which has
+ * never started doesn't report zeros. */
 static void inherit_progress(struct sql_task *t)
 {
     struct sql_reports reports;
@@ -136,9 +141,11 @@ void sql_task_report(struct sql_task *t, enum sql_query_state state, const char 
     const bool is_news =
         !t->reported_ms || state != r->state || (error && strcmp(error, r->error ?: "") != 0);
 
-    if (!t->options.reporter || (!t->reported_ms && state == SQL_QUERY_WAITING) ||
-        (!is_news &&
-         now_ms(t) - t->reported_ms < (t->has_progressed ? PROGRESS_REPORT_MS : SQL_REPORT_INTERVAL_MS)))
+    const int interval_ms = t->has_progressed ? PROGRESS_REPORT_MS : SQL_REPORT_INTERVAL_MS;
+
+    if (!t->options.reporter || (!t->reported_ms && state == SQL_QUERY_WAITING))
+        return;
+    if (!is_news && now_ms(t) - t->reported_ms < interval_ms)
         return;
     if (!t->reported_ms && r->inputs.n == 0)
         inherit_progress(t);
@@ -146,7 +153,9 @@ void sql_task_report(struct sql_task *t, enum sql_query_state state, const char 
         r->error = NULL;
     r->state = state;
     r->time_ms = sql_cluster_wall_ms(t->runner.cluster);
-    r->lag = state == SQL_QUERY_RUNNING ? sql_merge_lag(t->run->driver.merge) + !!t->run->driver.current : -1;
+    r->lag = -1;
+    if (state == SQL_QUERY_RUNNING) /* A record with unfinished work counts as unread. */
+        r->lag = sql_merge_lag(t->run->driver.merge) + (t->run->driver.current ? 1 : 0);
     if (error) {
         sql_fail(&t->last_error, "%s", error);
         r->error = t->last_error.message;
@@ -164,13 +173,21 @@ static void give_notice(struct run *run, const char *text)
     output->notice(output, arena_printf(&run->context.scratch, "%s: %s", run->log.query->id, text));
 }
 
+static const char *notice_prefix(enum sql_problem problem)
+{
+    if (problem == SQL_PROBLEM_EXPRESSION)
+        return "a record was processed with an error: ";
+    return sql_problem_is_warning(problem) ? "" : "a record was skipped: ";
+}
+
+/* Writes a record's problem to the processing log, and at most once a minute also tells the user. */
 static void on_problem(struct sql_driver *d, enum sql_problem problem, const char *reason)
 {
     struct run *run = (struct run *)d;
 
     if (problem == SQL_PROBLEM_UNKNOWN_FIELD) {
-        /* After a change of a producer, each record may be like this. The lines must leave room for those
-         * about errors. */
+        /* After a change of a producer, every record may have an unknown field. Few such lines are written,
+         * so that the log's limit leaves room for errors. */
         if (run->context.now_ms < run->unknown_field_due_ms)
             return;
         run->unknown_field_due_ms = run->context.now_ms + UNKNOWN_FIELD_MS;
@@ -183,10 +200,7 @@ static void on_problem(struct sql_driver *d, enum sql_problem problem, const cha
         return;
     run->problem_notice_due_ms = run->context.now_ms + NOTICE_MS;
     give_notice(run, arena_printf(&run->context.scratch, "%s%s; the topic %s lists such errors",
-                                  problem == SQL_PROBLEM_EXPRESSION ? "a record was processed with an error: "
-                                  : sql_problem_is_warning(problem) ? ""
-                                                                    : "a record was skipped: ",
-                                  reason, run->log.topic));
+                                  notice_prefix(problem), reason, run->log.topic));
 }
 
 static void notice_lag(struct sql_task *t)
@@ -247,6 +261,7 @@ bool sql_task_recall(struct sql_cluster *c, struct arena *a, const char *state_t
     return sql_store_peek(&store, a, FIRST_KEY, &text, e) && (!text || (*out = parse_definition(a, text, e)));
 }
 
+/* Fails for good unless the task's definition can continue the state of the `earlier` one. */
 static bool check_change(struct sql_task *t, const struct sql_definition *earlier, struct sql_error *e)
 {
     struct sql_error why;
@@ -256,20 +271,23 @@ static bool check_change(struct sql_task *t, const struct sql_definition *earlie
                                    why.message);
 }
 
-/* Most wrong edits are found here, before the process that still runs the query is fenced. */
+/* For the first start of a query from a file: creates the state's topic, or checks the definition against the
+ * query's first one. So most wrong edits are found before the process that still runs the query is fenced. */
 static bool prepare_state_topic(struct sql_task *t, struct sql_error *e)
 {
-    const struct sql_definition *d = t->definition, *first;
+    const struct sql_definition *d = t->definition;
+    const struct sql_definition *first;
 
     if (t->options.is_in_catalog || t->store.was_owner)
         return true;
     if (!sql_task_recall(t->runner.cluster, &t->scratch, d->state_topic, d->sink->topic, &first, e))
         return false;
-    return first ? check_change(t, first, e)
-                 : sql_store_create_topic(t->runner.cluster, &t->scratch, d->state_topic, d->sink->topic, e);
+    if (first)
+        return check_change(t, first, e);
+    return sql_store_create_topic(t->runner.cluster, &t->scratch, d->state_topic, d->sink->topic, e);
 }
 
-/* Gets a row that never changes. If there is none, it puts *value. */
+/* Sets *value to the stored row `key`. If the store has no such row yet, stores *value instead. */
 static bool settle_row(struct sql_task *t, const char *key, const char **value, struct sql_error *e)
 {
     const char *stored;
@@ -291,10 +309,10 @@ static const char *format_layout(struct sql_task *t)
                         t->run->is_unfinished ? UNFINISHED_LINE : "");
 }
 
-/* Sets t->definition to the one that must run first. */
+/* If the state has unfinished work of an earlier definition, makes that one t->definition, because only its
+ * plan can finish the work. */
 static bool choose_definition(struct sql_task *t, struct sql_error *e)
 {
-    struct sql_definition *last;
     const char *text;
 
     if (!t->run->is_unfinished)
@@ -304,28 +322,37 @@ static bool choose_definition(struct sql_task *t, struct sql_error *e)
         return false;
     if (!text || strcmp(text, format_definition(&t->scratch, t->definition)) == 0)
         return true;
-    if (!(last = parse_definition(&t->arena, text, e)) || !check_change(t, last, e))
+
+    struct sql_definition *last = parse_definition(&t->arena, text, e);
+    if (!last || !check_change(t, last, e))
         return false;
     last->accepted_gap = t->wanted->accepted_gap;
     t->definition = last;
     return true;
 }
 
-/* Sets *first to the definition of the first run. */
+/* Stores the task's definition and the layout of its state, after checking that both can continue what is
+ * stored. Sets *first to the definition of the query's first run. */
 static bool settle_definition(struct sql_task *t, const struct sql_definition **first, struct sql_error *e)
 {
-    const char *text = format_definition(&t->scratch, t->definition), *first_text = text, *last_text;
+    const char *text = format_definition(&t->scratch, t->definition);
     const char *layout = format_layout(t);
-    const struct sql_definition *last;
+    const char *first_text = text;
+    const char *current_text;
 
-    if (!settle_row(t, FIRST_KEY, &first_text, e) || !commit_rows(t, e) ||
-        !(*first = parse_definition(&t->scratch, first_text, e)) ||
-        !sql_store_get(&t->store, &t->scratch, CURRENT_KEY, &last_text, e))
+    if (!settle_row(t, FIRST_KEY, &first_text, e) || !commit_rows(t, e))
         return false;
-    if (strcmp(last_text ?: first_text, text) != 0 &&
-        (!(last = parse_definition(&t->scratch, last_text ?: first_text, e)) || !check_change(t, last, e) ||
-         !sql_store_put(&t->store, CURRENT_KEY, text, e)))
+    *first = parse_definition(&t->scratch, first_text, e);
+    if (!*first || !sql_store_get(&t->store, &t->scratch, CURRENT_KEY, &current_text, e))
         return false;
+
+    const char *last_text = current_text ?: first_text;
+    if (strcmp(last_text, text) != 0) {
+        const struct sql_definition *last = parse_definition(&t->scratch, last_text, e);
+
+        if (!last || !check_change(t, last, e) || !sql_store_put(&t->store, CURRENT_KEY, text, e))
+            return false;
+    }
     return settle_row(t, LAYOUT_KEY, &layout, e) &&
            (strcmp(layout, format_layout(t)) == 0 ||
             sql_store_fail_for_good(&t->store, e,
@@ -355,10 +382,12 @@ static bool load_counts(struct sql_task *t, struct sql_error *e)
             sql_store_fail_for_good(&t->store, e, "the state has invalid counts"));
 }
 
-/* Checks that the results have a state. gap.h checks that the state has its results. */
+/* Refuses to start without a state if the output topic already has records, because the query would write its
+ * results twice. gap.h checks the opposite case: a state whose results are gone. */
 static bool check_results(struct sql_task *t, struct sql_error *e)
 {
-    const char *topic = t->definition->sink->topic, *first;
+    const char *topic = t->definition->sink->topic;
+    const char *first;
     struct sql_offsets starts, ends;
 
     if (!sql_store_get(&t->store, &t->scratch, FIRST_KEY, &first, e))
@@ -376,6 +405,8 @@ static bool check_results(struct sql_task *t, struct sql_error *e)
     return true;
 }
 
+/* Stores the output topic's first number of partitions. A table is written only to that many, so that no key
+ * moves when partitions are added. */
 static bool settle_partitions(struct sql_task *t, struct sql_error *e)
 {
     struct sql_sink *sink = &t->run->sink;
@@ -389,6 +420,8 @@ static bool settle_partitions(struct sql_task *t, struct sql_error *e)
     return true;
 }
 
+/* Finds the positions at which the query goes on, checks them for a gap, and opens the driver there. An input
+ * without stored positions starts at the offsets in the query's `first` definition. */
 static bool open_inputs(struct sql_task *t, const struct sql_definition *first, struct sql_error *e)
 {
     struct run *run = t->run;
@@ -401,12 +434,12 @@ static bool open_inputs(struct sql_task *t, const struct sql_definition *first, 
         if (!sql_positions_load(&t->store, &t->scratch, i, &starts[i], e))
             return false;
 
-        const bool has_started = starts[i].n > 0;
-
-        for (int k = 0; !has_started && k < first->starts.n; k++)
-            if (first->starts.v[k].input == i && first->starts.v[k].at.partition == starts[i].n)
+        if (starts[i].n > 0)
+            continue;
+        each (start, first->starts)
+            if (start->input == i && start->at.partition == starts[i].n)
                 *vector_add(&t->scratch, &starts[i]) =
-                    (struct sql_position){.next_offset = first->starts.v[k].at.offset, .last_offset = -1};
+                    (struct sql_position){.next_offset = start->at.offset, .last_offset = -1};
     }
 
     struct sql_gap_check check = {.store = &t->store,
@@ -434,8 +467,8 @@ static struct run *new_run(struct sql_task *t)
 
     run->driver = (struct sql_driver){
         .output.change = on_change, .problem = on_problem, .runner = r, .works_in_parts = true};
-    /* The last run may have failed because fast groups were followed by slow ones. This run must get
-     * further. */
+    /* The last run may have failed because fast groups were followed by slow ones, so that its transaction
+     * timed out. A cautious flow makes sure that this run gets further. */
     run->driver.output.is_cautious = t->store.was_owner;
     run->store = &t->store;
     arena_init(&run->arena, r->heap, SIZE_MAX);
@@ -457,19 +490,27 @@ static bool open_run(struct sql_task *t, struct sql_error *e)
     ASSERT(!t->run);
     struct run *run = t->run = new_run(t);
 
-    if (!(run->driver.plan = sql_definition_plan(d, &run->context, e)) ||
-        !sql_sink_open(&run->sink, d->sink, &run->driver, e) ||
+    run->driver.plan = sql_definition_plan(d, &run->context, e);
+    if (!run->driver.plan || !sql_sink_open(&run->sink, d->sink, &run->driver, e) ||
         !sql_cluster_create_own_topic(t->runner.cluster, &t->scratch, run->log.topic, NULL,
                                       &(struct properties){0}, e) ||
         !prepare_state_topic(t, e))
         return false;
-    t->store.batch_bytes = run->sink.batch_bytes_max < SQL_BATCH_BYTES
-                               ? (int32_t)run->sink.batch_bytes_max ?: 1
-                               : SQL_BATCH_BYTES;
+    t->store.batch_bytes = (int32_t)max(min(run->sink.batch_bytes_max, SQL_BATCH_BYTES), 1);
     if (!sql_store_open(&t->store, e) || !sql_store_get(&t->store, &t->scratch, LAYOUT_KEY, &layout, e))
         return false;
     run->is_unfinished = layout && strstr(layout, UNFINISHED_LINE);
     return true;
+}
+
+/* Says where a starting query reads from, for the notice "running from …". */
+static const char *describe_start(const struct run *run, const struct sql_definition *first)
+{
+    if (run->saved[0].n > 0)
+        return "where it had stopped";
+    if (first->starts.n > 0 && sql_starts_at_end(&first->settings))
+        return "its creation on";
+    return "the beginning";
 }
 
 bool sql_task_start(struct sql_task *t, struct sql_error *e)
@@ -479,7 +520,7 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
     t->definition = t->wanted;
     if (!open_run(t, e) || !choose_definition(t, e))
         return false;
-    if (t->definition != t->wanted) {
+    if (t->definition != t->wanted) { /* The run was planned with the wrong definition. */
         sql_task_stop(t);
         if (!open_run(t, e))
             return false;
@@ -494,12 +535,8 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
     note_progress(t);
     run->watched_ms = run->stepped_ms = now_ms(t);
     run->commit_due_ms = now_ms(t) + SQL_TASK_PACE_MS;
-    give_notice(run,
-                arena_printf(&t->scratch, "running from %s; the results go to the topic %s",
-                             run->saved[0].n > 0 ? "where it had stopped"
-                             : first->starts.n > 0 && sql_starts_at_end(&first->settings) ? "its creation on"
-                                                                                          : "the beginning",
-                             t->definition->sink->topic));
+    give_notice(run, arena_printf(&t->scratch, "running from %s; the results go to the topic %s",
+                                  describe_start(run, first), t->definition->sink->topic));
     notice_lag(t);
     if (run->sink.warning) {
         give_notice(run, run->sink.warning);
@@ -590,7 +627,8 @@ static bool rule_out_gap(struct sql_task *t, struct sql_error *e)
     return sql_gap_rule_out(t->runner.cluster, &t->scratch, t->definition, t->run->saved, e);
 }
 
-/* If a gap has caused a final error, the task must start again, because only then it can name the gap. */
+/* If a gap explains the final error `e`, replaces that error by a retriable one. The task then starts again,
+ * which it must do to name the gap. */
 static void blame_gap(struct sql_task *t, struct sql_error *e)
 {
     struct sql_error gap;
@@ -599,8 +637,8 @@ static void blame_gap(struct sql_task *t, struct sql_error *e)
         *e = gap;
 }
 
-/* A reader notices that its topic is deleted, unless the topic is created and filled again while the process
- * is paused or cut off. */
+/* Looks for a gap if the process has stood still for PAUSE_MS. A reader notices by itself that its topic is
+ * deleted, but not if the topic is created and filled again while the process is paused or cut off. */
 static bool check_inputs_after_pause(struct sql_task *t, struct sql_error *e)
 {
     const bool ok = now_ms(t) - t->run->watched_ms < PAUSE_MS || rule_out_gap(t, e);
@@ -623,6 +661,7 @@ static bool save_positions(struct sql_task *t, struct sql_error *e)
     return true;
 }
 
+/* Keeps the stored layout in step with whether the flow has unfinished work. */
 static bool save_layout(struct sql_task *t, struct sql_error *e)
 {
     if (t->run->is_unfinished == sql_flow_has_work(t->run->driver.flow))
@@ -631,6 +670,7 @@ static bool save_layout(struct sql_task *t, struct sql_error *e)
     return sql_store_put(&t->store, LAYOUT_KEY, format_layout(t), e);
 }
 
+/* Checks that no input topic and not the output topic was created again since the run began. */
 static bool confirm_topic_ids(struct sql_task *t, struct sql_error *e)
 {
     for (int i = 0; i < t->definition->inputs.n; i++)
@@ -640,6 +680,7 @@ static bool confirm_topic_ids(struct sql_task *t, struct sql_error *e)
     return sql_sink_confirm_topic(&t->run->sink, e);
 }
 
+/* Asserts the invariants 1 to 4 at the head of this file. */
 static void assert_may_commit(struct sql_task *t)
 {
     const struct run *run = t->run;
@@ -663,31 +704,36 @@ static bool commit_transaction(struct sql_task *t, struct sql_error *e)
     return sql_store_commit(&t->store, e);
 }
 
-/* A result or a line of the log comes with a change of the store, unless a broker has sent the same offset
- * twice. */
+/* Returns true if there is anything to commit. A result or a line of the log normally comes with a change of
+ * the store, but not if a broker has sent the same offset twice. */
 static bool has_uncommitted_work(const struct sql_task *t)
 {
     return sql_store_has_changes(&t->store) || t->run->driver.counts.written != t->report.counts.written ||
            t->run->log.lines.len > 0;
 }
 
+static bool save_counts(struct sql_task *t, struct sql_error *e)
+{
+    const struct sql_counts *c = &t->run->driver.counts;
+    const char *text =
+        arena_printf(&t->scratch, "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64,
+                     c->read, c->written, c->skipped, c->failed, c->late, c->incomplete);
+
+    return sql_store_put(&t->store, COUNTS_KEY, text, e);
+}
+
+/* Commits the query's results, state and positions in one transaction. A query with nothing to commit
+ * wouldn't notice a new owner or a deleted output topic, so it looks for both at intervals instead. */
 static bool commit(struct sql_task *t, struct sql_error *e)
 {
     struct run *run = t->run;
-    const struct sql_counts *c = &run->driver.counts;
 
     if (!check_inputs_after_pause(t, e) || !sql_driver_flush(&run->driver, e) || !save_positions(t, e) ||
         !save_layout(t, e))
         return false;
     if (has_uncommitted_work(t)) {
         if (!confirm_topic_ids(t, e) || !sql_processing_log_send(&run->log, t->store.writer, e) ||
-            !sql_store_put(&t->store, COUNTS_KEY,
-                           arena_printf(&t->scratch,
-                                        "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64
-                                        " %" PRId64,
-                                        c->read, c->written, c->skipped, c->failed, c->late, c->incomplete),
-                           e) ||
-            !commit_transaction(t, e))
+            !save_counts(t, e) || !commit_transaction(t, e))
             return false;
         run->driver.output.is_cautious = false;
         note_progress(t);
@@ -721,6 +767,8 @@ enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e)
         return end_step(t, SQL_STEP_FAILED);
     }
 
+    /* An earlier definition runs only until its work is finished and committed. Then the wanted one
+     * starts. */
     const bool is_outdated = t->definition != t->wanted && !sql_flow_has_work(run->driver.flow);
 
     if (read == SQL_READ_CAUGHT_UP || is_outdated || now_ms(t) >= run->commit_due_ms) {
@@ -755,8 +803,8 @@ enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_
     return end_step(t, SQL_STEP_IDLE);
 }
 
-/* Brokers may confirm a commit before readers can see its records, but they accept the next transaction only
- * afterwards. */
+/* Commits one more transaction, which has only a checkpoint. Brokers may confirm a commit before readers can
+ * see its records, but they accept the next transaction only afterwards. */
 bool sql_task_publish(struct sql_task *t, struct sql_error *e)
 {
     ASSERT(!has_uncommitted_work(t));

@@ -24,6 +24,7 @@ static bool is_decimal(const struct avro_type *t)
     return t->logical && t->precision > 0;
 }
 
+/* Returns true for an array of records with the two fields `key` and `value`, which can stand for a MAP. */
 static bool has_entries(const struct avro_type *t)
 {
     const struct avro_list *fields =
@@ -69,7 +70,7 @@ static const struct time_type {
     {0},
 };
 
-/* Of an int or a long. */
+/* Returns the unit of time that an int or a long counts. The unit's kind is SQL_NULL for a plain number. */
 static struct sql_time_unit time_unit_of(const struct avro_type *t)
 {
     const struct slice name = property_of(t, t->logical ? "logicalType" : "connect.name");
@@ -102,6 +103,7 @@ static const struct sql_type *scalar_type(struct sql_coding *c, const struct avr
     return sql_type_of(t->logical && kind == SQL_BYTES && c->serde->is_sampled ? SQL_STRING : kind);
 }
 
+/* Returns the SQL type for an Avro type. A type that is recursive or too deep becomes a STRING of JSON. */
 static const struct sql_type *convert_type(struct sql_coding *c, const struct avro_type *t,
                                            const struct sql_nesting *outer)
 {
@@ -146,6 +148,8 @@ static void print_text(struct sql_coding *c, const char *before, const char *tex
     bytes_add(c->out, after, strlen(after));
 }
 
+/* Prints a record's field, which may always be null. Avro needs a unique name for each nested record, so
+ * `step` is appended to `path`. A schema that is already too long to be parsed grows no further. */
 static void print_field(struct sql_coding *c, const char *name, const struct sql_type *t, const char *path,
                         const char *step)
 {
@@ -211,10 +215,10 @@ static void print_schema(struct sql_coding *c, const struct sql_type *type)
 
 /* ---- schema resolution ---- */
 
-/* The types at one place of a record. */
+/* The types that the writer's schema and the reader's schema have at one place of a record. */
 struct types {
     const struct avro_type *writer;
-    const struct avro_type *reader; /* NULL: there is none here, or it can't read the writer's */
+    const struct avro_type *reader; /* NULL if the reader has no type here that can read the writer's */
 };
 
 bool sql_avro_is_reader_for(const struct schema *reader, const struct schema *writer)
@@ -224,8 +228,9 @@ bool sql_avro_is_reader_for(const struct schema *reader, const struct schema *wr
     return r->kind == AVRO_UNION || w->kind == AVRO_UNION || avro_types_match(r, w);
 }
 
-/* The reader's type, or that branch of it, for a writer's type that is no union. A branch of the same name
- * wins over a promotion. */
+/* Returns the reader's type, or the branch of the reader's union, that reads the writer's type, which is no
+ * union. A branch of the same name wins over a promotion, such as int to long. Returns NULL if nothing
+ * matches. */
 static const struct avro_type *resolve_type(struct sql_coding *c, struct types t)
 {
     const struct avro_type *first = NULL;
@@ -243,8 +248,8 @@ static const struct avro_type *resolve_type(struct sql_coding *c, struct types t
     return first;
 }
 
-/* The writer's field that has the name of the reader's field, or else one of its aliases. NULL: there is
- * none. */
+/* Returns the writer's field that has the name of the reader's `field`, or else one of that field's aliases.
+ * Returns NULL if the writer has no such field. */
 static const struct avro_member *resolve_field(struct sql_coding *c, const struct avro_type *writer,
                                                const struct avro_member *field)
 {
@@ -256,6 +261,7 @@ static const struct avro_member *resolve_field(struct sql_coding *c, const struc
     return found;
 }
 
+/* Returns the name of an enum's symbol. If the reader lacks the symbol, the reader's default replaces it. */
 static const char *resolve_symbol(struct types t, int64_t index)
 {
     const char *symbol = t.writer->members.v[index].name;
@@ -265,7 +271,8 @@ static const char *resolve_symbol(struct types t, int64_t index)
                : symbol;
 }
 
-/* Appends the field's default. The library writes it, as an empty record that has only this field. */
+/* Appends the field's default in Avro's encoding. avro_encode() fills in missing fields, so it is given the
+ * JSON {} and the schema of a record that has only this field. */
 static bool write_default(struct sql_coding *c, const struct avro_type *record, struct avro_member *field)
 {
     const struct avro_type alone = {AVRO_RECORD, .name = record->name, .members = {field, &field, 1}};
@@ -279,7 +286,7 @@ static bool write_default(struct sql_coding *c, const struct avro_type *record, 
 static bool read_value(struct sql_coding *c, struct slice *rest, struct types t,
                        const struct sql_shape *shape, struct sql_value *out);
 
-/* A negative `len` means that the data begins with the length. */
+/* Takes `len` bytes from the front of `rest`. A negative `len` means that the data begins with the length. */
 static bool take_bytes(struct slice *rest, int64_t len, struct slice *out)
 {
     if ((len < 0 && !avro_take_long(rest, 0, INT32_MAX, &len)) || (size_t)len > rest->len)
@@ -289,17 +296,17 @@ static bool take_bytes(struct slice *rest, int64_t len, struct slice *out)
     return true;
 }
 
+/* Converts the data of a scalar that is neither an integer nor an enum. A STRING column gets a logical type,
+ * such as a decimal or a UUID, as the text that Avro's JSON has for it. */
 static bool convert_bytes(struct sql_coding *c, struct types types, struct slice data,
                           const struct sql_shape *shape, struct sql_value *out)
 {
     const struct avro_type *t = types.writer;
+    /* Schema resolution may turn bytes into a string, and a string into bytes. */
     const bool is_promoted = types.reader && types.reader->kind != t->kind &&
                              (shape->kind == SQL_STRING || shape->kind == SQL_BYTES);
-    struct sql_value found = SQL_BYTES_VALUE(is_promoted              ? shape->kind
-                                             : t->kind == AVRO_STRING ? SQL_STRING
-                                                                      : SQL_BYTES,
-                                             data);
-    float narrow;
+    const enum sql_kind written_kind = t->kind == AVRO_STRING ? SQL_STRING : SQL_BYTES;
+    struct sql_value found = SQL_BYTES_VALUE(is_promoted ? shape->kind : written_kind, data);
 
     if (t->logical && shape->kind == SQL_STRING) {
         if (!avro_bytes_to_json(&c->work, t, data, c->out) || !sql_take_output(c, &found))
@@ -311,6 +318,8 @@ static bool convert_bytes(struct sql_coding *c, struct types types, struct slice
     } else if (t->kind == AVRO_BOOLEAN) {
         found = SQL_INTEGER_VALUE(SQL_BOOLEAN, *data.p != 0);
     } else if (t->kind == AVRO_FLOAT) {
+        float narrow;
+
         memcpy(&narrow, data.p, sizeof(narrow));
         found = SQL_DOUBLE_VALUE(narrow);
     } else if (t->kind == AVRO_DOUBLE) {
@@ -320,13 +329,15 @@ static bool convert_bytes(struct sql_coding *c, struct types types, struct slice
     return sql_take_scalar(c, found, shape, out);
 }
 
+/* Converts an int or a long. A time has the unit that the writer's schema gives, or else the reader's. */
 static bool convert_integer(struct sql_coding *c, struct types t, int64_t n, const struct sql_shape *shape,
                             struct sql_value *out)
 {
     if (t.reader && t.reader->kind >= AVRO_FLOAT && shape->kind == SQL_DOUBLE)
         return sql_take_scalar(c, SQL_DOUBLE_VALUE((double)n), shape, out);
+    /* A column that holds no time gets the plain number, which saves the search for the unit. */
     if (shape->kind < SQL_DATE && !shape->type->units_per_ms && shape != c->time_shape)
-        return sql_take_integer(c, n, shape, out); /* the same, without the search for the unit */
+        return sql_take_integer(c, n, shape, out);
     const struct sql_time_unit unit = time_unit_of(t.writer);
 
     return sql_take_time(c, n, unit.kind || !t.reader ? unit : time_unit_of(t.reader), shape, out);
@@ -356,13 +367,15 @@ static bool read_scalar(struct sql_coding *c, struct slice *rest, struct types t
     }
 }
 
-/* Without a member, the value is skipped. */
+/* Reads a value into the member `m` of a STRUCT's `fields`. If `m` is NULL, the value is skipped. */
 static bool read_member(struct sql_coding *c, struct slice *rest, struct types t, const struct sql_member *m,
                         struct sql_value *fields)
 {
     return read_value(c, rest, t, m ? m->shape : NULL, m ? &fields[m->index] : NULL) || sql_misfit_in(c, m);
 }
 
+/* Fills the member `m` with the default of the reader's `field`. The default is encoded and read back, so
+ * that it is converted like any other value. */
 static bool read_default(struct sql_coding *c, const struct avro_type *record, struct avro_member *field,
                          const struct sql_member *m, struct sql_value *fields)
 {
@@ -394,6 +407,7 @@ static bool resolve_record(struct sql_coding *c, struct types t, const struct sq
     return !c->work.exceeded;
 }
 
+/* Returns true if the value at the front of `data` is null. */
 static bool is_null(const struct avro_type *t, struct slice data)
 {
     int64_t index;
@@ -403,13 +417,14 @@ static bool is_null(const struct avro_type *t, struct slice data)
     return t->kind == AVRO_NULL;
 }
 
-/* A renamed field fills the column of its new name, and also that of its old name if there is one. */
+/* Reads the record's field `written`, for which the reader's schema has the field `reader`, or NULL. A
+ * renamed field fills the column of its new name, and also the column of its old name if there is one. */
 static bool read_field(struct sql_coding *c, struct slice *rest, const struct avro_member *written,
                        const struct avro_member *reader, const struct sql_shape *shape,
                        struct sql_value *fields)
 {
-    const struct sql_member *own = sql_shape_find(shape, SLICE(written->name)),
-                            *m = reader ? sql_shape_find(shape, SLICE(reader->name)) : own;
+    const struct sql_member *own = sql_shape_find(shape, SLICE(written->name));
+    const struct sql_member *m = reader ? sql_shape_find(shape, SLICE(reader->name)) : own;
     struct slice again = *rest;
 
     if (!m && shape->watched_place && !is_null(written->type, *rest))
@@ -431,27 +446,38 @@ static bool read_record(struct sql_coding *c, struct slice *rest, struct types t
 
     if (shape && t.reader && !resolve_record(c, t, shape, fields, readers))
         return false;
-    for (int i = 0; i < written->n; i++)
-        if (shape ? !read_field(c, rest, &written->v[i], readers ? readers[i] : NULL, shape, fields)
-                  : !read_value(c, rest, (struct types){written->v[i].type, NULL}, NULL, NULL))
+    for (int i = 0; i < written->n; i++) {
+        if (shape) {
+            if (!read_field(c, rest, &written->v[i], readers ? readers[i] : NULL, shape, fields))
+                return false;
+        } else if (!read_value(c, rest, (struct types){written->v[i].type, NULL}, NULL, NULL)) {
             return false;
+        }
+    }
     return true;
 }
 
-/* Gives the types of a container's keys (NULL: it has none) and elements. False: it is no container for that
- * shape. */
+/* Sets *key and *element to the types of the items of an Avro array or map; *key is NULL for a plain array.
+ * Returns false if `shape` is another kind of container, or none. */
 static bool find_item_types(const struct avro_type *t, const struct sql_shape *shape,
                             const struct avro_type **key, const struct avro_type **element)
 {
     static const struct avro_type string = {.kind = AVRO_STRING};
     const bool as_entries = shape && shape->key && has_entries(t);
 
-    *key = as_entries ? t->items->members.v[0].type : t->kind == AVRO_MAP ? &string : NULL;
-    *element = as_entries ? t->items->members.v[1].type : t->items;
+    if (as_entries) {
+        *key = t->items->members.v[0].type;
+        *element = t->items->members.v[1].type;
+    } else {
+        *key = t->kind == AVRO_MAP ? &string : NULL;
+        *element = t->items;
+    }
     return !shape || shape->kind == (*key ? SQL_MAP : SQL_ARRAY);
 }
 
-/* Items come in blocks, up to an empty one. A negative count is followed by the block's size in bytes. */
+/* Reads an array or a map. The items come in blocks, each with its count in front, up to an empty block. A
+ * negative count is followed by the block's size in bytes. In `shapes` and `types`, index 0 is the key and 1
+ * the element. */
 static bool read_items(struct sql_coding *c, struct slice *rest, struct types t,
                        const struct sql_shape *shape, struct sql_value *out)
 {
@@ -477,7 +503,8 @@ static bool read_items(struct sql_coding *c, struct slice *rest, struct types t,
     return false;
 }
 
-/* Neither type is a union. */
+/* Reads a value for which neither type is a union. A STRING column gets a record, an array or a map as JSON:
+ * the value is first skipped to find its end, and then decoded. */
 static bool read_branch(struct sql_coding *c, struct slice *rest, struct types t,
                         const struct sql_shape *shape, struct sql_value *out)
 {
@@ -491,19 +518,24 @@ static bool read_branch(struct sql_coding *c, struct slice *rest, struct types t
                sql_take_output(c, out);
     if (!schema_enter(&c->work))
         return false;
-    const bool ok = (t.writer->items ? read_items : read_record)(c, rest, t, shape, out);
+    bool ok;
 
+    if (t.writer->items)
+        ok = read_items(c, rest, t, shape, out);
+    else
+        ok = read_record(c, rest, t, shape, out);
     schema_leave(&c->work);
     return ok;
 }
 
+/* Returns true for a "choice", which is a union of more than null and one other type. */
 static bool is_choice(const struct avro_type *t)
 {
     return t->kind == AVRO_UNION && !only_branch(t);
 }
 
-/* The STRUCT of a choice has a field for each branch. The reader's schema decides whether there is a choice,
- * and names the branch. */
+/* Reads a value of any type. A choice becomes a STRUCT with a field for each branch, of which one is set. If
+ * the reader's schema applies, that schema decides whether there is a choice, and names the branch. */
 static bool read_value(struct sql_coding *c, struct slice *rest, struct types t,
                        const struct sql_shape *shape, struct sql_value *out)
 {
@@ -536,9 +568,9 @@ static bool read_avro(struct sql_coding *c, struct slice data, const struct sql_
 {
     const struct types t = {avro_root(c->schema), c->reader ? avro_root(c->reader) : NULL};
 
-    return t.writer->kind == AVRO_BYTES
-               ? convert_bytes(c, (struct types){t.writer, resolve_type(c, t)}, data, shape, out)
-               : read_value(c, &data, t, shape, out) && data.len == 0;
+    if (t.writer->kind == AVRO_BYTES)
+        return convert_bytes(c, (struct types){t.writer, resolve_type(c, t)}, data, shape, out);
+    return read_value(c, &data, t, shape, out) && data.len == 0;
 }
 
 /* ---- writing ---- */
@@ -546,17 +578,24 @@ static bool read_avro(struct sql_coding *c, struct slice data, const struct sql_
 static bool write_value(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
                         const struct sql_shape *shape);
 
+/* Writes a string, bytes, a fixed or a decimal. As in read_avro(), `bytes` at the root have no length. */
 static bool write_bytes(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v)
 {
-    const struct sql_type decimal = {SQL_DECIMAL, .precision = t->precision, .scale = t->scale};
     struct sql_value fitted = {0};
+    size_t len;
 
-    if (is_decimal(t) ? v->kind != SQL_DECIMAL || t->scale > SQL_PRECISION_MAX ||
-                            !sql_decimal_fit(v, &decimal, SQL_ROUND_EXACT, &fitted)
-                      : v->kind != (t->kind == AVRO_STRING ? SQL_STRING : SQL_BYTES))
-        return false;
-    const size_t len = !is_decimal(t) ? v->bytes.len : (size_t)t->size ?: sql_big_endian_len(fitted.unscaled);
+    if (is_decimal(t)) {
+        const struct sql_type decimal = {SQL_DECIMAL, .precision = t->precision, .scale = t->scale};
 
+        if (v->kind != SQL_DECIMAL || t->scale > SQL_PRECISION_MAX ||
+            !sql_decimal_fit(v, &decimal, SQL_ROUND_EXACT, &fitted))
+            return false;
+        len = (size_t)t->size ?: sql_big_endian_len(fitted.unscaled);
+    } else {
+        if (v->kind != (t->kind == AVRO_STRING ? SQL_STRING : SQL_BYTES))
+            return false;
+        len = v->bytes.len;
+    }
     if (!avro_pay_for_bytes(&c->work, len) || (t->kind == AVRO_FIXED && len != (size_t)t->size))
         return false;
     if (t->kind == AVRO_STRING || (t->kind == AVRO_BYTES && t != avro_root(c->schema)))
@@ -568,33 +607,39 @@ static bool write_bytes(struct sql_coding *c, const struct avro_type *t, const s
     return true;
 }
 
+/* Returns false if the value doesn't fit. Some bytes may have been written by then, which the caller
+ * discards. */
 static bool write_scalar(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v)
 {
-    const struct avro_member *symbol;
-    int64_t n;
-
     switch (t->kind) {
     case AVRO_BOOLEAN:
         *bytes_more(c->out, 1) = v->integer != 0;
         return v->kind == SQL_BOOLEAN;
     case AVRO_INT:
-    case AVRO_LONG:
-        n = v->kind == SQL_TIME || v->kind == SQL_TIMESTAMP ? time_unit_of(t).units_per_ms : 0;
-        if (!sql_kind_is_counted(v->kind) || __builtin_mul_overflow(v->integer, n ?: 1, &n))
+    case AVRO_LONG: {
+        const bool counts_ms = v->kind == SQL_TIME || v->kind == SQL_TIMESTAMP;
+        const int64_t units_per_ms = counts_ms ? time_unit_of(t).units_per_ms : 0;
+        int64_t n;
+
+        if (!sql_kind_is_counted(v->kind) || __builtin_mul_overflow(v->integer, units_per_ms ?: 1, &n))
             return false;
         avro_add_long(c->out, n);
         return t->kind == AVRO_LONG || n == (int32_t)n;
+    }
     case AVRO_FLOAT:
         bytes_add(c->out, &(float){(float)v->real}, sizeof(float));
         return v->kind == SQL_DOUBLE && (isfinite((float)v->real) || !isfinite(v->real));
     case AVRO_DOUBLE:
         bytes_add(c->out, &v->real, sizeof(double));
         return v->kind == SQL_DOUBLE;
-    case AVRO_ENUM:
-        if (v->kind != SQL_STRING || !(symbol = avro_find(&t->members, v->bytes)))
+    case AVRO_ENUM: {
+        const struct avro_member *symbol = v->kind == SQL_STRING ? avro_find(&t->members, v->bytes) : NULL;
+
+        if (!symbol)
             return false;
         avro_add_long(c->out, symbol - t->members.v);
         return true;
+    }
     default:
         if (t->kind == AVRO_FIXED && t->logical && v->kind == SQL_STRING) /* a UUID */
             return avro_bytes_from_json(
@@ -604,6 +649,8 @@ static bool write_scalar(struct sql_coding *c, const struct avro_type *t, const 
     }
 }
 
+/* Writes a STRUCT with the fields of the schema. A field gets its default if the STRUCT lacks the field, or
+ * has a NULL there that the field's type can't store. */
 static bool write_record(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
                          const struct sql_shape *shape)
 {
@@ -615,8 +662,13 @@ static bool write_record(struct sql_coding *c, const struct avro_type *t, const 
         const struct sql_value *field = m ? &v->items.v[m->index] : &null;
         const bool takes_default =
             f->field->default_value && field->kind == SQL_NULL && (!m || f->type->kind != AVRO_UNION);
+        bool is_written;
 
-        if (takes_default ? write_default(c, t, f) : write_value(c, f->type, field, m ? m->shape : NULL))
+        if (takes_default)
+            is_written = write_default(c, t, f);
+        else
+            is_written = write_value(c, f->type, field, m ? m->shape : NULL);
+        if (is_written)
             continue;
         if (field->kind == SQL_NULL)
             c->why = arena_printf(c->work.arena, "its schema needs a value for the field %s", f->name);
@@ -642,8 +694,8 @@ static bool write_items(struct sql_coding *c, const struct avro_type *t, const s
     return true;
 }
 
-/* Takes the first branch that fits. A STRUCT for a real choice must have one field that isn't NULL, which
- * names its branch. */
+/* Writes the value as the first branch that fits; the output of a branch that fails is discarded. A STRUCT
+ * for a choice may have only one field that isn't NULL, and that field names the branch. */
 static bool write_union(struct sql_coding *c, const struct avro_type *t, const struct sql_value *v,
                         const struct sql_shape *shape)
 {
@@ -681,10 +733,14 @@ static bool write_value(struct sql_coding *c, const struct avro_type *t, const s
         return t->kind == AVRO_NULL && v->kind == SQL_NULL;
     if (t->kind != AVRO_RECORD && !t->items)
         return write_scalar(c, t, v);
-    if (v->kind == SQL_STRING) /* JSON */
-        return avro_encode(&c->work, &(&(struct avro_schema){{&avro_format}, .root = t})->schema, SLICE_NULL,
-                           v->bytes, c->out);
-    return (t->items ? write_items : write_record)(c, t, v, shape);
+    if (v->kind == SQL_STRING) { /* A STRING for a record or a container holds JSON. */
+        const struct avro_schema schema = {{&avro_format}, .root = t};
+
+        return avro_encode(&c->work, &schema.schema, SLICE_NULL, v->bytes, c->out);
+    }
+    if (t->items)
+        return write_items(c, t, v, shape);
+    return write_record(c, t, v, shape);
 }
 
 static bool write_avro(struct sql_coding *c, const struct sql_value *value, const struct sql_shape *shape)

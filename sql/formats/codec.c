@@ -1,8 +1,8 @@
-/* What is the same in all formats: the registry's frame, windows, headers, timestamps and the other pseudo
- * columns.
+/* The part of decoding and encoding that all formats share: the schema's id in front of the data, windows,
+ * headers, timestamps and the other pseudo columns.
  *
- * As in Kafka Streams, a key with a window is followed by the window's start in 8 bytes. A session has its
- * end before that. */
+ * As in Kafka Streams, a key with a window is followed by the window's start in 8 bytes. A session window has
+ * its end in 8 more bytes, before the start. */
 #include "sql/formats/codec.h"
 #include "base/text/utf8.h"
 #include "sql/formats/format.h"
@@ -10,30 +10,35 @@
 #include "sql/functions/time_pattern.h"
 #include "sql/types/calendar.h"
 
+/* How the key, or the value, of a source's records is decoded or encoded. */
 struct side {
     enum sql_column_part which;
     const struct sql_serde *serde;
     const struct sql_format *format;
     struct sql_shape *shape;
-    const struct sql_shape *time_shape; /* the part of `shape` that is the TIMESTAMP column; NULL: none */
-    VECTOR(int) slots;                  /* of the columns that the shape has */
-    const struct schema *own_schema;    /* of PROTOBUF_NOSR */
-    int32_t schema_id;                  /* for writing; 0: it isn't chosen yet */
-    bool opens_envelopes;               /* Connect's, because no declared column names a part of them */
-    struct bytes bytes;
+    const struct sql_shape *time_shape; /* the part of `shape` that is the TIMESTAMP column, or NULL */
+    VECTOR(int) slots;                  /* for each column of `shape`, its index in a row */
+    const struct schema *own_schema;    /* for PROTOBUF_NOSR: the schema that is made from the columns */
+    int32_t schema_id;                  /* the schema for writing; 0 until it is chosen */
+    /* The payload is taken out of Kafka Connect's JSON envelope. That is so unless a column is called
+     * `schema` or `payload`, because such a column wants the envelope itself. */
+    bool opens_envelopes;
+    struct bytes bytes; /* the output when encoding; a scratch buffer when decoding */
 };
 
+/* What a decoder and an encoder have in common. Both begin with this struct. */
 struct codec {
     struct sql_cluster *cluster;
-    const struct sql_source *source, *late_sample;
+    const struct sql_source *source;
+    const struct sql_source *late_sample; /* see sample_late() */
     struct arena arena;
     struct side key, value;
-    int time_slot; /* -1: the source has no TIMESTAMP */
-    /* What the schema of the record that is being decoded says about that slot. */
+    int time_slot; /* the index of the TIMESTAMP column in a row; -1 if the source has none */
+    /* The unit of the TIMESTAMP column, according to the schema of the record that is being decoded. */
     struct sql_time_unit time_unit;
     const struct sql_time_pattern *time_pattern;
     struct sql_time_zones zones;
-    struct sql_unknown_field unknown; /* of that record */
+    struct sql_unknown_field unknown; /* of the last decoded record */
 };
 
 struct sql_decoder {
@@ -58,12 +63,13 @@ static void codec_init(struct codec *c, struct heap *heap, struct sql_cluster *c
     c->time_slot = source->timestamp_column ? sql_source_find(source, source->timestamp_column) : -1;
 }
 
-/* `index` counts among the side's slots. */
+/* Returns the shape of the column p->slots.v[index]. */
 static struct sql_shape *shape_of_column(const struct side *p, int index)
 {
     return p->serde->is_unwrapped ? p->shape : p->shape->members[index].shape;
 }
 
+/* Prepares the key or the value for the columns that `is_used` selects, or for all if it is NULL. */
 static void part_init(struct codec *c, struct side *p, const bool *is_used)
 {
     struct arena *a = &c->arena;
@@ -74,7 +80,7 @@ static void part_init(struct codec *c, struct side *p, const bool *is_used)
     each (column, c->source->columns)
         p->opens_envelopes &=
             strcasecmp(column->field.name, "payload") != 0 && strcasecmp(column->field.name, "schema") != 0;
-    if (p->serde->kind == SQL_SERDE_DELIMITED) /* its fields have no names */
+    if (p->serde->kind == SQL_SERDE_DELIMITED) /* Fields are found by position, so none can be left out. */
         is_used = NULL;
     p->shape = sql_shape_new(a, sql_part_type(a, p->serde, sql_part_fields(a, c->source, p->which, is_used)));
     for (int i = 0; i < c->source->columns.n; i++)
@@ -84,10 +90,10 @@ static void part_init(struct codec *c, struct side *p, const bool *is_used)
         if (p->slots.v[i] == c->time_slot)
             p->time_shape = shape_of_column(p, i);
     bytes_init(&p->bytes, a->heap);
-    (void)bytes_more(&p->bytes, 1); /* so that no bytes differ from null */
+    (void)bytes_more(&p->bytes, 1); /* With a buffer, an empty output is an empty slice, not a null one. */
 }
 
-/* Also frees the decoder or encoder that begins with it. */
+/* Frees the codec, and with it the decoder or encoder whose first member the codec is. */
 static void codec_drop(struct codec *c)
 {
     struct heap *heap = c->arena.heap;
@@ -98,10 +104,12 @@ static void codec_drop(struct codec *c)
     heap_free(heap, c);
 }
 
+/* Fills `e` for data that doesn't fit. The message names the column if that is known. Returns false. */
 static bool fail_part(const struct codec *c, const struct side *p, struct sql_coding *coding,
                       struct sql_error *e)
 {
-    const int at = p->serde->is_unwrapped ? 0 : coding->member ? coding->member->index : -1;
+    const int member_index = coding->member ? coding->member->index : -1;
+    const int at = p->serde->is_unwrapped ? 0 : member_index;
     struct arena *a = coding->work.arena;
 
     if (at < 0 || at >= p->slots.n)
@@ -110,13 +118,16 @@ static bool fail_part(const struct codec *c, const struct side *p, struct sql_co
         coding, arena_printf(a, "the column %s", c->source->columns.v[p->slots.v[at]].field.name), e);
 }
 
+/* Gives `coding` a schema that is made from the columns, at the first use. The schema is built in an arena of
+ * its own, so that a failure, which repeats for each record, leaves no memory behind. */
 static bool use_own_schema(struct codec *c, struct side *p, struct sql_coding *coding, struct sql_error *e)
 {
     if (!p->own_schema) {
         struct arena made;
 
         arena_init(&made, c->arena.heap, SIZE_MAX);
-        if ((p->own_schema = sql_schema_make(&made, c->source, p->which, e)))
+        p->own_schema = sql_schema_make(&made, c->source, p->which, e);
+        if (p->own_schema)
             arena_take(&c->arena, &made);
         arena_drop(&made);
     }
@@ -124,8 +135,11 @@ static bool use_own_schema(struct codec *c, struct side *p, struct sql_coding *c
     return coding->schema;
 }
 
-/* Returns the schema's format. No record may be skipped for lack of a registry or a right, because both can
- * be mended. But a record with an id from somebody else's subject must not stop the query. */
+/* Gives `coding` the schema that `frame` names, and returns that schema's format, or NULL.
+ *
+ * If the registry is unavailable or denies access, the error is retriable: an operator can mend both, so no
+ * record may be skipped for that. The exception is a denial while the source's own subject can be read. The
+ * record's id then belongs to somebody else's subject, and such a record must not stop the query. */
 static const struct sql_format *use_schema(struct codec *c, const struct side *p, struct schema_frame frame,
                                            struct sql_coding *coding, struct sql_error *e)
 {
@@ -137,9 +151,12 @@ static const struct sql_format *use_schema(struct codec *c, const struct side *p
          !sql_schema_find_reader(c->cluster, p->serde, frame.id.number, &schema, &reader, e))) {
         const char *subject = sql_part_subject(coding->work.arena, c->source, p->which);
 
-        if (p->format->uses_registry &&
-            !(e->is_denied && sql_registry_latest(c->cluster, subject, &schema, e) && schema.parsed &&
-              sql_registry_by_id(c->cluster, schema.id, &schema, e)))
+        if (!p->format->uses_registry)
+            return NULL;
+        const bool is_foreign_id = e->is_denied && sql_registry_latest(c->cluster, subject, &schema, e) &&
+                                   schema.parsed && sql_registry_by_id(c->cluster, schema.id, &schema, e);
+
+        if (!is_foreign_id)
             e->retriable = !e->interrupted;
         return NULL;
     }
@@ -161,7 +178,8 @@ static const struct sql_format *use_schema(struct codec *c, const struct side *p
     return NULL;
 }
 
-/* A tombstone has no time in its value, and keeps that of its record. */
+/* Sets *ms to the time in the row's TIMESTAMP column. *ms keeps the record's own timestamp if the source has
+ * no such column, or if the row is a tombstone and the column isn't in the key. */
 static bool find_time(struct codec *c, const struct sql_value *row, bool is_tombstone, int64_t *ms,
                       struct sql_error *e)
 {
@@ -179,8 +197,8 @@ static bool find_time(struct codec *c, const struct sql_value *row, bool is_tomb
     *ms = sql_time_in_ms(v->integer,
                          c->time_unit.units_per_ms ?: s->columns.v[c->time_slot].field.type->units_per_ms);
     if (v->kind == SQL_STRING) {
-        c->time_pattern =
-            c->time_pattern ?: sql_time_pattern_compile(&c->arena, SLICE(s->timestamp_format), e);
+        if (!c->time_pattern)
+            c->time_pattern = sql_time_pattern_compile(&c->arena, SLICE(s->timestamp_format), e);
         if (!c->time_pattern ||
             !sql_time_pattern_parse(c->time_pattern, SQL_TIMESTAMP, v->bytes, &c->zones, NULL, ms, e))
             return sql_fail(e, "the column %s doesn't fit the TIMESTAMP_FORMAT: %s", s->timestamp_column,
@@ -208,7 +226,8 @@ struct sql_decoder *sql_decoder_new(struct heap *heap, struct sql_cluster *clust
     }
     part_init(c, &c->key, d->is_used);
     part_init(c, &c->value, d->is_used);
-    /* A value that lacks its declared format is no row, unless the query looks at whole records. */
+    /* A value that isn't in its declared format gives no row, so the value is read even if no column of it is
+     * used. That doesn't apply if the query looks at the raw value. */
     if (!source->value.is_sampled && !d->is_used[n + SQL_ROWVALUE_BYTES] &&
         !d->is_used[n + SQL_ROWVALUE_TEXT])
         d->reads_value |=
@@ -222,11 +241,15 @@ void sql_decoder_drop(struct sql_decoder *d)
         codec_drop(&d->codec);
 }
 
-/* A star takes the whole record only if nothing drops a column later, as SELECT id FROM (SELECT * …) does. */
+/* Makes the decoder note unknown fields in the key or the value: within each column that the query takes
+ * whole, and beside the columns if the query has a *. A * counts only if all columns are used, which they
+ * aren't in SELECT id FROM (SELECT * …). Returns true if anything is watched. */
 static bool watch_side(struct sql_decoder *d, struct side *p, const struct sql_demand *demands)
 {
     struct codec *c = &d->codec;
-    bool has_star = !demands, uses_all = true, watches = false;
+    bool has_star = !demands;
+    bool uses_all = true;
+    bool watches = false;
 
     if (!p->serde->is_sampled && !p->serde->is_from_subject)
         return false;
@@ -260,6 +283,8 @@ struct sql_unknown_field sql_decoder_unknown_field(const struct sql_decoder *d)
     return d->codec.unknown;
 }
 
+/* Decodes `data`, which is the record's key or value, into one SQL value. With an inferred format, each
+ * record shows its own format: data with a schema's id has that schema's format, and other data is JSON. */
 static bool read_part(struct codec *c, struct side *p, const struct sql_record *r, struct slice data,
                       struct arena *a, struct sql_value *out, struct sql_error *e)
 {
@@ -275,7 +300,8 @@ static bool read_part(struct codec *c, struct side *p, const struct sql_record *
         format = &sql_json_format;
         data = sql_json_payload(a, data);
     } else if (shows_format || format->uses_registry) {
-        if (!(format = use_schema(c, p, frame, &coding, e)))
+        format = use_schema(c, p, frame, &coding, e);
+        if (!format)
             return false;
         data = frame.payload;
     } else if (format->print_schema && !use_own_schema(c, p, &coding, e)) {
@@ -291,6 +317,7 @@ static bool read_part(struct codec *c, struct side *p, const struct sql_record *
     return true;
 }
 
+/* Copies the used columns of a decoded key or value into the row. If `whole` is NULL, so are the columns. */
 static void fill_slots(const struct sql_decoder *d, const struct side *p, const struct sql_value *whole,
                        struct sql_value *row)
 {
@@ -301,10 +328,12 @@ static void fill_slots(const struct sql_decoder *d, const struct side *p, const 
             row[p->slots.v[i]] = has_fields ? whole->items.v[i] : *whole;
 }
 
+/* Removes the window from the end of `key`, and sets `bounds` to the window's start and end. */
 static bool take_window(const struct sql_window *window, struct slice *key, struct sql_value bounds[2],
                         struct sql_error *e)
 {
-    const size_t width = sizeof(int64_t), len = window->kind == SQL_WINDOW_SESSION ? 2 * width : width;
+    const size_t width = sizeof(int64_t);
+    const size_t len = window->kind == SQL_WINDOW_SESSION ? 2 * width : width;
 
     if (key->len < len)
         return sql_fail(e, "the key is too short to have a window");
@@ -325,7 +354,8 @@ static struct sql_value bytes_or_null(struct slice bytes)
     return bytes.p ? SQL_BYTES_VALUE(SQL_BYTES, bytes) : SQL_NULL_VALUE;
 }
 
-/* The last header of that name, or else all. */
+/* Returns the value of the record's last header with this name. If `name` is NULL, returns all headers, as an
+ * ARRAY with a STRUCT of name and value for each. */
 static struct sql_value read_headers(struct side *p, const struct sql_record *r, const char *name,
                                      struct arena *a)
 {
@@ -334,8 +364,9 @@ static struct sql_value read_headers(struct side *p, const struct sql_record *r,
             return bytes_or_null(r->headers[i].value);
     if (name)
         return SQL_NULL_VALUE;
-    struct sql_value *all = arena_alloc(a, 3 * (size_t)r->n_headers * sizeof(*all)),
-                     *pair = all + r->n_headers;
+    /* One allocation holds the array's elements, and then the two fields of each element. */
+    struct sql_value *all = arena_array(a, struct sql_value, 3 * (size_t)r->n_headers);
+    struct sql_value *pair = all + r->n_headers;
     struct sql_coding coding = sql_coding_begin(a, p->serde, &p->bytes);
 
     p->bytes.len = 0;
@@ -348,13 +379,15 @@ static struct sql_value read_headers(struct side *p, const struct sql_record *r,
     return SQL_ITEMS_VALUE(SQL_ARRAY, all, r->n_headers);
 }
 
-/* A query of pseudo columns has taken no sample. It needs the formats only for what may be a long or a frame,
- * or if the registry fails. */
+/* Infers the topic's formats, if the query reads only pseudo columns and has therefore taken no sample. Such
+ * a query needs the formats in two rare cases: for data that may be either a long or a schema's id with a
+ * payload, and when the registry fails. */
 static bool sample_late(struct codec *c, struct sql_error *e)
 {
     if (c->source->columns.n > 0 || c->late_sample)
         return true;
-    if (!(c->late_sample = sql_source_infer(c->cluster, &c->arena, c->source->topic, e))) {
+    c->late_sample = sql_source_infer(c->cluster, &c->arena, c->source->topic, e);
+    if (!c->late_sample) {
         e->retriable = !e->interrupted;
         return false;
     }
@@ -363,7 +396,9 @@ static bool sample_late(struct codec *c, struct sql_error *e)
     return true;
 }
 
-/* Fails only if the registry does, and the source's format needs it. */
+/* Computes ROWKEY_TEXT or ROWVALUE_TEXT: JSON for data with a schema, digits for a key that looks like a
+ * binary integer, the text itself for UTF-8, and otherwise NULL. Fails only if the cluster or the registry
+ * does, and the source's format needs the registry. */
 static bool read_text(struct codec *c, struct side *p, const struct sql_record *r, struct slice data,
                       struct arena *a, struct sql_value *out, struct sql_error *e)
 {
@@ -379,8 +414,13 @@ static bool read_text(struct codec *c, struct side *p, const struct sql_record *
     *out = SQL_NULL_VALUE;
     p->bytes.len = 0;
     if (!schema_id_is_none(frame.id) && (!frame.may_be_long || p->format->uses_registry)) {
-        if (!(frame.id.number ? sql_registry_by_id(c->cluster, frame.id.number, &schema, e)
-                              : sql_registry_by_guid(c->cluster, frame.id.guid, &schema, e)))
+        bool has_answer;
+
+        if (frame.id.number)
+            has_answer = sql_registry_by_id(c->cluster, frame.id.number, &schema, e);
+        else
+            has_answer = sql_registry_by_guid(c->cluster, frame.id.guid, &schema, e);
+        if (!has_answer)
             return !e->interrupted && (!e->retriable || (sample_late(c, e) && !p->format->uses_registry));
         return !schema.parsed ||
                !schema.parsed->format->decode(&coding.work, schema.parsed, frame.payload, &p->bytes) ||
@@ -401,7 +441,8 @@ bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct a
     struct codec *c = &d->codec;
     const struct sql_source *s = c->source;
     const bool *is_used = d->is_used + s->columns.n;
-    struct sql_value *pseudo = row + s->columns.n, key = {0}, value = {0}, bounds[2] = {0};
+    struct sql_value *pseudo = row + s->columns.n;
+    struct sql_value key = {0}, value = {0}, bounds[2] = {0};
     struct slice key_data = record->key;
     int64_t time_ms = record->timestamp;
 
@@ -410,19 +451,19 @@ bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct a
         return sql_fail(e, "the record has more headers than can be read");
     if (key_data.p && s->window.kind && !take_window(&s->window, &key_data, bounds, e))
         return false;
-    if ((key_data.p && c->key.slots.n > 0 && !read_part(c, &c->key, record, key_data, a, &key, e)) ||
-        (record->value.p && d->reads_value && !read_part(c, &c->value, record, record->value, a, &value, e)))
+    if (key_data.p && c->key.slots.n > 0 && !read_part(c, &c->key, record, key_data, a, &key, e))
+        return false;
+    if (record->value.p && d->reads_value && !read_part(c, &c->value, record, record->value, a, &value, e))
         return false;
     /* As in ksqlDB, a null in place of the declared fields deletes a row too. */
     *is_tombstone = !record->value.p || (d->reads_value && value.kind == SQL_NULL && !s->value.is_unwrapped &&
                                          !s->value.is_sampled);
     fill_slots(d, &c->key, &key, row);
     fill_slots(d, &c->value, &value, row);
-    for (int i = 0; i < d->header_slots.n; i++) {
-        const int slot = d->header_slots.v[i];
+    each_value (slot, d->header_slots) {
+        const char *name = slot < s->columns.n ? s->columns.v[slot].header : NULL;
 
-        row[slot] =
-            read_headers(&c->value, record, slot < s->columns.n ? s->columns.v[slot].header : NULL, a);
+        row[slot] = read_headers(&c->value, record, name, a);
     }
     if (!find_time(c, row, *is_tombstone, &time_ms, e))
         return false;
@@ -468,7 +509,8 @@ void sql_encoder_drop(struct sql_encoder *w)
     codec_drop(&w->codec);
 }
 
-/* No row is to blame if there is no schema to write it with, so such an error is retriable. */
+/* Writes the id of the schema for new records, and returns that schema's format, or NULL. No row is to blame
+ * if there is no schema to write it with, so such an error is retriable. */
 static const struct sql_format *write_frame(struct codec *c, struct side *p, struct sql_coding *coding,
                                             struct sql_error *e)
 {
@@ -485,6 +527,8 @@ static const struct sql_format *write_frame(struct codec *c, struct side *p, str
     return format;
 }
 
+/* Encodes the key or the value of a row. *out stays null if the only column is unwrapped and NULL. It also
+ * stays null if there are no columns, except for a wrapped value, which becomes an empty object. */
 static bool write_part(struct sql_encoder *w, struct side *p, const struct sql_value *row, struct slice *out,
                        struct sql_error *e)
 {
@@ -495,13 +539,18 @@ static bool write_part(struct sql_encoder *w, struct side *p, const struct sql_v
 
     for (int i = 0; i < p->slots.n; i++)
         fields[i] = row[p->slots.v[i]];
-    if (p->slots.n == 0 ? p->which == SQL_IN_KEY || p->serde->is_unwrapped || !format->can_wrap
-                        : p->serde->is_unwrapped && fields[0].kind == SQL_NULL)
+    if (p->slots.n == 0 && (p->which == SQL_IN_KEY || p->serde->is_unwrapped || !format->can_wrap))
+        return true;
+    if (p->slots.n > 0 && p->serde->is_unwrapped && fields[0].kind == SQL_NULL)
         return true;
     p->bytes.len = 0;
-    if (format->uses_registry ? !(format = write_frame(&w->codec, p, &coding, e))
-                              : format->print_schema && !use_own_schema(&w->codec, p, &coding, e))
+    if (format->uses_registry) {
+        format = write_frame(&w->codec, p, &coding, e);
+        if (!format)
+            return false;
+    } else if (format->print_schema && !use_own_schema(&w->codec, p, &coding, e)) {
         return false;
+    }
     if (envelope)
         bytes_add(&p->bytes, envelope, strlen(envelope));
     if (!format->write(&coding,

@@ -4,7 +4,8 @@
 #include "sql/syntax/parse.h"
 #include <ctype.h>
 
-/* That of the key follows that of the value, so VALUE_FORMAT + SQL_IN_KEY is KEY_FORMAT. */
+/* The properties of WITH. Each KEY_ property directly follows its VALUE_ property, so that an enum
+ * sql_column_part selects between the two: VALUE_FORMAT + SQL_IN_KEY is KEY_FORMAT. */
 enum {
     KAFKA_TOPIC,
     PARTITIONS,
@@ -56,13 +57,14 @@ static const char *const property_names[N_PROPERTIES] = {
     NAMED(CLEANUP_POLICY),
 };
 
+/* A statement, and the source that is being built from it. */
 struct declaration {
     struct sql_cluster *cluster;
     struct arena *arena;
     const struct sql_statement *statement;
     const struct properties *settings;
     struct sql_error *error;
-    const struct sql_property *with[N_PROPERTIES];
+    const struct sql_property *with[N_PROPERTIES]; /* NULL for a property that the statement lacks */
     struct sql_source source;
 };
 
@@ -90,6 +92,7 @@ static struct sql_fields fields_of(struct declaration *d, enum sql_column_part p
     return sql_part_fields(d->arena, &d->source, part, NULL);
 }
 
+/* Lets the property `given` stand for the property `meant`, as FORMAT does for KEY_FORMAT. */
 static bool use_instead(struct declaration *d, int given, int meant)
 {
     if (d->with[given] && d->with[meant])
@@ -99,10 +102,12 @@ static bool use_instead(struct declaration *d, int given, int meant)
     return true;
 }
 
+/* Fills d->with from the statement. An unknown name is refused, with the most similar name as a hint. */
 static bool sort_properties(struct declaration *d)
 {
     each (p, d->statement->properties) {
-        int nearest = 0, distance = INT32_MAX;
+        int nearest = 0;
+        int distance = INT32_MAX;
 
         for (int k = 0; k < N_PROPERTIES; k++) {
             const int own = slice_edit_distance(SLICE(p->name.text), SLICE(property_names[k]));
@@ -119,7 +124,7 @@ static bool sort_properties(struct declaration *d)
            use_instead(d, VALUE_AVRO_SCHEMA_FULL_NAME, VALUE_SCHEMA_FULL_NAME);
 }
 
-/* *out is 0 without the property. */
+/* Reads a property as a number other than 0. Sets *out to 0 if `p` is NULL. */
 static bool read_number(struct declaration *d, const struct sql_property *p, int64_t min, int64_t max,
                         int64_t *out)
 {
@@ -130,7 +135,8 @@ static bool read_number(struct declaration *d, const struct sql_property *p, int
                                (long long)max));
 }
 
-/* The choices have commas between them. *out counts from 1, and stays as it is without the property. */
+/* Sets *out to the position, from 1, of the property's value in `choices`, a list with commas. Leaves *out as
+ * it is if `p` is NULL. */
 static bool read_choice(struct declaration *d, const struct sql_property *p, const char *choices,
                         unsigned *out)
 {
@@ -144,16 +150,28 @@ static bool read_choice(struct declaration *d, const struct sql_property *p, con
     return refuse(d, p, arena_printf(d->arena, "must be one of %s", choices));
 }
 
+/* Returns the cleanup.policy that the source's topic needs. Old windows expire, so their table also
+ * deletes. */
+static const char *cleanup_policy_of(const struct sql_source *s)
+{
+    if (!s->is_table)
+        return "delete";
+    return s->window.kind ? "compact,delete" : "compact";
+}
+
+/* Reads the source's name, and the name and settings of its topic. */
 static bool read_topic(struct declaration *d)
 {
     struct sql_source *s = &d->source;
     const char *prefix = s->is_derived ? get_setting(d, "ksql.output.topic.name.prefix") : NULL;
-    const char *policy = !s->is_table ? "delete" : s->window.kind ? "compact,delete" : "compact";
+    const char *policy = cleanup_policy_of(s);
     int64_t partitions, replicas;
 
     s->name = d->statement->name.text;
-    s->topic = d->with[KAFKA_TOPIC] ? d->with[KAFKA_TOPIC]->value
-                                    : arena_printf(d->arena, "%s%s", prefix ?: "", s->name);
+    if (d->with[KAFKA_TOPIC])
+        s->topic = d->with[KAFKA_TOPIC]->value;
+    else
+        s->topic = arena_printf(d->arena, "%s%s", prefix ?: "", s->name);
     if (!read_number(d, d->with[PARTITIONS], 1, INT32_MAX, &partitions) ||
         !read_number(d, d->with[REPLICAS], -1, INT16_MAX, &replicas) ||
         !read_number(d, d->with[RETENTION_MS], -1, INT64_MAX, &s->retention_ms))
@@ -166,6 +184,7 @@ static bool read_topic(struct declaration *d)
            refuse(d, d->with[CLEANUP_POLICY], arena_printf(d->arena, "can only be '%s' here", policy));
 }
 
+/* Reads WINDOW_TYPE and WINDOW_SIZE, which describe the windows in the topic's keys. */
 static bool read_window(struct declaration *d)
 {
     const struct sql_property *size = d->with[WINDOW_SIZE];
@@ -174,14 +193,18 @@ static bool read_window(struct declaration *d)
 
     if (!read_choice(d, d->with[WINDOW_TYPE], "TUMBLING, HOPPING, SESSION", &kind))
         return false;
-    if ((kind == SQL_WINDOW_TUMBLING || kind == SQL_WINDOW_HOPPING) != (size != NULL))
-        return size ? refuse(d, size, "is only for the WINDOW_TYPE 'TUMBLING' or 'HOPPING'")
-                    : refuse(d, d->with[WINDOW_TYPE], "needs a WINDOW_SIZE here, such as '10 SECONDS'");
+    const bool needs_size = kind == SQL_WINDOW_TUMBLING || kind == SQL_WINDOW_HOPPING;
+
+    if (size && !needs_size)
+        return refuse(d, size, "is only for the WINDOW_TYPE 'TUMBLING' or 'HOPPING'");
+    if (!size && needs_size)
+        return refuse(d, d->with[WINDOW_TYPE], "needs a WINDOW_SIZE here, such as '10 SECONDS'");
     if (size) {
         struct slice unit = slice_trim(SLICE(size->value)), number;
+        const bool has_unit = slice_cut(&unit, ' ', &number) && unit.len > 0;
 
-        if (!slice_cut(&unit, ' ', &number) || unit.len == 0 || !(unit_ms = sql_unit_ms(slice_trim(unit))) ||
-            !slice_int(number, 1, (INT64_C(1) << 53) / unit_ms, &count))
+        unit_ms = has_unit ? sql_unit_ms(slice_trim(unit)) : 0;
+        if (!unit_ms || !slice_int(number, 1, (INT64_C(1) << 53) / unit_ms, &count))
             return refuse(d, size, "must be a duration, such as '10 SECONDS'");
     }
     if (kind)
@@ -190,7 +213,8 @@ static bool read_window(struct declaration *d)
     return true;
 }
 
-/* The value is a name as in a query. */
+/* Reads TIMESTAMP and TIMESTAMP_FORMAT. TIMESTAMP names a column as a query does: exactly in quotes, and
+ * otherwise in any case. If no column fits, sql_source_check() refuses the name later. */
 static void read_timestamp(struct declaration *d)
 {
     struct sql_source *s = &d->source;
@@ -226,14 +250,17 @@ static bool read_delimiter(struct declaration *d, const struct sql_property *p, 
     serde->delimiter = serde->delimiter ?: ',';
     if (!p)
         return true;
-    const char *text = strcmp(p->value, "TAB") == 0 ? "\t" : strcmp(p->value, "SPACE") == 0 ? " " : p->value;
-
+    const char *text = p->value;
+    if (strcmp(text, "TAB") == 0)
+        text = "\t";
+    else if (strcmp(text, "SPACE") == 0)
+        text = " ";
     serde->delimiter = *text;
     return (strlen(text) == 1 && isascii(*text) && !strchr("\"\r\n", *text)) ||
            refuse(d, p, "must be 'TAB', 'SPACE', or one ASCII character that is no quote");
 }
 
-/* ksqlDB calls the Avro key of PAGE_VIEWS PageViewsKey. */
+/* Returns the name that ksqlDB gives the Avro record of a source's key: PageViewsKey for PAGE_VIEWS. */
 static const char *name_avro_key(struct arena *a, const char *source_name)
 {
     char *name = arena_str(a, SLICE(source_name)), *to = name;
@@ -246,13 +273,15 @@ static const char *name_avro_key(struct arena *a, const char *source_name)
     return arena_printf(a, "io.confluent.ksql.avro_schemas.%.*sKey", (int)(to - name), name);
 }
 
-/* If the format stays, it inherits what it does in ksqlDB: DELIMITED its delimiter, PROTOBUF its name, and
- * PROTOBUF_NOSR its nullables. */
+/* Reads the format of the key or the value, and that format's properties. If a query's result keeps the
+ * format of its input, it inherits what it inherits in ksqlDB: the delimiter of DELIMITED, the schema's name
+ * of PROTOBUF, and the representation of NULLs of PROTOBUF_NOSR. */
 static bool read_serde(struct declaration *d, enum sql_column_part part, const char *default_format)
 {
-    const struct sql_property *const *with = d->with + part, *format = with[VALUE_FORMAT],
-                                     *name = with[VALUE_SCHEMA_FULL_NAME],
-                                     *nullables = with[VALUE_PROTOBUF_NULLABLE_REPRESENTATION];
+    const struct sql_property *const *with = d->with + part; /* For the key, VALUE_… now selects KEY_…. */
+    const struct sql_property *format = with[VALUE_FORMAT];
+    const struct sql_property *name = with[VALUE_SCHEMA_FULL_NAME];
+    const struct sql_property *nullables = with[VALUE_PROTOBUF_NULLABLE_REPRESENTATION];
     const char *format_name = format ? format->value : default_format;
     struct sql_serde *serde = serde_of(d, part);
     enum sql_serde_kind kind;
@@ -286,10 +315,11 @@ static bool read_serde(struct declaration *d, enum sql_column_part part, const c
            read_choice(d, nullables, "OPTIONAL, WRAPPER", &serde->nullables);
 }
 
-/* A part without columns counts as one with a single column, which its schema may give it. */
+/* Decides whether the key or the value is its only column itself, or an object around that column. A part
+ * without columns is treated like one with a single column, because its schema may still give it one. */
 static bool choose_wrapping(struct declaration *d, enum sql_column_part part)
 {
-    enum { WRAPPED = 1, UNWRAPPED };
+    enum { WRAPPED = 1, UNWRAPPED }; /* the positions in "true, false" */
     struct sql_serde *serde = serde_of(d, part);
     const struct sql_format *format = sql_format_of(serde->kind);
     const struct sql_fields fields = fields_of(d, part);
@@ -305,13 +335,15 @@ static bool choose_wrapping(struct declaration *d, enum sql_column_part part)
         return refuse(d, p, arena_printf(d->arena, "can't be %s in the format %s", p->value, format->name));
     if (p && fields.n > 1)
         return refuse(d, p, "is only for a value with a single column");
-    /* A line is the same either way, and protobuf has only messages. */
+    /* A DELIMITED line is the same either way. Protobuf has only messages, so only a STRUCT can be
+     * unwrapped. */
     serde->is_unwrapped =
         choice == UNWRAPPED && format->can_unwrap && fields.n <= 1 && serde->kind != SQL_SERDE_DELIMITED &&
         (serde->kind != SQL_SERDE_PROTOBUF_NOSR || (fields.n == 1 && fields.v[0].type->kind == SQL_STRUCT));
     return true;
 }
 
+/* Returns the SQL type of the key's or the value's schema in the registry, or NULL with an error. */
 static const struct sql_type *fetch_type(struct declaration *d, enum sql_column_part part)
 {
     struct sql_serde *serde = serde_of(d, part);
@@ -333,6 +365,8 @@ static const struct sql_type *fetch_type(struct declaration *d, enum sql_column_
     return NULL;
 }
 
+/* Checks the complete source, and returns a copy of it. A schema that is to be made from the columns is tried
+ * here, so that the statement fails, and not the first record. */
 static struct sql_source *finish(struct declaration *d)
 {
     read_timestamp(d);
@@ -361,16 +395,19 @@ static bool add_declared_columns(struct declaration *d)
             return sql_fail_at(
                 d->error, c->name.place,
                 "the key of a table is declared with PRIMARY KEY, and that of a stream with KEY");
-        *vector_add(d->arena, &d->source.columns) =
-            (struct sql_column){.field = {.name = c->name.text, .type = c->type},
-                                .part = is_key                       ? SQL_IN_KEY
-                                        : c->constraint == SQL_PLAIN ? SQL_IN_VALUE
-                                                                     : SQL_IN_HEADERS,
-                                .header = c->header};
+        enum sql_column_part part = SQL_IN_HEADERS;
+
+        if (is_key)
+            part = SQL_IN_KEY;
+        else if (c->constraint == SQL_PLAIN)
+            part = SQL_IN_VALUE;
+        *vector_add(d->arena, &d->source.columns) = (struct sql_column){
+            .field = {.name = c->name.text, .type = c->type}, .part = part, .header = c->header};
     }
     return true;
 }
 
+/* Takes the columns of the key or the value from the schema registry, if the statement declares none. */
 static bool add_registered_columns(struct declaration *d, enum sql_column_part part)
 {
     struct sql_serde *serde = serde_of(d, part);
@@ -394,7 +431,8 @@ static bool add_registered_columns(struct declaration *d, enum sql_column_part p
     return true;
 }
 
-/* A statement without any column also gets ROWKEY, unless it names the key's format. */
+/* Takes the value's columns from sample records, except for names that are declared. A statement without any
+ * column also gets ROWKEY, the sample's first column, unless it names the key's format or a window. */
 static bool add_sampled_columns(struct declaration *d)
 {
     struct sql_source *s = &d->source;
@@ -442,7 +480,7 @@ struct sql_source *sql_source_declare(struct sql_cluster *c, struct arena *a,
         !add_sampled_columns(&d))
         return NULL;
     if (fields_of(&d, SQL_IN_VALUE).n == 0 && d.source.value.kind == SQL_SERDE_JSON)
-        d.source.value.is_unwrapped = false; /* or each row would be a tombstone */
+        d.source.value.is_unwrapped = false; /* Otherwise each row would be written as a tombstone. */
     if (d.source.columns.n > 0)
         return sql_source_choose_readers(c, a, &d.source, e) ? finish(&d) : NULL;
     sql_fail_at(
@@ -454,14 +492,15 @@ struct sql_source *sql_source_declare(struct sql_cluster *c, struct arena *a,
 
 /* ---- CREATE … AS SELECT ---- */
 
+/* Checks that the schema which KEY_SCHEMA_ID or VALUE_SCHEMA_ID names has room for the query's columns. */
 static bool check_given_schema(struct declaration *d, enum sql_column_part part)
 {
     const struct sql_serde *serde = serde_of(d, part);
 
     if (!serde->schema_id)
         return true;
-    const struct sql_type *whole = fetch_type(d, part),
-                          *own = sql_part_type(d->arena, serde, fields_of(d, part));
+    const struct sql_type *whole = fetch_type(d, part);
+    const struct sql_type *own = sql_part_type(d->arena, serde, fields_of(d, part));
 
     return whole && (sql_type_covers(d->arena, whole, own) ||
                      sql_fail(d->error, "the query's %s is %s, but the schema with the id %d has %s",
@@ -477,28 +516,33 @@ static bool has_room_for(enum sql_serde_kind kind, struct sql_fields fields)
     return kind != SQL_SERDE_KAFKA || fields.n <= 1;
 }
 
-/* Whether a result has a sampled key or value as it was. Such a column has the type of its schema, or else
- * its name. */
+/* Sets *is_kept if the query's result passes on a sampled, unwrapped key or value as it was, and so can keep
+ * its format. Such a column is recognized by the type of its schema, or without a schema by its name. */
 static bool check_kept(struct declaration *d, enum sql_column_part part, bool *is_kept)
 {
     const struct sql_serde *serde = serde_of(d, part);
     const struct sql_fields fields = fields_of(d, part);
     const bool is_chosen = d->with[VALUE_FORMAT + part] || d->with[VALUE_SCHEMA_ID + part] ||
                            (part == SQL_IN_VALUE && d->with[WRAP_SINGLE_VALUE]);
-    const struct sql_type *type = NULL;
 
     *is_kept = false;
     if (is_chosen || !serde->is_sampled || !serde->is_unwrapped || fields.n != 1 ||
         !has_room_for(serde->kind, fields))
         return true;
-    if (serde->schema_id && !(type = fetch_type(d, part)))
+    if (!serde->schema_id) {
+        *is_kept = strstr(fields.v[0].name, part == SQL_IN_KEY ? "ROWKEY" : "ROWVAL") != NULL;
+        return true;
+    }
+    const struct sql_type *type = fetch_type(d, part);
+
+    if (!type)
         return false;
-    *is_kept = type ? sql_type_equal(type, fields.v[0].type)
-                    : strstr(fields.v[0].name, part == SQL_IN_KEY ? "ROWKEY" : "ROWVAL") != NULL;
+    *is_kept = sql_type_equal(type, fields.v[0].type);
     return true;
 }
 
-/* The user hasn't chosen a sampled format, so it gives way to one that has room for the columns. */
+/* Chooses the format of the result's key or value, which by default is the input's format. No user has chosen
+ * a sampled format, so such a format gives way to one that has room for the columns. */
 static bool derive_part(struct declaration *d, enum sql_column_part part)
 {
     struct sql_serde *serde = serde_of(d, part);

@@ -8,8 +8,13 @@
 #include <ctype.h>
 #include <math.h>
 
-enum { CODING_BYTES_MAX = 128 << 20, NESTING_MAX = 32, TYPE_STEPS = 200, CONNECT_PRECISION = 64 };
-enum { SHOWN_NAME_BYTES_MAX = 100 };
+enum {
+    CODING_BYTES_MAX = 128 << 20, /* the memory for one key or value, or for converting one schema */
+    NESTING_MAX = 32,             /* a schema's types below this depth become STRINGs */
+    TYPE_STEPS = 200,             /* what one type or field of a schema costs, in steps of schema/work.h */
+    CONNECT_PRECISION = 64,       /* Kafka Connect's precision for a decimal whose schema gives none */
+    SHOWN_NAME_BYTES_MAX = 100,   /* of an unknown field's name */
+};
 
 static const struct sql_format *const formats[] = {
     [SQL_SERDE_NONE] = &sql_none_format,
@@ -43,14 +48,15 @@ bool sql_serde_by_name(const char *name, enum sql_serde_kind *out)
 
 enum sql_serde_kind sql_serde_for_schema(enum schema_type type)
 {
-    return type == SCHEMA_AVRO   ? SQL_SERDE_AVRO
-           : type == SCHEMA_JSON ? SQL_SERDE_JSON_SR
-                                 : SQL_SERDE_PROTOBUF;
+    if (type == SCHEMA_AVRO)
+        return SQL_SERDE_AVRO;
+    return type == SCHEMA_JSON ? SQL_SERDE_JSON_SR : SQL_SERDE_PROTOBUF;
 }
 
 /* ---- shapes ---- */
 
-/* It runs for each member of each record, so it looks at four letters only. It ignores their case. */
+/* Hashes a field's name. This runs for each field of each record, so it looks only at the length and four
+ * letters. Setting the bit 0x20 makes the hash ignore their case. */
 static uint32_t hash_name(struct slice name)
 {
     const size_t n = name.len;
@@ -123,10 +129,12 @@ struct sql_coding sql_coding_begin(struct arena *a, const struct sql_serde *serd
         .out = out};
 }
 
-/* The problems of the schema library may quote a value, so they aren't shown. */
+/* The schema library's own messages may quote a record's data, so they aren't shown. */
 bool sql_coding_fail(struct sql_coding *c, const char *subject, struct sql_error *e)
 {
-    return sql_fail(e, "%s doesn't fit: %s", subject, c->work.exceeded ?: c->why ?: "it doesn't follow its schema");
+    const char *why = c->work.exceeded ?: c->why;
+
+    return sql_fail(e, "%s doesn't fit: %s", subject, why ?: "it doesn't follow its schema");
 }
 
 bool sql_misfit(struct sql_coding *c, const char *why)
@@ -199,7 +207,8 @@ bool sql_take_integer(struct sql_coding *c, int64_t number, const struct sql_sha
 bool sql_take_time(struct sql_coding *c, int64_t time, struct sql_time_unit unit,
                    const struct sql_shape *shape, struct sql_value *out)
 {
-    const int32_t own_units = shape->type->units_per_ms, units = unit.units_per_ms ?: 1;
+    const int32_t own_units = shape->type->units_per_ms;
+    const int32_t units = unit.units_per_ms ?: 1;
     const enum sql_kind kind = own_units ? SQL_TIMESTAMP : shape->kind;
 
     if (!unit.kind || kind < SQL_DATE || kind > SQL_TIMESTAMP) {
@@ -208,14 +217,15 @@ bool sql_take_time(struct sql_coding *c, int64_t time, struct sql_time_unit unit
         return sql_take_integer(c, time, shape, out);
     }
     const bool widens = unit.kind == SQL_DATE && kind == SQL_TIMESTAMP;
-    const __int128 scaled = (__int128)time * (widens ? SQL_DAY_MS : 1) * (own_units ?: 1),
-                   converted = scaled / units - (scaled % units < 0);
+    const __int128 scaled = (__int128)time * (widens ? SQL_DAY_MS : 1) * (own_units ?: 1);
+    const __int128 converted = scaled / units - (scaled % units < 0); /* rounds down, also before 1970 */
 
     if (unit.kind != kind && !widens)
         return sql_misfit(c, arena_printf(c->work.arena, "its schema has a %s there, and no %s",
                                           sql_kind_name(unit.kind), sql_kind_name(kind)));
-    return converted == (int64_t)converted ? sql_take_integer(c, (int64_t)converted, shape, out)
-                                           : sql_misfit_type(c, shape);
+    if (converted != (int64_t)converted)
+        return sql_misfit_type(c, shape);
+    return sql_take_integer(c, (int64_t)converted, shape, out);
 }
 
 bool sql_take_scalar(struct sql_coding *c, struct sql_value found, const struct sql_shape *shape,
@@ -223,8 +233,11 @@ bool sql_take_scalar(struct sql_coding *c, struct sql_value found, const struct 
 {
     *out = found;
     if (found.kind == SQL_STRING && shape->kind == SQL_STRING && !utf8_ok(found.bytes)) {
+        /* A declared STRING gets replacement characters. An inferred column must not lose data. */
         utf8_add(c->out, found.bytes);
-        return c->serde->is_sampled ? sql_misfit(c, "it isn't valid UTF-8") : sql_take_output(c, out);
+        if (c->serde->is_sampled)
+            return sql_misfit(c, "it isn't valid UTF-8");
+        return sql_take_output(c, out);
     }
     if (found.kind == SQL_DECIMAL && shape->kind == SQL_DECIMAL)
         return sql_decimal_fit(&found, shape->type, SQL_ROUND_EXACT, out) || sql_misfit_type(c, shape);
@@ -244,10 +257,14 @@ bool sql_take_name(struct sql_coding *c, struct slice name, const struct sql_sha
 
 static bool parse_double(struct slice text, double *out)
 {
-    *out = slice_is(text, "NaN")         ? NAN
-           : slice_is(text, "Infinity")  ? INFINITY
-           : slice_is(text, "-Infinity") ? -INFINITY
-                                         : 0;
+    if (slice_is(text, "NaN"))
+        *out = NAN;
+    else if (slice_is(text, "Infinity"))
+        *out = INFINITY;
+    else if (slice_is(text, "-Infinity"))
+        *out = -INFINITY;
+    else
+        *out = 0;
     return !isfinite(*out) || sql_double_parse(text, out);
 }
 
@@ -285,13 +302,18 @@ bool sql_take_text(struct sql_coding *c, struct slice text, const struct sql_sha
 bool sql_take_unscaled(struct sql_coding *c, struct slice big_endian, int64_t scale,
                        const struct sql_shape *shape, struct sql_value *out)
 {
-    const __int128 half_of_digits = UINT64_C(10000000000000000000), limit = half_of_digits * half_of_digits;
+    const __int128 ten_to_19 = UINT64_C(10000000000000000000);
+    const __int128 limit = ten_to_19 * ten_to_19; /* the first number with more than SQL_DECIMAL_DIGITS */
     struct slice b = big_endian;
+    __int128 unscaled = 0;
 
+    /* Leading bytes that only repeat the sign don't make a number too long. */
     while (b.len > sizeof(__int128) && b.p[0] == (b.p[1] & 0x80 ? 0xff : 0))
         b = slice_of(b.p + 1, b.len - 1);
-    const __int128 unscaled = b.len > sizeof(__int128) ? limit : b.len ? sql_big_endian(b) : 0;
-
+    if (b.len > sizeof(__int128))
+        unscaled = limit;
+    else if (b.len > 0)
+        unscaled = sql_big_endian(b);
     if (unscaled >= limit || unscaled <= -limit || scale < 0 || scale > SQL_PRECISION_MAX)
         return sql_misfit(c, "it has a decimal with too many digits, or with a negative scale");
     return sql_take_scalar(c, SQL_DECIMAL_VALUE(unscaled, (int32_t)scale), shape, out);
@@ -361,7 +383,7 @@ bool sql_nesting_ends(struct sql_coding *c, const struct sql_nesting *at)
     return !schema_step(&c->work, TYPE_STEPS);
 }
 
-/* A name stays as it is if another field has taken its upper case. */
+/* The field gets its name in upper case, as in ksqlDB, unless another field already has that name. */
 void sql_add_field(struct sql_coding *c, struct sql_fields *fields, const char *name,
                    const struct sql_type *type)
 {

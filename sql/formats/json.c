@@ -1,5 +1,5 @@
-/* The format JSON. Reading is the inner loop of most queries: it makes one pass, and only checks the syntax
- * of what no column needs. */
+/* The format JSON. Reading is the inner loop of most queries, so it scans the text once, builds no tree, and
+ * only checks the syntax of what no column needs. */
 #include "sql/formats/json.h"
 #include "base/libc.h"
 #include "base/text/json_tokens.h"
@@ -11,8 +11,10 @@
 #include <math.h>
 #include <stdlib.h>
 
-enum { SAFE_DIGITS = 15 /* fit a BIGINT and a DOUBLE */ };
+enum { SAFE_DIGITS = 15 }; /* An integer with this many digits fits a BIGINT and a DOUBLE exactly. */
 
+/* Returns true if this JSON can be the "schema" of Kafka Connect's envelope: an object with a "type", or
+ * null. */
 static bool is_connect_schema(struct arena *a, struct slice schema)
 {
     for (struct slice rest = schema, name, value; *schema.p == '{' && json_next(a, &rest, &name, &value);)
@@ -21,27 +23,32 @@ static bool is_connect_schema(struct arena *a, struct slice schema)
     return *schema.p == 'n';
 }
 
-/* Connect writes the schema first, so other JSON needn't be read. */
+/* Kafka Connect writes the member "schema" first, so other JSON is recognized by its first bytes. */
 struct slice sql_json_payload(struct arena *a, struct slice text)
 {
     const uint8_t *end = text.p + text.len;
-    struct slice rest, name, schema, payload;
+    struct slice name, schema, payload;
 
     if (text.len == 0 || *text.p != '{' ||
         !json_skip_word(json_skip_space(text.p + 1, end), end, SLICE("\"schema\"")))
         return text;
-    rest = json_check(text);
+    struct slice rest = json_check(text);
     const bool is_envelope = rest.p && json_next(a, &rest, &name, &schema) && is_connect_schema(a, schema) &&
                              json_next(a, &rest, &name, &payload) && slice_is(name, "payload") &&
                              !json_next(a, &rest, &name, &schema);
     return is_envelope ? payload : text;
 }
 
-/* ---- reading: each read_ function returns the end of its value, or NULL. Without a reason, the syntax is wrong ---- */
+/* ---- reading ---- */
+
+/* Each read_ function returns the end of its value, or NULL. NULL without a reason in c->why means that the
+ * syntax is wrong. The functions of json_tokens.h pass a NULL position on, which ends the loops here. */
 
 static const uint8_t *read_value(struct sql_coding *c, const uint8_t *p, const uint8_t *end,
                                  const struct sql_shape *shape, struct sql_value *out);
 
+/* Converts a JSON number. Short integers, the common case, need no decimal arithmetic. A declared integer
+ * column drops a fraction, but an inferred column must hold the number exactly. */
 static bool convert_number(struct sql_coding *c, struct slice text, const struct sql_shape *shape,
                            struct sql_value *out)
 {
@@ -65,7 +72,9 @@ static bool convert_number(struct sql_coding *c, struct slice text, const struct
     return sql_take_integer(c, (int64_t)out->unscaled, shape, out);
 }
 
-/* A sample never gives BYTES, so they come from a schema. */
+/* Converts a JSON string for a column that is no STRING. BYTES, NaN and the infinities can only be written as
+ * strings, so those always fit. Other types are parsed from a string only in a declared column, and a BOOLEAN
+ * never. */
 static bool convert_string(struct sql_coding *c, struct slice text, const struct sql_shape *shape,
                            struct sql_value *out)
 {
@@ -76,13 +85,16 @@ static bool convert_string(struct sql_coding *c, struct slice text, const struct
     return needs_quotes || (!c->serde->is_sampled && out->kind != SQL_BOOLEAN) || sql_misfit_type(c, shape);
 }
 
-/* ksqlDB shows an array in a STRING as [a, b]. */
+/* Appends JSON as ksqlDB shows it in a STRING column: the array ["a","b"] becomes [a, b]. */
 static void add_as_list(struct sql_coding *c, struct slice text)
 {
     const char *comma = "";
 
     if (*text.p != '[') {
-        text = (*text.p == '"' ? json_unquote : json_compact)(c->work.arena, text);
+        if (*text.p == '"')
+            text = json_unquote(c->work.arena, text);
+        else
+            text = json_compact(c->work.arena, text);
         bytes_add(c->out, text.p, text.len);
     } else if (schema_step(&c->work, (int64_t)text.len / 16) && schema_enter(&c->work)) {
         bytes_add(c->out, "[", 1);
@@ -95,6 +107,7 @@ static void add_as_list(struct sql_coding *c, struct slice text)
     }
 }
 
+/* Converts null, a boolean or a number, or an object or array for which the column has no matching type. */
 static bool convert_other(struct sql_coding *c, struct slice text, const struct sql_shape *shape,
                           struct sql_value *out)
 {
@@ -105,8 +118,11 @@ static bool convert_other(struct sql_coding *c, struct slice text, const struct 
         return true;
     if (first == 't' || first == 'f')
         return sql_take_scalar(c, SQL_INTEGER_VALUE(SQL_BOOLEAN, first == 't'), shape, out);
-    if (shape->kind != SQL_STRING)
-        return first == '{' || first == '[' ? sql_misfit_type(c, shape) : convert_number(c, text, shape, out);
+    if (shape->kind != SQL_STRING) {
+        if (first == '{' || first == '[')
+            return sql_misfit_type(c, shape);
+        return convert_number(c, text, shape, out);
+    }
     if (first == '[' && !c->serde->is_sampled) {
         add_as_list(c, text);
         return !c->work.exceeded && sql_take_output(c, out);
@@ -115,8 +131,8 @@ static bool convert_other(struct sql_coding *c, struct slice text, const struct 
     return true;
 }
 
-/* The last member of a name counts, but one in another case doesn't replace the one with the field's own
- * spelling. */
+/* Reads a JSON object as a STRUCT. If several members match one field, the last one counts. But a member that
+ * matches only in upper case doesn't replace a member with the field's exact spelling. */
 static const uint8_t *read_struct(struct sql_coding *c, const uint8_t *p, const uint8_t *end,
                                   const struct sql_shape *shape, struct sql_value *out)
 {
@@ -129,7 +145,8 @@ static const uint8_t *read_struct(struct sql_coding *c, const uint8_t *p, const 
     if (!schema_step(&c->work, 1))
         return NULL;
     for (bool more = json_find_first(&p, end, '}'); more; more = json_find_next(&p, end, '}')) {
-        if (!(p = json_take_name(c->work.arena, p, end, &name)))
+        p = json_take_name(c->work.arena, p, end, &name);
+        if (!p)
             return NULL;
         const struct sql_member *m = sql_shape_find(shape, name);
         const bool is_own = m && (m->keeps_case || slice_eq(m->name, name));
@@ -141,32 +158,39 @@ static const uint8_t *read_struct(struct sql_coding *c, const uint8_t *p, const 
             continue;
         }
         has_own_spelling[m->index] = is_own;
-        if (!(p = read_value(c, p, end, m->shape, &fields[m->index])))
+        p = read_value(c, p, end, m->shape, &fields[m->index]);
+        if (!p)
             c->member = c->why ? m : NULL;
     }
     return p;
 }
 
-/* With a JSON Schema, Connect writes a map as an array of {"key":…,"value":…}. */
+/* Reads one {"key":…,"value":…}. With a JSON Schema, Kafka Connect writes a map as an array of these. */
 static const uint8_t *read_entry(struct sql_coding *c, const uint8_t *p, const uint8_t *end,
                                  const struct sql_shape *map, struct sql_value entry[2])
 {
     struct slice name;
 
-    if (*p != '{')
-        return sql_misfit_type(c, map), NULL;
+    if (*p != '{') {
+        sql_misfit_type(c, map);
+        return NULL;
+    }
     for (bool more = json_find_first(&p, end, '}'); more; more = json_find_next(&p, end, '}')) {
-        if (!(p = json_take_name(c->work.arena, p, end, &name)))
+        p = json_take_name(c->work.arena, p, end, &name);
+        if (!p)
             return NULL;
         const bool is_value = slice_is(name, "value");
 
-        if (!is_value && !slice_is(name, "key"))
-            return sql_misfit_type(c, map), NULL;
+        if (!is_value && !slice_is(name, "key")) {
+            sql_misfit_type(c, map);
+            return NULL;
+        }
         p = read_value(c, p, end, is_value ? map->element : map->key, &entry[is_value]);
     }
     return p;
 }
 
+/* Reads an ARRAY from a JSON array, or a MAP from an object or from an array of entries. */
 static const uint8_t *read_items(struct sql_coding *c, const uint8_t *p, const uint8_t *end,
                                  const struct sql_shape *shape, struct sql_value *out)
 {
@@ -179,11 +203,15 @@ static const uint8_t *read_items(struct sql_coding *c, const uint8_t *p, const u
 
         if (!schema_step(&c->work, 1))
             return NULL;
-        if (closer == '}' && !((p = json_take_name(c->work.arena, p, end, &name)) &&
-                               sql_take_text(c, name, shape->key, &entry[0])))
-            return NULL;
-        p = shape->key && closer == ']' ? read_entry(c, p, end, shape, entry)
-                                        : read_value(c, p, end, shape->element, &entry[1]);
+        if (closer == '}') {
+            p = json_take_name(c->work.arena, p, end, &name);
+            if (!p || !sql_take_text(c, name, shape->key, &entry[0]))
+                return NULL;
+        }
+        if (shape->key && closer == ']')
+            p = read_entry(c, p, end, shape, entry);
+        else
+            p = read_value(c, p, end, shape->element, &entry[1]);
         for (int i = shape->key ? 0 : 1; i < 2; i++)
             *vector_add(c->work.arena, &items) = entry[i];
     }
@@ -193,29 +221,32 @@ static const uint8_t *read_items(struct sql_coding *c, const uint8_t *p, const u
 static const uint8_t *read_value(struct sql_coding *c, const uint8_t *p, const uint8_t *end,
                                  const struct sql_shape *shape, struct sql_value *out)
 {
-    const uint8_t *after;
-
     if (*p == '"') {
         out->kind = SQL_STRING;
-        after = json_take_string(c->work.arena, p, end, &out->bytes);
-        return after && (shape->kind == SQL_STRING || convert_string(c, out->bytes, shape, out)) ? after
-                                                                                                 : NULL;
+        const uint8_t *after = json_take_string(c->work.arena, p, end, &out->bytes);
+
+        if (!after || shape->kind == SQL_STRING)
+            return after;
+        return convert_string(c, out->bytes, shape, out) ? after : NULL;
     }
     if (*p == '{' && shape->kind == SQL_STRUCT)
         return read_struct(c, p, end, shape, out);
     if ((*p == '[' && shape->kind == SQL_ARRAY) ||
         (shape->kind == SQL_MAP && (*p == '{' || (*p == '[' && c->schema))))
         return read_items(c, p, end, shape, out);
-    after = json_skip_value(p, end);
+    const uint8_t *after = json_skip_value(p, end);
+
     return after && convert_other(c, slice_of(p, (size_t)(after - p)), shape, out) ? after : NULL;
 }
 
 static bool read_json(struct sql_coding *c, struct slice data, const struct sql_shape *shape,
                       struct sql_value *out)
 {
-    const uint8_t *end = data.p + data.len, *p = json_skip_space(data.p, end);
+    const uint8_t *end = data.p + data.len;
+    const uint8_t *start = json_skip_space(data.p, end);
+    const uint8_t *after = start < end ? read_value(c, start, end, shape, out) : NULL;
 
-    if (p < end && (p = read_value(c, p, end, shape, out)) && json_skip_space(p, end) == end)
+    if (after && json_skip_space(after, end) == end)
         return true;
     return sql_misfit(c, c->why ?: "it isn't valid JSON");
 }
@@ -224,6 +255,7 @@ static bool read_json(struct sql_coding *c, struct slice data, const struct sql_
 
 static bool write_json(struct sql_coding *c, const struct sql_value *value, const struct sql_shape *shape);
 
+/* Writes an ARRAY as a JSON array, and a STRUCT or a MAP as an object. A MAP's entry is two items. */
 static bool write_container(struct sql_coding *c, const struct sql_value *value,
                             const struct sql_shape *shape)
 {

@@ -1,6 +1,6 @@
 /* The format JSON_SR: JSON with a JSON Schema. Kafka Connect's annotations, such as connect.type, tell the
- * types that JSON lacks. A record is read like other JSON. It is written with the names of its schema, and
- * must be valid. */
+ * types that JSON lacks. A record is read like other JSON, without validation. A new record gets the names
+ * that its schema has, and must be valid against the schema. */
 #include "base/text/json_scan.h"
 #include "base/text/text.h"
 #include "schema/json/model.h"
@@ -15,15 +15,31 @@ static const struct js_node *root_of(const struct sql_coding *c)
     return ((const struct js_schema *)c->schema)->root;
 }
 
-/* Follows references, and choices between null and one other schema. */
+/* Returns the rule by which a schema refers to other schemas, or NULL. */
+static const struct js_rule *find_reference(const struct js_node *node)
+{
+    const struct js_rule *rule = js_rule_of(node, KW_REF);
+
+    if (!rule)
+        rule = js_rule_of(node, KW_ONE_OF);
+    if (!rule)
+        rule = js_rule_of(node, KW_ANY_OF);
+    return rule ?: js_rule_of(node, KW_ALL_OF);
+}
+
+/* Returns the schema that decides the type of `node`, by following references, and choices between null and
+ * one other schema. A NULL `node` gives the schema that allows anything. */
 static const struct js_node *resolve(struct sql_coding *c, const struct js_node *node)
 {
     while (node && !js_rule_of(node, KW_PROPERTIES)) {
-        const struct js_rule *r = js_rule_of(node, KW_REF) ?: js_rule_of(node, KW_ONE_OF) ?: js_rule_of(node, KW_ANY_OF) ?: js_rule_of(node, KW_ALL_OF);
-        const int at = r && r->n == 2 && r->v[0].node->types == JS_NULL;
+        const struct js_rule *r = find_reference(node);
 
-        if (!r || !(r->n == 1 || (r->n == 2 && r->v[1 - at].node->types == JS_NULL)) ||
-            !schema_step(&c->work, 1))
+        if (!r)
+            break;
+        const int at = r->n == 2 && r->v[0].node->types == JS_NULL; /* the index of the other schema */
+        const bool has_one_target = r->n == 1 || (r->n == 2 && r->v[1 - at].node->types == JS_NULL);
+
+        if (!has_one_target || !schema_step(&c->work, 1))
             break;
         node = r->v[at].node;
     }
@@ -43,6 +59,8 @@ static const struct js_node *find_property(struct sql_coding *c, const struct js
 static const struct sql_type *convert_type(struct sql_coding *c, const struct js_node *node,
                                            const struct sql_nesting *outer);
 
+/* Orders properties by Kafka Connect's "connect.index". Those without one follow, in the order of the
+ * text. */
 static int compare_properties(const void *left, const void *right)
 {
     const struct doc *const *x = left, *const *y = right;
@@ -71,25 +89,24 @@ static const struct sql_type *object_type(struct sql_coding *c, const struct js_
     return sql_type_struct(c->work.arena, fields);
 }
 
+/* Returns a number among the schema's "connect.parameters", or -1. */
 static int64_t find_parameter(const struct js_node *node, const char *name)
 {
+    const struct slice text = doc_string(doc_get(doc_get(node->source, "connect.parameters"), name));
     int64_t number;
 
-    return slice_int(doc_string(doc_get(doc_get(node->source, "connect.parameters"), name)), 0, INT32_MAX,
-                     &number)
-               ? number
-               : -1;
+    return slice_int(text, 0, INT32_MAX, &number) ? number : -1;
 }
 
-/* What may have several types becomes a STRING. */
+/* Returns the SQL type for a schema. A schema that allows several types becomes a STRING. */
 static const struct sql_type *convert_type(struct sql_coding *c, const struct js_node *node,
                                            const struct sql_nesting *outer)
 {
     node = resolve(c, node);
     const struct sql_nesting here = {outer, node};
     const struct sql_type *string = sql_type_of(SQL_STRING);
-    const struct slice hint = doc_string(doc_get(node->source, "connect.type")),
-                       title = doc_string(doc_get(node->source, "title"));
+    const struct slice hint = doc_string(doc_get(node->source, "connect.type"));
+    const struct slice title = doc_string(doc_get(node->source, "title"));
     const struct js_rule *properties = js_rule_of(node, KW_PROPERTIES);
     const unsigned types = node->types & ~(unsigned)JS_NULL;
     struct arena *a = c->work.arena;
@@ -105,10 +122,11 @@ static const struct sql_type *convert_type(struct sql_coding *c, const struct js
                             convert_type(c, find_property(c, js_child(node, KW_ITEMS), "value"), &here));
     if (types == JS_ARRAY)
         return sql_type_array(a, convert_type(c, js_child(node, KW_ITEMS), &here));
+    if (types == JS_BOOLEAN)
+        return sql_type_of(SQL_BOOLEAN);
     if (types & ~(unsigned)JS_NUMBER)
-        return sql_type_of(types == JS_BOOLEAN       ? SQL_BOOLEAN
-                           : slice_is(hint, "bytes") ? SQL_BYTES
-                                                     : SQL_STRING);
+        return sql_type_of(slice_is(hint, "bytes") ? SQL_BYTES : SQL_STRING);
+    /* Only numbers are left. Kafka Connect's decimal is a number with the connect.type "bytes". */
     if (slice_is(hint, "bytes"))
         return sql_connect_decimal(c, find_parameter(node, "connect.decimal.precision"),
                                    find_parameter(node, "scale"));
@@ -180,7 +198,10 @@ static void print_type(struct bytes *out, const struct sql_type *t)
 static void print_schema(struct sql_coding *c, const struct sql_type *type)
 {
     bytes_printf(c->out, "{");
-    (c->serde->is_unwrapped ? print_optional : print_type)(c->out, type);
+    if (c->serde->is_unwrapped)
+        print_optional(c->out, type);
+    else
+        print_type(c->out, type);
     bytes_printf(c->out, "}");
 }
 
@@ -204,6 +225,7 @@ static bool is_valid(struct sql_coding *c, const struct js_node *node, const str
     return ok;
 }
 
+/* Writes the name of an object's member, after a comma unless the member is the first. */
 static void write_name(struct sql_coding *c, struct slice name)
 {
     bytes_add(c->out, ",", c->out->p[c->out->len - 1] != '{');
@@ -211,7 +233,8 @@ static void write_name(struct sql_coding *c, struct slice name)
     bytes_add(c->out, ":", 1);
 }
 
-/* A NULL is left out if its property can't be null. */
+/* Writes a STRUCT's members, with the names as the schema spells them. A NULL is left out if its property
+ * can't be null. */
 static bool write_struct(struct sql_coding *c, const struct js_node *node, const struct sql_value *v,
                          const struct sql_shape *shape)
 {
@@ -237,6 +260,7 @@ static bool write_struct(struct sql_coding *c, const struct js_node *node, const
     return true;
 }
 
+/* Writes a MAP's entry: as an object's member, or if `is_in_array` as {"key":…,"value":…}. */
 static bool write_entry(struct sql_coding *c, const struct js_node *node, bool is_in_array,
                         const struct sql_value entry[2], const struct sql_shape *map)
 {
@@ -264,9 +288,11 @@ static bool write_value(struct sql_coding *c, const struct js_node *node, const 
                         const struct sql_shape *shape)
 {
     node = resolve(c, node);
+    /* A STRING column holds JSON where SQL has no better type. So valid JSON is written as it is, unless the
+     * schema accepts the text as a string. */
     if (v->kind == SQL_STRING && node->types != JS_STRING && json_check(v->bytes).p &&
         !is_valid(c, node, &(struct doc){DOC_STRING, .text = SLICE(arena_str(c->work.arena, v->bytes))})) {
-        bytes_add(c->out, v->bytes.p, v->bytes.len); /* the column has JSON, for lack of a better type */
+        bytes_add(c->out, v->bytes.p, v->bytes.len);
         return true;
     }
     if (v->kind < SQL_ARRAY)
@@ -278,8 +304,10 @@ static bool write_value(struct sql_coding *c, const struct js_node *node, const 
 
     for (int i = 0; ok && shape->element && i < v->items.n; i += shape->key ? 2 : 1) {
         bytes_add(c->out, ",", i > 0);
-        ok = shape->key ? write_entry(c, node, is_array, &v->items.v[i], shape)
-                        : write_value(c, js_child(node, KW_ITEMS), &v->items.v[i], shape->element);
+        if (shape->key)
+            ok = write_entry(c, node, is_array, &v->items.v[i], shape);
+        else
+            ok = write_value(c, js_child(node, KW_ITEMS), &v->items.v[i], shape->element);
     }
     bytes_add(c->out, is_array ? "]" : "}", 1);
     return ok;

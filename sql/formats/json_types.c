@@ -1,6 +1,6 @@
-/* Finds a type for examples of JSON. Each record has one vote at each place, and the most common fields get
- * the room first. So a single record can't change a type, crowd out a field or take over its name. Only in a
- * small sample it can widen a number. */
+/* Infers a SQL type from examples of JSON. At each place, such as a field, each record has one vote, and the
+ * most common fields are the first to get room. So a single record can't change a type, crowd out a field or
+ * take over a field's name. Only in a small sample can one record widen a number. */
 #include "base/containers/map.h"
 #include "base/text/utf8.h"
 #include "sql/formats/format.h"
@@ -14,25 +14,29 @@ enum {
     NAME_BYTES_MAX = 255,
     STRUCT_FIELDS_MAX = 1000,
     ALL_FIELDS_MAX = 5000,
-    ITEMS_OF_RECORD_MAX = 1000, /* at one place */
+    ITEMS_OF_RECORD_MAX = 1000, /* the items that one record contributes at one place */
     NAMES_MAX = 20000,
-    /* With more names than this, those of a single record are left out. If many records bring new ones, the
-     * names are data. */
+    /* If the objects at one place have more names than MANY_NAMES, a name that only one record has is left
+     * out. If also more than MANY_RECORDS records bring new names, the names are data, and a nested object
+     * becomes a MAP. */
     MANY_NAMES = 200,
     MANY_RECORDS = 10,
-    MANY_NUMBERS = 100,
+    MANY_NUMBERS = 100, /* From this many records with numbers, it takes two records to widen the type. */
 };
 
-/* A number also counts as one of the last three. */
+/* What a record can vote for. A NUMBER may also get votes for the last three, which decide its width. */
 enum json_class { TEXT, BOOLEAN, NUMBER, ARRAY, OBJECT, FRACTION, BEYOND_DOUBLE, BEYOND_BIGINT, CLASSES };
 
+/* A count of records. A record's examples are adjacent, so `last_record` suffices to count each record
+ * once. */
 struct votes {
     int count, last_record;
 };
 
+/* A member's name that occurs in the objects at one place, with the values that it has there. */
 struct name {
     struct slice text;
-    int order;
+    int order; /* of first appearance */
     struct votes votes;
     struct sql_examples examples;
     const struct sql_type *type;
@@ -50,6 +54,7 @@ struct inference {
 
 static const struct sql_type *infer(struct inference *in, const struct sql_examples *examples);
 
+/* A great majority tolerates one exception, or a tenth. */
 bool sql_is_great_majority(int count, int total)
 {
     const int others = total - count;
@@ -63,14 +68,19 @@ static void vote(struct votes *v, int record)
     v->last_record = record;
 }
 
+/* A number that no SQL type can hold votes for TEXT. A DOUBLE holds integers exactly up to 2^53. */
 static void vote_for_number(struct votes votes[CLASSES], struct sql_example x)
 {
     const bool is_integer = !memchr(x.text.p, '.', x.text.len) && !memchr(x.text.p, 'e', x.text.len) &&
                             !memchr(x.text.p, 'E', x.text.len);
     struct sql_value v;
+    bool fits;
 
-    if (is_integer ? !sql_decimal_parse(x.text, 0, SQL_ROUND_EXACT, &v)
-                   : !sql_double_parse(x.text, &v.real)) {
+    if (is_integer)
+        fits = sql_decimal_parse(x.text, 0, SQL_ROUND_EXACT, &v);
+    else
+        fits = sql_double_parse(x.text, &v.real);
+    if (!fits) {
         vote(&votes[TEXT], x.record);
         return;
     }
@@ -83,6 +93,7 @@ static void vote_for_number(struct votes votes[CLASSES], struct sql_example x)
         vote(&votes[BEYOND_BIGINT], x.record);
 }
 
+/* Counts the votes, and returns the class that has a great majority, or else TEXT. Nulls don't vote. */
 static enum json_class elect(const struct sql_examples *examples, struct votes votes[CLASSES])
 {
     enum json_class best = TEXT;
@@ -105,7 +116,7 @@ static enum json_class elect(const struct sql_examples *examples, struct votes v
     return sql_is_great_majority(votes[best].count, total) ? best : TEXT;
 }
 
-/* Whether at least half of the strings that aren't empty are whole dates or timestamps. */
+/* Returns true if at least half of the records with a non-empty string have a whole date or timestamp. */
 static bool are_times(const struct sql_examples *examples)
 {
     struct votes times = {0}, others = {0};
@@ -121,8 +132,8 @@ static bool are_times(const struct sql_examples *examples)
     return times.count > 0 && times.count >= others.count;
 }
 
-/* Returns the items of the examples that begin with the bracket. Those of objects alternate with their names
- * if `with_names`. */
+/* Returns the items within those examples that begin with `bracket`, which is [ or {. With `with_names`, each
+ * member of an object gives two items: its name, and then its value. */
 static struct sql_examples list_items(struct arena *a, const struct sql_examples *examples, uint8_t bracket,
                                       bool with_names)
 {
@@ -132,7 +143,8 @@ static struct sql_examples list_items(struct arena *a, const struct sql_examples
         const struct sql_example x = examples->v[i];
         struct slice rest = x.text, name = SLICE_NULL, value;
 
-        n = i > 0 && examples->v[i - 1].record == x.record ? n : 0;
+        if (i > 0 && examples->v[i - 1].record != x.record)
+            n = 0; /* `n` counts the items of one record. */
         for (; *x.text.p == bracket && n < ITEMS_OF_RECORD_MAX &&
                json_next(a, &rest, bracket == '{' ? &name : NULL, &value);
              n++) {
@@ -144,6 +156,8 @@ static struct sql_examples list_items(struct arena *a, const struct sql_examples
     return items;
 }
 
+/* Collects the members of the objects among the examples, by name. Names that can't be a field's are
+ * skipped. */
 static struct names group_by_name(struct arena *a, uint64_t seed, const struct sql_examples *examples)
 {
     const struct sql_examples items = list_items(a, examples, '{', true);
@@ -186,8 +200,8 @@ static int compare_votes(const void *left, const void *right)
     return (*y)->votes.count - (*x)->votes.count ?: compare_orders(left, right);
 }
 
-/* A query may name a field in any case, but prefers its own spelling. So that of a single record must not
- * stand beside a common one. */
+/* Removes a name of a single record that differs from a common name only in case. A query may name a field in
+ * any case, but prefers the exact spelling, so one record with "ID" could take queries away from "id". */
 static void remove_rare_spellings(struct names *by_votes)
 {
     for (int i = by_votes->n - 1; i > 0; i--) {
@@ -205,15 +219,18 @@ static void remove_rare_spellings(struct names *by_votes)
     }
 }
 
+/* Returns a STRUCT with the most common names, in the order in which they first appear. Returns a MAP if
+ * there are no names, if no more fields are allowed, or if the names look like data. */
 static const struct sql_type *infer_object(struct inference *in, struct arena *scratch,
                                            const struct sql_examples *examples)
 {
     struct names names = group_by_name(scratch, in->seed, examples);
     struct sql_fields fields = {0};
     int n = 0;
+    const bool are_names_data =
+        in->depth > 1 && names.n > MANY_NAMES && names.with_new_names.count > MANY_RECORDS;
 
-    if (names.n == 0 || in->fields_left == 0 ||
-        (in->depth > 1 && names.n > MANY_NAMES && names.with_new_names.count > MANY_RECORDS)) {
+    if (names.n == 0 || in->fields_left == 0 || are_names_data) {
         const struct sql_examples values = list_items(scratch, examples, '{', false);
 
         return sql_type_map(in->arena, sql_type_of(SQL_STRING), infer(in, &values));
@@ -223,6 +240,7 @@ static const struct sql_type *infer_object(struct inference *in, struct arena *s
 
     names.n = min(names.n, STRUCT_FIELDS_MAX);
     remove_rare_spellings(&names);
+    /* This level's fields get their room before nested fields do. */
     for (; n < names.n && in->fields_left > 0 && names.v[n]->votes.count >= votes_min; n++)
         in->fields_left--;
     for (int i = 0; i < n; i++)
@@ -234,6 +252,8 @@ static const struct sql_type *infer_object(struct inference *in, struct arena *s
     return sql_type_struct(in->arena, fields);
 }
 
+/* Returns the type for the examples at one place. Numbers are BIGINTs, unless enough have a fraction or are
+ * too large. */
 static const struct sql_type *infer(struct inference *in, const struct sql_examples *examples)
 {
     struct votes votes[CLASSES] = {0};
@@ -245,10 +265,10 @@ static const struct sql_type *infer(struct inference *in, const struct sql_examp
     if (elected == NUMBER && votes[FRACTION].count >= widening_votes &&
         votes[FRACTION].count >= votes[BEYOND_DOUBLE].count)
         return sql_type_of(SQL_DOUBLE);
+    if (elected == NUMBER && votes[BEYOND_BIGINT].count >= widening_votes)
+        return sql_type_decimal(in->arena, SQL_DECIMAL_DIGITS, 0);
     if (elected == NUMBER)
-        return votes[BEYOND_BIGINT].count >= widening_votes
-                   ? sql_type_decimal(in->arena, SQL_DECIMAL_DIGITS, 0)
-                   : sql_type_of(SQL_BIGINT);
+        return sql_type_of(SQL_BIGINT);
     if (elected == TEXT && are_times(examples))
         return sql_type_string_of_times();
     if (elected < ARRAY || in->depth == DEPTH_MAX)

@@ -9,10 +9,12 @@ const struct sql_format sql_none_format = {.name = "NONE", .refused_kinds = ~0u}
 
 /* ---- KAFKA: a DOUBLE is written as the integer with its bits ---- */
 
-/* 0: any. */
+/* Returns how many bytes a value of this kind has, or 0 if any length is right. */
 static size_t kafka_len(enum sql_kind kind)
 {
-    return kind == SQL_INTEGER ? sizeof(int32_t) : sql_kind_is_number(kind) ? sizeof(int64_t) : 0;
+    if (kind == SQL_INTEGER)
+        return sizeof(int32_t);
+    return sql_kind_is_number(kind) ? sizeof(int64_t) : 0;
 }
 
 static bool read_kafka(struct sql_coding *c, struct slice data, const struct sql_shape *shape,
@@ -52,7 +54,8 @@ static bool ends_field(const struct sql_coding *c, uint8_t byte)
     return byte == (uint8_t)c->serde->delimiter || byte == '\n' || byte == '\r';
 }
 
-/* Returns the end of the field. NULL: its quotes are wrong. */
+/* Sets *text to the field that begins at `p`, without its quotes; within quotes, "" stands for one quote.
+ * Returns the end of the field, or NULL if the quotes don't enclose the whole field. */
 static const uint8_t *take_field(struct sql_coding *c, const uint8_t *p, const uint8_t *end,
                                  struct slice *text)
 {
@@ -80,13 +83,15 @@ static bool read_delimited(struct sql_coding *c, struct slice data, const struct
                            struct sql_value *out)
 {
     struct sql_value *fields = sql_take_struct(c, shape, out);
-    const uint8_t *p = data.p, *end = p + data.len;
+    const uint8_t *p = data.p;
+    const uint8_t *end = p + data.len;
     struct slice text;
 
     for (int i = 0; i < shape->n_members; i++) {
         if (p == end || (i > 0 && *p++ != (uint8_t)c->serde->delimiter))
             return sql_misfit(c, "it has too few fields");
-        if (!(p = take_field(c, p, end, &text)))
+        p = take_field(c, p, end, &text);
+        if (!p)
             return sql_misfit(c, "its quotes don't enclose a whole field");
         if (text.len > 0 && !sql_take_text(c, text, shape->members[i].shape, &fields[i]))
             return sql_misfit_in(c, &shape->members[i]);
@@ -96,7 +101,7 @@ static bool read_delimited(struct sql_coding *c, struct slice data, const struct
     return p == end || sql_misfit(c, "it has too many fields");
 }
 
-/* Equal keys need equal bytes, so this quotes all that ksqlDB does. */
+/* Returns true if ksqlDB would quote this field. Equal keys need equal bytes, so weir must quote the same. */
 static bool needs_quotes(const struct sql_coding *c, struct slice text, bool is_first)
 {
     if (text.len == 0)

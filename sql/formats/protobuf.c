@@ -19,10 +19,12 @@
 
 enum { PARTS_MAX = 4, UINT64_DIGITS = 20 };
 
+/* How protobuf stores each scalar kind of SQL. Decimals and times are well-known messages. */
 static const struct scalar {
-    const char *name, *wrapper;
-    const char *file; /* of a message */
-    enum pb_type parts[PARTS_MAX + 1];
+    const char *name;
+    const char *wrapper;               /* the message in google.protobuf that makes the type nullable */
+    const char *file;                  /* for a message: the file that declares it */
+    enum pb_type parts[PARTS_MAX + 1]; /* for a message: the types of its fields, and then 0 */
 } scalars[SQL_KINDS] = {
     [SQL_BOOLEAN] = {"bool", .wrapper = "BoolValue"},
     [SQL_INTEGER] = {"int32", .wrapper = "Int32Value"},
@@ -45,7 +47,8 @@ static const struct scalar {
                        {PB_INT64, PB_INT32}},
 };
 
-/* A schema may have its own message with such a name, so the fields are checked too. */
+/* Returns the scalar kind for a well-known message, such as SQL_DATE for google.type.Date, and SQL_STRUCT for
+ * any other message. A schema may have its own message with such a name, so the fields are checked too. */
 static enum sql_kind kind_of_message(const struct pb_node *message)
 {
     for (enum sql_kind kind = 0; kind < SQL_KINDS; kind++) {
@@ -61,11 +64,13 @@ static enum sql_kind kind_of_message(const struct pb_node *message)
     return SQL_STRUCT;
 }
 
+/* Returns true for a message such as google.protobuf.Int32Value, which stands for its only field. */
 static bool is_wrapper(const struct pb_node *message)
 {
     return message->form == FORM_ONLY_FIELD && !pb_is_repeated(message->members.v[0]);
 }
 
+/* Returns true for a repeated message with the two fields `key` and `value`, which can stand for a MAP. */
 static bool has_entries(const struct pb_node *field)
 {
     const struct pb_nodes *pair =
@@ -80,7 +85,8 @@ static const char *name_oneof(struct sql_coding *c, const struct pb_node *field)
     return arena_printf(c->work.arena, "%s_%d", field->oneof->name, field->field->oneof_index);
 }
 
-/* Finds the member for a field. *outer is the STRUCT for its oneof if it lies in that, and else NULL. */
+/* Returns the STRUCT's member for a message's field, or NULL. If the field is looked up in the nested STRUCT
+ * of its oneof, *outer is the member for that oneof; otherwise *outer is NULL. */
 static const struct sql_member *find_member(struct sql_coding *c, const struct pb_node *field,
                                             const struct sql_shape *shape, const struct sql_member **outer)
 {
@@ -90,8 +96,8 @@ static const struct sql_member *find_member(struct sql_coding *c, const struct p
     return *outer ? sql_shape_find((*outer)->shape, SLICE(field->name)) : m;
 }
 
-/* The message that the data begins with the indexes of, or else the one that the source names, or else the
- * first. */
+/* Returns which of the schema's messages a record has. The indexes at the front of `data` say that, and are
+ * removed. Without indexes, it is the message that the source names, or else the schema's first. */
 static const struct pb_node *find_message(struct sql_coding *c, struct slice *data)
 {
     const struct pb_file *file = (const struct pb_file *)c->schema;
@@ -119,7 +125,8 @@ static const struct pb_node *find_message(struct sql_coding *c, struct slice *da
 static const struct sql_type *message_type(struct sql_coding *c, const struct pb_node *message,
                                            const struct sql_nesting *outer);
 
-/* A parameter of the option confluent.field_meta. -1: it has none. */
+/* Returns a numeric parameter of the field's option confluent.field_meta, or -1. The option's text has { key:
+ * "scale", value: "2" } in either order, so the search for digits starts at the brace before the key. */
 static int64_t find_parameter(struct sql_coding *c, const struct pb_node *field, const char *name)
 {
     const char *key = arena_printf(c->work.arena, "\"%s\"", name);
@@ -129,12 +136,15 @@ static int64_t find_parameter(struct sql_coding *c, const struct pb_node *field,
 
         while (at && at > text && *at != '{')
             at--;
-        if (at && (at = strpbrk(at, "0123456789")))
+        if (at)
+            at = strpbrk(at, "0123456789");
+        if (at)
             return strtoll(at, NULL, 10);
     }
     return -1;
 }
 
+/* Returns the SQL type of one value of the field, whether the field is repeated or not. */
 static const struct sql_type *single_type(struct sql_coding *c, const struct pb_node *field,
                                           const struct sql_nesting *outer)
 {
@@ -148,12 +158,16 @@ static const struct sql_type *single_type(struct sql_coding *c, const struct pb_
     if (kind == SQL_DECIMAL)
         return sql_connect_decimal(c, find_parameter(c, field, "precision"),
                                    find_parameter(c, field, "scale"));
+    if (kind == SQL_STRUCT && is_wrapper(field->type))
+        return single_type(c, field->type->members.v[0], outer);
     if (kind == SQL_STRUCT)
-        return is_wrapper(field->type) ? single_type(c, field->type->members.v[0], outer)
-                                       : message_type(c, field->type, outer);
+        return message_type(c, field->type, outer);
+    /* An inferred column must hold every uint64, which a BIGINT doesn't. */
     if (info->bits == 64 && !info->is_signed && c->serde->is_sampled)
         return sql_type_decimal(c->work.arena, UINT64_DIGITS, 0);
-    return sql_type_of(kind ?: info->bits == 32 && info->is_signed ? SQL_INTEGER : SQL_BIGINT);
+    if (kind)
+        return sql_type_of(kind);
+    return sql_type_of(info->bits == 32 && info->is_signed ? SQL_INTEGER : SQL_BIGINT);
 }
 
 static const struct sql_type *field_type(struct sql_coding *c, const struct pb_node *field,
@@ -170,6 +184,8 @@ static const struct sql_type *field_type(struct sql_coding *c, const struct pb_n
     return pb_is_repeated(field) ? sql_type_array(c->work.arena, single) : single;
 }
 
+/* Returns the STRUCT for a message, with the oneofs first. A message that is recursive, too deep, or holds
+ * free-form JSON (such as google.protobuf.Value) becomes a STRING of JSON. */
 static const struct sql_type *message_type(struct sql_coding *c, const struct pb_node *message,
                                            const struct sql_nesting *outer)
 {
@@ -206,14 +222,16 @@ static const struct sql_type *type_of(struct sql_coding *c, struct slice data)
 
 /* ---- from a type to a schema ---- */
 
+/* The state while a .proto file is printed. */
 struct printer {
     struct sql_coding *coding;
-    int n_messages;
-    bool has_kind[SQL_KINDS], has_wrapper;
+    int n_messages; /* numbers the nested messages: ConnectDefault2 and so on, as in Kafka Connect */
+    bool has_kind[SQL_KINDS], has_wrapper; /* what the file uses, and so must import */
 };
 
 static void print_message(struct printer *p, const char *name, const struct sql_field *fields, int n);
 
+/* Sets c->why if the name has other characters than letters, digits and `signs`. */
 static void check_name(struct sql_coding *c, const char *name, const char *signs)
 {
     for (const char *at = name; *at && !c->why; at++)
@@ -222,14 +240,14 @@ static void check_name(struct sql_coding *c, const char *name, const char *signs
                                   "the name %s has other characters than letters, digits and _", name);
 }
 
+/* Prints a field. A STRUCT or a MAP needs a message of its own, which is printed before the field. */
 static void print_field(struct printer *p, const struct sql_field *f, int number)
 {
     struct sql_coding *c = p->coding;
     const struct sql_type *t = f->type->kind == SQL_ARRAY ? f->type->element : f->type;
     const bool is_repeated = f->type->kind == SQL_ARRAY || f->type->kind == SQL_MAP;
-    const char *label = is_repeated                                   ? "repeated"
-                        : c->serde->nullables == SQL_NULL_AS_OPTIONAL ? "optional"
-                                                                      : "";
+    const char *single_label = c->serde->nullables == SQL_NULL_AS_OPTIONAL ? "optional" : "";
+    const char *label = is_repeated ? "repeated" : single_label;
     const char *type = scalars[t->kind].name;
 
     check_name(c, f->name, "_");
@@ -242,7 +260,10 @@ static void print_field(struct printer *p, const struct sql_field *f, int number
         const struct sql_field entry[] = {{"key", t->key, false}, {"value", t->element, false}};
 
         type = arena_printf(c->work.arena, "ConnectDefault%d%s", ++p->n_messages, t->key ? "Entry" : "");
-        print_message(p, type, t->key ? entry : t->fields.v, t->key ? 2 : t->fields.n);
+        if (t->key)
+            print_message(p, type, entry, 2);
+        else
+            print_message(p, type, t->fields.v, t->fields.n);
     } else if (scalars[t->kind].wrapper && c->serde->nullables == SQL_NULL_AS_WRAPPER) {
         type = arena_printf(c->work.arena, "google.protobuf.%s", scalars[t->kind].wrapper);
         p->has_wrapper = true;
@@ -266,7 +287,8 @@ static void print_message(struct printer *p, const char *name, const struct sql_
 
 static void print_schema(struct sql_coding *c, const struct sql_type *type)
 {
-    const char *name = c->serde->schema_name ?: "ConnectDefault1", *dot = strrchr(name, '.');
+    const char *name = c->serde->schema_name ?: "ConnectDefault1";
+    const char *dot = strrchr(name, '.');
     struct printer p = {c, .n_messages = strcmp(name, "ConnectDefault1") == 0};
 
     check_name(c, name, "_.");
@@ -311,6 +333,8 @@ static bool read_single(struct sql_coding *c, struct pb_value v, const struct sq
     return sql_take_integer(c, (int64_t)v.number, shape, out);
 }
 
+/* Reads a field that the record has left out. The field has the default that the schema declares. Without
+ * one, it is NULL if its absence has a meaning, and otherwise zero or empty. */
 static bool read_default(struct sql_coding *c, const struct pb_node *field, const struct sql_shape *shape,
                          struct sql_value *out)
 {
@@ -321,8 +345,8 @@ static bool read_default(struct sql_coding *c, const struct pb_node *field, cons
     if (!f->has_default_value || field->oneof)
         return pb_has_presence(field) || read_single(c, v, shape, out);
     if (pb_is_numeric(field)) {
-        (void)pb_literal_read(&c->work, field, (const char *)text.p,
-                              &v.number); /* pb_link() has checked it */
+        /* pb_link() has checked the literal, so this can't fail. */
+        (void)pb_literal_read(&c->work, field, (const char *)text.p, &v.number);
     } else {
         text = f->type == PB_BYTES ? pb_unescape(&c->work, text) : arena_copy(c->work.arena, text);
         v.p = text.p;
@@ -331,7 +355,8 @@ static bool read_default(struct sql_coding *c, const struct pb_node *field, cons
     return read_single(c, v, shape, out);
 }
 
-/* The index of the first value of the field, or else of a later field. */
+/* Returns the index of the field's first value, or where that value would stand. `values` is sorted by field
+ * number. */
 static int find_run(const struct pb_values *values, const struct pb_node *field)
 {
     int low = 0;
@@ -357,15 +382,18 @@ static bool has_value(const struct pb_values *values, const struct pb_node *fiel
 static bool read_field(struct sql_coding *c, const struct pb_values *values, const struct pb_node *field,
                        const struct sql_shape *shape, struct sql_value *out)
 {
-    const int at = find_run(values, field),
-              end = at < values->n && values->v[at].field == field ? pb_run_end(values, at) : at;
+    const int at = find_run(values, field);
+    const int end = at < values->n && values->v[at].field == field ? pb_run_end(values, at) : at;
     struct arena *a = c->work.arena;
     struct sql_item_list items = {0};
     struct pb_values pair;
     bool ok = true;
 
-    if (!pb_is_repeated(field))
-        return at < end ? read_single(c, values->v[at], shape, out) : read_default(c, field, shape, out);
+    if (!pb_is_repeated(field)) {
+        if (at == end)
+            return read_default(c, field, shape, out);
+        return read_single(c, values->v[at], shape, out);
+    }
     if (shape->key ? !has_entries(field) : !shape->element)
         return sql_misfit_type(c, shape);
     for (int i = at; ok && i < end; i++) {
@@ -385,44 +413,59 @@ static bool read_fields(struct sql_coding *c, const struct pb_node *message, con
 {
     struct sql_value *fields = sql_take_struct(c, shape, out);
 
-    for (int i = 0; i < message->members.n; i++) {
-        const struct sql_member *outer, *m = find_member(c, message->members.v[i], shape, &outer);
+    each_value (field, message->members) {
+        const struct sql_member *outer;
+        const struct sql_member *m = find_member(c, field, shape, &outer);
         struct sql_value v = SQL_NULL_VALUE;
 
-        if (!schema_step(&c->work, 1) || (m && !read_field(c, values, message->members.v[i], m->shape, &v)))
+        if (!schema_step(&c->work, 1) || (m && !read_field(c, values, field, m->shape, &v)))
             return sql_misfit_in(c, outer ?: m);
-        if (!m && shape->watched_place && has_value(values, message->members.v[i]))
-            sql_note_unknown(c, shape, SLICE(message->members.v[i]->name));
-        if (v.kind != SQL_NULL)
-            (outer ? sql_take_struct(c, outer->shape, &fields[outer->index]) : fields)[m->index] = v;
+        if (!m && shape->watched_place && has_value(values, field))
+            sql_note_unknown(c, shape, SLICE(field->name));
+        if (v.kind == SQL_NULL)
+            continue;
+        if (outer) /* The STRUCT of a oneof stays NULL unless one of its fields is set. */
+            sql_take_struct(c, outer->shape, &fields[outer->index])[m->index] = v;
+        else
+            fields[m->index] = v;
     }
     return true;
 }
 
+/* Reads a well-known message as a scalar. Its parts are: value, precision and scale for a decimal; year,
+ * month and day for a date; hours, minutes, seconds and nanoseconds for a time; seconds and nanoseconds for a
+ * timestamp. */
 static bool read_scalar_message(struct sql_coding *c, const struct pb_node *message,
                                 const struct pb_values *values, const struct sql_shape *shape,
                                 struct sql_value *out)
 {
     const enum sql_kind kind = kind_of_message(message);
     const struct sql_time_unit unit = {.kind = kind};
-    int64_t part[PARTS_MAX] = {0}, days;
-    __int128 ms;
+    int64_t part[PARTS_MAX] = {0};
 
     for (int i = 0; i < message->members.n; i++)
         part[i] = (int64_t)pb_value_of(values, message->members.v[i]).number;
     if (kind == SQL_DECIMAL)
         return sql_take_unscaled(c, pb_bytes(pb_value_of(values, message->members.v[0])), part[2], shape,
                                  out);
-    if (kind == SQL_DATE)
-        return date_to_days((struct date){(int)part[0], (int)part[1], (int)part[2]}, &days)
-                   ? sql_take_time(c, days, unit, shape, out)
-                   : sql_misfit_type(c, shape);
-    ms = kind == SQL_TIME ? (part[0] * 60 + part[1]) * 60 + part[2] : part[0];
-    ms = ms * 1000 + part[kind == SQL_TIME ? 3 : 1] / NS_PER_MS;
-    return ms == (int64_t)ms ? sql_take_time(c, (int64_t)ms, unit, shape, out) : sql_misfit_type(c, shape);
+    if (kind == SQL_DATE) {
+        int64_t days;
+
+        if (!date_to_days((struct date){(int)part[0], (int)part[1], (int)part[2]}, &days))
+            return sql_misfit_type(c, shape);
+        return sql_take_time(c, days, unit, shape, out);
+    }
+    const __int128 seconds = kind == SQL_TIME ? (part[0] * 60 + part[1]) * 60 + part[2] : part[0];
+    const int64_t nanoseconds = kind == SQL_TIME ? part[3] : part[1];
+    const __int128 ms = seconds * 1000 + nanoseconds / NS_PER_MS;
+
+    if (ms != (int64_t)ms)
+        return sql_misfit_type(c, shape);
+    return sql_take_time(c, (int64_t)ms, unit, shape, out);
 }
 
-/* It goes no deeper than the shape. */
+/* Reads a message as the column's type wants it. The recursion needs no limit, because it goes no deeper than
+ * `shape`. */
 static bool read_message(struct sql_coding *c, const struct pb_node *message, struct slice data,
                          const struct sql_shape *shape, struct sql_value *out)
 {
@@ -456,6 +499,7 @@ static bool read_protobuf(struct sql_coding *c, struct slice data, const struct 
 static bool write_message(struct sql_coding *c, const struct pb_node *message, const struct sql_value *v,
                           const struct sql_shape *shape);
 
+/* Sets *out to the bits that a numeric field has for the value. Returns false if the value doesn't fit. */
 static bool convert_number(struct sql_coding *c, const struct pb_node *field, const struct sql_value *v,
                            uint64_t *out)
 {
@@ -465,9 +509,11 @@ static bool convert_number(struct sql_coding *c, const struct pb_node *field, co
     if (v->kind == SQL_STRING) { /* a constant of an enum, or the key of a map */
         const char *text = arena_str(c->work.arena, v->bytes);
 
-        return strlen(text) == v->bytes.len &&
-               (type == PB_ENUM || type == PB_BOOL ? pb_literal_read(&c->work, field, text, out)
-                                                   : info->bits && pb_integer_read(text, 10, type, out));
+        if (strlen(text) != v->bytes.len) /* The string contains a NUL. */
+            return false;
+        if (type == PB_ENUM || type == PB_BOOL)
+            return pb_literal_read(&c->work, field, text, out);
+        return info->bits && pb_integer_read(text, 10, type, out);
     }
     if (type == PB_FLOAT || type == PB_DOUBLE) {
         *out = pb_real_bits(v->real, type);
@@ -484,6 +530,7 @@ static bool convert_number(struct sql_coding *c, const struct pb_node *field, co
            number >= (info->is_signed ? -limit : 0);
 }
 
+/* Writes one value of a field. Zero and the empty string are left out where a reader gets them by default. */
 static bool write_single(struct sql_coding *c, const struct pb_node *field, const struct sql_value *v,
                          const struct sql_shape *shape)
 {
@@ -506,11 +553,16 @@ static bool write_single(struct sql_coding *c, const struct pb_node *field, cons
     }
     if (!convert_number(c, field, v, &number))
         return false;
-    if (number != 0 || writes_zero)
-        (field->is_packed ? pb_put_packed : pb_put_number)(c->out, field, number);
+    if (number == 0 && !writes_zero)
+        return true;
+    if (field->is_packed)
+        pb_put_packed(c->out, field, number);
+    else
+        pb_put_number(c->out, field, number);
     return true;
 }
 
+/* Writes all values of a field. `v` is NULL if the STRUCT lacks the field. */
 static bool write_field(struct sql_coding *c, const struct pb_node *field, const struct sql_value *v,
                         const struct sql_shape *shape)
 {
@@ -536,7 +588,8 @@ static bool write_field(struct sql_coding *c, const struct pb_node *field, const
     return ok && (!is_packed || pb_close(&c->work, c->out, field, all));
 }
 
-/* As in protobuf's libraries, the fields come in the order of their numbers, which is that of the index. */
+/* Writes a STRUCT's fields in the order of their numbers, as protobuf's libraries do. The nameless entries of
+ * the message's index have that order. */
 static bool write_fields(struct sql_coding *c, const struct pb_node *message, const struct sql_value *v,
                          const struct sql_shape *shape)
 {
@@ -546,7 +599,8 @@ static bool write_fields(struct sql_coding *c, const struct pb_node *message, co
         if (*message->index.v[i].name)
             continue;
         const struct pb_node *field = message->index.v[i].node;
-        const struct sql_member *outer, *m = find_member(c, field, shape, &outer);
+        const struct sql_member *outer;
+        const struct sql_member *m = find_member(c, field, shape, &outer);
         const struct sql_value *parent = outer ? &v->items.v[outer->index] : v;
         const struct sql_value *own = m && parent->kind == SQL_STRUCT ? &parent->items.v[m->index] : NULL;
 
@@ -568,10 +622,13 @@ static void write_parts(struct sql_coding *c, const struct pb_node *message, con
             pb_put_number(c->out, message->members.v[i], (uint64_t)part[i]);
 }
 
+/* Writes a decimal or a time as its well-known message. read_scalar_message() lists the parts. */
 static void write_scalar_message(struct sql_coding *c, const struct pb_node *message,
                                  const struct sql_value *v)
 {
-    const int64_t ms = (v->integer % 1000 + 1000) % 1000, s = v->integer / 1000 - (v->integer % 1000 < 0);
+    /* The seconds round down, so that the milliseconds aren't negative before 1970. */
+    const int64_t s = v->integer / 1000 - (v->integer % 1000 < 0);
+    const int64_t ms = (v->integer % 1000 + 1000) % 1000;
 
     if (v->kind == SQL_DECIMAL) {
         (void)pb_open(c->out, message->members.v[0]);

@@ -8,13 +8,13 @@
 #include <stdlib.h>
 
 enum {
-    SAMPLE_VALUES = 1000,
-    SAMPLE_VALUES_MIN = 5,  /* however large they are */
-    SAMPLE_BYTES = 4 << 20, /* at each end */
+    SAMPLE_VALUES = 1000,   /* the records with a value that a sample aims at */
+    SAMPLE_VALUES_MIN = 5,  /* read at each end of the topic, however large they are */
+    SAMPLE_BYTES = 4 << 20, /* at each end of the topic */
     SAMPLE_PARTITIONS = 8,
-    SAMPLE_TOMBSTONES = 100000,
+    SAMPLE_TOMBSTONES = 100000, /* The search for values gives up after this many tombstones. */
     SAMPLE_SCHEMAS = SQL_READERS_MAX,
-    MANY_RECORDS = 10, /* beside so many, a single one of another format adds no columns */
+    MANY_RECORDS = 10, /* Among more records than this, a single one of another format adds no columns. */
     ENVELOPE_BYTES_MAX = 16 << 10,
 };
 
@@ -48,6 +48,8 @@ static struct sampled_data copy_data(struct sample *s, const struct sql_record *
     return (struct sampled_data){bytes, sql_frame_read(s->arena, r, part, bytes)};
 }
 
+/* Adds records of the ranges to the sample, until it has enough values or bytes. Tombstones are kept for
+ * their keys, but only the first SAMPLE_VALUES, so that they leave room for values. */
 static bool read_ranges(struct sample *s, const struct ranges *ranges, struct sql_error *e)
 {
     const size_t bytes_max = s->arena->used + SAMPLE_BYTES;
@@ -75,8 +77,8 @@ static bool read_ranges(struct sample *s, const struct ranges *ranges, struct sq
 /* Reads both ends of a few partitions, which are spread evenly. */
 static bool read_ends(struct sample *s, const struct ranges *all, struct sql_error *e)
 {
-    const int step = divide_rounding_up(all->n, SAMPLE_PARTITIONS),
-              share = SAMPLE_VALUES / 2 / divide_rounding_up(all->n, step);
+    const int step = divide_rounding_up(all->n, SAMPLE_PARTITIONS);
+    const int share = SAMPLE_VALUES / 2 / divide_rounding_up(all->n, step); /* of one end of a partition */
     struct ranges oldest = {0}, newest = {0};
 
     for (int i = 0; i < all->n; i += step) {
@@ -106,7 +108,8 @@ static bool read_sample(struct sample *s, struct sql_error *e)
 
     if (!sql_cluster_count_needed_partitions(s->cluster, topic, &n, e))
         return false;
-    int64_t *starts = arena_alloc(s->arena, 2 * (size_t)n * sizeof(*starts)), *ends = starts + n;
+    int64_t *starts = arena_array(s->arena, int64_t, 2 * (size_t)n);
+    int64_t *ends = starts + n;
 
     if (n > 0 && !(sql_cluster_find_offsets(s->cluster, topic, n, SQL_LOG_START, starts, e) &&
                    sql_cluster_find_offsets(s->cluster, topic, n, SQL_LAST_STABLE, ends, e)))
@@ -132,17 +135,22 @@ static bool read_sample(struct sample *s, struct sql_error *e)
 
 struct seen_schema {
     int32_t id;
-    struct slice example;
-    int count, longs; /* 8 bytes may be one of Java's longs that only looks like a frame */
+    struct slice example; /* a record's payload, which tells which protobuf message is used */
+    int count;
+    int longs; /* how many of `count` have 8 bytes, and may be a long that only looks like a schema's id */
 };
 
+/* How many of the sample's keys, or of its values, could have each format. */
 struct census {
     enum sql_column_part part;
-    int total, texts, in_utf8, ints, longs;
-    int with_schema; /* one that the registry has */
+    int total; /* that aren't null */
+    int texts, in_utf8, ints, longs;
+    int with_schema; /* that name a schema which the registry has */
     VECTOR(struct seen_schema) schemas;
-    struct sql_examples json, objects, payloads;
-    struct slice envelope;
+    struct sql_examples json;     /* all valid JSON */
+    struct sql_examples objects;  /* the objects among `json` */
+    struct sql_examples payloads; /* those of `json` that came in Kafka Connect's envelope */
+    struct slice envelope;        /* the text of the first envelope, up to its payload */
 };
 
 bool sql_is_text(struct slice data)
@@ -186,14 +194,15 @@ static void count_data(struct arena *a, struct census *c, struct slice data)
         c->envelope = slice_of(data.p, (size_t)(payload.p - data.p));
 }
 
-/* As with ids, the registry is needed only if most records have a GUID. */
+/* Takes the census. An unavailable registry, or a denial, is an error only if more than half of the records
+ * name their schema by a GUID that stays unknown. type_from_schemas() has the same rule for numeric ids. */
 static bool count_records(struct sample *s, struct census *c, struct sql_error *e)
 {
     struct sql_error failure = {0};
     int n_unknown = 0;
 
-    for (int i = 0; i < s->n; i++) {
-        struct sampled_data data = c->part == SQL_IN_KEY ? s->v[i].key : s->v[i].value;
+    each (record, *s) {
+        struct sampled_data data = c->part == SQL_IN_KEY ? record->key : record->value;
 
         if (data.bytes.p)
             count_data(s->arena, c, data.bytes);
@@ -229,17 +238,17 @@ static const struct sql_type *merge_types(struct arena *a, const struct sql_type
 
         return first->key ? sql_type_map(a, first->key, element) : sql_type_array(a, element);
     }
-    for (int i = 0; i < first->fields.n; i++)
-        *vector_add(a, &fields) = first->fields.v[i];
-    for (int i = 0; i < other->fields.n; i++) {
+    each_value (field, first->fields)
+        *vector_add(a, &fields) = field;
+    each_value (field, other->fields) {
         int at = 0;
 
-        while (at < fields.n && strcmp(fields.v[at].name, other->fields.v[i].name) != 0)
+        while (at < fields.n && strcmp(fields.v[at].name, field.name) != 0)
             at++;
         if (at < fields.n)
-            fields.v[at].type = merge_types(a, fields.v[at].type, other->fields.v[i].type);
-        else if (fields.n < SQL_FIELDS_MAX - 1)
-            *vector_add(a, &fields) = other->fields.v[i];
+            fields.v[at].type = merge_types(a, fields.v[at].type, field.type);
+        else if (fields.n < SQL_FIELDS_MAX - 1) /* One column is left for ROWKEY. */
+            *vector_add(a, &fields) = field;
     }
     return sql_type_struct(a, fields);
 }
@@ -256,9 +265,11 @@ static int compare_ids(const void *left, const void *right)
     return *(const int32_t *)right - *(const int32_t *)left;
 }
 
-/* Takes the sample's schemas as Avro's readers. The subject's newest comes first; of the others, a higher id
- * counts as newer. If the reader of the most common schema can read it, the reader gets to decide the types
- * and the order of the columns. */
+/* If the sample's values have several Avro schemas, lists them in `ids` as the reader's schemas, newest
+ * first. The subject's newest schema leads; among the others, a higher id counts as newer.
+ *
+ * If the reader's schema for the most common schema can really read that schema, it moves to the front of
+ * c->schemas, and so decides the types and the order of the columns. */
 static bool choose_readers(struct sample *s, struct census *c, int32_t *ids, struct sql_error *e)
 {
     struct sql_serde serde = {0};
@@ -271,6 +282,7 @@ static bool choose_readers(struct sample *s, struct census *c, int32_t *ids, str
         return !e->interrupted;
     if (!sql_schema_find(s->cluster, s->arena, s->source, c->part, &reader, e) && !e->is_denied)
         return false;
+    /* INT32_MAX stands in for the subject's newest schema, so that it sorts first. */
     for (int i = 0; i < n; i++)
         serde.reader_ids[i] = seen[i].id == reader.id ? INT32_MAX : seen[i].id;
     qsort(serde.reader_ids, (size_t)n, sizeof(*ids), compare_ids);
@@ -292,19 +304,21 @@ static bool choose_readers(struct sample *s, struct census *c, int32_t *ids, str
     return true;
 }
 
-/* Leaves *type NULL if the records have no schemas. The registry is needed only if most of them clearly have
- * one. */
+/* Sets *type and *serde from the schemas that the records name, or for an empty topic from the subject's
+ * schema. A value gets the fields of all its schemas, and a key the type of its most common one. *type stays
+ * NULL if there are no schemas. A failing registry is an error only if most records clearly have a schema. */
 static bool type_from_schemas(struct sample *s, struct census *c, struct sql_serde *serde,
                               const struct sql_type **type, struct sql_error *e)
 {
     struct sql_schema schema = {0};
     int32_t reader_ids[SQL_READERS_MAX] = {0};
-    int clear = 0;
+    int clear = 0; /* the records that have a schema's id and can't be a long */
 
-    for (int i = 0; i < c->schemas.n; i++)
-        clear += c->schemas.v[i].count - c->schemas.v[i].longs;
+    each (seen, c->schemas)
+        clear += seen->count - seen->longs;
     if (c->schemas.n > 0)
         qsort(c->schemas.v, (size_t)c->schemas.n, sizeof(*c->schemas.v), compare_counts);
+    /* If the records don't tell, the existence of a subject tells whether the topic uses schemas. */
     if ((s->n == 0 || (c->schemas.n > 0 && clear == 0)) &&
         !sql_schema_find(s->cluster, s->arena, s->source, c->part, &schema, e))
         return !e->interrupted;
@@ -333,7 +347,8 @@ static bool type_from_schemas(struct sample *s, struct census *c, struct sql_ser
         }
         if (!*type)
             *serde = own;
-        *type = *type && c->part == SQL_IN_KEY ? *type : merge_types(s->arena, *type, found);
+        if (!*type || c->part != SQL_IN_KEY)
+            *type = merge_types(s->arena, *type, found);
         c->with_schema += c->schemas.v[i].count;
     }
     return true;
@@ -346,6 +361,7 @@ static const struct sql_type *infer_json(struct sample *s, const struct sql_exam
     return examples->n ? sql_json_infer(s->arena, sql_cluster_random(s->cluster), examples) : NULL;
 }
 
+/* Chooses the format KAFKA, and returns the type that suits the data: text, an integer key, or bytes. */
 static const struct sql_type *choose_plain(const struct census *c, struct sql_serde *serde)
 {
     *serde = (struct sql_serde){SQL_SERDE_KAFKA, .is_unwrapped = true, .is_sampled = true};
@@ -359,6 +375,8 @@ static const struct sql_type *choose_plain(const struct census *c, struct sql_se
     return sql_type_of(is_binary ? SQL_BYTES : SQL_STRING);
 }
 
+/* Chooses the key's format, and returns its type. `of_schemas` is the type that the schemas give, or NULL.
+ * JSON without an envelope stays text, because writing it again could give other bytes. */
 static const struct sql_type *choose_key(struct sample *s, const struct census *c,
                                          const struct sql_type *of_schemas)
 {
@@ -373,6 +391,9 @@ static const struct sql_type *choose_key(struct sample *s, const struct census *
     return infer_json(s, &c->payloads);
 }
 
+/* Chooses the value's format, and returns its type. `of_schemas` is the type that the schemas give, or NULL.
+ * If enough records have schemas or are JSON objects, the more common of the two gives the format, and the
+ * other adds its fields. Otherwise the values are other JSON, or plain data. */
 static const struct sql_type *choose_value(struct sample *s, const struct census *c,
                                            const struct sql_type *of_schemas)
 {
@@ -389,7 +410,8 @@ static const struct sql_type *choose_value(struct sample *s, const struct census
     } else if (sql_is_great_majority(c->json.n, c->total)) {
         serde->kind = SQL_SERDE_JSON;
         type = infer_json(s, &c->json);
-        type = type->kind == SQL_STRING && 2 * c->payloads.n < c->total ? NULL : type;
+        if (type->kind == SQL_STRING && 2 * c->payloads.n < c->total)
+            type = NULL; /* Such values are shown as the plain text that they are. */
     }
     serde->is_unwrapped = type && type->kind != SQL_STRUCT;
     return type ?: choose_plain(c, serde);
@@ -408,16 +430,20 @@ static bool infer_part(struct sample *s, enum sql_column_part part, struct sql_e
         return false;
     if (part == SQL_IN_VALUE)
         s->source->lacks_sample = s->n == 0 && !type;
-    sql_part_add_columns(s->arena, s->source, part,
-                         (part == SQL_IN_KEY ? choose_key : choose_value)(s, &c, type));
+    if (part == SQL_IN_KEY)
+        type = choose_key(s, &c, type);
+    else
+        type = choose_value(s, &c, type);
+    sql_part_add_columns(s->arena, s->source, part, type);
     return true;
 }
 
 struct sql_source *sql_source_infer(struct sql_cluster *c, struct arena *a, const char *topic,
                                     struct sql_error *e)
 {
-    struct sql_source source = {.name = topic, .topic = topic, .is_undeclared = true}, *result = NULL;
-    struct sql_error error = {0}; /* some are passed over */
+    struct sql_source source = {.name = topic, .topic = topic, .is_undeclared = true};
+    struct sql_source *result = NULL;
+    struct sql_error error = {0}; /* The inference ignores some errors, which must not reach `e`. */
     struct arena scratch;
     struct sample s = {.cluster = c, .arena = &scratch, .source = &source};
 

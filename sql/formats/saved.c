@@ -12,6 +12,7 @@
 enum { VERSION = 1 };
 #define DURATION_MAX (INT64_C(1) << 53)
 
+/* A member of a struct that is saved as a JSON member. A NUMBER whose `min` is above 0 is required. */
 struct attribute {
     const char *name;
     size_t offset, size;
@@ -73,6 +74,7 @@ static const struct attribute bigint_attributes[] = {
     {0},
 };
 
+/* An attribute's bytes, in each size that a struct's member can have. */
 union attribute_value {
     const char *text;
     bool flag;
@@ -95,14 +97,16 @@ static void save_attributes(struct json *j, const struct attribute *table, const
             json_str(j, t->name, v.text);
         else if (t->kind == FLAG)
             json_bool(j, t->name, v.flag);
+        else if (t->size == sizeof(v.small))
+            json_int(j, t->name, v.small);
+        else if (t->size == sizeof(v.medium))
+            json_int(j, t->name, v.medium);
         else
-            json_int(j, t->name,
-                     t->size == sizeof(v.small)    ? v.small
-                     : t->size == sizeof(v.medium) ? v.medium
-                                                   : v.large);
+            json_int(j, t->name, v.large);
     }
 }
 
+/* Saves a type, with the field's name if it has one. `column` is NULL unless the field is a column. */
 static void save_field(struct json *j, const char *name, struct sql_field field,
                        const struct sql_column *column)
 {
@@ -123,8 +127,8 @@ static void save_field(struct json *j, const char *name, struct sql_field field,
         save_field(j, "element", (struct sql_field){.type = t->element}, NULL);
     if (t->kind == SQL_STRUCT) {
         json_open(j, "fields", '[');
-        for (int i = 0; i < t->fields.n; i++)
-            save_field(j, NULL, t->fields.v[i], NULL);
+        each_value (member, t->fields)
+            save_field(j, NULL, member, NULL);
         json_close(j, ']');
     }
     json_close(j, '}');
@@ -160,6 +164,8 @@ void sql_source_save(struct json *j, const char *name, const struct sql_source *
 
 /* ---- loading ---- */
 
+/* Sets the members of the struct `to` that `table` lists. Returns false if one is invalid, or required and
+ * missing. */
 static bool load_attributes(struct arena *a, const struct doc *saved, const struct attribute *table, void *to)
 {
     for (const struct attribute *t = table; t->name; t++) {
@@ -170,8 +176,9 @@ static bool load_attributes(struct arena *a, const struct doc *saved, const stru
             return false;
         if (!given)
             continue;
-        if (t->kind == NUMBER ? !doc_int(given, t->min, t->max, &number)
-                              : given->kind != (t->kind == TEXT ? DOC_STRING : DOC_TRUE))
+        if (t->kind == NUMBER && !doc_int(given, t->min, t->max, &number))
+            return false;
+        if (t->kind != NUMBER && given->kind != (t->kind == TEXT ? DOC_STRING : DOC_TRUE))
             return false;
 
         union attribute_value v = {.large = number};
@@ -207,9 +214,9 @@ static const struct sql_type *load_type(struct arena *a, const struct doc *saved
             return NULL;
         return t.units_per_ms ? sql_type_bigint_of_times(a, t.units_per_ms) : sql_type_of(SQL_BIGINT);
     case SQL_DECIMAL:
-        return load_attributes(a, saved, decimal_attributes, &t) && t.scale <= t.precision
-                   ? sql_type_decimal(a, t.precision, t.scale)
-                   : NULL;
+        if (!load_attributes(a, saved, decimal_attributes, &t) || t.scale > t.precision)
+            return NULL;
+        return sql_type_decimal(a, t.precision, t.scale);
     case SQL_STRING:
         return doc_is(doc_get(saved, "holds_times"), DOC_TRUE) ? sql_type_string_of_times()
                                                                : sql_type_of(SQL_STRING);

@@ -1,4 +1,5 @@
-/* Which schema of the registry a source reads its columns from, and writes its records with. */
+/* Chooses the schemas of the registry from which a source takes its columns, and with which it reads and
+ * writes its records. */
 #include "sql/formats/format.h"
 
 struct schema_frame sql_frame_read(struct arena *a, const struct sql_record *r, enum sql_column_part part,
@@ -48,8 +49,9 @@ bool sql_schema_find(struct sql_cluster *c, struct arena *a, const struct sql_so
 {
     const int32_t id = sql_part_serde(source, part)->schema_id;
 
-    return id ? sql_registry_by_id(c, id, out, e)
-              : sql_registry_latest(c, sql_part_subject(a, source, part), out, e);
+    if (id)
+        return sql_registry_by_id(c, id, out, e);
+    return sql_registry_latest(c, sql_part_subject(a, source, part), out, e);
 }
 
 const struct sql_type *sql_schema_type(struct arena *a, const struct sql_schema *schema,
@@ -76,7 +78,7 @@ static bool is_avro(const struct sql_schema *schema)
     return schema->parsed && schema->type == SCHEMA_AVRO;
 }
 
-/* A reader's schema that was deleted, or that the user may not read, is passed over. */
+/* A reader's schema that was deleted, or that the user may not read, is skipped. */
 bool sql_schema_find_reader(struct sql_cluster *c, const struct sql_serde *serde, int32_t id,
                             struct sql_schema *writer, struct sql_schema *reader, struct sql_error *e)
 {
@@ -126,10 +128,11 @@ const struct schema *sql_schema_make(struct arena *a, const struct sql_source *s
     const struct sql_format *format = sql_format_of(c.serde->kind);
 
     format->print_schema(&c, type_of_part(a, source, part));
-    const struct schema *schema = c.why ? NULL
-                                        : schema_parse(&c.work, format->schema_type,
-                                                       &(struct schema_source){.text = bytes_slice(&text)});
+    const struct schema *schema = NULL;
 
+    if (!c.why)
+        schema =
+            schema_parse(&c.work, format->schema_type, &(struct schema_source){.text = bytes_slice(&text)});
     if (!schema)
         sql_fail(e, "the %s of %s can't have the format %s: %s", sql_part_name(part), source->name,
                  format->name, c.why ?: schema_why(&c.work));
@@ -137,6 +140,8 @@ const struct schema *sql_schema_make(struct arena *a, const struct sql_source *s
     return schema;
 }
 
+/* Returns true if `whole` has every field of `shape`, at any depth, with the same kind. An INTEGER also fits
+ * a BIGINT. */
 static bool covers(const struct sql_type *whole, const struct sql_shape *shape)
 {
     int n_found = 0;
@@ -156,8 +161,8 @@ bool sql_type_covers(struct arena *a, const struct sql_type *whole, const struct
     return covers(whole, sql_shape_new(a, type));
 }
 
-/* Only Confluent's serializers run rules. A record that has skipped them may be invalid, or have a secret in
- * the clear. */
+/* Refuses to write with a schema that has rules, because only Confluent's serializers run rules. A record
+ * that has skipped them may be invalid, or have a secret in the clear. */
 static bool has_no_rules(struct arena *a, const struct sql_source *source, enum sql_column_part part,
                          const struct sql_schema *schema, struct sql_error *e)
 {
@@ -169,6 +174,7 @@ static bool has_no_rules(struct arena *a, const struct sql_source *source, enum 
                     schema->id, sql_part_subject(a, source, part));
 }
 
+/* Makes a schema from the columns, registers it in the subject, and sets *id to its id. */
 static bool add_schema(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                        enum sql_column_part part, int32_t *id, struct sql_error *e)
 {
@@ -189,7 +195,8 @@ static bool add_schema(struct sql_cluster *c, struct arena *a, const struct sql_
     return ok;
 }
 
-/* A query's result has a schema of its own. Other topics keep theirs, if it has room for the columns. */
+/* A query's result gets a schema that is made from its columns. Any other topic keeps its newest schema, if
+ * that schema has room for the columns. */
 bool sql_schema_for_writing(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                             enum sql_column_part part, int32_t *id, struct sql_error *e)
 {
@@ -198,7 +205,8 @@ bool sql_schema_for_writing(struct sql_cluster *c, struct arena *a, const struct
 
     if (!sql_schema_find(c, a, source, part, &newest, e) || !has_no_rules(a, source, part, &newest, e))
         return false;
-    if ((*id = serde.schema_id))
+    *id = serde.schema_id;
+    if (*id)
         return true;
     if (!source->is_derived && newest.parsed && sql_serde_for_schema(newest.type) == serde.kind) {
         *id = serde.schema_id = newest.id;
@@ -210,6 +218,8 @@ bool sql_schema_for_writing(struct sql_cluster *c, struct arena *a, const struct
     return add_schema(c, a, source, part, id, e);
 }
 
+/* Registers the schema of the key or the value. A subject that already has a schema is changed only for a
+ * query's result. */
 static bool register_part(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                           enum sql_column_part part, struct sql_error *e)
 {

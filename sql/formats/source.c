@@ -3,7 +3,7 @@
 #include "sql/formats/format.h"
 #include "sql/functions/time_pattern.h"
 
-enum { TYPES_MAX = 100000 }; /* in all columns, at any depth */
+enum { TYPES_MAX = 100000 }; /* the most types in all columns of a source, counting the nested ones */
 
 /* ---- pseudo columns ---- */
 
@@ -32,11 +32,16 @@ const struct sql_field *sql_pseudo_field(enum sql_pseudo_column column)
     return &pseudo_fields[column];
 }
 
+/* Returns true if a query couldn't tell the field from a pseudo column. A name from records matches in any
+ * case. */
 static bool hides_pseudo_column(const struct sql_field *f)
 {
-    for (int i = 0; i < SQL_PSEUDO_COLUMNS; i++)
-        if ((f->keeps_case ? strcasecmp : strcmp)(f->name, pseudo_fields[i].name) == 0)
+    for (int i = 0; i < SQL_PSEUDO_COLUMNS; i++) {
+        const char *pseudo = pseudo_fields[i].name;
+
+        if ((f->keeps_case ? strcasecmp(f->name, pseudo) : strcmp(f->name, pseudo)) == 0)
             return true;
+    }
     return false;
 }
 
@@ -80,7 +85,9 @@ const struct sql_serde *sql_part_serde(const struct sql_source *source, enum sql
 
 const char *sql_part_name(enum sql_column_part part)
 {
-    return part == SQL_IN_KEY ? "key" : part == SQL_IN_VALUE ? "value" : "headers";
+    if (part == SQL_IN_KEY)
+        return "key";
+    return part == SQL_IN_VALUE ? "value" : "headers";
 }
 
 const char *sql_part_subject(struct arena *a, const struct sql_source *source, enum sql_column_part part)
@@ -108,6 +115,7 @@ const struct sql_type *sql_part_type(struct arena *a, const struct sql_serde *se
     return serde->is_unwrapped && fields.n == 1 ? fields.v[0].type : sql_type_struct(a, fields);
 }
 
+/* Returns the first of name_1, name_2 and so on that no field has. */
 static const char *find_free_name(struct arena *a, const struct sql_fields *fields, const char *name)
 {
     for (int number = 1;; number++) {
@@ -155,6 +163,7 @@ struct type_check {
     int n_types;
 };
 
+/* Checks that the column's format can store the type `t`, which lies `depth` levels deep in the column. */
 static bool check_type(struct type_check *c, const struct sql_type *t, int depth, struct sql_error *e)
 {
     const struct sql_format *format = sql_format_of(c->serde->kind);
@@ -182,6 +191,7 @@ static bool check_type(struct type_check *c, const struct sql_type *t, int depth
            (!t->element || check_type(c, t->element, depth + 1, e));
 }
 
+/* Checks the type of a HEADER or HEADERS column, and that no earlier column has one of the same headers. */
 static bool check_header_column(const struct sql_source *s, const struct sql_column *c, struct sql_error *e)
 {
     if (!sql_type_equal(c->field.type, c->header ? &bytes_type : &headers_type))
@@ -202,21 +212,24 @@ static bool check_columns(const struct sql_source *s, struct sql_error *e)
     if (s->columns.n > SQL_FIELDS_MAX)
         return sql_fail(e, "%s has more than %d columns", s->name, SQL_FIELDS_MAX);
     for (int i = 0; i < s->columns.n; i++) {
-        const struct sql_column *c = check.column = &s->columns.v[i];
+        const struct sql_column *c = &s->columns.v[i];
 
+        check.column = c;
         check.serde = sql_part_serde(s, c->part);
         if (hides_pseudo_column(&c->field))
             return sql_fail(e, "%s is the name of a pseudo column; give the column another name",
                             c->field.name);
         if (sql_source_find(s, c->field.name) < i)
             return sql_fail(e, "%s has two columns with the name %s", s->name, c->field.name);
-        if (c->part == SQL_IN_HEADERS ? !check_header_column(s, c, e)
-                                      : !check_type(&check, c->field.type, 0, e))
+        if (c->part == SQL_IN_HEADERS && !check_header_column(s, c, e))
+            return false;
+        if (c->part != SQL_IN_HEADERS && !check_type(&check, c->field.type, 0, e))
             return false;
     }
     return true;
 }
 
+/* Checks that the key or the value has a number of columns that its format and the source allow. */
 static bool check_part(struct arena *a, const struct sql_source *s, enum sql_column_part part,
                        struct sql_error *e)
 {

@@ -6,6 +6,8 @@
 
 enum { QUOTIENT_SCALE_MIN = 6, QUOTIENT_SCALE_MAX = 24 };
 
+/* Returns false for an overflow or a division by zero. -1 as the divisor is special, because INT64_MIN / -1
+ * and INT64_MIN % -1 trap. */
 static bool calculate_integer(enum sql_node_kind kind, int64_t x, int64_t y, int64_t *out)
 {
     switch (kind) {
@@ -21,7 +23,7 @@ static bool calculate_integer(enum sql_node_kind kind, int64_t x, int64_t y, int
     case SQL_NODE_MODULO:
         *out = y == 0 || y == -1 ? 0 : x % y;
         return y != 0;
-    default:
+    default: /* a product, or the minus sign */
         return !__builtin_mul_overflow(x, kind == SQL_NODE_NEGATE ? -1 : y, out);
     }
 }
@@ -63,6 +65,7 @@ static bool calculate_decimal(enum sql_node_kind kind, const struct sql_value *x
     }
 }
 
+/* Says why a calculation has failed: a division or a modulo by zero, or else an overflow. Returns false. */
 static bool fail_calculation(const struct sql_expression *x, const struct sql_value *right,
                              struct sql_error *e)
 {
@@ -81,7 +84,8 @@ static bool fail_calculation(const struct sql_expression *x, const struct sql_va
 
 static bool join_strings(const struct sql_expression *x, struct sql_evaluation *run, struct slice *out)
 {
-    const struct slice left = x->values[0].bytes, right = x->values[1].bytes;
+    const struct slice left = x->values[0].bytes;
+    const struct slice right = x->values[1].bytes;
 
     out->len = left.len + right.len;
     if (!sql_spend_on_value(x, run, out->len))
@@ -95,7 +99,8 @@ static bool join_strings(const struct sql_expression *x, struct sql_evaluation *
 static bool evaluate_arithmetic(const struct sql_expression *x, struct sql_evaluation *run,
                                 struct sql_value *out)
 {
-    const struct sql_value *left = &x->values[0], *right = &x->values[x->n_operands - 1];
+    const struct sql_value *left = &x->values[0];
+    const struct sql_value *right = &x->values[x->n_operands - 1]; /* the same as `left` for the minus sign */
     bool ok;
 
     if (!sql_compute_operands(x, run))
@@ -108,6 +113,7 @@ static bool evaluate_arithmetic(const struct sql_expression *x, struct sql_evalu
         return join_strings(x, run, &out->bytes);
     case SQL_DOUBLE:
         out->real = calculate_double(x->kind, left->real, right->real);
+        /* An infinity or NaN is an error only if this calculation has made it. */
         ok = isfinite(out->real) || !isfinite(left->real) || !isfinite(right->real);
         break;
     case SQL_DECIMAL:
@@ -120,8 +126,9 @@ static bool evaluate_arithmetic(const struct sql_expression *x, struct sql_evalu
     return ok || fail_calculation(x, right, run->e);
 }
 
-/* ksqlDB's scale, up to a limit: with a sum as the divisor, that scale alone would take more digits than a
- * value has. */
+/* Returns the digits after the point of x / y. That is ksqlDB's scale, up to a limit: ksqlDB's scale grows
+ * with the divisor's precision, and for a SUM as the divisor would exceed the digits that a value can
+ * have. */
 static int quotient_scale(const struct sql_context *c, const struct sql_type *x, const struct sql_type *y)
 {
     const int scale = max(QUOTIENT_SCALE_MIN, x->scale + y->precision + 1);
@@ -129,6 +136,7 @@ static int quotient_scale(const struct sql_context *c, const struct sql_type *x,
     return c->has_narrow_types ? scale : min(scale, max(QUOTIENT_SCALE_MAX, x->scale));
 }
 
+/* Returns the DECIMAL type that has room for every result of the operator on these two types. */
 static const struct sql_type *decimal_result(const struct sql_context *c, enum sql_node_kind kind,
                                              const struct sql_type *x, const struct sql_type *y)
 {
@@ -163,7 +171,8 @@ static bool check_number(struct sql_compiler *c, const struct sql_expression *x)
 
 bool sql_rule_arithmetic(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
 {
-    const struct sql_expression **left = &x->operands[0], **right = &x->operands[x->n_operands - 1];
+    const struct sql_expression **left = &x->operands[0];
+    const struct sql_expression **right = &x->operands[x->n_operands - 1];
 
     x->evaluate = evaluate_arithmetic;
     x->type = sql_type_common(c->arena, (*left)->type, (*right)->type);

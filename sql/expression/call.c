@@ -3,7 +3,7 @@
 #include "sql/expression/compiled.h"
 #include "sql/syntax/parse.h"
 
-enum { CALL_WORK = 256 };
+enum { CALL_WORK = 256 }; /* what any call costs, on top of the function's own work */
 
 static const struct sql_function *find_function(struct sql_compiler *c, const struct sql_node *node)
 {
@@ -38,6 +38,7 @@ const struct sql_node *sql_find_call(const struct sql_node *node, enum sql_funct
     return found;
 }
 
+/* Compiles a word such as DAYS, which the parser takes for a column, into a constant of milliseconds. */
 static const struct sql_expression *compile_unit(struct sql_compiler *c, const struct sql_node *node)
 {
     const int64_t ms =
@@ -56,14 +57,18 @@ static bool compile_arguments(struct sql_compiler *c, const struct sql_function 
                               const struct sql_node *node, struct sql_expression *x)
 {
     for (int i = 0; i < x->n_operands; i++) {
-        x->operands[i] =
-            (i == 0 && function->takes_unit ? compile_unit : sql_compile_node)(c, node->operands.v[i]);
+        if (i == 0 && function->takes_unit)
+            x->operands[i] = compile_unit(c, node->operands.v[i]);
+        else
+            x->operands[i] = sql_compile_node(c, node->operands.v[i]);
         if (!x->operands[i])
             return false;
     }
     return true;
 }
 
+/* As in ksqlDB, an argument that is itself a call, and fails, becomes NULL. A call that fails still pays for
+ * its work. */
 static bool evaluate_call(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
 {
     for (int i = 0; i < x->n_operands; i++)
@@ -77,7 +82,8 @@ static bool evaluate_call(const struct sql_expression *x, struct sql_evaluation 
            sql_spend_on_value(x, run, sql_value_size(out));
 }
 
-/* Binding looks for the common type of the arguments without a limit, so that is tried here first. */
+/* Fails if finding the common type of the arguments takes too long. sql_call_bind() looks for that type
+ * without any limit, so the search is tried here first, where its work is counted. */
 static bool pay_for_common_type(struct sql_compiler *c, const struct sql_expression *x)
 {
     const struct sql_type *common = sql_type_of(SQL_NULL);
@@ -93,6 +99,7 @@ static bool pay_for_common_type(struct sql_compiler *c, const struct sql_express
     return true;
 }
 
+/* Binds the call x, whose operands are compiled, and converts them to the types that the function wants. */
 static const struct sql_compiled_call *bind_call(struct sql_compiler *c, const struct sql_function *function,
                                                  struct sql_expression *x)
 {
@@ -158,5 +165,7 @@ const struct sql_compiled_call *sql_compile_call(struct sql_scope *scope, const 
     struct sql_expression *x = sql_expression_new(scope->context, node->kind, node->place, node->operands.n);
     const struct sql_function *function = find_function(&c, node);
 
-    return function && compile_arguments(&c, function, node, x) ? bind_call(&c, function, x) : NULL;
+    if (!function || !compile_arguments(&c, function, node, x))
+        return NULL;
+    return bind_call(&c, function, x);
 }

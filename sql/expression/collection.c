@@ -1,4 +1,4 @@
-/* ARRAY[…], MAP(…) and STRUCT(…), and taking them apart by [] and ->. What isn't there is NULL. */
+/* ARRAY[…], MAP(…) and STRUCT(…), and taking them apart by [] and ->. A missing element or key gives NULL. */
 #include "sql/expression/compiled.h"
 
 bool sql_make_collection(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *items,
@@ -26,16 +26,18 @@ static bool evaluate_constructor(const struct sql_expression *x, struct sql_eval
     return sql_make_collection(x, run, items, x->n_operands, out);
 }
 
-/* Converts every `step`th operand to their common type. */
+/* Converts every `step`th operand, from `first` on, to their common type, and sets *type to that type. */
 static bool unify(struct sql_compiler *c, struct sql_expression *x, int first, int step,
                   const struct sql_type **type)
 {
-    const struct sql_type *wider;
-
     *type = sql_type_of(SQL_NULL);
-    for (int i = first; i < x->n_operands; i += step, *type = wider)
-        if (!(wider = sql_widen(c, *type, x->operands[i])))
+    for (int i = first; i < x->n_operands; i += step) {
+        const struct sql_type *wider = sql_widen(c, *type, x->operands[i]);
+
+        if (!wider)
             return sql_fail_mixed(c, *type, x->operands[i]);
+        *type = wider;
+    }
     for (int i = first; i < x->n_operands; i += step)
         if (!sql_convert(c, &x->operands[i], *type))
             return false;
@@ -92,7 +94,7 @@ bool sql_rule_field(struct sql_compiler *c, const struct sql_node *node, struct 
     return true;
 }
 
-/* The first element is 1, and the last is -1. */
+/* Evaluates array[index]. The first element has the index 1, and the last also has -1. */
 static bool evaluate_element(const struct sql_expression *x, struct sql_evaluation *run,
                              struct sql_value *out)
 {
@@ -129,6 +131,7 @@ bool sql_rule_index(struct sql_compiler *c, const struct sql_node *node, struct 
                            sql_kind_name(type->kind), type->kind == SQL_STRUCT ? "; write x->field" : "");
     x->type = type->element;
     x->evaluate = type->key ? evaluate_entry : evaluate_element;
-    return type->key ? sql_assign(c, &x->operands[1], type->key)
-                     : sql_require(c, &x->operands[1], SQL_BIGINT);
+    if (type->key)
+        return sql_assign(c, &x->operands[1], type->key);
+    return sql_require(c, &x->operands[1], SQL_BIGINT);
 }

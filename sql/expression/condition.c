@@ -7,8 +7,11 @@
 #include <math.h>
 #include <stdlib.h>
 
+/* How two values relate. These are bits, so that an operator such as <= is a set of them. */
 enum { UNORDERED = 0, LESS = 1, EQUAL = 2, GREATER = 4 };
-enum { EQUATED_TIMES_MAX = 16 }; /* a longer list after IN is searched in its order as text */
+/* An IN with more operands than this doesn't look for equal times in different texts, because that would rule
+ * out the binary search. */
+enum { EQUATED_TIMES_MAX = 16 };
 
 static bool give_boolean(struct sql_value *out, bool is_true)
 {
@@ -30,18 +33,23 @@ static int relate(const struct sql_value *x, const struct sql_value *y)
 
     const int order = sql_value_compare(x, y);
 
-    return order < 0 ? LESS : order > 0 ? GREATER : EQUAL;
+    if (order == 0)
+        return EQUAL;
+    return order < 0 ? LESS : GREATER;
 }
 
 /* ---- where standard SQL differs ---- */
 
-/* `is_unknown`: standard SQL has NULL in place of FALSE. */
+/* Gives the result of a comparison. `is_unknown` says that standard SQL has NULL where ksqlDB has FALSE. That
+ * is noted, because a NOT around the comparison then makes the two differ. */
 static bool give_comparison(struct sql_evaluation *run, struct sql_value *out, bool is_true, bool is_unknown)
 {
     if (is_true || !is_unknown)
         return give_boolean(out, is_true);
     run->has_compared_null = true;
-    return run->waived == SQL_KSQL_NULL_IS_FALSE ? sql_give(out, SQL_NULL_VALUE) : give_boolean(out, false);
+    if (run->waived == SQL_KSQL_NULL_IS_FALSE)
+        return sql_give(out, SQL_NULL_VALUE);
+    return give_boolean(out, false);
 }
 
 static bool parse_time(const struct sql_value *v, int64_t *ms)
@@ -49,7 +57,8 @@ static bool parse_time(const struct sql_value *v, int64_t *ms)
     return v->kind == SQL_STRING && sql_timestamp_parse(slice_trim(v->bytes), ms);
 }
 
-/* Relates the first operand to another one. */
+/* Relates the first operand to operand `i`. Two different texts of the same time are unequal, as in ksqlDB.
+ * That surprises users, so it is noted in `met_rules`. */
 static int relate_operand(const struct sql_expression *x, struct sql_evaluation *run, int i)
 {
     const int relation = relate(&x->values[0], &x->values[i]);
@@ -62,7 +71,8 @@ static int relate_operand(const struct sql_expression *x, struct sql_evaluation 
     return run->waived == SQL_KSQL_TIME_IS_TEXT ? EQUAL : relation;
 }
 
-/* Whether a sample has shown times in one operand, and another is a literal time. */
+/* Returns true if sample records have shown timestamps in one operand's strings, and the constant strings, of
+ * which there must be one, are all timestamps too. */
 static bool has_texts_of_times(const struct sql_expression *x)
 {
     bool has_sampled = false, has_constant = false;
@@ -87,13 +97,15 @@ static bool is_calendar(enum sql_kind kind)
     return kind >= SQL_DATE && kind <= SQL_TIMESTAMP;
 }
 
-/* All operands are, except the results of a CASE. */
+/* Returns true if operand `i` takes part in the comparison. All operands do, except the results of CASE x
+ * WHEN … THEN … ELSE …, whose operands are x, then pairs of WHEN and THEN, and then ELSE. */
 static bool is_compared(const struct sql_expression *x, int i)
 {
     return x->kind != SQL_NODE_CASE_OF || i == 0 || (i % 2 == 1 && i < x->n_operands - 1);
 }
 
-/* Beside ROWTIME and its kin, a point in time stands for its milliseconds. */
+/* If one operand is a BIGINT of milliseconds such as ROWTIME, converts the operands that are points in time
+ * to milliseconds too. So ROWTIME > '2024-01-01' works. */
 static bool convert_times(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
 {
     bool has_time = false;
@@ -114,15 +126,17 @@ static bool convert_times(struct sql_compiler *c, const struct sql_node *node, s
     return true;
 }
 
-/* Texts of times sort wrongly if their separators or offsets differ. A declared STRING is only text, as in
- * ksqlDB. */
+/* Returns true if x orders strings that hold timestamps, which are then compared as TIMESTAMPs: as texts,
+ * they sort wrongly if their separators or offsets differ. This applies only to inferred columns; a declared
+ * STRING is text, as in ksqlDB. */
 static bool orders_texts_of_times(const struct sql_expression *x)
 {
     return (x->kind == SQL_NODE_BETWEEN || (x->kind >= SQL_NODE_LESS && x->kind <= SQL_NODE_GREATER_EQUAL)) &&
            has_texts_of_times(x);
 }
 
-/* As a DATE, the string would lose its time of day. */
+/* Returns the type in which a string is compared with a date or time. A DATE is widened, so that the string
+ * keeps its time of day. */
 static const struct sql_type *type_beside_string(const struct sql_type *calendar)
 {
     return calendar->kind == SQL_DATE ? sql_type_of(SQL_TIMESTAMP) : calendar;
@@ -135,23 +149,30 @@ static const struct sql_type *widen_for_comparison(struct sql_compiler *c, const
         return type_beside_string(x->type);
     if (is_calendar(type->kind) && x->type->kind == SQL_STRING)
         return type_beside_string(type);
-    return adapts_literals && !x->is_conversion ? sql_widen(c, type, x) : sql_unite(c, type, x->type);
+    if (adapts_literals && !x->is_conversion)
+        return sql_widen(c, type, x);
+    return sql_unite(c, type, x->type);
 }
 
+/* Converts the compared operands to one type. Exact numbers stay as they are, because sql_value_compare()
+ * compares them across kinds. */
 static bool make_comparable(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
 {
-    const struct sql_type *type = sql_type_of(orders_texts_of_times(x) ? SQL_TIMESTAMP : SQL_NULL), *wider;
+    const struct sql_type *type = sql_type_of(orders_texts_of_times(x) ? SQL_TIMESTAMP : SQL_NULL);
 
     x->equates_times =
         (x->kind == SQL_NODE_EQUAL || x->kind == SQL_NODE_NOT_EQUAL || x->kind == SQL_NODE_IN) &&
         x->context->runs_once && x->n_operands <= EQUATED_TIMES_MAX && has_texts_of_times(x);
     if (!convert_times(c, node, x))
         return false;
-    for (int i = 0; i < x->n_operands; i++, type = wider) {
-        wider =
-            is_compared(x, i) ? widen_for_comparison(c, type, x->operands[i], x->kind == SQL_NODE_IN) : type;
+    for (int i = 0; i < x->n_operands; i++) {
+        if (!is_compared(x, i))
+            continue;
+        const struct sql_type *wider = widen_for_comparison(c, type, x->operands[i], x->kind == SQL_NODE_IN);
+
         if (!wider)
             return sql_fail_mixed(c, type, x->operands[i]);
+        type = wider;
     }
     for (int i = 0; i < x->n_operands; i++) {
         const bool compares_as_it_is = type->kind <= SQL_DECIMAL && x->operands[i]->type->kind <= SQL_DECIMAL;
@@ -184,9 +205,11 @@ static bool evaluate_comparison(const struct sql_expression *x, struct sql_evalu
     if (x->kind != SQL_NODE_BETWEEN)
         return give_comparison(run, out, relation & accepted[x->kind], has_null);
     const int upper = relate(&v[0], &v[2]);
+    const bool is_between = (relation & (GREATER | EQUAL)) && (upper & (LESS | EQUAL));
+    /* A NULL leaves the result open, unless the other bound already excludes the value. */
+    const bool is_unknown = (has_null || v[2].kind == SQL_NULL) && relation != LESS && upper != GREATER;
 
-    return give_comparison(run, out, (relation & (GREATER | EQUAL)) && (upper & (LESS | EQUAL)),
-                           (has_null || v[2].kind == SQL_NULL) && relation != LESS && upper != GREATER);
+    return give_comparison(run, out, is_between, is_unknown);
 }
 
 bool sql_rule_comparison(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
@@ -209,16 +232,19 @@ static int compare_values(const void *x, const void *y)
     return sql_value_compare(x, y);
 }
 
+/* Evaluates IN with a list of constants, which sql_rule_in() has sorted. */
 static bool evaluate_in_sorted(const struct sql_expression *x, struct sql_evaluation *run,
                                struct sql_value *out)
 {
     const struct sql_value *v = x->values;
 
-    return sql_compute_operand(x, run, 0) &&
-           give_comparison(run, out,
-                           v->kind != SQL_NULL &&
-                               bsearch(v, v + 1, (size_t)x->n_operands - 1, sizeof(*v), compare_values),
-                           v[0].kind == SQL_NULL || v[1].kind == SQL_NULL); /* NULL sorts first */
+    if (!sql_compute_operand(x, run, 0))
+        return false;
+    const bool is_found =
+        v[0].kind != SQL_NULL && bsearch(v, v + 1, (size_t)x->n_operands - 1, sizeof(*v), compare_values);
+    const bool has_null = v[0].kind == SQL_NULL || v[1].kind == SQL_NULL; /* NULL sorts first. */
+
+    return give_comparison(run, out, is_found, has_null);
 }
 
 static bool evaluate_in(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
@@ -270,7 +296,8 @@ static bool evaluate_not(const struct sql_expression *x, struct sql_evaluation *
     return out->kind == SQL_NULL || give_boolean(out, !out->integer);
 }
 
-/* It stops at the first operand that decides. */
+/* Stops at the first operand that decides: FALSE for AND, TRUE for OR. If none does, a NULL makes the result
+ * NULL. */
 static bool evaluate_and_or(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
 {
     bool is_known = true;
@@ -296,6 +323,8 @@ bool sql_rule_logic(struct sql_compiler *c, const struct sql_node *node, struct 
 
 /* ---- CASE ---- */
 
+/* The operands are the value after CASE if there is one, then pairs of WHEN and THEN, and then ELSE if there
+ * is one. Without a value, each WHEN is compared with TRUE. */
 static bool evaluate_case(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
 {
     static const struct sql_value yes = {.kind = SQL_BOOLEAN, .integer = true};
@@ -310,9 +339,12 @@ static bool evaluate_case(const struct sql_expression *x, struct sql_evaluation 
         if (relate(has_value ? &x->values[0] : &yes, &x->values[i]) == EQUAL)
             return sql_compute(x->operands[i + 1], run, out);
     }
-    return i < x->n_operands ? sql_compute(x->operands[i], run, out) : sql_give(out, SQL_NULL_VALUE);
+    if (i < x->n_operands)
+        return sql_compute(x->operands[i], run, out);
+    return sql_give(out, SQL_NULL_VALUE);
 }
 
+/* Returns true if operand `i` of a CASE follows a THEN or the ELSE. */
 static bool is_result(const struct sql_expression *x, int i)
 {
     return x->kind == SQL_NODE_CASE_OF ? !is_compared(x, i) : i % 2 == 1 || i == x->n_operands - 1;
@@ -320,14 +352,16 @@ static bool is_result(const struct sql_expression *x, int i)
 
 bool sql_rule_case(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
 {
-    const struct sql_type *wider;
-
     x->evaluate = evaluate_case;
     x->type = sql_type_of(SQL_NULL);
-    for (int i = 0; i < x->n_operands; i++, x->type = wider) {
-        wider = is_result(x, i) ? sql_unite(c, x->type, x->operands[i]->type) : x->type;
+    for (int i = 0; i < x->n_operands; i++) {
+        if (!is_result(x, i))
+            continue;
+        const struct sql_type *wider = sql_unite(c, x->type, x->operands[i]->type);
+
         if (!wider)
             return sql_fail_mixed(c, x->type, x->operands[i]);
+        x->type = wider;
     }
     for (int i = 0; i < x->n_operands; i++) {
         if (is_result(x, i) && !sql_convert(c, &x->operands[i], x->type))

@@ -4,11 +4,12 @@
 #include "sql/types/calendar.h"
 #include "sql/types/decimal.h"
 
-/* Matching the fields of two STRUCTs takes quadratic time, and a list can make its common type grow with each
- * element. */
+/* Finding common types is limited, because matching the fields of two STRUCTs takes quadratic time, and the
+ * common type of a list can grow with each element. */
 enum { TYPING_WORK_MAX = 1 << 27, FIELD_WORK = 128, NAME_WORK = 8 };
 
-/* Returns the narrowest type that holds the number exactly. NULL: there is none. */
+/* Parses a number into *out, and returns the narrowest type that holds it exactly, or NULL if there is
+ * none. */
 static const struct sql_type *parse_exact_number(struct arena *a, struct slice text, struct sql_value *out)
 {
     int64_t integer;
@@ -38,10 +39,12 @@ bool sql_rule_literal(struct sql_compiler *c, const struct sql_node *node, struc
     } else if (memchr(text.p, 'e', text.len) || memchr(text.p, 'E', text.len)) {
         if (!sql_double_parse(text, &value.real))
             return sql_fail_at(c->e, x->place, "the number is too large for a DOUBLE");
-    } else if (!(type = parse_exact_number(c->arena, text, &value))) {
-        return sql_fail_at(c->e, x->place,
-                           "the number has more than %d digits; append E0 to make it a DOUBLE",
-                           SQL_DECIMAL_DIGITS);
+    } else {
+        type = parse_exact_number(c->arena, text, &value);
+        if (!type)
+            return sql_fail_at(c->e, x->place,
+                               "the number has more than %d digits; append E0 to make it a DOUBLE",
+                               SQL_DECIMAL_DIGITS);
     }
     sql_set_constant(x, type ?: sql_type_of(value.kind), value);
     return true;
@@ -62,17 +65,20 @@ static bool evaluate_conversion(const struct sql_expression *x, struct sql_evalu
     return false;
 }
 
+/* A CAST that the user has written may give NULL where an implicit conversion fails; see sql_recover(). */
 static bool evaluate_cast(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *out)
 {
     return evaluate_conversion(x, run, out) || sql_recover(run, out);
 }
 
-/* A field that isn't at the same position in both STRUCTs is searched for among all. */
+/* Estimates what a cast between these types costs for each item of a value. Only STRUCTs cost anything: a
+ * field that isn't at the same position in both is searched for among all fields. */
 static size_t count_item_work(const struct sql_type *from, const struct sql_type *to)
 {
     if (!from || !to)
         return 0;
-    size_t own = 0, inner = count_item_work(from->key, to->key) + count_item_work(from->element, to->element);
+    size_t own = 0;
+    size_t inner = count_item_work(from->key, to->key) + count_item_work(from->element, to->element);
 
     for (int i = 0; i < to->fields.n; i++) {
         const struct sql_field *field = &to->fields.v[i];
@@ -126,6 +132,7 @@ static bool is_pair(enum sql_kind x, enum sql_kind y, enum sql_kind first, enum 
     return (x == first && y == second) || (x == second && y == first);
 }
 
+/* Returns the end of an error's message, which tells the user how to turn x into a `type`. */
 static const char *advise(struct sql_compiler *c, const struct sql_type *type, const struct sql_expression *x)
 {
     if (is_pair(type->kind, x->type->kind, SQL_BIGINT, SQL_TIMESTAMP))
@@ -138,9 +145,9 @@ static const char *advise(struct sql_compiler *c, const struct sql_type *type, c
         return "; use CAST(… AS DOUBLE) on the text, or CAST(… AS STRING) on the number";
     if (x->kind == SQL_NODE_STRING && sql_kind_is_number(type->kind))
         return "; write a number, without quotes";
-    return sql_can_cast(x->type, type)
-               ? arena_printf(c->arena, "; use CAST(… AS %s)", sql_type_text(c->arena, type))
-               : "";
+    if (sql_can_cast(x->type, type))
+        return arena_printf(c->arena, "; use CAST(… AS %s)", sql_type_text(c->arena, type));
+    return "";
 }
 
 bool sql_check_typing_work(struct sql_compiler *c, struct slice place)
@@ -159,10 +166,12 @@ bool sql_fail_mixed(struct sql_compiler *c, const struct sql_type *type, const s
 
 static size_t count_fields(const struct sql_type *type)
 {
-    size_t n = type ? count_fields(type->key) + count_fields(type->element) : 0;
+    if (!type)
+        return 0;
+    size_t n = count_fields(type->key) + count_fields(type->element);
 
-    for (int i = 0; type && i < type->fields.n; i++)
-        n += 1 + count_fields(type->fields.v[i].type);
+    each (field, type->fields)
+        n += 1 + count_fields(field->type);
     return n;
 }
 
@@ -185,11 +194,15 @@ bool sql_require(struct sql_compiler *c, const struct sql_expression **x, enum s
 {
     const struct sql_type *type = sql_type_of(kind);
 
-    return widens_to(c->arena, (*x)->type, type) ? sql_convert(c, x, type) : sql_fail_mixed(c, type, *x);
+    if (!widens_to(c->arena, (*x)->type, type))
+        return sql_fail_mixed(c, type, *x);
+    return sql_convert(c, x, type);
 }
 
 /* ---- literals that adapt ---- */
 
+/* Returns a type for the values of `type` and the string literal `text`, read as such a value, or NULL. For
+ * example, INTEGER and '1.5' give a DECIMAL. */
 static const struct sql_type *widen_by_string(struct arena *a, const struct sql_type *type, struct slice text)
 {
     if (type->kind == SQL_BOOLEAN)
@@ -205,6 +218,7 @@ static const struct sql_type *widen_by_string(struct arena *a, const struct sql_
     return number ? sql_type_common(a, type, number) : NULL;
 }
 
+/* Does sql_widen() for STRUCT(…): each field adapts to the field of the same name in `type`. */
 static const struct sql_type *widen_by_struct(struct sql_compiler *c, const struct sql_type *type,
                                               const struct sql_expression *x)
 {
@@ -214,13 +228,17 @@ static const struct sql_type *widen_by_struct(struct sql_compiler *c, const stru
         struct sql_field field = x->type->fields.v[i];
         const int at = sql_fields_match(&type->fields, &field, i);
 
-        if (at >= 0 && !(field.type = sql_widen(c, type->fields.v[at].type, x->operands[i])))
-            return NULL;
+        if (at >= 0) {
+            field.type = sql_widen(c, type->fields.v[at].type, x->operands[i]);
+            if (!field.type)
+                return NULL;
+        }
         *vector_add(c->arena, &fields) = field;
     }
     return sql_unite(c, sql_type_struct(c->arena, fields), type);
 }
 
+/* Does sql_widen() for ARRAY[…] and MAP(…), item by item. */
 static const struct sql_type *widen_by_collection(struct sql_compiler *c, const struct sql_type *type,
                                                   const struct sql_expression *x)
 {
@@ -229,7 +247,8 @@ static const struct sql_type *widen_by_collection(struct sql_compiler *c, const 
     for (int i = 0; i < x->n_operands; i++) {
         const struct sql_type **item = key && i % 2 == 0 ? &key : &element;
 
-        if (!(*item = sql_widen(c, *item, x->operands[i])))
+        *item = sql_widen(c, *item, x->operands[i]);
+        if (!*item)
             return NULL;
     }
     return key ? sql_type_map(c->arena, key, element) : sql_type_array(c->arena, element);
@@ -244,26 +263,33 @@ const struct sql_type *sql_widen(struct sql_compiler *c, const struct sql_type *
         return sql_widen(c, type, x->operands[0]);
     if (x->kind == SQL_NODE_STRING)
         return widen_by_string(c->arena, type, slice_trim(x->value->bytes));
-    if (x->kind <= SQL_NODE_NUMBER && type->kind == SQL_STRING)
+    if (x->kind <= SQL_NODE_NUMBER && type->kind == SQL_STRING) /* Any literal can become a STRING. */
         return type;
-    if (x->kind < SQL_NODE_ARRAY || x->kind > SQL_NODE_STRUCT || x->type->kind != type->kind)
+    const bool is_constructor = x->kind >= SQL_NODE_ARRAY && x->kind <= SQL_NODE_STRUCT;
+
+    if (!is_constructor || x->type->kind != type->kind)
         return sql_unite(c, type, x->type);
-    return type->kind == SQL_STRUCT ? widen_by_struct(c, type, x) : widen_by_collection(c, type, x);
+    if (type->kind == SQL_STRUCT)
+        return widen_by_struct(c, type, x);
+    return widen_by_collection(c, type, x);
 }
 
 bool sql_assign(struct sql_compiler *c, const struct sql_expression **x, const struct sql_type *type)
 {
     const struct sql_type *wide = sql_widen(c, type, *x);
-    const struct sql_expression *written = *x, *before = *x, *after;
+    const struct sql_expression *written = *x;
 
     if (wide && widens_to(c->arena, wide, type))
         return sql_convert(c, x, type);
     if (!wide || !written->is_constant)
         return sql_fail_mixed(c, type, written);
-    /* A constant of a wider type is good if it loses nothing, such as 1 as a DECIMAL(2, 1). */
+    /* A constant of a wider type is accepted if it loses nothing, such as 1 as a DECIMAL(2, 1). To find that
+     * out, the constant is compared in the wide type before and after the conversion. */
     if (!sql_convert(c, x, type))
         return false;
-    after = *x;
+    const struct sql_expression *before = written;
+    const struct sql_expression *after = *x;
+
     if (!sql_convert(c, &before, wide) || !sql_convert(c, &after, wide))
         return false;
     return (after->is_constant && sql_value_compare(before->value, after->value) == 0) ||

@@ -3,8 +3,8 @@
 
 enum {
     SCRATCH_BYTES_MAX = 256 << 20,
-    FOLDING_WORK_MAX = 32 << 20, /* of a query; it limits the memory of constants too */
-    ERROR_WORK = 1024,
+    FOLDING_WORK_MAX = 32 << 20, /* for a whole query; this also limits the memory of its constants */
+    ERROR_WORK = 1024,           /* what formatting the message of a recovered error costs */
 };
 
 bool sql_spend(const struct sql_expression *x, struct sql_evaluation *run, size_t work)
@@ -144,6 +144,8 @@ bool sql_fold(struct sql_expression *x, struct sql_error *e)
         if (!x->operands[i]->is_constant)
             return true;
 
+    /* Folding gets a scratch arena of its own, which is freed at once. Without `report`, no error turns into
+     * a constant NULL, which would hide that error from the rows. */
     const struct sql_context before = *c;
 
     c->report = NULL;
@@ -162,6 +164,7 @@ bool sql_fold(struct sql_expression *x, struct sql_error *e)
 
 /* ---- compilation ---- */
 
+/* Returns the parameter of an enclosing lambda that the node names, or NULL. */
 static const struct sql_parameter *find_parameter(const struct sql_compiler *c, const struct sql_node *node)
 {
     if (node->kind == SQL_NODE_COLUMN && !node->qualifier.text)
@@ -182,20 +185,25 @@ static bool uses_parameter(const struct sql_compiler *c, const struct sql_node *
 static bool rule_column(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
 {
     const struct sql_parameter *parameter = find_parameter(c, node);
-    const struct sql_scope_column *column = parameter ? NULL : sql_scope_find(c->scope, node, c->e);
 
     if (parameter) {
         x->value = parameter->value;
         x->type = parameter->type;
-    } else if (column) {
-        x->slot = column->slot;
-        x->type = column->field.type;
-        if (column->demand && node != c->picked)
-            column->demand->is_whole = true;
+        return true;
     }
-    return parameter || column;
+    const struct sql_scope_column *column = sql_scope_find(c->scope, node, c->e);
+
+    if (!column)
+        return false;
+    x->slot = column->slot;
+    x->type = column->field.type;
+    if (column->demand && node != c->picked)
+        column->demand->is_whole = true;
+    return true;
 }
 
+/* Sets c->picked to the column at the start of a path such as a->b[1]->c, unless the path gives whole
+ * STRUCTs. rule_column() then doesn't count the column as used whole. */
 static void note_path(struct sql_compiler *c, const struct sql_node *node)
 {
     const struct sql_type *type = sql_resolve_path(c->scope, node).type;
@@ -208,6 +216,7 @@ static void note_path(struct sql_compiler *c, const struct sql_node *node)
         c->picked = c->picked->operands.v[0];
 }
 
+/* For each kind of syntax node: its rule, or else why such a node can't stand in an ordinary expression. */
 static const struct {
     sql_rule *apply;
     const char *refusal;
@@ -247,14 +256,16 @@ static bool apply_rule(struct sql_compiler *c, const struct sql_node *node, stru
         return sql_fail_at(c->e, node->place, "%s", rules[node->kind].refusal);
     if (node->kind == SQL_NODE_FIELD)
         note_path(c, node);
-    for (int i = 0; node->kind != SQL_NODE_CALL && i < x->n_operands; i++)
-        if (!(x->operands[i] = sql_compile_node(c, node->operands.v[i])))
+    for (int i = 0; node->kind != SQL_NODE_CALL && i < x->n_operands; i++) {
+        x->operands[i] = sql_compile_node(c, node->operands.v[i]);
+        if (!x->operands[i])
             return false;
+    }
     if (!rules[node->kind].apply(c, node, x))
         return false;
     if (x->evaluate && !sql_check_type_size(c, x))
         return false;
-    /* A failure is left to the rows that reach it. */
+    /* If a constant fails, as 1 / 0 does, only the rows that reach it get the error. A CASE may avoid it. */
     sql_fold(x, &(struct sql_error){0});
     return true;
 }
@@ -266,7 +277,8 @@ const struct sql_expression *sql_compile_node(struct sql_compiler *c, const stru
     const struct sql_expression *supplied = NULL;
 
     c->n_nodes++;
-    if (c->parameters && (node->query || node->over)) { /* they wouldn't see its parameters */
+    /* A subquery or OVER is computed outside of the lambda, and wouldn't see the lambda's parameters. */
+    if (c->parameters && (node->query || node->over)) {
         sql_fail_at(c->e, node->place,
                     "a lambda can't have a subquery or OVER; compute that in a subquery of FROM");
         return NULL;

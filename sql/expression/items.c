@@ -25,6 +25,15 @@ static bool add_item(struct expansion *x, const struct sql_node *value, const ch
     return true;
 }
 
+/* A name from sample records equals any spelling of that name. */
+static bool have_same_name(const struct sql_field *x, const struct sql_field *y)
+{
+    if (x->keeps_case || y->keeps_case)
+        return strcasecmp(x->name, y->name) == 0;
+    return strcmp(x->name, y->name) == 0;
+}
+
+/* Adds an item for a column. In a join, the item's name may get the column's source as a prefix. */
 static bool add_column(struct expansion *x, const struct sql_node *value,
                        const struct sql_scope_column *column, bool is_from_star)
 {
@@ -33,11 +42,9 @@ static bool add_column(struct expansion *x, const struct sql_node *value,
 
     for (int i = 0; column->qualifier && !needs_prefix && i < x->scope->columns.n; i++) {
         const struct sql_scope_column *other = &x->scope->columns.v[i];
-        const bool is_sampled = field->keeps_case || other->field.keeps_case;
+        const bool is_of_other_source = other->qualifier && strcmp(other->qualifier, column->qualifier) != 0;
 
-        needs_prefix =
-            other->qualifier && strcmp(other->qualifier, column->qualifier) != 0 &&
-            (is_from_star || (is_sampled ? strcasecmp : strcmp)(other->field.name, field->name) == 0);
+        needs_prefix = is_of_other_source && (is_from_star || have_same_name(&other->field, field));
     }
     return add_item(x, value,
                     needs_prefix ? arena_printf(x->arena, "%s_%s", column->qualifier, field->name)
@@ -57,6 +64,7 @@ static struct sql_node *replace_star(struct expansion *x, const struct sql_node 
     return node;
 }
 
+/* Expands * or source.* into the columns that aren't hidden. */
 static bool expand_columns(struct expansion *x, const struct sql_node *star)
 {
     bool has_source = false;
@@ -83,6 +91,8 @@ static bool expand_columns(struct expansion *x, const struct sql_node *star)
     return has_source || sql_fail_at(x->e, star->place, "SELECT * needs FROM");
 }
 
+/* Expands x->* into the fields of the STRUCT. x is compiled only for its type, so in a scope without the
+ * `supply` hook. */
 static bool expand_fields(struct expansion *x, const struct sql_node *star)
 {
     struct sql_scope plain = {.context = x->scope->context, .outer = x->scope};
@@ -99,6 +109,8 @@ static bool expand_fields(struct expansion *x, const struct sql_node *star)
     return true;
 }
 
+/* Returns the first free name of stem_0, stem_1 and so on, and takes it. Without `shows_zero`, the first is
+ * the plain stem. */
 static const char *generate_name(struct expansion *x, const char *stem, bool shows_zero)
 {
     int *number = map_get(&x->numbers, SLICE(stem)) ?: arena_alloc(x->arena, sizeof(*number));
@@ -112,7 +124,7 @@ static const char *generate_name(struct expansion *x, const char *stem, bool sho
     return name;
 }
 
-/* ksqlDB takes the end of LINE_2 for a number of its own, and drops it. */
+/* Returns LINE for LINE_2. ksqlDB takes such an ending for a number that it has generated, and drops it. */
 static const char *without_number(struct arena *a, const char *name)
 {
     const char *end = strrchr(name, '_');
@@ -126,8 +138,10 @@ static bool expand_item(struct expansion *x, const struct sql_item *item)
 {
     const struct sql_node *value = item->value;
 
+    if (value->kind == SQL_NODE_STAR && value->operands.n > 0)
+        return expand_fields(x, value);
     if (value->kind == SQL_NODE_STAR)
-        return value->operands.n ? expand_fields(x, value) : expand_columns(x, value);
+        return expand_columns(x, value);
     if (item->alias.text) {
         if (!add_item(x, value, item->alias.text, item->keeps_case))
             return false;

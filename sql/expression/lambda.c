@@ -3,14 +3,15 @@
  * the key and its value. */
 #include "sql/expression/compiled.h"
 
-enum { STATE, ENTRY, PARAMETERS_MAX = 3 };
+enum { STATE, ENTRY, PARAMETERS_MAX = 3 }; /* the indexes in the call's `values`, and their number */
 
-/* The number of items in an entry. */
+/* Returns how many items one entry of the collection has: 1 in an ARRAY, and 2 in a MAP. */
 static int width_of(const struct sql_expression *x)
 {
     return x->operands[0]->type->kind == SQL_MAP ? 2 : 1;
 }
 
+/* Evaluates the lambda in operand `body` for one entry of the collection. */
 static bool run_body(const struct sql_expression *x, struct sql_evaluation *run, int body,
                      const struct sql_value *entry, struct sql_value *out)
 {
@@ -18,6 +19,7 @@ static bool run_body(const struct sql_expression *x, struct sql_evaluation *run,
     return sql_spend(x, run, x->lambda_work) && sql_compute(x->operands[body], run, out);
 }
 
+/* For a MAP, TRANSFORM has two lambdas, for the new key and the new value. Both get the whole entry. */
 static bool evaluate_transform(const struct sql_expression *x, struct sql_evaluation *run,
                                struct sql_value *out)
 {
@@ -43,7 +45,8 @@ static bool evaluate_filter(const struct sql_expression *x, struct sql_evaluatio
     if (out->kind == SQL_NULL)
         return true;
 
-    struct sql_value *items = arena_array(&run->context->scratch, struct sql_value, out->items.n), keeps;
+    struct sql_value *items = arena_array(&run->context->scratch, struct sql_value, out->items.n);
+    struct sql_value keeps;
     int n = 0;
 
     for (int i = 0; i < out->items.n; i += width_of(x)) {
@@ -71,7 +74,8 @@ static bool evaluate_reduce(const struct sql_expression *x, struct sql_evaluatio
     return true;
 }
 
-/* `first` is the first of the values that the lambda gets. */
+/* Compiles a lambda's body into operand `body` of x. The lambda's parameters are x->values from the index
+ * `first` on: STATE for REDUCE, and otherwise ENTRY. */
 static bool compile_body(struct sql_compiler *c, const struct sql_node *lambda, struct sql_expression *x,
                          int body, int first)
 {
@@ -107,8 +111,10 @@ static bool check_transform(struct sql_compiler *c, struct sql_expression *x)
     const struct sql_type *first = x->operands[1]->type;
 
     x->evaluate = evaluate_transform;
-    x->type = width_of(x) == 2 ? sql_type_map(c->arena, first, x->operands[2]->type)
-                               : sql_type_array(c->arena, first);
+    if (width_of(x) == 2)
+        x->type = sql_type_map(c->arena, first, x->operands[2]->type);
+    else
+        x->type = sql_type_array(c->arena, first);
     return true;
 }
 
@@ -136,12 +142,15 @@ static bool check_reduce(struct sql_compiler *c, struct sql_expression *x)
 bool sql_rule_lambda_call(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
 {
     const char *name = node->name.text;
-    const bool reduces = strcmp(name, "REDUCE") == 0, filters = strcmp(name, "FILTER") == 0;
+    const bool reduces = strcmp(name, "REDUCE") == 0;
+    const bool filters = strcmp(name, "FILTER") == 0;
     const int first_body = 1 + reduces;
 
-    for (int i = 0; i < first_body && i < x->n_operands; i++)
-        if (!(x->operands[i] = sql_compile_node(c, node->operands.v[i])))
+    for (int i = 0; i < first_body && i < x->n_operands; i++) {
+        x->operands[i] = sql_compile_node(c, node->operands.v[i]);
+        if (!x->operands[i])
             return false;
+    }
     if (x->n_operands == 0 || !x->operands[0]->type->element)
         return sql_fail_at(c->e, x->place, "the first argument of %s must be an ARRAY or a MAP", name);
     if (x->n_operands != first_body + (reduces || filters ? 1 : width_of(x)))
@@ -151,5 +160,9 @@ bool sql_rule_lambda_call(struct sql_compiler *c, const struct sql_node *node, s
     for (int i = first_body; i < x->n_operands; i++)
         if (!compile_body(c, node->operands.v[i], x, i, reduces ? STATE : ENTRY))
             return false;
-    return reduces ? check_reduce(c, x) : filters ? check_filter(c, x) : check_transform(c, x);
+    if (reduces)
+        return check_reduce(c, x);
+    if (filters)
+        return check_filter(c, x);
+    return check_transform(c, x);
 }

@@ -1,8 +1,10 @@
-/* LIKE. After a mismatch only the last % takes one more character, so the time is at most the product of the
- * two lengths. */
+/* The operator LIKE. After a mismatch, matching goes back only to the last %, which takes one more character.
+ * So the time is at most the product of the two lengths. */
 #include "base/text/utf8.h"
 #include "sql/expression/compiled.h"
 
+/* Symbols that are no characters: %, _, the end of a string, an escape character at the end of the pattern,
+ * and the lack of an ESCAPE clause. */
 enum { ANY_TEXT = -1, ANY_CHARACTER = -2, END = -3, UNFINISHED = -4, NO_ESCAPE = -5 };
 enum { STEP_WORK = 4 };
 
@@ -22,9 +24,12 @@ static inline int take_symbol(struct slice *pattern, int escape)
 
     if (c == escape)
         return pattern->len ? take_character(pattern) : UNFINISHED;
-    return c == '%' ? ANY_TEXT : c == '_' ? ANY_CHARACTER : c;
+    if (c == '%')
+        return ANY_TEXT;
+    return c == '_' ? ANY_CHARACTER : c;
 }
 
+/* Adds its steps to *work, and returns false beyond the limit, which the caller must check. */
 static bool matches(struct slice text, struct slice pattern, int escape, size_t *work)
 {
     struct slice retry_text = SLICE_NULL, retry_pattern = SLICE_NULL;
@@ -54,6 +59,7 @@ static bool matches(struct slice text, struct slice pattern, int escape, size_t 
     return false;
 }
 
+/* Sets *escape to the only character of `text`, the operand of ESCAPE, and checks the pattern against it. */
 static bool read_escape(const struct sql_expression *x, struct slice pattern, struct slice text, int *escape,
                         struct sql_error *e)
 {
@@ -89,6 +95,7 @@ bool sql_rule_like(struct sql_compiler *c, const struct sql_node *node, struct s
     for (int i = 0; i < x->n_operands; i++)
         if (!sql_require(c, &x->operands[i], SQL_STRING))
             return false;
+    /* A wrong literal ESCAPE fails the statement, instead of each row. */
     if (x->n_operands > 2 && node->operands.v[2]->kind == SQL_NODE_STRING)
         return read_escape(x, node->operands.v[1]->literal, node->operands.v[2]->literal, &(int){0}, c->e);
     return true;

@@ -22,6 +22,7 @@ void sql_suggest(struct sql_suggestion *s, const char *candidate)
     const struct slice name = to_upper(buffers[0], s->name);
     const int distance = slice_edit_distance(name, to_upper(buffers[1], candidate));
 
+    /* A suggestion may differ in about a third of the name's letters. */
     if (s->best ? distance < s->distance : distance <= ((int)name.len + 1) / 3) {
         s->best = candidate;
         s->distance = distance;
@@ -33,7 +34,8 @@ static const char *as_written(struct sql_name name)
     return name.written ?: name.text;
 }
 
-/* Suggests one of the fields, or else lists them. */
+/* Fails for an unknown column or field. The message suggests a similar one of `fields`, or else lists
+ * them. */
 static bool fail_unknown(struct arena *a, const char *what, struct sql_name name,
                          const struct sql_fields *fields, struct sql_error *e)
 {
@@ -56,12 +58,18 @@ static bool fail_unknown(struct arena *a, const char *what, struct sql_name name
 
 bool sql_qualifier_fits(struct sql_name qualifier, const struct sql_scope_column *column)
 {
-    return !qualifier.text || (column->qualifier && (qualifier.written ? strcasecmp : strcmp)(
-                                                        qualifier.text, column->qualifier) == 0);
+    if (!qualifier.text)
+        return true;
+    if (!column->qualifier)
+        return false;
+    if (qualifier.written) /* It has no quotes. */
+        return strcasecmp(qualifier.text, column->qualifier) == 0;
+    return strcmp(qualifier.text, column->qualifier) == 0;
 }
 
-/* 0: the name doesn't mean this column. Of those that fit equally, a pseudo column wins over a sampled field,
- * and a column of the query itself wins over those of its sources. */
+/* Returns how well the node's name fits the column: 0 for not at all, and more for better. Among equal fits,
+ * a column of the query itself wins over those of its sources, and then a pseudo column over a sampled
+ * field. */
 static int rank_column(const struct sql_node *node, const struct sql_scope_column *column)
 {
     const int fit =
@@ -71,7 +79,8 @@ static int rank_column(const struct sql_node *node, const struct sql_scope_colum
     return fit == SQL_FIT_NONE ? 0 : 4 * fit + 2 * !column->qualifier + is_pseudo;
 }
 
-/* Sets *rival if another column fits as well. */
+/* Returns the column that fits best, in the innermost scope where any fits, or NULL. Sets *rival if another
+ * column fits equally well, which makes the name ambiguous. */
 static const struct sql_scope_column *look_up(const struct sql_scope *scope, const struct sql_node *node,
                                               const struct sql_scope_column **rival)
 {
@@ -94,9 +103,11 @@ static const struct sql_scope_column *look_up(const struct sql_scope *scope, con
     return best;
 }
 
+/* Returns the column that the node names, or NULL if there is none, or the name is ambiguous. */
 static const struct sql_scope_column *find_column(const struct sql_scope *scope, const struct sql_node *node)
 {
-    const struct sql_scope_column *rival, *column = look_up(scope, node, &rival);
+    const struct sql_scope_column *rival;
+    const struct sql_scope_column *column = look_up(scope, node, &rival);
 
     return rival ? NULL : column;
 }
@@ -104,7 +115,8 @@ static const struct sql_scope_column *find_column(const struct sql_scope *scope,
 static bool fail_unknown_column(const struct sql_scope *scope, const struct sql_node *node,
                                 struct sql_error *e)
 {
-    const char *qualifier = as_written(node->qualifier), *empty_topic = NULL;
+    const char *qualifier = as_written(node->qualifier);
+    const char *empty_topic = NULL;
     struct arena *a = scope->context->arena;
     struct sql_fields fields = {0};
 
@@ -140,7 +152,8 @@ static const char *full_name(struct arena *a, const struct sql_scope_column *col
 const struct sql_scope_column *sql_scope_find(const struct sql_scope *scope, const struct sql_node *column,
                                               struct sql_error *e)
 {
-    const struct sql_scope_column *rival, *found = look_up(scope, column, &rival);
+    const struct sql_scope_column *rival;
+    const struct sql_scope_column *found = look_up(scope, column, &rival);
     struct arena *a = scope->context->arena;
 
     if (!found)
@@ -175,6 +188,8 @@ bool sql_node_is_time(const struct sql_scope *scope, const struct sql_node *node
 
 enum { MISSING = -1, AMBIGUOUS = -2 };
 
+/* Returns the index of the field with exactly this name, or else of the only field that fits in another
+ * case. */
 static int look_up_field(const struct sql_fields *fields, struct sql_name name)
 {
     int found = MISSING;
@@ -240,6 +255,8 @@ static bool same_text(const char *x, const char *y)
     return x == y || (x && y && strcmp(x, y) == 0);
 }
 
+/* Returns true if two nodes of the same kind name the same thing. Columns and fields are resolved first, so
+ * `o.id` may equal `ID`. */
 static bool same_name(const struct sql_scope *scope, const struct sql_node *x, const struct sql_node *y)
 {
     if (x->name.text && strcasecmp(x->name.text, y->name.text) != 0)
@@ -262,6 +279,7 @@ bool sql_nodes_equal(const struct sql_scope *scope, const struct sql_node *x, co
         x->is_distinct != y->is_distinct || !slice_eq(x->literal, y->literal) ||
         !sql_type_equal(x->type, y->type))
         return false;
+    /* Windows and subqueries aren't compared part by part; their texts must be the same. */
     if (x->over || y->over || x->query)
         return slice_eq(x->place, y->place);
     for (int i = 0; i < x->names.n; i++)

@@ -23,7 +23,8 @@ static const char *full_name(struct tool *t, const char *name, const char *secon
 /* Finds the command for a script name such as kafka-topics.sh. Some packages omit the .sh. */
 static const struct command *find_command_by_script(const char *word)
 {
-    const char *slash = strrchr(word, '/'), *base = slash ? slash + 1 : word;
+    const char *slash = strrchr(word, '/');
+    const char *base = slash ? slash + 1 : word;
     size_t len = strlen(base);
 
     if (len > 3 && strcmp(base + len - 3, ".sh") == 0)
@@ -37,7 +38,9 @@ static const struct command *find_command_by_script(const char *word)
     return NULL;
 }
 
-/* `second` may be any word, or "". A command of two words follows that of its first word, and wins. */
+/* Finds the command that the first one or two words name. `second` may be any word, or "". The last match
+ * wins, because commands.def lists a command of two words, such as `cluster resize`, after the command of its
+ * first word. */
 static const struct command *find_command_by_words(const char *first, const char *second)
 {
     const struct command *found = NULL;
@@ -89,7 +92,8 @@ static void print_subcommands(struct tool *t, const char *name)
     bytes_printf(&t->out, "\n`weir help %s COMMAND` lists its flags.\n", name);
 }
 
-/* Lists the subcommands of a command. "": it has none, or doesn't exist. */
+/* Returns the second words of the commands that begin with `name`, separated by commas, or "" if there are
+ * none. */
 static const char *subcommands_text(struct tool *t, const char *name)
 {
     const char *text = "";
@@ -103,14 +107,16 @@ static const char *subcommands_text(struct tool *t, const char *name)
 static void report_unknown_command(struct tool *t, const char *word)
 {
     const char **names = arena_array(&t->arena, const char *, commands_n);
-    const char *near;
 
     for (int i = 0; i < commands_n; i++)
         names[i] = commands[i].name;
-    if (subcommands_text(t, word)[0])
+    if (subcommands_text(t, word)[0]) {
         tool_usage(t, "%s needs one of %s; `weir help %s` describes them", word, subcommands_text(t, word),
                    word);
-    else if ((near = closest_spelling(word, names, commands_n)))
+        return;
+    }
+    const char *near = closest_spelling(word, names, commands_n);
+    if (near)
         tool_usage(t, "there is no command \"%s\"; did you mean \"%s\"? `weir help` lists them", word, near);
     else
         tool_usage(t, "there is no command \"%s\"; `weir help` lists them", word);
@@ -148,7 +154,9 @@ static void print_help(struct tool *t, const char *first, const char *second)
 {
     const struct command *c = find_command_by_words(first, second);
 
-    if (c || (c = find_command_by_script(first)))
+    if (!c)
+        c = find_command_by_script(first);
+    if (c)
         print_command_help(t, c);
     else if (!*first || is_help(first) || strcmp(first, "version") == 0)
         print_command_overview(t);
@@ -202,9 +210,11 @@ static void set_defaults_from_env(struct tool *t)
         set_default_from_env(t, "command-config", "WEIR_COMMAND_CONFIG");
 }
 
-/* To a monitoring system, the exit codes 1 and 2 of `weir status` are warnings about the cluster. So if the
- * command itself fails, it exits with 3 (unknown). Kafka's scripts have one code for every failure, and some
- * exit with 0 although the cluster has refused the request. */
+/* Adjusts the exit code for those who expect other codes than weir's usual ones:
+ * - To a monitoring system, the exit codes 1 and 2 of `weir status` are warnings about the cluster. So if the
+ *   command itself fails, it exits with 3 (unknown).
+ * - Kafka's scripts have one code for every failure, and some exit with 0 although the cluster has refused
+ *   the request. */
 void command_set_exit_code(struct tool *t)
 {
     void (*run)(struct tool *) = t->command ? t->command->run : NULL;
@@ -233,7 +243,7 @@ static const struct command *choose_delegate(struct tool *t, const struct comman
     return c;
 }
 
-/* Sets t->flags. Returns false if it has reported an error. */
+/* Parses the command's arguments into t->flags. Returns false after printing an error. */
 static bool parse_arguments(struct tool *t, const struct command *c)
 {
     struct bytes why;
@@ -256,13 +266,15 @@ static bool parse_arguments(struct tool *t, const struct command *c)
 void command_run(struct tool *t, int argc, char **argv)
 {
     const struct command *c = find_command_by_script(argv[0]);
-    int used = 1;
+    int used = 1; /* how many words of argv name the program and the command */
 
-    if (!c && (c = find_command_by_words(word_at(argc, argv, 1), word_at(argc, argv, 2))))
-        used = c->second ? 3 : 2;
     if (!c) {
-        run_without_command(t, argc, argv);
-        return;
+        c = find_command_by_words(word_at(argc, argv, 1), word_at(argc, argv, 2));
+        if (!c) {
+            run_without_command(t, argc, argv);
+            return;
+        }
+        used = c->second ? 3 : 2;
     }
     t->as_script = used == 1;
     t->argc = argc - used;
@@ -272,9 +284,10 @@ void command_run(struct tool *t, int argc, char **argv)
         return;
     screen_choose_format(t, flag_given(&t->flags, "json"));
     set_defaults_from_env(t);
+    /* A --version with a value is the version of a schema, and doesn't ask for weir's version. */
     if (flag_given(&t->flags, "help"))
         print_command_help(t, c);
-    else if (flag_given(&t->flags, "version") && !flag_text(&t->flags, "version")) /* or it is a schema's */
+    else if (flag_given(&t->flags, "version") && !flag_text(&t->flags, "version"))
         bytes_printf(&t->out, "%s\n", WEIR_VERSION_TEXT);
     else
         c->run(t);

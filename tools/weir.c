@@ -12,6 +12,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+/* Writes all bytes, or ends the process. A closed pipe, as in `weir topics | head`, needs no message. */
 static void terminal_write(void *arg, int fd, struct slice bytes)
 {
     (void)arg;
@@ -46,7 +47,8 @@ static const char *get_env_variable(void *arg, const char *name)
     return getenv(name);
 }
 
-/* Zero if stdout isn't a terminal. Some terminals, such as a serial console, don't know their size. */
+/* Returns the terminal's size, or zeros if stdout isn't a terminal. Some terminals, such as a serial console,
+ * don't know their size, and count as 80 by 24. */
 static struct winsize terminal_size(void)
 {
     struct winsize size;
@@ -87,7 +89,8 @@ static void unblock_signals(void *arg)
     ASSERT(sigprocmask(SIG_UNBLOCK, &all, NULL) == 0);
 }
 
-/* Runs a program from the directory of this one, after following links. */
+/* Replaces this process by a program from the directory of weir's own file, after following links. The
+ * program would inherit blocked and ignored signals, so those are reset first. */
 static void program_exec(void *arg, const char *program, char **argv)
 {
     char path[PATH_MAX];

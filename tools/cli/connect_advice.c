@@ -2,28 +2,32 @@
 
 #define SECURED_EXAMPLE "such as the client.properties that a node with secure=true writes"
 
-/* For the problems that leave open whether a server is there at all. */
+/* Returns the advice for a server that couldn't be reached, and may not be there at all. `at` names the
+ * server. The advice depends on where the address came from: the user gives a bootstrap server, but the
+ * cluster advertises the address of a node. */
 static const char *advice_for_unreachable(struct arena *a, const struct connect_error *e, const char *at,
                                           bool to_controller)
 {
     const char *role = to_controller ? "controller" : "broker";
-    const char *next =
-        e->node >= 0 ? "is it up, and can this machine reach what it has in advertised.listeners?" : NULL;
+    const bool is_advertised = e->node >= 0;
+    const char *check_node = "is it up, and can this machine reach what it has in advertised.listeners?";
+    const char *check_bootstrap = to_controller
+                                      ? "a controller's port is usually 9093"
+                                      : "`weir server` starts one; --bootstrap-server or the variable "
+                                        "WEIR_BOOTSTRAP_SERVERS names another";
 
     switch (e->problem) {
     case CONNECT_REFUSED:
-        if (!next)
-            next = to_controller ? "a controller's port is usually 9093"
-                                 : "`weir server` starts one; --bootstrap-server or the variable "
-                                   "WEIR_BOOTSTRAP_SERVERS names another";
-        return arena_printf(a, "no %s listens at %s; %s", role, at, next);
+        return arena_printf(a, "no %s listens at %s; %s", role, at,
+                            is_advertised ? check_node : check_bootstrap);
     case CONNECT_NO_HOST:
         return arena_printf(a,
                             "the host name in %s can't be resolved; check %s, and this machine's name server",
-                            at, next ? "advertised.listeners on that node" : "its spelling");
+                            at, is_advertised ? "advertised.listeners on that node" : "its spelling");
     case CONNECT_TIMEOUT:
         return arena_printf(a, "%s didn't respond in time; %s", at,
-                            next ? next : "is it up, and does a firewall let this machine in?");
+                            is_advertised ? check_node
+                                          : "is it up, and does a firewall let this machine in?");
     case CONNECT_CLOSED:
         return arena_printf(a, "%s closed the connection; if it isn't restarting, its log says why", at);
     case CONNECT_NOT_KAFKA:
@@ -34,7 +38,7 @@ static const char *advice_for_unreachable(struct arena *a, const struct connect_
     }
 }
 
-/* For the problems with TLS and SASL. Returns NULL for the others. */
+/* Returns the advice for a problem with TLS or SASL, or NULL for any other problem. */
 static const char *advice_for_security(struct arena *a, const struct connect_error *e, const char *at)
 {
     switch (e->problem) {

@@ -23,7 +23,8 @@ static const struct flag *find_flag_by_letter(const struct flag *rows, char lett
     return NULL;
 }
 
-/* Returns the flag with this name, or the only flag with this prefix. */
+/* Returns the flag with this name, or else the only flag that begins with it. A prefix needs two
+ * characters. */
 static const struct flag *find_flag_by_name(const struct flag *rows, const char *name, size_t len)
 {
     const struct flag *found = NULL;
@@ -83,7 +84,8 @@ static bool is_flag(const char *word)
     return word[0] == '-' && word[1] && !(word[1] >= '0' && word[1] <= '9');
 }
 
-/* A setting's name is one word. So a statement after `--define a=b` is the command's argument. */
+/* Returns true if the flag takes a list of NAME=VALUE, and `text` can't be one more of them, because its name
+ * would have several words. So in `--define a=b "SELECT 1"`, the statement is the command's own argument. */
 static bool ends_settings(const struct flag *row, const char *text)
 {
     const char *rest = text + strcspn(text, " \t\n=");
@@ -92,11 +94,12 @@ static bool ends_settings(const struct flag *row, const char *text)
            rest[strspn(rest, " \t\n")] != '=';
 }
 
-/* Consumes the arguments after argv[*at] that are the flag's value, and advances *at to the last of them. */
+/* Reads the value of the flag argv[*at] into `v`. `joined` is the value if the flag has the form
+ * --name=value, and else NULL. If the following arguments are the value, *at advances to the last of them. */
 static bool value_consume(const struct flag *row, struct flag_value *v, const char *joined, int argc,
                           char **argv, int *at, struct bytes *why)
 {
-    bool more = *at + 1 < argc && !is_flag(argv[*at + 1]);
+    bool has_next_value = *at + 1 < argc && !is_flag(argv[*at + 1]);
 
     v->given = true;
     v->times++;
@@ -109,10 +112,10 @@ static bool value_consume(const struct flag *row, struct flag_value *v, const ch
         v->list[v->n++] = joined;
     if (joined)
         return value_set(row, v, joined, why);
-    if (row->kind == FLAG_MAYBE && !more)
+    if (row->kind == FLAG_MAYBE && !has_next_value)
         return value_set(row, v, row->preset, why);
     /* A required value may begin with a single dash, as in `--key-separator -`. */
-    if (!more && (*at + 1 >= argc || strncmp(argv[*at + 1], "--", 2) == 0)) {
+    if (!has_next_value && (*at + 1 >= argc || strncmp(argv[*at + 1], "--", 2) == 0)) {
         bytes_printf(why, "--%s needs a value: --%s %s", row->name, row->name, row->value);
         return false;
     }
@@ -125,12 +128,14 @@ static bool value_consume(const struct flag *row, struct flag_value *v, const ch
     return value_set(row, v, argv[++*at], why);
 }
 
+/* Parses argv[*at], which is a flag or a positional argument, and the flag's value. */
 static bool argument_parse(struct flags *f, int argc, char **argv, int *at, int rest_max, struct arena *a,
                            struct bytes *why)
 {
-    const char *word = argv[*at], *equals = strchr(word, '=');
+    const char *word = argv[*at];
+    const char *equals = strchr(word, '=');
     const size_t len = strcspn(word, "=");
-    const struct flag *row;
+    const struct flag *row = NULL;
 
     if (!is_flag(word)) {
         if (f->n_rest == rest_max)
@@ -141,8 +146,8 @@ static bool argument_parse(struct flags *f, int argc, char **argv, int *at, int 
     }
     if (word[1] == '-')
         row = find_flag_by_name(f->rows, word + 2, len - 2);
-    else
-        row = len == 2 ? find_flag_by_letter(f->rows, word[1]) : NULL;
+    else if (len == 2)
+        row = find_flag_by_letter(f->rows, word[1]);
     if (!row)
         return reject_unknown_flag(f->rows, word, a, why);
     if (row->advice) {
@@ -242,8 +247,9 @@ void flags_build_help_table(const struct flag *rows, struct table *out, struct a
             continue;
         if (rows->letter)
             snprintf(letter, sizeof(letter), "-%c, ", rows->letter);
-        snprintf(left, sizeof(left), "  %s%s%s%s%s", letter, rows->kind == FLAG_ACTION ? "" : "--",
-                 rows->name, rows->value ? " " : "", rows->value ? rows->value : "");
+        const char *dashes = rows->kind == FLAG_ACTION ? "" : "--";
+        const char *blank = rows->value ? " " : "";
+        snprintf(left, sizeof(left), "  %s%s%s%s%s", letter, dashes, rows->name, blank, rows->value ?: "");
         table_cell(out, left);
         if (rows->preset && *rows->preset)
             table_cell(out, arena_printf(a, "%s (default: %s)", rows->help, rows->preset));

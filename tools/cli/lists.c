@@ -66,8 +66,8 @@ void properties_parse_names(struct arena *a, const char *text, struct properties
 
 bool names_select(const struct properties *names, struct slice name)
 {
-    for (int i = 0; i < names->n; i++)
-        if (slice_eq(name, SLICE(names->v[i].name)))
+    each (wanted, *names)
+        if (slice_eq(name, SLICE(wanted->name)))
             return true;
     return names->n == 0;
 }
@@ -93,7 +93,9 @@ bool ids_parse(struct arena *a, const char *text, char separator, int32_t **out,
 
 const char *ids_text(struct arena *a, const int32_t *v, int n)
 {
-    char *text = arena_alloc(a, (size_t)n * 12 + 1), *end = text;
+    enum { ID_BYTES_MAX = 12 }; /* a comma, a sign and ten digits */
+    char *text = arena_alloc(a, (size_t)n * ID_BYTES_MAX + 1);
+    char *end = text;
 
     for (int i = 0; i < n; i++)
         end += sprintf(end, "%s%d", i ? "," : "", v[i]);

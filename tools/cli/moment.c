@@ -37,11 +37,13 @@ bool moment_parse(const char *text, int64_t now_ms, int64_t *ms)
 
 const char *moment_format(int64_t ms, char text[MOMENT_TEXT_LEN + 1])
 {
+    const int64_t end_of_year_9999_ms = 253402300799999;
     time_t s = (time_t)(ms / 1000);
     struct tm tm;
 
-    if (ms < 0 || ms > 253402300799999 || !gmtime_r(&s, &tm))
+    if (ms < 0 || ms > end_of_year_9999_ms || !gmtime_r(&s, &tm))
         return strcpy(text, "-");
+    /* The remainders only show the compiler that each number fits its place. */
     (void)snprintf(text, MOMENT_TEXT_LEN + 1, "%04u-%02u-%02uT%02u:%02u:%02u.%03uZ",
                    (unsigned)(tm.tm_year + 1900) % 10000, (unsigned)(tm.tm_mon + 1) % 100,
                    (unsigned)tm.tm_mday % 100, (unsigned)tm.tm_hour % 100, (unsigned)tm.tm_min % 100,

@@ -13,8 +13,8 @@ static void parse_partition_entry(struct tool *t, const char *path, const struct
                   with_offset ? ", a partition and an offset" : " and a partition");
         return;
     }
-    for (int i = 0; i < out->n; i++)
-        if (slice_eq(out->v[i].topic, SLICE(topic)) && out->v[i].partition == partition) {
+    each (earlier, *out)
+        if (slice_eq(earlier->topic, SLICE(topic)) && earlier->partition == partition) {
             tool_fail(t, "%s names %s-%d twice", path, topic, (int)partition);
             return;
         }
@@ -27,7 +27,8 @@ static void parse_partitions_json(struct tool *t, const char *path, struct slice
 {
     struct doc_outcome outcome;
     const struct doc *root = doc_parse(&t->arena, text, NULL, &outcome);
-    const struct doc *list = doc_get(root, "partitions"), *version = doc_get(root, "version");
+    const struct doc *list = doc_get(root, "partitions");
+    const struct doc *version = doc_get(root, "version");
 
     if (!root) {
         tool_fail(t, "%s:%d: invalid JSON: %s", path, outcome.line, outcome.why);

@@ -5,18 +5,20 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+/* A field of an open row. Text output keeps the field until the row ends, so that templates can print it. */
 struct rows_field {
     const char *key;
     size_t at; /* in `values`; the text ends where the next field begins */
     bool null;
 };
 
+/* A list or a row that has been begun, but not ended yet. */
 struct rows_level {
     bool list;
-    int first_field;
-    const struct layout *layout; /* of a list with text; else NULL */
+    int first_field;             /* the index in rows.fields at which this level's fields begin */
+    const struct layout *layout; /* NULL except for a list that prints text */
     int n_rows;
-    struct table table; /* no columns: the list isn't printed as a table */
+    struct table table; /* has no columns if the list isn't printed as a table */
 };
 
 void rows_init(struct rows *r, struct bytes *out, enum rows_format format, int width)
@@ -39,7 +41,8 @@ void rows_drop(struct rows *r)
 
 /* ---- Templates ---- */
 
-/* Returns a null slice for a null field. */
+/* Returns the text of the newest field with this key, or a null slice if that field is null. The field must
+ * exist, because templates and keys are both written in our code. */
 static struct slice field_find(const struct rows *r, struct slice key)
 {
     size_t end = r->values.len;
@@ -54,10 +57,12 @@ static struct slice field_find(const struct rows *r, struct slice key)
     return end > f->at ? slice_of(r->values.p + f->at, end - f->at) : SLICE("");
 }
 
-/* `p` points after the opening brace. Returns the rest of the template. */
+/* Prints one placeholder of a template: {key}, {key:width} or {key|text for null}. `p` points after the
+ * opening brace. Returns the rest of the template. */
 static const char *placeholder_expand(const struct rows *r, const char *p, struct bytes *out)
 {
-    const char *option = p + strcspn(p, ":|}"), *end = strchr(option, '}');
+    const char *option = p + strcspn(p, ":|}");
+    const char *end = strchr(option, '}');
     struct slice text = field_find(r, slice_of(p, (size_t)(option - p)));
 
     ASSERT(end);
@@ -65,8 +70,8 @@ static const char *placeholder_expand(const struct rows *r, const char *p, struc
         text = slice_of(option + 1, (size_t)(end - option - 1));
     if (text.len)
         bytes_add(out, text.p, text.len);
-    for (long blanks = *option == ':' ? strtol(option + 1, NULL, 10) - (long)text.len : 0; blanks > 0;
-         blanks--)
+    const long width = *option == ':' ? strtol(option + 1, NULL, 10) : 0;
+    for (long filled = (long)text.len; filled < width; filled++)
         bytes_add(out, " ", 1);
     return end + 1;
 }
@@ -90,6 +95,7 @@ static void template_expand(const struct rows *r, const char *p, struct bytes *o
 
 /* ---- Tables ---- */
 
+/* Initialises the table with the layout's visible columns, and adds the row of headings. */
 static void table_begin(struct rows *r, const struct layout *layout, struct table *table)
 {
     int n = 0;
@@ -129,7 +135,9 @@ static struct rows_level *innermost_level(struct rows *r)
     return r->levels.n ? &r->levels.v[r->levels.n - 1] : NULL;
 }
 
-/* Finishes a row, a list or a field, and drops its fields, which begin at `first_field`. */
+/* Finishes a value: a row, a list, or a field without a key. In JSON, a value at the top ends its line. In
+ * text, the enclosing list prints the value by its layout. Then the value's fields, which begin at
+ * `first_field`, are dropped. */
 static void value_end(struct rows *r, int first_field)
 {
     struct rows_level *list = innermost_level(r);
@@ -214,6 +222,7 @@ static struct bytes *field_begin(struct rows *r, const char *key, bool null)
     return &r->values;
 }
 
+/* A field without a key stands directly in a list, and counts as a whole row. */
 static void field_end(struct rows *r, const char *key)
 {
     if (!key)

@@ -4,6 +4,14 @@
 #include <inttypes.h>
 #include <limits.h>
 
+/* Escape sequences of the terminal. While wrapping is off, a line that is too long is cut at the edge. */
+#define CURSOR_TO_TOP        "\033[H"
+#define ERASE_SCREEN         "\033[2J"
+#define ERASE_REST_OF_SCREEN "\033[J"
+#define ERASE_REST_OF_LINE   "\033[K"
+#define WRAPPING_OFF         "\033[?7l"
+#define WRAPPING_ON          "\033[?7h"
+
 static int terminal_width(const struct tool *t)
 {
     return t->world->terminal_columns ? t->world->terminal_columns(t->world->arg) : 0;
@@ -27,12 +35,18 @@ int screen_width(const struct tool *t)
 void screen_choose_format(struct tool *t, bool json)
 {
     t->rows.width = terminal_width(t);
-    t->rows.format = json ? ROWS_JSON : !t->as_script && t->rows.width > 0 ? ROWS_TERMINAL : ROWS_PLAIN;
+    if (json)
+        t->rows.format = ROWS_JSON;
+    else if (!t->as_script && t->rows.width > 0)
+        t->rows.format = ROWS_TERMINAL;
+    else
+        t->rows.format = ROWS_PLAIN;
 }
 
 void screen_print_labeled(struct tool *t, const char *label, int width, const char *text)
 {
-    struct bytes *out = rows_text_buffer(&t->rows), safe;
+    struct bytes *out = rows_text_buffer(&t->rows);
+    struct bytes safe;
 
     bytes_init(&safe, t->heap);
     utf8_escape(&safe, SLICE(text), "");
@@ -42,11 +56,11 @@ void screen_print_labeled(struct tool *t, const char *label, int width, const ch
     bytes_drop(&safe);
 }
 
-void screen_print_item(struct tool *t, int indent, const char *mark, const char *text)
+void screen_print_item(struct tool *t, int indent, const char *bullet, const char *text)
 {
     char label[64];
 
-    snprintf(label, sizeof(label), "%*s%s ", indent, "", mark);
+    snprintf(label, sizeof(label), "%*s%s ", indent, "", bullet);
     screen_print_labeled(t, label, (int)strlen(label), text);
 }
 
@@ -107,9 +121,9 @@ void screen_progress(struct tool *t, const char *fmt, ...)
     FORMAT_ARGUMENTS(text, fmt);
     /* Turns off line wrapping, so that a long line is truncated instead of leaving stale text on the
      * screen. */
-    tool_write_terminal_codes(t, SLICE("\r\033[?7l"));
+    tool_write_terminal_codes(t, SLICE("\r" WRAPPING_OFF));
     bytes_printf(&t->out, "%s", text);
-    tool_write_terminal_codes(t, SLICE("\033[K\033[?7h"));
+    tool_write_terminal_codes(t, SLICE(ERASE_REST_OF_LINE WRAPPING_ON));
 }
 
 void screen_progress_end(struct tool *t)
@@ -122,24 +136,25 @@ void screen_clear(struct tool *t)
 {
     t->rows.width = terminal_width(t); /* the window may have been resized */
     if (screen_is_terminal(t))
-        tool_write_terminal_codes(t, SLICE("\033[H\033[2J"));
+        tool_write_terminal_codes(t, SLICE(CURSOR_TO_TOP ERASE_SCREEN));
 }
 
 void screen_redraw(struct tool *t, int lines)
 {
-    const uint8_t *line = t->out.p, *end = line + t->out.len;
+    const uint8_t *line = t->out.p;
+    const uint8_t *end = line + t->out.len;
     struct bytes screen;
 
     bytes_init(&screen, t->heap);
-    bytes_printf(&screen, "\033[H\033[?7l");
+    bytes_printf(&screen, CURSOR_TO_TOP WRAPPING_OFF);
     for (int n = 1; line < end && n < lines; n++) {
         const uint8_t *next = memchr(line, '\n', (size_t)(end - line));
 
         utf8_escape(&screen, slice_of(line, (size_t)(next - line)), "");
-        bytes_printf(&screen, "\033[K\n");
+        bytes_printf(&screen, ERASE_REST_OF_LINE "\n");
         line = next + 1;
     }
-    bytes_printf(&screen, "\033[J\033[?7h");
+    bytes_printf(&screen, ERASE_REST_OF_SCREEN WRAPPING_ON);
     t->out.len = 0;
     tool_write_terminal_codes(t, bytes_slice(&screen));
     bytes_drop(&screen);

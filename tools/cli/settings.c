@@ -49,13 +49,13 @@ bool tool_expand_settings(struct tool *t, struct properties *settings)
 
 void tool_convert_durations(struct tool *t, struct properties *settings)
 {
-    int64_t ms;
+    if (t->as_script)
+        return;
+    each (p, *settings) {
+        const char *suffix = strrchr(p->name, '.') ?: "";
+        int64_t ms;
 
-    for (int i = 0; i < settings->n && !t->as_script; i++) {
-        struct property *p = &settings->v[i];
-
-        if (strcmp(strrchr(p->name, '.') ?: "", ".ms") == 0 && p->value &&
-            duration_parse_short(p->value, &ms))
+        if (strcmp(suffix, ".ms") == 0 && p->value && duration_parse_short(p->value, &ms))
             p->value = arena_printf(&t->arena, "%lld", (long long)ms);
     }
 }

@@ -3,11 +3,12 @@
 #include "base/text/text.h"
 #include "tools/cli/table.h"
 
+/* A short form: `weir COMMAND ACTION NAME` stands for `weir COMMAND --ACTION --NAME_FLAG NAME`. */
 static const struct form {
     const char *command;
-    const char *action;    /* the first word, and the flag that it sets; NULL: the command has no actions */
-    const char *name_flag; /* the flag that gets the other words; NULL: there may be none */
-    const char *name;      /* their placeholder in the help */
+    const char *action;    /* the first word, and the flag that it sets; NULL if the command has no actions */
+    const char *name_flag; /* the flag that gets the other words; NULL if no words may follow */
+    const char *name;      /* the placeholder for those words in the help */
     const char *delegate;  /* the command that gets all other actions; only in a command's first row */
 } forms[] = {
 /* clang-format off */
@@ -37,7 +38,8 @@ static const struct form {
 
 #define DEFAULT_ACTION "list"
 
-/* The command's next form. after NULL: its first. */
+/* Returns the command's next form after `after`, or its first form if `after` is NULL. Returns NULL at the
+ * end. */
 static const struct form *next_form(const char *command, const struct form *after)
 {
     for (const struct form *form = after ? after + 1 : forms; form->command; form++)
@@ -54,7 +56,8 @@ static const struct form *find_form_by_action(const char *command, const char *w
     return NULL;
 }
 
-/* False if there is no action, or if its flag takes the name itself, as in --validate-regex REGEX. */
+/* Returns true if the form's action stands for a flag without a value, such as --list. That isn't so if the
+ * form has no action, or if the action's flag takes the name itself, as in --validate-regex REGEX. */
 static bool has_action_flag(const struct form *form)
 {
     return form->action && !(form->name_flag && strcmp(form->action, form->name_flag) == 0);
@@ -67,8 +70,9 @@ bool short_form_exists(const char *command)
 
 /* ---- parsing ---- */
 
-/* Finds the form by the first word, which it then removes, or else by the flags. NULL: the action is
- * missing. */
+/* Finds the form that the user means. If the first word is an action, that word decides, and is removed from
+ * f->rest. Otherwise a flag such as --describe decides. Without any action, the command lists; but if the
+ * user has named a topic or group, the action is missing, and the result is NULL. */
 static const struct form *take_action(struct flags *f, const char *command)
 {
     const struct form *form = f->n_rest ? find_form_by_action(command, f->rest[0]) : NULL;
@@ -114,7 +118,8 @@ static bool check_hyphen(const struct form *form, const char *word, struct arena
     return false;
 }
 
-/* Gives a word to the flag. Only a list takes more than one value. */
+/* Makes `word` a value of the flag, such as --topic. Returns false if `flag` is NULL, or if the flag has its
+ * value already and isn't a list. */
 static bool add_name(struct flags *f, const char *flag, const char *word, struct bytes *why)
 {
     for (int i = 0; flag && f->rows[i].name; i++) {

@@ -6,15 +6,17 @@
 #include <wchar.h>
 
 enum {
-    GAP = 2,
+    GAP = 2,            /* the blanks between two columns */
     WRAPPED_MIN = 24,   /* a last column that is wrapped keeps at least this width */
-    SHORTENED_MIN = 12, /* and text that is shortened */
+    SHORTENED_MIN = 12, /* text that is shortened keeps at least this width */
     PADDED_MAX = 100,   /* in plain output of PAD_RULED, longer text doesn't widen its column */
-    LIST_INDENT = 6,
+    LIST_INDENT = 6,    /* of a last column that is printed on a line of its own */
 };
 
 /* ---- text ---- */
 
+/* Removes the first character from `rest`, and returns how many columns of a terminal that character
+ * takes. */
 static int take_character_width(struct slice *rest)
 {
     const int width = wcwidth((wchar_t)utf8_next(rest));
@@ -31,8 +33,9 @@ int text_screen_width(struct slice printable)
     return width;
 }
 
-/* The number of bytes of `text` that fit into so many columns. Breaks at the last blank if there is one. A
- * command between backquotes stays on one line even if it doesn't fit, so that it can be copied. */
+/* Returns how many bytes of `text` go on a line that is `columns` wide. The line breaks at the last blank if
+ * there is one. A command between backquotes stays on one line even if it doesn't fit, so that the user can
+ * copy it. */
 static size_t line_length(struct slice text, int columns)
 {
     size_t blank = 0;
@@ -124,6 +127,7 @@ void table_mark_row(struct table *t, const char *mark)
     t->cells.v[t->cells.n - 1].ends_marked_row = true;
 }
 
+/* Returns the index of the first row that isn't the row of headings. */
 static int first_row(const struct table *t)
 {
     return t->padding == PAD_LIST ? 0 : 1;
@@ -155,6 +159,7 @@ static void forget_rows(struct table *t)
 
 /* ---- printing a row ---- */
 
+/* The state of one call of table_print(). */
 struct printer {
     struct table *table;
     struct bytes *out;
@@ -163,26 +168,32 @@ struct printer {
         OVERFLOW_STAYS,
         OVERFLOW_WRAPS,
         OVERFLOW_SHORTENS
-    } overflow; /* text that is too wide for its place */
+    } overflow; /* what happens to text that is too wide for its place */
 };
 
-/* Returns how much of `width` it has left empty. */
+/* Prints as much of the text as fits into `width` together with a closing "…". Returns how much of `width` is
+ * left empty. */
 static int print_shortened(struct printer *p, struct slice text, int width)
 {
     size_t len = 0;
-    int next;
 
-    for (struct slice rest = text; rest.len > 0 && (next = take_character_width(&rest)) < width;
-         width -= next)
+    for (struct slice rest = text; rest.len > 0;) {
+        const int character_width = take_character_width(&rest);
+
+        if (character_width >= width)
+            break;
         len = text.len - rest.len;
+        width -= character_width;
+    }
     bytes_add(p->out, text.p, len);
     bytes_printf(p->out, "…");
     p->table->has_shortened = true;
     return max(width - 1, 0);
 }
 
-/* Prints the cell after that many blanks, and returns how many blanks are due to fill `width`. So no line
- * ends with blanks. A cell that is wrapped has its place at the screen's right edge. */
+/* Prints `blanks` blanks and then the cell. Returns how many blanks are still needed to fill `width`. The
+ * caller passes those on to the next cell, so that no line ends with blanks. A cell that is wrapped must
+ * reach to the screen's right edge. */
 static int print_cell(struct printer *p, int blanks, const struct table_cell *cell, int width)
 {
     const struct slice text = cell_text(p->table, cell);
@@ -216,6 +227,7 @@ static void print_side_by_side(struct printer *p, const struct table_cell *cells
     bytes_printf(p->out, "\n");
 }
 
+/* Prints one row of the table as a block, with a line for each heading and its value. */
 static void print_as_block(struct printer *p, const struct table_cell *cells, int heading_width)
 {
     const struct table *t = p->table;
@@ -252,6 +264,7 @@ static void print_blocks(struct printer *p, int heading_width_max)
     }
 }
 
+/* Prints each row on two lines, with the last column indented on the second line. */
 static void print_last_column_below(struct printer *p)
 {
     const struct table *t = p->table;
@@ -269,7 +282,8 @@ static void print_last_column_below(struct printer *p)
     }
 }
 
-/* These formats end their lines with blanks. */
+/* Prints the table in PAD_WIDTHS, PAD_TABS or PAD_EVEN. Like Kafka's tools, these formats pad the last column
+ * too, so their lines may end with blanks. */
 static void print_as_kafka(const struct table *t, struct bytes *out)
 {
     int even = t->columns[0].least;
@@ -279,7 +293,8 @@ static void print_as_kafka(const struct table *t, struct bytes *out)
     for (int i = 0; i < t->cells.n; i++) {
         const struct table_column *column = &t->columns[i % t->n_columns];
         const struct slice text = cell_text(t, &t->cells.v[i]);
-        const bool is_last = (i + 1) % t->n_columns == 0, is_heading = i < t->n_columns;
+        const bool is_last = (i + 1) % t->n_columns == 0;
+        const bool is_heading = i < t->n_columns;
         int width = max(column->widest, 1);
         const char *after = "\t";
 
@@ -295,6 +310,8 @@ static void print_as_kafka(const struct table *t, struct bytes *out)
     }
 }
 
+/* Gives each column its full width, and wraps the last column in the space that is left. If too little is
+ * left, the table falls back to a layout with several lines for each row. */
 static void print_wrapping(struct printer *p)
 {
     struct table *t = p->table;
@@ -319,6 +336,8 @@ static int limited_width(const struct table_column *column, int limit)
     return max(column->narrowest, min(column->widest, limit));
 }
 
+/* Returns true if the table fits the screen when its columns are shortened to `limit`, as far as they can
+ * be. */
 static bool fits_screen(const struct printer *p, int limit)
 {
     int64_t width = p->table->mark ? (int)strlen(p->table->mark) : -GAP;
@@ -358,16 +377,21 @@ static void print_ruled_headings(struct printer *p, const char *rule)
     bytes_printf(p->out, "\n");
 }
 
+/* Prints the waiting rows of an SQL result, in PAD_RULED or PAD_VERTICAL. A table that doesn't fit even with
+ * its narrowest columns is printed as blocks. On a terminal, the headings are repeated whenever the widths
+ * change; plain output has them only once. */
 static void print_batch(struct printer *p)
 {
-    const bool is_screen = p->screen_width != INT_MAX, is_ruled = p->table->padding == PAD_RULED;
+    const bool is_screen = p->screen_width != INT_MAX;
+    const bool is_ruled = p->table->padding == PAD_RULED;
 
     p->overflow = is_screen && is_ruled ? OVERFLOW_SHORTENS : OVERFLOW_STAYS;
     if (!is_ruled || !fits_screen(p, 0)) {
         print_blocks(p, is_screen ? p->screen_width / 3 : PADDED_MAX);
         return;
     }
-    if (narrow_columns(p, is_screen ? p->screen_width : PADDED_MAX) && (is_screen || !p->table->has_printed))
+    const bool have_widths_changed = narrow_columns(p, is_screen ? p->screen_width : PADDED_MAX);
+    if (have_widths_changed && (is_screen || !p->table->has_printed))
         print_ruled_headings(p, is_screen ? "─" : "-");
     print_lines(p, 1);
 }

@@ -14,6 +14,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+/* The defaults of Kafka's default.api.timeout.ms, socket.connection.setup.timeout.ms and its .max.ms. */
 enum { TIMEOUT_MS = 60000, SETUP_MS = 10000, SETUP_MAX_MS = 30000 };
 enum { RESPONSE_MAX = 512 << 20 }; /* four times the metadata of a million partitions */
 
@@ -112,11 +113,13 @@ static int64_t timeout_ns(const char *value)
 }
 
 /* Applies a property of --command-config, except for TLS and SASL. Properties that have no meaning for a tool
- * are ignored. servers: the flag that overrides the file's addresses; NULL: they are ignored. */
+ * are ignored. `servers` names the flag that overrides the file's addresses; if `servers` is NULL, the file's
+ * addresses are ignored. Returns false after printing an error. */
 static bool apply_client_property(struct tool *t, const char *servers, const char *name, const char *value)
 {
-    if (servers && strcmp(name, t->to_controllers ? "bootstrap.controllers" : "bootstrap.servers") == 0 &&
-        !flag_given(&t->flags, servers))
+    const char *addresses = t->to_controllers ? "bootstrap.controllers" : "bootstrap.servers";
+
+    if (servers && strcmp(name, addresses) == 0 && !flag_given(&t->flags, servers))
         t->options.bootstrap = value;
     else if (strcmp(name, "client.id") == 0)
         t->options.client_id = value;
@@ -179,16 +182,19 @@ static const char *property_find(const void *properties, const char *name)
     return properties_get(properties, name);
 }
 
+/* Sets up TLS and SASL from the client settings `p`, with Kafka's defaults. Returns false after printing an
+ * error. */
 static bool security_apply(struct tool *t, const struct properties *p)
 {
     const struct security_settings settings = {
         .get = property_find, .arg = p, .java_options = t->world->env(t->world->arg, "KAFKA_OPTS")};
-    const char *protocol = properties_get(p, "security.protocol"),
-               *mechanism = properties_get(p, "sasl.mechanism");
+    const char *protocol = properties_get(p, "security.protocol") ?: "PLAINTEXT";
+    const char *mechanism = properties_get(p, "sasl.mechanism") ?: "GSSAPI";
     char why[512];
 
-    if (!client_security_new(t->io, &settings, protocol ? protocol : "PLAINTEXT",
-                             mechanism ? mechanism : "GSSAPI", why, sizeof(why), &t->options.security))
+    const enum err err =
+        client_security_new(t->io, &settings, protocol, mechanism, why, sizeof(why), &t->options.security);
+    if (!err)
         return !t->ended;
     if (properties_get(p, "sasl.username") && !properties_get(p, "sasl.jaas.config"))
         tool_usage(t, "the file of --command-config is in librdkafka's format: it has sasl.username. This "
@@ -198,7 +204,8 @@ static bool security_apply(struct tool *t, const struct properties *p)
     return false;
 }
 
-/* Applies t->client_settings. path: the file that they come from, for messages. */
+/* Applies t->client_settings to t->options. `path` names the settings' file in error messages, and `servers`
+ * is as for apply_client_property(). */
 static bool properties_apply(struct tool *t, const char *servers, const char *path)
 {
     const struct properties p = t->client_settings;
@@ -217,15 +224,16 @@ static bool properties_apply(struct tool *t, const char *servers, const char *pa
 
 void tool_init_client_options(struct tool *t, const char *bootstrap)
 {
-    t->options =
-        (struct client_options){.io = t->io,
-                                .bootstrap = bootstrap,
-                                .client_id = t->client_id ? t->client_id : "weir-tools",
-                                .software_version = WEIR_VERSION_TEXT,
-                                .timeout_ns = (t->timeout_ms ? t->timeout_ms : TIMEOUT_MS) * NS_PER_MS,
-                                .response_more = RESPONSE_MAX,
-                                .setup_ns = SETUP_MS * NS_PER_MS,
-                                .setup_max_ns = SETUP_MAX_MS * NS_PER_MS};
+    const int timeout_ms = t->timeout_ms ?: TIMEOUT_MS;
+
+    t->options = (struct client_options){.io = t->io,
+                                         .bootstrap = bootstrap,
+                                         .client_id = t->client_id ?: "weir-tools",
+                                         .software_version = WEIR_VERSION_TEXT,
+                                         .timeout_ns = timeout_ms * NS_PER_MS,
+                                         .response_more = RESPONSE_MAX,
+                                         .setup_ns = SETUP_MS * NS_PER_MS,
+                                         .setup_max_ns = SETUP_MAX_MS * NS_PER_MS};
 }
 
 bool tool_read_client_options(struct tool *t, const char *servers)
@@ -234,9 +242,10 @@ bool tool_read_client_options(struct tool *t, const char *servers)
 
     tool_init_client_options(t, flag_text(&t->flags, servers));
     t->to_controllers = strcmp(servers, "bootstrap-controller") == 0;
-    return (t->client_settings.n > 0 ||
-            tool_read_flag_properties(t, "command-config", "command-property", &t->client_settings)) &&
-           (t->client_settings.n == 0 || properties_apply(t, servers, path));
+    if (t->client_settings.n == 0 &&
+        !tool_read_flag_properties(t, "command-config", "command-property", &t->client_settings))
+        return false;
+    return t->client_settings.n == 0 || properties_apply(t, servers, path);
 }
 
 bool tool_read_client_file(struct tool *t, const char *path)
@@ -257,7 +266,8 @@ void tool_start_net_loop(struct tool *t)
 
 const char *tool_call_error_text(struct tool *t, const struct client_call *call)
 {
-    const char *at = client_bootstrap(t->client), *api = call->api->name;
+    const char *at = client_bootstrap(t->client);
+    const char *api = call->api->name;
     struct arena *a = &t->arena;
 
     if (call->connect_error)
@@ -266,12 +276,11 @@ const char *tool_call_error_text(struct tool *t, const struct client_call *call)
     case E_TIMEOUT:
         return arena_printf(a, "%s didn't respond in time (%s); `weir status` shows what is down", at, api);
     case E_UNSUPPORTED_VERSION:
-        return t->to_controllers
-                   ? arena_printf(
-                         a, "the controller doesn't support %s; ask a broker with --bootstrap-server", api)
-                   : arena_printf(
-                         a, "%s doesn't support %s; is that the port of a controller, or of an old version?",
-                         at, api);
+        if (t->to_controllers)
+            return arena_printf(a, "the controller doesn't support %s; ask a broker with --bootstrap-server",
+                                api);
+        return arena_printf(
+            a, "%s doesn't support %s; is that the port of a controller, or of an old version?", at, api);
     case E_BROKER_NOT_AVAILABLE:
         return arena_printf(
             a, "%s needs a broker that isn't running or doesn't exist; `weir status` shows what is down",
@@ -344,11 +353,14 @@ const char *tool_connection_flags(struct tool *t, struct arena *a)
 
 void tool_exec(struct tool *t, const char *program, const char *command)
 {
+    /* There is room for the program, the command, the two connection flags and the closing NULL. */
     char **argv = arena_array(&t->arena, char *, t->argc + 5);
     int n = 0;
 
     argv[n++] = arena_str(&t->arena, SLICE(program));
     argv[n++] = arena_str(&t->arena, SLICE(command));
+    /* Defaults, which may come from the environment, are passed as flags, so that the program needn't know
+     * them. */
     for (const char *const *name = CONNECTION_FLAGS; *name; name++)
         if (flag_is_defined(&t->flags, *name) && !flag_given(&t->flags, *name) && flag_text(&t->flags, *name))
             argv[n++] = arena_printf(&t->arena, "--%s=%s", *name, flag_text(&t->flags, *name));

@@ -2,13 +2,15 @@
 
 enum { TIMEOUT_MS = 3000, RESPONSE_BYTES = 4 << 20 };
 
+/* Adds one broker's load to the cluster's `sum`, and appends the broker's totals to out->brokers. The first
+ * response also tells which brokers are registered, and so which of them are down. */
 static void add_response(struct tool *t, const struct MetadataResponse *m, int32_t broker,
                          const struct NodeLoadResponse *load, struct load_sum *sum, struct cluster_load *out)
 {
     struct broker_load *total = &out->brokers[out->n_brokers];
 
     total->id = broker;
-    for (const load_row *row = load->rows.v; row < load->rows.v + load->rows.n; row++) {
+    each (row, load->rows) {
         load_sum_add(sum, row);
         if (row->view == LOAD_TOPICS) {
             total->bytes_in += row->bytes_in;
@@ -45,11 +47,12 @@ bool load_read(struct tool *t, enum load_order order, int limit, bool is_optiona
     load_sum_init(&sum, session_arena(t), (uint64_t)session_now(t));
     for (int i = 0; i < m->brokers.n; i++) {
         const struct NodeLoadResponse *load = calls[i]->err ? &(struct NodeLoadResponse){0} : calls[i]->out;
+        const int32_t broker = m->brokers.v[i].node_id;
 
-        if (!(is_optional && load->error_code) &&
-            missing_nodes_check(t, &out->missing, m->brokers.v[i].node_id, calls[i], load->error_code,
-                                load->error_message))
-            add_response(t, m, m->brokers.v[i].node_id, load, &sum, out);
+        if (is_optional && load->error_code)
+            continue;
+        if (missing_nodes_check(t, &out->missing, broker, calls[i], load->error_code, load->error_message))
+            add_response(t, m, broker, load, &sum, out);
     }
     for (enum load_view view = 0; view < LOAD_VIEWS; view++)
         out->views[view] = load_sum_busiest(&sum, view, order, limit);

@@ -42,7 +42,8 @@ bool membership_unregister(struct tool *t, int32_t broker, bool is_leaving)
     const struct UnregisterBrokerResponse *out = session_send(t, client_any(), API_UnregisterBroker, in);
     if (!out)
         return false;
-    if (out->error_code && !(is_leaving && out->error_code == err_wire(E_BROKER_ID_NOT_REGISTERED))) {
+    const bool is_gone_already = is_leaving && out->error_code == err_wire(E_BROKER_ID_NOT_REGISTERED);
+    if (out->error_code && !is_gone_already) {
         tool_fail(
             t,
             "broker %d stays registered: %s; `weir cluster list-endpoints --include-fenced-brokers` shows "

@@ -1,9 +1,9 @@
 #include "tools/client/missing_nodes.h"
 
-static void add(struct tool *t, struct missing_nodes *m, int32_t node, const char *reason)
+static void add_once(struct tool *t, struct missing_nodes *m, int32_t node, const char *reason)
 {
-    for (int i = 0; i < m->n; i++)
-        if (m->v[i].id == node)
+    each (known, *m)
+        if (known->id == node)
             return;
     *vector_add(session_arena(t), m) = (struct missing_node){node, reason};
 }
@@ -16,9 +16,9 @@ bool missing_nodes_check(struct tool *t, struct missing_nodes *m, int32_t node,
     if (err == E_CLUSTER_AUTHORIZATION_FAILED && !t->ended)
         tool_fail(t, "%s", tool_error_text(t, code, message));
     else if (err == E_UNSUPPORTED_VERSION)
-        add(t, m, node, "it runs Apache Kafka");
+        add_once(t, m, node, "it runs Apache Kafka");
     else if (err)
-        add(t, m, node, message.len > 0 ? arena_str(session_arena(t), message) : err_text(err));
+        add_once(t, m, node, message.len > 0 ? arena_str(session_arena(t), message) : err_text(err));
     return !err;
 }
 
@@ -31,7 +31,7 @@ void missing_nodes_add_stopped(struct tool *t, struct missing_nodes *m,
         each (broker, running->brokers)
             runs |= broker->node_id == registered[i];
         if (!runs)
-            add(t, m, registered[i], "it is down");
+            add_once(t, m, registered[i], "it is down");
     }
 }
 

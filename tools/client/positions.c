@@ -44,9 +44,12 @@ bool positions_parse(struct tool *t, const struct flag_value *words, struct posi
 {
     *out = (struct positions){0};
     for (int i = 0; i < words->n; i++) {
-        const char *word = words->list[i], *colon = strchr(word, ':');
+        const char *word = words->list[i];
+        const char *colon = strchr(word, ':');
         struct slice topic = slice_of(word, colon ? (size_t)(colon - word) : strlen(word));
-        int32_t all = -1, *ids = &all, n = 1;
+        int32_t all_partitions = -1;
+        int32_t *ids = &all_partitions;
+        int32_t n = 1;
 
         if (topic.len == 0 || (colon && !ids_parse(&t->arena, colon + 1, ',', &ids, &n))) {
             tool_usage(t, "--topic takes a name, or a name and partitions as in orders:0,2, not \"%s\"",
@@ -79,23 +82,28 @@ struct positions positions_expand_topics(struct tool *t, const struct positions 
 {
     struct positions out = {0};
 
-    for (int i = 0; i < s->n; i++)
-        if (s->v[i].partition >= 0)
-            *vector_add(session_arena(t), &out) = s->v[i];
+    each (p, *s)
+        if (p->partition >= 0)
+            *vector_add(session_arena(t), &out) = *p;
     each (topic, m->topics) {
         struct position *whole = positions_find(s, topic->name, -1);
 
-        if (whole && topic->partitions.n == 0)
+        if (!whole)
+            continue;
+        if (topic->partitions.n == 0)
             *vector_add(session_arena(t), &out) = *whole;
-        for (int k = 0; whole && k < topic->partitions.n; k++)
+        each (partition, topic->partitions)
             *vector_add(session_arena(t), &out) =
-                (struct position){.topic = whole->topic, .partition = topic->partitions.v[k].partition_index};
+                (struct position){.topic = whole->topic, .partition = partition->partition_index};
     }
     positions_sort(&out);
     positions_set_leaders(&out, m);
     return out;
 }
 
+/* Queues one ListOffsets request for all partitions in the sorted list `s` that `leader` leads. A topic with
+ * more than CLIENT_PORTION partitions gets several entries, so that the client can send the request in
+ * portions. */
 static struct client_call *queue_list_offsets(struct tool *t, const struct positions *s, int32_t leader,
                                               int64_t time)
 {
@@ -141,32 +149,37 @@ static void store_listed_offset(struct tool *t, const struct positions *s, struc
         p->offset = from->offset;
 }
 
+/* Returns a copy of `s` with the offsets at `time`, which all leaders are asked for at once. With `is_quiet`,
+ * an offset that can't be found out stays -1 without any message. */
 static struct positions list_offsets(struct tool *t, const struct positions *s, int64_t time, bool is_quiet)
 {
     struct arena *a = session_arena(t);
     VECTOR(struct client_call *) calls = {0}; /* one for each leader */
     struct positions at = {0};
 
-    for (const struct position *p = s->v; p < s->v + s->n; p++) {
-        int c = 0;
+    each (p, *s) {
+        bool is_leader_asked = false;
 
         *vector_add(a, &at) = *p;
         at.v[at.n - 1].offset = -1;
         if (p->leader == NO_LEADER && !is_quiet)
             tool_warn(t, "%.*s-%d has no leader at the moment: its offset is unknown", STR(p->topic),
                       p->partition);
-        while (c < calls.n && calls.v[c]->route.node != p->leader)
-            c++;
-        if (p->leader >= 0 && c == calls.n)
+        for (int c = 0; c < calls.n && !is_leader_asked; c++)
+            is_leader_asked = calls.v[c]->route.node == p->leader;
+        if (p->leader >= 0 && !is_leader_asked)
             *vector_add(a, &calls) = queue_list_offsets(t, s, p->leader, time);
     }
     session_wait(t);
     each_value (call, calls) {
-        const struct ListOffsetsResponse *out = is_quiet && call->err ? NULL : tool_response_or_fail(t, call);
-
-        for (int i = 0; out && i < out->topics.n; i++)
-            each (partition, out->topics.v[i].partitions)
-                store_listed_offset(t, &at, out->topics.v[i].name, partition, is_quiet);
+        if (is_quiet && call->err)
+            continue;
+        const struct ListOffsetsResponse *out = tool_response_or_fail(t, call);
+        if (!out)
+            continue;
+        each (topic, out->topics)
+            each (partition, topic->partitions)
+                store_listed_offset(t, &at, topic->name, partition, is_quiet);
     }
     return at;
 }

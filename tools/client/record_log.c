@@ -5,7 +5,8 @@
 enum {
     PRODUCE_TIMEOUT_MS = 30000,
     FETCH_BYTES = 4 << 20,
-    BY_NAME = 12 /* later versions name topics by id */
+    LAST_VERSION_WITH_NAMES =
+        12 /* the last version of Produce and Fetch that names topics; later versions use ids */
 };
 
 struct client_call *record_log_produce(struct tool *t, struct slice topic, int32_t partition,
@@ -22,7 +23,7 @@ struct client_call *record_log_produce(struct tool *t, struct slice topic, int32
     in->topic_data.v[0].partition_data.v[0].index = partition;
     in->topic_data.v[0].partition_data.v[0].records = batch;
     struct client_call *call = session_queue_call(t, client_leader(topic, partition), API_Produce, in);
-    call->version_max = BY_NAME;
+    call->version_max = LAST_VERSION_WITH_NAMES;
     return call;
 }
 
@@ -54,7 +55,7 @@ struct client_call *record_log_fetch(struct tool *t, struct slice topic, int32_t
     in->topics.v[0].partitions.v[0].fetch_offset = offset;
     in->topics.v[0].partitions.v[0].partition_max_bytes = FETCH_BYTES;
     struct client_call *call = session_queue_call(t, client_leader(topic, partition), API_Fetch, in);
-    call->version_max = BY_NAME;
+    call->version_max = LAST_VERSION_WITH_NAMES;
     return call;
 }
 

@@ -8,7 +8,10 @@
 #include "tools/client/session.h"
 #include <stdlib.h>
 
-enum { ITERATIONS = 4096, SALT = 20 };
+enum {
+    ITERATIONS = 4096, /* the default, and also the least that Kafka accepts */
+    SALT_BYTES = 20,
+};
 
 static const char *const names[] = {[SCRAM_SHA_256] = "SCRAM-SHA-256", [SCRAM_SHA_512] = "SCRAM-SHA-512"};
 
@@ -21,7 +24,8 @@ static int8_t parse_scram_mechanism(struct tool *t, const char *name)
     return 0;
 }
 
-/* The value of one name in "iterations=8192,password=SECRET". null: the list doesn't have that name. */
+/* Returns the value of `name`, without quotes, from a list such as "iterations=8192,password=SECRET". Returns
+ * a null slice if the list lacks that name. */
 static struct slice find_list_value(const char *list, const char *name)
 {
     size_t len = strlen(name);
@@ -45,7 +49,8 @@ struct salted_password {
     int iterations;
 };
 
-/* A password that comes as ${env:NAME} may have any character, and no list of processes shows it. */
+/* Replaces a reference such as ${env:NAME} in the password. A password that is given in this way may have any
+ * character, and no list of processes shows it. */
 static bool expand_password(struct tool *t, struct slice *password)
 {
     struct property one = {.name = "password", .value = arena_str(&t->arena, *password)};
@@ -57,22 +62,31 @@ static bool expand_password(struct tool *t, struct slice *password)
     return true;
 }
 
-/* Hashes the password here, so that it is never sent to the cluster. */
+/* Reads a credential from a list such as "iterations=8192,password=SECRET". The password is salted and hashed
+ * here, so that it is never sent to the cluster. The list may also give the salt, or the salted password
+ * itself. Returns false after printing an error. */
 static bool password_read(struct tool *t, const char *mechanism, const char *list, struct arena *a,
                           struct salted_password *out)
 {
     enum digest d = strcmp(mechanism, names[SCRAM_SHA_512]) == 0 ? DIGEST_SHA512 : DIGEST_SHA256;
-    struct slice password = find_list_value(list, "password"),
-                 iterations = find_list_value(list, "iterations"), salt = find_list_value(list, "salt"),
-                 salted = find_list_value(list, "saltedpassword");
+    struct slice password = find_list_value(list, "password");
+    const struct slice iterations = find_list_value(list, "iterations");
+    const struct slice salt = find_list_value(list, "salt");
+    const struct slice salted = find_list_value(list, "saltedpassword");
 
     if (password.p && !expand_password(t, &password))
         return false;
     out->iterations = iterations.p ? atoi((char *)iterations.p) : ITERATIONS;
-    out->salt = salt.p ? base64_read(a, salt) : slice_of(arena_alloc(a, SALT), SALT);
-    if (!salt.p)
-        io_random(t->io, out->salt.p, SALT);
-    out->password = salted.p ? base64_read(a, salted) : slice_of(arena_alloc(a, DIGEST_MAX), digest_len(d));
+    if (salt.p) {
+        out->salt = base64_read(a, salt);
+    } else {
+        out->salt = slice_of(arena_alloc(a, SALT_BYTES), SALT_BYTES);
+        io_random(t->io, out->salt.p, SALT_BYTES);
+    }
+    if (salted.p)
+        out->password = base64_read(a, salted);
+    else
+        out->password = slice_of(arena_alloc(a, DIGEST_MAX), digest_len(d));
     if (out->iterations < ITERATIONS || !out->salt.p || !out->password.p || (!salted.p && !password.len)) {
         tool_usage(t, "%s needs [password=SECRET], and iterations= must be at least %d", mechanism,
                    ITERATIONS);
@@ -96,12 +110,13 @@ static void credential_make(struct tool *t, const struct property *p,
     out->salted_password = s.password;
 }
 
+/* Turns one value of --add-scram into the metadata record that creates the user. Returns false after printing
+ * an error. */
 static bool user_parse(struct tool *t, const char *text, struct UserScramCredentialRecord *out)
 {
     struct properties p;
     struct salted_password s;
     struct bytes why;
-    enum digest d;
     uint8_t *keys = arena_alloc(&t->arena, 2 * DIGEST_MAX);
 
     bytes_init(&why, t->heap);
@@ -115,7 +130,7 @@ static bool user_parse(struct tool *t, const char *text, struct UserScramCredent
     out->mechanism = parse_scram_mechanism(t, p.v[0].name);
     if (t->ended || !password_read(t, p.v[0].name, p.v[0].value, &t->arena, &s))
         return false;
-    d = out->mechanism == SCRAM_SHA_512 ? DIGEST_SHA512 : DIGEST_SHA256;
+    const enum digest d = out->mechanism == SCRAM_SHA_512 ? DIGEST_SHA512 : DIGEST_SHA256;
     scram_keys_make(d, s.password, keys, keys + DIGEST_MAX);
     out->iterations = s.iterations;
     out->salt = s.salt;
@@ -137,12 +152,9 @@ bool scram_users_parse(struct tool *t, const struct flag_value *list, struct ini
 void scram_users_alter(struct tool *t, const char *user, const struct properties *add,
                        const struct properties *remove)
 {
-    struct AlterUserScramCredentialsRequest *in;
-    const struct AlterUserScramCredentialsResponse *out;
-
     if (!session_begin(t))
         return;
-    in = session_request(t, API_AlterUserScramCredentials);
+    struct AlterUserScramCredentialsRequest *in = session_request(t, API_AlterUserScramCredentials);
     PROTO_ARRAY_NEW(session_arena(t), AlterUserScramCredentialsRequest_ScramCredentialUpsertion,
                     in->upsertions, add->n);
     PROTO_ARRAY_NEW(session_arena(t), AlterUserScramCredentialsRequest_ScramCredentialDeletion, in->deletions,
@@ -157,11 +169,14 @@ void scram_users_alter(struct tool *t, const char *user, const struct properties
     }
     if (t->ended)
         return;
-    out = session_send(t, session_controller_route(t), API_AlterUserScramCredentials, in);
-    for (int i = 0; out && i < out->results.n && !t->ended; i++)
-        if (out->results.v[i].error_code)
+    const struct AlterUserScramCredentialsResponse *out =
+        session_send(t, session_controller_route(t), API_AlterUserScramCredentials, in);
+    if (!out)
+        return;
+    each (result, out->results)
+        if (result->error_code && !t->ended)
             tool_fail(t, "nothing was changed: %s",
-                      tool_error_text(t, out->results.v[i].error_code, out->results.v[i].error_message));
+                      tool_error_text(t, result->error_code, result->error_message));
     if (t->ended)
         return;
     row_begin(&t->rows, NULL);

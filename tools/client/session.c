@@ -5,34 +5,37 @@
 #include "proto/schema/ApiVersions.h"
 #include "proto/schema/DescribeCluster.h"
 
-enum { CONTROLLER_ENDPOINTS = 2, RETRY_MS = 50 };
+enum { CONTROLLER_ENDPOINTS = 2 }; /* DescribeCluster's endpoint type that asks for controllers */
+enum { RETRY_MS = 50 };
 
 struct queued_call {
     struct client_call call;
     struct queued_call *next;
 };
 
+/* The main thread and the NET loop take turns with a session. The main thread puts arguments into the fields,
+ * has the loop run a function by run_on_loop(), and sleeps until the loop calls wake_main_thread(). */
 struct session {
     struct tool *t;
     struct arena arena;
     bool retry;                       /* session_schedule_retry() has ended the action */
-    int64_t retry_until;              /* 0: no retry yet */
+    int64_t retry_until;              /* when retries end; 0 before the first retry */
     struct queued_call *first, **end; /* calls that were added and not sent yet */
-    /* The loop posts it when the main thread may use the fields below again. */
+    /* The loop posts this semaphore when the main thread may use the fields below again. */
     struct system_semaphore loop_done;
     struct msg msg;
     struct timer timer;
-    struct client_call *call;
-    int pending;
-    int closing; /* clients that are being closed */
-    bool ending; /* the loops stop when they have closed */
+    struct client_call *call; /* the calls of session_call_all() */
+    int pending;              /* how many calls haven't finished yet */
+    int closing;              /* how many clients are being closed */
+    bool ending;              /* the loops stop as soon as all clients have closed */
     int pause_ms;
     int64_t now;
     int32_t node;
     struct slice host;
     uint16_t port;
     enum err err;
-    int32_t watched; /* only the loop uses it */
+    int32_t watched; /* the node of session_watch_node(); only the loop uses this field */
     _Atomic bool reconnected;
 };
 
@@ -48,7 +51,8 @@ static void on_call_done(struct client_call *call)
 {
     struct session *s = call->arg;
 
-    if (call->connect_error) { /* the client may overwrite its own while the main thread reads */
+    /* The error is copied, because the client may overwrite it while the main thread reads it. */
+    if (call->connect_error) {
         struct connect_error *copy = arena_alloc(call->arena, sizeof(*copy));
 
         *copy = *call->connect_error;
@@ -86,7 +90,8 @@ static void create_client_on_loop(struct msg *msg)
 
 static void on_client_closed(void *arg);
 
-/* The old client closes meanwhile, because it may wait long for a name server. */
+/* Replaces the client by a new one. The new client doesn't wait until the old one has closed, because the old
+ * one may wait long for a name server. */
 static void reconnect_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
@@ -102,6 +107,8 @@ static void send_queued_calls_on_loop(struct msg *msg)
     struct session *s = container_of(msg, struct session, msg);
     struct queued_call *next;
 
+    /* All calls are counted before the first is sent, so that only the last to finish wakes the main
+     * thread. */
     for (struct queued_call *a = s->first; a; a = a->next)
         s->pending++;
     for (struct queued_call *a = s->first; a; a = next) {
@@ -190,6 +197,8 @@ static void close_client_on_loop(struct msg *msg)
 
 /* ---- the main thread ---- */
 
+/* Has the NET loop call `run`, and waits until the loop calls wake_main_thread(). In the simulator, the loop
+ * has no thread of its own, so this function lets the loop run meanwhile. */
 static void run_on_loop(struct session *s, void (*run)(struct msg *msg))
 {
     const struct tool_world *world = s->t->world;
@@ -202,6 +211,8 @@ static void run_on_loop(struct session *s, void (*run)(struct msg *msg))
         system_semaphore_wait(&s->loop_done);
 }
 
+/* Begins to close the client and to stop the loops; main() waits for them. The session's memory goes to
+ * t->arena, so that it lasts until tool_end(). */
 static void close_session(struct tool *t)
 {
     struct session *s = t->session;
@@ -280,21 +291,21 @@ const struct client_call *session_list_controllers(struct tool *t)
     in->endpoint_type = CONTROLLER_ENDPOINTS;
     struct client_call *call = session_try(t, client_any(), API_DescribeCluster, in);
     const struct DescribeClusterResponse *out = call->out;
-    for (int i = 0; out && i < out->brokers.n; i++) {
-        const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
-
-        session_set_node_address(t, b->broker_id, b->host, (uint16_t)b->port);
-    }
+    if (out)
+        each (controller, out->brokers)
+            session_set_node_address(t, controller->broker_id, controller->host, (uint16_t)controller->port);
     return call;
 }
 
 struct client_route session_controller_route(struct tool *t)
 {
-    const struct DescribeClusterResponse *out = t->to_controllers ? session_list_controllers(t)->out : NULL;
-
-    for (int i = 0; out && i < out->brokers.n; i++)
-        if (out->brokers.v[i].broker_id == out->controller_id)
-            return client_node(out->controller_id);
+    if (!t->to_controllers)
+        return client_any();
+    const struct DescribeClusterResponse *out = session_list_controllers(t)->out;
+    if (out)
+        each (controller, out->brokers)
+            if (controller->broker_id == out->controller_id)
+                return client_node(out->controller_id);
     return client_any(); /* if no controller is active, the request's response will report that */
 }
 

@@ -12,16 +12,21 @@ static const char *owner_text(struct tool *t, int type, struct slice of)
     return arena_printf(&t->arena, "%s %.*s", type == SETTING_TOPIC ? "topic" : "broker", STR(of));
 }
 
+/* Queues one request with the `n` changes in `v`, which all belong to the same topic or broker. A change with
+ * a null value deletes its setting. */
 static struct client_call *queue_setting_changes(struct tool *t, const struct setting_change *v, int n,
                                                  enum operation op, bool validate_only)
 {
     struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
     /* Only the broker itself can validate its settings. With --bootstrap-controller, all changes go to the
      * active controller. */
-    struct client_route to = v->type == SETTING_BROKER && v->of.len > 0 && !t->to_controllers
-                                 ? client_node(atoi(arena_str(&t->arena, v->of)))
-                                 : session_controller_route(t);
+    const bool goes_to_owner = v->type == SETTING_BROKER && v->of.len > 0 && !t->to_controllers;
+    struct client_route to;
 
+    if (goes_to_owner)
+        to = client_node(atoi(arena_str(&t->arena, v->of)));
+    else
+        to = session_controller_route(t);
     PROTO_ARRAY_NEW(session_arena(t), IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
     in->validate_only = validate_only;
     in->resources.v[0].resource_type = (int8_t)v->type;
@@ -36,6 +41,8 @@ static struct client_call *queue_setting_changes(struct tool *t, const struct se
     return session_queue_call(t, to, API_IncrementalAlterConfigs, in);
 }
 
+/* Sends the changes, with one request for each run of changes that belong to the same topic or broker.
+ * Returns NULL, or why the first failed request has failed. */
 static const char *send_changes(struct tool *t, const struct setting_change *v, int n, enum operation op,
                                 bool validate_only)
 {
@@ -44,8 +51,9 @@ static const char *send_changes(struct tool *t, const struct setting_change *v, 
     int n_calls = 0;
 
     for (int i = 0, next; i < n; i = next) {
-        for (next = i + 1; next < n && v[next].type == v[i].type && slice_eq(v[next].of, v[i].of); next++)
-            ;
+        next = i + 1;
+        while (next < n && v[next].type == v[i].type && slice_eq(v[next].of, v[i].of))
+            next++;
         calls[n_calls++] = queue_setting_changes(t, v + i, next - i, op, validate_only);
     }
     session_wait(t);
@@ -53,13 +61,12 @@ static const char *send_changes(struct tool *t, const struct setting_change *v, 
         const struct IncrementalAlterConfigsResponse *out = calls[i]->err ? NULL : calls[i]->out;
 
         if (!out)
-            why = arena_printf(&t->arena, "the cluster doesn't respond: %s", err_text(calls[i]->err));
-        for (int k = 0; out && k < out->responses.n; k++)
-            if (out->responses.v[k].error_code)
-                why = arena_printf(
-                    &t->arena, "the settings of %s can't be changed: %s",
-                    owner_text(t, out->responses.v[k].resource_type, out->responses.v[k].resource_name),
-                    tool_error_text(t, out->responses.v[k].error_code, out->responses.v[k].error_message));
+            return arena_printf(&t->arena, "the cluster doesn't respond: %s", err_text(calls[i]->err));
+        each (result, out->responses)
+            if (result->error_code)
+                why = arena_printf(&t->arena, "the settings of %s can't be changed: %s",
+                                   owner_text(t, result->resource_type, result->resource_name),
+                                   tool_error_text(t, result->error_code, result->error_message));
     }
     return why;
 }

@@ -69,20 +69,21 @@ static void broker_add(struct view *v, int32_t id, bool fenced)
     v->n_brokers++;
 }
 
-/* Before 4.0, Kafka shows a fenced broker only as the id of its replicas. */
+/* Adds, as fenced, the brokers that have replicas but that DescribeCluster hasn't listed. Before 4.0, Kafka
+ * shows a fenced broker only as the id of its replicas. */
 static void add_unlisted_brokers(struct tool *t, struct view *v)
 {
     enum { UNLISTED_MAX = 256 };
-    const int max = v->n_brokers + UNLISTED_MAX;
+    const int capacity = v->n_brokers + UNLISTED_MAX;
 
-    v->brokers = memcpy(arena_array(session_arena(t), *v->brokers, max), v->brokers,
+    v->brokers = memcpy(arena_array(session_arena(t), *v->brokers, capacity), v->brokers,
                         (size_t)v->n_brokers * sizeof(*v->brokers));
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
-        for (int r = 0; r < p->n && v->n_brokers < max; r++)
+        for (int r = 0; r < p->n && v->n_brokers < capacity; r++)
             broker_add(v, p->v[r].broker, true);
 }
 
-/* These two return NULL, or the call that got no response. */
+/* Reads all partitions into the view. Returns NULL, or the call that got no response. */
 static const struct client_call *partitions_read(struct tool *t, struct client_route from, struct view *v)
 {
     struct MetadataRequest *in = session_request(t, API_Metadata);
@@ -96,13 +97,13 @@ static const struct client_call *partitions_read(struct tool *t, struct client_r
     return NULL;
 }
 
+/* Reads the brokers and the partitions into the view. Returns NULL, or the call that got no response. */
 static const struct client_call *cluster_read(struct tool *t, struct client_route from, struct view *v)
 {
     struct DescribeClusterRequest *brokers = session_request(t, API_DescribeCluster);
-    const struct client_call *call;
 
     brokers->include_fenced_brokers = true;
-    call = session_try(t, from, API_DescribeCluster, brokers);
+    const struct client_call *call = session_try(t, from, API_DescribeCluster, brokers);
     if (call->err == E_UNSUPPORTED_VERSION) { /* Kafka reports fenced brokers only since 4.0 */
         brokers->include_fenced_brokers = false;
         call = session_try(t, from, API_DescribeCluster, brokers);
@@ -110,8 +111,9 @@ static const struct client_call *cluster_read(struct tool *t, struct client_rout
     if (call->err)
         return call;
     brokers_fill(t, v, call->out);
-    if ((call = partitions_read(t, from, v)))
-        return call;
+    const struct client_call *failed = partitions_read(t, from, v);
+    if (failed)
+        return failed;
     if (!brokers->include_fenced_brokers)
         add_unlisted_brokers(t, v);
     return NULL;
@@ -165,9 +167,7 @@ enum { ELIGIBLE_PAGES_MAX = 100 }; /* of 2,000 partitions each */
 static void eligible_fill(
     struct view *v, const struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponseTopic *topic)
 {
-    each (partition, topic->partitions) {
-        const struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponsePartition *from =
-            partition;
+    each (from, topic->partitions) {
         const struct ids elr = {from->eligible_leader_replicas.v, from->eligible_leader_replicas.n};
         const struct ids last_elr = {from->last_known_elr.v, from->last_known_elr.n};
         struct view_partition *p = view_partition(v, topic->name, from->partition_index);
@@ -177,6 +177,8 @@ static void eligible_fill(
     }
 }
 
+/* Finds out, for each partition without a leader, which replicas are eligible to lead it, so that a diagnosis
+ * can name the brokers that the partition waits for. Errors are ignored. */
 static void eligible_read(struct tool *t, struct view *v)
 {
     struct DescribeTopicPartitionsRequest *in = session_request(t, API_DescribeTopicPartitions);
@@ -191,9 +193,11 @@ static void eligible_read(struct tool *t, struct view *v)
         const struct client_call *call = session_try(t, client_any(), API_DescribeTopicPartitions, in);
         const struct DescribeTopicPartitionsResponse *out = call->err ? NULL : call->out;
 
-        for (int i = 0; out && i < out->topics.n; i++)
-            eligible_fill(v, &out->topics.v[i]);
-        if (!out || !out->next_cursor)
+        if (!out)
+            return;
+        each (topic, out->topics)
+            eligible_fill(v, topic);
+        if (!out->next_cursor)
             return;
         in->cursor = arena_alloc(session_arena(t), sizeof(*in->cursor));
         in->cursor->topic_name = out->next_cursor->topic_name;
@@ -230,18 +234,18 @@ static void moves_fill(struct tool *t, struct view *v, const struct ListPartitio
 {
     v->balancer = balancer_status_decode(session_arena(t), out->balancer);
     each (topic, out->topics)
-        each (partition, topic->partitions) {
-            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *m = partition;
-            struct view_partition *p = view_partition(v, topic->name, m->partition_index);
+        each (move, topic->partitions) {
+            struct view_partition *p = view_partition(v, topic->name, move->partition_index);
 
             v->moving++;
-            if (p)
-                set_replicas(t, p, (struct ids){m->replicas.v, m->replicas.n});
-            for (int r = 0; p && r < p->n; r++) {
+            if (!p)
+                continue;
+            set_replicas(t, p, (struct ids){move->replicas.v, move->replicas.n});
+            for (int r = 0; r < p->n; r++) {
                 p->v[r].adding =
-                    ids_has((struct ids){m->adding_replicas.v, m->adding_replicas.n}, p->v[r].broker);
-                p->v[r].removing =
-                    ids_has((struct ids){m->removing_replicas.v, m->removing_replicas.n}, p->v[r].broker);
+                    ids_has((struct ids){move->adding_replicas.v, move->adding_replicas.n}, p->v[r].broker);
+                p->v[r].removing = ids_has((struct ids){move->removing_replicas.v, move->removing_replicas.n},
+                                           p->v[r].broker);
             }
         }
 }
@@ -255,9 +259,10 @@ static struct ids brokers_of(struct tool *t, const struct view_partition *p)
     return (struct ids){v, p->n};
 }
 
-/* Brings `p` up to date if its replicas have changed between two reads. A new replica that is out of sync
- * belongs to a move, even if that wasn't listed. Each such replica of the balancer's replaces the last
- * one. */
+/* Brings `p` up to date if its replicas differ between the Metadata responses `before` and `after` the list
+ * of moves. If that list doesn't have the new replicas either, a move has begun since, and its flags are
+ * inferred: a new replica that is out of sync is being added. If the balancer runs, the last replica is then
+ * being removed, because that is the replica which the balancer's moves replace. */
 static void follow_change(struct tool *t, const struct view *v, struct view_partition *p,
                           const struct view_partition *before, const struct view_partition *after)
 {
@@ -281,15 +286,16 @@ static void follow_change(struct tool *t, const struct view *v, struct view_part
     }
 }
 
-/* Adds the moves to a view that has its partitions, and returns their call, or one that has failed. Moves
- * begin and end between the requests, and their partitions would seem to have a replica out of sync. So the
- * partitions are read once more. */
+/* Adds the moves in progress to a view that has its partitions. Returns the call that has listed the moves,
+ * or a call that has failed. Moves may begin or end between two requests, and their partitions would then
+ * seem to have a replica out of sync. So the partitions are read once more after the moves. */
 static const struct client_call *moves_read(struct tool *t, struct client_route from, struct view *v)
 {
     const struct client_call *call = list_reassignments(t, from);
+    if (call->err)
+        return call;
     struct view later = {0};
-    const struct client_call *failed = call->err ? call : partitions_read(t, from, &later);
-
+    const struct client_call *failed = partitions_read(t, from, &later);
     if (failed)
         return failed;
     const struct view_partition *before =
@@ -311,8 +317,9 @@ static const struct client_call *moves_read(struct tool *t, struct client_route 
     return call;
 }
 
-/* Asks by name for some topics that the broker has and the view lacks. A topic that is just new or deleted
- * isn't refused. */
+/* Returns true if ACLs hide a topic from this user, which makes the view incomplete. The function asks by
+ * name for some topics that the broker's directories have and the view lacks. The broker refuses a hidden
+ * topic, but not one that was merely created or deleted a moment ago. */
 static bool is_a_topic_hidden(struct tool *t, const struct view *v,
                               const struct DescribeLogDirsResponse *dirs)
 {
@@ -331,12 +338,14 @@ static bool is_a_topic_hidden(struct tool *t, const struct view *v,
     const struct client_call *call = session_try(t, client_any(), API_Metadata, in);
     const struct MetadataResponse *out = call->err ? NULL : call->out;
 
-    for (int i = 0; out && i < out->topics.n; i++)
-        if (out->topics.v[i].error_code == err_wire(E_TOPIC_AUTHORIZATION_FAILED))
-            return true;
+    if (out)
+        each (topic, out->topics)
+            if (topic->error_code == err_wire(E_TOPIC_AUTHORIZATION_FAILED))
+                return true;
     return false;
 }
 
+/* Asks all running brokers at once for their log directories, and adds those to the view. */
 static void dirs_read(struct tool *t, struct view *v)
 {
     struct client_call **calls = arena_array(session_arena(t), struct client_call *, v->n_brokers + 1);
@@ -374,26 +383,28 @@ static bool read_view_from_controllers(struct tool *t, struct view *v)
 {
     const struct ListPartitionReassignmentsResponse *out =
         tool_response_or_fail(t, list_reassignments(t, session_controller_route(t)));
-    size_t partitions = 1, replicas = 1;
+    size_t partitions = 1;
+    size_t replicas = 1;
 
     if (!check_reassignments_response(t, out))
         return false;
     each (topic, out->topics)
-        for (int k = 0; k < topic->partitions.n; k++, partitions++)
-            replicas += (size_t)topic->partitions.v[k].replicas.n;
+        each (move, topic->partitions) {
+            partitions++;
+            replicas += (size_t)move->replicas.n;
+        }
     v->partitions = arena_array(session_arena(t), *v->partitions, partitions);
     v->brokers = arena_array(session_arena(t), *v->brokers, replicas);
     each (topic, out->topics)
-        each (partition, topic->partitions) {
-            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *m = partition;
+        each (move, topic->partitions) {
             struct view_partition *p = &v->partitions[v->n_partitions++];
 
             *p = (struct view_partition){
-                .topic = topic->name, .id = m->partition_index, .leader = -1, .n = m->replicas.n};
+                .topic = topic->name, .id = move->partition_index, .leader = -1, .n = move->replicas.n};
             p->v = arena_array(session_arena(t), *p->v, p->n + 1);
             for (int r = 0; r < p->n; r++) {
-                p->v[r] = (struct view_replica){.broker = m->replicas.v[r], .size = -1};
-                broker_add(v, m->replicas.v[r], false);
+                p->v[r] = (struct view_replica){.broker = move->replicas.v[r], .size = -1};
+                broker_add(v, move->replicas.v[r], false);
             }
         }
     view_sort(v);
@@ -403,6 +414,7 @@ static bool read_view_from_controllers(struct tool *t, struct view *v)
 
 /* ---- controllers ---- */
 
+/* Works like view_describe_quorum(), but asks the node `from`. */
 static const struct DescribeQuorumResponse *quorum_read(struct tool *t, struct client_route from,
                                                         const char **why)
 {
@@ -413,16 +425,22 @@ static const struct DescribeQuorumResponse *quorum_read(struct tool *t, struct c
     in->topics.v[0].topic_name = SLICE(METADATA_TOPIC);
     PROTO_ARRAY_NEW(a, DescribeQuorumRequest_PartitionData, in->topics.v[0].partitions, 1);
     struct client_call *call = session_try(t, from, API_DescribeQuorum, in);
-    const struct DescribeQuorumResponse *out = call->err ? NULL : call->out;
-    bool complete = out && !out->error_code && out->topics.n == 1 && out->topics.v[0].partitions.n == 1;
-    int16_t code = complete ? out->topics.v[0].partitions.v[0].error_code : out ? out->error_code : 0;
-    if (complete && !code)
-        return out;
+    if (call->err) {
+        if (why)
+            *why = tool_call_error_text(t, call);
+        return NULL;
+    }
+    const struct DescribeQuorumResponse *out = call->out;
+    int16_t code = out->error_code;
+    struct slice message = out->error_message;
+    if (!code && out->topics.n == 1 && out->topics.v[0].partitions.n == 1) {
+        code = out->topics.v[0].partitions.v[0].error_code;
+        message = out->topics.v[0].partitions.v[0].error_message;
+        if (!code)
+            return out;
+    }
     if (why)
-        *why =
-            out ? tool_error_text(
-                      t, code, complete ? out->topics.v[0].partitions.v[0].error_message : out->error_message)
-                : tool_call_error_text(t, call);
+        *why = tool_error_text(t, code, message);
     return NULL;
 }
 
@@ -431,7 +449,8 @@ const struct DescribeQuorumResponse *view_describe_quorum(struct tool *t, const 
     return quorum_read(t, client_any(), why);
 }
 
-/* Returns NULL, or why no controller has responded. */
+/* Reads the voters and the active controller into the view. The leader's own fetch time serves as the view's
+ * clock. Returns NULL, or why the quorum can't be described. */
 static const char *voters_read(struct tool *t, struct client_route from, struct view *v)
 {
     const char *why;
@@ -458,7 +477,8 @@ static const char *voters_read(struct tool *t, struct client_route from, struct 
     return v->now_ms > 0 ? NULL : "the quorum has no leader";
 }
 
-/* Prefers a broker of weir's. */
+/* Returns the broker to ask for NodeStatus. Kafka doesn't know that request, so in a mixed cluster the broker
+ * must be one of weir's. */
 static struct client_route route_for_status(const struct view *v)
 {
     const struct view_broker *weir = NULL;
@@ -472,7 +492,7 @@ static struct client_route route_for_status(const struct view *v)
     return weir && has_kafka ? client_node(weir->id) : client_any();
 }
 
-/* NULL: the broker runs Kafka, or hasn't responded. */
+/* Asks a broker for its brief status. Returns NULL if the broker runs Kafka, or hasn't responded. */
 static const struct NodeStatusResponse *status_read(struct tool *t, const struct view *v)
 {
     struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
@@ -482,8 +502,10 @@ static const struct NodeStatusResponse *status_read(struct tool *t, const struct
     return call->err ? NULL : call->out;
 }
 
-/* Reads the voters and the moves, which only the active controller knows. A broker holds such requests back
- * until they time out if there is none, so a broker of weir's is first asked whether it has one. */
+/* Reads the voters and the moves, which only the active controller knows, and finds out whether the
+ * controllers run weir or Kafka. Without an active controller, a broker holds such requests back until they
+ * time out. So a broker of weir's is first asked whether there is one; if not, that broker's status gives the
+ * voters' ids. */
 static void controller_read(struct tool *t, struct view *v)
 {
     const struct NodeStatusResponse *status = status_read(t, v);
@@ -525,7 +547,8 @@ enum node_program view_program_of(const struct client_call *versions)
     return !out || out->error_code ? PROGRAM_UNKNOWN : program_of_peer(out);
 }
 
-/* with_dirs: reads the directories at the same time, so that a broker that hangs costs only one timeout. */
+/* Asks each running broker whether it runs weir or Kafka. With `with_dirs`, the directories are read at the
+ * same time, so that a broker that hangs costs only one timeout. */
 static void programs_read(struct tool *t, struct view *v, bool with_dirs)
 {
     struct client_call **calls = arena_array(session_arena(t), struct client_call *, v->n_brokers + 1);

@@ -44,7 +44,8 @@ struct user_rows {
     struct map by_user;
 };
 
-/* Every broker reports all of the metadata, but only its own part of the rest. */
+/* Adds a broker's entry to its user's row. Every broker reports all of the metadata, which therefore counts
+ * only once. Of the other kinds of state, each broker reports its own part, and the parts are summed. */
 static void add_entry(struct tool *t, struct user_rows *rows, const struct ListAccountsResponse_Entry *e)
 {
     struct user_row *row = map_get(&rows->by_user, e->user);
@@ -66,18 +67,20 @@ static void add_broker(struct tool *t, struct user_rows *rows, int32_t broker)
 {
     const struct client_call *call =
         session_try(t, client_node(broker), API_ListAccounts, session_request(t, API_ListAccounts));
-    const struct ListAccountsResponse *out;
+    const struct ListAccountsResponse *out = call->out;
+    const char *why = NULL;
 
-    out = call->out;
-    if (call->err || out->error_code) {
-        tool_warn(t, "the accounts of broker %d are missing: %s", broker,
-                  call->err ? tool_call_error_text(t, call)
-                            : tool_error_text(t, out->error_code, SLICE_NULL));
+    if (call->err)
+        why = tool_call_error_text(t, call);
+    else if (out->error_code)
+        why = tool_error_text(t, out->error_code, SLICE_NULL);
+    if (why) {
+        tool_warn(t, "the accounts of broker %d are missing: %s", broker, why);
         t->exit = EXIT_FAILED;
         return;
     }
-    for (int i = 0; i < out->entries.n; i++)
-        add_entry(t, rows, &out->entries.v[i]);
+    each (entry, out->entries)
+        add_entry(t, rows, entry);
 }
 
 static int largest_first(const void *a, const void *b)
@@ -110,8 +113,8 @@ static void list_users(struct tool *t)
     if (!m)
         return;
     map_init(&rows.by_user, t->heap, (uint64_t)session_now(t));
-    for (int i = 0; i < m->brokers.n; i++)
-        add_broker(t, &rows, m->brokers.v[i].node_id);
+    each (broker, m->brokers)
+        add_broker(t, &rows, broker->node_id);
     map_drop(&rows.by_user);
     if (rows.n > 0)
         qsort(rows.v, (size_t)rows.n, sizeof(*rows.v), largest_first);
@@ -132,14 +135,17 @@ static void list_users(struct tool *t)
 
 /* ---- the pages of one user ---- */
 
+/* The state of going through what one account owns, kind by kind and page by page. */
 struct walk {
     struct tool *t;
-    struct slice user; /* null: the common account */
+    struct slice user; /* null for the common account */
     int64_t idle_since_ms;
-    enum owned_kind kind;
+    enum owned_kind kind;      /* of the items on the current page */
     struct client_route route; /* to the broker that has the current page */
-    int64_t listed, hidden, idle[OWNED_KINDS], removed[OWNED_KINDS], failed;
-    int16_t last_error; /* of those that have failed */
+    int64_t listed;
+    int64_t hidden; /* items that the caller has no right to describe */
+    int64_t idle[OWNED_KINDS], removed[OWNED_KINDS], failed;
+    int16_t last_error; /* of the removals that have failed */
 };
 
 static bool is_temporary(int16_t code)
@@ -150,7 +156,8 @@ static bool is_temporary(int16_t code)
            err == E_COORDINATOR_NOT_AVAILABLE;
 }
 
-/* Returns NULL if it has reported an error. */
+/* Reads the page that begins at `cursor`. If another broker has that page, the response names that broker,
+ * and the request is repeated there. Returns NULL after printing an error. */
 static const struct ListOwnedResponse *read_page(struct walk *w, struct slice cursor)
 {
     const struct ListOwnedRequest in = {.user = w->user, .kind = (int8_t)w->kind, .cursor = cursor};
@@ -159,15 +166,16 @@ static const struct ListOwnedResponse *read_page(struct walk *w, struct slice cu
 
     for (int tries = 0;; tries++) {
         const struct client_call *call = session_try(t, w->route, API_ListOwned, &in);
-        const struct ListOwnedResponse *out;
+        const struct ListOwnedResponse *out = tool_response_or_fail(t, call);
 
-        if (!(out = tool_response_or_fail(t, call)))
+        if (!out)
             return NULL;
-        if (!out->error_code)
-            return tool_response_check(t, call,
-                                       out->next_cursor.len == 0 || slice_cmp(out->next_cursor, cursor) > 0)
-                       ? out
-                       : NULL;
+        if (!out->error_code) {
+            /* A cursor that doesn't advance would make the walk endless. */
+            const bool advances = out->next_cursor.len == 0 || slice_cmp(out->next_cursor, cursor) > 0;
+
+            return tool_response_check(t, call, advances) ? out : NULL;
+        }
         if (!is_temporary(out->error_code) || session_now(t) > deadline) {
             tool_fail(t, "can't list what the account owns: %s",
                       tool_error_text(t, out->error_code, SLICE_NULL));
@@ -180,18 +188,21 @@ static const struct ListOwnedResponse *read_page(struct walk *w, struct slice cu
     }
 }
 
-/* Visits the pages of all kinds up to `last`. */
+/* Calls `visit` for each page of each kind of item, up to the kind `last`. A page is freed after its
+ * visit. */
 static void walk_pages(struct walk *w, enum owned_kind last,
                        void (*visit)(struct walk *w, const struct ListOwnedResponse *page))
 {
-    const struct ListOwnedResponse *page;
     struct bytes cursor;
 
     bytes_init(&cursor, w->t->heap);
     w->kind = OWNED_GROUPS;
     w->listed = w->hidden = 0;
-    while (w->kind <= last && !w->t->ended &&
-           (page = read_page(w, cursor.len ? bytes_slice(&cursor) : SLICE("")))) {
+    while (w->kind <= last && !w->t->ended) {
+        const struct ListOwnedResponse *page = read_page(w, cursor.len ? bytes_slice(&cursor) : SLICE(""));
+
+        if (!page)
+            break;
         visit(w, page);
         w->listed += page->items.n;
         w->hidden += page->hidden;
@@ -206,11 +217,13 @@ static void walk_pages(struct walk *w, enum owned_kind last,
     bytes_drop(&cursor);
 }
 
-/* A tenant chooses the names, so one must neither flood the screen nor look like further lines. JSON has them
- * as they are. */
+/* Adds the field "name". A tenant chooses the names, so text output cuts a name at its first line break or at
+ * NAME_SHOWN_MAX bytes; otherwise a name could flood the screen, or look like further lines. JSON has the
+ * whole name. */
 static void row_name(struct tool *t, struct slice name)
 {
-    struct slice rest = slice_head(name, NAME_SHOWN_MAX), shown = rest;
+    struct slice rest = slice_head(name, NAME_SHOWN_MAX);
+    struct slice shown = rest;
 
     (void)slice_cut(&rest, '\n', &shown);
     row_text(&t->rows, "name", name);
@@ -226,13 +239,14 @@ static void print_page(struct walk *w, const struct ListOwnedResponse *page)
 
     each (item, page->items) {
         const int64_t used = item->last_used_ms;
+        const char *state = owned_is_idle(used, w->idle_since_ms) ? "idle" : "active";
 
         row_begin(r, NULL);
         row_str(r, "kind", kinds[w->kind]);
         row_name(w->t, item->name);
         row_text(r, "detail", item->detail);
         row_bytes(w->t, "bytes", item->bytes);
-        row_str(r, "state", !may_be_idle ? NULL : owned_is_idle(used, w->idle_since_ms) ? "idle" : "active");
+        row_str(r, "state", may_be_idle ? state : NULL);
         row_optional(r, "lastUsedMs", used != OWNED_IN_USE && used != OWNED_USE_UNKNOWN, used);
         row_print(r, "{kind:16}  {state:6}  {bytes:9}  {name}  ({detail})\n");
         row_end(r);
@@ -247,13 +261,13 @@ static void count_page(struct walk *w, const struct ListOwnedResponse *page)
         w->idle[w->kind] += owned_is_idle(item->last_used_ms, w->idle_since_ms);
 }
 
-/* Sends the request, and leaves in it the groups that are only partly removed. */
+/* Sends the request and counts its results. A group that is only partly removed has timed out. With
+ * `may_repeat`, such groups stay in in->names, for the caller to send again. */
 static void send_removal(struct walk *w, struct RemoveOwnedRequest *in, bool may_repeat)
 {
     const struct client_call *call = session_try(w->t, w->route, API_RemoveOwned, in);
-    const struct RemoveOwnedResponse *out;
+    const struct RemoveOwnedResponse *out = tool_response_or_fail(w->t, call);
 
-    out = tool_response_or_fail(w->t, call);
     if (!out)
         return;
     if (out->error_code)
@@ -276,6 +290,7 @@ static void send_removal(struct walk *w, struct RemoveOwnedRequest *in, bool may
     }
 }
 
+/* Removes the page's idle items, at most OWNED_REMOVALS_MAX in one request. */
 static void remove_page(struct walk *w, const struct ListOwnedResponse *page)
 {
     struct slice names[OWNED_REMOVALS_MAX];
@@ -302,6 +317,8 @@ static const char *counts_text(struct tool *t, const int64_t n[OWNED_KINDS])
                         groups == 1 ? "" : "s", ids, ids == 1 ? "" : "s");
 }
 
+/* Walks the account's groups and transactional ids twice: first to count the idle ones, so that the user
+ * knows what to confirm, and then to remove them. */
 static void remove_idle(struct walk *w)
 {
     struct tool *t = w->t;
@@ -311,7 +328,8 @@ static void remove_idle(struct walk *w)
     walk_pages(w, OWNED_TRANSACTIONAL_IDS, count_page);
     if (t->ended)
         return;
-    const int64_t idle = w->idle[OWNED_GROUPS] + w->idle[OWNED_TRANSACTIONAL_IDS], active = w->listed - idle;
+    const int64_t idle = w->idle[OWNED_GROUPS] + w->idle[OWNED_TRANSACTIONAL_IDS];
+    const int64_t active = w->listed - idle;
     if (idle > 0) {
         if (!screen_confirm(t, CONFIRM_REQUIRED,
                             "This removes %s of %s. The groups lose their offsets, and producers with these "

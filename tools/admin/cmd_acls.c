@@ -35,13 +35,13 @@ const struct flag flags_acls[] = {
 };
 /* clang-format on */
 
-enum { NUMBERS = 16 };
+enum { CODES = 16 }; /* the codes of all operations and pattern types are below this number */
 
 /* A resource, and the ACLs to add to it or remove from it. */
 struct resource {
     int8_t type;
     struct slice name;
-    int first, n; /* in acls.entries */
+    int first, n; /* the resource's range in acls.entries */
 };
 
 typedef struct AccessControlEntryRecord acl_entry;
@@ -55,17 +55,20 @@ struct acls {
 
 /* ---- names ---- */
 
-/* Accepts Read, READ and read, or DescribeConfigs and DESCRIBE_CONFIGS. Returns 0 if there is no such
- * name. */
+/* Returns the code for which `name` gives this word, or 0 if there is none. Case doesn't matter, and the word
+ * may omit underscores: DescribeConfigs matches DESCRIBE_CONFIGS. */
 static int8_t enum_by_name(const char *(*name)(int number), const char *word)
 {
-    for (int i = 1; i < NUMBERS; i++) {
-        const char *a = name(i), *b = word;
+    enum { LOWER_CASE_BIT = 0x20 };
+
+    for (int i = 1; i < CODES; i++) {
+        const char *a = name(i);
+        const char *b = word;
 
         while (a && *a && *b) {
             if (*a == '_' && *b != '_')
                 a++;
-            if ((*a | 0x20) != (*b | 0x20) && !(*a == '_' && *b == '_'))
+            if ((*a | LOWER_CASE_BIT) != (*b | LOWER_CASE_BIT))
                 break;
             a++;
             b++;
@@ -107,15 +110,17 @@ static void read_resource_flags(struct tool *t, struct acls *s)
 
 /* ---- which ACLs ---- */
 
-/* Makes an ACL for each combination of operation, principal and host. */
+/* Adds an ACL on the resource for each combination of operation, principal and host. `principals` and `hosts`
+ * are the names of the flags that list those. Without any host, an ACL applies to all hosts. */
 static void entries_add(struct tool *t, struct acls *s, const struct resource *r, const int8_t *ops,
                         int n_ops, const char *principals, const char *hosts, int8_t permission)
 {
-    const struct flag_value *who = flag_list(&t->flags, principals), *from = flag_list(&t->flags, hosts);
+    const struct flag_value *who = flag_list(&t->flags, principals);
+    const struct flag_value *from = flag_list(&t->flags, hosts);
 
     for (int i = 0; i < who->n; i++)
         for (int k = 0; k < n_ops; k++)
-            for (int h = 0; h < (from->n ? from->n : 1); h++)
+            for (int h = 0; h < max(from->n, 1); h++)
                 *vector_add(&t->arena, &s->entries) =
                     (acl_entry){.resource_type = r->type,
                                 .resource_name = r->name,
@@ -126,10 +131,12 @@ static void entries_add(struct tool *t, struct acls *s, const struct resource *r
                                 .permission_type = permission};
 }
 
-/* The operations that producers and consumers need on a resource, as a bit for each operation. */
+/* Returns the operations that --producer and --consumer need on a resource of this type, as a bit for
+ * each. */
 static int role_operations(const struct tool *t, int8_t type)
 {
-    bool producer = flag_given(&t->flags, "producer"), consumer = flag_given(&t->flags, "consumer");
+    const bool producer = flag_given(&t->flags, "producer");
+    const bool consumer = flag_given(&t->flags, "consumer");
     int ops = 0;
 
     if (producer && type == RES_TOPIC)
@@ -145,6 +152,8 @@ static int role_operations(const struct tool *t, int8_t type)
     return ops;
 }
 
+/* Stores the operations for the resource in `ops`, and their number in *n: those of --producer and
+ * --consumer, or those of --operation, or else All. Returns false after printing an error. */
 static bool read_operation_flags(struct tool *t, const struct resource *r, int8_t *ops, int *n)
 {
     const struct flag_value *given = flag_list(&t->flags, "operation");
@@ -152,14 +161,14 @@ static bool read_operation_flags(struct tool *t, const struct resource *r, int8_
 
     *n = 0;
     if (flag_given(&t->flags, "producer") || flag_given(&t->flags, "consumer")) {
-        for (int8_t i = 0; i < NUMBERS; i++)
+        for (int8_t i = 0; i < CODES; i++)
             if (need & 1 << i)
                 ops[(*n)++] = i;
         return true;
     }
     if (given->n == 0)
         ops[(*n)++] = OP_ALL;
-    for (int i = 0; i < given->n && *n < NUMBERS; i++) {
+    for (int i = 0; i < given->n && *n < CODES; i++) {
         ops[*n] = enum_by_name(acl_operation_name, given->list[i]);
         if (ops[(*n)++] < OP_ALL) {
             tool_usage(
@@ -173,10 +182,13 @@ static bool read_operation_flags(struct tool *t, const struct resource *r, int8_
     return true;
 }
 
+/* Builds the ACLs of each resource, and drops the resources to which no operation applies, such as a group
+ * with only --producer. Returns false after printing an error. */
 static bool build_acls_from_flags(struct tool *t, struct acls *s)
 {
-    int8_t ops[NUMBERS];
-    int n = 0, kept = 0;
+    int8_t ops[CODES];
+    int n = 0;
+    int kept = 0;
 
     each (r, s->resources) {
         if (!read_operation_flags(t, r, ops, &n))
@@ -185,7 +197,7 @@ static bool build_acls_from_flags(struct tool *t, struct acls *s)
         entries_add(t, s, r, ops, n, "allow-principal", "allow-host", ACL_ALLOW);
         entries_add(t, s, r, ops, n, "deny-principal", "deny-host", ACL_DENY);
         r->n = s->entries.n - r->first;
-        if (n > 0) /* 0: --producer needs no operation on a group */
+        if (n > 0)
             s->resources.v[kept++] = *r;
     }
     s->resources.n = kept;
@@ -202,7 +214,7 @@ static const struct layout entry_lines = {
     .line = "\t(principal={principal}, host={host}, operation={operation|UNKNOWN}, "
             "permissionType={permissionType|UNKNOWN})\n"};
 
-/* heading: a template that is printed before the entry, or NULL. */
+/* Prints one ACL. If `heading` isn't NULL, that template is printed first. */
 static void print_acl_row(struct rows *r, const acl_entry *a, const char *heading)
 {
     row_begin(r, NULL);
@@ -296,8 +308,7 @@ static void acls_remove(struct tool *t, const struct acls *s)
         return;
     rows_begin(&t->rows, NULL, NULL); /* Kafka's tool prints nothing */
     each (filter_result, out->filter_results)
-        each (matching_acl, filter_result->matching_acls) {
-            const struct DeleteAclsResponse_DeleteAclsMatchingAcl *a = matching_acl;
+        each (a, filter_result->matching_acls) {
             const acl_entry entry = {.resource_type = a->resource_type,
                                      .resource_name = a->resource_name,
                                      .pattern_type = a->pattern_type,
@@ -313,7 +324,7 @@ static void acls_remove(struct tool *t, const struct acls *s)
 
 /* ---- --list ---- */
 
-/* Prints the ACLs of one principal, or of all if it is NULL. */
+/* Prints the ACLs of one principal, or of all if `principal` is NULL. */
 static void print_described_acls(struct rows *r, const struct DescribeAclsResponse *out,
                                  const char *principal)
 {
@@ -337,6 +348,8 @@ static void print_described_acls(struct rows *r, const struct DescribeAclsRespon
     }
 }
 
+/* Lists the ACLs of the named resources, or of all. Brokers are asked for the ACLs of every principal, and
+ * --principal only filters the output. */
 static void acls_list(struct tool *t, struct acls *s)
 {
     const struct flag_value *only = flag_list(&t->flags, "principal");
@@ -367,7 +380,7 @@ static void acls_list(struct tool *t, struct acls *s)
             return;
     }
     rows_begin(&t->rows, NULL, &entry_lines);
-    for (int p = 0; p < (only->n ? only->n : 1); p++) {
+    for (int p = 0; p < max(only->n, 1); p++) {
         if (only->n)
             rows_printf(&t->rows, "ACLs for principal `%s`\n", only->list[p]);
         for (int i = 0; i < s->resources.n; i++)
@@ -378,38 +391,31 @@ static void acls_list(struct tool *t, struct acls *s)
 
 /* ---- arguments ---- */
 
-static bool require_or_usage_error(struct tool *t, bool ok, const char *sentence)
-{
-    if (!ok)
-        tool_usage(t, "%s", sentence);
-    return ok;
-}
-
+/* Checks which flags are combined. Returns false after printing an error. */
 static bool arguments_check(struct tool *t)
 {
 #define GIVEN(name) flag_given(&t->flags, name)
-    bool who = GIVEN("allow-principal") || GIVEN("deny-principal");
-    bool roles = GIVEN("producer") || GIVEN("consumer");
+    const bool has_principal = GIVEN("allow-principal") || GIVEN("deny-principal");
+    const bool has_role = GIVEN("producer") || GIVEN("consumer");
 
-    return require_or_usage_error(t, GIVEN("add") + GIVEN("remove") + GIVEN("list") == 1,
-                                  "acls needs one of --add, --remove and --list") &&
-           require_or_usage_error(t, !GIVEN("add") || who,
-                                  "--add needs --allow-principal or --deny-principal") &&
-           require_or_usage_error(
-               t, !GIVEN("list") || (!who && !roles),
-               "--list selects users by --principal, and takes no flags for adding ACLs") &&
-           require_or_usage_error(
-               t, GIVEN("list") || !GIVEN("principal"),
-               "--principal is only for --list; use --allow-principal or --deny-principal") &&
-           require_or_usage_error(
-               t, !roles || (!GIVEN("operation") && !GIVEN("deny-principal") && !GIVEN("deny-host")),
-               "--producer and --consumer can't be combined with --operation, --deny-principal and "
-               "--deny-host") &&
-           require_or_usage_error(t, !GIVEN("producer") || GIVEN("topic"), "--producer needs --topic") &&
-           require_or_usage_error(t, !GIVEN("idempotent") || GIVEN("producer"),
-                                  "--idempotent needs --producer") &&
-           require_or_usage_error(t, !GIVEN("consumer") || (GIVEN("topic") && GIVEN("group")),
-                                  "--consumer needs --topic and --group");
+    if (GIVEN("add") + GIVEN("remove") + GIVEN("list") != 1)
+        tool_usage(t, "acls needs one of --add, --remove and --list");
+    else if (GIVEN("add") && !has_principal)
+        tool_usage(t, "--add needs --allow-principal or --deny-principal");
+    else if (GIVEN("list") && (has_principal || has_role))
+        tool_usage(t, "--list selects users by --principal, and takes no flags for adding ACLs");
+    else if (!GIVEN("list") && GIVEN("principal"))
+        tool_usage(t, "--principal is only for --list; use --allow-principal or --deny-principal");
+    else if (has_role && (GIVEN("operation") || GIVEN("deny-principal") || GIVEN("deny-host")))
+        tool_usage(t, "--producer and --consumer can't be combined with --operation, --deny-principal and "
+                      "--deny-host");
+    else if (GIVEN("producer") && !GIVEN("topic"))
+        tool_usage(t, "--producer needs --topic");
+    else if (GIVEN("idempotent") && !GIVEN("producer"))
+        tool_usage(t, "--idempotent needs --producer");
+    else if (GIVEN("consumer") && !(GIVEN("topic") && GIVEN("group")))
+        tool_usage(t, "--consumer needs --topic and --group");
+    return !t->ended;
 #undef GIVEN
 }
 
@@ -428,8 +434,9 @@ static bool check_principal_format(struct tool *t, const char *flag)
 void cmd_acls(struct tool *t)
 {
     const char *pattern = flag_text(&t->flags, "resource-pattern-type");
-    struct acls acls = {0}, *s = &acls;
-    bool adds = flag_given(&t->flags, "add"), lists = flag_given(&t->flags, "list");
+    struct acls *s = &(struct acls){0};
+    const bool adds = flag_given(&t->flags, "add");
+    const bool lists = flag_given(&t->flags, "list");
 
     if (!arguments_check(t) || !check_principal_format(t, "allow-principal") ||
         !check_principal_format(t, "deny-principal") || !check_principal_format(t, "principal"))

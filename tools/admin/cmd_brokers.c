@@ -34,26 +34,28 @@ struct broker {
 };
 typedef VECTOR(struct broker) broker_list;
 
-/* Begins the session and finds the brokers with these ids, or all if n_ids is 0. Returns false if it has
- * reported an error. */
+/* Begins the session, and finds the running brokers with these ids, or all if n_ids is 0. Returns false after
+ * printing an error. */
 static bool brokers_find(struct tool *t, const int32_t *ids, int n_ids, broker_list *out)
 {
     if (!session_begin(t))
         return false;
     const struct MetadataResponse *m = session_list_brokers(t);
-    for (int i = 0; m && i < m->brokers.n; i++) {
+    if (!m)
+        return false;
+    each (broker, m->brokers) {
         bool wanted = n_ids == 0;
 
         for (int k = 0; k < n_ids; k++)
-            wanted = wanted || ids[k] == m->brokers.v[i].node_id;
+            wanted |= ids[k] == broker->node_id;
         if (wanted)
-            vector_add(&t->arena, out)->node = &m->brokers.v[i];
+            vector_add(&t->arena, out)->node = broker;
     }
     for (int k = 0; k < n_ids && !t->ended; k++) {
         bool found = false;
 
-        for (int i = 0; i < out->n; i++)
-            found = found || out->v[i].node->node_id == ids[k];
+        each (broker, *out)
+            found |= broker->node->node_id == ids[k];
         if (!found)
             tool_fail(t, "there is no broker %d", ids[k]);
     }
@@ -77,9 +79,10 @@ static int add_replica_rows(struct tool *t, struct rows *r, int32_t broker, cons
     int n = 0;
 
     each (topic, dir->topics) {
-        for (int k = 0; k < topic->partitions.n && names_select(topics, topic->name); k++, n++) {
-            const struct DescribeLogDirsResponse_DescribeLogDirsPartition *p = &topic->partitions.v[k];
-
+        if (!names_select(topics, topic->name))
+            continue;
+        each (p, topic->partitions) {
+            n++;
             row_begin(r, NULL);
             row_label(r, "broker", "%d", broker);
             row_str(r, "partition", arena_printf(&t->arena, "%.*s-%d", STR(topic->name), p->partition_index));
@@ -94,7 +97,8 @@ static int add_replica_rows(struct tool *t, struct rows *r, int32_t broker, cons
     return n;
 }
 
-/* The response of a broker. Returns NULL if it has reported an error. */
+/* Returns the broker's response, or NULL if there is none. Either that or an error in the response fails the
+ * command. */
 static const struct DescribeLogDirsResponse *log_dirs_response(struct tool *t, const struct broker *b)
 {
     const struct DescribeLogDirsResponse *out = tool_response_or_fail(t, b->call);
@@ -104,7 +108,7 @@ static const struct DescribeLogDirsResponse *log_dirs_response(struct tool *t, c
     return out;
 }
 
-/* At a terminal: one table of all replicas. A directory without replicas has a row of its own. */
+/* Prints one table of all replicas, for a terminal. A directory without replicas has a row of its own. */
 static void print_dirs_table(struct tool *t, const broker_list *brokers, const struct properties *topics)
 {
     static const struct column columns[] = {
@@ -115,12 +119,12 @@ static void print_dirs_table(struct tool *t, const broker_list *brokers, const s
     struct rows *r = &t->rows;
 
     rows_begin(r, NULL, &layout);
-    for (const struct broker *b = brokers->v; b < brokers->v + brokers->n; b++) {
+    each (b, *brokers) {
         const struct DescribeLogDirsResponse *out = log_dirs_response(t, b);
 
-        for (int k = 0; out && k < out->results.n; k++) {
-            const described_dir *dir = &out->results.v[k];
-
+        if (!out)
+            continue;
+        each (dir, out->results) {
             if (add_replica_rows(t, r, b->node->node_id, dir, topics))
                 continue;
             row_begin(r, NULL);
@@ -128,8 +132,11 @@ static void print_dirs_table(struct tool *t, const broker_list *brokers, const s
             row_str(r, "partition", NULL);
             row_str(r, "size", NULL);
             row_str(r, "offsetLag", NULL);
-            row_label(r, "directory", "%.*s%s%s", STR(dir->log_dir), dir->error_code ? ": " : "",
-                      dir->error_code ? tool_error_text(t, dir->error_code, SLICE_NULL) : "");
+            if (dir->error_code)
+                row_label(r, "directory", "%.*s: %s", STR(dir->log_dir),
+                          tool_error_text(t, dir->error_code, SLICE_NULL));
+            else
+                row_label(r, "directory", "%.*s", STR(dir->log_dir));
             row_end(r);
         }
     }
@@ -139,12 +146,13 @@ static void print_dirs_table(struct tool *t, const broker_list *brokers, const s
 /* Prints the log directories as JSON, which Kafka's tool does even without a flag. */
 static void dirs_print_json(struct tool *t, const broker_list *brokers, const struct properties *topics)
 {
-    struct rows json, *r = &json;
+    struct rows json;
+    struct rows *r = &json;
 
     rows_init(r, &t->out, ROWS_JSON, 0);
     row_begin(r, NULL);
     rows_begin(r, "brokers", NULL);
-    for (const struct broker *b = brokers->v; b < brokers->v + brokers->n; b++) {
+    each (b, *brokers) {
         const struct DescribeLogDirsResponse *out = log_dirs_response(t, b);
 
         row_begin(r, NULL);
@@ -217,15 +225,17 @@ static const struct ApiVersionsResponse_ApiVersion *find_api_versions(const stru
     return NULL;
 }
 
-/* Returns the highest version that both the broker and this tool support; -1: none. */
+/* Returns the highest version that both the broker and this tool support, or -1 if there is none. */
 static int16_t usable_version(const struct proto_api *api, const struct ApiVersionsResponse_ApiVersion *v)
 {
-    int16_t max = min(api->stable_max, v->max_version);
-    int16_t min = max(api->version_min, v->min_version);
+    const int16_t highest = min(api->stable_max, v->max_version);
+    const int16_t lowest = max(api->version_min, v->min_version);
 
-    return max < min ? -1 : max;
+    return highest < lowest ? -1 : highest;
 }
 
+/* Prints the versions of one API in Kafka's words. `v` is NULL if the broker lacks the API, and `api` is NULL
+ * if this tool doesn't know it. */
 static void versions_print(struct rows *r, const struct proto_api *api,
                            const struct ApiVersionsResponse_ApiVersion *v)
 {
@@ -261,7 +271,8 @@ static void print_broker_api_versions(struct rows *r, const struct broker *b,
         const struct proto_api *api = proto_api((int16_t)key);
         const struct ApiVersionsResponse_ApiVersion *v = find_api_versions(out, (int16_t)key);
 
-        if (!v && (!api || !(api->listeners & PROTO_ON_BROKER) || key >= OWN_API_KEYS))
+        const bool is_kafka_broker_api = api && (api->listeners & PROTO_ON_BROKER) && key < OWN_API_KEYS;
+        if (!v && !is_kafka_broker_api)
             continue;
         rows_printf(r, "%s\n\t%s(%d): ", comma, api ? api->name : "UNKNOWN", key);
         versions_print(r, api, v);

@@ -30,7 +30,7 @@ const struct flag flags_client_metrics[] = {
 static const char *const settings[] = {"interval.ms", "match", "metrics"};
 enum { N_SETTINGS = sizeof(settings) / sizeof(settings[0]) };
 
-/* Joins the values of a flag that may be repeated. NULL: it isn't given. */
+/* Joins the values of a flag that may be repeated with commas. Returns NULL if the flag isn't given. */
 static const char *joined_flag(struct tool *t, const char *name)
 {
     const struct flag_value *given = flag_list(&t->flags, name);
@@ -41,7 +41,8 @@ static const char *joined_flag(struct tool *t, const char *name)
     return text;
 }
 
-/* A subscription is deleted by resetting all its settings. */
+/* Alters or deletes a subscription. A flag with an empty value resets its setting, and a subscription is
+ * deleted by resetting all its settings. */
 static void subscription_change(struct tool *t, const char *name, bool deleting)
 {
     const char *const values[N_SETTINGS] = {flag_text(&t->flags, "interval"), joined_flag(t, "match"),
@@ -60,9 +61,12 @@ static void subscription_change(struct tool *t, const char *name, bool deleting)
     row_begin(&t->rows, NULL);
     row_str(&t->rows, "name", name);
     row_bool(&t->rows, deleting ? "deleted" : "altered", !dry_run);
-    row_print(&t->rows, dry_run    ? "The cluster accepts these changes. Nothing was changed.\n"
-                        : deleting ? "Deleted client metrics config for {name}.\n"
-                                   : "Altered client metrics config for {name}.\n");
+    if (dry_run)
+        row_print(&t->rows, "The cluster accepts these changes. Nothing was changed.\n");
+    else if (deleting)
+        row_print(&t->rows, "Deleted client metrics config for {name}.\n");
+    else
+        row_print(&t->rows, "Altered client metrics config for {name}.\n");
     row_end(&t->rows);
 }
 
@@ -70,11 +74,11 @@ static void subscription_describe(struct tool *t, struct slice name)
 {
     static const struct layout layout = {.line = "  {name}={value|null}\n"};
     const struct client_call *call = configs_queue_describe(t, client_any(), CONFIG_CLIENT_METRICS, name);
-    const struct DescribeConfigsResponse_DescribeConfigsResult *result;
     struct rows *r = &t->rows;
 
     session_wait(t);
-    if (!(result = configs_described(t, call, name)))
+    const struct DescribeConfigsResponse_DescribeConfigsResult *result = configs_described(t, call, name);
+    if (!result)
         return;
     row_begin(r, NULL);
     row_text(r, "name", name);
@@ -90,7 +94,7 @@ static void subscription_describe(struct tool *t, struct slice name)
     row_end(r);
 }
 
-/* only: the name of a subscription; NULL: all. */
+/* Lists or describes the subscription named `only`, or all subscriptions if `only` is NULL. */
 static void subscriptions_show(struct tool *t, const char *only, bool describing)
 {
     const struct ListConfigResourcesResponse *out =
@@ -121,8 +125,10 @@ static void subscriptions_show(struct tool *t, const char *only, bool describing
 void cmd_client_metrics(struct tool *t)
 {
     const struct flags *f = &t->flags;
-    const bool altering = flag_given(f, "alter"), deleting = flag_given(f, "delete");
-    const bool describing = flag_given(f, "describe"), listing = flag_given(f, "list");
+    const bool altering = flag_given(f, "alter");
+    const bool deleting = flag_given(f, "delete");
+    const bool describing = flag_given(f, "describe");
+    const bool listing = flag_given(f, "list");
     const bool generating = flag_given(f, "generate-name");
     const char *name = flag_text(f, "name");
     char generated[UUID_TEXT_LEN + 1];

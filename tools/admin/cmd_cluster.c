@@ -26,7 +26,7 @@ const struct flag flags_cluster[] = {
 };
 /* clang-format on */
 
-enum { BROKERS = 1, CONTROLLERS = 2 };
+enum { BROKERS = 1, CONTROLLERS = 2 }; /* the endpoint types of DescribeCluster */
 
 const struct DescribeClusterResponse *cluster_describe(struct tool *t)
 {
@@ -58,18 +58,19 @@ static void print_cluster_id(struct tool *t)
 static void list_endpoints(struct tool *t)
 {
     const struct DescribeClusterResponse *out = cluster_describe(t);
-    bool controllers = t->to_controllers, racks = false;
+    const bool controllers = t->to_controllers;
+    bool has_racks = false;
     struct rows *r = &t->rows;
 
     if (!out)
         return;
     each (broker, out->brokers)
-        racks = racks || broker->rack.p;
+        has_racks = has_racks || broker->rack.p;
     const struct column columns[] = {
         COLUMN("ID", "{id}", 10),
         COLUMN("HOST", "{host}", 1),
         COLUMN("PORT", "{port}", 10),
-        COLUMN("RACK", "{rack|null}", racks ? 1 : 10),
+        COLUMN("RACK", "{rack|null}", has_racks ? 1 : 10),
         COLUMN("STATE", "{state}", 10, .hidden = controllers),
         COLUMN("ENDPOINT_TYPE", controllers ? "controller" : "broker", 15),
         {0},
@@ -94,11 +95,10 @@ static void list_endpoints(struct tool *t)
 static void print_api_versions(struct tool *t)
 {
     const struct DescribeClusterResponse *out = cluster_describe(t);
-    struct MetadataResponse_MetadataResponseBroker *nodes;
 
     if (!out)
         return;
-    nodes = arena_array(&t->arena, *nodes, out->brokers.n);
+    struct MetadataResponse_MetadataResponseBroker *nodes = arena_array(&t->arena, *nodes, out->brokers.n);
     for (int i = 0; i < out->brokers.n; i++) {
         const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
 

@@ -46,7 +46,9 @@ static const struct entity_type {
     const char *plural, *singular;
     const char *flag; /* the shorthand flag, such as --topic */
     int8_t resource;
-    int8_t own_source; /* the config source of values set on the entity itself; 0: any */
+    /* The source of a value that is set on the entity itself, as an index into sources[]; 0 means any
+     * source. */
+    int8_t own_source;
 } types[] = {
     {"topics", "topic", "topic", CONFIG_TOPIC, 1},
     {"brokers", "broker", "broker", CONFIG_BROKER, 2},
@@ -56,6 +58,7 @@ static const struct entity_type {
 };
 enum { N_TYPES = sizeof(types) / sizeof(types[0]), FROM_DEFAULT_BROKER = 3 };
 
+/* Kafka's names for where a value comes from, by their number in DescribeConfigs. */
 static const char *const sources[] = {"UNKNOWN",
                                       "DYNAMIC_TOPIC_CONFIG",
                                       "DYNAMIC_BROKER_CONFIG",
@@ -70,13 +73,13 @@ typedef struct DescribeConfigsResponse_DescribeConfigsResult entity_configs;
 typedef struct DescribeConfigsResponse_DescribeConfigsResourceResult config_entry;
 
 struct entity {
-    struct slice name; /* empty: the defaults of all brokers */
+    struct slice name; /* empty for the defaults of all brokers */
     struct client_call *call;
 };
 
 struct configs {
     const struct entity_type *type;
-    const char *name; /* NULL: all entities of the type; "": the defaults */
+    const char *name; /* NULL for all entities of the type; "" for the defaults */
     VECTOR(struct entity) entities;
     struct properties add, remove;
     struct client_route shared; /* to a node that knows the settings in the metadata */
@@ -92,7 +95,8 @@ static bool is_node_entity(const struct configs *s, struct slice name)
     return name.len && (s->type->resource == CONFIG_BROKER || s->type->resource == CONFIG_BROKER_LOGGER);
 }
 
-/* Only a node itself knows its settings and the levels of its loggers. */
+/* Returns the node to ask about an entity. Only a node itself knows its settings and the levels of its
+ * loggers. */
 static struct client_route route_for_entity(const struct configs *s, struct slice name)
 {
     return is_node_entity(s, name) ? client_node(atoi((const char *)name.p)) : s->shared;
@@ -124,24 +128,32 @@ static void add_entities_from_config_resources(struct tool *t, struct configs *s
     const struct ListConfigResourcesResponse *out =
         configs_list_resources(t, s->type->resource, s->type->plural);
 
-    for (int i = 0; out && i < out->config_resources.n; i++)
-        entity_add(t, s, out->config_resources.v[i].resource_name);
+    if (out)
+        each (resource, out->config_resources)
+            entity_add(t, s, resource->resource_name);
 }
 
+/* Selects all topics, or all running brokers and their defaults. */
 static void add_entities_from_metadata(struct tool *t, struct configs *s)
 {
-    bool topics = s->type->resource == CONFIG_TOPIC;
-    const struct MetadataResponse *m = topics ? session_list_topics(t, NULL) : session_list_brokers(t);
+    if (s->type->resource == CONFIG_TOPIC) {
+        const struct MetadataResponse *m = session_list_topics(t, NULL);
 
-    for (int i = 0; m && topics && i < m->topics.n; i++)
-        entity_add(t, s, m->topics.v[i].name);
-    for (int i = 0; m && !topics && i < m->brokers.n; i++)
-        entity_add(t, s, SLICE(arena_printf(&t->arena, "%d", m->brokers.v[i].node_id)));
+        if (m)
+            each (topic, m->topics)
+                entity_add(t, s, topic->name);
+        return;
+    }
+    const struct MetadataResponse *m = session_list_brokers(t);
+    if (m)
+        each (broker, m->brokers)
+            entity_add(t, s, SLICE(arena_printf(&t->arena, "%d", broker->node_id)));
     if (s->type->resource == CONFIG_BROKER)
         entity_add(t, s, SLICE(""));
 }
 
-/* With --bootstrap-controller, the nodes that can be asked are the controllers. */
+/* Selects the controller that the user has named, or else all controllers and the defaults. With
+ * --bootstrap-controller, only those nodes can be asked. */
 static void add_controller_entities(struct tool *t, struct configs *s)
 {
     const struct DescribeClusterResponse *out = tool_response_or_fail(t, session_list_controllers(t));
@@ -149,9 +161,10 @@ static void add_controller_entities(struct tool *t, struct configs *s)
     if (out && out->error_code)
         tool_fail(t, "the controllers can't be listed: %s",
                   tool_error_text(t, out->error_code, out->error_message));
-    for (int i = 0; out && i < out->brokers.n; i++)
-        if (!s->name || atoi(s->name) == out->brokers.v[i].broker_id)
-            entity_add(t, s, SLICE(arena_printf(&t->arena, "%d", out->brokers.v[i].broker_id)));
+    if (out)
+        each (controller, out->brokers)
+            if (!s->name || atoi(s->name) == controller->broker_id)
+                entity_add(t, s, SLICE(arena_printf(&t->arena, "%d", controller->broker_id)));
     if (!s->name)
         entity_add(t, s, SLICE(""));
     else if (s->entities.n == 0 && !t->ended)
@@ -173,11 +186,12 @@ struct client_call *configs_queue_describe(struct tool *t, struct client_route r
     return session_queue_call(t, route, API_DescribeConfigs, in);
 }
 
-/* Finds the entities and requests their settings. Returns false if it has reported an error. */
+/* Finds the entities and requests their settings. Returns false after printing an error. */
 static bool entities_describe(struct tool *t, struct configs *s)
 {
-    if (t->to_controllers &&
-        (s->name ? is_node_entity(s, SLICE(s->name)) : s->type->resource == CONFIG_BROKER))
+    const bool asks_nodes = s->name ? is_node_entity(s, SLICE(s->name)) : s->type->resource == CONFIG_BROKER;
+
+    if (t->to_controllers && asks_nodes)
         add_controller_entities(t, s);
     else if (s->name)
         entity_add(t, s, SLICE(s->name));
@@ -220,14 +234,18 @@ const struct DescribeConfigsResponse_DescribeConfigsResult *configs_described(st
     return result;
 }
 
-/* An entity's settings, sorted by name. Returns NULL if it has reported an error, or that the entity doesn't
- * exist. */
+/* Returns an entity's settings, sorted by name, or NULL after printing why there are none. For Kafka's
+ * script, a topic or broker that doesn't exist is no error, but a line of output. */
 static const entity_configs *described_settings(struct tool *t, const struct configs *s,
                                                 const struct entity *e)
 {
     const struct DescribeConfigsResponse *out = e->call->err ? NULL : e->call->out;
-    int16_t code = !out ? err_wire(e->call->err) : out->results.n == 1 ? out->results.v[0].error_code : 0;
+    int16_t code = 0;
 
+    if (!out)
+        code = err_wire(e->call->err);
+    else if (out->results.n == 1)
+        code = out->results.v[0].error_code;
     if (t->as_script &&
         (code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) || e->call->err == E_BROKER_NOT_AVAILABLE)) {
         rows_printf(&t->rows, "The %s '%.*s' doesn't exist and doesn't have dynamic config.\n",
@@ -323,7 +341,8 @@ static void configs_describe(struct tool *t, struct configs *s)
 
 /* ---- --alter ---- */
 
-/* As in Kafka, --delete-config fails if the setting isn't set on the entity itself. */
+/* Checks that each setting of --delete-config is set on the entity itself, as Kafka's tool does. Returns
+ * false if one isn't. */
 static bool removals_check(struct tool *t, struct configs *s)
 {
     if (!entities_describe(t, s))
@@ -368,8 +387,9 @@ static const char *unknown_setting_advice(struct tool *t, enum config_resource t
     const char *space = message.len > 0 ? strrchr(arena_str(&t->arena, message), ' ') : NULL;
     const struct slice name = SLICE(space ? space + 1 : "");
 
-    if ((type != CONFIG_TOPIC && type != CONFIG_GROUP) || config_find(type, name) != CONFIG_COUNT ||
-        config_find(CONFIG_BROKER, name) != CONFIG_COUNT)
+    if (type != CONFIG_TOPIC && type != CONFIG_GROUP)
+        return "";
+    if (config_find(type, name) != CONFIG_COUNT || config_find(CONFIG_BROKER, name) != CONFIG_COUNT)
         return "";
     if (config_find(CONFIG_TOPIC, name) != CONFIG_COUNT)
         return "; it is a setting of topics";
@@ -384,11 +404,10 @@ bool configs_send_changes(struct tool *t, struct client_route route, int8_t type
 {
     enum { OPERATION_DELETE = 1 };
     struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
-    struct IncrementalAlterConfigsRequest_AlterConfigsResource *resource;
 
     in->validate_only = flag_given(&t->flags, "dry-run");
     PROTO_ARRAY_NEW(&t->arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    resource = &in->resources.v[0];
+    struct IncrementalAlterConfigsRequest_AlterConfigsResource *resource = &in->resources.v[0];
     resource->resource_type = type;
     resource->resource_name = SLICE(name);
     PROTO_ARRAY_NEW(&t->arena, IncrementalAlterConfigsRequest_AlterableConfig, resource->configs,
@@ -425,6 +444,7 @@ static void configs_alter(struct tool *t, struct configs *s)
 
 /* ---- Arguments ---- */
 
+/* Sets s->type and s->name from --entity-type and --entity-name, or from a shorthand such as --topic NAME. */
 static void entity_parse(struct tool *t, struct configs *s)
 {
     const struct flag_value *given = flag_list(&t->flags, "entity-type");
@@ -442,7 +462,7 @@ static void entity_parse(struct tool *t, struct configs *s)
             s->type = &types[i];
     }
     if (!type && flag_given(&t->flags, "broker-defaults")) {
-        s->type = &types[1];
+        s->type = &types[1]; /* brokers */
         s->name = "";
     }
     if (!s->type)
@@ -468,7 +488,8 @@ static void entity_check(struct tool *t, const struct configs *s)
 
 void configs_parse_changes(struct tool *t, struct properties *added, struct properties *removed)
 {
-    const char *add = flag_text(&t->flags, "add-config"), *file = flag_text(&t->flags, "add-config-file");
+    const char *add = flag_text(&t->flags, "add-config");
+    const char *file = flag_text(&t->flags, "add-config-file");
     const char *remove = flag_text(&t->flags, "delete-config");
     struct bytes why;
 
@@ -489,7 +510,7 @@ void configs_parse_changes(struct tool *t, struct properties *added, struct prop
 
 void cmd_configs(struct tool *t)
 {
-    struct configs configs = {0}, *s = &configs;
+    struct configs *s = &(struct configs){0};
     bool altering = flag_given(&t->flags, "alter");
 
     if (altering == flag_given(&t->flags, "describe"))

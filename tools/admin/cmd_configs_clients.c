@@ -14,7 +14,7 @@
 static const struct part_type {
     const char *plural, *singular; /* the value of --entity-type, and the word in the output */
     const char *named, *defaults;  /* the short flags, such as --user and --user-defaults */
-    const char *label;
+    const char *label;             /* the type's name in the description of a quota */
     enum quota_entity type;
 } types[] = {{"users", "user", "user", "user-defaults", "user-principal", QUOTA_USER},
              {"clients", "client", "client", "client-defaults", "client-id", QUOTA_CLIENT},
@@ -23,7 +23,7 @@ enum { N_TYPES = sizeof(types) / sizeof(types[0]), PARTS_MAX = 6 };
 
 struct entity_part {
     const struct part_type *type;
-    const char *name; /* NULL: all entities with a quota; "": the default entity */
+    const char *name; /* NULL for all entities with a quota; "" for the default entity */
 };
 
 struct client_configs {
@@ -44,11 +44,14 @@ static const struct part_type *find_entity_type(const char *plural)
     return NULL;
 }
 
-/* Reads --entity-name and --entity-default in the order in which they were given. */
+/* Stores the values of --entity-name, and "" for each --entity-default, in `names`, and returns their number.
+ * The first name belongs to the first --entity-type, and so on. The parsed flags have lost that order, so the
+ * function looks at argv. */
 static int read_entity_names(struct tool *t, const char **names)
 {
     const struct flag_value *given = flag_list(&t->flags, "entity-name");
-    int n = 0, at = 0;
+    int n = 0;
+    int at = 0;
 
     for (int i = 0; i < t->argc && n < PARTS_MAX; i++) {
         if (strcmp(t->argv[i], "--entity-default") == 0)
@@ -59,6 +62,8 @@ static int read_entity_names(struct tool *t, const char **names)
     return n;
 }
 
+/* Reads the parts of the entity into `s`. Returns false if the flags name no user, client or IP address, or
+ * after printing an error. */
 static bool read_entity_flags(struct tool *t, struct client_configs *s)
 {
     const struct flag_value *wanted = flag_list(&t->flags, "entity-type");
@@ -85,23 +90,29 @@ static bool read_entity_flags(struct tool *t, struct client_configs *s)
 
 /* ---- --describe ---- */
 
-/* Returns NULL if it has reported an error. */
+/* Reads the quotas of the entities that have exactly the parts in `s`. Returns NULL after printing an
+ * error. */
 static const struct DescribeClientQuotasResponse *quotas_read(struct tool *t, const struct client_configs *s)
 {
-    enum { EXACT, DEFAULT, SPECIFIED };
+    enum { EXACT, DEFAULT, SPECIFIED }; /* a part matches one name, only the default, or any name */
     struct DescribeClientQuotasRequest *in = session_request(t, API_DescribeClientQuotas);
 
     in->strict = true;
     PROTO_ARRAY_NEW(&t->arena, DescribeClientQuotasRequest_ComponentData, in->components, s->n);
     for (int i = 0; i < s->n; i++) {
         const char *name = s->parts[i].name;
+        struct DescribeClientQuotasRequest_ComponentData *component = &in->components.v[i];
 
-        in->components.v[i] = (struct DescribeClientQuotasRequest_ComponentData){
-            .entity_type = SLICE(quota_entity_name(s->parts[i].type->type)),
-            .match_type = !name   ? SPECIFIED
-                          : *name ? EXACT
-                                  : DEFAULT,
-            .match = name && *name ? SLICE(name) : SLICE_NULL};
+        *component = (struct DescribeClientQuotasRequest_ComponentData){
+            .entity_type = SLICE(quota_entity_name(s->parts[i].type->type))};
+        if (!name) {
+            component->match_type = SPECIFIED;
+        } else if (!*name) {
+            component->match_type = DEFAULT;
+        } else {
+            component->match_type = EXACT;
+            component->match = SLICE(name);
+        }
     }
     const struct DescribeClientQuotasResponse *out =
         session_send(t, client_any(), API_DescribeClientQuotas, in);
@@ -112,45 +123,52 @@ static const struct DescribeClientQuotasResponse *quotas_read(struct tool *t, co
     return out;
 }
 
-/* Prints a number as Java prints a double: 1024.0, 1.048576E7. */
+/* Formats a number as Java prints a double, because Kafka's tool does: 1024.0, 1.048576E7. Java uses the
+ * fewest digits that give the same number when they are parsed, and an exponent outside the range from 0.001
+ * to 10 million. */
 static const char *format_like_java_double(struct arena *a, double v)
 {
-    bool scientific = v != 0 && (v < 1e-3 || v >= 1e7);
-    char *text = NULL, *e;
+    const bool scientific = v != 0 && (v < 1e-3 || v >= 1e7);
+    const char *text = NULL;
 
-    if (!isfinite(v))
-        return isnan(v) ? "NaN" : v > 0 ? "Infinity" : "-Infinity";
-    for (int digits = 1; digits <= 17; digits++) {
-        text = arena_printf(a, "%.*e", digits - 1, v);
-        if (strtod(text, &e) == v)
-            break;
-    }
-    e = strchr(text, 'e');
-    if (scientific)
+    if (isnan(v))
+        return "NaN";
+    if (isinf(v))
+        return v > 0 ? "Infinity" : "-Infinity";
+    if (scientific) {
+        for (int digits = 1; digits <= 17; digits++) {
+            text = arena_printf(a, "%.*e", digits - 1, v);
+            if (strtod(text, NULL) == v)
+                break;
+        }
+        const char *e = strchr(text, 'e');
         return arena_printf(a, "%.*s%sE%d", (int)(e - text), text,
                             memchr(text, '.', (size_t)(e - text)) ? "" : ".0", atoi(e + 1));
+    }
     for (int places = 1; places <= 20; places++) {
         text = arena_printf(a, "%.*f", places, v);
-        if (strtod(text, &e) == v)
+        if (strtod(text, NULL) == v)
             break;
     }
     return text;
 }
 
+/* Names the entity in Kafka's words and order, such as "user-principal 'alice', the default client-id". */
 static const char *entity_text(struct tool *t, const quotas_entry *e)
 {
     const char *text = "";
 
     for (int i = 0; i < N_TYPES; i++)
-        for (int k = 0; k < e->entity.n; k++) {
-            struct slice name = e->entity.v[k].entity_name;
+        each (part, e->entity) {
+            const char *comma = *text ? ", " : "";
 
-            if (!slice_eq(e->entity.v[k].entity_type, SLICE(quota_entity_name(types[i].type))))
+            if (!slice_eq(part->entity_type, SLICE(quota_entity_name(types[i].type))))
                 continue;
-            text = name.p ? arena_printf(&t->arena, "%s%s%s '%.*s'", text, *text ? ", " : "", types[i].label,
-                                         STR(name))
-                          : arena_printf(&t->arena, "%s%sthe default %s", text, *text ? ", " : "",
-                                         types[i].label);
+            if (part->entity_name.p)
+                text = arena_printf(&t->arena, "%s%s%s '%.*s'", text, comma, types[i].label,
+                                    STR(part->entity_name));
+            else
+                text = arena_printf(&t->arena, "%s%sthe default %s", text, comma, types[i].label);
         }
     return text;
 }
@@ -161,11 +179,11 @@ static void print_quota_row(struct tool *t, const quotas_entry *e)
 
     row_begin(r, NULL);
     row_begin(r, "entity");
-    for (int i = 0; i < e->entity.n; i++) {
+    each (part, e->entity) {
         enum quota_entity type;
 
-        if (quota_entity_find(e->entity.v[i].entity_type, &type))
-            row_text(r, quota_entity_name(type), e->entity.v[i].entity_name);
+        if (quota_entity_find(part->entity_type, &type))
+            row_text(r, quota_entity_name(type), part->entity_name);
     }
     row_end(r);
     rows_printf(r, "Quota configs for %s are ", entity_text(t, e));
@@ -187,7 +205,6 @@ static void clients_describe(struct tool *t, const struct client_configs *s)
 {
     const struct entity_part *part = &s->parts[0];
     const bool has_passwords = s->n == 1 && part->type->type == QUOTA_USER && (!part->name || *part->name);
-    const struct DescribeClientQuotasResponse *out;
 
     if (flag_given(&t->flags, "scram") && !has_passwords)
         tool_usage(t, "--scram needs --user NAME, or --entity-type users and no other type");
@@ -197,13 +214,15 @@ static void clients_describe(struct tool *t, const struct client_configs *s)
         scram_users_describe(t, part->name);
         return;
     }
-    if (!(out = quotas_read(t, s)))
+    const struct DescribeClientQuotasResponse *out = quotas_read(t, s);
+    if (!out)
         return;
     rows_begin(&t->rows, NULL, NULL);
     each (entry, out->entries)
         print_quota_row(t, entry);
     rows_end(&t->rows);
-    /* JSON is one list, of quotas or with --scram of credentials. */
+    /* Text output goes on with the SCRAM credentials. JSON must stay one list, so it has them only with
+     * --scram. */
     if (rows_are_text(&t->rows) && has_passwords)
         scram_users_describe(t, part->name);
 }
@@ -219,17 +238,23 @@ static bool is_quota_set(const struct DescribeClientQuotasResponse *now, const c
     return false;
 }
 
+/* Sets and removes quotas. Removing a quota that isn't set is an error, but only a broker can tell that:
+ * controllers don't describe quotas. */
 static void quotas_alter(struct tool *t, const struct client_configs *s)
 {
-    const struct DescribeClientQuotasResponse *now = NULL; /* controllers don't describe quotas */
-    struct AlterClientQuotasRequest_EntryData *e;
+    const struct DescribeClientQuotasResponse *now = NULL;
 
-    if (!session_begin(t) || (!t->to_controllers && !(now = quotas_read(t, s))))
+    if (!session_begin(t))
         return;
+    if (!t->to_controllers) {
+        now = quotas_read(t, s);
+        if (!now)
+            return;
+    }
     struct AlterClientQuotasRequest *in = session_request(t, API_AlterClientQuotas);
     in->validate_only = flag_given(&t->flags, "dry-run");
     PROTO_ARRAY_NEW(&t->arena, AlterClientQuotasRequest_EntryData, in->entries, 1);
-    e = &in->entries.v[0];
+    struct AlterClientQuotasRequest_EntryData *e = &in->entries.v[0];
     PROTO_ARRAY_NEW(&t->arena, AlterClientQuotasRequest_EntityData, e->entity, s->n);
     for (int i = 0; i < s->n; i++) {
         e->entity.v[i].entity_type = SLICE(quota_entity_name(s->parts[i].type->type));
@@ -273,7 +298,7 @@ static bool changes_passwords(const struct client_configs *s)
 
 bool configs_handle_client_entities(struct tool *t)
 {
-    struct client_configs configs = {0}, *s = &configs;
+    struct client_configs *s = &(struct client_configs){0};
 
     if (!read_entity_flags(t, s))
         return t->ended;

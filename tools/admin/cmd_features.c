@@ -127,7 +127,8 @@ static void update_add(struct tool *t, struct updates *u, const char *name, int 
     u->v[u->n++] = (struct update){name, (int16_t)level};
 }
 
-/* Sets Kafka's features to the levels that a new cluster of that release has. */
+/* Sets Kafka's features to the levels that a new cluster of that release has. An upgrade leaves out the
+ * features that are off in that release, because setting them to 0 could be a downgrade. */
 static void add_release_updates(struct tool *t, struct updates *u, const char *release)
 {
     int version = metadata_version_find(release);
@@ -161,8 +162,8 @@ static void add_update_from_flag(struct tool *t, struct updates *u, const char *
 static bool updates_parse(struct tool *t, struct updates *u)
 {
     const struct flag_value *list = flag_list(&t->flags, "feature");
-    const char *release = flag_text(&t->flags, "release-version"),
-               *metadata = flag_text(&t->flags, "metadata");
+    const char *release = flag_text(&t->flags, "release-version");
+    const char *metadata = flag_text(&t->flags, "metadata");
 
     u->v = arena_array(&t->arena, *u->v, list->n + FEATURE_COUNT + 1);
     if (release && (metadata || list->n)) {
@@ -196,22 +197,26 @@ static int compare_update_names(const void *a, const void *b)
     return strcmp(x->name, y->name);
 }
 
-/* From version 2 on, the response has one result for all features; before, one for each feature. */
+/* Returns the error of one feature's update, and stores its message. From version 2 on, the response has one
+ * result for all features; earlier versions have one for each feature. */
 static int16_t feature_error_code(const struct UpdateFeaturesResponse *out, const char *name,
                                   struct slice *message)
 {
     *message = out->error_message;
-    for (int i = 0; !out->error_code && i < out->results.n; i++)
-        if (slice_eq(out->results.v[i].feature, SLICE(name))) {
-            *message = out->results.v[i].error_message;
-            return out->results.v[i].error_code;
+    if (out->error_code)
+        return out->error_code;
+    each (result, out->results)
+        if (slice_eq(result->feature, SLICE(name))) {
+            *message = result->error_message;
+            return result->error_code;
         }
-    return out->error_code;
+    return 0;
 }
 
 static void results_print(struct tool *t, const struct updates *u, const struct UpdateFeaturesResponse *out)
 {
-    bool dry = flag_given(&t->flags, "dry-run"), disable = strcmp(u->verb, "disable") == 0;
+    const bool dry = flag_given(&t->flags, "dry-run");
+    const bool disable = strcmp(u->verb, "disable") == 0;
     struct rows *r = &t->rows;
     int failed = 0;
 
@@ -220,11 +225,12 @@ static void results_print(struct tool *t, const struct updates *u, const struct 
         struct slice message;
         int16_t code = feature_error_code(out, u->v[i].name, &message);
         const char *to = disable ? "" : arena_printf(&t->arena, " to %d", u->v[i].level);
-        const char *why = !code         ? NULL
-                          : message.len ? arena_str(&t->arena, message)
-                                        : err_text(err_of_wire(code));
+        const char *why = NULL;
 
-        failed += code != 0;
+        if (code) {
+            why = message.len ? arena_str(&t->arena, message) : err_text(err_of_wire(code));
+            failed++;
+        }
         row_begin(r, NULL);
         row_str(r, "feature", u->v[i].name);
         row_int(r, "level", u->v[i].level);
@@ -245,8 +251,8 @@ static bool confirm_weir_version(struct tool *t, const struct updates *u)
 {
     bool raises = false;
 
-    for (int i = 0; i < u->n; i++)
-        raises |= u->type == UPGRADE && u->v[i].level > 0 && strcmp(u->v[i].name, FEATURE_WEIR) == 0;
+    each (update, *u)
+        raises |= u->type == UPGRADE && update->level > 0 && strcmp(update->name, FEATURE_WEIR) == 0;
     if (!raises)
         return true;
     tool_warn(t, "with " FEATURE_WEIR " above 0, this cluster can never go back to Kafka");
@@ -257,11 +263,8 @@ static bool confirm_weir_version(struct tool *t, const struct updates *u)
 
 static void update_features(struct tool *t, const char *verb)
 {
-    bool unsafe = flag_given(&t->flags, "unsafe");
-    struct updates u = {.verb = verb,
-                        .type = strcmp(verb, "upgrade") == 0 ? UPGRADE
-                                : unsafe                     ? UNSAFE_DOWNGRADE
-                                                             : SAFE_DOWNGRADE};
+    const int8_t downgrade = flag_given(&t->flags, "unsafe") ? UNSAFE_DOWNGRADE : SAFE_DOWNGRADE;
+    struct updates u = {.verb = verb, .type = strcmp(verb, "upgrade") == 0 ? UPGRADE : downgrade};
 
     if (!updates_parse(t, &u) || !confirm_weir_version(t, &u) || !session_begin(t))
         return;

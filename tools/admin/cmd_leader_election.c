@@ -31,7 +31,7 @@ struct election {
     struct named_partitions of;
 };
 
-/* The request has one row for each topic. */
+/* Builds the request, with the partitions grouped by topic. A null list of topics asks for all partitions. */
 static struct ElectLeadersRequest *build_election_request(struct tool *t, const struct election *s)
 {
     struct ElectLeadersRequest *in = session_request(t, API_ElectLeaders);
@@ -43,18 +43,18 @@ static struct ElectLeadersRequest *build_election_request(struct tool *t, const 
         PROTO_ARRAY_NEW(&t->arena, ElectLeadersRequest_TopicPartitions, in->topic_partitions, s->of.n);
         in->topic_partitions.n = 0;
     }
-    for (int i = 0; i < s->of.n; i++) {
+    each (wanted, s->of) {
         struct ElectLeadersRequest_TopicPartitions *topic = NULL;
 
-        each (topic_partition, in->topic_partitions)
-            if (slice_eq(topic_partition->topic, s->of.v[i].topic))
-                topic = topic_partition;
+        each (known, in->topic_partitions)
+            if (slice_eq(known->topic, wanted->topic))
+                topic = known;
         if (!topic) {
             topic = &in->topic_partitions.v[in->topic_partitions.n++];
-            topic->topic = s->of.v[i].topic;
+            topic->topic = wanted->topic;
             topic->partitions.v = arena_array(&t->arena, *topic->partitions.v, s->of.n);
         }
-        topic->partitions.v[topic->partitions.n++] = s->of.v[i].partition;
+        topic->partitions.v[topic->partitions.n++] = wanted->partition;
     }
     return in;
 }
@@ -69,7 +69,8 @@ struct outcomes {
 static void record_election_result(struct tool *t, const struct election *s, struct outcomes *o,
                                    struct slice topic, const struct ElectLeadersResponse_PartitionResult *p)
 {
-    const char *name = arena_printf(&t->arena, "%.*s-%d", STR(topic), p->partition_id), *why = NULL;
+    const char *name = arena_printf(&t->arena, "%.*s-%d", STR(topic), p->partition_id);
+    const char *why = NULL;
     struct bytes *list = p->error_code ? &o->not_needed : &o->elected;
     struct rows *r = &t->rows;
 
@@ -89,8 +90,8 @@ static void record_election_result(struct tool *t, const struct election *s, str
     row_end(r);
 }
 
-/* An error of the whole request has no field for a message, but each partition repeats that error with
- * one. */
+/* Returns the message of the first partition. An error of the whole request has no field for a message, but
+ * each partition repeats that error with one. */
 static struct slice first_message(const struct ElectLeadersResponse *out)
 {
     const struct ElectLeadersResponse_ReplicaElectionResult *topic = out->replica_election_results.v;
@@ -102,12 +103,14 @@ static struct slice first_message(const struct ElectLeadersResponse *out)
 
 static void leaders_elect(struct tool *t, const struct election *s)
 {
-    const struct ElectLeadersResponse *out;
     struct outcomes o = {.failures = 0};
     struct rows *r = &t->rows;
 
-    if (!session_begin(t) ||
-        !(out = session_send(t, client_any(), API_ElectLeaders, build_election_request(t, s))))
+    if (!session_begin(t))
+        return;
+    const struct ElectLeadersResponse *out =
+        session_send(t, client_any(), API_ElectLeaders, build_election_request(t, s));
+    if (!out)
         return;
     if (out->error_code) {
         tool_fail(t, "no election was held: %s", tool_error_text(t, out->error_code, first_message(out)));
@@ -118,8 +121,8 @@ static void leaders_elect(struct tool *t, const struct election *s)
     bytes_init(&o.failed, t->heap);
     rows_begin(r, NULL, NULL);
     each (topic, out->replica_election_results)
-        for (int k = 0; k < topic->partition_result.n; k++)
-            record_election_result(t, s, &o, topic->topic, &topic->partition_result.v[k]);
+        each (result, topic->partition_result)
+            record_election_result(t, s, &o, topic->topic, result);
     rows_end(r);
     if (o.elected.len)
         rows_printf(r, "Successfully completed leader election (%s) for partitions %.*s\n", TYPES[s->type],
@@ -139,19 +142,22 @@ static void leaders_elect(struct tool *t, const struct election *s)
 
 static bool is_partition_selected(const struct election *s, const struct view_partition *p)
 {
-    for (int i = 0; i < s->of.n; i++)
-        if (slice_eq(s->of.v[i].topic, p->topic) && s->of.v[i].partition == p->id)
+    each (named, s->of)
+        if (slice_eq(named->topic, p->topic) && named->partition == p->id)
             return true;
     return s->all;
 }
 
-/* The broker that would be elected. -1: the partition needs no such election, or no replica can be
- * elected. */
+/* Returns the broker that would be elected, or -1 if the partition needs no such election, or if no replica
+ * can be elected. A preferred election considers only the first replica. An unclean election considers all
+ * replicas, but only of a partition without a leader. */
 static int32_t next_leader(const struct view *v, const struct view_partition *p, int type)
 {
-    int n = type == PREFERRED ? 1 : p->leader < 0 ? p->n : 0;
+    const int n_candidates = type == PREFERRED ? 1 : p->n;
 
-    for (int i = 0; i < n; i++) {
+    if (type == UNCLEAN && p->leader >= 0)
+        return -1;
+    for (int i = 0; i < n_candidates; i++) {
         const struct view_broker *b = view_broker(v, p->v[i].broker);
 
         if (b && !b->fenced && b->id != p->leader && (type == UNCLEAN || p->v[i].in_sync))
@@ -190,14 +196,15 @@ static void elections_preview(struct tool *t, const struct election *s)
 /* Reads the partitions from the arguments, which may name them in one of three ways. */
 static void partitions_choose(struct tool *t, struct election *s)
 {
-    const char *topic = flag_text(&t->flags, "topic"), *path = flag_text(&t->flags, "path-to-json-file");
-    bool one = flag_given(&t->flags, "partition");
+    const char *topic = flag_text(&t->flags, "topic");
+    const char *path = flag_text(&t->flags, "path-to-json-file");
+    const bool has_partition = flag_given(&t->flags, "partition");
 
     s->all = flag_given(&t->flags, "all-topic-partitions");
     if (!!topic + !!path + s->all != 1)
         tool_usage(t, "leader-election needs one of --topic with --partition, --path-to-json-file and "
                       "--all-topic-partitions");
-    else if (!!topic != one)
+    else if (!!topic != has_partition)
         tool_usage(t, "--topic and --partition must be given together");
     else if (path)
         partitions_file_read(t, path, false, &s->of);
@@ -209,7 +216,7 @@ static void partitions_choose(struct tool *t, struct election *s)
 
 void cmd_leader_election(struct tool *t)
 {
-    struct election election = {0}, *s = &election;
+    struct election *s = &(struct election){0};
     const char *type = flag_text(&t->flags, "election-type");
 
     flag_apply_alias(&t->flags, "admin.config", "command-config");

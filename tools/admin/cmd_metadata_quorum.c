@@ -44,54 +44,68 @@ static const replica *find_quorum_leader(const quorum *q)
     return NULL;
 }
 
-static void nodes_print(struct rows *r, const struct DescribeQuorumResponse *out, const replica *v, int n)
+/* Formats a listener as NAME://host:port, with an IPv6 address in brackets. */
+static const char *endpoint_text(struct tool *t, struct slice name, struct slice host, uint16_t port)
 {
+    if (memchr(host.p, ':', host.len))
+        return arena_printf(&t->arena, "%.*s://[%.*s]:%u", STR(name), STR(host), port);
+    return arena_printf(&t->arena, "%.*s://%.*s:%u", STR(name), STR(host), port);
+}
+
+/* Prints voters or observers as the list that Kafka's tool prints, which looks like JSON. */
+static void nodes_print(struct tool *t, const struct DescribeQuorumResponse *out, const replica *v, int n)
+{
+    struct rows *r = &t->rows;
+
     rows_printf(r, "[");
     for (int i = 0; i < n; i++) {
         char id[UUID_TEXT_LEN + 1];
-        const char *before = ", \"endpoints\": [";
+        bool has_endpoints = false;
 
         uuid_text(v[i].replica_directory_id, id);
         rows_printf(r, "%s{\"id\": %d, \"directoryId\": ", i ? ", " : "", v[i].replica_id);
         rows_printf(r, uuid_is_zero(v[i].replica_directory_id) ? "null" : "\"%s\"", id);
-        each (node, out->nodes)
-            for (int l = 0; node->node_id == v[i].replica_id && l < node->listeners.n; l++) {
-                const struct DescribeQuorumResponse_Listener *e = &node->listeners.v[l];
-                bool v6 = memchr(e->host.p, ':', e->host.len) != NULL;
-
-                rows_printf(r, "%s\"%.*s://%s%.*s%s:%u\"", before, STR(e->name), v6 ? "[" : "", STR(e->host),
-                            v6 ? "]" : "", e->port);
-                before = ", ";
+        each (node, out->nodes) {
+            if (node->node_id != v[i].replica_id)
+                continue;
+            each (listener, node->listeners) {
+                rows_printf(r, "%s\"%s\"", has_endpoints ? ", " : ", \"endpoints\": [",
+                            endpoint_text(t, listener->name, listener->host, listener->port));
+                has_endpoints = true;
             }
-        rows_printf(r, "%s}", before[2] == '"' ? "" : "]");
+        }
+        rows_printf(r, "%s}", has_endpoints ? "]" : "");
     }
     rows_printf(r, "]");
 }
 
-static void status_print(struct rows *r, const struct DescribeQuorumResponse *out, struct slice cluster_id)
+/* Prints the text of --status. The lag is that of the voter with the shortest log. */
+static void status_print(struct tool *t, const struct DescribeQuorumResponse *out, struct slice cluster_id)
 {
+    struct rows *r = &t->rows;
     const quorum *q = &out->topics.v[0].partitions.v[0];
-    const replica *leader = find_quorum_leader(q), *last = leader;
+    const replica *leader = find_quorum_leader(q);
+    const replica *slowest = leader;
     int64_t lag_ms = 0;
 
     each (current_voter, q->current_voters)
-        if (current_voter->log_end_offset < last->log_end_offset)
-            last = current_voter;
-    if (last != leader)
-        lag_ms = leader->last_caught_up_timestamp < 0 || last->last_caught_up_timestamp < 0
+        if (current_voter->log_end_offset < slowest->log_end_offset)
+            slowest = current_voter;
+    if (slowest != leader)
+        lag_ms = leader->last_caught_up_timestamp < 0 || slowest->last_caught_up_timestamp < 0
                      ? -1
-                     : leader->last_caught_up_timestamp - last->last_caught_up_timestamp;
+                     : leader->last_caught_up_timestamp - slowest->last_caught_up_timestamp;
     rows_printf(r, "ClusterId:              %.*s\n", STR(cluster_id));
     rows_printf(r, "LeaderId:               %d\n", q->leader_id);
     rows_printf(r, "LeaderEpoch:            %d\n", q->leader_epoch);
     rows_printf(r, "HighWatermark:          %lld\n", (long long)q->high_watermark);
     rows_printf(r, "MaxFollowerLag:         %lld\n",
-                (long long)(leader->log_end_offset - last->log_end_offset));
+                (long long)(leader->log_end_offset - slowest->log_end_offset));
     rows_printf(r, "MaxFollowerLagTimeMs:   %lld\n", (long long)lag_ms);
     rows_printf(r, "CurrentVoters:          ");
-    nodes_print(r, out, q->current_voters.v, q->current_voters.n);
+    nodes_print(t, out, q->current_voters.v, q->current_voters.n);
     rows_printf(r, "\nCurrentObservers:       ");
-    nodes_print(r, out, q->observers.v, q->observers.n);
+    nodes_print(t, out, q->observers.v, q->observers.n);
     rows_printf(r, "\n");
 }
 
@@ -154,7 +168,8 @@ static void print_quorum_row(struct tool *t, const quorum *q, bool with_table)
 
 static void print_quorum_description(struct tool *t)
 {
-    bool status = flag_given(&t->flags, "status"), replication = flag_given(&t->flags, "replication");
+    const bool status = flag_given(&t->flags, "status");
+    const bool replication = flag_given(&t->flags, "replication");
     const char *why;
 
     if (status == replication && rows_are_text(&t->rows)) {
@@ -182,7 +197,7 @@ static void print_quorum_description(struct tool *t)
     }
     print_quorum_row(t, q, replication);
     if (status)
-        status_print(&t->rows, out, cluster->cluster_id);
+        status_print(t, out, cluster->cluster_id);
 }
 
 /* ---- add-controller ---- */
@@ -191,17 +206,14 @@ static const char *endpoints_text(struct tool *t, const struct AddRaftVoterReque
 {
     const char *text = "";
 
-    for (int i = 0; i < in->listeners.n; i++) {
-        const struct AddRaftVoterRequest_Listener *l = &in->listeners.v[i];
-        bool v6 = memchr(l->host.p, ':', l->host.len) != NULL;
-
-        text = arena_printf(&t->arena, "%s%s%.*s://%s%.*s%s:%u", text, i ? ", " : "", STR(l->name),
-                            v6 ? "[" : "", STR(l->host), v6 ? "]" : "", l->port);
-    }
+    each (listener, in->listeners)
+        text = arena_printf(&t->arena, "%s%s%s", text, *text ? ", " : "",
+                            endpoint_text(t, listener->name, listener->host, listener->port));
     return text;
 }
 
-/* Describes the controller of this machine from its settings and its metadata directory. */
+/* Fills the request with the id, directory id and listeners of this machine's controller, from its settings
+ * `c` and its metadata directory. Returns false after printing an error. */
 static bool voter_describe(struct tool *t, const struct config *c, struct AddRaftVoterRequest *in)
 {
     int n;
@@ -251,9 +263,10 @@ static void add_controller(struct tool *t)
         return;
     }
     struct config *c = storage_load_config(t, path, NULL, 0);
-    if (!c || !session_begin(t)) {
-        if (c)
-            config_drop(c);
+    if (!c)
+        return;
+    if (!session_begin(t)) {
+        config_drop(c);
         return;
     }
     struct AddRaftVoterRequest *in = session_request(t, API_AddRaftVoter);
@@ -286,8 +299,9 @@ static void add_controller(struct tool *t)
 
 /* ---- remove-controller ---- */
 
-/* An active controller that is asked to remove itself only hands over its leadership. With
- * --bootstrap-controller, no broker repeats the request at the successor, so the command does. */
+/* Sends RemoveRaftVoter. An active controller that is asked to remove itself only hands over its leadership.
+ * With --bootstrap-controller, no broker repeats the request at the successor, so this function schedules a
+ * retry. */
 static void request_removal(struct tool *t, int id, const struct uuid *directory_id)
 {
     struct RemoveRaftVoterRequest *in = session_request(t, API_RemoveRaftVoter);

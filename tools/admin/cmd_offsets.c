@@ -17,9 +17,10 @@ const struct flag flags_get_offsets[] = {
 };
 /* clang-format on */
 
+/* The partitions that one element of --topic-partitions selects. */
 struct range {
-    const struct pattern *topic;
-    int32_t from, to; /* `to` is exclusive */
+    const struct pattern *topic; /* NULL for all topics */
+    int32_t from, to;            /* `to` is exclusive */
 };
 
 struct offsets {
@@ -60,13 +61,13 @@ static void offsets_print(struct rows *r, const struct positions *at)
     static const struct layout layout = {.line = "{topic}:{partition}:{offset}\n"};
 
     rows_begin(r, NULL, &layout);
-    for (int i = 0; i < at->n; i++) {
-        if (at->v[i].offset < 0)
+    each (p, *at) {
+        if (p->offset < 0)
             continue;
         row_begin(r, NULL);
-        row_text(r, "topic", at->v[i].topic);
-        row_int(r, "partition", at->v[i].partition);
-        row_int(r, "offset", at->v[i].offset);
+        row_text(r, "topic", p->topic);
+        row_int(r, "partition", p->partition);
+        row_int(r, "offset", p->offset);
         row_end(r);
     }
     rows_end(r);
@@ -89,26 +90,30 @@ static void list_and_print_offsets(struct tool *t, const struct offsets *s)
 
 /* ---- Arguments ---- */
 
+/* Parses --time into the timestamp of ListOffsets. The words stand for Kafka's special timestamps -1 to
+ * -6. */
 static bool time_parse(const char *text, int64_t *out)
 {
     static const char *const names[] = {"latest",         "earliest",      "max-timestamp",
                                         "earliest-local", "latest-tiered", "earliest-pending-upload"};
+    enum { N_NAMES = sizeof(names) / sizeof(names[0]) };
     char *end;
 
     if (strcmp(text, "last-stable") == 0) {
         *out = POSITION_LAST_STABLE;
         return true;
     }
-    for (int i = 0; i < 6; i++)
+    for (int i = 0; i < N_NAMES; i++)
         if (strcmp(text, names[i]) == 0) {
             *out = -1 - i;
             return true;
         }
     *out = strtoll(text, &end, 10);
-    return end != text && *end == 0 && *out >= -6;
+    return end != text && *end == 0 && *out >= -N_NAMES;
 }
 
-/* "3", "1-4", "2-", "-5" or nothing. */
+/* Parses a range of partitions: "3", "1-4", "2-", "-5", or "" for all. Returns false if the text is
+ * invalid. */
 static bool range_parse(const char *text, struct range *r)
 {
     char *end;
@@ -138,7 +143,8 @@ static bool range_parse(const char *text, struct range *r)
 
 static void ranges_parse(struct tool *t, struct offsets *s, const char *text)
 {
-    char *rest = arena_str(&t->arena, SLICE(text)), *one;
+    char *rest = arena_str(&t->arena, SLICE(text));
+    char *one;
 
     s->ranges = arena_array(&t->arena, *s->ranges, strlen(text) + 1);
     while ((one = strsep(&rest, ",")) && !t->ended) {
@@ -155,10 +161,14 @@ static void ranges_parse(struct tool *t, struct offsets *s, const char *text)
     }
 }
 
+/* Turns --topic and --partitions into ranges. Without both flags there are no ranges, which selects
+ * everything. */
 static void partitions_parse(struct tool *t, struct offsets *s)
 {
-    const char *topic = flag_text(&t->flags, "topic"), *partitions = flag_text(&t->flags, "partitions");
-    int32_t *ids, n = 0;
+    const char *topic = flag_text(&t->flags, "topic");
+    const char *partitions = flag_text(&t->flags, "partitions");
+    int32_t *ids;
+    int32_t n = 0;
     const struct pattern *p = topic ? pattern_new(t, topic) : NULL;
 
     if (partitions && !ids_parse(&t->arena, partitions, ',', &ids, &n))
@@ -175,7 +185,8 @@ static void partitions_parse(struct tool *t, struct offsets *s)
 void cmd_get_offsets(struct tool *t)
 {
     struct offsets *s = arena_alloc(&t->arena, sizeof(*s));
-    const char *ranges = flag_text(&t->flags, "topic-partitions"), *time = flag_text(&t->flags, "time");
+    const char *ranges = flag_text(&t->flags, "topic-partitions");
+    const char *time = flag_text(&t->flags, "time");
 
     if (!time_parse(time, &s->time))
         tool_usage(

@@ -20,9 +20,11 @@ enum { TIMEOUT_MS = 30000 };
 struct deletion {
     const struct named_partition *of;
     struct client_call *call;
-    bool settled; /* it isn't sent again: the offset -1 would delete the records that have arrived since */
-    int64_t low;  /* the first remaining offset */
-    const char *error; /* NULL: the records were deleted */
+    /* The result is final. Such a deletion must not be sent again when others are retried, because the offset
+     * -1 would delete the records that have arrived since. */
+    bool settled;
+    int64_t low;       /* the first remaining offset */
+    const char *error; /* NULL if the records were deleted */
 };
 
 static struct client_call *queue_delete_records(struct tool *t, const struct named_partition *p)
@@ -41,14 +43,12 @@ static struct client_call *queue_delete_records(struct tool *t, const struct nam
 
 static void read_result(struct tool *t, struct deletion *d)
 {
-    const struct DeleteRecordsResponse *out;
-
     d->settled = true;
     if (d->call->err == E_UNKNOWN_TOPIC_OR_PARTITION) {
         d->error = tool_error_text(t, err_wire(d->call->err), SLICE_NULL);
         return;
     }
-    out = tool_response_or_fail(t, d->call);
+    const struct DeleteRecordsResponse *out = tool_response_or_fail(t, d->call);
     if (!out || out->topics.n != 1 || out->topics.v[0].partitions.n != 1) {
         d->error = "no response";
         return;

@@ -1,3 +1,4 @@
+/* `weir topics`: creates, lists, alters and deletes topics. cmd_topics_describe.c describes them. */
 #include "tools/admin/cmd_topics.h"
 #include "metadata/topic_name.h"
 #include "proto/schema/CreatePartitions.h"
@@ -76,28 +77,33 @@ static const struct MetadataResponse *fetch_topic_metadata(struct tool *t, const
 
 bool topics_find(struct tool *t, struct topics *out)
 {
-    const char *name = flag_text(&t->flags, "topic"), *id = flag_text(&t->flags, "topic-id");
+    const char *name = flag_text(&t->flags, "topic");
+    const char *id = flag_text(&t->flags, "topic-id");
+    /* A name in a short form, as in `weir topics delete a.b`, is never taken as a regular expression. */
     const bool is_word = name && short_form_has_name(&t->flags);
     const struct pattern *pattern = name && !is_word && !is_literal(name) ? pattern_new(t, name) : NULL;
     bool exclude_internal = flag_given(&t->flags, "exclude-internal");
-    const struct MetadataResponse *m;
 
     if (is_word && topic_name_fault(SLICE(name)) == TOPIC_NAME_CHARS)
         tool_fail(t,
                   "a topic's name has only letters, digits, '.', '_' and '-'; for a regular expression, "
                   "write --topic '%s'",
                   name);
-    if (t->ended || !session_begin(t) || !(m = fetch_topic_metadata(t, pattern ? NULL : name, id)))
+    if (t->ended || !session_begin(t))
+        return false;
+    const struct MetadataResponse *m = fetch_topic_metadata(t, pattern ? NULL : name, id);
+    if (!m)
         return false;
     *out = (struct topics){.metadata = m};
     out->names = arena_array(&t->arena, *out->names, m->topics.n + 1);
-    for (int i = 0; i < m->topics.n; i++) {
-        struct slice topic = m->topics.v[i].name;
-        enum err err = m->topics.v[i].error_code ? err_of_wire(m->topics.v[i].error_code) : E_OK;
+    each (listed, m->topics) {
+        struct slice topic = listed->name;
+        enum err err = listed->error_code ? err_of_wire(listed->error_code) : E_OK;
 
         if (err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_UNKNOWN_TOPIC_ID)
             continue;
-        /* Metadata has no field for a reason. The response to the deletion names the user and the right. */
+        /* A deletion is tried even so: its response names the user and the missing right, which Metadata
+         * can't. */
         if (err == E_TOPIC_AUTHORIZATION_FAILED && topic.len > 0 && flag_given(&t->flags, "delete"))
             err = E_OK;
         if (err && err != E_LEADER_NOT_AVAILABLE) {
@@ -106,7 +112,9 @@ bool topics_find(struct tool *t, struct topics *out)
                                                           : "");
             return false;
         }
-        if (!(exclude_internal && topic_is_internal(topic)) && (!pattern || pattern_matches(pattern, topic)))
+        if (exclude_internal && topic_is_internal(topic))
+            continue;
+        if (!pattern || pattern_matches(pattern, topic))
             out->names[out->n++] = topic;
     }
     qsort(out->names, (size_t)out->n, sizeof(*out->names), slice_order);
@@ -174,7 +182,8 @@ typedef VECTOR(struct replicas) replica_assignment; /* by partition */
 static bool assignment_parse(struct tool *t, replica_assignment *out)
 {
     const char *text = flag_text(&t->flags, "replica-assignment");
-    char *rest = text ? arena_str(&t->arena, SLICE(text)) : NULL, *part;
+    char *rest = text ? arena_str(&t->arena, SLICE(text)) : NULL;
+    char *part;
 
     *out = (replica_assignment){0};
     while ((part = strsep(&rest, ","))) {
@@ -188,16 +197,16 @@ static bool assignment_parse(struct tool *t, replica_assignment *out)
     return true;
 }
 
-/* Returns NULL if it has reported an error. */
+/* Builds the request from the flags; -1 asks for the broker's default. Returns NULL after printing an
+ * error. */
 static struct CreateTopicsRequest *build_create_topics_request(struct tool *t)
 {
     struct CreateTopicsRequest *in = session_request(t, API_CreateTopics);
-    struct CreateTopicsRequest_CreatableTopic *topic;
     replica_assignment assignment;
 
     in->validate_only = flag_given(&t->flags, "dry-run");
     PROTO_ARRAY_NEW(&t->arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
-    topic = &in->topics.v[0];
+    struct CreateTopicsRequest_CreatableTopic *topic = &in->topics.v[0];
     topic->name = SLICE(flag_text(&t->flags, "topic"));
     topic->num_partitions =
         flag_given(&t->flags, "partitions") ? (int32_t)flag_number(&t->flags, "partitions") : -1;
@@ -220,13 +229,16 @@ static void topics_create(struct tool *t)
 {
     bool dry = flag_given(&t->flags, "dry-run");
     struct rows *r = &t->rows;
-    struct CreateTopicsRequest *in;
 
-    if (!session_begin(t) || !(in = build_create_topics_request(t)))
+    if (!session_begin(t))
+        return;
+    struct CreateTopicsRequest *in = build_create_topics_request(t);
+    if (!in)
         return;
     const struct CreateTopicsResponse *out = session_send(t, client_any(), API_CreateTopics, in);
-    for (int i = 0; out && i < out->topics.n; i++) {
-        const struct CreateTopicsResponse_CreatableTopicResult *result = &out->topics.v[i];
+    if (!out)
+        return;
+    each (result, out->topics) {
         bool existed =
             result->error_code == err_wire(E_TOPIC_ALREADY_EXISTS) && flag_given(&t->flags, "if-not-exists");
         char id[UUID_TEXT_LEN + 1];
@@ -257,6 +269,8 @@ static int32_t partition_count(const struct MetadataResponse *m, struct slice na
     return 0;
 }
 
+/* Raises the topics' number of partitions to --partitions. --replica-assignment lists the existing partitions
+ * too, but the request takes only the new ones. Returns false after printing an error. */
 static bool partitions_add(struct tool *t, const struct topics *topics)
 {
     struct CreatePartitionsRequest *in = session_request(t, API_CreatePartitions);
@@ -270,7 +284,7 @@ static bool partitions_add(struct tool *t, const struct topics *topics)
     for (int i = 0; i < topics->n; i++) {
         struct CreatePartitionsRequest_CreatePartitionsTopic *topic = &in->topics.v[i];
         int32_t existing = partition_count(topics->metadata, topics->names[i]);
-        int added = assignment.n > existing ? assignment.n - existing : 0;
+        const int added = max(assignment.n - existing, 0);
 
         topic->name = topics->names[i];
         topic->count = (int32_t)flag_number(&t->flags, "partitions");
@@ -285,10 +299,12 @@ static bool partitions_add(struct tool *t, const struct topics *topics)
         }
     }
     const struct CreatePartitionsResponse *out = session_send(t, client_any(), API_CreatePartitions, in);
-    for (int i = 0; out && i < out->results.n; i++)
-        if (out->results.v[i].error_code)
-            tool_fail(t, "topic \"%.*s\" didn't get more partitions: %s", STR(out->results.v[i].name),
-                      tool_error_text(t, out->results.v[i].error_code, out->results.v[i].error_message));
+    if (!out)
+        return false;
+    each (result, out->results)
+        if (result->error_code)
+            tool_fail(t, "topic \"%.*s\" didn't get more partitions: %s", STR(result->name),
+                      tool_error_text(t, result->error_code, result->error_message));
     return !t->ended;
 }
 
@@ -304,18 +320,22 @@ static bool settings_set(struct tool *t, const struct topics *topics, const stru
     return changes.n == 0 || settings_change(t, changes.v, changes.n, validate_only);
 }
 
-/* Partitions can't be taken back. So they are added only if the settings are valid, and the settings change
- * only if that has worked. */
+/* Adds partitions and changes settings. Partitions can't be taken back. So the settings are first only
+ * validated, then the partitions are added, and only then do the settings change. */
 static void topics_alter(struct tool *t)
 {
-    const bool dry = flag_given(&t->flags, "dry-run"), adds_partitions = flag_given(&t->flags, "partitions");
+    const bool dry = flag_given(&t->flags, "dry-run");
+    const bool adds_partitions = flag_given(&t->flags, "partitions");
     struct properties settings;
     struct topics topics;
 
-    if (!read_config_flags(t, &settings) || !topics_find(t, &topics) ||
-        !settings_set(t, &topics, &settings, true) ||
-        (topics.n && adds_partitions && !partitions_add(t, &topics)) ||
-        (!dry && !settings_set(t, &topics, &settings, false)))
+    if (!read_config_flags(t, &settings) || !topics_find(t, &topics))
+        return;
+    if (!settings_set(t, &topics, &settings, true))
+        return;
+    if (topics.n && adds_partitions && !partitions_add(t, &topics))
+        return;
+    if (!dry && !settings_set(t, &topics, &settings, false))
         return;
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "altered", dry ? 0 : topics.n);
@@ -340,10 +360,12 @@ static bool confirm_and_delete(struct tool *t, const struct topics *topics)
     for (int i = 0; i < topics->n; i++)
         in->topics.v[i].name = topics->names[i];
     const struct DeleteTopicsResponse *out = session_send(t, client_any(), API_DeleteTopics, in);
-    for (int i = 0; out && i < out->responses.n; i++)
-        if (out->responses.v[i].error_code)
-            tool_fail(t, "topic \"%.*s\" was not deleted: %s", STR(out->responses.v[i].name),
-                      tool_error_text(t, out->responses.v[i].error_code, out->responses.v[i].error_message));
+    if (!out)
+        return false;
+    each (result, out->responses)
+        if (result->error_code)
+            tool_fail(t, "topic \"%.*s\" was not deleted: %s", STR(result->name),
+                      tool_error_text(t, result->error_code, result->error_message));
     return !t->ended;
 }
 
@@ -382,13 +404,16 @@ static const struct {
     {"topics-with-overrides", DESCRIBE},
 };
 
+/* The flag of the action 1 << i is actions[i]. */
 static const char *const actions[] = {"create", "list", "describe", "alter", "delete"};
 
+/* Returns the action, after checking that the other flags suit it. Returns 0 after printing an error. */
 static int action_from_flags(struct tool *t)
 {
-    int action = 0, n = 0;
+    int action = 0;
+    int n = 0;
 
-    for (int i = 0; i < 5; i++)
+    for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
         if (flag_given(&t->flags, actions[i])) {
             action = 1 << i;
             n++;

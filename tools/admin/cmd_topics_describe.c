@@ -14,7 +14,10 @@ typedef struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponseTo
 typedef struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponsePartition described_partition;
 typedef struct DescribeConfigsResponse_DescribeConfigsResult described_configs;
 
-enum { FROM_DEFAULT = 5, PAGE_TOPICS = 2000 };
+enum {
+    FROM_DEFAULT = 5,   /* DescribeConfigs' source of a value that nobody has set */
+    PAGE_TOPICS = 2000, /* the most topics that one request names */
+};
 
 struct describe {
     struct topics topics;
@@ -68,7 +71,8 @@ static void topic_append(struct tool *t, struct describe *d, const described_top
     }
 }
 
-/* True if the cursor has advanced. Otherwise a faulty broker could make the tool request pages forever. */
+/* Returns true if the cursor has advanced; `from` is NULL on the first page. Without this check, a faulty
+ * broker could make the tool request pages forever. */
 static bool cursor_advances(const struct DescribeTopicPartitionsRequest_Cursor *from,
                             const struct DescribeTopicPartitionsResponse_Cursor *to)
 {
@@ -77,6 +81,9 @@ static bool cursor_advances(const struct DescribeTopicPartitionsRequest_Cursor *
     return order ? order > 0 : to->partition_index > from->partition_index;
 }
 
+/* Reads the partitions of all selected topics into d->described. A response that is cut short has a cursor.
+ * The next request then passes that cursor on, and begins with the cursor's topic. Returns false after
+ * printing an error. */
 static bool partitions_read(struct tool *t, struct describe *d)
 {
     const struct topics *topics = &d->topics;
@@ -117,12 +124,13 @@ static bool partitions_read(struct tool *t, struct describe *d)
 static const described_configs *find_topic_configs(const struct describe *d, struct slice topic)
 {
     static const described_configs none;
-    const described_configs key = {.resource_name = topic}, *found = NULL;
+    const described_configs key = {.resource_name = topic};
 
-    if (d->configs->results.n > 0)
-        found =
-            bsearch(&key, d->configs->results.v, (size_t)d->configs->results.n, sizeof(key), configs_order);
-    return found ? found : &none;
+    if (d->configs->results.n <= 0)
+        return &none;
+    const described_configs *found =
+        bsearch(&key, d->configs->results.v, (size_t)d->configs->results.n, sizeof(key), configs_order);
+    return found ?: &none;
 }
 
 static bool has_override(const described_configs *c)
@@ -144,10 +152,10 @@ static int64_t min_isr(const described_configs *c)
     return 1;
 }
 
-static bool is_broker_live(const struct MetadataResponse *m, int32_t broker)
+static bool is_broker_live(const struct MetadataResponse *m, int32_t id)
 {
-    for (int i = 0; i < m->brokers.n; i++)
-        if (m->brokers.v[i].node_id == broker)
+    each (broker, m->brokers)
+        if (broker->node_id == id)
             return true;
     return false;
 }
@@ -155,9 +163,15 @@ static bool is_broker_live(const struct MetadataResponse *m, int32_t broker)
 static bool matches_partition_filters(const struct describe *d, const described_partition *p,
                                       const described_configs *c)
 {
-    return !d->filtered || (d->under_replicated && p->isr_nodes.n < p->replica_nodes.n) ||
-           (d->unavailable && !is_broker_live(d->topics.metadata, p->leader_id)) ||
-           (d->under_min && p->isr_nodes.n < min_isr(c)) || (d->at_min && p->isr_nodes.n == min_isr(c));
+    if (!d->filtered)
+        return true;
+    if (d->under_replicated && p->isr_nodes.n < p->replica_nodes.n)
+        return true;
+    if (d->unavailable && !is_broker_live(d->topics.metadata, p->leader_id))
+        return true;
+    if (d->under_min && p->isr_nodes.n < min_isr(c))
+        return true;
+    return d->at_min && p->isr_nodes.n == min_isr(c);
 }
 
 /* ---- Output ---- */
@@ -194,7 +208,8 @@ static const char *add_config_overrides(struct tool *t, const described_configs 
     return text;
 }
 
-/* `weir apply` accepts the JSON of this row, and refuses keys that it doesn't know. */
+/* Prints a topic with its settings and partitions. `weir apply` accepts the JSON of this row, and refuses
+ * keys that it doesn't know; so a new key must be added there too. */
 static void print_topic_row(struct tool *t, const struct describe *d, const described_topic *topic,
                             const described_configs *c)
 {

@@ -19,7 +19,7 @@ struct run {
     double bytes;
 };
 
-/* Returns NULL if the broker has responded without an error. */
+/* Returns why a Strays call has failed, or NULL if the broker has responded without an error. */
 static const char *failure_text(struct tool *t, const struct client_call *call)
 {
     const struct StraysResponse *out = call->out;
@@ -31,6 +31,8 @@ static const char *failure_text(struct tool *t, const struct client_call *call)
     return out->error_code ? tool_error_text(t, out->error_code, out->error_message) : NULL;
 }
 
+/* Adds a broker's stray directories to run->strays, page by page. Each request asks for the paths after the
+ * last one so far. The list ends with an empty page, or with a page that doesn't advance. */
 static void list_broker(struct run *run, int32_t broker, const struct properties *topics)
 {
     struct tool *t = run->t;
@@ -47,8 +49,8 @@ static void list_broker(struct run *run, int32_t broker, const struct properties
         }
         if (failure || out->strays.n <= 0 || slice_cmp(out->strays.v[out->strays.n - 1].path, in.after) <= 0)
             return;
-        for (const struct StraysResponse_Stray *s = out->strays.v; s < out->strays.v + out->strays.n;
-             s++, n++) {
+        each (s, out->strays) {
+            n++;
             in.after = s->path;
             if (!names_select(topics, s->topic))
                 continue;
@@ -70,7 +72,7 @@ static void print_strays(struct run *run)
     struct rows *r = &run->t->rows;
 
     rows_begin(r, NULL, &layout);
-    for (const struct found_stray *f = run->strays.v; f < run->strays.v + run->strays.n; f++) {
+    each (f, run->strays) {
         const struct StraysResponse_Stray *s = f->stray;
 
         row_begin(r, NULL);
@@ -100,7 +102,9 @@ static void remove_strays(struct run *run)
             "This removes %d stray %s (%s) for good. No replica has confirmed that it has the same records.",
             run->strays.n, run->strays.n == 1 ? "directory" : "directories", size))
         return;
-    for (const struct found_stray *f = run->strays.v; f < run->strays.v + run->strays.n && !t->ended; f++) {
+    each (f, run->strays) {
+        if (t->ended)
+            break;
         const struct StraysRequest in = {.after = SLICE(""), .remove = f->stray->path};
         const struct client_call *call = session_try(t, client_node(f->broker), API_Strays, &in);
         const int16_t code = call->err ? 0 : ((const struct StraysResponse *)call->out)->error_code;

@@ -6,7 +6,7 @@
 #include "proto/schema/BackupCopy.h"
 #include "proto/schema/BackupCut.h"
 
-/* Returns false if it has responded. */
+/* Returns true if the sender is a broker and this node has a bucket. Otherwise responds with an error. */
 static bool admit(struct request *r, int16_t *error_code, struct slice *message)
 {
     if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {

@@ -1,9 +1,9 @@
 /* Fetch: sends records to consumers and followers. Each partition's loop finds a range of a log file, and the
  * request's loop sends the ranges from the page cache.
  *
- *   fetch() ─► open the session ─► find the active partitions ─► first pass ─► advance() ─► respond
- *                                                                                ▲   │ too little, or not in memory
- *                                     a pass or a job ends, a partition changes, └───┘
+ *   fetch() ─► open the session ─► find the active partitions ─► first sweep ─► advance() ─► respond
+ *                                                                                 ▲   │ too little, or not in memory
+ *                                     a sweep or a job ends, a partition changes, └───┘
  *                                     max.wait is over, the connection closes
  *
  * This file runs on the request's loop. The others:
@@ -26,7 +26,7 @@ struct fetch {
     struct fetch_reader reader;
     struct fetch_session *session;
     struct timer timer;
-    bool may_wait; /* for min.bytes */
+    bool may_wait; /* true while the fetch may wait for min.bytes */
     bool is_shutting_down;
 };
 
@@ -40,9 +40,10 @@ static void end_fetch(struct fetch *f)
     request_respond(f->r);
 }
 
-/* A follower that catches up on some partitions must not hold back the others, whose producers wait. Its
- * session remembers what the pool has read, so a later response can have it. Every other fetch waits for the
- * disk. */
+/* Returns true if the response may leave out records that aren't in the page cache. A follower that catches
+ * up on some partitions must not hold back its other partitions, whose producers wait. The follower's session
+ * remembers what the pool has read, so a later response can have those records. Every other fetch waits for
+ * the disk. */
 static bool skips_cold(const struct fetch *f)
 {
     return f->reader.is_broker && f->session->id;
@@ -53,10 +54,15 @@ static bool try_to_respond(struct fetch *f, bool is_urgent)
 {
     struct fetch_division d = fetch_divide_max_bytes(f->session, f->reader.max_bytes, skips_cold(f));
 
-    if (d.has_cold && !(skips_cold(f) && (d.bytes > 0 || is_urgent)))
-        return false;
-    fetch_build_response(f->r, f->session, &f->reader,
-                         f->reader.kind->charge(f->r, d.bytes, d.throttled_bytes, d.backlog_bytes));
+    if (d.has_cold) {
+        const bool is_worth_sending = d.bytes > 0 || is_urgent;
+
+        if (!skips_cold(f) || !is_worth_sending)
+            return false;
+    }
+    const bool may_send_records = f->reader.kind->charge(f->r, d.bytes, d.throttled_bytes, d.backlog_bytes);
+
+    fetch_build_response(f->r, f->session, &f->reader, may_send_records);
     end_fetch(f);
     return true;
 }
@@ -71,12 +77,15 @@ static bool waits_for_disk(const struct fetch *f)
 static bool keep_waiting_for_bucket(struct fetch *f, const struct fetch_found *found)
 {
     struct request *r = f->r;
-    int64_t deadline;
+    const bool has_only_remote = found->has_remote && found->ranges <= 0;
 
-    if (!found->has_remote || found->ranges > 0 || found->is_urgent || f->is_shutting_down ||
-        !request_may_wait(r))
+    if (!has_only_remote || found->is_urgent)
         return false;
-    deadline = r->received_at + config_int(r->net->config, C_remote_fetch_max_wait_ms) * NS_PER_MS;
+    if (f->is_shutting_down || !request_may_wait(r))
+        return false;
+    const int64_t deadline =
+        r->received_at + config_int(r->net->config, C_remote_fetch_max_wait_ms) * NS_PER_MS;
+
     if (deadline <= loop_now(r->net->loop))
         return false;
     timer_set(r->net->loop, &f->timer, deadline);
@@ -88,8 +97,6 @@ static void advance(void *arg)
 {
     struct fetch *f = arg;
     struct fetch_set *set = &f->session->set;
-    struct fetch_found found;
-    bool is_due;
 
     if (fetch_set_is_reading(set))
         return;
@@ -104,10 +111,15 @@ static void advance(void *arg)
         fetch_set_read(set);
         return;
     }
-    found = fetch_set_found(set);
-    is_due = !f->may_wait || found.is_urgent || found.bytes >= f->reader.min_bytes || found.searches > 0;
+    const struct fetch_found found = fetch_set_found(set);
+    /* Records that must first be searched for have no size yet. try_to_respond() starts that search. */
+    const bool has_enough = found.bytes >= f->reader.min_bytes || found.searches > 0;
+    const bool is_due = !f->may_wait || found.is_urgent || has_enough;
+
     if (is_due && !keep_waiting_for_bucket(f, &found) && try_to_respond(f, found.is_urgent))
         return;
+    /* The fetch goes on waiting. Another sweep reads what has changed, and gives the wakes back to the
+     * owners. */
     if (!waits_for_disk(f))
         fetch_set_read(set);
     if (!fetch_set_is_reading(set) && set->jobs == 0)
@@ -145,10 +157,10 @@ static void on_connection_closed(struct request *r)
 /* A topic is looked up and authorized once for all its partitions in a row, because a fetch may name
  * thousands. */
 struct topic_lookup {
-    const struct fetch_part *of;
+    const struct fetch_part *of; /* the part for which the topic was looked up */
     enum err err;
     const struct image_topic *topic;
-    const struct serving_loop *first; /* the loop of its partition 0 */
+    const struct serving_loop *first; /* the loop of the topic's partition 0 */
 };
 
 static struct topic_lookup look_up_topic(struct fetch *f, const struct fetch_part *part)
@@ -169,6 +181,8 @@ static struct topic_lookup look_up_topic(struct fetch *f, const struct fetch_par
     return l;
 }
 
+/* Checks that the partition exists and that the reader may read it, and assigns the part to the partition's
+ * loop. */
 static enum err place_part(struct fetch *f, struct fetch_part *part, struct topic_lookup *last)
 {
     if (!last->of || !fetch_parts_share_topic(last->of, part))
@@ -182,34 +196,37 @@ static enum err place_part(struct fetch *f, struct fetch_part *part, struct topi
     return E_OK;
 }
 
-/* Returns true if they differ from those of the session's last request. */
+/* Stores this request's terms (struct fetch_terms) in the session. Returns true if they differ from the terms
+ * of the session's last request, so that all partitions must be read again. */
 static bool update_terms(struct fetch *f)
 {
     const struct request *r = f->r;
     const struct FetchRequest *in = r->in;
     int64_t period_ms = config_int(r->net->config, C_replica_lag_time_max_ms) / IDLE_READS;
-    /* The session's id staggers the periods. A broker is authorized for all topics at once, and its watches
-     * see those that it follows. */
+    /* The session's id staggers the periods, so that not all sessions are read at once. A follower ignores
+     * access_version: it is authorized for all topics at once, and its watches report the changes of the
+     * partitions that it follows. */
     struct fetch_terms terms = {.access_version = f->reader.is_broker ? 0 : r->net->access_version,
                                 .replica_epoch = f->reader.replica_epoch,
-                                .period = (loop_now(r->net->loop) / NS_PER_MS + f->session->id) /
-                                          (period_ms > 0 ? period_ms : 1),
+                                .period =
+                                    (loop_now(r->net->loop) / NS_PER_MS + f->session->id) / max(period_ms, 1),
                                 .replica = f->reader.replica,
                                 .version = r->version,
                                 .isolation_level = in->isolation_level,
                                 .is_malformed = f->reader.is_malformed};
-    bool differ;
 
     memcpy(terms.ip, r->peer->ip, sizeof(terms.ip));
-    differ = memcmp(&terms, &f->session->terms, sizeof(terms)) != 0;
+    const bool differ = memcmp(&terms, &f->session->terms, sizeof(terms)) != 0;
+
     f->session->terms = terms;
     return differ;
 }
 
-/* Chooses the parts that the first pass reads. Returns false if any was refused. */
+/* Chooses the parts that the first sweep reads. Returns false if any part was refused. */
 static bool place_active_parts(struct fetch *f)
 {
-    bool has_new_terms = f->session->id && update_terms(f), all_placed = true;
+    const bool has_new_terms = f->session->id && update_terms(f);
+    bool all_placed = true;
     struct topic_lookup last = {0};
 
     if (has_new_terms)
@@ -253,22 +270,26 @@ static void reader_init(struct fetch_reader *reader, struct request *r)
     reader->kind->begin(r, reader);
 }
 
+/* Finds or begins the request's fetch session. A request without one gets a temporary session, so that all
+ * further code has only one case. */
 static enum err open_session(struct fetch *f)
 {
     struct request *r = f->r;
     const struct FetchRequest *in = r->in;
     const struct fetch_user user = {.name = r->principal->name, .follower = f->reader.is_broker};
     int32_t random = 0;
-    enum err err;
 
     if (in->session_epoch == FETCH_SESSION_INITIAL)
         io_random(r->net->node->io, &random, sizeof(random));
-    err = fetch_session_open(r->net->sessions, user, in, r->version, (random & INT32_MAX) | 1,
-                             loop_now(r->net->loop) / NS_PER_MS, &f->session);
+    const int32_t new_id = (random & INT32_MAX) | 1; /* positive, because 0 means no session */
+    const enum err err = fetch_session_open(r->net->sessions, user, in, r->version, new_id,
+                                            loop_now(r->net->loop) / NS_PER_MS, &f->session);
+
     if (err)
         return err;
     if (!f->session)
         f->session = fetch_session_for_request(r->net->sessions, in, r->arena.allowance);
+    /* Before version 7 the response has no error code of its own, so each partition gets the error. */
     if (r->version < 7 || is_isolation_level_valid(in))
         return E_OK;
     fetch_session_close(f->session);
@@ -279,18 +300,20 @@ static void fetch_partitions(struct request *r)
 {
     struct fetch *f = arena_alloc(&r->arena, sizeof(*f));
     struct FetchResponse *out = r->out;
-    enum err err;
 
     f->r = r;
     reader_init(&f->reader, r);
-    err = open_session(f);
+    const enum err err = open_session(f);
+
     if (err) {
         out->error_code = err_wire(err);
         request_respond(r);
         return;
     }
-    f->may_wait = place_active_parts(f) && !fetch_session_is_empty(f->session) && f->reader.min_bytes > 0 &&
-                  request_may_wait(r);
+    const bool is_all_placed = place_active_parts(f); /* a refusal is reported at once */
+    const bool wants_to_wait = !fetch_session_is_empty(f->session) && f->reader.min_bytes > 0;
+
+    f->may_wait = is_all_placed && wants_to_wait && request_may_wait(r);
     list_init(&f->timer.link);
     f->timer.fire = on_max_wait_over;
     if (f->may_wait)

@@ -28,9 +28,7 @@ int64_t fetch_consumer_max_bytes(const struct request *r, int64_t asked)
     int64_t at_once =
         has_quotas(r) ? quotas_max_amount(r->net->node->quotas, r->net->image, &c, QUOTA_FETCH) : INT64_MAX;
 
-    if (limit > at_once)
-        limit = at_once;
-    return min(asked, limit);
+    return min(asked, min(limit, at_once));
 }
 
 static void consumer_begin(struct request *r, struct fetch_reader *reader)
@@ -63,17 +61,18 @@ static bool consumer_charge(struct request *r, int64_t bytes, int64_t throttled_
 
 /* ---- on the partition's loop ---- */
 
-/* A leader sends consumers to a replica in their rack, if replica.selector.class says so. -1: they stay. */
+/* Returns a replica in the consumer's rack, if this leader is to send the consumer there
+ * (replica.selector.class). Returns -1 if the consumer stays with this broker. */
 static int32_t find_nearer_replica(const struct fetch_read *read)
 {
     const struct replication *rep = partition_replication(read->partition);
-    int32_t nearest;
+    const bool can_be_redirected = read->reader->rack.len > 0 && read->reader->may_read_followers;
 
-    if (read->reader->rack.len == 0 || !read->reader->may_read_followers || rep->role != ROLE_LEADER ||
-        !fetch_selects_replicas(read->owner))
+    if (!can_be_redirected || rep->role != ROLE_LEADER || !fetch_selects_replicas(read->owner))
         return -1;
-    nearest = partition_nearest_replica(read->owner->partitions, read->partition, read->reader->rack,
-                                        read->part->offset);
+    const int32_t nearest = partition_nearest_replica(read->owner->partitions, read->partition,
+                                                      read->reader->rack, read->part->offset);
+
     return nearest == rep->self ? -1 : nearest;
 }
 
@@ -90,8 +89,9 @@ static enum err find_committed_records(const struct fetch_read *read)
     return err;
 }
 
-/* The consumer has seen an offset or a leader epoch that this replica lacks. It waits until no other leader
- * can have them. */
+/* Answers a consumer that has seen an offset or a leader epoch that this replica lacks. OFFSET_OUT_OF_RANGE
+ * would make the consumer reset its offset. So the consumer gets empty responses until it is certain that no
+ * other leader has those records. */
 static enum err refuse_beyond_end(const struct fetch_read *read)
 {
     enum { CONFIRMATION_MS = 5000 };
@@ -113,8 +113,11 @@ static enum err find_records_within_limits(const struct fetch_read *read)
     const bool is_scarce = !held_files_may_add(read->reader->files, false);
     enum err err = E_OK;
 
-    if (found->ranges >= RANGES_MAX || found->aborted_rows >= ABORTED_MAX ||
-        (is_scarce && (found->ranges > 0 || !held_files_may_add(read->reader->files, true))))
+    bool is_at_limit = found->ranges >= RANGES_MAX || found->aborted_rows >= ABORTED_MAX;
+
+    if (!is_at_limit && is_scarce)
+        is_at_limit = found->ranges > 0 || !held_files_may_add(read->reader->files, true);
+    if (is_at_limit)
         part->is_idle = false;
     else if (read->reader->reads_committed)
         err = find_committed_records(read);
@@ -124,15 +127,19 @@ static enum err find_records_within_limits(const struct fetch_read *read)
     return err;
 }
 
-/* A disk that was put back may show records below the high watermark that this replica had truncated. */
+/* Returns true if this follower's log may differ from the leader's even below the high watermark. For
+ * example, an old disk that was put back may have records that this replica had truncated. */
 static bool may_have_diverged(const struct partition *p)
 {
     const struct replication *rep = partition_replication(p);
 
-    return rep->role != ROLE_LEADER && !rep->in_isr && !partition_is_verified(p) &&
-           !partition_agrees_with_leader(p);
+    if (rep->role == ROLE_LEADER || rep->in_isr)
+        return false;
+    return !partition_is_verified(p) && !partition_agrees_with_leader(p);
 }
 
+/* Reads one partition for a consumer. E_OK without records means that the consumer is to wait, to truncate
+ * (part->diverging), or to ask another replica (part->nearest). */
 static enum err consumer_read(const struct fetch_read *read)
 {
     struct fetch_part *part = read->part;
@@ -162,7 +169,9 @@ static enum err consumer_read(const struct fetch_read *read)
     if (in_log && part->offset > part->hw)
         return E_OK; /* the records haven't committed, so consumers don't see them yet */
     part->nearest = find_nearer_replica(read);
-    if (part->nearest >= 0 || (in_log && part->offset == part->hw))
+    if (part->nearest >= 0)
+        return E_OK;
+    if (in_log && part->offset == part->hw)
         return E_OK;
     if (in_log && partition_awaits_first_flush(p))
         return E_OK;

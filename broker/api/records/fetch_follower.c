@@ -24,8 +24,8 @@ static void follower_begin(struct request *r, struct fetch_reader *reader)
         r->version < 15 ? image_broker(r->net->image, reader->replica) : NULL;
 
     reader->replica_epoch = assumed ? assumed->reg.epoch : in->replica_state.replica_epoch;
-    /* Aligns the deadlines of one follower's fetches, so that one wake-up of a loop serves several. That
-     * shortens the first waits. */
+    /* The deadlines of one follower's fetches are aligned, so that one wake-up of a loop serves several
+     * fetches. As a result, the first wait is shorter than max.wait. */
     if (in->max_wait_ms > 0)
         reader->deadline -= (reader->deadline + (int64_t)reader->replica * STAGGER_NS) %
                             ((int64_t)in->max_wait_ms * NS_PER_MS);
@@ -68,9 +68,9 @@ static bool is_throttle_exceeded(const struct serving_loop *owner, struct thrott
     return throttle_exceeded(t, &rate, loop_now(owner->loop));
 }
 
-/* Consumers see a follower's high watermark if they read from followers. They also do if it takes over from
- * this broker with an ISR below min.insync.replicas: it can't raise the high watermark then, and would hide
- * records that were acknowledged. */
+/* Returns true if consumers may come to depend on the follower's high watermark. They do if they read from
+ * followers. They also do if the follower becomes the leader with an ISR below min.insync.replicas: the
+ * follower can't raise the high watermark then, and would hide records that were acknowledged. */
 static bool consumers_may_need_follower_hw(const struct fetch_read *read)
 {
     const struct replication *rep = partition_replication(read->partition);
@@ -82,21 +82,25 @@ static bool consumers_may_need_follower_hw(const struct fetch_read *read)
 static bool has_urgent_offsets(const struct fetch_read *read)
 {
     const struct fetch_part *part = read->part;
-    /* A follower's high watermark can't pass its own end: one that lags needs records first. */
+    /* A follower's high watermark can't exceed its own end, so a follower that lags needs records first. */
     bool lacks_hw = part->hw > part->known_hw && part->offset > part->known_hw;
 
-    return part->log_start > part->own_start || (lacks_hw && consumers_may_need_follower_hw(read));
+    if (part->log_start > part->own_start)
+        return true;
+    return lacks_hw && consumers_may_need_follower_hw(read);
 }
 
-/* Sets part->diverging if the logs differ, and the start that the follower may take over. */
+/* Compares the follower's log with this leader's. Sets part->diverging if the logs differ, and
+ * part->log_start to the start that the follower may adopt. Returns an error if the leader can't send the
+ * fetch offset. */
 static enum err compare_logs(const struct fetch_read *read)
 {
     struct fetch_part *part = read->part;
-    struct follow_answer answer;
 
     partition_note_deleted(read->partition, part->own_start);
-    answer = partition_answer_follower(read->partition, read->reader->replica, part->offset,
-                                       part->last_fetched_epoch);
+    const struct follow_answer answer = partition_answer_follower(read->partition, read->reader->replica,
+                                                                  part->offset, part->last_fetched_epoch);
+
     part->log_start = answer.start;
     if (answer.verdict == FOLLOW_DIVERGES)
         part->diverging = answer.diverging;
@@ -107,9 +111,9 @@ static enum err compare_logs(const struct fetch_read *read)
     return answer.verdict == FOLLOW_OUT_OF_RANGE ? E_OFFSET_OUT_OF_RANGE : E_OK;
 }
 
-/* No row confirms the good batches of a damaged segment, so a follower waits while the repair makes progress.
- * After that, the repair may need this follower. Producers wait for a member of the ISR, so nothing is
- * withheld from such a member. */
+/* Drops records that no stored checksum confirms, as in a damaged segment, so that the follower waits while
+ * the repair makes progress. Once the repair stalls, it may need this follower. Producers wait for a member
+ * of the ISR, so nothing is withheld from such a member. */
 static void withhold_during_repair(const struct fetch_read *read, const struct replica *follower)
 {
     if (read->part->records->range.is_unchecked && !follower->in_isr &&
@@ -117,8 +121,10 @@ static void withhold_during_repair(const struct fetch_read *read, const struct r
         fetch_part_drop_records(read->part, read->owner->node->heap, read->found);
 }
 
-/* Each range keeps a file open, and one user's topic may have more partitions than the process has
- * descriptors. The remaining partitions are treated as if max.bytes were used up. */
+/* Returns true if the fetch may open no more files on this loop. Each range keeps a file open, and one user's
+ * topic may have more partitions than the process has descriptors. A fetch gets 1/FILES_PART of the
+ * descriptors, divided among the loops, but at least RANGES_MIN on each. The remaining partitions are treated
+ * as if max.bytes were used up. */
 static bool holds_enough_files(const struct fetch_read *read)
 {
     enum { RANGES_MIN = 64, FILES_PART = 64 };
@@ -138,19 +144,21 @@ static int64_t max_bytes_to_send(const struct fetch_read *read)
     return may_be_kafka && segment_bytes < read->part->max_bytes ? segment_bytes : read->part->max_bytes;
 }
 
-/* A follower that runs Kafka doesn't say what it has synced, so its fetch offset has to do. */
+/* Notes how much the follower has synced, and tells the follower how much all replicas have copied. A
+ * follower that runs Kafka doesn't say what it has synced, so its fetch offset is used instead. */
 static void exchange_copied_offsets(const struct fetch_read *read, struct replica *follower)
 {
     struct fetch_part *part = read->part;
 
     if (read->is_first)
-        follower->synced = part->synced >= 0 && part->synced < part->offset ? part->synced : part->offset;
+        follower->synced = part->synced >= 0 ? min(part->synced, part->offset) : part->offset;
     if (part->synced >= 0)
         part->copied_below = partition_copied_below(read->partition);
 }
 
-/* The offset counts only when the request arrives. After a wait, the follower may have restarted and lost
- * those records. */
+/* Reads one partition for a follower, and takes the fetch offset as the follower's acknowledgement. The
+ * offset counts only when the request arrives. After a wait, the follower may have restarted and lost those
+ * records. */
 static enum err follower_read(const struct fetch_read *read)
 {
     const struct fetch_reader *reader = read->reader;
@@ -163,7 +171,6 @@ static enum err follower_read(const struct fetch_read *read)
     int64_t end = partition_end(p);
     struct throttles *throttles = read->owner->node->throttles;
     const bool is_backlog = partition_is_backlog(p, reader->replica, part->offset);
-    bool is_throttled, is_urgent;
     enum err err = compare_logs(read);
 
     if (err || part->diverging.epoch >= 0)
@@ -177,16 +184,20 @@ static enum err follower_read(const struct fetch_read *read)
     part->hw = partition_hw(p);
     part->last_stable = partition_last_stable(p);
     part->has_reached_epoch = part->owes_epoch && rep->in_isr && part->offset >= rep->epoch_start;
-    is_urgent = has_urgent_offsets(read) || follower->fetches_owed > 0 || part->has_reached_epoch;
+    const bool is_urgent = has_urgent_offsets(read) || follower->fetches_owed > 0 || part->has_reached_epoch;
+    const bool is_caught_up = follower->end == end && part->offset == end;
+
     read->found->is_urgent |= is_urgent;
     /* A follower outside the ISR joins it by its fetches, so each of them has to count. */
-    part->is_idle = follower->in_isr && follower->end == end && part->offset == end && !is_urgent;
-    is_throttled = partition_leader_throttled(p) && !follower->in_isr;
-    if (part->offset == end || holds_enough_files(read) ||
-        (is_throttled &&
-         is_throttle_exceeded(read->owner, &throttles->leader, C_leader_replication_throttled_rate)) ||
-        (is_backlog &&
-         is_throttle_exceeded(read->owner, &throttles->backlog_out, C_balancer_bytes_per_second)))
+    part->is_idle = follower->in_isr && is_caught_up && !is_urgent;
+    const bool is_throttled = partition_leader_throttled(p) && !follower->in_isr;
+
+    if (part->offset == end || holds_enough_files(read))
+        return E_OK;
+    if (is_throttled &&
+        is_throttle_exceeded(read->owner, &throttles->leader, C_leader_replication_throttled_rate))
+        return E_OK;
+    if (is_backlog && is_throttle_exceeded(read->owner, &throttles->backlog_out, C_balancer_bytes_per_second))
         return E_OK;
     err = fetch_part_find_records(read, end, max_bytes_to_send(read));
     if (err == E_CORRUPT_MESSAGE)

@@ -34,7 +34,8 @@ void fetch_part_ask(struct fetch_part *part, const struct FetchRequest_FetchPart
     part->owes_epoch = in->owes_epoch;
 }
 
-/* The parts of one topic of a request share its name, which may be long. */
+/* A name may be long. The parts of one topic of a request point to the same name, which spares the comparison
+ * of its bytes. */
 bool fetch_parts_share_topic(const struct fetch_part *a, const struct fetch_part *b)
 {
     if (a->topic.len == 0 && b->topic.len == 0)
@@ -44,7 +45,7 @@ bool fetch_parts_share_topic(const struct fetch_part *a, const struct fetch_part
 
 /* ---- records ---- */
 
-/* sign: 1 adds the records to `found`, -1 takes them out. */
+/* Adds the records to the totals in `found` if `sign` is 1, and subtracts them if `sign` is -1. */
 static void count_records(struct fetch_found *found, const struct fetch_records *records, int sign)
 {
     held_files_add(records->held_in, sign);
@@ -54,6 +55,8 @@ static void count_records(struct fetch_found *found, const struct fetch_records 
     found->aborted_rows += sign * (int64_t)records->aborted.rows_read;
 }
 
+/* Returns true if the log must validate the batch headers, which no CRC covers (log_limits.checks_header).
+ * That is done for a follower that is catching up, and not for one that follows the log's end. */
 static bool must_check_headers(const struct fetch_read *read)
 {
     const struct follower_position at = {.end = read->part->offset,
@@ -76,7 +79,6 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
                                       .is_for_follower = read->reader->is_broker,
                                       .aborted = read->reader->reads_committed ? &aborted : NULL};
     struct log_range range;
-    enum err err;
 
     if (records_may_be_lost(read->partition, part->offset, !read->reader->is_broker))
         return E_CORRUPT_MESSAGE;
@@ -84,7 +86,8 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
         return E_REPLICA_NOT_AVAILABLE;
     partition_check_if_refetched(read->owner->partitions, read->partition, read->reader->kind->watches,
                                  part->offset);
-    err = records_try_find(read->partition, read->reader->user, part->offset, &limits, &range);
+    const enum err err = records_try_find(read->partition, read->reader->user, part->offset, &limits, &range);
+
     if (err == E_REMOTE) {
         part->is_idle = false;
         read->found->has_remote = true;
@@ -121,15 +124,17 @@ static enum err check_and_read(const struct fetch_read *read)
 {
     struct fetch_part *part = read->part;
     const struct partition *p = read->partition;
-    enum err err;
 
     if (part->max_bytes < 0 || read->reader->is_malformed)
         return E_UNKNOWN_SERVER_ERROR; /* the error that Kafka returns */
     part->hw = partition_hw(p);
     part->last_stable = partition_last_stable(p);
     part->log_start = partition_start(p);
-    err = partition_epoch_check(p, part->leader_epoch);
-    return err ? err : read->reader->kind->read(read);
+    const enum err err = partition_epoch_check(p, part->leader_epoch);
+
+    if (err)
+        return err;
+    return read->reader->kind->read(read);
 }
 
 void fetch_part_read(const struct fetch_read *read, enum err err)
@@ -141,8 +146,13 @@ void fetch_part_read(const struct fetch_read *read, enum err err)
     part->has_reached_epoch = false;
     part->copied_below = -1;
     part->is_idle = true;
-    part->err = err ? err : check_and_read(read);
-    if ((part->err && part->err != E_PENDING) || part->diverging.epoch >= 0 || part->nearest >= 0) {
+    if (!err)
+        err = check_and_read(read);
+    part->err = err;
+    /* More waiting doesn't help a reader that gets an error, must truncate, or is sent to another replica. */
+    const bool has_failed = err && err != E_PENDING;
+
+    if (has_failed || part->diverging.epoch >= 0 || part->nearest >= 0) {
         part->is_idle = false;
         read->found->is_urgent = true;
     }

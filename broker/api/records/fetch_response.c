@@ -11,27 +11,30 @@
 
 /* ---- max.bytes ---- */
 
+/* What is left of a response's max.bytes. */
 struct space {
     int64_t left;
-    bool is_used;
+    bool is_used; /* true once any partition has got bytes */
 };
 
 /* Returns how much of a part's range fits, and takes that from `space`. The first batch of a response always
  * fits: otherwise a client could never read a batch that is larger than its limits. */
 static size_t take_space(struct space *space, const struct fetch_part *part, size_t len)
 {
-    int64_t whole = (int64_t)part->records->range.first_len;
+    const int64_t first_batch = (int64_t)part->records->range.first_len;
+    const bool first_batch_fits = first_batch <= space->left && first_batch <= part->max_bytes;
 
-    if (space->is_used && (space->left < whole || part->max_bytes < whole))
+    if (space->is_used && !first_batch_fits)
         return 0;
     if ((int64_t)len > space->left)
-        len = (size_t)max(space->left, whole);
+        len = (size_t)max(space->left, first_batch);
     space->left -= (int64_t)len;
     space->is_used = true;
     return len;
 }
 
-/* The bytes at the start of a part's range that are in memory: none, or a batch at least. */
+/* Returns how many bytes at the start of a part's range are in the page cache: either none, or at least a
+ * whole batch. */
 static size_t warm_len(const struct fetch_part *part)
 {
     const struct log_range *range = &part->records->range;
@@ -43,7 +46,8 @@ static size_t warm_len(const struct fetch_part *part)
     return part->warmed >= range->first_len ? part->warmed : 0;
 }
 
-/* How much the pool has to read for a part that isn't in memory. */
+/* Returns how many bytes the pool must read for a part that isn't in the page cache. The bytes of a search
+ * aren't sent, so they take no space. */
 static size_t take_cold_space(struct space *space, const struct fetch_part *part)
 {
     if (!part->records->is_search)
@@ -54,7 +58,10 @@ static size_t take_cold_space(struct space *space, const struct fetch_part *part
 struct fetch_division fetch_divide_max_bytes(struct fetch_session *session, int64_t max_bytes,
                                              bool skips_cold)
 {
-    struct space space = {.left = max_bytes}, later = space;
+    struct space space = {.left = max_bytes};
+    /* If cold records are skipped, they go into a later response, and so share that response's space. */
+    struct space later = space;
+    struct space *cold_space = skips_cold ? &later : &space;
     struct fetch_division d = {0};
     int ranges = fetch_set_found(&session->set).ranges;
 
@@ -62,20 +69,26 @@ struct fetch_division fetch_divide_max_bytes(struct fetch_session *session, int6
     for (struct list *it = session->set.active.next; ranges > 0; it = it->next) {
         struct fetch_part *part = container_of(it, struct fetch_part, active);
         struct fetch_records *records = part->records;
-        size_t warm, cold;
 
         if (!records)
             continue;
         ranges--;
-        warm = warm_len(part);
-        records->len = warm > 0 ? take_space(&space, part, warm) : 0;
-        d.bytes += (int64_t)records->len;
-        d.throttled_bytes += records->is_throttled ? (int64_t)records->len : 0;
-        d.backlog_bytes += records->is_backlog ? (int64_t)records->len : 0;
-        cold = warm > 0 ? 0 : take_cold_space(skips_cold ? &later : &space, part);
-        if (cold > 0)
+        const size_t warm = warm_len(part);
+
+        if (warm > 0) {
+            records->len = take_space(&space, part, warm);
+            d.bytes += (int64_t)records->len;
+            d.throttled_bytes += records->is_throttled ? (int64_t)records->len : 0;
+            d.backlog_bytes += records->is_backlog ? (int64_t)records->len : 0;
+            continue;
+        }
+        records->len = 0;
+        const size_t cold = take_cold_space(cold_space, part);
+
+        if (cold > 0) {
             fetch_set_warm(&session->set, part, cold);
-        d.has_cold |= cold > 0;
+            d.has_cold = true;
+        }
     }
     return d;
 }
@@ -86,25 +99,29 @@ struct response {
     struct request *r;
     const struct fetch_reader *reader;
     int8_t isolation_level;
-    bool observes; /* fetch_tls.h; a follower checks the CRCs itself, and tells its leader */
+    /* True if the records' CRCs are checked while TLS copies them (fetch_tls.h). A follower checks the CRCs
+     * itself, and tells its leader. */
+    bool observes;
     struct new_leaders leaders;
     VECTOR(struct FetchResponse_FetchableTopicResponse) topics;
-    const struct fetch_part *first; /* of the last topic */
+    const struct fetch_part *first; /* the first part of the last topic in `topics` */
 };
 
 static void fill_error(struct response *x, const struct fetch_part *part,
                        struct FetchResponse_PartitionData *out)
 {
+    const bool is_isolation_valid = x->isolation_level == 0 || x->isolation_level == 1;
+    const bool was_read = !part->is_refused && is_isolation_valid;
+    const bool is_outside_log =
+        part->err == E_OFFSET_OUT_OF_RANGE || part->err == E_OFFSET_MOVED_TO_TIERED_STORAGE;
+    const bool has_other_leader = part->err == E_NOT_LEADER_OR_FOLLOWER || part->err == E_FENCED_LEADER_EPOCH;
+
     out->error_code = err_wire(part->err);
-    /* As in Kafka: empty if the partition wasn't read, else null. */
-    out->aborted_transactions.n =
-        part->is_refused || (x->isolation_level != 0 && x->isolation_level != 1) ? 0 : -1;
-    /* A follower needs the offsets to start again. */
-    if ((part->err != E_OFFSET_OUT_OF_RANGE && part->err != E_OFFSET_MOVED_TO_TIERED_STORAGE) ||
-        x->reader->replica < 0)
+    out->aborted_transactions.n = was_read ? -1 : 0; /* null or empty, as in Kafka */
+    /* Only a follower whose offset is outside the log gets the offsets, which it needs to start again. */
+    if (!is_outside_log || x->reader->replica < 0)
         out->high_watermark = out->last_stable_offset = out->log_start_offset = -1;
-    if (x->r->version >= 12 &&
-        (part->err == E_NOT_LEADER_OR_FOLLOWER || part->err == E_FENCED_LEADER_EPOCH)) {
+    if (x->r->version >= 12 && has_other_leader) {
         struct new_leader now = new_leaders_look_up(&x->leaders, &part->id.topic_id, part->id.index);
 
         out->current_leader.leader_id = now.id;
@@ -112,7 +129,8 @@ static void fill_error(struct response *x, const struct fetch_part *part,
     }
 }
 
-/* Such a consumer usually resets its offset at once, so its group's coordinator may never see the loss. */
+/* Records an event for a consumer that asks for deleted records. The consumer usually resets its offset at
+ * once, so its group's coordinator may never see the loss. */
 static void tell_of_deleted_records(const struct request *r, const struct fetch_part *part)
 {
     const struct image_topic *topic = image_topic_by_id(r->net->image, part->id.topic_id);
@@ -147,10 +165,13 @@ static void fill_partition(struct response *x, const struct fetch_part *part,
     out->aborted_transactions.n = x->isolation_level == 1 ? 0 : -1;
     out->records = SLICE(""); /* clients before Kafka 2.0 can't read null */
     if (part->err) {
-        if (x->reader->replica < 0)
+        const bool is_consumer = x->reader->replica < 0;
+        const bool is_deleted =
+            part->err == E_OFFSET_OUT_OF_RANGE && part->offset >= 0 && part->offset < part->log_start;
+
+        if (is_consumer)
             load_add_error(x->r, &part->id, part->err);
-        if (x->reader->replica < 0 && part->err == E_OFFSET_OUT_OF_RANGE && part->offset >= 0 &&
-            part->offset < part->log_start)
+        if (is_consumer && is_deleted)
             tell_of_deleted_records(x->r, part);
         fill_error(x, part, out);
         return;
@@ -175,6 +196,8 @@ static void fill_aborted_transactions(struct request *r, const struct aborted_li
     }
 }
 
+/* Attaches the partition's records to the response as a range of their file, and counts them in the
+ * metrics. */
 static void fill_records(struct response *x, struct fetch_part *part, struct FetchResponse_PartitionData *out)
 {
     struct request *r = x->r;
@@ -192,7 +215,7 @@ static void fill_records(struct response *x, struct fetch_part *part, struct Fet
                         x->reader->replica >= 0);
     if (x->reader->replica < 0)
         load_add_read(r, &part->id, records->len);
-    part->warmed = 0; /* it may be long until the reader asks for them again */
+    part->warmed = 0; /* the pages may be evicted before the reader asks for these records again */
 }
 
 /* Adjacent partitions of the same topic share one topic entry. */

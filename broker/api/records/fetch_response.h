@@ -1,6 +1,6 @@
 /* Builds the response to a Fetch from the active partitions of its session, which are those that may have
  * something new for the reader (fetch_session.h).
- * Loop: the request's loop, and not while other loops are reading the partitions (a "pass", see
+ * Loop: the request's loop, and not while other loops are reading the partitions (a "sweep", see
  *       fetch_set.h). */
 #pragma once
 #include "broker/api/records/fetch_session.h"

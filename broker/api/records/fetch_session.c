@@ -38,12 +38,12 @@ struct fetch_sessions {
     struct msg *stopped; /* fetch_sessions_stop() */
 };
 
-static void cache_init(struct fetch_sessions *s, struct cache *p, int slots, size_t bytes_max,
+static void cache_init(struct fetch_sessions *s, struct cache *cache, int slots, size_t bytes_max,
                        size_t owner_bytes_max)
 {
-    *p = (struct cache){.slots = slots, .bytes_max = bytes_max, .owner_bytes_max = owner_bytes_max};
-    map_init(&p->owners, s->heap, s->seed);
-    list_init(&p->lru);
+    *cache = (struct cache){.slots = slots, .bytes_max = bytes_max, .owner_bytes_max = owner_bytes_max};
+    map_init(&cache->owners, s->heap, s->seed);
+    list_init(&cache->lru);
 }
 
 struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int loops, int slots,
@@ -74,7 +74,8 @@ static void set_session_bytes(struct fetch_session *session, size_t bytes)
     session->bytes = bytes;
 }
 
-/* A map keeps its size when partitions are forgotten, so its capacity is counted. */
+/* Returns the memory of a session. A map doesn't shrink when partitions are forgotten, so its capacity is
+ * counted. */
 static size_t session_bytes(const struct fetch_session *session)
 {
     const struct map *m = &session->partitions;
@@ -177,13 +178,12 @@ static void put_partition(struct fetch_sessions *s, struct fetch_session *sessio
                           const struct FetchRequest_FetchPartition *in)
 {
     uint8_t buf[TOPIC_NAME_MAX + sizeof(int32_t)];
-    struct session_part *p;
-    struct slice key;
 
     if (t->topic.len > TOPIC_NAME_MAX)
         return;
-    key = partition_key(buf, session->by_id, t->topic_id, t->topic, in->partition);
-    p = map_get(&session->partitions, key);
+    const struct slice key = partition_key(buf, session->by_id, t->topic_id, t->topic, in->partition);
+    struct session_part *p = map_get(&session->partitions, key);
+
     if (!p) {
         p = heap_alloc(s->heap, sizeof(*p) + key.len);
         memcpy(p->key, key.p, key.len);
@@ -245,12 +245,12 @@ static int compare_ranks(const void *a, const void *b)
 void fetch_session_sort(struct fetch_session *session)
 {
     struct fetch_set *set = &session->set;
-    struct session_part **v;
-    size_t n = 0;
 
     if (!session->id || set->n_active < 2)
         return;
-    v = heap_array(set->heap, *v, set->n_active);
+    struct session_part **v = heap_array(set->heap, *v, set->n_active);
+    size_t n = 0;
+
     list_each (it, &set->active)
         v[n++] = container_of(it, struct session_part, part.active);
     qsort(v, n, sizeof(*v), compare_ranks);
@@ -262,15 +262,14 @@ void fetch_session_sort(struct fetch_session *session)
 
 bool fetch_session_must_send(struct fetch_session *session, struct fetch_part *part, bool has_records)
 {
-    struct session_part *p;
-    bool changed;
-
     if (!session->id)
         return true;
-    p = container_of(part, struct session_part, part);
-    changed = part->err || has_records || part->diverging.epoch >= 0 || part->nearest >= 0 ||
-              part->has_reached_epoch || p->hw != part->hw || p->log_start != part->log_start ||
-              p->copied_below != part->copied_below;
+    struct session_part *p = container_of(part, struct session_part, part);
+    const bool has_instruction = part->diverging.epoch >= 0 || part->nearest >= 0 || part->has_reached_epoch;
+    const bool has_new_offsets =
+        p->hw != part->hw || p->log_start != part->log_start || p->copied_below != part->copied_below;
+    const bool changed = part->err || has_records || has_instruction || has_new_offsets;
+
     p->hw = part->err ? -1 : part->hw; /* after an error, the next response has the partition again */
     p->log_start = part->log_start;
     p->copied_below = part->copied_below;
@@ -283,50 +282,54 @@ bool fetch_session_must_send(struct fetch_session *session, struct fetch_part *p
 
 /* ---- limits ---- */
 
-/* The memory for the request's partitions if all are new to the session. A map has capacity for twice its
- * rows. */
+/* Returns the memory for the request's partitions if all are new to the session. A map may have capacity for
+ * twice its rows. */
 static size_t session_bytes_needed(const struct FetchRequest *in)
 {
-    const size_t each = sizeof(struct session_part) + sizeof(struct uuid) + sizeof(int32_t) +
-                        2 * (sizeof(struct map_row) + 2 * sizeof(uint32_t));
+    const size_t part_bytes = sizeof(struct session_part) + sizeof(struct uuid) + sizeof(int32_t) +
+                              2 * (sizeof(struct map_row) + 2 * sizeof(uint32_t));
     size_t bytes = 0;
 
     each (topic, in->topics)
-        bytes += (size_t)topic->partitions.n * (each + topic->topic.len);
+        bytes += (size_t)topic->partitions.n * (part_bytes + topic->topic.len);
     return bytes;
 }
 
-static bool cache_has_capacity(const struct cache *p, int slots, size_t bytes)
+static bool cache_has_capacity(const struct cache *cache, int slots, size_t bytes)
 {
-    return p->n + slots <= p->slots && p->bytes + bytes <= p->bytes_max;
+    return cache->n + slots <= cache->slots && cache->bytes + bytes <= cache->bytes_max;
 }
 
-static bool user_has_capacity(const struct cache *p, struct slice user, size_t bytes)
+static bool user_has_capacity(const struct cache *cache, struct slice user, size_t bytes)
 {
-    const struct fetch_owner *o = map_get(&p->owners, user);
+    const struct fetch_owner *o = map_get(&cache->owners, user);
 
-    return (o ? o->bytes : 0) + bytes <= p->owner_bytes_max;
+    return (o ? o->bytes : 0) + bytes <= cache->owner_bytes_max;
 }
 
-/* Makes space for `slots` more sessions and `bytes` more bytes. If necessary, evicts sessions that have been
- * idle for eviction_ms. It evicts all such sessions of followers: these never pause for so long, and each
- * restart or cut network leaves a session behind. */
+/* Makes space for `slots` more sessions and `bytes` more bytes, and returns false if there is none. If
+ * necessary, evicts sessions that have been idle for eviction_ms. Idle sessions of followers are always
+ * evicted: a follower never pauses for so long, and each restart or cut network leaves a session behind. */
 static bool make_capacity(struct fetch_sessions *s, struct fetch_user user, int slots, size_t bytes,
                           int64_t now_ms)
 {
-    struct cache *p = cache_for_user(s, user);
+    struct cache *cache = cache_for_user(s, user);
 
-    list_each_safe (it, &p->lru) {
+    list_each_safe (it, &cache->lru) {
         struct fetch_session *old = container_of(it, struct fetch_session, lru);
 
         if (now_ms - old->used_ms <= s->eviction_ms)
             break;
-        bool must_evict = user_has_capacity(p, user.name, bytes) ? !cache_has_capacity(p, slots, bytes)
-                                                                 : slice_eq(old->owner->name, user.name);
-        if ((must_evict || user.follower) && !old->busy)
+        /* If the user is at its own limit, only the eviction of that user's sessions helps. */
+        const bool must_evict = user_has_capacity(cache, user.name, bytes)
+                                    ? !cache_has_capacity(cache, slots, bytes)
+                                    : slice_eq(old->owner->name, user.name);
+        const bool should_evict = must_evict || user.follower;
+
+        if (should_evict && !old->busy)
             session_free(s, old);
     }
-    return cache_has_capacity(p, slots, bytes) && user_has_capacity(p, user.name, bytes);
+    return cache_has_capacity(cache, slots, bytes) && user_has_capacity(cache, user.name, bytes);
 }
 
 /* ---- a request ---- */
@@ -336,24 +339,23 @@ static struct fetch_session *session_find(struct fetch_sessions *s, struct fetch
 {
     struct fetch_session *session = map_get(&s->by_id, id_key(&id));
 
-    return session && session->owner->cache == cache_for_user(s, user) &&
-                   slice_eq(session->owner->name, user.name)
-               ? session
-               : NULL;
+    if (!session || session->owner->cache != cache_for_user(s, user))
+        return NULL;
+    return slice_eq(session->owner->name, user.name) ? session : NULL;
 }
 
 static struct fetch_owner *find_or_add_owner(struct fetch_sessions *s, struct fetch_user user)
 {
-    struct cache *p = cache_for_user(s, user);
-    struct fetch_owner *o = map_get(&p->owners, user.name);
+    struct cache *cache = cache_for_user(s, user);
+    struct fetch_owner *o = map_get(&cache->owners, user.name);
 
     if (o)
         return o;
     o = heap_alloc(s->heap, sizeof(*o) + user.name.len);
-    o->cache = p;
+    o->cache = cache;
     o->name = slice_of(o + 1, user.name.len);
     memcpy(o->name.p, user.name.p, user.name.len);
-    map_put(&p->owners, o->name, o);
+    map_put(&cache->owners, o->name, o);
     return o;
 }
 
@@ -378,6 +380,8 @@ static struct fetch_session *session_new(struct fetch_sessions *s, struct fetch_
     return session;
 }
 
+/* Handles a full fetch: ends the session that the request names, and begins a new session if the request asks
+ * for one. If there is no space, or `new_id` is taken, the request is served without a session. */
 static enum err replace_session(struct fetch_sessions *s, struct fetch_user user,
                                 const struct FetchRequest *in, int version, int32_t new_id, int64_t now_ms,
                                 struct fetch_session **out)
@@ -387,8 +391,9 @@ static enum err replace_session(struct fetch_sessions *s, struct fetch_user user
 
     if (old && !old->busy)
         session_free(s, old);
-    if (in->session_epoch == FETCH_SESSION_FINAL || bytes == 0 || !make_capacity(s, user, 1, bytes, now_ms) ||
-        map_get(&s->by_id, id_key(&new_id)))
+    const bool wants_session = in->session_epoch != FETCH_SESSION_FINAL && bytes > 0;
+
+    if (!wants_session || !make_capacity(s, user, 1, bytes, now_ms) || map_get(&s->by_id, id_key(&new_id)))
         return E_OK;
     *out = session_new(s, find_or_add_owner(s, user), new_id, version >= 13, now_ms);
     put_request_partitions(s, *out, in);
@@ -400,12 +405,11 @@ static enum err replace_session(struct fetch_sessions *s, struct fetch_user user
 enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, const struct FetchRequest *in,
                             int version, int32_t new_id, int64_t now_ms, struct fetch_session **out)
 {
-    struct fetch_session *session;
-
     *out = NULL;
     if (in->session_epoch == FETCH_SESSION_FINAL || in->session_epoch == FETCH_SESSION_INITIAL)
         return replace_session(s, user, in, version, new_id, now_ms, out);
-    session = session_find(s, user, in->session_id);
+    struct fetch_session *session = session_find(s, user, in->session_id);
+
     if (!session)
         return E_FETCH_SESSION_ID_NOT_FOUND;
     if (session->epoch != in->session_epoch || session->busy)
@@ -431,25 +435,24 @@ enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, co
 struct fetch_session *fetch_session_for_request(struct fetch_sessions *s, const struct FetchRequest *in,
                                                 struct allowance *allowance)
 {
-    struct fetch_session *session;
-    struct fetch_part *part;
-    size_t bytes = sizeof(*session);
+    size_t bytes = sizeof(struct fetch_session); /* the parts follow the session, in the same allocation */
 
     each (topic, in->topics)
-        bytes += (size_t)topic->partitions.n * sizeof(*part);
+        bytes += (size_t)topic->partitions.n * sizeof(struct fetch_part);
     allowance_count(allowance, bytes);
-    session = heap_alloc(s->heap, bytes);
+    struct fetch_session *session = heap_alloc(s->heap, bytes);
+    struct fetch_part *part = (struct fetch_part *)(session + 1);
+
     session->sessions = s;
     fetch_set_init(&session->set, s->heap, false);
     map_init(&session->partitions, s->heap, s->seed);
-    part = (struct fetch_part *)(session + 1);
-    each (t, in->topics) {
-        for (int32_t j = 0; j < t->partitions.n; j++, part++) {
-            fetch_part_init(part, t->topic, t->topic_id, t->partitions.v[j].partition);
-            fetch_part_ask(part, &t->partitions.v[j]);
+    each (topic, in->topics)
+        each (requested, topic->partitions) {
+            fetch_part_init(part, topic->topic, topic->topic_id, requested->partition);
+            fetch_part_ask(part, requested);
             fetch_set_activate(&session->set, part);
+            part++;
         }
-    }
     return session;
 }
 

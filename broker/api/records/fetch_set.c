@@ -5,7 +5,7 @@
 #include "broker/data/replica/restoring.h"
 
 enum {
-    STEP_PARTS = 500, /* a pass reads this many parts in one callback */
+    STEP_PARTS = 500, /* a sweep reads this many parts in one callback */
     LOADS_MAX = 64    /* partitions that the pool prepares for one shard at a time */
 };
 
@@ -13,11 +13,13 @@ struct fetch_shard {
     struct fetch_set *set;
     struct fetch_shard *next;
     struct serving_loop *owner;
-    bool has_wake; /* used at home: the wake is there */
+    bool has_wake; /* true while the wake is at home; only home uses this field */
     struct msg call, wake;
-    /* These travel with the pass. */
-    struct msg *lent_wake;    /* NULL: the owner has it from an earlier pass, or it is on its way home */
+    /* The next fields belong to the owner during a sweep, and to home otherwise. */
+    /* NULL if the owner has the wake from an earlier sweep, or the wake is on its way home. */
+    struct msg *lent_wake;
     struct list unread, read; /* struct fetch_part.in_shard */
+    /* Parts that the session has dropped; the owner removes their watches, and frees them. */
     struct list forgotten;
     struct fetch_found found;
     struct stopwatch stopwatch; /* a copy of the request's */
@@ -33,12 +35,13 @@ struct loading {
     struct fetch_part *part;
 };
 
+/* The thread pool's job that loads a part's records into the page cache. */
 struct fetch_job {
     struct read_job warm;
     struct list link; /* in fetch_set.finished_jobs */
     struct fetch_set *set;
-    struct fetch_part *part; /* NULL: forgotten */
-    int64_t offset;          /* the part's, when the job began */
+    struct fetch_part *part; /* NULL if the session has dropped the part meanwhile */
+    int64_t offset;          /* the part's fetch offset when the job began */
     bool is_search;
 };
 
@@ -50,15 +53,21 @@ void fetch_set_mark_unread(struct fetch_part *part)
 
 /* ---- on a shard's owner ---- */
 
-/* Without a session, watches serve only a fetch that waits. It doesn't if this shard alone has enough. One
- * that has nothing may wait for the bucket, whatever its min.bytes is. */
+/* Returns true if the shard's partitions must be watched for changes. Without a session, watches serve only a
+ * fetch that waits, and a fetch doesn't wait if this shard alone has min.bytes. A fetch without any records
+ * may wait for the bucket, whatever its min.bytes is. */
 static bool needs_watches(const struct fetch_shard *shard)
 {
     const struct fetch_set *set = shard->set;
     const int64_t bytes = shard->found.bytes;
 
-    return set->is_session || (!shard->found.is_urgent && (bytes < set->reader->min_bytes ||
-                                                           (bytes == 0 && shard->owner->node->bucket)));
+    if (set->is_session)
+        return true;
+    if (shard->found.is_urgent)
+        return false;
+    if (bytes < set->reader->min_bytes)
+        return true;
+    return bytes == 0 && shard->owner->node->bucket;
 }
 
 static void free_forgotten_parts(struct fetch_shard *shard)
@@ -74,11 +83,13 @@ static void free_forgotten_parts(struct fetch_shard *shard)
 
 static void read_next_parts(struct msg *call);
 
-static void release_pass(struct fetch_shard *shard)
+/* Releases one of the shard's holds. After the last hold, reads the remaining parts, or returns the shard
+ * home if there are none. */
+static void release_sweep(struct fetch_shard *shard)
 {
     if (--shard->holds > 0)
         return;
-    if (!list_empty(&shard->unread)) { /* it has stopped at LOADS_MAX */
+    if (!list_empty(&shard->unread)) { /* the reading has stopped at LOADS_MAX */
         shard->holds = 1;
         read_next_parts(&shard->call);
         return;
@@ -96,13 +107,15 @@ static enum err find_partition(const struct fetch_part *part, struct partition *
 {
     struct partitions *ps = part->shard->owner->partitions;
 
-    return part->shard->set->reader->may_read_followers ? partition_find_replica(ps, &part->id, out)
-                                                        : partition_find(ps, &part->id, out);
+    if (part->shard->set->reader->may_read_followers)
+        return partition_find_replica(ps, &part->id, out);
+    return partition_find(ps, &part->id, out);
 }
 
 static void load_and_read(struct fetch_part *part);
 
-/* The read and the new watch are in one callback, so no change falls between them. */
+/* Reads a part, and watches its partition. Both happen in one callback, so no change falls between them.
+ * `err` is the result of the partition's lookup. */
 static void read_and_watch(struct fetch_part *part, struct partition *p, enum err err)
 {
     struct fetch_shard *shard = part->shard;
@@ -111,9 +124,11 @@ static void read_and_watch(struct fetch_part *part, struct partition *p, enum er
                                     .partition = p,
                                     .part = part,
                                     .found = &shard->found,
-                                    .is_first = shard->set->passes == 1};
+                                    .is_first = shard->set->sweeps == 1};
 
-    fetch_part_read(&read, err || read.reader->replica >= 0 ? err : partition_check_open(p));
+    if (!err && read.reader->replica < 0)
+        err = partition_check_open(p);
+    fetch_part_read(&read, err);
     if (part->err == E_PENDING) { /* the pool rebuilds an index first */
         load_and_read(part);
         return;
@@ -132,7 +147,7 @@ static void on_partition_loaded(struct msg *call)
 
     heap_free(part->shard->set->heap, loading);
     read_and_watch(part, p, err);
-    release_pass(part->shard);
+    release_sweep(part->shard);
 }
 
 static void load_and_read(struct fetch_part *part)
@@ -146,7 +161,8 @@ static void load_and_read(struct fetch_part *part)
                       call_begin(shard->owner->loop, &loading->call, on_partition_loaded));
 }
 
-/* Spares most reads the lookup in partition_is_ready(). */
+/* Returns true if the pool must prepare the partition before it can be read. The first test spares most reads
+ * the lookup in partition_is_ready(). */
 static bool must_prepare(const struct fetch_part *part, const struct partition *p, enum err err)
 {
     if (!err && records_are_ready(p, part->offset))
@@ -156,20 +172,20 @@ static bool must_prepare(const struct fetch_part *part, const struct partition *
 
 static void read_part(struct fetch_part *part)
 {
-    struct partition *p;
-    enum err err;
-
     list_remove(&part->in_shard);
     watch_remove(&part->watch); /* first, or a follower's acknowledgement would wake its own fetch */
     if (part->is_refused)
         return;
-    err = find_partition(part, &p);
+    struct partition *p;
+    const enum err err = find_partition(part, &p);
+
     if (must_prepare(part, p, err))
         load_and_read(part);
     else
         read_and_watch(part, p, err);
 }
 
+/* Reads up to STEP_PARTS unread parts, and then lets the loop serve other clients before it goes on. */
 static void read_next_parts(struct msg *call)
 {
     struct fetch_shard *shard = container_of(call, struct fetch_shard, call);
@@ -177,12 +193,13 @@ static void read_next_parts(struct msg *call)
     for (int i = 0; i < STEP_PARTS && shard->holds <= LOADS_MAX && !list_empty(&shard->unread); i++)
         read_part(list_first(&shard->unread, struct fetch_part, in_shard));
     if (list_empty(&shard->unread) || shard->holds > LOADS_MAX)
-        release_pass(shard);
+        release_sweep(shard);
     else
         loop_post(shard->owner->loop, call, read_next_parts);
 }
 
-static void on_pass_arrived(struct msg *call)
+/* Begins a sweep on the shard's owner. The parts whose partitions have changed are read too. */
+static void on_sweep_arrived(struct msg *call)
 {
     struct fetch_shard *shard = container_of(call, struct fetch_shard, call);
     struct watch *watch;
@@ -199,7 +216,8 @@ static void on_pass_arrived(struct msg *call)
     read_next_parts(call);
 }
 
-/* A wake that was posted earlier arrives before this call returns. None is posted later. */
+/* Removes the shard's watches. A wake that was posted earlier arrives at home before this call returns, and
+ * none is posted later. So home may then free the shard. */
 static void stop_watching(struct msg *call)
 {
     watcher_clear(&container_of(call, struct fetch_shard, call)->watcher);
@@ -208,6 +226,8 @@ static void stop_watching(struct msg *call)
 
 /* ---- events at home ---- */
 
+/* Stores the result of a finished disk read in its part, unless the reader has meanwhile asked for another
+ * offset. */
 static void apply_job(struct fetch_job *job)
 {
     struct fetch_part *part = job->part;
@@ -226,7 +246,8 @@ static void apply_job(struct fetch_job *job)
     }
 }
 
-/* May free the set. */
+/* Applies the finished jobs, and calls on_event(), which may free the set. During a sweep the parts belong to
+ * the owners, so both wait for the last shard's return. */
 static void report_event(struct fetch_set *set)
 {
     if (set->calls > 0)
@@ -278,7 +299,8 @@ void fetch_set_activate(struct fetch_set *set, struct fetch_part *part)
 
 void fetch_set_deactivate(struct fetch_set *set, struct fetch_part *part)
 {
-    set->n_active -= !list_empty(&part->active);
+    if (!list_empty(&part->active))
+        set->n_active--;
     list_remove(&part->active);
 }
 
@@ -311,6 +333,8 @@ static struct fetch_shard *shard_new(struct fetch_set *set, struct serving_loop 
     return shard;
 }
 
+/* Returns the shard of a loop. Many fetches need only one loop, so the table `by_loop` is allocated with the
+ * second shard. */
 static struct fetch_shard *find_or_add_shard(struct fetch_set *set, struct serving_loop *owner)
 {
     if (!set->shards)
@@ -345,20 +369,22 @@ static bool has_work(const struct fetch_shard *shard)
 void fetch_set_read(struct fetch_set *set)
 {
     ASSERT(set->calls == 0);
-    set->passes++;
+    set->sweeps++;
     for (struct fetch_shard *shard = set->shards; shard; shard = shard->next) {
         if (!shard->has_wake && !has_work(shard))
             continue;
-        shard->lent_wake = shard->has_wake ? call_begin(set->home, &shard->wake, on_wake) : NULL;
+        shard->lent_wake = NULL;
+        if (shard->has_wake)
+            shard->lent_wake = call_begin(set->home, &shard->wake, on_wake);
         shard->has_wake = false;
         shard->stopwatch = *set->reader->stopwatch;
         stopwatch_enter(&shard->stopwatch, TIME_QUEUE, loop_now(set->home));
         set->calls++;
-        loop_call(set->home, shard->owner->loop, &shard->call, on_pass_arrived, on_shard_returned);
+        loop_call(set->home, shard->owner->loop, &shard->call, on_sweep_arrived, on_shard_returned);
     }
 }
 
-static void make_first_pass(struct msg *msg)
+static void begin_first_sweep(struct msg *msg)
 {
     struct fetch_set *set = container_of(msg, struct fetch_set, begin);
 
@@ -367,8 +393,8 @@ static void make_first_pass(struct msg *msg)
     report_event(set);
 }
 
-/* The pass begins behind the wakes that are queued, so that it finds all records that were acknowledged
- * before the request came. */
+/* The first sweep is posted behind the wakes that are queued already, so that it finds all records that were
+ * acknowledged before the request came. */
 void fetch_set_begin(struct fetch_set *set, struct loop *home, const struct fetch_reader *reader,
                      void (*on_event)(void *arg), void *arg)
 {
@@ -376,10 +402,10 @@ void fetch_set_begin(struct fetch_set *set, struct loop *home, const struct fetc
     set->reader = reader;
     set->on_event = on_event;
     set->arg = arg;
-    set->passes = 0;
+    set->sweeps = 0;
     atomic_store(&set->is_abandoned, false);
     set->calls++;
-    loop_post(home, &set->begin, make_first_pass);
+    loop_post(home, &set->begin, begin_first_sweep);
 }
 
 void fetch_set_end(struct fetch_set *set)
@@ -440,11 +466,12 @@ void fetch_set_warm(struct fetch_set *set, struct fetch_part *part, size_t len)
 {
     const struct fetch_records *records = part->records;
     struct log_range range = records->range;
-    struct fetch_job *job;
 
     if (part->job)
         return;
-    job = part->job = heap_alloc(set->heap, sizeof(*job));
+    struct fetch_job *job = heap_alloc(set->heap, sizeof(*job));
+
+    part->job = job;
     *job = (struct fetch_job){.set = set,
                               .part = part,
                               .offset = part->offset,
@@ -469,6 +496,7 @@ void fetch_set_init(struct fetch_set *set, struct heap *heap, bool is_session)
     list_init(&set->finished_jobs);
 }
 
+/* The on_event() of a set that is closing: frees the set's memory once the pool has returned all jobs. */
 static void finish_closing(void *arg)
 {
     struct fetch_set *set = arg;

@@ -2,20 +2,20 @@
  * for their changes.
  *
  * A "part" is one partition of the fetch (fetch_part.h). A "shard" is the parts that one loop owns, and that
- * loop is the shard's "owner". "Home" is the request's loop. A "pass" calls the owners that have something to
- * read, and ends when all have returned. A pass reads only the parts that are unread or have changed.
+ * loop is the shard's "owner". "Home" is the request's loop. A "sweep" calls the owners that have something
+ * to read, and ends when all have returned. A sweep reads only the parts that are unread or have changed.
  *
  *     home (the request's loop)                          a shard's owner
- *       fetch_set_read() ──────────── the pass ──────────► reads the parts, and watches them
+ *       fetch_set_read() ──────────── the sweep ─────────► reads the parts, and watches them
  *       on_event() ◄────────────────────────────────────────┘
  *       on_event() ◄───────────────── the wake ──────────── a watched partition changes
  *
  * Loop:   all functions run at home. The watches on partitions belong to the owners. The parts and the reader
- *         belong to the owners during a pass, and to home otherwise. The callback on_event() is never called
- *         during a pass, so it may use the parts and the reader.
- * Wakes:  each shard has one "wake" message. A pass takes the message to the owner, and the owner sends it
+ *         belong to the owners during a sweep, and to home otherwise. The callback on_event() is never called
+ *         during a sweep, so it may use the parts and the reader.
+ * Wakes:  each shard has one "wake" message. A sweep takes the message to the owner, and the owner sends it
  *         home at the first change of a watched partition. So only a shard whose wake is at home needs a
- *         pass, and the other owners aren't disturbed. This holds between a session's requests, too.
+ *         sweep, and the other owners aren't disturbed. This holds between a session's requests, too.
  * Disk:   the thread pool reads records that aren't in the page cache. A part has at most one such job, and
  *         the job may outlive its request.
  * Memory: a part must stay valid until fetch_set_forget() frees it, or until the set has closed. */
@@ -43,10 +43,10 @@ struct fetch_set {
      * at most one shard. */
     struct fetch_shard **by_loop;
     const struct fetch_reader *reader; /* the sender of the current request */
-    /* How many rounds of reading the partitions ("passes") the current request has begun. */
-    int passes;
-    /* How many calls to the partitions' event loops haven't returned yet. While there are any, a round of
-     * reading (a "pass") is running. */
+    /* How many sweeps the current request has begun. */
+    int sweeps;
+    /* How many calls to the partitions' event loops haven't returned yet. While there are any, a sweep
+     * is running. */
     int calls;
     /* The thread pool's disk reads that have ended while the partitions' event loops were reading, and that
      * wait to be handled. */
@@ -81,7 +81,7 @@ void fetch_set_mark_unread(struct fetch_part *part);
 /* ---- a request ---- */
 
 /* Begins a Fetch request, and asks the event loops that own the partitions to read them for the first time.
- * Until fetch_set_end(), `on_event` is called whenever such a round of reading has ended, a disk read in the
+ * Until fetch_set_end(), `on_event` is called whenever such a sweep has ended, a disk read in the
  * thread pool has ended, or a watched partition has changed. */
 void fetch_set_begin(struct fetch_set *set, struct loop *home, const struct fetch_reader *reader,
                      void (*on_event)(void *arg), void *arg);

@@ -2,6 +2,7 @@
 #include "broker/data/replica/read_checks.h"
 #include "proto/batch_stream.h"
 
+/* Checks the batches of one partition of a response while they are sent. */
 struct sent_records {
     struct part_observer observer;
     const struct net_loop *net;
@@ -9,6 +10,7 @@ struct sent_records {
     struct batch_stream stream;
 };
 
+/* The message that tells a partition's loop of a batch with a wrong CRC. */
 struct bad_batch {
     struct msg msg;
     struct serving_loop *owner;
@@ -16,7 +18,8 @@ struct bad_batch {
     int64_t offset;
 };
 
-/* On the partition's loop. The log may have changed since the read, so it looks at the batch itself. */
+/* Runs on the partition's loop. The log may have changed since the read, so the partition checks the batch
+ * again. */
 static void check_bad_batch(struct msg *msg)
 {
     struct bad_batch *bad = container_of(msg, struct bad_batch, msg);
@@ -30,15 +33,18 @@ static void check_bad_batch(struct msg *msg)
 static void on_records_copied(struct part_observer *observer, struct slice bytes)
 {
     struct sent_records *sent = container_of(observer, struct sent_records, observer);
-    const struct image_topic *topic;
-    struct bad_batch *bad;
 
     if (sent->stream.is_bad)
         return;
     batch_stream_add(&sent->stream, bytes);
-    if (!sent->stream.is_bad || !(topic = image_topic_by_id(sent->net->image, sent->id.topic_id)))
+    if (!sent->stream.is_bad)
         return;
-    bad = heap_alloc(sent->net->node->heap, sizeof(*bad));
+    const struct image_topic *topic = image_topic_by_id(sent->net->image, sent->id.topic_id);
+
+    if (!topic)
+        return;
+    struct bad_batch *bad = heap_alloc(sent->net->node->heap, sizeof(*bad));
+
     *bad = (struct bad_batch){.owner = partition_loop(sent->net->node, topic->name, sent->id.index),
                               .id = sent->id,
                               .offset = sent->stream.next};

@@ -13,21 +13,24 @@
 #include "proto/schema/ListOffsets.h"
 #include "proto/schema/OffsetForLeaderEpoch.h"
 
-/* Every replica compares the epochs first, so the client learns whose metadata is out of date. */
+/* Finds a partition, and checks the client's leader epoch. The epoch is checked before the leadership, so
+ * that even a follower tells the client whose metadata is out of date. */
 static enum err find_in_epoch(struct shard *shard, const struct scatter_item *it, int32_t epoch,
                               bool needs_leader, struct partition **p)
 {
-    enum err found = partition_find(shard->owner->partitions, &it->id, p), err;
+    const enum err found = partition_find(shard->owner->partitions, &it->id, p);
 
     if (!*p || found == E_KAFKA_STORAGE_ERROR)
         return found;
-    err = partition_epoch_check(*p, epoch);
+    const enum err err = partition_epoch_check(*p, epoch);
+
     return !err && needs_leader ? found : err;
 }
 
 /* ---- ListOffsets ---- */
 
-/* Replica ids that are no broker's. With the second, a tool asks any replica about its own log. */
+/* The replica ids that belong to no broker. With REPLICA_ID_DEBUGGING, a tool may also ask a follower about
+ * the follower's own log. */
 enum { REPLICA_ID_CONSUMER = -1, REPLICA_ID_DEBUGGING = -2 };
 
 /* Special values of a timestamp. */
@@ -48,21 +51,22 @@ struct list_part {
     struct ListOffsetsResponse_ListOffsetsPartitionResponse *out;
 };
 
-/* A shard is processed in steps. A timestamp search that isn't finished SEARCH_MS after the request arrived
- * gets REQUEST_TIMED_OUT. */
+/* After STEP_NS of work, the loop serves other clients. A timestamp search that isn't finished SEARCH_MS
+ * after the request arrived gets REQUEST_TIMED_OUT. A shard runs at most TIERED_SEARCHES searches of the
+ * bucket at a time. */
 enum { STEP_NS = 2 * NS_PER_MS, SEARCH_MS = 10000, TIERED_SEARCHES = 8 };
 
-/* Takes one part of its shard after the other. */
+/* Finds the offsets of the partitions in `queue`, one after the other. */
 struct list_worker {
     struct shard *shard;
     struct list *queue;
-    struct list_part *part; /* NULL: it takes the next */
+    struct list_part *part; /* the partition in progress, or NULL */
     struct record_reader search;
     struct msg step;
 };
 
-/* Searches that may need the bucket have workers of their own, so they delay neither the others nor each
- * other. */
+/* The state of one shard. Searches that may need the bucket are slow, and have workers of their own. So they
+ * delay neither the local searches nor each other. */
 struct list_shard {
     struct list local, tiered;
     struct list_worker worker; /* for `local` */
@@ -87,20 +91,25 @@ static bool is_timestamp_supported(int64_t timestamp, int16_t version)
     }
 }
 
-/* Where the partition, its local log, or its records in the bucket begin or end. -1: the bucket has none. */
+/* Returns the offset at which the partition, its local log, or its records in the bucket begin or end.
+ * Returns -1 if `which` asks about the bucket, and the bucket has no records. */
 static int64_t find_boundary(const struct partition *p, enum special which)
 {
-    const int64_t start = partition_start(p), local_start = partition_local_start(p);
+    const int64_t start = partition_start(p);
+    const int64_t local_start = partition_local_start(p);
     const struct image_tier *tier = partition_tier(p);
 
-    if (which == EARLIEST || which == EARLIEST_LOCAL)
-        return which == EARLIEST_LOCAL && local_start > start ? local_start : start;
+    if (which == EARLIEST)
+        return start;
+    if (which == EARLIEST_LOCAL)
+        return max(local_start, start);
     if (!tier || tier->start == tier->end)
         return -1;
     return which == LATEST_TIERED ? tier->end - 1 : tier->end;
 }
 
-/* E_PENDING: a search isn't done yet. */
+/* Finds the offset that the worker's current partition is asked for, and puts it into the response. Returns
+ * E_PENDING if a search isn't done yet. */
 static enum err find_partition_offset(struct list_worker *w, struct partition *p, int16_t version,
                                       bool committed)
 {
@@ -109,18 +118,21 @@ static enum err find_partition_offset(struct list_worker *w, struct partition *p
     int64_t end = committed ? partition_last_stable(p) : partition_hw(p);
     struct log_at at = {.offset = -1, .timestamp = -1, .leader_epoch = -1};
     const enum err retry = version >= 5 ? E_OFFSET_NOT_AVAILABLE : E_LEADER_NOT_AVAILABLE;
-    enum err err = E_OK, not_known = E_OK;
+    enum err err = E_OK;
+    /* A new leader doesn't know the high watermark yet. Where the result depends on it, the client must
+     * retry, because it might otherwise get a lower offset than from the old leader (KIP-207). */
+    enum err hw_error = E_OK;
 
     if (part->timestamp != LATEST && partition_start_is_unconfirmed(p))
         return retry;
     if (l->is_for_replica)
         end = partition_end(p);
     else if (!replication_hw_known(partition_replication(p)))
-        not_known = retry;
+        hw_error = retry;
 
     switch (part->timestamp) {
     case LATEST:
-        err = not_known;
+        err = hw_error;
         at.offset = end;
         at.leader_epoch = partition_replication(p)->leader_epoch;
         break;
@@ -133,12 +145,14 @@ static enum err find_partition_offset(struct list_worker *w, struct partition *p
                                                         : epochs_at(partition_leader_epochs(p), at.offset);
         break;
     case MAX_TIMESTAMP:
-        err = not_known ? not_known : records_search(&w->search, p, MAX_TIMESTAMP, end, &at);
+        err = hw_error;
+        if (!err)
+            err = records_search(&w->search, p, MAX_TIMESTAMP, end, &at);
         break;
     default:
         err = records_search(&w->search, p, part->timestamp, end, &at);
         if (!err && at.offset < 0)
-            err = not_known;
+            err = hw_error;
     }
     if (err)
         return err;
@@ -151,8 +165,9 @@ static enum err find_partition_offset(struct list_worker *w, struct partition *p
 
 static bool may_search_bucket(const struct list_part *part, const struct partition *p)
 {
-    return (part->timestamp >= 0 || part->timestamp == MAX_TIMESTAMP) &&
-           partition_start(p) < partition_local_start(p);
+    const bool is_search = part->timestamp >= 0 || part->timestamp == MAX_TIMESTAMP;
+
+    return is_search && partition_start(p) < partition_local_start(p);
 }
 
 static void find_offsets(struct msg *msg);
@@ -174,6 +189,8 @@ static void list_worker_init(struct list_worker *w, struct shard *shard, struct 
                    .resume = on_search_resumed}};
 }
 
+/* Leaves a partition to the workers that search the bucket, and starts another such worker if the limit
+ * allows it. */
 static void queue_tiered_search(struct shard *shard, struct list_part *part)
 {
     const struct ListOffsetsRequest *in = shard->scatter->request->in;
@@ -181,18 +198,19 @@ static void queue_tiered_search(struct shard *shard, struct list_part *part)
                            ? in->timeout_ms
                            : config_int(shard->owner->config, C_remote_list_offsets_request_timeout_ms);
     struct list_shard *l = shard->state;
-    struct list_worker *w;
 
     list_add(&l->tiered, &part->link);
     if (l->n_tiered_workers == TIERED_SEARCHES)
         return;
     l->n_tiered_workers++;
-    w = arena_alloc(&shard->arena, sizeof(*w));
+    struct list_worker *w = arena_alloc(&shard->arena, sizeof(*w));
+
     list_worker_init(w, shard, &l->tiered, l->worker.search.user, min(ms, INT32_MAX));
     shard_hold(shard);
     loop_post(shard->owner->loop, &w->step, find_offsets);
 }
 
+/* Begins or continues the worker's current partition. Returns E_PENDING while a search waits. */
 static enum err work_on_part(struct list_worker *w)
 {
     const struct request *r = w->shard->scatter->request;
@@ -210,11 +228,12 @@ static enum err work_on_part(struct list_worker *w)
         queue_tiered_search(w->shard, w->part);
         return E_OK;
     }
-    if (atomic_load(&l->worker.search.is_canceled))
+    if (atomic_load(&l->worker.search.is_canceled)) /* a closed connection cancels only the local worker */
         atomic_store(&w->search.is_canceled, true);
     return find_partition_offset(w, p, r->version, in->isolation_level == 1);
 }
 
+/* Runs a worker until its queue is empty, a search has to wait, or the step's time is over. */
 static void find_offsets(struct msg *msg)
 {
     struct list_worker *w = container_of(msg, struct list_worker, step);
@@ -228,12 +247,14 @@ static void find_offsets(struct msg *msg)
             loop_post(loop, &w->step, find_offsets);
             return;
         }
-        if ((w->part->item.err = work_on_part(w)) == E_PENDING)
+        w->part->item.err = work_on_part(w);
+        if (w->part->item.err == E_PENDING)
             return;
         w->part = NULL;
         records_end_search(&w->search);
     }
-    l->n_tiered_workers -= w != &l->worker;
+    if (w != &l->worker)
+        l->n_tiered_workers--;
     shard_release(w->shard);
 }
 
@@ -291,7 +312,8 @@ static void add_list_offsets_topic(struct request *r, struct scatter *s, struct 
                                    const struct ListOffsetsRequest_ListOffsetsTopic *in,
                                    struct ListOffsetsResponse_ListOffsetsTopicResponse *out)
 {
-    int8_t isolation = ((const struct ListOffsetsRequest *)r->in)->isolation_level;
+    const int8_t isolation = ((const struct ListOffsetsRequest *)r->in)->isolation_level;
+    const bool is_isolation_valid = isolation == 0 || isolation == 1;
     struct list_part *parts = arena_array(&r->arena, struct list_part, in->partitions.n);
     struct named_topic topic = topic_resolve(r, in->name, OP_DESCRIBE);
     int32_t n = list_parts_fill(seen, in, parts);
@@ -308,7 +330,7 @@ static void add_list_offsets_topic(struct request *r, struct scatter *s, struct 
             err = p->item.err;
         else if (!err && !is_timestamp_supported(p->timestamp, r->version))
             err = E_UNSUPPORTED_VERSION;
-        else if (!err && (isolation < 0 || isolation > 1))
+        else if (!err && !is_isolation_valid)
             err = E_UNKNOWN_SERVER_ERROR; /* the error that Kafka returns */
         p->out->error_code = err_wire(err);
         if (!err)
@@ -349,19 +371,24 @@ struct epoch_part {
     struct OffsetForLeaderEpochResponse_EpochEndOffset *out;
 };
 
+/* Finds where a leader epoch ends in the leader's log. A follower or a consumer learns from that whether it
+ * has records that the leader lacks. */
 static void find_epoch_end_offset(struct shard *shard, struct scatter_item *it)
 {
     struct epoch_part *part = container_of(it, struct epoch_part, item);
+    const struct OffsetForLeaderEpochRequest *in = shard->scatter->request->in;
+    const bool is_from_consumer = in->replica_id < 0;
     struct partition *p;
-    struct epoch_end end;
 
     it->err = find_in_epoch(shard, it, part->current_leader_epoch, true, &p);
-    if (!it->err && ((const struct OffsetForLeaderEpochRequest *)shard->scatter->request->in)->replica_id < 0)
-        it->err =
-            local_tier_awaits_epoch(p, part->leader_epoch) ? E_KAFKA_STORAGE_ERROR : partition_check_open(p);
+    if (!it->err && is_from_consumer && local_tier_awaits_epoch(p, part->leader_epoch))
+        it->err = E_KAFKA_STORAGE_ERROR; /* clients retry */
+    if (!it->err && is_from_consumer)
+        it->err = partition_check_open(p);
     if (it->err)
         return;
-    end = partition_epoch_end(p, part->leader_epoch);
+    const struct epoch_end end = partition_epoch_end(p, part->leader_epoch);
+
     part->out->leader_epoch = end.epoch;
     part->out->end_offset = end.end;
 }
@@ -385,12 +412,13 @@ static void add_epoch_topic(struct request *r, struct scatter *s,
                     in->partitions.n);
     for (int32_t i = 0; i < in->partitions.n; i++) {
         struct epoch_part *p = &parts[i];
-        enum err err;
+
         p->out = &out->partitions.v[i];
         p->current_leader_epoch = in->partitions.v[i].current_leader_epoch;
         p->leader_epoch = in->partitions.v[i].leader_epoch;
         p->item.id.index = p->out->partition = in->partitions.v[i].partition;
-        err = partition_resolve_replica(r, topic, &p->item);
+        const enum err err = partition_resolve_replica(r, topic, &p->item);
+
         p->out->error_code = err_wire(err);
         if (!err)
             scatter_add(s, &p->item);
@@ -434,7 +462,7 @@ static enum err delete_leader_records(struct partitions *ps, struct delete_part 
     if (part->offset == -1)
         part->offset = partition_hw(p);
     err = partition_delete_records(p, part->offset);
-    part->out->low_watermark = part->offset > partition_start(p) ? part->offset : partition_start(p);
+    part->out->low_watermark = max(part->offset, partition_start(p));
     return err;
 }
 
@@ -446,15 +474,19 @@ static void on_replicas_deleted(struct hw_wait *w, enum err err)
     shard_release(part->shard);
 }
 
+/* Deletes a partition's records on this leader. The response waits until the followers have deleted them
+ * too. */
 static void delete_and_await_replicas(struct shard *shard, struct scatter_item *it)
 {
     struct partitions *ps = shard->owner->partitions;
     const struct DeleteRecordsRequest *in = shard->scatter->request->in;
     struct delete_part *part = container_of(it, struct delete_part, item);
-    struct partition *p;
 
     it->err = delete_leader_records(ps, part);
-    p = it->err ? NULL : partition_find_loaded(ps, &it->id);
+    if (it->err)
+        return;
+    struct partition *p = partition_find_loaded(ps, &it->id);
+
     if (!p ||
         replication_low_watermark(partition_replication(p), partition_start(p)) >= part->out->low_watermark)
         return;
@@ -491,12 +523,13 @@ static void add_delete_records_topic(struct request *r, int32_t index, void *sca
                     in->partitions.n);
     for (int32_t i = 0; i < in->partitions.n; i++) {
         struct delete_part *p = &parts[i];
-        enum err err;
+
         p->out = &out->partitions.v[i];
         p->out->low_watermark = -1;
         p->offset = in->partitions.v[i].offset;
         p->item.id.index = p->out->partition_index = in->partitions.v[i].partition_index;
-        err = partition_resolve(r, topic, &p->item);
+        enum err err = partition_resolve(r, topic, &p->item);
+
         if (!err && topic_is_internal(in->name))
             err = E_INVALID_TOPIC_EXCEPTION;
         p->out->error_code = err_wire(err);

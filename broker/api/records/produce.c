@@ -36,23 +36,25 @@
 #include "metadata/quota.h"
 
 enum { ACKS_ALL = -1 };
-/* Frames below RELEASED_FRAME_MIN are kept until the response. Releasing one below RELEASED_AT_ONCE_MIN
- * doesn't wake the request's loop. */
+/* A request that waits for followers frees its bytes early, if it has at least RELEASED_FRAME_MIN bytes. Only
+ * from RELEASED_AT_ONCE_MIN bytes on is that worth waking the request's loop. */
 enum { RELEASED_FRAME_MIN = 4096, RELEASED_AT_ONCE_MIN = 256 << 10 };
 
+/* One partition of the request, with its batch. */
 struct produce_part {
     struct scatter_item item;
     struct ProduceResponse_PartitionProduceResponse *out;
     struct produce_batch batch;
     struct produce_transaction *transaction; /* NULL: not transactional, or verification is off */
     int64_t last_offset;
-    int32_t leader_epoch; /* in which it was appended */
+    int32_t leader_epoch; /* the epoch in which the batch was appended */
     bool must_flush;
     struct hw_wait hw;
     struct shard *shard;
     struct produce_part *next; /* in produce.not_led */
 };
 
+/* What a transactional batch needs while it waits for its coordinator's confirmation. */
 struct produce_transaction {
     struct transaction_gate_wait verify;
     struct produce_part *part;
@@ -62,7 +64,9 @@ struct produce_transaction {
 /* The state of one shard. */
 struct produce_shard {
     struct shard *shard;
-    int pending; /* events until step 3 ends: the end of the pass, the coordinator's response, each batch at the gate */
+    /* The number of events that must still happen before step 3 ends: the visit of the shard's last
+     * partition, the coordinator's response, and one for each batch that waits at the transaction gate. */
+    int pending;
     bool must_flush;
     size_t appended;  /* bytes */
     int32_t pause_ms; /* partition_pause_ms() */
@@ -151,16 +155,17 @@ static enum err transactions_check(const struct request *r, const struct Produce
     return E_OK;
 }
 
+/* Prepares the coordinator's confirmation of a transactional batch. Returns NULL if the batch needs none. */
 static struct produce_transaction *transaction_new(struct request *r, struct produce_part *p,
                                                    const struct batch_view *b, struct slice topic)
 {
     const struct ProduceRequest *in = r->in;
-    struct produce_transaction *t;
 
     if (!broker_adds_partitions(r) &&
         !config_bool(r->net->config, C_transaction_partition_verification_enable))
         return NULL;
-    t = arena_alloc(&r->arena, sizeof(*t));
+    struct produce_transaction *t = arena_alloc(&r->arena, sizeof(*t));
+
     t->part = p;
     t->topic = arena_copy(&r->arena, topic);
     t->verify = (struct transaction_gate_wait){.transactional_id = in->transactional_id,
@@ -171,7 +176,8 @@ static struct produce_transaction *transaction_new(struct request *r, struct pro
     return t;
 }
 
-/* The image may change before the batch is checked, so this copies what is needed of the topic. */
+/* Queues a partition's batch for validation. The image may change before the batch is checked, so the batch
+ * gets a copy of the topic's rules. */
 static void batch_add(struct request *r, struct produce *s, struct produce_part *p,
                       const struct image_topic *topic, struct slice records)
 {
@@ -201,12 +207,12 @@ static void batch_add(struct request *r, struct produce *s, struct produce_part 
     produce_batches_add(&s->batches, &p->batch);
 }
 
+/* Checks that the client may write to the partition and that this broker leads it, and queues the batch. */
 static enum err part_prepare(struct request *r, struct produce *s, struct named_topic named,
                              struct produce_part *p, struct slice records)
 {
     const struct image_topic *topic = named.topic;
     const struct image_partition *ip = topic ? image_partition(topic, p->item.id.index) : NULL;
-    enum err err;
 
     if (!topic && r->version >= 13)
         return E_UNKNOWN_TOPIC_ID;
@@ -219,7 +225,8 @@ static enum err part_prepare(struct request *r, struct produce *s, struct named_
     if (s->acks < ACKS_ALL || s->acks > 1)
         return E_INVALID_REQUIRED_ACKS;
     scatter_set_destination(r, &p->item, topic);
-    err = partition_check_leader(ip, s->node_id);
+    const enum err err = partition_check_leader(ip, s->node_id);
+
     if (!err)
         batch_add(r, s, p, topic, records);
     return err;
@@ -235,7 +242,9 @@ static void topic_prepare(struct request *r, struct scatter *sc,
     struct produce_part *parts = arena_array(&r->arena, struct produce_part, in->partition_data.n);
     struct named_topic named = {.topic = topic};
 
-    if (!s->refused && (topic || r->version < 13))
+    const bool is_unknown_id = !topic && r->version >= 13; /* then there is no name to authorize */
+
+    if (!s->refused && !is_unknown_id)
         named.allowed = authorize(r, OP_WRITE, RES_TOPIC, topic ? topic->name : in->name);
     out->name = arena_copy(&r->arena, in->name); /* the frame may be gone before the response */
     out->topic_id = in->topic_id;
@@ -243,10 +252,13 @@ static void topic_prepare(struct request *r, struct scatter *sc,
                     in->partition_data.n);
     for (int32_t i = 0; i < in->partition_data.n; i++) {
         struct produce_part *p = &parts[i];
-        enum err err;
+
         p->out = &out->partition_responses.v[i];
         p->out->index = p->item.id.index = in->partition_data.v[i].index;
-        err = s->refused ? s->refused : part_prepare(r, s, named, p, in->partition_data.v[i].records);
+        enum err err = s->refused;
+
+        if (!err)
+            err = part_prepare(r, s, named, p, in->partition_data.v[i].records);
         if (err)
             part_fail(s, p, err);
     }
@@ -276,7 +288,7 @@ void produce(struct request *r)
     PROTO_ARRAY_NEW(&r->arena, ProduceResponse_TopicProduceResponse, out->responses, in->topic_data.n);
     out->responses.n = 0;
     each (topic, in->topic_data)
-        if (topic->partition_data.n > 0) /* Kafka leaves out the others */
+        if (topic->partition_data.n > 0) /* Kafka's response leaves out topics without partitions */
             topic_prepare(r, sc, topic, &out->responses.v[out->responses.n++]);
     produce_batches_check(&s->batches);
 }
@@ -308,14 +320,14 @@ static void on_batches_checked(struct produce_batches *batches)
 
 /* ---- 3. on each serving loop: append ---- */
 
+/* Remembers the longest pause that the disk of any of the shard's partitions asks of the producer. */
 static void note_back_pressure(struct produce_shard *state, const struct partition *p, size_t bytes)
 {
     state->appended += bytes;
-    const int32_t ms = partition_pause_ms(p, state->appended);
-    if (state->pause_ms < ms)
-        state->pause_ms = ms;
+    state->pause_ms = max(state->pause_ms, partition_pause_ms(p, state->appended));
 }
 
+/* Appends a batch to its partition's log, and fills in the partition's response. */
 static void part_append(struct shard *shard, struct produce_part *part)
 {
     struct partitions *ps = shard->owner->partitions;
@@ -334,7 +346,9 @@ static void part_append(struct shard *shard, struct produce_part *part)
         err = registry_admit_produce(shard->owner, &part->item.id);
     if (!err)
         err = partition_append(ps, p, &a);
-    part->item.err = is_open ? partition_note_produce(p, err) : err;
+    part->item.err = err;
+    if (is_open)
+        part->item.err = partition_note_produce(p, err);
     if (err)
         return;
     note_back_pressure(state, p, a.bytes.len);
@@ -359,6 +373,8 @@ static void verify_or_append_part(struct shard *shard, struct scatter_item *it)
         part_append(shard, part);
 }
 
+/* Each batch of the shard is now appended, refused, or waiting at the transaction gate. Hands the partitions
+ * that the coordinator must confirm to the request's common verification. */
 static void on_parts_processed(struct shard *shard)
 {
     struct produce_shard *state = shard->state;
@@ -399,8 +415,8 @@ static bool is_committed(const struct partition *p, const struct produce_part *p
     return replication_has_committed(partition_replication(p), part->leader_epoch, part->last_offset);
 }
 
-/* After a change of the leader epoch, another leader may have overwritten the records, unless they had
- * committed. */
+/* Checks that the log still has the batch after the wait for the flush. If the leader epoch has changed
+ * meanwhile, another leader may have overwritten the records, unless they had committed. */
 static enum err check_not_overwritten(const struct partition *p, const struct produce_part *part)
 {
     const struct replication *r = p ? partition_replication(p) : NULL;
@@ -419,11 +435,11 @@ static void on_shard_flushed(struct msg *call)
 
     for (struct scatter_item *it = shard->first; it; it = it->next) {
         struct produce_part *part = container_of(it, struct produce_part, item);
-        struct partition *p;
 
         if (!part->must_flush)
             continue;
-        p = partition_find_loaded(shard->owner->partitions, &it->id);
+        struct partition *p = partition_find_loaded(shard->owner->partitions, &it->id);
+
         it->err = check_not_overwritten(p, part);
         if (!it->err && partition_synced(p) <= part->last_offset)
             it->err = E_KAFKA_STORAGE_ERROR;
@@ -442,10 +458,11 @@ static void await_flush(struct shard *shard)
 
     state->shard = shard;
     for (struct scatter_item *it = shard->first; it; it = it->next) {
-        struct partition *p;
+        if (!container_of(it, struct produce_part, item)->must_flush)
+            continue;
+        struct partition *p = partition_find_loaded(owner->partitions, &it->id);
 
-        if (container_of(it, struct produce_part, item)->must_flush &&
-            (p = partition_find_loaded(owner->partitions, &it->id)))
+        if (p)
             partition_flush(owner->partitions, p, call_group_add(g, NULL));
     }
     call_group_close(g);
@@ -486,6 +503,8 @@ static void await_replicas(struct shard *shard, struct produce_part *part, struc
 
 /* ---- 6. back on the request's loop: respond ---- */
 
+/* Names the current leader of each partition that this broker doesn't lead, which spares the producer a
+ * Metadata request (KIP-951). */
 static void add_new_leaders(struct request *r, const struct produce *s)
 {
     struct ProduceResponse *out = r->out;
@@ -551,8 +570,7 @@ static void respond_to_produce(struct scatter *sc)
     scatter_each_shard (shard, sc) {
         const struct produce_shard *state = shard->state;
 
-        if (pause_ms < state->pause_ms)
-            pause_ms = state->pause_ms;
+        pause_ms = max(pause_ms, state->pause_ms);
     }
     request_throttle_for_disk(r, pause_ms);
     if (s->failed)
@@ -608,6 +626,8 @@ static void verifications_prepare(struct request *r, struct scatter *sc)
     }
 }
 
+/* The transaction gate has let a batch through, or has refused it with `err`. The append counts as local
+ * time, even if the shard still waits for the coordinator. */
 static void on_part_verified(struct transaction_gate_wait *w, enum err err)
 {
     struct produce_part *part = container_of(w, struct produce_transaction, verify)->part;
@@ -621,6 +641,8 @@ static void on_part_verified(struct transaction_gate_wait *w, enum err err)
     count_down_appends(part->shard);
 }
 
+/* Takes a transactional batch to its partition's gate. If the gate needs the coordinator's confirmation, the
+ * partition is added to the shard's verification. */
 static void part_verify(struct shard *shard, struct produce_part *part)
 {
     struct partitions *ps = shard->owner->partitions;
@@ -648,6 +670,10 @@ static void verification_add(struct produce *s, struct transaction_check *c)
         while (!atomic_compare_exchange_weak(&s->checks, &c->next, c))
             ;
     }
-    if (atomic_fetch_sub(&s->verifying, 1) == 1 && (c = atomic_load(&s->checks)))
-        transaction_check_start(c);
+    if (atomic_fetch_sub(&s->verifying, 1) != 1)
+        return;
+    struct transaction_check *all = atomic_load(&s->checks);
+
+    if (all)
+        transaction_check_start(all);
 }

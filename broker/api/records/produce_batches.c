@@ -4,17 +4,18 @@
 #include "proto/recompress.h"
 #include "proto/wire.h"
 
-/* The limit on decompressed bytes grows with the request's size, so many small requests cost the loop no more
- * than a large one. */
+/* The request's loop decompresses at most UNPACKED_PER_BYTE bytes for each byte of a request, up to
+ * SHORT_BYTES_MAX. So many small requests cost the loop no more than a large one. */
 enum { UNPACKED_PER_BYTE = 64, SHORT_BYTES_MAX = 2 << 20 };
+/* The limits for one request in the unpacker. */
 enum {
-    LONG_BYTES_ANY = 32 << 20,
-    LONG_BYTES_MAX = 256 << 20,
+    LONG_BYTES_ANY = 32 << 20,  /* bytes to decompress, in addition to UNPACKED_PER_BYTE */
+    LONG_BYTES_MAX = 256 << 20, /* bytes to decompress, however large the request is */
     LONG_NS = 1000000000,
-    RESULTS_BYTES_ANY = 16 << 20
+    RESULTS_BYTES_ANY = 16 << 20 /* by how much the recompressed batches may exceed the request's size */
 };
 
-/* The subjects of one topic in a request. */
+/* The schema registry's subjects for the keys and the values of one topic in a request. */
 struct topic_subjects {
     struct topic_subjects *next;
     struct uuid topic_id;
@@ -29,11 +30,7 @@ static bool is_schema_fault(const struct batch_fault *f)
     return f->what == FAULT_KEY_SCHEMA || f->what == FAULT_VALUE_SCHEMA;
 }
 
-static size_t at_most(size_t n, size_t max)
-{
-    return min(n, max);
-}
-
+/* Tells the producer which records of its batch are invalid, and why (KIP-467). */
 static void add_record_errors(struct request *r, const struct batch_rules *rules,
                               const struct batch_checked *checked,
                               struct ProduceResponse_PartitionProduceResponse *out)
@@ -51,7 +48,8 @@ static void add_record_errors(struct request *r, const struct batch_rules *rules
     }
 }
 
-/* For the faults that batch_check() reports by an error code alone. NULL: the code says enough. */
+/* Returns a message for a fault that batch_check() reports by an error code alone, or NULL if the code says
+ * enough. */
 static const char *why_refused(struct request *r, const struct produce_batch *batch, enum err err)
 {
     const int32_t max = batch->rules.max_message_bytes;
@@ -64,7 +62,9 @@ static const char *why_refused(struct request *r, const struct produce_batch *ba
     return err == E_INVALID_RECORD ? "A record of the batch doesn't follow the format" : NULL;
 }
 
-/* Only the registry can say that an id isn't valid. The cache may be behind. */
+/* Writes into the response why a batch is invalid, and returns the error for the producer. A schema id that
+ * the cache lacks isn't refused yet, because the cache may be behind: the batch then waits for the
+ * registry. */
 static enum err refuse_batch(struct request *r, struct produce_batch *batch,
                              const struct batch_checked *checked, enum err err)
 {
@@ -99,13 +99,16 @@ static enum err refuse_batch(struct request *r, struct produce_batch *batch,
     return err;
 }
 
+/* Validates a batch, and decides whether and with which codec it must be recompressed. */
 static enum err check_batch(struct request *r, struct codec_cache *codecs, struct produce_batch *batch)
 {
     struct batch_checked checked;
     enum err err = batch_check(&batch->rules, codecs, batch->bytes, &checked);
 
+    if (err == E_TOO_SLOW)
+        return err;
     if (err)
-        return err == E_TOO_SLOW ? err : refuse_batch(r, batch, &checked, err);
+        return refuse_batch(r, batch, &checked, err);
     batch->bytes = slice_of(checked.batch.p, checked.batch.len);
     if (!batch->rules.recompress) { /* the topic keeps the producer's codec */
         batch->rules.codec = batch_codec(&checked.batch);
@@ -139,8 +142,9 @@ static enum err recompress(struct heap *heap, struct codec_cache *codecs, struct
     return err;
 }
 
-/* Checks a batch if it is unchecked, and recompresses it if necessary. E_TOO_SLOW: too expensive for the
- * request's loop; the call may be repeated. */
+/* Checks a batch if it is unchecked, and recompresses it if necessary. Returns E_TOO_SLOW if that is too
+ * expensive for the request's loop, or if the unpacker has no memory for the result. The call may then be
+ * repeated. */
 static enum err prepare_batch(struct request *r, struct codec_cache *codecs, struct produce_batch *batch,
                               bool has_capacity)
 {
@@ -149,20 +153,25 @@ static enum err prepare_batch(struct request *r, struct codec_cache *codecs, str
 
     if (err || !batch->rules.recompress)
         return err;
-    return has_capacity ? recompress(node->heap, codecs, batch) : E_TOO_SLOW;
+    if (!has_capacity)
+        return E_TOO_SLOW;
+    return recompress(node->heap, codecs, batch);
 }
 
+/* Prepares the remaining batches in the thread pool, until the request has used up one of its limits. */
 static void prepare_on_unpacker(struct unpack_job *job, struct codec_cache *codecs)
 {
     struct produce_batches *b = container_of(job, struct produce_batches, job);
     struct request *r = b->request;
     uint64_t spent_max =
-        codec_spent(codecs) + at_most(LONG_BYTES_ANY + UNPACKED_PER_BYTE * r->frame.len, LONG_BYTES_MAX);
+        codec_spent(codecs) + min(LONG_BYTES_ANY + UNPACKED_PER_BYTE * r->frame.len, (size_t)LONG_BYTES_MAX);
     size_t results = 0;
     bool used_up = atomic_load(&b->gone);
 
     for (struct produce_batch *batch = b->first; batch; batch = batch->next) {
-        if (batch->err || (batch->checked && !batch->rules.recompress))
+        const bool is_prepared = batch->checked && !batch->rules.recompress;
+
+        if (batch->err || is_prepared)
             continue;
         if (used_up) {
             batch->err = E_REQUEST_TIMED_OUT;
@@ -213,7 +222,7 @@ static bool try_prepare_here(struct produce_batches *b)
     enum err err = E_OK;
 
     codec_short_begin(r->net->codecs, r->net->loop,
-                      at_most(UNPACKED_PER_BYTE * r->frame.len, SHORT_BYTES_MAX));
+                      min(UNPACKED_PER_BYTE * r->frame.len, (size_t)SHORT_BYTES_MAX));
     for (struct produce_batch *batch = b->first; batch && err != E_TOO_SLOW; batch = batch->next) {
         if (batch->err)
             continue;
@@ -249,7 +258,8 @@ static void on_subjects_refreshed(struct msg *call)
     produce_batches_check(b);
 }
 
-/* It refreshes both subjects of a topic, because the fault of a key hides that of its value. */
+/* Refreshes the subjects of the batches that have an unknown schema id, and then checks these batches again.
+ * Both subjects of a topic are refreshed, because the fault of a key hides the fault of its value. */
 static void ask_registry(struct produce_batches *b)
 {
     struct request *r = b->request;
@@ -272,15 +282,19 @@ static void ask_registry(struct produce_batches *b)
     call_group_close(g);
 }
 
+/* If a producer's first batch was refused because the registry couldn't be asked, its later batches must not
+ * overtake that batch. Gives such a later batch an error after which the producer retries. */
 static void postpone_if_overtaking(struct request *r, struct produce_batch *batch)
 {
     const struct partition_id partition = {batch->subjects->topic_id, batch->out->index};
     struct batch_view head;
 
-    if (batch_head(batch->bytes, &head) ||
-        subject_cache_keeps_order(r->net->subjects, &partition, &head, batch->err == E_NOT_ENOUGH_REPLICAS,
-                                  request_user_hash(r)) ||
-        batch->err)
+    if (batch_head(batch->bytes, &head) != E_OK)
+        return;
+    const bool keeps_order = subject_cache_keeps_order(
+        r->net->subjects, &partition, &head, batch->err == E_NOT_ENOUGH_REPLICAS, request_user_hash(r));
+
+    if (keeps_order || batch->err)
         return;
     produce_batch_drop(r, batch);
     batch->err = E_NOT_ENOUGH_REPLICAS;
@@ -288,6 +302,7 @@ static void postpone_if_overtaking(struct request *r, struct produce_batch *batc
         SLICE("The schema ids of the producer's first batch couldn't be checked. It has to come first");
 }
 
+/* Runs when all batches have been checked. Reports the results, unless a batch must wait for the registry. */
 static void finish_or_ask_registry(struct produce_batches *b)
 {
     for (const struct produce_batch *batch = b->first; batch && b->subjects; batch = batch->next)

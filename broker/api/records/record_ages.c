@@ -9,12 +9,14 @@
 #include "broker/data/replica/records.h"
 #include "proto/schema/RecordAges.h"
 
+/* After STEP_NS of work, the loop serves other clients. A query skips at most MARKERS_MAX transaction
+ * markers. */
 enum { STEP_NS = 2 * NS_PER_MS, LOOKUP_MS = 400, MARKERS_MAX = 16 };
 
 struct age_query {
     struct scatter_item item;
     int64_t offset;
-    int markers; /* that it has passed */
+    int markers; /* how many transaction markers the query has skipped */
     struct RecordAgesResponse_Result *out;
 };
 
@@ -31,45 +33,53 @@ static bool copy_header(void *to, const struct batch_view *head, int64_t at)
     return false;
 }
 
-/* head->len stays 0 if no committed batch follows the offset. */
+/* Reads the header of the batch at `offset`. head->len stays 0 if no committed batch follows the offset. */
 static enum err read_header(struct age_shard *s, const struct partition *p, int64_t offset,
                             struct batch_view *head)
 {
     const struct log_limits limits = {.up_to = partition_hw(p), .max_bytes = 1, .min_one = true};
     const enum err err = records_find(&s->reader, p, offset, &limits);
 
-    return err || !s->reader.range.file ? err : records_walk(&s->reader, p, copy_header, head);
+    if (err || !s->reader.range.file)
+        return err;
+    return records_walk(&s->reader, p, copy_header, head);
 }
 
-/* A consumer may commit the offset of a transaction's marker, and then stays there although it has read all
- * records. */
+/* Finds the age of the first record at or after the query's offset. Transaction markers are skipped: a
+ * consumer may commit the offset of a marker, and then stays there although it has read all records. After
+ * E_PENDING, the next call goes on from the same batch. */
 static enum err find_age(struct age_shard *s, struct age_query *q)
 {
     const int64_t now_ms = io_wall_ms(s->shard->owner->node->io);
-    struct batch_view head;
     struct partition *p;
     enum err err = partition_find(s->shard->owner->partitions, &q->item.id, &p);
 
-    if (!err && q->markers == 0 && q->offset >= 0 && q->offset < partition_start(p))
+    if (err)
+        return err;
+    if (q->markers == 0 && q->offset >= 0 && q->offset < partition_start(p))
         q->out->deleted = partition_start(p) - q->offset;
-    for (; !err && q->markers < MARKERS_MAX; q->markers++) {
+    for (; q->markers < MARKERS_MAX; q->markers++) {
         const int64_t local_start = partition_local_start(p);
+        struct batch_view head = {0};
 
-        head = (struct batch_view){0};
-        if ((err = read_header(s, p, max(q->offset, local_start), &head)) || head.len == 0)
+        err = read_header(s, p, max(q->offset, local_start), &head);
+        if (err || head.len == 0)
             return err;
         if (!(head.attributes & BATCH_CONTROL)) {
-            q->out->age_ms =
-                head.max_timestamp >= 0 && head.max_timestamp < now_ms ? now_ms - head.max_timestamp : 0;
+            const bool is_in_past = head.max_timestamp >= 0 && head.max_timestamp < now_ms;
+
+            q->out->age_ms = is_in_past ? now_ms - head.max_timestamp : 0;
             q->out->retention_used = (int16_t)partition_retention_used(p, q->offset, q->out->age_ms, now_ms);
             q->out->is_unstable = head.base_offset == partition_last_stable(p);
             return E_OK;
         }
         q->offset = head.last_offset + 1;
     }
-    return err ?: E_OFFSET_NOT_AVAILABLE;
+    return E_OFFSET_NOT_AVAILABLE;
 }
 
+/* Answers the shard's queries one after the other. Runs again after a pause, or when a read from the disk has
+ * ended. */
 static void find_ages(struct msg *msg)
 {
     struct age_shard *s = container_of(msg, struct age_shard, step);
@@ -85,7 +95,10 @@ static void find_ages(struct msg *msg)
         }
         it->err = loop_now(loop) > s->reader.deadline ? E_REQUEST_TIMED_OUT : s->reader.err;
         s->reader.err = E_OK;
-        if (!it->err && (it->err = find_age(s, container_of(it, struct age_query, item))) == E_PENDING)
+        if (it->err)
+            continue;
+        it->err = find_age(s, container_of(it, struct age_query, item));
+        if (it->err == E_PENDING)
             return;
     }
     shard_return(s->shard);
@@ -138,7 +151,8 @@ void record_ages(struct request *r)
 
         queries[i] = (struct age_query){
             .item.id.index = asked->partition, .offset = asked->offset, .out = &out->results.v[i]};
-        if (!(out->results.v[i].error_code = err_wire(partition_resolve(r, topic, &queries[i].item))))
+        out->results.v[i].error_code = err_wire(partition_resolve(r, topic, &queries[i].item));
+        if (!out->results.v[i].error_code)
             scatter_add(s, &queries[i].item);
     }
     scatter_send(s);

@@ -7,7 +7,7 @@
  * 1. A request that has started never waits for its user's share of request memory, so requests can't
  *    deadlock.
  * 2. On each loop, the connections of a user start their requests in the order in which they began to wait,
- *    but small requests may pass. A user who waits delays no other user.
+ *    but small requests may overtake. A user who waits delays no other user.
  * 3. Loops don't wake each other when they return memory. A loop on which a connection waits looks again
  *    every few milliseconds.
  * 4. A connection's first request starts at once if it is very small and its share is within the limit for
@@ -18,11 +18,11 @@
 #include "proto/bigend.h"
 
 enum {
-    FIRST_FRAME_BYTES = 1024,
-    SMALL_FRAME_BYTES = 16 * 1024,
-    GROWTH_FREE = 16 * 1024, /* a request that has started may always grow by this much */
-    CONN_PART = 16,          /* a connection may hold 1/CONN_PART of the budget, plus one request */
-    THROTTLED_PART = 16      /* the same for all throttled producers of a user */
+    FIRST_FRAME_BYTES = 1024,      /* "very small" in rule 4 */
+    SMALL_FRAME_BYTES = 16 * 1024, /* "small" in rule 2 */
+    GROWTH_FREE = 16 * 1024,       /* a request that has started may always grow by this much */
+    CONN_PART = 16,                /* a connection may hold 1/CONN_PART of the budget, plus one request */
+    THROTTLED_PART = 16            /* the same for all throttled producers of a user */
 };
 
 /* ---- Which slot is charged ---- */
@@ -60,8 +60,9 @@ static struct budget_slot *budget_slot_of_conn(struct conn *c)
         return budget_slot_of_unauthenticated(&c->net->shared->budgets);
     if (!c->slot)
         c->slot = budget_slot_of_user(c->net, c->authentication.name, &c->peer);
-    if ((c->has_broker_client_id || c->net_listener->early) && !budget_slot_is_cluster(c->net, c->slot) &&
-        has_cluster_action(c))
+    const bool looks_like_node = c->has_broker_client_id || c->net_listener->early;
+
+    if (looks_like_node && !budget_slot_is_cluster(c->net, c->slot) && has_cluster_action(c))
         c->slot = budget_slot_of_node(&c->net->shared->budgets);
     return c->slot;
 }
@@ -102,7 +103,8 @@ static struct share *request_memory_share(const struct net_request *q)
     return &q->slot->requests;
 }
 
-/* Any thread. */
+/* Counts memory that one of the request's arenas has allocated, on any thread. Returns false if the request
+ * has grown beyond its own limit or its user's. */
 static bool charge_request_growth(struct allowance *a, size_t bytes)
 {
     struct net_request *q = container_of(a, struct net_request, allowance);
@@ -123,7 +125,8 @@ void request_charge(struct net_request *q, int64_t bytes)
     (void)share_charge(request_memory_share(q), bytes);
 }
 
-/* taken: the bytes that share_try_reserve() has already reserved for the request. */
+/* Begins to count the request's memory in `slot`. `taken` is the bytes that share_try_reserve() has already
+ * reserved for the request. */
 static void start_request_charging(struct net_request *q, struct budget_slot *slot, int64_t taken)
 {
     size_t size = sizeof(*q) + q->buf.capacity + q->encoded.capacity + arena_size(&q->decoded) +
@@ -137,6 +140,7 @@ static void start_request_charging(struct net_request *q, struct budget_slot *sl
     request_charge(q, (int64_t)size - taken);
 }
 
+/* Sets how much the request adds to the memory of its user's throttled producers (rule 5). */
 static void set_throttled_bytes(struct net_request *q, int64_t bytes)
 {
     q->net->slot_throttled[q->slot - q->net->shared->budgets.slots] += bytes - q->throttled;
@@ -213,11 +217,13 @@ void memory_exceeded_log(struct net *net, const struct addr *peer, const char *r
 
 /* ---- Connections that wait ---- */
 
+/* Creates the request for the frame whose length has arrived. Before the login, the buffer starts small, so
+ * that a length alone can't make the node allocate memory. */
 static void start_reading_frame(struct conn *c, struct budget_slot *slot, int64_t taken)
 {
     size_t size = get_be32(c->head);
-    struct net_request *q = request_new(
-        c->net, conn_is_unauthenticated(c) && size > LOGIN_FRAME_FIRST ? LOGIN_FRAME_FIRST : size);
+    const size_t buffer_bytes = conn_is_unauthenticated(c) ? min(size, (size_t)LOGIN_FRAME_FIRST) : size;
+    struct net_request *q = request_new(c->net, buffer_bytes);
 
     q->r.frame.len = size;
     q->r.conn = c;
@@ -229,15 +235,15 @@ static void start_reading_frame(struct conn *c, struct budget_slot *slot, int64_
     conn_read_frame(c, q);
 }
 
-/* Rule 5. Each loop has its own part, or else the loop that returns memory would always be the first to take
- * it again. */
+/* Returns true if the user's throttled producers hold their part of the budget (rule 5). Each loop has its
+ * own part, or else the loop that returns memory would always be the first to take it again. */
 static bool is_throttled_part_full(const struct net *net, const struct budget_slot *slot)
 {
     return net->slot_throttled[slot - net->shared->budgets.slots] >
            slot->requests.budget->max / THROTTLED_PART / net->shared->node->serving->n;
 }
 
-/* Reserves memory for the next frame and starts to read it. False: the connection has to wait for memory. */
+/* Reserves memory for the next frame and starts to read it. Returns false if the connection has to wait. */
 static bool try_admit_frame(struct conn *c)
 {
     struct net *net = c->net;
@@ -253,12 +259,14 @@ static bool try_admit_frame(struct conn *c)
         start_reading_frame(c, slot, size);
         return true;
     }
-    *waits = *waits || !share_try_reserve(&slot->requests, size, loop_now(net->loop));
-    if (*waits)
-        atomic_store(&net->shared->waited_at, loop_now(net->loop));
-    else
+    /* If another connection of the user waits already, this one queues behind it (rule 2). */
+    if (!*waits && share_try_reserve(&slot->requests, size, loop_now(net->loop))) {
         start_reading_frame(c, slot, size);
-    return !*waits;
+        return true;
+    }
+    *waits = true;
+    atomic_store(&net->shared->waited_at, loop_now(net->loop));
+    return false;
 }
 
 static void retry_later(struct net *net)
@@ -284,6 +292,7 @@ void admission_retry(struct timer *timer)
         else
             list_add(&refused, &c->wait);
     }
+    /* The refused connections keep their places before those that have begun to wait meanwhile. */
     list_take(&refused, &net->waiting);
     list_take(&net->waiting, &refused);
     if (!list_empty(&net->waiting))
@@ -300,6 +309,7 @@ bool admission_admit_frame(struct conn *c)
         conn_close(c);
         return false;
     }
+    /* Rule 4. Charging 0 bytes only tests the limit for growth. */
     if (!c->has_started && size <= FIRST_FRAME_BYTES && share_charge(&slot->requests, 0)) {
         start_reading_frame(c, slot, 0);
         return true;

@@ -1,8 +1,8 @@
 /* The audit log: denied operations, and every change that was allowed.
  *
- *   denied: User:eve from 192.0.2.7: DELETE TOPIC payroll (DeleteTopics) request: User:ann from 192.0.2.8:
- *   AlterConfigs resources=[{resourceType=TOPIC resourceName=orders configs=[{name=… value=…}]}] allowed:
- *   User:ann from 192.0.2.8: ALTER_CONFIGS TOPIC orders (AlterConfigs)
+ *     denied: User:eve from 192.0.2.7: DELETE TOPIC payroll (DeleteTopics)
+ *     request: User:ann from 192.0.2.8: AlterConfigs resources=[{resourceType=TOPIC resourceName=orders …}]
+ *     allowed: User:ann from 192.0.2.8: ALTER_CONFIGS TOPIC orders (AlterConfigs)
  *
  * 1. Each allowed change gets a line, whatever the log level, and none is dropped. audit_backlog.h slows the
  *    user instead. Without an authorizer there is no audit log.
@@ -41,6 +41,7 @@ static const char *principal_and_ip_text(const struct request *r)
 
 /* ---- The request's fields ---- */
 
+/* The log line to which a request's fields are being added. */
 struct details {
     struct io *io;
     const struct request *r;
@@ -82,7 +83,8 @@ static void append_detail(struct details *d, const char *field, const char *text
     d->len += text_len;
 }
 
-/* These two run several times for each field of a request, and the first letter saves most calls. */
+/* is_named() and starts_with() run several times for each field of a request. Comparing the first letter
+ * spares them most calls of the C library. */
 static bool is_named(const char *field, const char *name)
 {
     return field[0] == name[0] && strcmp(field, name) == 0;
@@ -93,7 +95,19 @@ static bool starts_with(const char *text, const char *with)
     return text[0] == with[0] && strncmp(text, with, strlen(with)) == 0;
 }
 
-/* The word for a code in the requests for ACLs and settings; NULL: there is none. */
+static const char *acl_code_name(const char *field, int code)
+{
+    if (starts_with(field, "resourceType"))
+        return acl_resource_name(code);
+    if (starts_with(field, "operation"))
+        return acl_operation_name(code);
+    if (starts_with(field, "permissionType"))
+        return acl_permission_name(code);
+    return acl_pattern_name(code);
+}
+
+/* Returns the word for a code in a request about ACLs or settings, or NULL if the code has none. Remembers a
+ * type of resource, because the type decides which of the following values are secret. */
 static const char *code_name(struct details *d, const char *field, int code)
 {
     static const char *const resources[] = {[CONFIG_TOPIC] = "TOPIC",
@@ -105,10 +119,7 @@ static const char *code_name(struct details *d, const char *field, int code)
     int16_t key = d->r->handler->key;
 
     if (key == API_CreateAcls || key == API_DeleteAcls)
-        return starts_with(field, "resourceType")     ? acl_resource_name(code)
-               : starts_with(field, "operation")      ? acl_operation_name(code)
-               : starts_with(field, "permissionType") ? acl_permission_name(code)
-                                                      : acl_pattern_name(code);
+        return acl_code_name(field, code);
     if (starts_with(field, "configOperation"))
         return code >= 0 && code < 4 ? operations[code] : NULL;
     if (!starts_with(field, "resourceType"))
@@ -118,6 +129,7 @@ static const char *code_name(struct details *d, const char *field, int code)
     return name;
 }
 
+/* Returns the text for a string field. The value of a secret setting is hidden. */
 static const char *string_text(struct details *d, const char *field, struct slice s, char to[CLIENT_NAME_MAX])
 {
     if (is_named(field, "name"))
@@ -137,7 +149,7 @@ static const char *double_text(double v, char to[CLIENT_NAME_MAX])
     return to;
 }
 
-/* NULL: the value isn't written. */
+/* Returns the text for a field's value, or NULL for a struct and for bytes, which are never logged. */
 static const char *value_text(struct details *d, const struct proto_field *f, const void *at,
                               char to[CLIENT_NAME_MAX])
 {
@@ -181,7 +193,7 @@ static const char *value_text(struct details *d, const struct proto_field *f, co
 
 static void append_fields(struct details *d, const struct proto_type *type, const void *message);
 
-/* label: NULL for an element of an array. */
+/* Adds a value to the line; a struct's fields stand in braces. `label` is NULL for an element of an array. */
 static void append_value(struct details *d, const struct proto_field *f, const char *label, const void *at)
 {
     char buffer[CLIENT_NAME_MAX];
@@ -288,17 +300,21 @@ bool audit_caller(const struct caller_identity *c, bool allowed, enum acl_operat
 
 /* ---- Decisions about Kafka's requests, which are admitted once and logged with their fields ---- */
 
-/* False if the resource's name describes the change completely: a deletion by name, or a topic that is
- * created automatically. */
+/* Returns true if the request's fields must be logged. They needn't be if the resource's name describes the
+ * change completely: for a deletion by name, or a topic that is created automatically. */
 static bool has_details(const struct request *r, enum acl_operation op, enum acl_resource type)
 {
     int16_t key = r->handler->key;
 
-    return key != API_Envelope && key != API_DeleteGroups && (key != API_DeleteTopics || type != RES_TOPIC) &&
-           (op != OP_CREATE || key == API_CreateTopics);
+    if (key == API_Envelope || key == API_DeleteGroups)
+        return false;
+    if (key == API_DeleteTopics && type == RES_TOPIC)
+        return false;
+    return op != OP_CREATE || key == API_CreateTopics;
 }
 
-/* The user of `payer` pays for the line. */
+/* Logs an allowed change, after the lines for its Envelope and its fields. The line counts against the
+ * backlog of the user who has sent the request `payer`. */
 static void log_change(const struct request *r, const struct request *payer, enum acl_operation op,
                        enum acl_resource type, struct slice name)
 {
@@ -351,6 +367,7 @@ void audit_request(const struct request *r)
 
 /* ---- A long list of changes ---- */
 
+/* The state of audit_list_request(), which logs the elements of a list in steps. */
 struct list_details {
     struct details details;
     struct request *request;

@@ -9,7 +9,7 @@ struct line_charge {
     struct list link;
     struct account *account;
     int64_t at, lines;
-    uint64_t end; /* log_progress.added after the last one */
+    uint64_t end; /* log_progress.added after the last of these lines */
 };
 
 static void check_later(struct net *net)
@@ -36,6 +36,7 @@ void audit_backlog_add_line(struct net *net, struct account *user)
     account_charge(c->account, ACCOUNT_LOG_LINES, 1);
 }
 
+/* Stops counting the lines that the log has written, up to the position `written`. */
 static void release_lines(struct net *net, uint64_t written)
 {
     struct line_charge *c;
@@ -48,15 +49,17 @@ static void release_lines(struct net *net, uint64_t written)
     }
 }
 
+/* Returns true if the user may add lines. A super user is bound by the limit for one user, but not by the
+ * node's limit. */
 static bool has_room(const struct net *net, struct account *user)
 {
     const struct node *node = net->shared->node;
     const struct growth g = {.bytes = 1, .user = account_growth_user(user, ACCOUNT_LOG_LINES)};
     const size_t max = NODE_LINES_MIN + (size_t)io_memory_max(node->io) / MEMORY_PER_LINE;
 
-    return g.user.bytes < AUDIT_USER_LINES_MAX &&
-           (g.user.rank == USER_SUPER ||
-            growth_fits(g, accounts_used(node->accounts, ACCOUNT_LOG_LINES), max));
+    if (g.user.bytes >= AUDIT_USER_LINES_MAX)
+        return false;
+    return g.user.rank == USER_SUPER || growth_fits(g, accounts_used(node->accounts, ACCOUNT_LOG_LINES), max);
 }
 
 bool audit_backlog_admits(struct net *net, struct account *user, const struct addr *peer)
@@ -104,6 +107,8 @@ static void end_wait(struct net_request *q)
     request_continue(&q->r, q->on_admitted);
 }
 
+/* The log doesn't report its progress, so a timer looks at it, and continues the requests whose users have
+ * room again. */
 static void on_check_due(struct timer *timer)
 {
     struct net *net = container_of(timer, struct net, audit.check);

@@ -51,6 +51,7 @@ void login_wait_end(struct conn *c)
     pending_conn_remove(&c->unauthenticated);
 }
 
+/* Either the time for the login is over (rule 1), or the delay after a failed login is (rule 4). */
 static void on_login_timer(struct timer *timer)
 {
     struct conn *c = container_of(timer, struct conn, login_timer);
@@ -62,7 +63,8 @@ static void on_login_timer(struct timer *timer)
     }
     c->refused = NULL;
     r->on_close = NULL;
-    c->state = c->state == CONN_OPEN ? CONN_DRAINING : c->state;
+    if (c->state == CONN_OPEN)
+        c->state = CONN_DRAINING; /* closes after the response */
     request_respond(r);
 }
 
@@ -79,7 +81,9 @@ void login_wait_begin(struct conn *c)
 
 bool login_frame_is_allowed(struct conn *c, size_t size)
 {
-    if (size <= (size_t)c->security->token_max && (c->authentication.bare || size >= FRAME_MIN))
+    const bool is_long_enough = c->authentication.bare || size >= FRAME_MIN; /* a bare token has no header */
+
+    if (size <= (size_t)c->security->token_max && is_long_enough)
         return true;
     TRACE_CLIENT(c->net, &c->peer, net_token_size, size, c->security->token_max);
     return false;
@@ -100,22 +104,24 @@ void login_frame_grow(struct conn *c)
     q->buf.len = c->read;
     (void)bytes_more(&q->buf, min(left, c->read));
     q->r.frame.p = q->buf.p;
-    if (q->buf.capacity > c->login_frame_bytes)
-        c->login_frame_bytes = q->buf.capacity;
+    c->login_frame_bytes = max(c->login_frame_bytes, q->buf.capacity);
     login_memory_count(c);
 }
 
 /* ---- The client's identity ---- */
 
-/* With secure=true, the controller listener is for super users, which includes the nodes. */
+/* Returns why a user with valid credentials may not log in here, or NULL if the user may. With secure=true,
+ * the controller listener is only for super users, which includes the nodes. */
 static const char *login_refusal_reason(void *arg, struct slice user)
 {
     const struct conn *c = arg;
     const struct node *node = c->net->shared->node;
     const struct principal who = {.type = SLICE("User"), .name = user};
 
-    if (!c->net_listener->config->controller || !node->authorizer || !config_bool(node->config, C_secure) ||
-        authorizer_is_super_user(node->authorizer, &who))
+    const bool is_restricted =
+        c->net_listener->config->controller && node->authorizer && config_bool(node->config, C_secure);
+
+    if (!is_restricted || authorizer_is_super_user(node->authorizer, &who))
         return NULL;
     return "Authentication failed: only nodes and super users may log in on the controller port";
 }
@@ -135,7 +141,8 @@ static void log_failed_login(struct conn *c, struct slice user, const char *mech
                                              .claimed_at = has_password ? c->security->sasl : NULL});
 }
 
-/* Without SASL, the client's certificate determines its principal. False: it may not log in. */
+/* Only a listener without SASL takes the principal from the certificate. A client without a certificate stays
+ * anonymous. */
 bool identity_set_from_certificate(struct conn *c)
 {
     struct bytes subject, name;
@@ -220,14 +227,23 @@ uint64_t request_user_hash(const struct request *r)
 
 /* ---- Requests ---- */
 
+static enum auth_request auth_request_of(int16_t key)
+{
+    switch (key) {
+    case API_ApiVersions:
+        return AUTH_VERSIONS;
+    case API_SaslHandshake:
+        return AUTH_HANDSHAKE;
+    case API_SaslAuthenticate:
+        return AUTH_TOKEN;
+    default:
+        return AUTH_OTHER;
+    }
+}
+
 bool request_is_allowed(const struct conn *c, int16_t key)
 {
-    enum auth_request what = key == API_ApiVersions        ? AUTH_VERSIONS
-                             : key == API_SaslHandshake    ? AUTH_HANDSHAKE
-                             : key == API_SaslAuthenticate ? AUTH_TOKEN
-                                                           : AUTH_OTHER;
-
-    return authentication_allows(&c->authentication, what, loop_now(c->net->loop));
+    return authentication_allows(&c->authentication, auth_request_of(key), loop_now(c->net->loop));
 }
 
 void sasl_handshake(struct request *r)
@@ -258,8 +274,8 @@ static void random_fill(void *arg, void *to, size_t len)
 static bool scram_find(void *arg, enum sasl_mechanism m, struct slice user, struct scram_credential *out)
 {
     const struct image *image = ((struct conn *)arg)->net->owner->image;
-    const struct image_scram *s =
-        image ? image_scram(image, user, m == SASL_SCRAM_SHA_512 ? SCRAM_SHA_512 : SCRAM_SHA_256) : NULL;
+    const int8_t stored_as = m == SASL_SCRAM_SHA_512 ? SCRAM_SHA_512 : SCRAM_SHA_256;
+    const struct image_scram *s = image ? image_scram(image, user, stored_as) : NULL;
 
     if (s)
         *out = (struct scram_credential){.salt = s->scram.salt,
@@ -283,6 +299,16 @@ static bool delegation_token_find(void *arg, struct slice id, struct delegation_
     return true;
 }
 
+/* Returns why a login has failed, for the operator's log, which may say more than the client is told. */
+static const char *failure_for_log(const struct auth_result *result)
+{
+    if (result->detail)
+        return result->detail;
+    return result->why ? result->why : "the credentials are invalid";
+}
+
+/* Gives the client's next token to its SASL mechanism, and acts on a login that has succeeded or failed.
+ * After E_BUSY, the caller closes the connection without a response. */
 static enum err process_sasl_token(struct conn *c, struct slice token, struct auth_result *out)
 {
     struct authentication *a = &c->authentication;
@@ -297,16 +323,15 @@ static enum err process_sasl_token(struct conn *c, struct slice token, struct au
         a, token, &world, c->net->heap, c->security ? c->security->session_ms[a->mechanism] : 0, now, out);
 
     if (err == E_SASL_AUTHENTICATION_FAILED || err == E_BUSY)
-        log_failed_login(c, out->user, sasl_name(a->mechanism),
-                         out->detail ? out->detail
-                         : out->why  ? out->why
-                                     : "the credentials are invalid");
+        log_failed_login(c, out->user, sasl_name(a->mechanism), failure_for_log(out));
     if (err == E_SASL_AUTHENTICATION_FAILED)
         timer_set(c->net->loop, &c->login_timer, now + c->security->refusal_delay_ns);
     else if (a->state == AUTH_READY)
         login_wait_end(c);
     login_memory_count(c);
-    return !err && a->state == AUTH_READY && !admission_admit_user(c) ? E_BUSY : err;
+    if (!err && a->state == AUTH_READY && !admission_admit_user(c))
+        return E_BUSY;
+    return err;
 }
 
 static void on_refused_conn_closed(struct request *r)
@@ -314,13 +339,16 @@ static void on_refused_conn_closed(struct request *r)
     request_respond(r); /* its connection has closed, so nothing is sent */
 }
 
+/* Answers a SaslAuthenticate request. After a failed login, on_login_timer() sends the response (rule 4). */
 static void token_respond(struct request *r)
 {
     const struct SaslAuthenticateRequest *in = r->in;
     struct SaslAuthenticateResponse *out = r->out;
     struct auth_result response = {.token = SLICE("")};
-    enum err err = r->conn ? process_sasl_token(r->conn, in->auth_bytes, &response) : E_ILLEGAL_SASL_STATE;
+    enum err err = E_ILLEGAL_SASL_STATE;
 
+    if (r->conn)
+        err = process_sasl_token(r->conn, in->auth_bytes, &response);
     if (err == E_BUSY) {
         request_abort(r);
         return;
@@ -328,13 +356,13 @@ static void token_respond(struct request *r)
     out->error_code = err_wire(err);
     if (err == E_ILLEGAL_SASL_STATE)
         out->error_message = SLICE("SaslAuthenticate request received after successful authentication");
+    else if (err && response.why)
+        out->error_message = SLICE(response.why);
     else if (err)
-        out->error_message =
-            response.why ? SLICE(response.why)
-                         : SLICE(arena_printf(&r->arena,
-                                              "Authentication failed during authentication due to invalid "
-                                              "credentials with SASL mechanism %s",
-                                              sasl_name(r->conn->authentication.mechanism)));
+        out->error_message = SLICE(arena_printf(&r->arena,
+                                                "Authentication failed during authentication due to invalid "
+                                                "credentials with SASL mechanism %s",
+                                                sasl_name(r->conn->authentication.mechanism)));
     out->auth_bytes = arena_copy(&r->arena, response.token);
     out->session_lifetime_ms = response.lifetime_ms;
     if (err == E_SASL_AUTHENTICATION_FAILED) {
@@ -355,9 +383,11 @@ static void bare_token_respond(struct request *r)
     struct net_request *q = container_of(r, struct net_request, r);
     struct conn *c = q->r.conn;
     struct auth_result response;
-    enum err err = c ? process_sasl_token(c, q->r.frame, &response) : E_CANCELED;
+    enum err err = E_CANCELED;
     uint8_t len[4];
 
+    if (c)
+        err = process_sasl_token(c, q->r.frame, &response);
     if (err == E_BUSY) {
         request_abort(&q->r);
         return;
@@ -426,12 +456,12 @@ static void on_login_step_done(struct msg *call)
     respond_to_token(r);
 }
 
-/* Responds when the mechanism has a result for the token. The connection isn't read until then (conn.c). */
+/* Processes a token and responds. A slow mechanism lends its exchange to a job in the pool, and the
+ * connection isn't read until that job has ended (conn.c). */
 static void start_processing_token(struct request *r, struct slice token)
 {
     struct auth_exchange *lent = r->conn ? authentication_lend_exchange(&r->conn->authentication) : NULL;
     struct net *net = r->net->net;
-    struct login_step *s;
 
     if (!lent) {
         respond_to_token(r);
@@ -443,7 +473,9 @@ static void start_processing_token(struct request *r, struct slice token)
         return;
     }
     net->login_bytes += STEP_BYTES + r->frame.len;
-    r->state = s = heap_alloc(net->heap, sizeof(*s));
+    struct login_step *s = heap_alloc(net->heap, sizeof(*s));
+
+    r->state = s;
     *s = (struct login_step){.request = r,
                              .token = token,
                              .io = net->io,

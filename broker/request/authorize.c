@@ -28,13 +28,20 @@ bool caller_authorize(const struct caller_identity *c, enum acl_operation op, en
     return audit_caller(c, caller_may(c, op, type, name), op, type, name);
 }
 
-/* No ACL has an empty name, so only those for all resources match it. */
+/* Returns true if an ACL or the rank of a super user allows the operation. The copy of the authorizer lacks
+ * allow.everyone.if.no.acl.found, so that setting grants nothing here. */
+static bool is_explicitly_allowed(const struct authorizer *a, const struct image *image,
+                                  const struct acl_question *q)
+{
+    return authorizer_allows(&(struct authorizer){.super_users = a->super_users}, image, q);
+}
+
+/* No ACL has an empty name, so only the ACLs for all resources match the empty name. */
 bool caller_authorize_all(const struct caller_identity *c, enum acl_operation op, enum acl_resource type)
 {
     const struct authorizer *a = c->net->node->authorizer;
     const struct acl_question q = make_acl_question(c, op, type, SLICE(""));
-    const bool is_allowed =
-        !a || authorizer_allows(&(struct authorizer){.super_users = a->super_users}, c->net->image, &q);
+    const bool is_allowed = !a || is_explicitly_allowed(a, c->net->image, &q);
 
     return audit_caller(c, is_allowed, op, type, SLICE("*"));
 }
@@ -48,8 +55,10 @@ bool caller_may_name_payer(const struct caller_identity *c)
 
     if (slice_eq(c->principal->name, principal_anonymous.name))
         return false;
-    return !a || (authorizer_allows(&(struct authorizer){.super_users = a->super_users}, c->net->image, &q) &&
-                  caller_may(c, OP_DESCRIBE_CONFIGS, RES_CLUSTER, CLUSTER_NAME));
+    if (!a)
+        return true;
+    return is_explicitly_allowed(a, c->net->image, &q) &&
+           caller_may(c, OP_DESCRIBE_CONFIGS, RES_CLUSTER, CLUSTER_NAME);
 }
 
 /* ---- Kafka's requests ---- */
@@ -99,8 +108,10 @@ bool authorize_topic_or_cluster(const struct request *r, enum acl_operation op, 
     return note_and_audit(r, allowed, op, RES_TOPIC, topic);
 }
 
-/* The controller stores the payer as the owner of a change, and the owner of a setting lends its rights to
- * dead letters. */
+/* Returns true if requests of this API may be charged to another user. Of the controller's changes, only
+ * CreateTopics may. The controller stores the payer as the owner of a change, and dead letters are written
+ * with the rights of the user who owns their setting. So a service could otherwise borrow the payer's
+ * rights. */
 static bool may_have_payer(const struct handler *h)
 {
     return !(h->traits & FORWARDED) || h->key == API_CreateTopics;
@@ -122,15 +133,15 @@ void request_use_quota(struct request *r, const char *name, int64_t amount)
 {
     const struct quota_client c = {request_payer(r), r->client_id};
     struct node *node = r->net->node;
+    /* A service does the waiting for its payer's produce quota itself (request.payer_wait_ms). */
     int32_t *wait_ms = r->payer.p && strcmp(name, QUOTA_PRODUCE) == 0 ? &r->payer_wait_ms : &r->throttle_ms;
-    int32_t ms;
 
     if (!node->quotas || r->net->image->quotas.count == 0)
         return;
-    ms = quotas_use(node->quotas, r->net->image, &c, name, (double)amount, QUOTA_COUNT,
-                    loop_now(r->net->loop));
-    if (ms > *wait_ms)
-        *wait_ms = ms;
+    const int32_t ms = quotas_use(node->quotas, r->net->image, &c, name, (double)amount, QUOTA_COUNT,
+                                  loop_now(r->net->loop));
+
+    *wait_ms = max(*wait_ms, ms);
 }
 
 void request_exempt_from_quota(struct request *r)

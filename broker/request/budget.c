@@ -3,20 +3,23 @@
 #include "base/containers/map.h"
 #include "base/time.h"
 
-enum { WANTED_NS = NS_PER_S };
+enum { WANTED_NS = NS_PER_S }; /* how long a user who was refused memory counts as waiting */
+
+/* The slots of clients come first, then those of nodes, and last the one for connections without a login. */
+static struct budget *budget_of_slot(struct budgets *b, int slot)
+{
+    if (slot < CLIENT_SLOTS)
+        return &b->clients;
+    return slot < BUDGET_SLOTS - 1 ? &b->cluster : &b->unauthenticated;
+}
 
 void budgets_init(struct budgets *b, int64_t max, uint64_t seed)
 {
     b->clients.max = b->cluster.max = max;
     b->unauthenticated.max = INT64_MAX / 8;
     b->seed = seed;
-    for (int i = 0; i < BUDGET_SLOTS; i++) {
-        struct budget *of = i < CLIENT_SLOTS       ? &b->clients
-                            : i < BUDGET_SLOTS - 1 ? &b->cluster
-                                                   : &b->unauthenticated;
-
-        b->slots[i].requests.budget = b->slots[i].responses.budget = of;
-    }
+    for (int i = 0; i < BUDGET_SLOTS; i++)
+        b->slots[i].requests.budget = b->slots[i].responses.budget = budget_of_slot(b, i);
 }
 
 int64_t budgets_used(const struct budgets *b)
@@ -60,7 +63,8 @@ bool share_charge(struct share *s, int64_t bytes)
 
 bool share_try_reserve(struct share *s, int64_t bytes, int64_t now)
 {
-    int64_t held = atomic_load(&s->used), free = budget_bytes_left(s->budget);
+    const int64_t held = atomic_load(&s->used);
+    const int64_t free = budget_bytes_left(s->budget);
 
     if (held <= free / 2 && held + bytes <= free - bytes) {
         if (share_charge(s, bytes))
@@ -68,6 +72,7 @@ bool share_try_reserve(struct share *s, int64_t bytes, int64_t now)
         (void)share_charge(s, -bytes); /* another loop was faster */
     }
     atomic_store(&s->wanted_until, now + WANTED_NS);
+    /* A user who waits although it holds little is waiting for the memory of other users. */
     if (held < s->budget->max / 8)
         atomic_store(&s->budget->wanted_until, now + WANTED_NS);
     return false;

@@ -24,21 +24,24 @@ static void add_topic(struct change *c, struct slice topic, struct slice name)
     event_topics_add(&c->topics, &c->arena, event_topic_hash(topic));
 }
 
-/* With a relation, the name is like "orders-0 before offset 500". */
+/* Adds a partition to the event. With a `relation`, the name is like "orders-0 before offset 500". */
 static void add_partition(struct change *c, struct slice topic, int32_t index, const char *relation,
                           int64_t offset)
 {
     const char *name = "";
 
-    if (event_wants_name(&c->event))
-        name = arena_printf(
-            &c->arena, "%.*s-%d%s", STR(topic), index,
-            relation && offset >= 0 ? arena_printf(&c->arena, " %s offset %" PRId64, relation, offset) : "");
+    if (event_wants_name(&c->event)) {
+        const char *suffix = "";
+
+        if (relation && offset >= 0)
+            suffix = arena_printf(&c->arena, " %s offset %" PRId64, relation, offset);
+        name = arena_printf(&c->arena, "%.*s-%d%s", STR(topic), index, suffix);
+    }
     add_topic(c, topic, SLICE(name));
 }
 
-/* The name of the group follows `deed`, unless it is null. A program may repeat a change all day, so the same
- * text is one streak. */
+/* Records the event "<user> (<address>, client <id>) <deed><group>". `group` may be null. A program may
+ * repeat a change all day, so the same text is one streak. */
 static void tell(struct change *c, const char *deed, struct slice group)
 {
     const struct request *r = c->request;
@@ -65,7 +68,8 @@ static void tell_if_any(struct change *c, const char *deed, struct slice group)
 
 /* ---- records and transactions ---- */
 
-/* Each Kafka Streams application deletes from these topics twice a minute what it has read. */
+/* Each Kafka Streams application deletes what it has read from these topics twice a minute, which is worth no
+ * event. */
 static bool is_repartition_topic(struct slice topic)
 {
     const struct slice suffix = SLICE("-repartition");
@@ -73,21 +77,21 @@ static bool is_repartition_topic(struct slice topic)
     return topic.len > suffix.len && slice_eq(slice_of(topic.p + topic.len - suffix.len, suffix.len), suffix);
 }
 
-/* After a timeout the leader has deleted the records, and only a follower is late. */
+/* A timeout counts as a deletion too: the leader has deleted the records, and only a follower is late. */
 static void tell_deleted_records(struct change *c, const struct DeleteRecordsResponse *out)
 {
     each (t, out->topics) {
-        for (int32_t j = 0; j < t->partitions.n && !is_repartition_topic(t->name); j++) {
-            const struct DeleteRecordsResponse_DeleteRecordsPartitionResult *p = &t->partitions.v[j];
-
+        if (is_repartition_topic(t->name))
+            continue;
+        each (p, t->partitions)
             if (!p->error_code || p->error_code == err_wire(E_REQUEST_TIMED_OUT))
                 add_partition(c, t->name, p->partition_index, "before", p->low_watermark);
-        }
     }
     tell_if_any(c, "deleted records", SLICE_NULL);
 }
 
-/* Coordinators end each transaction with the same request. */
+/* Reports transactions that an operator has ended by force. Coordinators end every transaction with the same
+ * request, so the requests of brokers are left out. */
 static void tell_ended_transactions(struct change *c, const struct WriteTxnMarkersRequest *in,
                                     const struct WriteTxnMarkersResponse *out)
 {
@@ -98,13 +102,10 @@ static void tell_ended_transactions(struct change *c, const struct WriteTxnMarke
     each (marker, in->markers)
         commits |= marker->transaction_result;
     each (marker, out->markers)
-        for (int32_t j = 0; j < marker->topics.n; j++) {
-            const struct WriteTxnMarkersResponse_WritableTxnMarkerTopicResult *t = &marker->topics.v[j];
-
-            for (int32_t k = 0; k < t->partitions.n; k++)
-                if (!t->partitions.v[k].error_code)
-                    add_partition(c, t->name, t->partitions.v[k].partition_index, NULL, 0);
-        }
+        each (topic, marker->topics)
+            each (partition, topic->partitions)
+                if (!partition->error_code)
+                    add_partition(c, topic->name, partition->partition_index, NULL, 0);
     tell_if_any(c, commits ? "committed a transaction by force" : "aborted a transaction by force",
                 SLICE_NULL);
 }
@@ -125,17 +126,19 @@ static void tell_deleted_groups(struct change *c, const struct DeleteGroupsRespo
 static void tell_deleted_offsets(struct change *c, const struct OffsetDeleteRequest *in,
                                  const struct OffsetDeleteResponse *out)
 {
-    for (int32_t i = 0; i < out->topics.n && !out->error_code; i++) {
-        const struct OffsetDeleteResponse_OffsetDeleteResponseTopic *t = &out->topics.v[i];
-
-        for (int32_t j = 0; j < t->partitions.n; j++)
-            if (!t->partitions.v[j].error_code)
-                add_partition(c, t->name, t->partitions.v[j].partition_index, NULL, 0);
-    }
+    if (out->error_code)
+        return;
+    each (topic, out->topics)
+        each (partition, topic->partitions)
+            if (!partition->error_code)
+                add_partition(c, topic->name, partition->partition_index, NULL, 0);
     tell_if_any(c, "deleted offsets of group ", in->group_id);
 }
 
-/* The response has the topics and partitions in the order of the request. */
+/* Reports a commit from a client that isn't a member of the group, such as a tool that resets offsets. A
+ * consumer that assigns its partitions itself commits in the same way, but all the time. So further commits
+ * of a connection for the same group are routine, and get no event. The response has the topics and
+ * partitions in the order of the request. */
 static void tell_commit(struct change *c, const struct OffsetCommitRequest *in,
                         const struct OffsetCommitResponse *out)
 {
@@ -184,9 +187,11 @@ static void tell_altered_share_offsets(struct change *c, const struct AlterShare
 static void tell_deleted_share_offsets(struct change *c, const struct DeleteShareGroupOffsetsRequest *in,
                                        const struct DeleteShareGroupOffsetsResponse *out)
 {
-    for (int32_t i = 0; i < out->responses.n && !out->error_code; i++)
-        if (!out->responses.v[i].error_code)
-            add_topic(c, out->responses.v[i].topic_name, out->responses.v[i].topic_name);
+    if (out->error_code)
+        return;
+    each (topic, out->responses)
+        if (!topic->error_code)
+            add_topic(c, topic->topic_name, topic->topic_name);
     tell_if_any(c, "deleted offsets of share group ", in->group_id);
 }
 
@@ -227,6 +232,8 @@ void change_events_on_response(const struct request *r)
 {
     const struct handler *h = r->handler;
 
-    if (r->in && (h->traits & AUDITED || h->key == API_OffsetCommit || h->key == API_WriteTxnMarkers))
+    if (!r->in)
+        return;
+    if (h->traits & AUDITED || h->key == API_OffsetCommit || h->key == API_WriteTxnMarkers)
         tell_changes(r);
 }

@@ -28,6 +28,7 @@ static void on_log_period_over(struct timer *timer)
     client_log_flush(container_of(timer, struct client_log, period));
 }
 
+/* Returns the counter for one kind of line about one address. If the table is full, the period ends early. */
 static struct client_lines *find_or_add_row(struct client_log *log, const struct addr *peer,
                                             enum trace_id kind)
 {
@@ -69,7 +70,8 @@ static bool needs_no_quotes(struct slice name)
 
 const char *client_name_text(char to[CLIENT_NAME_MAX], struct slice name)
 {
-    size_t len = 0, i = 0;
+    size_t len = 0;
+    size_t i = 0;
 
     if (name.len < CLIENT_NAME_MAX && needs_no_quotes(name)) {
         memcpy(to, name.p, name.len);
@@ -79,6 +81,8 @@ const char *client_name_text(char to[CLIENT_NAME_MAX], struct slice name)
     if (name.len > CLIENT_NAME_MAX) /* the rest isn't shown, so it needs no scan */
         name.len = CLIENT_NAME_MAX;
     to[len++] = '"';
+    /* `printable` is where the current run of printable UTF-8 ends. The loop leaves room for one more escaped
+     * byte, the quote and the dots. */
     for (size_t printable = 0; i < name.len && len + sizeof("\\xff\"...") <= CLIENT_NAME_MAX; i++) {
         if (i >= printable)
             printable = i + utf8_printable_len(slice_of(name.p + i, name.len - i));

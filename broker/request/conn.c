@@ -36,15 +36,20 @@ bool conn_is_unauthenticated(const struct conn *c)
 
 static bool has_room_for_request(const struct conn *c)
 {
-    return c->n_requests < (conn_is_unauthenticated(c) ? 1 : CONN_REQUESTS_MAX) &&
-           c->unsent < CONN_UNSENT_MAX;
+    const int requests_max = conn_is_unauthenticated(c) ? 1 : CONN_REQUESTS_MAX;
+
+    return c->n_requests < requests_max && c->unsent < CONN_UNSENT_MAX;
 }
 
 static bool may_read_next_request(const struct conn *c)
 {
-    return c->state == CONN_OPEN && !c->paused && !is_throttled(c) &&
-           c->authentication.state != AUTH_FAILED && !authentication_is_lent(&c->authentication) &&
-           list_empty(&c->wait) && !c->move && has_room_for_request(c);
+    if (c->state != CONN_OPEN || c->paused || is_throttled(c))
+        return false;
+    if (c->authentication.state == AUTH_FAILED || authentication_is_lent(&c->authentication))
+        return false;
+    const bool waits_for_memory = !list_empty(&c->wait);
+
+    return !waits_for_memory && !c->move && has_room_for_request(c);
 }
 
 /* Moves the connection to the end of the list, so that the idle timer only needs to check the first one. */
@@ -62,8 +67,8 @@ void conn_close(struct conn *c)
         return;
     c->state = CONN_CLOSING;
     list_remove(&c->wait);
-    /* franz-go takes EOF on a new connection for a missing login, and fails its records. After a reset it
-     * retries. */
+    /* The client franz-go takes an EOF on a new connection for a missing login, and fails its records. After
+     * a TCP reset it retries, so a node that is stopping resets such connections. */
     if (c->net->stopping && !c->was_served) {
         stream_reset(&c->stream);
         return;
@@ -99,8 +104,8 @@ void conn_read_frame(struct conn *c, struct net_request *q)
     transfer_begin(q);
 }
 
-/* The first bytes of a TLS handshake read as a size of 352 MiB. If the limit allows so much, they count as a
- * size. */
+/* Returns true if a client speaks TLS to a listener without TLS. The first bytes of a handshake read as a
+ * size of 352 MiB. If socket.request.max.bytes allows so much, they count as a size. */
 static bool begins_tls_handshake(const struct conn *c, size_t size)
 {
     enum { TLS_HANDSHAKE = 0x1603 };
@@ -109,7 +114,8 @@ static bool begins_tls_handshake(const struct conn *c, size_t size)
            size > (size_t)c->net->shared->limits.request_bytes_max;
 }
 
-/* False: the frame isn't read now. */
+/* Checks the length of the next frame, and asks for its memory. Returns false if the connection has to wait
+ * for that memory, or has been closed. */
 static bool frame_begin(struct conn *c)
 {
     size_t size = get_be32(c->head);
@@ -145,10 +151,11 @@ static void start_stopwatch(const struct conn *c, struct request *r)
     stopwatch_enter(&r->stopwatch, TIME_LOCAL, r->received_at);
 }
 
+/* Dispatches the request that has just been read. Its processor time is only measured if the cluster has
+ * quotas. */
 static void on_frame_complete(struct conn *c)
 {
     struct net_request *q = c->reading;
-    int64_t from;
 
     c->reading = NULL;
     c->got = 0;
@@ -169,7 +176,8 @@ static void on_frame_complete(struct conn *c)
         conn_dispatch(q);
         return;
     }
-    from = loop_spent(c->net->loop);
+    const int64_t from = loop_spent(c->net->loop);
+
     conn_dispatch(q);
     c->busy_ns += loop_spent(c->net->loop) - from;
 }
@@ -184,13 +192,21 @@ static size_t copy_unless_in_place(uint8_t *to, size_t want, struct slice in)
     return n;
 }
 
+/* A frame that has begun is read to its end, even if the connection may begin no further request. */
+static bool may_parse(const struct conn *c)
+{
+    if (c->reading)
+        return c->state == CONN_OPEN;
+    return may_read_next_request(c);
+}
+
 /* Parses as many bytes as the connection's limits allow, and returns their number. */
 static size_t conn_parse(struct conn *c, struct slice in)
 {
     size_t at = 0;
 
     c->corked = true;
-    while (at < in.len && (c->reading ? c->state == CONN_OPEN : may_read_next_request(c))) {
+    while (at < in.len && may_parse(c)) {
         struct slice rest = slice_of(in.p + at, in.len - at);
 
         if (!c->reading) {
@@ -259,8 +275,8 @@ static struct slice conn_get_buffer(struct sock *s)
     if (c->state != CONN_OPEN || c->stash || is_throttled(c))
         return SLICE_NULL;
     if (c->reading) {
-        size_t len = c->reading->r.frame.len,
-               capacity = c->reading->buf.capacity; /* smaller only before the login */
+        const size_t len = c->reading->r.frame.len;
+        const size_t capacity = c->reading->buf.capacity; /* smaller than len only before the login */
 
         return slice_of(c->reading->r.frame.p + c->read, min(len, capacity) - c->read);
     }
@@ -294,7 +310,8 @@ static void on_throttle_ended(struct timer *timer)
 
 int32_t conn_throttle(struct conn *c, int32_t ms)
 {
-    const int64_t now = loop_now(c->net->loop), until = now + ms * NS_PER_MS;
+    const int64_t now = loop_now(c->net->loop);
+    const int64_t until = now + ms * NS_PER_MS;
     const int64_t from = is_throttled(c) ? c->throttle.due : now;
 
     if (c->state != CONN_OPEN || until <= from)
@@ -305,6 +322,7 @@ int32_t conn_throttle(struct conn *c, int32_t ms)
 
 /* ---- Writing ---- */
 
+/* Frees the requests whose responses the socket has sent, and goes on sending and reading. */
 static void on_responses_sent(struct out *out, enum err err)
 {
     struct net_request *first = container_of(out, struct net_request, r.sent);
@@ -336,7 +354,8 @@ static void on_responses_sent(struct out *out, enum err err)
     conn_resume(c);
 }
 
-/* The parts of all responses in in_send, in order. The parts of a single response are used as they are. */
+/* Lists the parts of all responses in in_send in first->r.sent, so that one write sends them. The parts of a
+ * single response are used as they are. */
 static void gather_response_parts(struct conn *c, struct net_request *first, int n_parts)
 {
     struct part *v = first->parts;
@@ -354,6 +373,7 @@ static void gather_response_parts(struct conn *c, struct net_request *first, int
     first->r.sent = (struct out){.v = v, .n = n_parts, .done = on_responses_sent};
 }
 
+/* Sends the finished responses at the head of the queue, up to the first request that is still running. */
 static void send_finished_responses(struct conn *c)
 {
     int n_parts = 0;
@@ -385,8 +405,11 @@ static bool is_blocked(const struct conn *c)
 {
     const struct net_request *first = list_first(&c->requests, struct net_request, r.link);
 
-    return first && !c->sending && c->held - first->conn_charged > BLOCKED_BYTES && first->r.handler &&
-           first->r.handler->key != API_Produce;
+    if (!first || c->sending)
+        return false;
+    const int64_t held_by_later = c->held - first->conn_charged;
+
+    return held_by_later > BLOCKED_BYTES && first->r.handler && first->r.handler->key != API_Produce;
 }
 
 static void update_blocked_timer(struct conn *c)
@@ -430,8 +453,13 @@ static void on_conn_open(struct sock *s)
     struct conn *c = container_of(s, struct conn, stream.sock);
 
     mark_conn_active(c);
-    if (!identity_set_from_certificate(c) ||
-        (!(c->security && c->security->sasl) && !admission_admit_user(c)))
+    if (!identity_set_from_certificate(c)) {
+        conn_close(c);
+        return;
+    }
+    const bool has_sasl = c->security && c->security->sasl; /* then the user is only known after the login */
+
+    if (!has_sasl && !admission_admit_user(c))
         conn_close(c);
 }
 
@@ -564,7 +592,8 @@ void conn_enter_loop(struct conn *c, struct net *net, struct slice unread)
 static void close_idle_conns(struct timer *timer)
 {
     struct net *net = container_of(timer, struct net, idle);
-    int64_t idle_ns = net->shared->limits.idle_ns, now = loop_now(net->loop);
+    const int64_t idle_ns = net->shared->limits.idle_ns;
+    const int64_t now = loop_now(net->loop);
 
     while (!list_empty(&net->conns)) {
         struct conn *c = container_of(net->conns.next, struct conn, link);
@@ -573,7 +602,7 @@ static void close_idle_conns(struct timer *timer)
             timer_set(net->loop, &net->idle, c->touched + idle_ns);
             return;
         }
-        if (c->stream.sock.sent == c->touched_sent)
+        if (c->stream.sock.sent == c->touched_sent) /* otherwise the client is still reading a response */
             conn_close(c);
         mark_conn_active(c);
     }
@@ -592,7 +621,7 @@ static void close_slow_conns(struct timer *timer)
         bool wanted = share_is_wanted(&q->slot->requests, now) ||
                       (q->r.ended && share_is_wanted(&q->slot->responses, now));
         int64_t bytes = bytes_transferred(q) - q->transferred;
-        bool unread = !q->r.ended && is_throttled(q->r.conn); /* a quota keeps us from reading its frame */
+        bool unread = !q->r.ended && is_throttled(q->r.conn); /* a quota keeps the broker from reading */
 
         if (bytes >= SLOW_BYTES || unread) {
             q->transferred += bytes;
@@ -615,8 +644,12 @@ static void on_shutdown_grace_over(struct timer *timer)
 
 void net_finish_stop_if_idle(struct net *net)
 {
-    if (!net->stopping || net->n_conns || net->n_leaving || net->n_requests || net->n_fetches ||
-        net->n_http_ports || !net->stopped)
+    if (!net->stopping || !net->stopped)
+        return;
+    const bool has_conns = net->n_conns || net->n_leaving;
+    const bool has_work = net->n_requests || net->n_fetches || net->n_http_ports;
+
+    if (has_conns || has_work)
         return;
     timer_stop(&net->grace);
     timer_stop(&net->slow);
@@ -678,7 +711,7 @@ void request_set_software(struct request *r, struct slice name, struct slice ver
         return;
     memcpy(s->name, name.p, slice_head(name, sizeof(s->name) - 1).len);
     memcpy(s->version, version.p, slice_head(version, sizeof(s->version) - 1).len);
-    r->conn->load_generation = 0; /* its next request tells its counter of the software */
+    r->conn->load_generation = 0; /* so the next request copies the software into the load counter */
 }
 
 struct client_software request_software(const struct request *r)

@@ -4,7 +4,9 @@
 #include "proto/field.h"
 #include "proto/schema/ApiVersions.h"
 
-/* A heartbeat's lists are short (log_reports.h), and its loop also serves Raft. */
+/* Returns how many array elements the request may have. Nodes get the higher limit, except for the requests
+ * that they forward for clients, and for heartbeats: a heartbeat's lists are short (log_reports.h), and its
+ * loop also serves Raft. */
 static int64_t elements_max(const struct net_request *q)
 {
     const struct handler *h = q->r.handler;
@@ -18,10 +20,10 @@ enum err request_decode_body(struct net_request *q, struct proto_request *head)
 {
     struct request *r = &q->r;
     void *in = proto_new(r->handler->in, &q->decoded, 1);
-    enum err err;
 
     head->elements_max = elements_max(q);
-    err = proto_request_body(head, &q->decoded, in);
+    enum err err = proto_request_body(head, &q->decoded, in);
+
     if (!err)
         err = proto_repair_string(&q->decoded, &r->client_id);
     r->in = in;
@@ -51,7 +53,7 @@ static bool log_and_drop_request(struct net_request *q, enum err err, int16_t ke
 }
 
 /* Responds with INVALID_REQUEST to a request with too many elements, so that the client doesn't keep retrying
- * it. False: the response has no error code for the whole request. */
+ * it. Returns false, and sends nothing, if the response has no error code for the whole request. */
 static bool respond_too_many_elements(struct request *r)
 {
     const struct proto_field *f = proto_field_find(r->handler->out, "errorCode");
@@ -79,12 +81,13 @@ static bool refuse_before_login(struct net_request *q)
 {
     struct request *r = &q->r;
     const struct handler *h = r->handler;
-    struct ApiVersionsResponse *out;
 
     if (h->key != API_ApiVersions || r->conn->authentication.state != AUTH_TOKENS ||
         !handler_serves_version(h, r->version))
         return log_and_drop_request(q, E_ILLEGAL_SASL_STATE, h->key, r->version);
-    r->out = out = proto_new(h->out, &r->arena, 1);
+    struct ApiVersionsResponse *out = proto_new(h->out, &r->arena, 1);
+
+    r->out = out;
     out->error_code = err_wire(E_ILLEGAL_SASL_STATE);
     r->conn->state = CONN_DRAINING;
     request_respond(r);
@@ -105,18 +108,18 @@ bool dispatch(struct net_request *q)
     struct request *r = &q->r;
     struct proto_request head = {.key = -1, .version = -1};
     enum err err = proto_request_header(r->frame, &head);
-    bool starting = r->conn->net_listener->early && !r->net->image;
-    enum request_route route;
+    const bool is_starting = r->conn->net_listener->early && !r->net->image;
 
-    r->handler = err && err != E_UNSUPPORTED_VERSION ? NULL : r->conn->net_listener->serve(head.key);
-    if (starting && r->handler && !(r->handler->on & ON_EARLY))
+    r->handler = NULL;
+    if (!err || err == E_UNSUPPORTED_VERSION) /* with a wrong version, the header still names the API */
+        r->handler = r->conn->net_listener->serve(head.key);
+    if (is_starting && r->handler && !(r->handler->on & ON_EARLY))
         r->handler = NULL;
-    if (!r->handler)
-        return log_and_drop_request(q,
-                                    err        ? err
-                                    : starting ? E_NOT_CONTROLLER
-                                               : E_INVALID_REQUEST,
-                                    head.key, head.version);
+    if (!r->handler) {
+        if (!err)
+            err = is_starting ? E_NOT_CONTROLLER : E_INVALID_REQUEST;
+        return log_and_drop_request(q, err, head.key, head.version);
+    }
     r->version = head.version;
     r->correlation = head.correlation_id;
     r->client_id = head.client_id;
@@ -133,12 +136,14 @@ bool dispatch(struct net_request *q)
         return true;
     }
     err = request_decode_body(q, &head);
-    if (err == E_NOMEM && !allowance_exceeded(&q->allowance) && !r->conn->on_trial &&
-        respond_too_many_elements(r))
+    const bool has_too_many_elements = err == E_NOMEM && !allowance_exceeded(&q->allowance);
+
+    if (has_too_many_elements && !r->conn->on_trial && respond_too_many_elements(r))
         return true;
     if (err)
         return log_and_drop_request(q, err, head.key, head.version);
-    route = request_route(r);
+    const enum request_route route = request_route(r);
+
     if (route != ROUTE_HERE) {
         drop_request(q);
         return route == ROUTE_MOVES;

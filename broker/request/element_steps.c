@@ -20,7 +20,7 @@ static void run_step(struct request *r)
     while (s->at < end && !allowance_exceeded(r->arena.allowance))
         s->visit(r, s->at++, s->state);
     if (allowance_exceeded(r->arena.allowance)) {
-        request_respond(r);
+        request_respond(r); /* closes the connection, because the limit is exceeded */
     } else if (s->at >= s->n) {
         s->done(s->state);
     } else {
@@ -29,8 +29,8 @@ static void run_step(struct request *r)
     }
 }
 
-/* The audit log admits each step anew. Otherwise a user could begin many requests before their lines
- * count. */
+/* Each step must be admitted anew by the audit log. Otherwise a user could begin many requests before their
+ * lines count. */
 static void on_step_due(struct msg *msg)
 {
     struct net_request *q = container_of(msg, struct element_steps, next_step)->request;

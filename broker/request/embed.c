@@ -17,14 +17,15 @@ static struct net_request *request_of_frame(struct net *net, struct slice frame,
     return q;
 }
 
+/* Encodes the whole response into `to`, and ends the request. */
 static enum err response_encode(struct net_request *q, struct bytes *to, struct proto_cuts *limit)
 {
     struct request *r = &q->r;
     const struct proto_api *api = proto_api(r->handler->key);
-    enum err err = allowance_exceeded(&q->allowance)
-                       ? E_NOMEM
-                       : proto_response_frame(api, r->version, r->correlation, r->out, to, limit);
+    enum err err = E_NOMEM;
 
+    if (!allowance_exceeded(&q->allowance))
+        err = proto_response_frame(api, r->version, r->correlation, r->out, to, limit);
     if (err == E_NOMEM)
         memory_exceeded_log(q->net, r->peer, api->name);
     r->ended = true;
@@ -33,25 +34,23 @@ static enum err response_encode(struct net_request *q, struct bytes *to, struct 
 
 /* ---- inside an Envelope ---- */
 
-static const struct handler *find_embedded_handler(const struct proto_request *head,
-                                                   const struct request_origin *origin)
-{
-    const struct handler *h = origin->serves(head->key);
-
-    return h && handler_serves_version(h, head->version) ? h : NULL;
-}
-
 enum err request_run_embedded(struct request *outer, struct slice frame, const struct request_origin *origin,
                               request_embedded_done done)
 {
-    struct net_request *outer_request = container_of(outer, struct net_request, r), *q;
+    struct net_request *outer_request = container_of(outer, struct net_request, r);
     struct proto_request head = {.key = -1, .version = -1};
     enum err err = proto_request_header(frame, &head);
-    const struct handler *handler = err ? NULL : find_embedded_handler(&head, origin);
 
-    if (!handler) /* the API is known, so the version must be wrong */
-        return err ? err : origin->serves(head.key) ? E_UNSUPPORTED_VERSION : E_INVALID_REQUEST;
-    q = request_of_frame(outer_request->net, frame, &head, handler);
+    if (err)
+        return err;
+    const struct handler *handler = origin->serves(head.key);
+
+    if (!handler)
+        return E_INVALID_REQUEST;
+    if (!handler_serves_version(handler, head.version))
+        return E_UNSUPPORTED_VERSION;
+    struct net_request *q = request_of_frame(outer_request->net, frame, &head, handler);
+
     q->outer_request = outer;
     q->inside_done = done;
     q->r.listener = outer->listener;
@@ -101,9 +100,9 @@ void request_run_local(struct msg *call)
     struct net *net = ((struct net_loop *)local->server)->net;
     struct slice frame = slice_of(local->frame.p + 4, local->frame.len - 4);
     struct proto_request head;
-    struct net_request *q;
 
     local->err = proto_request_header(frame, &head);
+    /* A request runs either as this broker or as a user, never as both or neither. */
     if (local->as_broker == (local->user.p != NULL))
         local->err = E_CLUSTER_AUTHORIZATION_FAILED;
     if (!atomic_load(&net->shared->serves) || net->stopping)
@@ -112,7 +111,8 @@ void request_run_local(struct msg *call)
         loop_return(call);
         return;
     }
-    q = request_of_frame(net, frame, &head, net_handler(net->shared, head.key));
+    struct net_request *q = request_of_frame(net, frame, &head, net_handler(net->shared, head.key));
+
     ASSERT(q->r.handler);
     q->local = local; /* request_free() returns the call */
     q->principal = (struct principal){.type = SLICE("User"), .name = local->user};

@@ -1,7 +1,9 @@
 #include "broker/request/held_files.h"
 #include "broker/request/internal.h"
 
-enum { FILES_PART = 8 }; /* connections have 1/2 and 1/16 (limits.c, listener.c), and logs 1/4 */
+/* Requests may hold 1/8 of the file descriptors. Connections have 1/2 and 1/16 (limits.c, listener.c), and
+ * logs 1/4. */
+enum { FILES_PART = 8 };
 
 struct held_files *request_held_files(struct request *r)
 {

@@ -11,13 +11,14 @@ static const struct {
 } scrams[] = {{SASL_SCRAM_SHA_512, SCRAM_SHA_512, DIGEST_SHA512},
               {SASL_SCRAM_SHA_256, SCRAM_SHA_256, DIGEST_SHA256}};
 enum { SCRAMS = sizeof(scrams) / sizeof(scrams[0]) };
-enum { LOGIN_TURNS = 16 };
+enum { LOGIN_TURNS = 16 }; /* how many logins are in progress at a time */
 
+/* The login of one HTTP request. */
 struct login {
     struct http_port *port;
     struct http_request *request;
     http_login_done done;
-    struct http_turn turn; /* it lasts through the delay of a refusal */
+    struct http_turn turn; /* the turn lasts through the delay of a refusal */
     struct principal user;
     struct http_credentials given;
     struct scram_credential credentials[SCRAMS];
@@ -32,8 +33,8 @@ struct login {
 
 /* ---- passwords ---- */
 
-/* In place of a missing credential it returns one that takes as long to check, and that no password
- * matches. */
+/* Copies a credential for the pool. In place of a missing credential, returns one that takes as long to check
+ * and that no password matches. So the response time doesn't show which users exist. */
 static struct scram_credential copy_credential(const struct image_scram *s, struct arena *a)
 {
     if (!s || s->scram.iterations <= 0)
@@ -44,8 +45,8 @@ static struct scram_credential copy_credential(const struct image_scram *s, stru
                                      .iterations = s->scram.iterations};
 }
 
-/* Reads the user's current credentials. A cached login counts only while they stay the same, so it needn't
- * expire. */
+/* Copies the user's current credentials into `l`, and returns true if the same password was accepted before.
+ * A cached login counts only while the credentials stay the same, so it needn't expire. */
 static bool find_in_cache(struct login *l)
 {
     const struct http_logins *all = l->port->logins;
@@ -74,6 +75,7 @@ static bool find_in_cache(struct login *l)
     return is_cached;
 }
 
+/* Runs in the pool, because stretching a password takes milliseconds. */
 static void check_password(struct pool_job *job)
 {
     struct login *l = container_of(job, struct login, job);
@@ -148,6 +150,8 @@ static void on_checked(struct msg *call)
         timer_set(l->port->net->loop, &l->refusal, l->refuse_at);
 }
 
+/* The login's turn has come. A refusal is sent a fixed time after this moment, however long the check
+ * takes. */
 static void begin_check(struct http_turn *turn)
 {
     struct login *l = container_of(turn, struct login, turn);
@@ -179,9 +183,11 @@ void http_login(struct http_request *r, enum http_login_ways ways, http_login_do
                         .why = "the credentials are invalid",
                         .refusal.fire = refuse_login};
 
-    const bool has_credentials =
-        http_read_credentials(r, &l->given) && (!l->given.token.p || ways == LOGIN_BY_PASSWORD_OR_TOKEN);
+    const bool accepts_tokens = ways == LOGIN_BY_PASSWORD_OR_TOKEN;
+    bool has_credentials = http_read_credentials(r, &l->given);
 
+    if (l->given.token.p && !accepts_tokens)
+        has_credentials = false;
     l->user.name = l->given.user;
     if (!has_credentials)
         http_respond_text(r, 401, "Log in with the name and the password of a user of this cluster.\n");

@@ -5,6 +5,8 @@
 
 /* ---- host names ---- */
 
+/* Returns true if `host`, from a request's Host header, is an address or a name of this node or of a voter. A
+ * web page could point any other name at this node (DNS rebinding). */
 static bool is_own_host(const struct http_port *p, struct slice host, struct config_list further)
 {
     uint8_t ip[IP_BYTES];
@@ -20,10 +22,10 @@ static bool is_own_host(const struct http_port *p, struct slice host, struct con
               slice_is_caseless(host, listeners[i].advertised_host);
     for (int i = 0; i < n_voters; i++)
         own = own || slice_is_caseless(host, voters[i].host);
-    for (int i = 0; i < certified.n; i++)
-        own = own || slice_is_caseless(host, certified.v[i]);
-    for (int i = 0; i < further.n; i++)
-        own = own || slice_is_caseless(host, further.v[i]);
+    each_value (name, certified)
+        own = own || slice_is_caseless(host, name);
+    each_value (name, further)
+        own = own || slice_is_caseless(host, name);
     return own;
 }
 
@@ -32,8 +34,9 @@ bool http_port_allows_host(const struct http_request *r, enum other_names others
 {
     const struct http_port *p = r->arg;
 
-    return others == OTHER_NAMES_EVERYBODY || is_own_host(p, http_host(r), further_names) ||
-           (others == OTHER_NAMES_PROGRAMS && !http_is_from_browser(r) && !ip_is_loopback(p->at.ip));
+    if (others == OTHER_NAMES_EVERYBODY || is_own_host(p, http_host(r), further_names))
+        return true;
+    return others == OTHER_NAMES_PROGRAMS && !http_is_from_browser(r) && !ip_is_loopback(p->at.ip);
 }
 
 /* ---- certificates and keys ---- */
@@ -60,6 +63,7 @@ static void use_security(struct http_port *p)
         p->keys = key_fetch_renew(p->net->net, p->keys, &p->security->keys, p->name);
 }
 
+/* The message that takes new certificates and keys to the port's loop. */
 struct renewal {
     struct msg msg;
     struct http_port *port;

@@ -17,8 +17,8 @@ enum { KEPT = 16 };
 struct token_keys {
     struct heap *heap;
     _Atomic int refs;
-    const char *text;
-    const char *login;       /* the options of its login module, which say how to verify an https: server */
+    const char *url;
+    const char *login;       /* the login module's options, which say how to verify an https: server */
     struct tls_context *tls; /* NULL: plain text */
     int64_t refresh_ns;
     _Atomic uint32_t n; /* how many sets of keys have come so far */
@@ -33,7 +33,7 @@ struct key_fetch {
     int64_t due;
     bool busy;               /* the pool has the job, so only its end may free a stopped fetch */
     bool failing;            /* the last fetch failed, and that has been logged */
-    struct pool_queue queue; /* its own, so that a slow server delays nothing else */
+    struct pool_queue queue; /* not shared, so that a slow server delays nothing else */
     struct pool_job job;
     struct http_call http;
     struct jwt_keys *fetched; /* NULL: http.why has the reason */
@@ -72,7 +72,7 @@ enum err token_keys_new(struct io *io, const struct security_settings *settings,
     arena_init(&a, io_heap(io), SIZE_MAX);
     k->heap = io_heap(io);
     k->refs = 1;
-    k->text = heap_str(k->heap, SLICE(url));
+    k->url = heap_str(k->heap, SLICE(url));
     k->refresh_ns = (refresh ? strtoll(refresh, NULL, 10) : 3600000) * (NS_PER_S / 1000);
     if (!http_check_url(url, reason) ||
         sasl_module_read(settings, SASL_OAUTHBEARER, &a, &module, reason, sizeof(reason)))
@@ -105,14 +105,14 @@ void token_keys_unref(struct token_keys *k)
     for (int i = 0; i < KEPT; i++)
         jwt_keys_drop(k->v[i]);
     tls_context_unref(k->tls);
-    heap_free(k->heap, (void *)k->text);
+    heap_free(k->heap, (void *)k->url);
     heap_free(k->heap, (void *)k->login);
     heap_free(k->heap, k);
 }
 
 static bool token_keys_same(const struct token_keys *a, const struct token_keys *b)
 {
-    return strcmp(a->text, b->text) == 0 && strcmp(a->login, b->login) == 0;
+    return strcmp(a->url, b->url) == 0 && strcmp(a->login, b->login) == 0;
 }
 
 struct jwt_keys *token_keys_newest(const struct token_keys *k)
@@ -144,6 +144,7 @@ static void fetch_free(struct key_fetch *f)
     net_finish_stop_if_idle(net);
 }
 
+/* Downloads and parses the key set, in the pool. */
 static void fetch_keys(struct pool_job *job)
 {
     struct key_fetch *f = container_of(job, struct key_fetch, job);
@@ -157,9 +158,11 @@ static void fetch_keys(struct pool_job *job)
         tls_context_export(f->keys->tls, &a, &call->tls);
     f->fetched = NULL;
     if (http_call(f->net->io, call, &body)) {
+        if (call->status == 200)
+            f->fetched = jwt_keys_new(f->keys->heap, bytes_slice(&body));
         if (call->status != 200)
             (void)snprintf(call->why, sizeof(call->why), "the server responded with status %d", call->status);
-        else if (!(f->fetched = jwt_keys_new(f->keys->heap, bytes_slice(&body))))
+        else if (!f->fetched)
             (void)snprintf(call->why, sizeof(call->why),
                            "the document has no key that can verify signatures");
     }
@@ -167,6 +170,8 @@ static void fetch_keys(struct pool_job *job)
     bytes_drop(&body);
 }
 
+/* Publishes the new keys. After a failure the old keys stay in use. Only a change between success and failure
+ * is logged. */
 static void on_keys_fetched(struct msg *call)
 {
     struct key_fetch *f = container_of(call, struct key_fetch, job.call);
@@ -180,11 +185,11 @@ static void on_keys_fetched(struct msg *call)
     }
     if (newest) {
         if (f->failing || !token_keys_newest(f->keys))
-            TRACE(f->net->io, net_keys_fetched, f->listener, f->keys->text);
+            TRACE(f->net->io, net_keys_fetched, f->listener, f->keys->url);
         keys_add(f->keys, newest);
         f->due = now + f->keys->refresh_ns;
     } else if (!f->failing) {
-        TRACE(f->net->io, net_keys_missing, f->listener, f->keys->text, f->http.why);
+        TRACE(f->net->io, net_keys_missing, f->listener, f->keys->url, f->http.why);
     }
     f->failing = !newest;
     f->busy = false;
@@ -212,7 +217,7 @@ struct key_fetch *key_fetch_start(struct net *net, struct token_keys *k, const c
     f->net = net;
     f->keys = token_keys_ref(k);
     f->listener = listener;
-    f->http = (struct http_call){.url = k->text,
+    f->http = (struct http_call){.url = k->url,
                                  .accept = "application/json",
                                  .timeout_ms = RESPONSE_MS,
                                  .total_ms = 2 * RESPONSE_MS,

@@ -43,22 +43,18 @@ static void override_add(struct io *io, struct heap *h, struct slice text, struc
     heap_free(h, one);
 }
 
-static int32_t lower_of(int32_t a, int32_t b)
-{
-    return min(a, b);
-}
-
 /* As in Kafka, a controller counts its connections apart from the broker's, against the same settings. */
 static struct listener_limit controller_limit(struct io *io, const struct config *c,
                                               const struct config_listener *l)
 {
-    const int32_t set = lower_of(l->connections_max, (int32_t)config_int(c, C_max_connections));
+    const int32_t set = min(l->connections_max, (int32_t)config_int(c, C_max_connections));
 
     return (struct listener_limit){
-        lower_of(set, io_files_max(io) / CONTROLLER_FILES_PART),
-        lower_of(l->creation_rate, (int32_t)config_int(c, C_max_connection_creation_rate))};
+        min(set, io_files_max(io) / CONTROLLER_FILES_PART),
+        min(l->creation_rate, (int32_t)config_int(c, C_max_connection_creation_rate))};
 }
 
+/* The controller listeners come first, because that is the order in which a node opens its listeners. */
 static void read_listener_limits(struct io *io, const struct config *c, struct net_limits *out)
 {
     int n, at = 0;
@@ -80,25 +76,25 @@ static int64_t request_budget(const struct config *c, int64_t memory)
 
     if (set > 0)
         return set;
-    return memory / 4 < BUDGET_USUAL ? memory / 4 : memory / 64 > BUDGET_USUAL ? memory / 64 : BUDGET_USUAL;
+    return max(min(memory / 4, BUDGET_USUAL), memory / 64);
 }
 
 int registry_connections_max(struct io *io, const struct config *c)
 {
     if (!config_is_broker(c) || !*config_str(c, C_schema_registry_listener))
         return 0;
-    return lower_of(REGISTRY_CONNS_MAX,
-                    lower_of(io_files_max(io), (int32_t)(io_memory_max(io) / CONN_BYTES)) / REGISTRY_PART);
+    return min(REGISTRY_CONNS_MAX,
+               min(io_files_max(io), (int32_t)(io_memory_max(io) / CONN_BYTES)) / REGISTRY_PART);
 }
 
 /* Half of the file descriptors are for connections; logs and the controller listener need the rest. */
 static int32_t connections_max(struct io *io, const struct config *c)
 {
-    int64_t max = config_int(c, C_max_connections),
-            files = io_files_max(io) / 2 - registry_connections_max(io, c),
-            memory = io_memory_max(io) / CONN_BYTES;
+    int64_t max = config_int(c, C_max_connections);
+    const int64_t files = io_files_max(io) / 2 - registry_connections_max(io, c);
+    const int64_t memory = io_memory_max(io) / CONN_BYTES;
 
-    if (max == INT32_MAX && memory < max) /* it isn't set */
+    if (max == INT32_MAX && memory < max) /* max.connections isn't set, so the memory decides */
         max = memory;
     return (int32_t)min(max, files);
 }

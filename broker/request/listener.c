@@ -9,7 +9,7 @@
  *
  * The controller listener has separate limits, so that clients can't use up what the quorum needs. Its
  * connections are counted separately for each limit. They begin on the acceptor's loop, and may take a
- * sixteenth of the file descriptors. While they arrive too fast, it counts as full.
+ * sixteenth of the file descriptors. While its connections arrive too fast, that listener counts as full.
  *
  * Other nodes connect to the controller listener and, if there are several brokers, to the inter-broker
  * listener. When one of these is full, a new connection doesn't wait. It is accepted on trial (nodes.c), and
@@ -17,7 +17,8 @@
 #include "broker/request/internal.h"
 #include "broker/security/quotas.h"
 
-enum { TRIAL_POLL_NS = 10 * NS_PER_MS }; /* a node that passes its trial frees a slot, without a message */
+/* A connection that proves to be a node's frees its trial slot without a message, so the acceptor polls. */
+enum { TRIAL_POLL_NS = 10 * NS_PER_MS };
 
 /* ---- Rates ---- */
 
@@ -26,7 +27,7 @@ static void rate_init(struct rate *r, int32_t per_second)
     *r = (struct rate){.per_second = per_second, .next = INT64_MIN};
 }
 
-/* When the next connection is allowed. */
+/* Returns the time at which the next connection is allowed. */
 static int64_t rate_due(const struct rate *r, int64_t now)
 {
     return max(r->next, now);
@@ -38,7 +39,7 @@ static void count_against_rate(struct rate *r, int64_t now)
         return;
     if (r->next < now - NS_PER_S)
         r->next = now - NS_PER_S; /* an unused allowance lasts for a second */
-    r->next += NS_PER_S / (r->per_second > 0 ? r->per_second : 1);
+    r->next += NS_PER_S / max(r->per_second, 1);
 }
 
 /* ---- Counts ---- */
@@ -56,32 +57,32 @@ static int32_t max_conns_for_ip(const struct net_limits *l, const struct addr *p
     return l->per_ip_max;
 }
 
-/* Counts one more connection of the address. False: the address has reached its limit. */
-static bool ip_count_add(const struct net_listener *d, const struct addr *peer)
+/* Counts one more connection of the address. Returns false if the address has reached its limit. */
+static bool ip_count_add(const struct net_listener *listener, const struct addr *peer)
 {
-    struct net_shared *s = d->shared;
-    struct ip_count *count = map_get(&s->ips[d->early], ip_key(peer->ip));
+    struct net_shared *s = listener->shared;
+    struct ip_count *count = map_get(&s->ips[listener->early], ip_key(peer->ip));
 
     if ((count ? count->n : 0) >= max_conns_for_ip(&s->limits, peer))
         return false;
     if (!count) {
         count = heap_alloc(s->heap, sizeof(*count));
         memcpy(count->ip, peer->ip, sizeof(count->ip));
-        (void)map_put(&s->ips[d->early], ip_key(count->ip), count);
+        (void)map_put(&s->ips[listener->early], ip_key(count->ip), count);
     }
     count->n++;
     return true;
 }
 
-static void ip_count_remove(const struct net_listener *d, const struct addr *peer)
+static void ip_count_remove(const struct net_listener *listener, const struct addr *peer)
 {
-    struct map *ips = &d->shared->ips[d->early];
+    struct map *ips = &listener->shared->ips[listener->early];
     struct ip_count *count = map_get(ips, ip_key(peer->ip));
 
     ASSERT(count && count->n > 0);
     if (--count->n == 0) {
         (void)map_remove(ips, ip_key(peer->ip));
-        heap_free(d->shared->heap, count);
+        heap_free(listener->shared->heap, count);
     }
 }
 
@@ -124,43 +125,49 @@ static void refuse_connection(struct conn *c, const char *why)
     TRACE_CLIENT(s->acceptor, &c->peer, net_refused, why);
     sock_adopt(s->loop, &c->stream.sock, &refused_ops, c->ticket);
     sock_close(&c->stream.sock);
-    sock_close(&c->stream.sock);
+    sock_close(&c->stream.sock); /* the second call closes at once */
 }
 
-static bool is_full(const struct net_listener *d, int64_t now)
+static bool is_full(const struct net_listener *listener, int64_t now)
 {
-    const struct net_shared *s = d->shared;
+    const struct net_shared *s = listener->shared;
 
-    return d->n_conns >= d->connections_max ||
-           (d->early ? rate_due(&d->rate, now) > now : s->n_conns >= s->limits.connections_max);
+    if (listener->n_conns >= listener->connections_max)
+        return true;
+    if (listener->early)
+        return rate_due(&listener->rate, now) > now;
+    return s->n_conns >= s->limits.connections_max;
 }
 
-/* Accepts more connections on trial (nodes.c) than the loops have slots for, so that the loops can choose
- * which ones to close. */
-static bool admits_on_trial(const struct net_listener *d)
+/* Returns true if a full listener takes another connection on trial (nodes.c). It takes twice as many as the
+ * loops have slots for, so that the loops can choose which ones to close. */
+static bool admits_on_trial(const struct net_listener *listener)
 {
-    const struct net_shared *s = d->shared;
+    const struct net_shared *s = listener->shared;
     const struct image *image = s->acceptor->owner->image;
-    bool has_nodes = d->early || (d->between_brokers && image && image->brokers.count > 1);
-    bool has_super_users = d->security && s->node->authorizer;
+    bool has_nodes = listener->early || (listener->between_brokers && image && image->brokers.count > 1);
+    bool has_super_users = listener->security && s->node->authorizer;
 
-    return (has_nodes || has_super_users) &&
-           atomic_load(&d->n_on_trial) < 2 * TRIAL_SLOTS * (d->early ? 1 : s->n_targets);
+    if (!has_nodes && !has_super_users)
+        return false;
+    const int loops = listener->early ? 1 : s->n_targets;
+
+    return atomic_load(&listener->n_on_trial) < 2 * TRIAL_SLOTS * loops;
 }
 
-/* INT64_MAX: it must wait until another connection has closed. */
-static int64_t admission_due(const struct net_listener *d, int64_t now)
+/* Returns when the listener's next waiting connection may be admitted. Returns INT64_MAX if it must wait
+ * until another connection has closed, or until the node serves clients. */
+static int64_t admission_due(const struct net_listener *listener, int64_t now)
 {
-    const struct net_shared *s = d->shared;
-    int64_t own = rate_due(&d->rate, now), all = rate_due(&s->rate, now);
+    const struct net_shared *s = listener->shared;
 
-    if (is_full(d, now) && !admits_on_trial(d))
-        return d->early ? now + TRIAL_POLL_NS : INT64_MAX;
-    if (d->early)
+    if (is_full(listener, now) && !admits_on_trial(listener))
+        return listener->early ? now + TRIAL_POLL_NS : INT64_MAX;
+    if (listener->early)
         return now;
     if (s->n_targets == 0)
         return INT64_MAX;
-    return max(own, all);
+    return max(rate_due(&listener->rate, now), rate_due(&s->rate, now));
 }
 
 static struct net *choose_net_loop(const struct conn *c)
@@ -178,17 +185,18 @@ static struct net *choose_net_loop(const struct conn *c)
 
 static void adjust_conn_counts(const struct conn *c, int n)
 {
-    struct net_listener *d = c->net_listener;
+    struct net_listener *listener = c->net_listener;
 
     if (c->on_trial)
-        atomic_fetch_add(&d->n_on_trial, n);
+        atomic_fetch_add(&listener->n_on_trial, n);
     if (c->beyond_limits)
         return;
-    d->n_conns += n;
-    if (!d->early)
-        d->shared->n_conns += n;
+    listener->n_conns += n;
+    if (!listener->early)
+        listener->shared->n_conns += n;
 }
 
+/* Counts a connection against the limits and rates, and hands it to the loop that will serve it. */
 static void admit_connection(struct conn *c)
 {
     struct net_shared *s = c->net_listener->shared;
@@ -210,24 +218,27 @@ static void admit_connection(struct conn *c)
 /* Accepts waiting connections and sets the timer for the next one that only a rate limit delays. */
 static void admit_waiting(struct net_shared *s)
 {
-    int64_t now, next = INT64_MAX;
-
     if (s->n_net_listeners == 0)
         return; /* limits and loops may be set before the listeners open */
-    now = loop_now(s->loop);
+    const int64_t now = loop_now(s->loop);
+    int64_t next = INT64_MAX;
+
     timer_stop(&s->again);
     for (int i = 0; i < s->n_net_listeners; i++) {
-        struct net_listener *d = &s->net_listeners[i];
+        struct net_listener *listener = &s->net_listeners[i];
         int64_t due = INT64_MAX;
 
-        while (!list_empty(&d->waiting) && (due = admission_due(d, now)) <= now) {
-            struct conn *c = container_of(d->waiting.next, struct conn, link);
+        while (!list_empty(&listener->waiting)) {
+            due = admission_due(listener, now);
+            if (due > now)
+                break;
+            struct conn *c = container_of(listener->waiting.next, struct conn, link);
 
             list_remove(&c->link);
-            d->n_waiting--;
+            listener->n_waiting--;
             admit_connection(c);
         }
-        if (!list_empty(&d->waiting) && due < next)
+        if (!list_empty(&listener->waiting) && due < next)
             next = due;
     }
     if (next < INT64_MAX)
@@ -240,99 +251,101 @@ static void on_admission_timer(struct timer *timer)
 }
 
 /* Checks the quota connection_creation_rate of an address. The controller listener has no such limit. */
-static bool opens_too_fast(const struct net_listener *d, const struct addr *peer)
+static bool opens_too_fast(const struct net_listener *listener, const struct addr *peer)
 {
-    const struct net_shared *s = d->shared;
+    const struct net_shared *s = listener->shared;
     const struct image *image = s->acceptor->owner->image;
 
-    return !d->early && image && s->node->quotas &&
+    return !listener->early && image && s->node->quotas &&
            quotas_charge_connection(s->node->quotas, image, peer->ip, loop_now(s->loop)) > 0;
 }
 
 static void on_connection_arrived(struct listener *l, int ticket, const struct addr *peer)
 {
-    struct net_listener *d = container_of(l, struct net_listener, listener);
-    struct net_shared *s = d->shared;
+    struct net_listener *listener = container_of(l, struct net_listener, listener);
+    struct net_shared *s = listener->shared;
     struct conn *c = heap_alloc(s->heap, sizeof(*c));
 
-    c->net_listener = d;
+    c->net_listener = listener;
     c->peer = *peer;
     c->arrived_at = loop_now(s->loop);
     c->ticket = ticket;
     list_init(&c->link);
-    if (d->n_waiting >= s->limits.backlog) {
+    if (listener->n_waiting >= s->limits.backlog) {
         refuse_connection(c, "too many connections wait to be accepted");
         return;
     }
-    if (opens_too_fast(d, peer)) {
+    if (opens_too_fast(listener, peer)) {
         refuse_connection(c, "its address has reached its quota connection_creation_rate");
         return;
     }
-    if (!ip_count_add(d, peer)) {
+    if (!ip_count_add(listener, peer)) {
         refuse_connection(c, "its address has reached max.connections.per.ip");
         return;
     }
-    list_add(&d->waiting, &c->link);
-    d->n_waiting++;
+    list_add(&listener->waiting, &c->link);
+    listener->n_waiting++;
     admit_waiting(s);
 }
 
 void listener_conn_closed(struct msg *msg)
 {
     struct conn *c = container_of(msg, struct conn, msg);
-    struct net_listener *d = c->net_listener;
-    struct net_shared *s = d->shared;
+    struct net_listener *listener = c->net_listener;
+    struct net_shared *s = listener->shared;
 
     c->net->n_admitted--;
     adjust_conn_counts(c, -1);
-    ip_count_remove(d, &c->peer);
+    ip_count_remove(listener, &c->peer);
     heap_free(s->heap, c);
     admit_waiting(s);
 }
 
 /* ---- Opening, changing, closing ---- */
 
-static enum err net_listener_open(struct net_shared *s, struct net_listener *d, struct listener_open *v)
+static enum err net_listener_open(struct net_shared *s, struct net_listener *listener,
+                                  struct listener_open *v)
 {
-    const struct listener_limit limit = s->limits.listeners[d - s->net_listeners];
+    const struct listener_limit limit = s->limits.listeners[listener - s->net_listeners];
     enum err err;
 
-    *d = (struct net_listener){.shared = s, .config = v->config, .serve = v->serve, .security = v->security};
+    *listener =
+        (struct net_listener){.shared = s, .config = v->config, .serve = v->serve, .security = v->security};
     v->security = NULL;
-    d->between_brokers = v->between_brokers;
-    d->cluster = v->cluster;
-    d->early = v->config && v->config->controller;
-    d->connections_max = limit.connections_max;
-    d->listener.arrived = on_connection_arrived;
-    d->listener.send_bytes = v->send_bytes;
-    d->listener.receive_bytes = v->receive_bytes;
-    rate_init(&d->rate, limit.creation_rate);
-    list_init(&d->waiting);
-    err = sock_listen(s->loop, &d->listener, &v->at);
-    d->open = !err;
+    listener->between_brokers = v->between_brokers;
+    listener->cluster = v->cluster;
+    listener->early = v->config && v->config->controller;
+    listener->connections_max = limit.connections_max;
+    listener->listener.arrived = on_connection_arrived;
+    listener->listener.send_bytes = v->send_bytes;
+    listener->listener.receive_bytes = v->receive_bytes;
+    rate_init(&listener->rate, limit.creation_rate);
+    list_init(&listener->waiting);
+    err = sock_listen(s->loop, &listener->listener, &v->at);
+    listener->open = !err;
     if (err)
-        listener_security_unref(d->security);
-    else if (d->security && d->security->keys)
-        d->keys = key_fetch_start(s->acceptor, d->security->keys, d->config->name);
+        listener_security_unref(listener->security);
+    else if (listener->security && listener->security->keys)
+        listener->keys = key_fetch_start(s->acceptor, listener->security->keys, listener->config->name);
     return err;
 }
 
-static void net_listener_close(struct net_listener *d)
+static void net_listener_close(struct net_listener *listener)
 {
-    if (!d->open)
+    if (!listener->open)
         return;
-    d->open = false;
-    while (!list_empty(&d->waiting)) {
-        struct conn *c = list_first(&d->waiting, struct conn, link);
+    listener->open = false;
+    while (!list_empty(&listener->waiting)) {
+        struct conn *c = list_first(&listener->waiting, struct conn, link);
 
         list_remove(&c->link);
-        d->n_waiting--;
-        ip_count_remove(d, &c->peer);
-        heap_free(d->shared->heap, c); /* the listener refuses its ticket */
+        listener->n_waiting--;
+        ip_count_remove(listener, &c->peer);
+        heap_free(listener->shared->heap, c); /* the listener refuses its ticket */
     }
-    key_fetch_stop(d->keys);
-    d->keys = NULL;
-    listener_close(&d->listener);
+    key_fetch_stop(listener->keys);
+    listener->keys = NULL;
+    listener_close(&listener->listener);
 }
 
 enum err listeners_add(struct net_shared *s, struct net_loop *acceptor, struct listener_open *v)
@@ -345,7 +358,8 @@ enum err listeners_add(struct net_shared *s, struct net_loop *acceptor, struct l
     if (!s->net_listeners)
         s->net_listeners = heap_array(s->heap, *s->net_listeners, NET_LISTENERS_MAX);
     err = net_listener_open(s, &s->net_listeners[s->n_net_listeners], v);
-    s->n_net_listeners += !err;
+    if (!err)
+        s->n_net_listeners++;
     return err;
 }
 
@@ -382,14 +396,14 @@ void listener_security_set(struct net_shared *s, const struct config_listener *l
                            struct listener_security *to)
 {
     for (int i = 0; i < s->n_net_listeners; i++) {
-        struct net_listener *d = &s->net_listeners[i];
-        struct listener_security *old = d->security;
+        struct net_listener *listener = &s->net_listeners[i];
+        struct listener_security *old = listener->security;
 
-        if (d->config != l)
+        if (listener->config != l)
             continue;
-        d->keys = key_fetch_renew(s->acceptor, d->keys, &to->keys, l->name);
-        d->security = to;
-        to = old;
+        listener->keys = key_fetch_renew(s->acceptor, listener->keys, &to->keys, l->name);
+        listener->security = to;
+        to = old; /* released below */
     }
     listener_security_unref(to);
 }

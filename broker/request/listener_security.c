@@ -24,23 +24,24 @@ static int64_t setting_as_number(const struct security_settings *s, const char *
 {
     const char *text = security_setting(s, name);
 
-    return text ? strtoll(text, NULL, 10) : 0; /* its form has been checked */
+    return text ? strtoll(text, NULL, 10) : 0; /* the settings have been validated */
 }
 
+/* Reads after how long a client must log in again. A mechanism's own setting overrides the listener's. */
 static void read_session_lifetimes(struct listener_security *s, const struct security_settings *settings)
 {
     for (int i = 0; i < SASL_MECHANISMS; i++) {
         char name[80];
-        int64_t ms;
 
         (void)snprintf(name, sizeof(name), "%s.connections.max.reauth.ms", sasl_name((enum sasl_mechanism)i));
-        ms = security_setting(settings, name) ? setting_as_number(settings, name)
-                                              : setting_as_number(settings, "connections.max.reauth.ms");
+        const char *setting = security_setting(settings, name) ? name : "connections.max.reauth.ms";
+        const int64_t ms = setting_as_number(settings, setting);
+
         s->session_ms[i] = max(ms, 0);
     }
 }
 
-/* The file of a file: URL. NULL: the URL has another form. */
+/* Returns the path in a file: URL, or NULL if the URL has another form. */
 static const char *file_url_path(const char *url)
 {
     if (!url || strncmp(url, "file:", 5) != 0)
@@ -49,7 +50,8 @@ static const char *file_url_path(const char *url)
     return strncmp(url, "//", 2) == 0 ? url + 2 : url;
 }
 
-/* Without this, a missing keytab would only show when the first client logs in. */
+/* Checks the Kerberos keytab now. Otherwise a missing keytab would only show when the first client logs
+ * in. */
 static enum err check_keytab(struct io *io, const struct sasl_rules *rules, char *why, size_t why_size)
 {
     struct bytes reason;
@@ -63,6 +65,8 @@ static enum err check_keytab(struct io *io, const struct sasl_rules *rules, char
     return err ? E_INVALID_CONFIG : E_OK;
 }
 
+/* Sets up the listener's SASL mechanisms. The keys that verify tokens are read here if they are in a file,
+ * and are fetched later if they are on a server (key_fetch.h). */
 static enum err sasl_read(struct io *io, struct listener_security *s, struct security_settings *settings,
                           char *why, size_t why_size)
 {
@@ -96,21 +100,21 @@ enum err listener_security_new(struct io *io, const struct config *c, const stru
 {
     const struct listener_settings own = {.config = c, .listener = l->name};
     struct security_settings settings = listener_settings(&own);
-    struct listener_security *s;
-    enum err err = E_OK;
 
     *out = NULL;
     if (strcmp(l->protocol, "PLAINTEXT") == 0)
         return E_OK;
-    s = heap_alloc(io_heap(io), sizeof(*s));
+    struct listener_security *s = heap_alloc(io_heap(io), sizeof(*s));
+
     s->heap = io_heap(io);
     s->refs = 1;
     s->refusal_delay_ns =
         setting_as_number(&settings, "connection.failed.authentication.delay.ms") * NS_PER_MS;
     s->token_max = (int32_t)setting_as_number(&settings, "sasl.server.max.receive.size");
     read_session_lifetimes(s, &settings);
-    err = name_rules_new(s->heap, security_setting(&settings, "ssl.principal.mapping.rules"), why, why_size,
-                         &s->names);
+    enum err err = name_rules_new(s->heap, security_setting(&settings, "ssl.principal.mapping.rules"), why,
+                                  why_size, &s->names);
+
     if (!err && strstr(l->protocol, "SSL"))
         err = tls_context_new(io, &settings, true, why, why_size, &s->tls);
     if (!err && strstr(l->protocol, "SASL"))
@@ -145,6 +149,8 @@ struct digest_input {
     struct bytes all;
 };
 
+/* Adds a setting to the digest's input. If the setting names a file, the file's content is added too, so that
+ * a renewed certificate changes the digest. */
 static void add_setting_and_file(void *arg, const char *name, const char *value)
 {
     struct digest_input *in = arg;

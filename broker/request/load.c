@@ -28,7 +28,7 @@ static int64_t advance(struct net *net, struct load_meter *m)
 
 /* ---- clients ---- */
 
-/* Both are null if the key lacks them. */
+/* key_user() and key_client_id() return null if the key lacks that part. */
 static struct slice key_user(struct slice key)
 {
     return key.len > 0 ? slice_of(key.p + USER_AT, key.p[IP_BYTES]) : SLICE_NULL;
@@ -41,6 +41,8 @@ static struct slice key_client_id(struct slice key)
     return key.len >= at ? slice_of(key.p + at, key.len - at) : SLICE_NULL;
 }
 
+/* Returns the counter of a client. If there are too many counters, the client shares that of its address and
+ * user, which is the start of the key. */
 static struct load_counter *find_client(struct load_meter *m, const struct conn *c, struct slice user,
                                         struct slice client_id)
 {
@@ -67,8 +69,8 @@ void load_begin_request(struct net_request *q)
     const struct request *r = &q->r;
     struct conn *c = r->conn;
     struct load_meter *m = &q->net->client_load;
-    const struct slice user = slice_head(request_payer(r), USER_MAX),
-                       client_id = slice_head(r->client_id, CLIENT_ID_MAX);
+    const struct slice user = slice_head(request_payer(r), USER_MAX);
+    const struct slice client_id = slice_head(r->client_id, CLIENT_ID_MAX);
 
     if (!q->net->owner->serving)
         return;
@@ -85,7 +87,8 @@ void load_begin_request(struct net_request *q)
 
 static void tell_of_quota(const struct net_request *q)
 {
-    const struct slice key = q->load->key, user = request_payer(&q->r);
+    const struct slice key = q->load->key;
+    const struct slice user = request_payer(&q->r);
     char text[3 * CLIENT_NAME_MAX], user_text[CLIENT_NAME_MAX], client[CLIENT_NAME_MAX], ip[IP_TEXT_MAX];
 
     ip_text(q->peer.ip, ip);
@@ -101,7 +104,8 @@ static void tell_of_quota(const struct net_request *q)
                                .streak = event_key(0, key)});
 }
 
-/* A healthy client gets these two: at its first join, and when it finds out which protocol a group uses. */
+/* Returns true for the two errors that a healthy client gets too: at its first join, and when it finds out
+ * which protocol a group uses. */
 static bool is_step_of_protocol(const struct net_request *q)
 {
     if (q->error == err_wire(E_GROUP_ID_NOT_FOUND))
@@ -176,7 +180,7 @@ void load_add_error(const struct request *r, const struct partition_id *id, enum
 
 /* ---- the report ---- */
 
-/* False: it has counted nothing. */
+/* Copies a counter's rates into a row. Returns false if the counter has counted nothing. */
 static bool fill_rates(load_row *row, const struct load_meter *m, const struct load_counter *c,
                        int64_t now_ms)
 {
@@ -225,7 +229,9 @@ static void report_partitions(struct net *net, struct load_sum *to)
         load_row row = {
             .view = LOAD_PARTITIONS, .topic = topic ? topic->name : SLICE_NULL, .partition = key.index};
 
-        if ((topic || c->key.len == 0) && fill_rates(&row, &net->partition_load, c, now_ms))
+        const bool is_deleted = !topic && c->key.len > 0; /* the empty key is the counter for all the rest */
+
+        if (!is_deleted && fill_rates(&row, &net->partition_load, c, now_ms))
             load_sum_add_with_parent(to, &row);
     }
 }

@@ -20,16 +20,16 @@ enum {
     PAGE_BYTES = 64 * 1024,
     PAGE_FIRST = 2 * 1024, /* later pages are larger */
     PAGE_LEFT = 4 * 1024,  /* begin the next page when less is left */
-    STEP_UNITS =
-        500, /* the units of work in one callback, once for small responses and once for a large one */
-    UNIT_BYTES = 32, /* each piece costs one unit, plus one for this many bytes */
-    BEGIN_UNITS = 20,
-    LISTED_MIN = 64, /* responses with fewer elements are encoded at once */
+    /* The units of work in one callback, once for the small responses and once for a large one. */
+    STEP_UNITS = 500,
+    UNIT_BYTES = 32,  /* each piece costs one unit, plus one for this many bytes */
+    BEGIN_UNITS = 20, /* the cost of beginning a response */
+    LISTED_MIN = 64,  /* responses with fewer elements are encoded at once */
 };
 
 struct long_response {
     struct net *net;
-    int users; /* requests, while it is built or sent */
+    int users; /* the requests that are building or sending this response */
     bool kept;
     int16_t version;
     enum err err;
@@ -37,8 +37,8 @@ struct long_response {
     int32_t n;           /* elements in the array */
     size_t len;          /* their size in bytes */
     VECTOR(struct bytes) pages;
-    int work; /* extra work in this step */
-    bool open;
+    int work;          /* extra work in this step */
+    bool open;         /* true between long_open() and long_close() */
     struct bytes tail; /* the rest of the open element */
     struct arena scratch;
     struct proto_explainer *explainer; /* of the request that builds it; only for encode_piece() */
@@ -46,7 +46,7 @@ struct long_response {
     struct share *share;               /* counts the pages; NULL: none does */
     int64_t charged;
 
-    bool shared; /* other requests may use it; the next fields say which */
+    bool shared; /* true if other requests may use it, provided that the next fields are equal */
     const struct handler *handler;
     const struct config_listener *listener;
     struct slice who_type, who_name;
@@ -59,77 +59,82 @@ struct long_response {
 /* ---- pages ---- */
 
 /* Returns a page with free space for the next piece. */
-static struct bytes *page_with_space(struct long_response *a)
+static struct bytes *page_with_space(struct long_response *response)
 {
-    struct bytes *last = a->pages.n > 0 ? &a->pages.v[a->pages.n - 1] : NULL;
+    struct bytes *last = response->pages.n > 0 ? &response->pages.v[response->pages.n - 1] : NULL;
 
     if (last && last->len <= PAGE_BYTES - PAGE_LEFT)
         return last;
-    last = vector_add(a->net->heap, &a->pages);
-    bytes_init(last, a->net->heap);
-    (void)bytes_more(last, a->pages.n == 1 ? PAGE_FIRST : PAGE_BYTES);
+    last = vector_add(response->net->heap, &response->pages);
+    bytes_init(last, response->net->heap);
+    (void)bytes_more(last, response->pages.n == 1 ? PAGE_FIRST : PAGE_BYTES);
     last->len = 0;
     return last;
 }
 
-static void encode_piece(struct long_response *a, const struct proto_type *t, const void *msg, bool opens)
+/* Appends one struct to the pages. If it `opens` an element, the encoder reports a cut where the inner array
+ * belongs, and the bytes after the cut are kept in a->tail. */
+static void encode_piece(struct long_response *response, const struct proto_type *t, const void *msg,
+                         bool opens)
 {
-    struct proto_cuts cuts = {
-        .arena = opens ? &a->scratch : NULL, .max = a->max - a->len, .explainer = a->explainer};
-    struct bytes *to = page_with_space(a);
+    struct proto_cuts cuts = {.arena = opens ? &response->scratch : NULL,
+                              .max = response->max - response->len,
+                              .explainer = response->explainer};
+    struct bytes *to = page_with_space(response);
     size_t before = to->len;
 
-    a->err = proto_encode(t, a->version, msg, to, &cuts);
-    if (!a->first_error)
-        a->first_error = cuts.error;
-    if (opens && !a->err) { /* long_close() adds what follows the cut */
+    response->err = proto_encode(t, response->version, msg, to, &cuts);
+    if (!response->first_error)
+        response->first_error = cuts.error;
+    if (opens && !response->err) { /* long_close() adds what follows the cut */
         ASSERT(cuts.n == 1);
-        bytes_add(&a->tail, to->p + cuts.v->at, to->len - cuts.v->at);
+        bytes_add(&response->tail, to->p + cuts.v->at, to->len - cuts.v->at);
         to->len = cuts.v->at;
     }
-    a->len += to->len - before;
-    if (a->len >= a->max && !a->err)
-        a->err = E_NOMEM;
+    response->len += to->len - before;
+    if (response->len >= response->max && !response->err)
+        response->err = E_NOMEM;
 }
 
-void long_add(struct long_response *a, const struct proto_type *t, const void *msg)
+void long_add(struct long_response *response, const struct proto_type *t, const void *msg)
 {
-    a->n += !a->open;
-    if (!a->err)
-        encode_piece(a, t, msg, false);
+    if (!response->open)
+        response->n++;
+    if (!response->err)
+        encode_piece(response, t, msg, false);
 }
 
-void long_open(struct long_response *a, const struct proto_type *t, const void *msg)
+void long_open(struct long_response *response, const struct proto_type *t, const void *msg)
 {
-    ASSERT(!a->open);
-    a->open = true;
-    a->n++;
-    if (!a->err)
-        encode_piece(a, t, msg, true);
+    ASSERT(!response->open);
+    response->open = true;
+    response->n++;
+    if (!response->err)
+        encode_piece(response, t, msg, true);
 }
 
-void long_close(struct long_response *a)
+void long_close(struct long_response *response)
 {
-    ASSERT(a->open);
-    a->open = false;
-    bytes_add(page_with_space(a), a->tail.p, a->tail.len);
-    a->len += a->tail.len;
-    a->tail.len = 0;
+    ASSERT(response->open);
+    response->open = false;
+    bytes_add(page_with_space(response), response->tail.p, response->tail.len);
+    response->len += response->tail.len;
+    response->tail.len = 0;
 }
 
-void long_count_work(struct long_response *a, int steps)
+void long_count_work(struct long_response *response, int steps)
 {
-    a->work += steps;
+    response->work += steps;
 }
 
-struct arena *long_scratch(struct long_response *a)
+struct arena *long_scratch(struct long_response *response)
 {
-    return &a->scratch;
+    return &response->scratch;
 }
 
-size_t long_bytes(const struct long_response *a)
+size_t long_bytes(const struct long_response *response)
 {
-    return a->len;
+    return response->len;
 }
 
 /* ---- one response ---- */
@@ -137,105 +142,112 @@ size_t long_bytes(const struct long_response *a)
 static struct long_response *response_new(struct net *net, const struct request *r,
                                           const struct long_plan *plan)
 {
-    struct long_response *a = heap_alloc(net->heap, sizeof(*a));
+    struct long_response *response = heap_alloc(net->heap, sizeof(*response));
 
-    a->net = net;
-    a->users = 1;
-    a->version = r->version;
-    a->explainer = refusal_explainer(r);
-    a->shared = plan->shared;
-    a->handler = r->handler;
-    a->listener = r->listener;
-    a->image = r->net->image;
-    a->config = r->net->config;
-    a->flags = plan->flags;
+    response->net = net;
+    response->users = 1;
+    response->version = r->version;
+    response->explainer = refusal_explainer(r);
+    response->shared = plan->shared;
+    response->handler = r->handler;
+    response->listener = r->listener;
+    response->image = r->net->image;
+    response->config = r->net->config;
+    response->flags = plan->flags;
     if (net->owner->node->authorizer) /* an ACL may apply to one address only */
-        memcpy(a->ip, r->peer->ip, sizeof(a->ip));
-    a->who_type = heap_copy(net->heap, r->principal->type);
-    a->who_name = heap_copy(net->heap, r->principal->name);
-    bytes_init(&a->tail, net->heap);
-    arena_init(&a->scratch, net->heap, SIZE_MAX);
-    return a;
+        memcpy(response->ip, r->peer->ip, sizeof(response->ip));
+    response->who_type = heap_copy(net->heap, r->principal->type);
+    response->who_name = heap_copy(net->heap, r->principal->name);
+    bytes_init(&response->tail, net->heap);
+    arena_init(&response->scratch, net->heap, SIZE_MAX);
+    return response;
 }
 
-static void response_free(struct long_response *a)
+static void response_free(struct long_response *response)
 {
-    each (page, a->pages)
+    each (page, response->pages)
         bytes_drop(page);
-    vector_drop(a->net->heap, &a->pages);
-    heap_free(a->net->heap, a->who_type.p);
-    heap_free(a->net->heap, a->who_name.p);
-    bytes_drop(&a->tail);
-    arena_drop(&a->scratch);
-    heap_free(a->net->heap, a);
+    vector_drop(response->net->heap, &response->pages);
+    heap_free(response->net->heap, response->who_type.p);
+    heap_free(response->net->heap, response->who_name.p);
+    bytes_drop(&response->tail);
+    arena_drop(&response->scratch);
+    heap_free(response->net->heap, response);
 }
 
-static bool has_same_content(const struct long_response *a, const struct long_response *b)
+static bool has_same_content(const struct long_response *response, const struct long_response *b)
 {
-    return a->shared && b->shared && a->handler == b->handler && a->version == b->version &&
-           a->listener == b->listener && a->flags == b->flags && a->image == b->image &&
-           a->config == b->config && slice_eq(a->who_type, b->who_type) &&
-           slice_eq(a->who_name, b->who_name) && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
+    if (!response->shared || !b->shared)
+        return false;
+    const bool is_same_request = response->handler == b->handler && response->version == b->version &&
+                                 response->listener == b->listener && response->flags == b->flags;
+    const bool is_same_state = response->image == b->image && response->config == b->config;
+
+    if (!is_same_request || !is_same_state)
+        return false;
+    return slice_eq(response->who_type, b->who_type) && slice_eq(response->who_name, b->who_name) &&
+           memcmp(response->ip, b->ip, sizeof(response->ip)) == 0;
 }
 
-/* Charges the new pages to the share. False: they exceed its limit. */
-static bool charge_new_pages(struct long_response *a)
+/* Charges the new pages to the response's share. Returns false if they exceed the share's limit. */
+static bool charge_new_pages(struct long_response *response)
 {
-    int64_t more = (int64_t)a->len - a->charged;
+    int64_t more = (int64_t)response->len - response->charged;
 
-    if (!a->share)
+    if (!response->share)
         return true;
-    a->charged += more;
-    return share_charge(a->share, more);
+    response->charged += more;
+    return share_charge(response->share, more);
 }
 
-void long_response_unref(struct long_response *a)
+void long_response_unref(struct long_response *response)
 {
-    ASSERT(a->users > 0);
-    if (--a->users > 0)
+    ASSERT(response->users > 0);
+    if (--response->users > 0)
         return;
-    if (a->share)
-        (void)share_charge(a->share, -a->charged);
-    a->share = NULL;
-    a->charged = 0;
-    if (!a->kept)
-        response_free(a);
+    if (response->share)
+        (void)share_charge(response->share, -response->charged);
+    response->share = NULL;
+    response->charged = 0;
+    if (!response->kept)
+        response_free(response);
 }
 
 void long_drop_cached(struct net *net)
 {
-    struct long_response *a = net->response_queue.kept;
+    struct long_response *response = net->response_queue.kept;
 
     net->response_queue.kept = NULL;
-    if (!a)
+    if (!response)
         return;
-    a->kept = false;
-    if (a->users == 0)
-        response_free(a);
+    response->kept = false;
+    if (response->users == 0)
+        response_free(response);
 }
 
-static void cache_if_shareable(struct net *net, struct long_response *a)
+static void cache_if_shareable(struct net *net, struct long_response *response)
 {
-    if (!a->shared || a->err || a->len > LONG_KEPT_BYTES || a->image != net->owner->image)
+    if (!response->shared || response->err || response->len > LONG_KEPT_BYTES ||
+        response->image != net->owner->image)
         return;
     long_drop_cached(net);
-    a->kept = true;
-    net->response_queue.kept = a;
+    response->kept = true;
+    net->response_queue.kept = response;
 }
 
-int16_t long_first_error(const struct long_response *a)
+int16_t long_first_error(const struct long_response *response)
 {
-    return a->first_error;
+    return response->first_error;
 }
 
-int long_page_count(const struct long_response *a)
+int long_page_count(const struct long_response *response)
 {
-    return a->pages.n;
+    return response->pages.n;
 }
 
-size_t long_get_page(const struct long_response *a, int i, struct part *out)
+size_t long_get_page(const struct long_response *response, int i, struct part *out)
 {
-    const struct bytes *b = &a->pages.v[i];
+    const struct bytes *b = &response->pages.v[i];
 
     *out = (struct part){.mem = bytes_slice(b), .len = b->len};
     return b->len;
@@ -272,15 +284,17 @@ static void on_response_abandoned(struct request *r)
 
 static void response_complete(struct net_request *q)
 {
-    struct long_response *a = q->response;
-    enum err err = a->err ? a->err : request_encode_long(q, a->n, a->len); /* uses the image once more */
+    struct long_response *response = q->response;
+    enum err err = response->err;
 
+    if (!err)
+        err = request_encode_long(q, response->n, response->len); /* uses the image once more */
     list_remove(&q->turn);
     image_release(q);
     request_finish_encoded(q, err);
 }
 
-/* Uses the cached response if it is identical. True: the request is finished. */
+/* Finishes the request with the cached response, if that is identical. Returns true if it has. */
 static bool reuse_cached_response(struct response_queue *l, struct net_request *q)
 {
     if (!l->kept || !has_same_content(l->kept, q->response))
@@ -305,23 +319,24 @@ static void begin_response(struct response_queue *l, struct net_request *q)
     q->response->max = request_growth_left(q);
 }
 
-/* True: the response is complete. */
+/* Runs the handler's steps until the units of work are used up. Returns true if the response is complete, or
+ * has failed. */
 static bool continue_building(struct net_request *q, int *units)
 {
-    struct long_response *a = q->response;
+    struct long_response *response = q->response;
     bool more = true;
 
     while (more && *units > 0) {
-        size_t before = a->len;
+        size_t before = response->len;
 
-        more = q->plan.step(a, &q->r, q->plan.state) && !a->err;
-        arena_reset(&a->scratch);
-        *units -= 1 + a->work + (int)((a->len - before) / UNIT_BYTES);
-        a->work = 0;
+        more = q->plan.step(response, &q->r, q->plan.state) && !response->err;
+        arena_reset(&response->scratch);
+        *units -= 1 + response->work + (int)((response->len - before) / UNIT_BYTES);
+        response->work = 0;
     }
-    if (!charge_new_pages(a) || allowance_exceeded(&q->allowance))
-        a->err = E_NOMEM;
-    return !more || a->err;
+    if (!charge_new_pages(response) || allowance_exceeded(&q->allowance))
+        response->err = E_NOMEM;
+    return !more || response->err;
 }
 
 static void cache_and_complete(struct response_queue *l, struct net_request *q)
@@ -355,21 +370,22 @@ static void promote_waiting_responses(struct response_queue *l)
         try_promote_to_large(l, container_of(it, struct net_request, turn));
 }
 
+/* Builds the first page of the queued responses, within one callback's units of work. A response that needs
+ * more pages goes on to wait for memory. */
 static void build_small_responses(struct response_queue *l)
 {
     struct net_request *q;
     int units = STEP_UNITS;
 
     while (units > 0 && (q = list_first(&l->small, struct net_request, turn))) {
-        bool complete;
-
         if (!q->response) {
             units -= BEGIN_UNITS;
             begin_response(l, q);
             if (reuse_cached_response(l, q))
                 continue;
         }
-        complete = continue_building(q, &units);
+        const bool complete = continue_building(q, &units);
+
         if (complete || q->response->pages.n > 1)
             allowance_count(&q->allowance, q->response->len);
         if (allowance_exceeded(&q->allowance))
@@ -384,6 +400,7 @@ static void build_small_responses(struct response_queue *l)
     }
 }
 
+/* Gives one large response its turn, and moves that response to the end of the list. */
 static void build_next_large_response(struct response_queue *l)
 {
     struct net_request *q = list_first(&l->large, struct net_request, turn);
@@ -453,8 +470,9 @@ static void build_and_respond_locally(struct net_request *q)
     do
         units = STEP_UNITS;
     while (!continue_building(q, &units));
-    q->local->err =
-        q->response->err ? q->response->err : request_encode_long(q, q->response->n, q->response->len);
+    q->local->err = q->response->err;
+    if (!q->local->err)
+        q->local->err = request_encode_long(q, q->response->n, q->response->len);
     for (int i = 0; !q->local->err && i < q->n_parts; i++)
         bytes_add(&q->local->response, q->parts[i].mem.p, q->parts[i].len);
     image_release(q);
@@ -489,7 +507,7 @@ struct listed {
     int32_t n, at;
 };
 
-/* Finds the response's longest array of structs. NULL: none is long. */
+/* Returns the response's longest array of structs, or NULL if no array has LISTED_MIN elements. */
 static const struct proto_field *find_long_array(const struct request *r)
 {
     const struct proto_field *longest = NULL;
@@ -497,36 +515,38 @@ static const struct proto_field *find_long_array(const struct request *r)
 
     for (int i = 0; i < r->handler->out->n_fields; i++) {
         const struct proto_field *f = &r->handler->out->fields[i];
-        const struct proto_array *a = (const void *)((const char *)r->out + f->offset);
+        const struct proto_array *array = (const void *)((const char *)r->out + f->offset);
+        const bool is_array_of_structs = f->flags & PROTO_ARRAY && f->kind == PROTO_STRUCT;
 
-        if (!(f->flags & PROTO_ARRAY) || f->kind != PROTO_STRUCT || !proto_in(f->versions, r->version) ||
-            proto_in(f->tagged, r->version) || a->n <= n)
+        if (!is_array_of_structs || !proto_in(f->versions, r->version))
+            continue;
+        if (proto_in(f->tagged, r->version) || array->n <= n)
             continue;
         longest = f;
-        n = a->n;
+        n = array->n;
     }
     return longest;
 }
 
-/* False: no element was left. */
-static bool encode_next_element(struct long_response *a, struct request *r, void *state)
+/* The step of a response whose elements exist already. Returns false if no element was left. */
+static bool encode_next_element(struct long_response *response, struct request *r, void *state)
 {
-    struct listed *l = state;
+    struct listed *listed = state;
 
-    if (l->at == l->n)
+    if (listed->at == listed->n)
         return false;
-    long_add(a, l->type, l->v + (size_t)l->at++ * l->type->size);
+    long_add(response, listed->type, listed->v + (size_t)listed->at++ * listed->type->size);
     return true;
 }
 
 static void plan_array_response(struct request *r, struct long_plan *plan)
 {
     const struct proto_field *f = find_long_array(r);
-    struct proto_array *a = (void *)((char *)r->out + f->offset);
-    struct listed *l = arena_alloc(&r->arena, sizeof(*l));
+    struct proto_array *array = (void *)((char *)r->out + f->offset);
+    struct listed *listed = arena_alloc(&r->arena, sizeof(*listed));
 
-    *l = (struct listed){.type = f->sub, .v = a->v, .n = a->n};
-    *plan = (struct long_plan){.array = a, .step = encode_next_element, .state = l};
+    *listed = (struct listed){.type = f->sub, .v = array->v, .n = array->n};
+    *plan = (struct long_plan){.array = array, .step = encode_next_element, .state = listed};
 }
 
 bool request_respond_if_long_array(struct request *r)

@@ -16,7 +16,8 @@ void net_counts_drop(struct net_counts *c)
     vector_drop(c->heap, &c->errors);
 }
 
-/* Kafka's API keys come first, then weir's own, which begin at 0x7000, then the kinds of Fetch. */
+/* Returns the byte that has the number of an API's row in c->apis, counted from 1. Kafka's API keys come
+ * first, then weir's own, which begin at 0x7000, then the kinds of Fetch. */
 static uint8_t *api_slot(struct net_counts *c, int16_t key, enum fetch_origin origin)
 {
     int at = key < 0x7000 ? key : 128 + key - 0x7000;
@@ -62,6 +63,7 @@ void api_counts_merge(struct api_counts *to, const struct api_counts *from)
     to->throttle_ms += from->throttle_ms;
 }
 
+/* If the table is full, further errors count in its last row. */
 static struct error_counts *find_or_add_error_counts(struct net_counts *c, int16_t key, int16_t code)
 {
     each (error, c->errors)
@@ -104,5 +106,8 @@ void net_counts_add_read(struct net_counts *c, const struct image *image, const 
         t->topic_id = *topic_id;
         (void)map_put(&c->topics, slice_of(&t->topic_id, sizeof(t->topic_id)), t);
     }
-    *(follower ? &t->by_followers : &t->by_consumers) += bytes;
+    if (follower)
+        t->by_followers += bytes;
+    else
+        t->by_consumers += bytes;
 }

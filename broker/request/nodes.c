@@ -62,7 +62,20 @@ void trial_begin(struct conn *c)
         pending_conn_add(&c->net->trials, &c->trial, c, 1);
 }
 
-/* False: the request shows that the connection is an ordinary client's. */
+/* Returns true for the requests that brokers send to each other, besides those of is_node_request(). */
+static bool is_between_brokers(const struct request *r)
+{
+    const int16_t key = r->handler->key;
+
+    if (key == API_OffsetForLeaderEpoch || key == API_WriteTxnMarkers)
+        return true;
+    if (key == API_AddPartitionsToTxn)
+        return r->version >= 4;
+    return key >= API_InitializeShareGroupState && key <= API_ReadShareGroupStateSummary;
+}
+
+/* Applies rule 4 to a request of a connection on trial. Returns false if the request shows that the
+ * connection is an ordinary client's. */
 static bool check_trial_request(const struct request *r)
 {
     struct conn *c = r->conn;
@@ -70,9 +83,7 @@ static bool check_trial_request(const struct request *r)
 
     if (key == API_ApiVersions || key == API_SaslHandshake || key == API_SaslAuthenticate)
         return true;
-    if (!c->net_listener->early && !is_node_request(r) && key != API_OffsetForLeaderEpoch &&
-        key != API_WriteTxnMarkers && !(key == API_AddPartitionsToTxn && r->version >= 4) &&
-        !(key >= API_InitializeShareGroupState && key <= API_ReadShareGroupStateSummary)) {
+    if (!c->net_listener->early && !is_node_request(r) && !is_between_brokers(r)) {
         pending_conn_set_begun(&c->trial);
         return account_rank(conn_account(c)) == USER_SUPER;
     }
@@ -132,6 +143,7 @@ static void on_move_ended(struct msg *call)
     move_free(m);
 }
 
+/* Sends the connection to its new loop as soon as its earlier requests have their responses. */
 static void try_leave_loop(struct timer *timer)
 {
     struct conn_move *m = container_of(timer, struct conn_move, leave);
@@ -162,14 +174,15 @@ static void begin_move(struct conn *c, struct net *to, struct slice frame)
 
 /* ---- Choosing the loop ---- */
 
-/* The loop of the first partition whose topic this broker knows. NULL: there is none, or the request
- * continues a session. */
+/* Returns the loop of the Fetch's first partition whose topic this broker knows. Returns NULL if there is no
+ * such partition, or if the request continues a session. */
 static struct net_loop *loop_of_full_fetch(const struct request *r)
 {
     const struct FetchRequest *in = r->in;
 
-    for (int32_t i = 0; in->session_epoch <= 0 && i < in->topics.n; i++) {
-        const struct FetchRequest_FetchTopic *t = &in->topics.v[i];
+    if (in->session_epoch > 0)
+        return NULL;
+    each (t, in->topics) {
         const struct image_topic *topic = r->version >= 13 ? image_topic_by_id(r->net->image, t->topic_id)
                                                            : image_topic_by_name(r->net->image, t->topic);
 
@@ -179,7 +192,7 @@ static struct net_loop *loop_of_full_fetch(const struct request *r)
     return NULL;
 }
 
-/* The loop on which the request's connection belongs. NULL: the request doesn't tell. */
+/* Returns the loop on which the request's connection belongs, or NULL if the request doesn't show that. */
 static struct net_loop *choose_loop(const struct request *r)
 {
     struct net_loop *cluster = r->conn->net_listener->cluster;
@@ -194,13 +207,16 @@ static struct net_loop *choose_loop(const struct request *r)
 enum request_route request_route(struct request *r)
 {
     struct conn *c = r->conn;
-    struct net_loop *to;
 
     if (c->on_trial && !check_trial_request(r)) {
         TRACE_CLIENT(c->net, &c->peer, net_refused, "the listener has reached its connection limit");
         return ROUTE_REFUSED;
     }
-    if (c->placed || c->binding || !(to = choose_loop(r))) /* a binding belongs to its loop */
+    if (c->placed || c->binding) /* a binding belongs to its loop */
+        return ROUTE_HERE;
+    struct net_loop *to = choose_loop(r);
+
+    if (!to)
         return ROUTE_HERE;
     c->placed = true;
     if (to == r->net)

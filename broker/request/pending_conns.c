@@ -30,41 +30,41 @@ void pending_conns_drop(struct pending_conns *all)
     map_drop(&all->groups);
 }
 
-static void group_join(struct pending_conns *all, struct pending_conn *g, bool begun)
+static void group_join(struct pending_conns *all, struct pending_conn *pending, bool begun)
 {
     struct group_key key = {.begun = begun};
-    struct pending_group *group;
 
-    memcpy(key.ip, g->conn->peer.ip, sizeof(key.ip));
-    group = map_get(&all->groups, slice_of(&key, sizeof(key)));
+    memcpy(key.ip, pending->conn->peer.ip, sizeof(key.ip));
+    struct pending_group *group = map_get(&all->groups, slice_of(&key, sizeof(key)));
+
     if (!group) {
         group = heap_alloc(all->groups.heap, sizeof(*group));
         *group = (struct pending_group){.key = key, .all = all};
         list_init(&group->conns);
         (void)map_put(&all->groups, slice_of(&group->key, sizeof(key)), group);
     }
-    g->group = group;
-    list_add(&group->conns, &g->link);
-    group->slots += g->slots;
-    group->bytes += g->bytes;
-    all->slots += g->slots;
-    all->bytes += g->bytes;
+    pending->group = group;
+    list_add(&group->conns, &pending->link);
+    group->slots += pending->slots;
+    group->bytes += pending->bytes;
+    all->slots += pending->slots;
+    all->bytes += pending->bytes;
 }
 
-void pending_conn_remove(struct pending_conn *g)
+void pending_conn_remove(struct pending_conn *pending)
 {
-    struct pending_group *group = g->group;
-    struct pending_conns *all;
+    struct pending_group *group = pending->group;
 
     if (!group)
         return;
-    all = group->all;
-    g->group = NULL;
-    list_remove(&g->link);
-    group->slots -= g->slots;
-    group->bytes -= g->bytes;
-    all->slots -= g->slots;
-    all->bytes -= g->bytes;
+    struct pending_conns *all = group->all;
+
+    pending->group = NULL;
+    list_remove(&pending->link);
+    group->slots -= pending->slots;
+    group->bytes -= pending->bytes;
+    all->slots -= pending->slots;
+    all->bytes -= pending->bytes;
     if (list_empty(&group->conns)) {
         (void)map_remove(&all->groups, slice_of(&group->key, sizeof(group->key)));
         heap_free(all->groups.heap, group);
@@ -94,10 +94,10 @@ static struct pending_conn *largest_in_heaviest_group(const struct pending_conns
             most = group;
     ASSERT(most);
     list_each (it, &most->conns) {
-        struct pending_conn *g = container_of(it, struct pending_conn, link);
+        struct pending_conn *pending = container_of(it, struct pending_conn, link);
 
-        if (!largest || g->bytes > largest->bytes)
-            largest = g;
+        if (!largest || pending->bytes > largest->bytes)
+            largest = pending;
     }
     ASSERT(largest);
     return largest;
@@ -106,42 +106,41 @@ static struct pending_conn *largest_in_heaviest_group(const struct pending_conns
 static void limits_enforce(struct pending_conns *all)
 {
     while (all->slots > all->slots_max || all->bytes > all->bytes_max) {
-        struct pending_conn *g =
+        struct pending_conn *pending =
             all->slots > all->slots_max ? oldest_in_fullest_group(all) : largest_in_heaviest_group(all);
 
-        TRACE_CLIENT(g->conn->net, &g->conn->peer, net_unauthenticated_closed,
-                     g->conn->net_listener->config->name);
-        pending_conn_remove(g);
-        conn_close(g->conn);
+        TRACE_CLIENT(pending->conn->net, &pending->conn->peer, net_unauthenticated_closed,
+                     pending->conn->net_listener->config->name);
+        pending_conn_remove(pending);
+        conn_close(pending->conn);
     }
 }
 
-void pending_conn_add(struct pending_conns *all, struct pending_conn *g, struct conn *c, int slots)
+void pending_conn_add(struct pending_conns *all, struct pending_conn *pending, struct conn *c, int slots)
 {
-    *g = (struct pending_conn){.conn = c, .slots = slots};
-    group_join(all, g, false);
+    *pending = (struct pending_conn){.conn = c, .slots = slots};
+    group_join(all, pending, false);
     limits_enforce(all);
 }
 
-void pending_conn_set_begun(struct pending_conn *g)
+void pending_conn_set_begun(struct pending_conn *pending)
 {
-    struct pending_conns *all;
-
-    if (!g->group || g->group->key.begun)
+    if (!pending->group || pending->group->key.begun)
         return;
-    all = g->group->all;
-    pending_conn_remove(g);
-    group_join(all, g, true);
+    struct pending_conns *all = pending->group->all;
+
+    pending_conn_remove(pending);
+    group_join(all, pending, true);
 }
 
-void pending_conn_set_bytes(struct pending_conn *g, size_t bytes)
+void pending_conn_set_bytes(struct pending_conn *pending, size_t bytes)
 {
-    struct pending_group *group = g->group;
+    struct pending_group *group = pending->group;
 
     if (!group)
         return;
-    group->bytes = group->bytes - g->bytes + bytes;
-    group->all->bytes = group->all->bytes - g->bytes + bytes;
-    g->bytes = bytes;
+    group->bytes = group->bytes - pending->bytes + bytes;
+    group->all->bytes = group->all->bytes - pending->bytes + bytes;
+    pending->bytes = bytes;
     limits_enforce(group->all);
 }

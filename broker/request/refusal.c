@@ -14,24 +14,27 @@ static struct refusals *refusals_of(const struct request *r)
 void refusal_note_denial(const struct request *r, enum acl_operation op, enum acl_resource type,
                          struct slice name)
 {
-    struct refusals *x = refusals_of(r);
+    struct refusals *refusals = refusals_of(r);
     const bool is_in_frame = (uintptr_t)name.p - (uintptr_t)r->frame.p < r->frame.len;
 
-    x->denied[type] |= (uint16_t)(1 << op);
-    x->last_type = type;
-    x->last_name = is_in_frame ? name : SLICE_NULL;
+    refusals->denied[type] |= (uint16_t)(1 << op);
+    refusals->last_type = type;
+    refusals->last_name = is_in_frame ? name : SLICE_NULL;
 }
 
 enum err request_explain(const struct request *r, enum err err, const char *why)
 {
-    struct refusals *x = refusals_of(r);
+    struct refusals *refusals = refusals_of(r);
 
-    for (int i = 0; i < REASONS_MAX && x->reasons[i].code != err_wire(err); i++)
-        if (!x->reasons[i].why) {
-            x->reasons[i].code = err_wire(err);
-            x->reasons[i].why = why;
+    for (int i = 0; i < REASONS_MAX; i++) {
+        if (refusals->reasons[i].code == err_wire(err)) /* the first reason for a code stays */
+            break;
+        if (!refusals->reasons[i].why) {
+            refusals->reasons[i].code = err_wire(err);
+            refusals->reasons[i].why = why;
             break;
         }
+    }
     return err;
 }
 
@@ -94,17 +97,17 @@ static const struct denial {
                {E_CLUSTER_AUTHORIZATION_FAILED, RES_CLUSTER, "cluster"},
                {E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, RES_TRANSACTIONAL_ID, "transactional id"}};
 
-/* NULL: the error isn't about a right that authorize() has denied to this request. */
-static const struct denial *find_denial(const struct refusals *x, enum err err)
+/* Returns NULL unless the error is about a right that authorize() has denied to this request. */
+static const struct denial *find_denial(const struct refusals *refusals, enum err err)
 {
     for (size_t i = 0; i < sizeof(denials) / sizeof(denials[0]); i++)
-        if (denials[i].err == err && x->denied[denials[i].type])
+        if (denials[i].err == err && refusals->denied[denials[i].type])
             return &denials[i];
     return NULL;
 }
 
-/* "WRITE". The rare request that was denied two operations on one type of resource gets "WRITE or
- * ALTER_CONFIGS". */
+/* Returns the names of the operations in a bit set, such as "WRITE". The rare request that was denied two
+ * operations on one type of resource gets "WRITE or ALTER_CONFIGS". */
 static const char *operations_text(unsigned operations, char to[OPERATIONS_TEXT_MAX])
 {
     int len = 0;
@@ -118,28 +121,28 @@ static const char *operations_text(unsigned operations, char to[OPERATIONS_TEXT_
 static void write_denial(const struct request *r, const struct denial *d, const struct proto_place *at,
                          char to[PROTO_MESSAGE_MAX])
 {
-    const struct refusals *x = refusals_of(r);
+    const struct refusals *refusals = refusals_of(r);
     char user[CLIENT_NAME_MAX], operations[OPERATIONS_TEXT_MAX], buffer[CLIENT_NAME_MAX];
     const char *name = d->type == RES_CLUSTER ? NULL : element_name(r, at, d->type, buffer);
 
     /* An error of the whole request, such as a heartbeat's, lies in no element. The handler has stopped at
      * its first denial. */
-    if (!name && x->last_type == d->type && x->last_name.p && r->frame.p)
-        name = client_name_text(buffer, x->last_name);
+    if (!name && refusals->last_type == d->type && refusals->last_name.p && r->frame.p)
+        name = client_name_text(buffer, refusals->last_name);
     (void)snprintf(to, PROTO_MESSAGE_MAX,
                    "%.*s:%s lacks the right %s on the %s%s%s; `weir acls` lists and grants rights",
                    STR(r->principal->type), client_name_text(user, r->principal->name),
-                   operations_text(x->denied[d->type], operations), d->noun, name ? " " : "",
+                   operations_text(refusals->denied[d->type], operations), d->noun, name ? " " : "",
                    name ? name : "");
 }
 
 /* ---- The message ---- */
 
-static const char *find_reason(const struct refusals *x, int16_t code)
+static const char *find_reason(const struct refusals *refusals, int16_t code)
 {
     for (int i = 0; i < REASONS_MAX; i++)
-        if (x->reasons[i].code == code)
-            return x->reasons[i].why;
+        if (refusals->reasons[i].code == code)
+            return refusals->reasons[i].why;
     return err_text(err_of_wire(code));
 }
 
@@ -160,21 +163,25 @@ static const char *detailed_message(const struct request *r, int16_t code, const
     return to;
 }
 
+/* The encoder calls this for each error code that has no message. Returns null once the messages have used up
+ * their memory. */
 static struct slice explain(struct proto_explainer *explainer, int16_t code, const struct proto_place *at,
                             char to[PROTO_MESSAGE_MAX])
 {
     struct net_request *q = container_of(explainer, struct net_request, refusals.explainer);
-    struct refusals *x = &q->refusals;
+    struct refusals *refusals = &q->refusals;
 
-    if (x->n_messages++ == 0)
-        x->bytes_left = request_growth_left(q) / 4;
-    const char *text = x->n_messages <= DETAILED_MESSAGES_MAX ? detailed_message(&q->r, code, at, to)
-                                                              : err_text(err_of_wire(code));
+    if (refusals->n_messages++ == 0)
+        refusals->bytes_left = request_growth_left(q) / 4;
+    const char *text = err_text(err_of_wire(code));
+
+    if (refusals->n_messages <= DETAILED_MESSAGES_MAX)
+        text = detailed_message(&q->r, code, at, to);
     const struct slice message = SLICE(text);
 
-    if (message.len > x->bytes_left)
+    if (message.len > refusals->bytes_left)
         return SLICE_NULL;
-    x->bytes_left -= message.len;
+    refusals->bytes_left -= message.len;
     return message;
 }
 

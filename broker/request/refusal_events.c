@@ -11,15 +11,19 @@ static uint64_t source_of_refusals(struct slice user)
     return event_key(event_key(0, SLICE("refused")), user);
 }
 
+/* Returns true if the name in a failed login may be shown. A name that belongs to no user may be a mistyped
+ * password. */
 static bool is_user_known(const struct failed_login *f)
 {
     const struct image *image = f->net->image;
 
     if (f->user.len == 0)
         return false;
-    return !f->claimed_at || sasl_has_plain_user(f->claimed_at, f->user) ||
-           (image &&
-            (image_scram(image, f->user, SCRAM_SHA_256) || image_scram(image, f->user, SCRAM_SHA_512)));
+    if (!f->claimed_at || sasl_has_plain_user(f->claimed_at, f->user))
+        return true;
+    if (!image)
+        return false;
+    return image_scram(image, f->user, SCRAM_SHA_256) || image_scram(image, f->user, SCRAM_SHA_512);
 }
 
 void tell_failed_login(const struct failed_login *f)
@@ -49,6 +53,7 @@ void tell_denial(const struct caller_identity *c, enum acl_operation op, enum ac
 {
     const struct slice user = c->principal->name;
     const bool is_topic = type == RES_TOPIC && c->net->image && image_topic_by_name(c->net->image, name);
+    /* An anonymous client must not get names of its own invention into the events. */
     const bool is_named = is_topic || !slice_eq(user, principal_anonymous.name);
     char buffer[CLIENT_NAME_MAX], ip[IP_TEXT_MAX], text[LINE_MAX_BYTES], resource[LINE_MAX_BYTES];
     int32_t hash = event_topic_hash(name);

@@ -47,14 +47,17 @@ static void drop_oldest_kept_frame(struct net *net)
     bytes_drop(&buf);
 }
 
-/* Buffers of large frames are reused, because the kernel would clear new ones. */
+/* Gives the request a buffer for a frame of `len` bytes. Buffers of large frames are reused, because the
+ * kernel would have to clear new ones. */
 static void allocate_frame_buffer(struct net_request *q, size_t len)
 {
     struct net *net = q->net;
-    size_t step =
-        len > POOL_BYTES_MAX ? (size_t)1 << (60 - __builtin_clzll(len)) : 1; /* at most an eighth is unused */
+    const bool is_large = len > POOL_BYTES_MAX;
+    /* A large size is rounded up, so that similar frames fit the same buffer. At most an eighth is unused. */
+    const size_t step = is_large ? (size_t)1 << (60 - __builtin_clzll(len)) : 1;
 
-    for (int i = net->n_kept - 1; i >= 0 && len > POOL_BYTES_MAX && len > q->buf.capacity; i--) {
+    /* Take the newest kept buffer that is large enough, but not 16 times too large. */
+    for (int i = net->n_kept - 1; i >= 0 && is_large && len > q->buf.capacity; i--) {
         if (net->kept[i].buf.capacity < len || net->kept[i].buf.capacity / 16 > len)
             continue;
         bytes_drop(&q->buf);
@@ -117,8 +120,10 @@ struct net_request *request_new(struct net *net, size_t frame_bytes)
 static void request_clear(struct net_request *q)
 {
     struct net *net = q->net;
-    const struct bytes buf = q->buf, encoded = q->encoded;
-    const struct arena decoded = q->decoded, arena = q->r.arena;
+    const struct bytes buf = q->buf;
+    const struct bytes encoded = q->encoded;
+    const struct arena decoded = q->decoded;
+    const struct arena arena = q->r.arena;
 
     *q = (struct net_request){.r = {.net = net->owner, .arena = arena},
                               .net = net,
@@ -146,7 +151,10 @@ static void frame_release(struct msg *msg)
 void request_release_frame(struct request *r, struct frame_release *m, bool at_once)
 {
     m->request = r;
-    (at_once ? loop_post : loop_post_quietly)(r->net->loop, &m->msg, frame_release);
+    if (at_once)
+        loop_post(r->net->loop, &m->msg, frame_release);
+    else
+        loop_post_quietly(r->net->loop, &m->msg, frame_release);
 }
 
 void request_drop(struct net_request *q)
@@ -158,7 +166,8 @@ void request_drop(struct net_request *q)
     heap_free(q->net->heap, q);
 }
 
-/* Requests pile up during a stall. If the pool kept them all, memory would rise with each longer stall, and
+/* Puts a finished request into the loop's pool, and frees the pool's surplus and long unused requests.
+ * Requests pile up during a stall. If the pool kept them all, memory would rise with each longer stall, and
  * never fall. */
 static void keep_request_for_reuse(struct net_request *q)
 {
@@ -167,13 +176,15 @@ static void keep_request_for_reuse(struct net_request *q)
     request_clear(q);
     q->pooled_at = loop_now(net->loop);
     list_add_first(&net->pool, &q->r.link);
-    for (net->n_pool++;; net->n_pool--) {
+    net->n_pool++;
+    for (;;) {
         struct net_request *oldest = list_last(&net->pool, struct net_request, r.link);
 
         if (net->n_pool <= POOL_MAX && !is_unused_for_long(net, oldest->pooled_at))
             return;
         list_remove(&oldest->r.link);
         request_drop(oldest);
+        net->n_pool--;
     }
 }
 
@@ -232,11 +243,14 @@ static void set_throttle_time_field(struct request *r)
         memcpy((char *)r->out + f->offset, &ms, sizeof(ms));
 }
 
-/* Splits the encoded bytes at the positions where records or pages are inserted. */
+/* Lists what the socket must send in q->parts. The encoded bytes are split at each cut, where something is
+ * inserted without a copy: records in memory, the pages of a long response, or ranges of files. */
 static void split_into_parts(struct net_request *q, const struct proto_cuts *cuts)
 {
-    int pages = q->response ? long_page_count(q->response) : 0,
-        most = 2 * cuts->n + 1 + pages + q->r.ranges.n, n = 0, range = 0;
+    const int pages = q->response ? long_page_count(q->response) : 0;
+    const int most = 2 * cuts->n + 1 + pages + q->r.ranges.n;
+    int n = 0;
+    int range = 0;
     size_t at = 0;
 
     q->parts = most <= PARTS_INLINE ? q->inline_parts : arena_array(&q->r.arena, *q->parts, most);
@@ -272,12 +286,12 @@ static enum err encode_response(struct net_request *q, size_t elements)
                               .elements = elements,
                               .max = request_growth_left(q),
                               .explainer = refusal_explainer(r)};
-    enum err err;
 
     if (r->throttle_ms || r->payer_wait_ms)
         set_throttle_time_field(r);
-    err = proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out, &q->encoded,
-                               &cuts);
+    const enum err err = proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out,
+                                              &q->encoded, &cuts);
+
     q->error = cuts.error;
     if (!q->error && q->response)
         q->error = long_first_error(q->response);
@@ -332,9 +346,11 @@ void request_finish_encoded(struct net_request *q, enum err err)
     request_charge_to_conn(q);
     request_enter_phase(r, TIME_RESPONSE_QUEUE);
     r->conn->unsent += q->response_bytes;
-    /* The controller refuses a payer's changes beyond its quota, so a pause would only hide that refusal from
-     * the service's next try. */
-    if (r->throttle_ms > 0 && !(r->payer.p && r->handler->traits & FORWARDED))
+    /* The controller refuses a payer's changes beyond the payer's quota. A pause would only hide that refusal
+     * from the service's next try. */
+    const bool is_change_for_payer = r->payer.p && r->handler->traits & FORWARDED;
+
+    if (r->throttle_ms > 0 && !is_change_for_payer)
         q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
     conn_flush(r->conn);
 }

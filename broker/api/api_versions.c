@@ -17,7 +17,7 @@ static bool is_letter_or_digit(uint8_t c)
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
 }
 
-/* Letters, digits, dots and hyphens; the first and the last character are a letter or a digit. */
+/* A valid name has only letters, digits, dots and hyphens, and begins and ends with a letter or a digit. */
 static bool is_valid_software_name(struct slice s)
 {
     if (s.len == 0 || !is_letter_or_digit(s.p[0]) || !is_letter_or_digit(s.p[s.len - 1]))
@@ -53,6 +53,7 @@ static bool is_switched_off(const struct request *r, const struct handler *h)
            config_int(r->net->node->config, C_telemetry_max_bytes) == 0;
 }
 
+/* Lists the APIs of the request's listener. Only weir's own tools and nodes are told of weir's own APIs. */
 static void add_apis(struct request *r, struct ApiVersionsResponse *out)
 {
     const enum served_on here = r->listener && r->listener->controller ? ON_CONTROLLER : ON_BROKER;
@@ -66,9 +67,14 @@ static void add_apis(struct request *r, struct ApiVersionsResponse *out)
     for (const struct handler *h = handler_next(NULL); h; h = handler_next(h)) {
         struct ApiVersionsResponse_ApiVersion listed = listed_versions(h);
 
-        if (!(h->on & here) || (h->key >= OWN_API_FIRST && !is_weir) || is_switched_off(r, h) ||
-            (here == ON_BROKER && (h->traits & FORWARDED) &&
-             !leader_apis_intersect(&r->net->controller, h->key, &listed.min_version, &listed.max_version)))
+        if (!(h->on & here) || is_switched_off(r, h))
+            continue;
+        if (h->key >= OWN_API_FIRST && !is_weir)
+            continue;
+        const bool is_forwarded = here == ON_BROKER && (h->traits & FORWARDED);
+
+        if (is_forwarded &&
+            !leader_apis_intersect(&r->net->controller, h->key, &listed.min_version, &listed.max_version))
             continue;
         out->api_keys.v[n++] = listed;
     }
@@ -79,7 +85,6 @@ static void add_features(struct request *r, struct ApiVersionsResponse *out)
 {
     const struct image *image = r->net->image;
     const struct image_feature *f;
-    int16_t kraft;
     int n = 0;
 
     PROTO_ARRAY_NEW(&r->arena, ApiVersionsResponse_SupportedFeatureKey, out->supported_features,
@@ -93,8 +98,9 @@ static void add_features(struct request *r, struct ApiVersionsResponse *out)
     out->supported_features.n = n;
     if (!image)
         return;
-    kraft = control_kraft_version(r->net->node->control);
-    n = 1;
+    const int16_t kraft = control_kraft_version(r->net->node->control);
+
+    n = 1; /* for kraft.version */
     for (struct image_features it = image_features_all(image); image_features_next(&it);)
         n++;
     PROTO_ARRAY_NEW(&r->arena, ApiVersionsResponse_FinalizedFeatureKey, out->finalized_features, n);
@@ -122,8 +128,9 @@ static void respond_unsupported_version(struct request *r)
     request_respond(r);
 }
 
-/* A client may name the cluster and the broker that it means to reach, because an address can pass to another
- * broker (KIP-1242). As in Kafka, a controller's listener doesn't compare them, except for weir's nodes. */
+/* Checks the request's fields. A client may name the cluster and the broker that it means to reach, because
+ * another broker can take over an address (KIP-1242). As in Kafka, a controller's listener doesn't compare
+ * them, except for weir's nodes. */
 static enum err check_request(const struct request *r)
 {
     const struct ApiVersionsRequest *in = r->in;

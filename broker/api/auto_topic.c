@@ -25,7 +25,7 @@ struct auto_topics {
 /* An internal topic of a coordinator, with Kafka's settings for it. */
 struct coordinator_topic {
     const char *name;
-    enum config_id partitions; /* CONFIG_COUNT: one */
+    enum config_id partitions; /* CONFIG_COUNT if the topic always has one partition */
     enum config_id replicas;
     struct {
         const char *name;
@@ -167,19 +167,20 @@ static void on_decided(struct control_call *c)
 {
     struct auto_topics *a = c->arg;
 
-    for (int32_t i = 0; c->err && i < a->create.topics.n; i++)
-        log_if_internal(a->r, a->create.topics.v[i].name, c->err, SLICE_NULL);
-    for (int32_t i = 0; !c->err && i < a->response.topics.n; i++) {
-        const struct CreateTopicsResponse_CreatableTopicResult *t = &a->response.topics.v[i];
-
-        log_if_internal(a->r, t->name, err_of_wire(t->error_code), t->error_message);
+    if (c->err) {
+        each (topic, a->create.topics)
+            log_if_internal(a->r, topic->name, c->err, SLICE_NULL);
+    } else {
+        each (topic, a->response.topics)
+            log_if_internal(a->r, topic->name, err_of_wire(topic->error_code), topic->error_message);
     }
     a->done(a->r);
 }
 
 void auto_topics_create(struct auto_topics *a, void (*done)(struct request *r))
 {
-    int16_t min = 0, max = CREATE_TOPICS_VERSION;
+    int16_t min_version = 0;
+    int16_t max_version = CREATE_TOPICS_VERSION;
 
     a->done = done;
     a->create.timeout_ms = WAIT_MS;
@@ -191,8 +192,8 @@ void auto_topics_create(struct auto_topics *a, void (*done)(struct request *r))
     a->call.api_key = API_CreateTopics;
     a->call.out = &a->response;
     a->call.version = CREATE_TOPICS_VERSION;
-    if (leader_apis_intersect(&a->r->net->controller, API_CreateTopics, &min, &max))
-        a->call.version = max;
+    if (leader_apis_intersect(&a->r->net->controller, API_CreateTopics, &min_version, &max_version))
+        a->call.version = max_version;
     a->call.timeout_ms = WAIT_MS; /* the client gets its response in any case */
     if (a->internal)
         a->call.request = NULL; /* sent as this broker, so the client needs no CREATE permission */
@@ -201,8 +202,9 @@ void auto_topics_create(struct auto_topics *a, void (*done)(struct request *r))
 
 const char *auto_topics_first_refusal(const struct auto_topics *a, struct slice *topic)
 {
-    for (int32_t i = 0; !a->call.err && i < a->response.topics.n; i++) {
-        const struct CreateTopicsResponse_CreatableTopicResult *t = &a->response.topics.v[i];
+    if (a->call.err)
+        return NULL;
+    each (t, a->response.topics) {
         enum err err = err_of_wire(t->error_code);
 
         *topic = t->name;

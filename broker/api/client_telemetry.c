@@ -70,8 +70,8 @@ static void respond(struct msg *call)
     request_respond(r);
 }
 
-/* The time is that of the request's arrival. A wait for the unpacker must not make the next request seem
- * early. */
+/* Applies Kafka's rules, on the loop of telemetry.h. The rules get the time of the request's arrival, because
+ * a wait for the unpacker must not make the client's next request seem early. */
 static void decide(struct msg *call)
 {
     struct telemetry_call *c = container_of(call, struct telemetry_call, call);
@@ -84,7 +84,8 @@ static void decide(struct msg *call)
     loop_return(call);
 }
 
-/* `codecs` is needed only if the subscription requests metrics. */
+/* Checks a PushTelemetry request, and decodes its payload. `codecs` is needed only if the subscription
+ * requests metrics. */
 static enum err read_push(struct telemetry_call *c, struct codec_cache *codecs)
 {
     const struct payload payload = {.bytes = c->in->metrics,
@@ -109,7 +110,8 @@ static void match_and_decode(struct unpack_job *job, struct codec_cache *codecs)
 
     c->subscription = subscription_match(c->published->image, c->published->config, &c->client, &c->arena);
     c->is_matched = true;
-    c->push.err = c->in ? read_push(c, codecs) : E_OK;
+    if (c->in)
+        c->push.err = read_push(c, codecs);
     unpacker_count_results(c->node->unpacker, (int64_t)arena_size(&c->arena));
 }
 
@@ -133,6 +135,8 @@ static void on_decoded(struct msg *call)
         loop_call(net->loop, monitor_loop(c->node->monitor), &c->call, decide, respond);
 }
 
+/* Begins either request; `in` is NULL for GetTelemetrySubscriptions. The connection isn't read until the
+ * response. */
 static void begin_call(struct request *r, struct uuid instance, const struct PushTelemetryRequest *in)
 {
     struct telemetry_call *c = arena_alloc(&r->arena, sizeof(*c));
@@ -160,7 +164,8 @@ static void begin_call(struct request *r, struct uuid instance, const struct Pus
         return;
     }
     c->subscription = subscription_none(instance);
-    c->push.err = in ? read_push(c, NULL) : E_OK;
+    if (in)
+        c->push.err = read_push(c, NULL);
     loop_call(r->net->loop, monitor_loop(node->monitor), &c->call, decide, respond);
 }
 

@@ -39,7 +39,8 @@ void cluster_view_init(struct cluster_view *c, struct request *r)
 
 const struct node_view *cluster_node(const struct cluster_view *c, int32_t id)
 {
-    int from = 0, to = c->n;
+    int from = 0;
+    int to = c->n;
 
     while (from < to) {
         int at = from + (to - from) / 2;
@@ -59,8 +60,8 @@ int32_t cluster_controller(const struct cluster_view *c, struct request *r)
     uint32_t pick = 0;
     int unfenced = 0;
 
-    if (self &&
-        !self->broker->reg.fenced) /* this broker is alive; others may have died without being fenced yet */
+    /* This broker is alive. Other brokers may have died without being fenced yet. */
+    if (self && !self->broker->reg.fenced)
         return self->id;
     for (int i = 0; i < c->n; i++)
         unfenced += !c->v[i].broker->reg.fenced;
@@ -77,6 +78,8 @@ int32_t cluster_controller(const struct cluster_view *c, struct request *r)
 
 /* ---- partitions ---- */
 
+/* Returns false if a replica's log directory has failed. A directory that isn't assigned yet counts as
+ * online, and so does any directory of a broker that registers none. */
 static bool is_dir_online(const struct image_broker *b, const struct uuid *dir)
 {
     if (uuid_eq(*dir, DIR_UNASSIGNED) || uuid_is_zero(*dir))
@@ -91,7 +94,9 @@ static bool is_replica_offline(const struct cluster_view *c, struct ids replicas
 {
     const struct node_view *n = cluster_node(c, replicas.v[i]);
 
-    return !node_alive(n) || (i < dirs.n && !is_dir_online(n->broker, &dirs.v[i]));
+    if (!node_alive(n))
+        return true;
+    return i < dirs.n && !is_dir_online(n->broker, &dirs.v[i]);
 }
 
 static struct ids list_offline_replicas(const struct cluster_view *c, struct arena *arena,
@@ -100,13 +105,13 @@ static struct ids list_offline_replicas(const struct cluster_view *c, struct are
     struct ids replicas = partition_replicas(ip);
     struct uuids dirs = partition_dirs(ip);
     int32_t n = 0;
-    int32_t *v;
 
     for (int32_t i = 0; i < replicas.n; i++)
         n += is_replica_offline(c, replicas, dirs, i);
     if (n == 0)
         return (struct ids){0};
-    v = arena_array(arena, *v, n);
+    int32_t *v = arena_array(arena, *v, n);
+
     n = 0;
     for (int32_t i = 0; i < replicas.n; i++)
         if (is_replica_offline(c, replicas, dirs, i))
@@ -119,9 +124,9 @@ static struct ids filter_alive_brokers(const struct cluster_view *c, struct aren
     int32_t *v = arena_array(arena, int32_t, all.n);
     int32_t n = 0;
 
-    for (int32_t i = 0; i < all.n; i++)
-        if (node_alive(cluster_node(c, all.v[i])))
-            v[n++] = all.v[i];
+    each_value (id, all)
+        if (node_alive(cluster_node(c, id)))
+            v[n++] = id;
     return (struct ids){v, n};
 }
 
@@ -181,6 +186,32 @@ int32_t authorized_operations(const struct request *r, enum acl_resource type, s
     return bits;
 }
 
+int32_t cluster_authorized_operations(const struct request *r)
+{
+    if (!authorize(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME))
+        return 0;
+    return authorized_operations(r, RES_CLUSTER, CLUSTER_NAME);
+}
+
+enum acl_resource acl_resource_of_settings(int config_type)
+{
+    if (config_type == CONFIG_TOPIC)
+        return RES_TOPIC;
+    return config_type == CONFIG_GROUP ? RES_GROUP : RES_CLUSTER;
+}
+
+enum err authorize_settings(const struct request *r, enum acl_operation op, int config_type,
+                            struct slice name)
+{
+    const enum acl_resource type = acl_resource_of_settings(config_type);
+
+    if (authorize(r, op, type, type == RES_CLUSTER ? CLUSTER_NAME : name))
+        return E_OK;
+    if (type == RES_TOPIC)
+        return E_TOPIC_AUTHORIZATION_FAILED;
+    return type == RES_GROUP ? E_GROUP_AUTHORIZATION_FAILED : E_CLUSTER_AUTHORIZATION_FAILED;
+}
+
 /* ---- DescribeCluster ---- */
 
 enum endpoint_type { ENDPOINT_BROKER = 1, ENDPOINT_CONTROLLER = 2 };
@@ -193,12 +224,12 @@ static void set_endpoint_type_error(struct request *r, enum endpoint_type here, 
     enum err err = known ? E_MISMATCHED_ENDPOINT_TYPE : E_UNSUPPORTED_ENDPOINT_TYPE;
 
     out->error_code = err_wire(r->version == 0 ? E_INVALID_REQUEST : err);
-    out->error_message = SLICE(
-        known ? arena_printf(
-                    &r->arena,
-                    "The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s",
-                    names[here], names[type])
-              : arena_printf(&r->arena, "Unsupported endpoint type %d", type));
+    if (known)
+        out->error_message = SLICE(arena_printf(
+            &r->arena, "The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s",
+            names[here], names[type]));
+    else
+        out->error_message = SLICE(arena_printf(&r->arena, "Unsupported endpoint type %d", type));
 }
 
 static void add_brokers(struct request *r, const struct cluster_view *c, bool fenced_too)
@@ -221,14 +252,15 @@ static void add_brokers(struct request *r, const struct cluster_view *c, bool fe
     out->brokers.n = n;
 }
 
-/* The registered controllers, with their endpoints for this listener's name. Voters that haven't registered
- * are listed as in the settings. */
+/* Lists the registered controllers, with their endpoints for this listener's name. Voters that haven't
+ * registered are listed as in the settings. */
 static void add_controllers(struct request *r)
 {
     struct DescribeClusterResponse *out = r->out;
     const struct image *image = r->net->image;
     const struct image_controller *c;
-    int n_voters, n = 0;
+    int n = 0;
+    int n_voters;
     const struct config_voter *voters = config_voters(r->net->node->config, &n_voters);
 
     for (struct image_controllers it = image_controllers_all(image); image_controllers_next(&it);)
@@ -259,9 +291,7 @@ static void add_authorized_operations(struct request *r)
     struct DescribeClusterResponse *out = r->out;
 
     if (in->include_cluster_authorized_operations)
-        out->cluster_authorized_operations = authorize(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME)
-                                                 ? authorized_operations(r, RES_CLUSTER, CLUSTER_NAME)
-                                                 : 0;
+        out->cluster_authorized_operations = cluster_authorized_operations(r);
 }
 
 static bool is_weir_command(const struct request *r)
@@ -278,8 +308,8 @@ static void describe_controllers(struct msg *call)
     struct DescribeClusterResponse *out = r->out;
 
     /* A controller knows no leader for a moment in each election, and when it becomes a voter or an observer.
-     * If Kafka's admin client hears -1, it doesn't ask again before its timeout. If a former leader refuses
-     * its request, it does. */
+     * If Kafka's admin client hears -1, it doesn't ask again before its timeout. But the client does ask
+     * again if a former leader refuses its request. So that client is told the most recent leader. */
     out->controller_id = is_weir_command(r) ? q->view.leader : q->recent_leader;
     out->cluster_id = SLICE(r->net->node->cluster_id);
     if (r->version >= 1)
@@ -305,6 +335,7 @@ static bool lacks_controller_registrations(const struct request *r)
     return level > 0 && level < METADATA_VERSION_CONTROLLERS && !is_weir_command(r);
 }
 
+/* Tells the client where this broker's schema registry is, if the client can reach it. */
 static void add_registry_url(struct request *r)
 {
     const struct node *node = r->net->node;
@@ -322,13 +353,13 @@ static void describe_brokers(struct request *r)
     const struct DescribeClusterRequest *in = r->in;
     struct DescribeClusterResponse *out = r->out;
     struct cluster_view view;
-    const struct node_view *controller;
 
     cluster_view_init(&view, r);
     add_brokers(r, &view, in->include_fenced_brokers);
     add_registry_url(r);
     out->cluster_id = SLICE(r->net->node->cluster_id);
-    controller = cluster_node(&view, cluster_controller(&view, r));
+    const struct node_view *controller = cluster_node(&view, cluster_controller(&view, r));
+
     out->controller_id = node_alive(controller) ? controller->id : -1; /* only if it is in the list above */
     add_authorized_operations(r);
     request_respond(r);
@@ -359,7 +390,6 @@ void describe_cluster(struct request *r)
     }
 }
 
-/* Returns false after sending the error response, if the client may not do `op` on the cluster. */
 bool cluster_authorize_or_respond(struct request *r, enum acl_operation op, cluster_failed_fn failed)
 {
     if (authorize(r, op, RES_CLUSTER, CLUSTER_NAME))

@@ -59,6 +59,16 @@ const char *peer_ip_text(struct request *r);
 /* Returns the operations that this client may do on the resource, with one bit for each of Kafka's ACL
  * operations. If the node has no authorizer, all operations are allowed. */
 int32_t authorized_operations(const struct request *r, enum acl_resource type, struct slice name);
+/* Returns the type of ACL resource whose rights cover the settings of `config_type` (enum config_resource).
+ * The rights on the cluster cover all settings except those of topics and groups. */
+enum acl_resource acl_resource_of_settings(int config_type);
+/* Checks that the client may do `op` to the settings of the resource `name`. Returns E_OK, or the
+ * authorization error for that type of resource. */
+enum err authorize_settings(const struct request *r, enum acl_operation op, int config_type,
+                            struct slice name);
+/* Returns the value for the field ClusterAuthorizedOperations, which is 0 if the client may not describe the
+ * cluster. */
+int32_t cluster_authorized_operations(const struct request *r);
 /* A callback that fills r->out with the error `err`. cluster_authorize_or_respond() returns true if the
  * client may do `op` on the cluster. Otherwise that function calls this callback, sends the response, and
  * returns false. */

@@ -11,6 +11,7 @@
 
 enum key_type { KEY_GROUP, KEY_TRANSACTION, KEY_SHARE };
 
+/* Checks that the key is valid, and that the client may know its coordinator. */
 static enum err key_authorize(const struct request *r, int8_t type, struct slice key)
 {
     switch ((enum key_type)type) {
@@ -122,8 +123,8 @@ static bool is_any_key_authorized(const struct request *r)
 
     if (r->version < 4)
         return key_authorize(r, in->key_type, in->key) == E_OK;
-    for (int32_t i = 0; i < in->coordinator_keys.n; i++)
-        if (key_authorize(r, in->key_type, in->coordinator_keys.v[i]) == E_OK)
+    each_value (key, in->coordinator_keys)
+        if (key_authorize(r, in->key_type, key) == E_OK)
             return true;
     return false;
 }
@@ -132,13 +133,13 @@ void find_coordinator(struct request *r)
 {
     const struct FindCoordinatorRequest *in = r->in;
     const struct coordinator_kind *kind = coordinator_kind_by_key_type(in->key_type);
-    struct auto_topics *a;
 
     if (!kind || image_topic_by_name(r->net->image, SLICE(kind->topic)) || !is_any_key_authorized(r)) {
         respond_with_coordinators(r);
         return;
     }
-    a = auto_topics_new(r, 1);
+    struct auto_topics *a = auto_topics_new(r, 1);
+
     auto_topics_add_internal(a, SLICE(kind->topic));
     auto_topics_create(a, respond_with_coordinators);
 }

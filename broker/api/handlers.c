@@ -17,7 +17,8 @@ static const struct handler handlers[] = {
 };
 enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 
-/* Row number by key, plus one; 0: none. Kafka's keys first, then ours from 0x7000 on. */
+/* by_key has each API's row number plus one, or 0 if the API isn't served. Kafka's keys come first, then
+ * weir's own. */
 enum { KAFKA_KEYS = 128, OUR_KEYS = 32 };
 #define SLOT(key) ((int)(key) < OWN_API_FIRST ? (int)(key) : KAFKA_KEYS + (int)(key)-OWN_API_FIRST)
 static const uint8_t by_key[KAFKA_KEYS + OUR_KEYS] = {
@@ -28,9 +29,14 @@ static const uint8_t by_key[KAFKA_KEYS + OUR_KEYS] = {
 
 const struct handler *handler_find(int16_t key)
 {
-    bool known = (key >= 0 && key < KAFKA_KEYS) || (key >= OWN_API_FIRST && key < OWN_API_FIRST + OUR_KEYS);
+    const bool is_kafkas = key >= 0 && key < KAFKA_KEYS;
+    const bool is_own = key >= OWN_API_FIRST && key < OWN_API_FIRST + OUR_KEYS;
 
-    return known && by_key[SLOT(key)] ? &handlers[by_key[SLOT(key)] - 1] : NULL;
+    if (!is_kafkas && !is_own)
+        return NULL;
+    const int row = by_key[SLOT(key)];
+
+    return row ? &handlers[row - 1] : NULL;
 }
 
 const struct handler *handler_find_broker(int16_t key)

@@ -42,18 +42,18 @@ typedef struct MetadataResponse_MetadataResponsePartition partition_result;
 /* ---- topics ---- */
 
 /* Adds the next partition of the current topic, or ends the topic. */
-static void add_partition(struct long_response *to, struct response *a)
+static void add_partition(struct long_response *to, struct response *response)
 {
-    const struct image_partition *ip = image_partitions_next(&a->partitions);
+    const struct image_partition *ip = image_partitions_next(&response->partitions);
     struct partition_view view;
     partition_result result;
 
     if (!ip) {
-        a->in_topic = false;
+        response->in_topic = false;
         long_close(to);
         return;
     }
-    partition_view_init(&view, &a->cluster, long_scratch(to), ip, &a->rules);
+    partition_view_init(&view, &response->cluster, long_scratch(to), ip, &response->rules);
     proto_defaults(&MetadataResponse_MetadataResponsePartition_type, &result);
     result.error_code = err_wire(view.err);
     result.partition_index = partition_index(ip);
@@ -66,7 +66,7 @@ static void add_partition(struct long_response *to, struct response *a)
 }
 
 /* Begins a topic. Its partitions follow in the next steps. */
-static void add_topic(struct long_response *to, const struct request *r, struct response *a,
+static void add_topic(struct long_response *to, const struct request *r, struct response *response,
                       const struct image_topic *t)
 {
     topic_result result;
@@ -77,14 +77,15 @@ static void add_topic(struct long_response *to, const struct request *r, struct 
     result.is_internal = topic_is_internal(t->name);
     result.partitions.v = (void *)PROTO_ELSEWHERE;
     result.partitions.n = (int32_t)t->partitions.count;
-    if (a->operations)
+    if (response->operations)
         result.topic_authorized_operations = authorized_operations(r, RES_TOPIC, t->name);
     long_open(to, &MetadataResponse_MetadataResponseTopic_type, &result);
-    a->partitions = image_partitions_from(t, 0);
-    a->in_topic = true;
+    response->partitions = image_partitions_from(t, 0);
+    response->in_topic = true;
 }
 
-/* A topic with an error: by name, or by id without a name. */
+/* Adds a topic that the client may not describe, or whose id is unknown. The response repeats only the name
+ * or the id that the client has sent. */
 static void add_refused_topic(struct long_response *to, const struct uuid *id, struct slice name,
                               enum err err)
 {
@@ -98,8 +99,8 @@ static void add_refused_topic(struct long_response *to, const struct uuid *id, s
     long_add(to, &MetadataResponse_MetadataResponseTopic_type, &result);
 }
 
-static void add_missing_topic(struct long_response *to, const struct request *r, const struct response *a,
-                              struct slice name, enum err err)
+static void add_missing_topic(struct long_response *to, const struct request *r,
+                              const struct response *response, struct slice name, enum err err)
 {
     topic_result result;
 
@@ -107,7 +108,7 @@ static void add_missing_topic(struct long_response *to, const struct request *r,
     result.error_code = err_wire(err);
     result.name = name;
     result.is_internal = topic_is_internal(name);
-    if (a->operations)
+    if (response->operations)
         result.topic_authorized_operations = authorized_operations(r, RES_TOPIC, name);
     long_add(to, &MetadataResponse_MetadataResponseTopic_type, &result);
 }
@@ -120,7 +121,7 @@ static bool wants_all_topics(const struct request *r)
     return in->topics.n < 0 || (r->version == 0 && in->topics.n == 0);
 }
 
-/* If any topic has an id, names are ignored. */
+/* Returns true if the request names any topic by its id. All names are ignored then. */
 static bool has_topic_ids(const struct request *r)
 {
     const struct MetadataRequest *in = r->in;
@@ -134,16 +135,16 @@ static bool has_topic_ids(const struct request *r)
 /* Adds the next topic or partition to a response that lists all topics. Returns false at the end. */
 static bool add_next_of_all(struct long_response *to, struct request *r, void *state)
 {
-    struct response *a = state;
-    const struct image_topic *t;
+    struct response *response = state;
 
-    if (a->in_topic) {
-        add_partition(to, a);
+    if (response->in_topic) {
+        add_partition(to, response);
         return true;
     }
-    t = image_topics_next(&a->walk);
+    const struct image_topic *t = image_topics_next(&response->walk);
+
     if (t && may(r, OP_DESCRIBE, RES_TOPIC, t->name))
-        add_topic(to, r, a, t);
+        add_topic(to, r, response, t);
     return t != NULL;
 }
 
@@ -170,15 +171,16 @@ static void collect_requested(struct request *r, bool ids, struct requested *req
     map_drop(&seen);
 }
 
-static void add_by_id(struct long_response *to, const struct request *r, struct response *a, struct slice key)
+static void add_by_id(struct long_response *to, const struct request *r, struct response *response,
+                      struct slice key)
 {
-    const struct image_topic *t;
     struct uuid id;
 
     memcpy(id.b, key.p, sizeof(id.b));
-    t = image_topic_by_id(a->image, id);
+    const struct image_topic *t = image_topic_by_id(response->image, id);
+
     if (t && authorize(r, OP_DESCRIBE, RES_TOPIC, t->name))
-        add_topic(to, r, a, t);
+        add_topic(to, r, response, t);
     else
         add_refused_topic(to, &id, SLICE_NULL, t ? E_TOPIC_AUTHORIZATION_FAILED : E_UNKNOWN_TOPIC_ID);
 }
@@ -188,37 +190,38 @@ static enum err missing_topic_error(struct slice name)
     return topic_name_ok(name) ? E_UNKNOWN_TOPIC_OR_PARTITION : E_INVALID_TOPIC_EXCEPTION;
 }
 
-static void add_by_name(struct long_response *to, const struct request *r, struct response *a,
+static void add_by_name(struct long_response *to, const struct request *r, struct response *response,
                         struct slice name, enum err err)
 {
-    const struct image_topic *t = image_topic_by_name(a->image, name);
+    const struct image_topic *t = image_topic_by_name(response->image, name);
 
     if (!authorize(r, OP_DESCRIBE, RES_TOPIC, name))
         add_refused_topic(to, NULL, name, E_TOPIC_AUTHORIZATION_FAILED);
     else if (err)
-        add_missing_topic(to, r, a, name, err);
+        add_missing_topic(to, r, response, name, err);
     else if (t)
-        add_topic(to, r, a, t);
+        add_topic(to, r, response, t);
     else
-        add_missing_topic(to, r, a, name, missing_topic_error(name));
+        add_missing_topic(to, r, response, name, missing_topic_error(name));
 }
 
 /* Adds the next requested topic, or its next partition. Returns false at the end. */
 static bool add_next_requested(struct long_response *to, struct request *r, void *state)
 {
-    struct response *a = state;
+    struct response *response = state;
 
-    if (a->in_topic) {
-        add_partition(to, a);
+    if (response->in_topic) {
+        add_partition(to, response);
         return true;
     }
-    if (a->at == a->requested->n)
+    if (response->at == response->requested->n)
         return false;
-    if (a->requested->ids)
-        add_by_id(to, r, a, a->requested->v[a->at]);
+    if (response->requested->ids)
+        add_by_id(to, r, response, response->requested->v[response->at]);
     else
-        add_by_name(to, r, a, a->requested->v[a->at], a->requested->errors[a->at]);
-    a->at++;
+        add_by_name(to, r, response, response->requested->v[response->at],
+                    response->requested->errors[response->at]);
+    response->at++;
     return true;
 }
 
@@ -233,8 +236,9 @@ static bool is_listed(const struct request *r, const struct node_view *n)
 
     if (node_alive(n))
         return true;
-    return n->at && (in->topics.n > 0 || wants_all_topics(r)) &&
-           fenced_brokers_is_recent(&r->net->fenced, n->id, loop_now(r->net->loop));
+    const bool wants_topics = in->topics.n > 0 || wants_all_topics(r);
+
+    return n->at && wants_topics && fenced_brokers_is_recent(&r->net->fenced, n->id, loop_now(r->net->loop));
 }
 
 static void add_brokers(struct request *r, const struct cluster_view *c)
@@ -243,54 +247,56 @@ static void add_brokers(struct request *r, const struct cluster_view *c)
     int32_t n = 0;
 
     PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseBroker, out->brokers, c->n);
-    for (int i = 0; i < c->n; i++)
-        if (is_listed(r, &c->v[i]))
+    each (node, *c)
+        if (is_listed(r, node))
             out->brokers.v[n++] =
-                (struct MetadataResponse_MetadataResponseBroker){.node_id = c->v[i].id,
-                                                                 .host = c->v[i].at->host,
-                                                                 .port = c->v[i].at->port,
-                                                                 .rack = c->v[i].broker->reg.rack};
+                (struct MetadataResponse_MetadataResponseBroker){.node_id = node->id,
+                                                                 .host = node->at->host,
+                                                                 .port = node->at->port,
+                                                                 .rack = node->broker->reg.rack};
     out->brokers.n = n;
 }
 
+/* Fills in all of the response except the topics, and returns the state for the steps that add the topics. */
 static struct response *response_start(struct request *r)
 {
     const struct MetadataRequest *in = r->in;
     struct MetadataResponse *out = r->out;
-    struct response *a = arena_alloc(&r->arena, sizeof(*a));
+    struct response *response = arena_alloc(&r->arena, sizeof(*response));
 
-    a->image = r->net->image;
-    cluster_view_init(&a->cluster, r);
-    a->operations = r->version >= 8 && in->include_topic_authorized_operations;
-    a->rules.alive_only = r->version == 0;
-    a->rules.no_listener = r->version >= 6 ? E_LISTENER_NOT_FOUND : E_LEADER_NOT_AVAILABLE;
-    add_brokers(r, &a->cluster);
+    response->image = r->net->image;
+    cluster_view_init(&response->cluster, r);
+    response->operations = r->version >= 8 && in->include_topic_authorized_operations;
+    response->rules.alive_only = r->version == 0;
+    response->rules.no_listener = r->version >= 6 ? E_LISTENER_NOT_FOUND : E_LEADER_NOT_AVAILABLE;
+    add_brokers(r, &response->cluster);
     out->cluster_id = SLICE(r->net->node->cluster_id);
-    out->controller_id = cluster_controller(&a->cluster, r);
+    out->controller_id = cluster_controller(&response->cluster, r);
     if (r->version >= 8 && r->version <= 10 && in->include_cluster_authorized_operations)
-        out->cluster_authorized_operations = authorize(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME)
-                                                 ? authorized_operations(r, RES_CLUSTER, CLUSTER_NAME)
-                                                 : 0;
-    return a;
+        out->cluster_authorized_operations = cluster_authorized_operations(r);
+    return response;
 }
 
 static void begin_all_topics_response(struct request *r, struct long_plan *plan)
 {
     struct MetadataResponse *out = r->out;
-    struct response *a = response_start(r);
+    struct response *response = response_start(r);
 
-    a->walk = image_topics_from(a->image, SLICE_NULL);
-    *plan = (struct long_plan){
-        .array = &out->topics, .step = add_next_of_all, .state = a, .shared = true, .flags = a->operations};
+    response->walk = image_topics_from(response->image, SLICE_NULL);
+    *plan = (struct long_plan){.array = &out->topics,
+                               .step = add_next_of_all,
+                               .state = response,
+                               .shared = true,
+                               .flags = response->operations};
 }
 
 static void begin_requested_topics_response(struct request *r, struct long_plan *plan)
 {
     struct MetadataResponse *out = r->out;
-    struct response *a = response_start(r);
+    struct response *response = response_start(r);
 
-    a->requested = r->state;
-    *plan = (struct long_plan){.array = &out->topics, .step = add_next_requested, .state = a};
+    response->requested = r->state;
+    *plan = (struct long_plan){.array = &out->topics, .step = add_next_requested, .state = response};
 }
 
 /* The request uses a field that its version doesn't allow. As in Kafka, the response lists only the topics,
@@ -314,10 +320,12 @@ static bool is_request_valid(const struct request *r, bool ids)
 {
     const struct MetadataRequest *in = r->in;
 
+    if (ids) /* then names may be null */
+        return r->version >= TOPIC_IDS_FROM;
     each (topic, in->topics)
-        if (!topic->name.p && (!ids || r->version < TOPIC_IDS_FROM))
+        if (!topic->name.p)
             return false;
-    return !ids || r->version >= TOPIC_IDS_FROM;
+    return true;
 }
 
 /* ---- automatic creation ---- */
@@ -343,7 +351,6 @@ static void metadata_respond(struct request *r)
 {
     const struct MetadataRequest *in = r->in;
     bool ids = has_topic_ids(r);
-    struct requested *requested;
 
     if (wants_all_topics(r)) {
         request_respond_long(r, begin_all_topics_response);
@@ -353,7 +360,8 @@ static void metadata_respond(struct request *r)
         respond_invalid(r);
         return;
     }
-    requested = arena_alloc(&r->arena, sizeof(*requested));
+    struct requested *requested = arena_alloc(&r->arena, sizeof(*requested));
+
     collect_requested(r, ids, requested);
     r->state = requested;
     if (!ids && in->allow_auto_topic_creation && config_bool(r->net->config, C_auto_create_topics_enable))
@@ -364,6 +372,8 @@ static void metadata_respond(struct request *r)
 
 /* ---- a leader has just died ---- */
 
+/* Until a dead broker is fenced, the image still names it as a leader, and a client would keep that answer.
+ * So the request waits, and looks at the image this often. */
 static const int64_t POLL_NS = 2000000;
 
 struct election_wait {
@@ -401,14 +411,14 @@ static void poll_election(struct timer *t)
 
 void metadata(struct request *r)
 {
-    struct election_wait *w;
     int64_t now = loop_now(r->net->loop);
 
     if (!lost_brokers_any_unfenced(r->net->node->lost_brokers, r->net->image, now)) {
         metadata_respond(r);
         return;
     }
-    w = arena_alloc(&r->arena, sizeof(*w));
+    struct election_wait *w = arena_alloc(&r->arena, sizeof(*w));
+
     w->request = r;
     w->timer.fire = poll_election;
     list_init(&w->timer.link);

@@ -2,10 +2,12 @@
 
 struct named_topic topic_resolve(const struct request *r, struct slice name, enum acl_operation op)
 {
-    bool allowed = op == OP_CLUSTER_ACTION
-                       ? may(r, op, RES_CLUSTER, CLUSTER_NAME) || authorize(r, OP_DESCRIBE, RES_TOPIC, name)
-                       : authorize(r, op, RES_TOPIC, name);
+    bool allowed;
 
+    if (op == OP_CLUSTER_ACTION)
+        allowed = may(r, op, RES_CLUSTER, CLUSTER_NAME) || authorize(r, OP_DESCRIBE, RES_TOPIC, name);
+    else
+        allowed = authorize(r, op, RES_TOPIC, name);
     return (struct named_topic){.topic = image_topic_by_name(r->net->image, name), .allowed = allowed};
 }
 

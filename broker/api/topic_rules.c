@@ -51,7 +51,7 @@ static void on_config_changed(void *arg, const struct image_config *before, cons
     *(bool *)arg = true;
 }
 
-/* The rows of deleted topics are dropped, too. */
+/* The deletion of a topic also empties the cache, so that the rows of deleted topics don't pile up. */
 static void on_topic_changed(void *arg, const struct image_topic *before, const struct image_topic *after)
 {
     (void)before;

@@ -16,6 +16,7 @@
 #include "proto/schema/ListOwned.h"
 #include "proto/schema/RemoveOwned.h"
 
+/* The kinds of items that a coordinator keeps, and the right that removing such an item needs. */
 static const struct coordinated {
     const struct coordinator_kind *coordinator;
     enum acl_resource resource;
@@ -27,7 +28,7 @@ static const struct coordinated {
                                  E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED},
 };
 
-/* NULL: no coordinator has that kind. */
+/* Returns NULL if no coordinator keeps items of that kind. */
 static const struct coordinated *find_coordinated(int8_t kind)
 {
     return kind == OWNED_GROUPS || kind == OWNED_TRANSACTIONAL_IDS ? &COORDINATED[kind] : NULL;
@@ -54,6 +55,7 @@ void list_accounts(struct request *r)
 
 /* ---- ListOwned: topics and settings. The cursor is the next key of the image ---- */
 
+/* Fills a page with the topics that the user has created, or to which the user has added partitions. */
 static void list_topics(struct request *r, struct slice cursor, struct owned_page *page)
 {
     struct ListOwnedResponse *out = r->out;
@@ -61,7 +63,8 @@ static void list_topics(struct request *r, struct slice cursor, struct owned_pag
     const struct image_topic *t;
 
     while ((t = image_topics_next(&topics)) && !owned_page_is_full(page)) {
-        size_t created = slice_eq(t->owner, page->user), partitions = 0;
+        const size_t created = slice_eq(t->owner, page->user); /* 1 or 0 */
+        size_t partitions = 0;
         const struct image_partition *p;
 
         page->visits += 1 + t->partitions.count;
@@ -93,16 +96,15 @@ static void list_settings(struct request *r, struct slice cursor, struct owned_p
     const struct image_config *c;
 
     while ((c = image_configs_next(&configs)) && !owned_page_is_full(page)) {
-        enum acl_resource of = c->type == CONFIG_TOPIC   ? RES_TOPIC
-                               : c->type == CONFIG_GROUP ? RES_GROUP
-                                                         : RES_CLUSTER;
+        const enum acl_resource of = acl_resource_of_settings(c->type);
         struct slice name = slice_head(c->name, SETTING_SHOWN_MAX);
 
         page->visits++;
         if (!slice_eq(c->owner, page->user))
             continue;
         if (!may(r, OP_DESCRIBE_CONFIGS, of, of == RES_CLUSTER ? CLUSTER_NAME : c->resource)) {
-            page->bytes += c->resource.len; /* the work of that check */
+            page->bytes +=
+                c->resource.len; /* the check of a long name is work too, and ends the page sooner */
             out->hidden++;
             continue;
         }
@@ -128,6 +130,8 @@ struct listing {
     uint8_t next_cursor[CURSOR_BYTES];
 };
 
+/* Sends the items that the client may describe. After a full page the cursor stays in the same partition, and
+ * otherwise it moves to the start of the next partition. */
 static void respond_with_page(struct request *r)
 {
     struct ListOwnedResponse *out = r->out;
@@ -147,6 +151,8 @@ static void respond_with_page(struct request *r)
     request_respond(r);
 }
 
+/* Asks the coordinator of the cursor's partition for the next page. Beyond the last partition, the response
+ * is empty and has no cursor. */
 static void list_coordinated(struct request *r, const struct coordinated *kind)
 {
     static const uint8_t first[CURSOR_BYTES];
@@ -156,22 +162,25 @@ static void list_coordinated(struct request *r, const struct coordinated *kind)
     const uint32_t partition = get_be32(cursor + CURSOR_PARTITION);
     const struct image_partition *p = topic ? image_partition(topic, (int32_t)partition) : NULL;
     struct ListOwnedResponse *out = r->out;
-    struct coordinator_calls *calls;
-    struct listing *l;
 
     if (!p) {
         request_respond(r);
         return;
     }
-    r->state = l = arena_alloc(&r->arena, sizeof(*l));
+    struct listing *l = arena_alloc(&r->arena, sizeof(*l));
+
+    r->state = l;
     *l = (struct listing){.kind = kind,
                           .page.user = in->user,
                           .partition = partition,
                           .leader_epoch = (uint32_t)p->leader_epoch};
-    if (get_be32(cursor + CURSOR_EPOCH) == l->leader_epoch) /* else it was loaded again, in another order */
+    /* After a change of the leader, the items were loaded again in another order, so the partition's list
+     * begins anew. */
+    if (get_be32(cursor + CURSOR_EPOCH) == l->leader_epoch)
         l->page.at = get_be32(cursor + CURSOR_AT);
     out->node_id = p->leader;
-    calls = coordinator_calls_new(r, kind->coordinator, respond_with_page);
+    struct coordinator_calls *calls = coordinator_calls_new(r, kind->coordinator, respond_with_page);
+
     if (program_of_node(r->net->image, p->leader) != PROGRAM_KAFKA) /* Kafka has no accounts */
         coordinator_calls_add_at(calls, p, NULL, &l->page);
     coordinator_calls_send(calls);
@@ -205,11 +214,10 @@ void list_owned(struct request *r)
 
 void remove_owned(struct request *r)
 {
-    enum { TOMBSTONE_BYTES = 512 * 1024 }; /* of one request */
+    enum { TOMBSTONE_BYTES = 512 * 1024 }; /* what one request may write, divided among its names */
     const struct RemoveOwnedRequest *in = r->in;
     const struct coordinated *kind = find_coordinated(in->kind);
     struct RemoveOwnedResponse *out = r->out;
-    struct coordinator_calls *calls;
 
     if (!authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME))
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
@@ -219,7 +227,8 @@ void remove_owned(struct request *r)
         request_respond(r);
         return;
     }
-    calls = coordinator_calls_new(r, kind->coordinator, request_respond);
+    struct coordinator_calls *calls = coordinator_calls_new(r, kind->coordinator, request_respond);
+
     out->results.n = in->names.n;
     out->results.v = arena_array(&r->arena, *out->results.v, in->names.n);
     for (int i = 0; i < in->names.n; i++) {

@@ -49,11 +49,13 @@ static bool same_resource(const struct AccessControlEntryRecord *a, const struct
            slice_eq(a->resource_name, b->resource_name);
 }
 
-/* Adds one resource with its ACLs, which are adjacent in acl_names. */
+/* Adds one resource with its ACLs, which are adjacent in the image's index acl_names. Returns false after the
+ * last resource. */
 static bool add_next_resource(struct long_response *response, struct request *r, void *state)
 {
     struct describing *d = state;
-    const struct image_acl *first = d->next, *a = first;
+    const struct image_acl *first = d->next;
+    const struct image_acl *a = first;
     struct DescribeAclsResponse_DescribeAclsResource one = {0};
     VECTOR(struct DescribeAclsResponse_AclDescription) acls = {0};
 

@@ -7,6 +7,8 @@
 #include "broker/data/storage/move_requests.h"
 #include "proto/schema/AlterReplicaLogDirs.h"
 
+/* While a replica moves, its new directory has a suffix of SUFFIX_BYTES, and that name must still fit the
+ * file system's limit. */
 enum { NAME_MAX_BYTES = 255, SUFFIX_BYTES = 40, DIR_UNKNOWN = -1 };
 
 struct moved_topic {
@@ -56,7 +58,7 @@ static int find_log_dir_index(const struct request *r, struct slice path)
     return dir < 0 ? DIR_UNKNOWN : dir;
 }
 
-/* The checks that don't need the partition's loop. */
+/* Makes the checks that don't need the partition's loop, and finds that loop. The topic needn't exist yet. */
 static enum err part_check(const struct request *r, struct slice name, bool allowed, struct moved_part *part)
 {
     const struct image_topic *topic = image_topic_by_name(r->net->image, name);
@@ -73,7 +75,8 @@ static enum err part_check(const struct request *r, struct slice name, bool allo
     return E_OK;
 }
 
-/* topics: name → struct moved_topic */
+/* Adds the partitions of `in` to `topics`, which maps a name to its struct moved_topic. A partition that is
+ * there already is replaced, so the last directory counts. */
 static void collect_partitions(struct request *r, struct map *topics,
                                const struct AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic *in, int dir)
 {
@@ -125,10 +128,10 @@ void alter_replica_log_dirs(struct request *r)
     int32_t at = 0;
 
     request_map_init(r, &topics);
-    for (int32_t i = 0; i < in->dirs.n; i++) {
-        int dir = find_log_dir_index(r, in->dirs.v[i].path);
+    each (requested, in->dirs) {
+        const int dir = find_log_dir_index(r, requested->path);
 
-        each (topic, in->dirs.v[i].topics)
+        each (topic, requested->topics)
             collect_partitions(r, &topics, topic, dir);
     }
     PROTO_ARRAY_NEW(&r->arena, AlterReplicaLogDirsResponse_AlterReplicaLogDirTopicResult, out->results,

@@ -30,6 +30,7 @@ static enum err set_describe_error(struct request *r, enum err err, const char *
     return err;
 }
 
+/* Adds one component of the request to the filter. If it is invalid, sets the response's error. */
 static enum err read_component(struct request *r, const struct DescribeClientQuotasRequest_ComponentData *c,
                                struct filter *f)
 {
@@ -54,6 +55,7 @@ static enum err read_component(struct request *r, const struct DescribeClientQuo
         return set_describe_error(r, E_INVALID_REQUEST, "Only an exact match has a match string.");
     f->how[type] = c->match_type;
     f->name[type] = c->match;
+    /* An address can be written in several ways, and the image has the canonical one. */
     if (type == QUOTA_IP && c->match.p && ip_parse(c->match, ip)) {
         char *text = arena_alloc(&r->arena, IP_TEXT_MAX);
 
@@ -81,16 +83,29 @@ static enum err read_filter(struct request *r, struct filter *f)
     return err;
 }
 
+/* Returns true if a quota's user, client id or address (`entity`) fits what the filter says about that kind
+ * of entity. */
+static bool entity_matches(const struct filter *f, const struct record_quota *q, int entity)
+{
+    const bool quota_has_entity = q->of[entity].how != QUOTA_ANY;
+
+    switch (f->how[entity]) {
+    case MATCH_EXACT:
+        return q->of[entity].how == QUOTA_NAMED && slice_eq(f->name[entity], q->of[entity].name);
+    case MATCH_DEFAULT:
+        return q->of[entity].how == QUOTA_DEFAULT;
+    case MATCH_SPECIFIED:
+        return quota_has_entity;
+    default: /* the filter doesn't name this kind */
+        return !f->strict || !quota_has_entity;
+    }
+}
+
 static bool quota_matches_filter(const struct filter *f, const struct record_quota *q)
 {
-    for (int i = 0; i < QUOTA_ENTITIES; i++) {
-        if (f->how[i] < 0 ? f->strict && q->of[i].how != QUOTA_ANY : q->of[i].how == QUOTA_ANY)
+    for (int i = 0; i < QUOTA_ENTITIES; i++)
+        if (!entity_matches(f, q, i))
             return false;
-        if ((f->how[i] == MATCH_DEFAULT && q->of[i].how != QUOTA_DEFAULT) ||
-            (f->how[i] == MATCH_EXACT &&
-             (q->of[i].how != QUOTA_NAMED || !slice_eq(f->name[i], q->of[i].name))))
-            return false;
-    }
     return true;
 }
 
@@ -109,12 +124,14 @@ static void init_response_entry(struct request *r, entry *e, const struct record
     e->values.n = 0;
 }
 
-/* The image has the quotas of one entity next to each other. */
+/* Adds one entry for each entity that has matching quotas. The image has the quotas of one entity next to
+ * each other. */
 static void add_matching_quotas(struct request *r, const struct filter *f)
 {
     struct DescribeClientQuotasResponse *out = r->out;
     struct image_quotas w = image_quotas_all(r->net->image);
-    const struct image_quota *q, *last = NULL;
+    const struct image_quota *q;
+    const struct image_quota *last = NULL;
     entry *e = NULL;
 
     PROTO_ARRAY_NEW(&r->arena, DescribeClientQuotasResponse_EntryData, out->entries,

@@ -9,6 +9,7 @@
  * resource: the controller deletes those that the request doesn't name. */
 #include "base/text/text.h"
 #include "base/trace.h"
+#include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/peer/security_trial.h"
@@ -23,12 +24,14 @@
 
 enum { SET_ = 0, DELETE_ = 1, APPEND_ = 2, SUBTRACT_ = 3 };
 
+/* The change of one setting. */
 struct change {
     struct slice name;
     struct slice value;
     int op;
 };
 
+/* One resource of the request, with its changes and its result. */
 struct alter {
     int type;
     struct slice name;
@@ -50,6 +53,7 @@ struct security_change {
     char why[600];
 };
 
+/* The whole request, in a form that AlterConfigs and IncrementalAlterConfigs share. */
 struct altering {
     struct request *r;
     bool incremental;
@@ -72,15 +76,16 @@ static void refuse(struct alter *a, enum err err, const char *why)
  * it. */
 static bool changes_security(const struct altering *x, const struct alter *a)
 {
-    const struct image_config *c;
-
     if (a->type != CONFIG_BROKER)
         return false;
     for (int i = 0; i < a->n; i++)
         if (config_is_security(a->changes[i].name))
             return true;
-    for (struct image_configs it = image_configs_of(x->r->net->image, CONFIG_BROKER, a->name);
-         !x->incremental && (c = image_configs_next(&it));)
+    if (x->incremental)
+        return false;
+    struct image_configs existing = image_configs_of(x->r->net->image, CONFIG_BROKER, a->name);
+
+    for (const struct image_config *c; (c = image_configs_next(&existing));)
         if (config_is_security(c->name))
             return true;
     return false;
@@ -104,9 +109,10 @@ static bool authorize_dead_letter_topic(struct request *r, struct alter *a)
     for (int i = 0; a->type == CONFIG_GROUP && i < a->n; i++) {
         const struct change *c = &a->changes[i];
         struct slice topic = slice_trim(c->value);
+        const bool names_topic =
+            c->op != DELETE_ && topic.len > 0 && slice_is(c->name, "errors.deadletterqueue.topic.name");
 
-        if (c->op != DELETE_ && topic.len > 0 && slice_is(c->name, "errors.deadletterqueue.topic.name") &&
-            !authorize(r, OP_WRITE, RES_TOPIC, topic))
+        if (names_topic && !authorize(r, OP_WRITE, RES_TOPIC, topic))
             refuse(a, E_TOPIC_AUTHORIZATION_FAILED, "Naming a dead-letter topic needs WRITE on that topic");
     }
     return !a->err;
@@ -115,18 +121,11 @@ static bool authorize_dead_letter_topic(struct request *r, struct alter *a)
 /* Returns false after refusing the resource, if the client may not alter it. */
 static bool authorize_resource(struct request *r, struct alter *a)
 {
-    enum acl_resource on = a->type == CONFIG_TOPIC   ? RES_TOPIC
-                           : a->type == CONFIG_GROUP ? RES_GROUP
-                                                     : RES_CLUSTER;
+    const enum err err = authorize_settings(r, OP_ALTER_CONFIGS, a->type, a->name);
 
-    if (authorize(r, OP_ALTER_CONFIGS, on, on == RES_CLUSTER ? CLUSTER_NAME : a->name))
-        return true;
-    refuse(a,
-           on == RES_TOPIC   ? E_TOPIC_AUTHORIZATION_FAILED
-           : on == RES_GROUP ? E_GROUP_AUTHORIZATION_FAILED
-                             : E_CLUSTER_AUTHORIZATION_FAILED,
-           NULL);
-    return false;
+    if (err)
+        refuse(a, err, NULL);
+    return !err;
 }
 
 static bool has_duplicates(struct slice *v, int n)
@@ -145,7 +144,7 @@ static int compare_resources(const void *a, const void *b)
     return x->type != y->type ? x->type - y->type : slice_cmp(x->name, y->name);
 }
 
-/* Rejects resources that are named twice. */
+/* Rejects the resources that are named twice. The sorted list stays in x->sorted, for set_result(). */
 static void refuse_duplicates(struct altering *x)
 {
     struct alter **v = arena_array(&x->r->arena, struct alter *, x->n + 1);
@@ -161,7 +160,8 @@ static void refuse_duplicates(struct altering *x)
         }
 }
 
-/* Checks that don't depend on the type of the resource. */
+/* Makes the checks that don't depend on the type of the resource. Returns false after refusing the
+ * resource. */
 static bool check_well_formed(struct altering *x, struct alter *a)
 {
     struct slice *names = arena_array(&x->r->arena, struct slice, a->n + 1);
@@ -231,7 +231,7 @@ static bool check_logger_change(struct altering *x, struct alter *a, const struc
     return !a->err;
 }
 
-/* Applies all changes or none. */
+/* Changes this broker's log levels: all that the request names, or none if one change is invalid. */
 static void alter_loggers(struct altering *x, struct alter *a)
 {
     struct trace *t = io_trace(x->r->net->node->io);
@@ -269,19 +269,23 @@ struct dynamic_settings {
     struct slice *names;
     struct slice *values;
     int n;
-    struct map at; /* name → index in values */
+    struct map at; /* a name → its element of `values` */
 };
 
 static void settings_put(struct dynamic_settings *o, struct slice name, struct slice value)
 {
     struct slice *at = map_get(&o->at, name);
 
-    if (!at)
-        (void)map_put(&o->at, name, at = &o->values[o->n++]);
+    if (!at) {
+        at = &o->values[o->n++];
+        (void)map_put(&o->at, name, at);
+    }
     o->names[at - o->values] = name;
     *at = value;
 }
 
+/* Begins with the broker's present settings for an incremental change, and with none for AlterConfigs, which
+ * replaces them all. */
 static void settings_init(struct altering *x, const struct alter *a, struct dynamic_settings *o)
 {
     const struct image_config *c;
@@ -300,6 +304,8 @@ static void settings_init(struct altering *x, const struct alter *a, struct dyna
         settings_put(o, c->name, c->value);
 }
 
+/* Applies one change to the settings in `o`, and checks the new value. APPEND and SUBTRACT begin with the
+ * default if the setting isn't set. */
 static void apply_setting_change(struct altering *x, struct alter *a, const struct change *c,
                                  struct dynamic_settings *o)
 {
@@ -315,8 +321,9 @@ static void apply_setting_change(struct altering *x, struct alter *a, const stru
                    arena_printf(mem, "%.*s is no list: APPEND and SUBTRACT don't apply", STR(c->name)));
             return;
         }
-        value = list_value_change(mem, random_hash_seed(x), at ? *at : SLICE(preset ? preset : ""), value,
-                                  c->op == APPEND_);
+        const struct slice by_default = SLICE(preset ? preset : "");
+
+        value = list_value_change(mem, random_hash_seed(x), at ? *at : by_default, value, c->op == APPEND_);
     }
     a->err = config_check(x->r->net->config, CONFIG_BROKER, a->name, c->name, value, why, sizeof(why));
     a->why = a->err ? arena_str(mem, SLICE(why)) : NULL;
@@ -348,8 +355,11 @@ static void check_broker(struct altering *x, struct alter *a)
     struct dynamic_settings o;
     char why[512];
 
-    if (request_is_embedded(x->r) ||
-        (a->name.len > 0 && !x->r->listener->controller && !require_this_broker(x, a)))
+    if (request_is_embedded(x->r)) /* the broker that has forwarded it has checked it */
+        return;
+    const bool names_one_broker = a->name.len > 0; /* otherwise it changes the defaults of all brokers */
+
+    if (names_one_broker && !x->r->listener->controller && !require_this_broker(x, a))
         return;
     settings_init(x, a, &o);
     for (int i = 0; i < a->n && !a->err; i++)
@@ -360,7 +370,7 @@ static void check_broker(struct altering *x, struct alter *a)
     a->err =
         config_check_all(x->r->net->config, CONFIG_BROKER, a->name, o.names, o.values, o.n, why, sizeof(why));
     a->why = a->err ? arena_str(&x->r->arena, SLICE(why)) : NULL;
-    for (int i = 0; i < o.n && !a->err && a->name.len > 0; i++)
+    for (int i = 0; i < o.n && !a->err && names_one_broker; i++)
         if (slice_eq(o.names[i], SLICE(SETTING_CORDONED)))
             check_cordoned_dirs(x, a, o.values[i]);
     if (!a->err && names_this_node(x, a) && changes_security(x, a))
@@ -372,7 +382,8 @@ static void check_broker(struct altering *x, struct alter *a)
 
 /* ---- Groups ---- */
 
-/* Only its coordinator knows whether a group exists. So here a group is new if it has no settings. */
+/* Refuses settings for a new group whose id is too long. Only its coordinator knows whether a group exists,
+ * so here a group counts as new if it has no settings. */
 static void check_group_id(const struct request *r, struct alter *a)
 {
     struct image_configs settings = image_configs_of(r->net->image, CONFIG_GROUP, a->name);
@@ -387,10 +398,17 @@ static void check_group_id(const struct request *r, struct alter *a)
 
 /* ---- All resources ---- */
 
+static bool authorize_changes(struct altering *x, struct alter *a)
+{
+    return authorize_resource(x->r, a) && authorize_security_change(x, a) &&
+           authorize_dead_letter_topic(x->r, a);
+}
+
+/* Makes this broker's checks of one resource. A change of log levels is also applied here; the controller
+ * decides all other changes. */
 static void check_or_decide(struct altering *x, struct alter *a)
 {
-    if (a->err || !check_well_formed(x, a) || !authorize_resource(x->r, a) ||
-        !authorize_security_change(x, a) || !authorize_dead_letter_topic(x->r, a))
+    if (a->err || !check_well_formed(x, a) || !authorize_changes(x, a))
         return;
     switch (a->type) {
     case CONFIG_BROKER_LOGGER:
@@ -448,24 +466,29 @@ static void warn_of_ignored_change(const struct altering *x)
 {
     if (x->validate_only || request_is_embedded(x->r))
         return;
-    for (const struct alter *a = x->v; a < x->v + x->n; a++)
-        for (int i = 0; i < a->n && a->forwarded >= 0 && !a->err && !a->code; i++) {
+    each (a, *x) {
+        const bool was_made = a->forwarded >= 0 && !a->err && !a->code;
+
+        for (int i = 0; was_made && i < a->n; i++) {
             const struct change *c = &a->changes[i];
+
+            if (c->op == DELETE_ || c->op == SUBTRACT_ || !c->value.p)
+                continue;
             const char *why =
-                c->op == DELETE_ || c->op == SUBTRACT_ || !c->value.p
-                    ? NULL
-                    : config_why_ignored((enum config_resource)a->type, c->name, c->value, &x->r->arena);
+                config_why_ignored((enum config_resource)a->type, c->name, c->value, &x->r->arena);
 
             if (why) {
                 TRACE(x->r->net->node->io, setting_ignored, STR(c->name), why);
                 return;
             }
         }
+    }
 }
 
 static void set_result(struct altering *x, int type, struct slice name, int16_t code, struct slice message)
 {
-    const struct alter wanted = {.type = type, .name = name}, *key = &wanted;
+    const struct alter wanted = {.type = type, .name = name};
+    const struct alter *key = &wanted;
     struct alter **found = bsearch(&key, x->sorted, (size_t)x->n, sizeof(struct alter *), compare_resources);
 
     if (!found || (*found)->forwarded < 0)
@@ -475,7 +498,8 @@ static void set_result(struct altering *x, int type, struct slice name, int16_t 
     (*found)->message = message;
 }
 
-/* Kafka's controller lists the results in any order. */
+/* Copies the controller's results to the forwarded resources. Kafka's controller lists them in any order, so
+ * they are found by name. Each resource gets an error first, which stays if it has no result. */
 static void on_controller_response(struct control_call *call)
 {
     struct altering *x = call->arg;
@@ -489,7 +513,7 @@ static void on_controller_response(struct control_call *call)
     } while (0)
     (void)request_explain(x->r, E_UNKNOWN_SERVER_ERROR,
                           "the active controller has sent no result for this resource");
-    for (struct alter *a = x->v; a < x->v + x->n; a++)
+    each (a, *x)
         if (a->forwarded >= 0)
             a->err = call->err ? call->err : E_UNKNOWN_SERVER_ERROR;
     if (x->incremental)
@@ -528,8 +552,13 @@ static void forward_to_controller(struct altering *x, const struct proto_type *i
 
 static void forward_or_respond(struct altering *x)
 {
-    for (struct alter *a = x->v; a < x->v + x->n; a++)
-        a->forwarded = a->err || a->type == CONFIG_BROKER_LOGGER ? -1 : x->n_forwarded++;
+    each (a, *x) {
+        const bool is_decided = a->err || a->type == CONFIG_BROKER_LOGGER;
+
+        a->forwarded = -1;
+        if (!is_decided)
+            a->forwarded = x->n_forwarded++;
+    }
     if (x->n_forwarded == 0)
         respond_with_results(x);
     else if (x->incremental)
@@ -539,7 +568,8 @@ static void forward_or_respond(struct altering *x)
         forward_to_controller(x, &AlterConfigsRequest_type, &AlterConfigsResponse_type, decide_alter_configs);
 }
 
-/* In the pool. */
+/* Tries the new TLS and SASL settings before they are stored, so that a mistake doesn't cut this node off
+ * from the others. This runs in the pool, because it reads files. */
 static void try_security_change(struct pool_job *job)
 {
     struct altering *x = container_of(job, struct altering, security.job);
@@ -564,8 +594,8 @@ static void alter_resources(struct altering *x)
     struct net_loop *net = x->r->net;
 
     refuse_duplicates(x);
-    for (int i = 0; i < x->n; i++)
-        check_or_decide(x, &x->v[i]);
+    each (a, *x)
+        check_or_decide(x, a);
     if (!x->security.resource) {
         forward_or_respond(x);
         return;

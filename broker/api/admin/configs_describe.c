@@ -1,6 +1,7 @@
 /* Handles DescribeConfigs and ListConfigResources from the image and the loop's settings. Responses are
  * encoded in steps, so that the loop can serve other requests in between (request/long_response.h). */
 #include "base/trace.h"
+#include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/node/node.h"
 #include "broker/request/long_response.h"
@@ -16,7 +17,8 @@ typedef struct DescribeConfigsResponse_DescribeConfigsResourceResult setting_t;
 
 /* When a response exceeds this size, the remaining resources get an error. A small request could otherwise
  * name one broker many times. */
-enum { RESPONSE_BYTES_MAX = 16 << 20, RESOURCE_WORK = 30 };
+enum { RESPONSE_BYTES_MAX = 16 << 20 };
+enum { RESOURCE_WORK = 30 }; /* the work of describing one resource, for long_count_work() */
 
 static void refuse(result_t *to, enum err err, const char *why)
 {
@@ -72,19 +74,19 @@ static void fill_requested_settings(const struct request *r, struct arena *a, co
     to->configs.n = n_out;
 }
 
-/* The dynamic entries of a resource in the image. */
+/* Returns the dynamic settings that the image has for a resource, and their number in *n. */
 static struct config_entry *dynamic_entries(const struct request *r, struct arena *a, const wanted_t *w,
                                             int *n)
 {
     enum config_resource type = (enum config_resource)w->resource_type;
     const struct image_config *c;
-    struct config_entry *own;
 
     *n = 0;
     for (struct image_configs it = image_configs_of(r->net->image, type, w->resource_name);
          image_configs_next(&it);)
         ++*n;
-    own = arena_array(a, *own, *n + 1);
+    struct config_entry *own = arena_array(a, *own, *n + 1);
+
     *n = 0;
     for (struct image_configs it = image_configs_of(r->net->image, type, w->resource_name);
          (c = image_configs_next(&it));)
@@ -94,17 +96,17 @@ static struct config_entry *dynamic_entries(const struct request *r, struct aren
 
 static void describe_settings(const struct request *r, struct arena *a, const wanted_t *w, result_t *to)
 {
-    const struct config_described *v;
-    struct config_entry *own;
-    int n_own, n;
+    int n_own;
+    struct config_entry *own = dynamic_entries(r, a, w, &n_own);
+    int n;
+    const struct config_described *v = config_describe(r->net->config, (enum config_resource)w->resource_type,
+                                                       w->resource_name.len == 0, own, n_own, a, &n);
 
-    own = dynamic_entries(r, a, w, &n_own);
-    v = config_describe(r->net->config, (enum config_resource)w->resource_type, w->resource_name.len == 0,
-                        own, n_own, a, &n);
     fill_requested_settings(r, a, w, v, n, to);
 }
 
-/* A broker describes only itself. */
+/* A broker describes only itself. Returns false after setting the error in `to`, if `name` is another
+ * broker's id. */
 static bool require_this_broker(const struct request *r, struct arena *a, struct slice name, result_t *to)
 {
     char mine[16];
@@ -135,19 +137,11 @@ static void describe_loggers(const struct request *r, struct arena *a, const wan
 /* Returns false after setting the error in `to`, if the client may not describe the resource. */
 static bool authorize_resource(const struct request *r, const wanted_t *w, result_t *to)
 {
-    enum acl_resource on = RES_CLUSTER;
-    enum err err = E_CLUSTER_AUTHORIZATION_FAILED;
-    struct slice name = CLUSTER_NAME;
+    const enum err err = authorize_settings(r, OP_DESCRIBE_CONFIGS, w->resource_type, w->resource_name);
 
-    if (w->resource_type == CONFIG_TOPIC || w->resource_type == CONFIG_GROUP) {
-        on = w->resource_type == CONFIG_TOPIC ? RES_TOPIC : RES_GROUP;
-        err = w->resource_type == CONFIG_TOPIC ? E_TOPIC_AUTHORIZATION_FAILED : E_GROUP_AUTHORIZATION_FAILED;
-        name = w->resource_name;
-    }
-    if (authorize(r, OP_DESCRIBE_CONFIGS, on, name))
-        return true;
-    refuse(to, err, NULL);
-    return false;
+    if (err)
+        refuse(to, err, NULL);
+    return !err;
 }
 
 static void describe_resource(const struct request *r, struct arena *a, size_t response_bytes,
@@ -220,7 +214,7 @@ void describe_configs(struct request *r)
 
 /* ---- ListConfigResources ---- */
 
-/* In this order: topics, brokers, and resources with entries. */
+/* The types of resources, in the order in which they are listed. */
 enum list_stage { LIST_TOPICS, LIST_BROKERS, LIST_LOGGERS, LIST_METRICS, LIST_GROUPS, LIST_END };
 
 struct listing {
@@ -261,7 +255,9 @@ static bool list_next_broker(struct long_response *to, struct listing *l, enum c
     return b != NULL;
 }
 
-/* The entries of a resource are adjacent. */
+/* Lists the groups or client metrics subscriptions that have settings. Each call looks at one setting, and
+ * returns false when none is left. The settings of a resource are adjacent, so l->last is enough to list each
+ * resource once. */
 static bool list_next_configured(struct long_response *to, struct listing *l, enum config_resource type)
 {
     const struct image_config *c = image_configs_next(&l->configs);
@@ -286,9 +282,11 @@ static bool list_next_of_stage(struct long_response *to, struct listing *l)
 {
     enum config_resource type = listed_type[l->stage];
 
-    return type == CONFIG_TOPIC                                    ? list_next_topic(to, l)
-           : type == CONFIG_BROKER || type == CONFIG_BROKER_LOGGER ? list_next_broker(to, l, type)
-                                                                   : list_next_configured(to, l, type);
+    if (type == CONFIG_TOPIC)
+        return list_next_topic(to, l);
+    if (type == CONFIG_BROKER || type == CONFIG_BROKER_LOGGER)
+        return list_next_broker(to, l, type);
+    return list_next_configured(to, l, type);
 }
 
 static bool is_type_requested(const struct request *r, enum config_resource type)

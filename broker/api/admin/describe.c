@@ -22,14 +22,14 @@ static void describe_partition_producers(struct shard *shard, struct scatter_ite
 {
     struct DescribeProducersResponse_PartitionResponse *to =
         container_of(it, struct producers_part, item)->out;
-    const struct producers *all;
     struct partition *p;
     enum err err = partition_find_replica(shard->owner->partitions, &it->id, &p);
 
     to->error_code = err_wire(err);
     if (err)
         return;
-    all = partition_producers(p);
+    const struct producers *all = partition_producers(p);
+
     PROTO_ARRAY_NEW(&shard->arena, DescribeProducersResponse_ProducerState, to->active_producers,
                     (int32_t)all->n);
     for (int32_t i = 0; i < to->active_producers.n; i++) {
@@ -68,10 +68,12 @@ void describe_producers(struct request *r)
                         t->partition_indexes.n);
         for (int32_t j = 0; j < t->partition_indexes.n; j++) {
             struct producers_part *p = &parts[j];
-            enum err err;
+            enum err err = E_INVALID_TOPIC_EXCEPTION;
+
             p->out = &out->topics.v[i].partitions.v[j];
             p->item.id.index = p->out->partition_index = t->partition_indexes.v[j];
-            err = valid ? partition_resolve_replica(r, topic, &p->item) : E_INVALID_TOPIC_EXCEPTION;
+            if (valid)
+                err = partition_resolve_replica(r, topic, &p->item);
             p->out->error_code = err_wire(err);
             if (!err)
                 scatter_add(s, &p->item);
@@ -82,7 +84,9 @@ void describe_producers(struct request *r)
 
 /* ---- DescribeLogDirs ---- */
 
-enum { STEP_PARTITIONS = 2000 }; /* the balancer asks for all of them, again and again */
+/* A loop visits this many partitions in one step, because the balancer asks for all partitions again and
+ * again. */
+enum { STEP_PARTITIONS = 2000 };
 
 struct replica_info {
     struct slice topic;
@@ -98,7 +102,7 @@ struct replica_info {
 struct found_list {
     struct shard *shard;
     struct msg next_step;
-    struct slice topic; /* with `index`: where that step begins */
+    struct slice topic; /* with `index`, the partition at which the next step begins */
     int32_t index;
     bool loading; /* a replica's size isn't known yet */
     VECTOR(struct replica_info) replica_info;
@@ -125,14 +129,14 @@ static int compare_partitions(const void *a, const void *b)
 static const struct DescribeLogDirsRequest *sorted_request_copy(struct request *r)
 {
     const struct DescribeLogDirsRequest *in = r->in;
-    struct DescribeLogDirsRequest *sorted;
     size_t n = 0;
 
     if (in->topics.n <= 0)
         return in;
     each (topic, in->topics)
         n += (size_t)topic->partitions.n;
-    sorted = arena_alloc(&r->arena, sizeof(*sorted));
+    struct DescribeLogDirsRequest *sorted = arena_alloc(&r->arena, sizeof(*sorted));
+
     sorted->topics.v = arena_array(&r->arena, requested_topic, n + 1);
     each (t, in->topics) {
         const struct image_topic *topic = image_topic_by_name(r->net->image, t->topic);
@@ -151,7 +155,7 @@ static bool is_partition_requested(const struct DescribeLogDirsRequest *in, stru
     const requested_topic key = {.topic = topic, .partitions = {&index, 1}};
 
     if (in->topics.n <= 0)
-        return in->topics.n < 0;
+        return in->topics.n < 0; /* null means all partitions, and an empty list none */
     return bsearch(&key, in->topics.v, (size_t)in->topics.n, sizeof(key), compare_partitions) != NULL;
 }
 
@@ -168,11 +172,11 @@ static struct traffic find_traffic(const struct shard *shard, const struct image
 static void add_replica(struct store *st, const struct image_topic *t, int32_t index, struct found_list *list)
 {
     struct replica_location at;
-    struct slice topic;
 
     if (!store_locate(st, t, index, &at))
         return;
-    topic = arena_copy(&list->shard->arena, t->name);
+    const struct slice topic = arena_copy(&list->shard->arena, t->name);
+
     *vector_add(&list->shard->arena, &list->replica_info) =
         (struct replica_info){.topic = topic,
                               .index = index,
@@ -194,7 +198,8 @@ static void load_replica(struct store *st, const struct image_topic *t, int32_t 
     list->loading |= store_load_for_locate(st, t, index);
 }
 
-/* Works in steps. true: it has visited the last one, and begins anew at the next call. */
+/* Calls `visit` for the requested replicas of this loop, one step at a time. Returns true after the last
+ * replica; the next call then begins with the first again. */
 static bool visit_replicas(struct found_list *list, void (*visit)(struct store *, const struct image_topic *,
                                                                   int32_t, struct found_list *))
 {
@@ -260,6 +265,8 @@ static void describe_loaded_replicas(struct msg *call)
     shard_return(shard);
 }
 
+/* The first of a loop's two walks over its replicas: loads those whose size isn't known yet.
+ * describe_loaded_replicas() makes the second walk. */
 static void load_replicas(struct msg *call)
 {
     struct found_list *list = container_of(call, struct found_list, next_step);
@@ -284,12 +291,15 @@ static void describe_loop_replicas(struct shard *shard)
 static int compare_locations(const void *a, const void *b)
 {
     const struct replica_info *x = a, *y = b;
-    int c = x->dir != y->dir ? (x->dir > y->dir) - (x->dir < y->dir) : slice_cmp(x->topic, y->topic);
 
-    return c ? c : (x->index > y->index) - (x->index < y->index);
+    if (x->dir != y->dir)
+        return x->dir < y->dir ? -1 : 1;
+    const int by_topic = slice_cmp(x->topic, y->topic);
+
+    return by_topic ? by_topic : (x->index > y->index) - (x->index < y->index);
 }
 
-/* `all` is sorted by directory, topic and partition. */
+/* Fills the result for one directory from its `n` replicas, which are sorted by topic and partition. */
 static void fill_dir_result(struct request *r, const struct replica_info *all, int32_t n,
                             struct DescribeLogDirsResponse_DescribeLogDirsResult *out)
 {
@@ -315,21 +325,23 @@ static void fill_dir_result(struct request *r, const struct replica_info *all, i
     }
 }
 
+/* Merges the replicas that the loops have found, and groups them by directory. */
 static void respond_log_dirs(struct scatter *s)
 {
     struct request *r = s->request;
     struct log_dirs_call *c = s->state;
-    struct replica_info *all;
-    int32_t n = 0, at = 0;
+    int32_t n = 0;
 
     scatter_each_shard (shard, s)
         n += ((const struct found_list *)shard->state)->replica_info.n;
-    all = arena_array(&r->arena, *all, n);
+    struct replica_info *all = arena_array(&r->arena, *all, n);
+    int32_t at = 0;
+
     scatter_each_shard (shard, s) {
         const struct found_list *list = shard->state;
 
-        for (int i = 0; i < list->replica_info.n; i++)
-            all[at++] = list->replica_info.v[i];
+        each_value (replica, list->replica_info)
+            all[at++] = replica;
     }
     qsort(all, (size_t)n, sizeof(*all), compare_locations);
     for (int32_t from = 0, to; from < n; from = to) {

@@ -32,6 +32,7 @@ struct page {
 
 /* ---- the request ---- */
 
+/* Collects the requested names from the cursor on, sorted and without duplicates. */
 static void collect_requested_names(struct request *r, struct page *p)
 {
     const struct DescribeTopicPartitionsRequest *in = r->in;
@@ -47,7 +48,7 @@ static void collect_requested_names(struct request *r, struct page *p)
             p->names[p->n_names++] = p->names[i];
 }
 
-/* The cursor must name a requested topic. */
+/* If the request names topics, its cursor must name one of them. */
 static bool is_cursor_valid(const struct request *r, const struct page *p)
 {
     const struct DescribeTopicPartitionsRequest *in = r->in;
@@ -61,12 +62,11 @@ static bool is_cursor_valid(const struct request *r, const struct page *p)
 
 /* ---- the response ---- */
 
+/* Adds the next partition of the current topic, or ends the topic. */
 static void add_partition(struct long_response *to, struct page *p)
 {
     const struct partition_view_rules rules = {.no_listener = E_LISTENER_NOT_FOUND};
-    const struct image_partition *ip;
     struct partition_view view;
-    struct ids elr, last;
     partition_result result;
 
     if (p->n_partitions == 0) {
@@ -75,11 +75,12 @@ static void add_partition(struct long_response *to, struct page *p)
         return;
     }
     p->n_partitions--;
-    ip = image_partitions_next(&p->partitions);
-    elr = (struct ids){ip->ids + ip->n_replicas + ip->n_isr + ip->n_removing + ip->n_adding, ip->n_elr};
-    last = (struct ids){elr.v + elr.n, ip->n_last_elr};
-    partition_view_init(&view, &p->cluster, long_scratch(to), ip,
-                        &rules); /* this API has no error for a partition: the leader is -1 */
+    const struct image_partition *ip = image_partitions_next(&p->partitions);
+    const struct ids elr = {ip->ids + ip->n_replicas + ip->n_isr + ip->n_removing + ip->n_adding, ip->n_elr};
+    const struct ids last = {elr.v + elr.n, ip->n_last_elr};
+
+    /* This API has no error for a partition, so view.err is ignored. The leader is -1 then. */
+    partition_view_init(&view, &p->cluster, long_scratch(to), ip, &rules);
     proto_defaults(&DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponsePartition_type, &result);
     result.partition_index = partition_index(ip);
     result.leader_id = view.leader;
@@ -123,7 +124,7 @@ static bool begin_topic(struct long_response *to, struct request *r, struct page
     bool at_cursor = p->cursor && slice_eq(p->cursor->topic_name, t->name);
     int32_t first = at_cursor ? p->cursor->partition_index : 0;
     int32_t count = (int32_t)t->partitions.count;
-    int32_t n = first >= count ? 0 : count - first < p->left ? count - first : p->left;
+    int32_t n = first < count ? min(count - first, p->left) : 0;
     topic_result result;
 
     proto_defaults(&DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponseTopic_type, &result);
@@ -161,13 +162,11 @@ static bool add_next_of_all(struct long_response *to, struct request *r, struct 
 
 static bool add_next_named(struct long_response *to, struct request *r, struct page *p)
 {
-    struct slice name;
-    const struct image_topic *t;
-
     if (p->at == p->n_names)
         return false;
-    name = p->names[p->at++];
-    t = image_topic_by_name(p->image, name);
+    const struct slice name = p->names[p->at++];
+    const struct image_topic *t = image_topic_by_name(p->image, name);
+
     if (!authorize(r, OP_DESCRIBE, RES_TOPIC, name))
         return true;
     if (p->left == 0) {
@@ -234,11 +233,9 @@ static bool add_next_element(struct long_response *to, struct request *r, void *
 static int32_t partitions_max(const struct request *r)
 {
     const struct DescribeTopicPartitionsRequest *in = r->in;
-    int64_t limit = config_int(r->net->config, C_max_request_partition_size_limit);
+    const int64_t limit = config_int(r->net->config, C_max_request_partition_size_limit);
 
-    if (in->response_partition_limit < limit)
-        limit = in->response_partition_limit;
-    return limit < 1 ? 1 : (int32_t)limit;
+    return (int32_t)max(min(in->response_partition_limit, limit), 1);
 }
 
 static void begin_response(struct request *r, struct long_plan *plan)
@@ -252,7 +249,10 @@ static void begin_response(struct request *r, struct long_plan *plan)
     p->left = partitions_max(r);
     p->walk = image_topics_from(p->image, p->cursor ? p->cursor->topic_name : SLICE_NULL);
     collect_requested_names(r, p);
-    p->stage = !is_cursor_valid(r, p) ? ADD_INVALID : in->topics.n > 0 ? ADD_NAMED : ADD_ALL;
+    if (is_cursor_valid(r, p))
+        p->stage = in->topics.n > 0 ? ADD_NAMED : ADD_ALL;
+    else
+        p->stage = ADD_INVALID;
     cluster_view_init(&p->cluster, r);
     *plan = (struct long_plan){.array = &out->topics, .step = add_next_element, .state = p};
 }

@@ -35,13 +35,15 @@ static void on_decided(struct control_call *call)
     request_respond(r);
 }
 
+/* The quorum has answered the attempt to raise kraft.version. A timeout is retried until the request's
+ * deadline. NOT_CONTROLLER ends the call with that error, and any other error goes into the response. */
 static void on_upgrade_ended(struct quorum_change *change, enum err err)
 {
     struct features_call *f = container_of(change, struct features_call, change);
     struct UpdateFeaturesResponse *out = f->call.out;
     struct loop *loop = control_loop(f->call.node->control);
 
-    if (err == E_UNSUPPORTED_VERSION) /* it has the version already */
+    if (err == E_UNSUPPORTED_VERSION) /* the quorum has the version already */
         err = E_OK;
     if (err == E_REQUEST_TIMED_OUT && loop_now(loop) < f->call.deadline) {
         timer_set(loop, &f->retry, loop_now(loop) + (int64_t)UPGRADE_RETRY_MS * NS_PER_MS);
@@ -87,11 +89,10 @@ static void start_kraft_upgrade(struct control_call *call)
 
 void update_features(struct request *r)
 {
-    struct features_call *f;
-
     if (!cluster_authorize_or_respond(r, OP_ALTER, set_features_error))
         return;
-    f = arena_alloc(&r->arena, sizeof(*f));
+    struct features_call *f = arena_alloc(&r->arena, sizeof(*f));
+
     f->call = control_call_for_request(r, decide_update_features, r->in, on_decided, r);
     f->call.here = start_kraft_upgrade;
     f->call.wants = is_upgrade_requested;

@@ -18,12 +18,14 @@ struct events_call {
     struct node_call relayed;
 };
 
-/* A broker reads the metadata log anyway, and hides the values from its own client. */
+/* Returns true if a broker relays the request to this controller. Such a broker may see all values: it reads
+ * the metadata log anyway, and hides the values from its own client. */
 static bool is_from_broker(const struct request *r)
 {
     return r->listener && r->listener->controller && may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
 }
 
+/* An event's values are those of settings, so they need the right to describe the settings. */
 static bool may_see_values(const struct request *r, const struct NodeEventsResponse_Event *e)
 {
     if (e->topic.len > 0)
@@ -33,6 +35,7 @@ static bool may_see_values(const struct request *r, const struct NodeEventsRespo
     return may(r, OP_DESCRIBE_CONFIGS, RES_CLUSTER, CLUSTER_NAME);
 }
 
+/* Lists the brokers, and the controllers that aren't brokers, so that the tool knows whom else to ask. */
 static void list_nodes(struct request *r, struct NodeEventsResponse *out)
 {
     const struct image *image = r->net->image;

@@ -10,7 +10,7 @@ struct load_call {
     struct msg call;
     struct request *request;
     int next_loop;
-    struct arena arena; /* the meters limit its size */
+    struct arena arena; /* has the sum, which is small because the loops' counters are limited */
     struct load_sum sum;
 };
 

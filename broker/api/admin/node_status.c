@@ -57,6 +57,7 @@ static void respond_with_report(struct msg *call)
     request_respond(r);
 }
 
+/* Lets the monitor complete the report. Without a monitor, the node has only the brief report. */
 static void ask_monitor(struct msg *call)
 {
     struct status_call *c = container_of(call, struct status_call, call);
@@ -72,6 +73,7 @@ static void ask_monitor(struct msg *call)
     respond_with_report(call);
 }
 
+/* Runs on the control loop. */
 static void read_problems(struct msg *call)
 {
     struct status_call *c = container_of(call, struct status_call, call);

@@ -9,7 +9,7 @@
 #include "proto/schema/ElectLeaders.h"
 #include "proto/schema/ListPartitionReassignments.h"
 
-/* Version 0 has no top-level error; each partition gets it. */
+/* Gives each partition the error, because version 0 has no error for the whole response. */
 static void set_elect_error(struct request *r, enum err err)
 {
     const struct ElectLeadersRequest *in = r->in;
@@ -67,12 +67,15 @@ struct listing {
     const struct node *node;
 };
 
+/* Runs on the controller. Lists the reassignments, and adds the balancer's report if the client asks for
+ * it. */
 static void list_with_balancer(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct listing *listing = in;
     struct ListPartitionReassignmentsResponse *response = out;
 
-    /* The balancer reports committed moves. A newer one in the list would seem to be the operator's. */
+    /* The balancer reports committed moves, so the list is made from the committed image too. A newer move in
+     * the list would seem to be the operator's. */
     const struct image *committed =
         listing->request->with_balancer ? control_image(listing->node->control) : NULL;
     decide_list_reassignments(committed ?: tip, listing->request, response, o);

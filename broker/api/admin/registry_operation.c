@@ -1,4 +1,5 @@
-/* Registry: a broker asks the schema registry's coordinator. That broker has authorized its client. */
+/* The handler of Registry, with which a broker sends an operation to the schema registry's coordinator. That
+ * broker has authorized its own client already. */
 #include "broker/api/auto_topic.h"
 #include "broker/api/handlers.h"
 #include "broker/services/coordinator/calls.h"
@@ -14,7 +15,8 @@ static void refuse(struct request *r, enum err err, const char *why)
     request_respond(r);
 }
 
-/* The caller asks again, at the topic's leader. */
+/* Even if the topic exists now, the response is an error. The caller then asks again, at the topic's
+ * leader. */
 static void on_topic_created(struct request *r)
 {
     struct slice topic;

@@ -9,7 +9,7 @@
 #include "proto/schema/RestoreMetadata.h"
 #include "proto/schema/RestoreRecords.h"
 
-enum { REPLICATION_MS = 2000 }; /* the tool asks again after that */
+enum { REPLICATION_MS = 2000 }; /* how long a response waits for the followers; the tool then asks again */
 
 static void set_metadata_error(struct request *r, enum err err)
 {
@@ -40,6 +40,7 @@ static void on_part_replicated(struct hw_wait *w, enum err err)
     shard_release(part->shard);
 }
 
+/* Appends the restored batches to one partition, and waits until its followers have them. */
 static void restore_part(struct shard *shard, struct scatter_item *it)
 {
     struct restore_part *part = container_of(it, struct restore_part, item);
@@ -120,11 +121,13 @@ static void cancel_probe(struct request *r)
     ((struct probe *)r->state)->is_canceled = true;
 }
 
+/* Looks in this broker's bucket for an object that the command has written. */
 static void begin_probe(struct request *r, struct slice ref)
 {
     struct node *node = r->net->node;
-    struct probe *p = r->state = arena_alloc(&r->arena, sizeof(*p));
+    struct probe *p = arena_alloc(&r->arena, sizeof(*p));
 
+    r->state = p;
     p->request = r;
     p->call = (struct bucket_call){.bucket = node->bucket, .heap = node->heap, .canceled = &p->is_canceled};
     if (!node->bucket || !object_ref_decode(ref, &p->ref) || !p->ref.id.kind) {
@@ -142,8 +145,8 @@ void restore_records(struct request *r)
 {
     const struct RestoreRecordsRequest *in = r->in;
     struct RestoreRecordsResponse *out = r->out;
-    struct scatter *s;
 
+    /* may() keeps the many allowed requests out of the audit log, and authorize() logs a denial. */
     if (!may(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME) && !authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
         request_respond(r);
@@ -156,7 +159,8 @@ void restore_records(struct request *r)
     request_exempt_from_quota(r);
     if (in->partitions.n == 0)
         out->topic_defaults = topic_defaults_text(r->net->config, &r->arena);
-    s = scatter_new(r, restore_part, shard_await_remote, respond_with_offsets);
+    struct scatter *s = scatter_new(r, restore_part, shard_await_remote, respond_with_offsets);
+
     s->use = FOR_APPENDING;
     s->may_hold_appends = true;
     PROTO_ARRAY_NEW(&r->arena, RestoreRecordsResponse_Partition, out->partitions, in->partitions.n);

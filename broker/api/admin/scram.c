@@ -35,6 +35,8 @@ static void describe_user(struct request *r, struct slice user, user_result *out
         &r->arena, "Attempt to describe a user credential that does not exist: %.*s", QUOTED(user)));
 }
 
+/* The image has a user's credentials next to each other, so the previous result shows whether the user is
+ * listed already. */
 static void describe_all_users(struct request *r, struct DescribeUserScramCredentialsResponse *out)
 {
     struct image_scrams w = image_scrams_all(r->net->image);

@@ -12,7 +12,7 @@
 enum { STEP_PARTITIONS = 1024, FINDINGS_PER_LOOP_MAX = 1000 };
 
 struct loop_status {
-    uint32_t at; /* store_next() */
+    uint32_t at; /* the position of store_next() */
     int32_t offline_dirs, partitions_left, starts_left, findings_left_out, unverified;
     int64_t bytes_left, bytes_scrubbed;
     VECTOR(struct ScrubResponse_Finding) findings;
@@ -47,16 +47,16 @@ static void add_ranges(struct shard *shard, const struct stored_summary *s, enum
 {
     const struct offset_range selected = selected_offsets(shard->scatter->request->in);
 
-    for (int i = 0; i < set->n; i++) {
-        struct offset_range r = {set->v[i].first > selected.first ? set->v[i].first : selected.first,
-                                 set->v[i].end < selected.end ? set->v[i].end : selected.end};
+    each (range, *set) {
+        const struct offset_range r = {max(range->first, selected.first), min(range->end, selected.end)};
 
         if (r.first < r.end)
             add_finding(shard, s, outcome, r);
     }
 }
 
-/* The damage that the scrub has found, and that the log no longer has, was repaired. */
+/* Reports what a finished scrub has found. Damage that the scrub has found, and that the log no longer has,
+ * counts as repaired. */
 static void add_scrub_result(struct shard *shard, const struct stored_summary *s,
                              const struct scrub_result *result)
 {
@@ -66,8 +66,8 @@ static void add_scrub_result(struct shard *shard, const struct stored_summary *s
     struct ranges repaired = {0};
 
     ranges_add_all(&repaired, heap, &result->damage);
-    for (int i = 0; i < remaining->n; i++)
-        (void)ranges_remove(&repaired, heap, remaining->v[i]);
+    each_value (range, *remaining)
+        (void)ranges_remove(&repaired, heap, range);
     add_ranges(shard, s, SCRUB_REPAIRED, &repaired);
     vector_drop(heap, &repaired);
     if (result->wrong_index)
@@ -76,8 +76,8 @@ static void add_scrub_result(struct shard *shard, const struct stored_summary *s
         add_finding(shard, s, SCRUB_UNREADABLE, none);
 }
 
-/* A missing start is one finding, however many gaps it has. So a tool sees where the readable records
- * begin. */
+/* Reports the damage that a partition has now, and how its repair stands. A missing start is one finding,
+ * however many gaps it has, so that a tool sees where the readable records begin. */
 static void add_damage(struct shard *shard, const struct stored_summary *s, struct offset_range missing_start)
 {
     static const enum scrub_outcome outcomes[] = {[REPAIR_RUNNING] = SCRUB_REPAIRING,
@@ -93,17 +93,18 @@ static void add_damage(struct shard *shard, const struct stored_summary *s, stru
     vector_drop(heap, &damage);
 }
 
+/* Queues one partition if the request says so, and adds the partition's state to the loop's totals. */
 static void visit_partition(struct shard *shard, const struct stored_summary *s)
 {
     const struct ScrubRequest *in = shard->scatter->request->in;
     struct loop_status *status = shard->state;
-    struct scrub_status state;
 
     if (in->action == SCRUB_START)
         store_scrub(shard->owner->store, s->topic, s->index);
     if (in->action == SCRUB_CHECK_STARTS)
         store_check_start(shard->owner->store, s->topic, s->index);
-    state = store_scrub_status(shard->owner->store, s->topic, s->index);
+    const struct scrub_status state = store_scrub_status(shard->owner->store, s->topic, s->index);
+
     status->partitions_left += state.pending;
     status->starts_left += state.is_start_pending;
     status->bytes_left += state.bytes_left;
@@ -113,6 +114,13 @@ static void visit_partition(struct shard *shard, const struct stored_summary *s)
         add_damage(shard, s, state.missing_start);
     if (state.result)
         add_scrub_result(shard, s, state.result);
+}
+
+static bool is_selected(const struct ScrubRequest *in, const struct stored_summary *s)
+{
+    if (!in->topic.p)
+        return true;
+    return slice_eq(s->topic, in->topic) && (in->partition < 0 || s->index == in->partition);
 }
 
 static void visit_next_partitions(struct msg *call)
@@ -127,7 +135,7 @@ static void visit_next_partitions(struct msg *call)
             shard_return(shard);
             return;
         }
-        if (!in->topic.p || (slice_eq(s.topic, in->topic) && (in->partition < 0 || s.index == in->partition)))
+        if (is_selected(in, &s))
             visit_partition(shard, &s);
     }
     loop_post(shard->owner->loop, call, visit_next_partitions);
@@ -186,7 +194,21 @@ static void respond_with_status(struct scatter *s)
     request_respond(r);
 }
 
-/* A poll changes nothing, so it needs only DESCRIBE and stays out of the audit log. */
+static bool is_well_formed(const struct ScrubRequest *in)
+{
+    if (in->action < SCRUB_STATUS || in->action > SCRUB_CHECK_STARTS)
+        return false;
+    if (!in->topic.p && in->partition >= 0)
+        return false;
+    if (in->first_offset < 0 || in->last_offset == INT64_MAX)
+        return false;
+    if (in->action == SCRUB_SKIP) /* giving up records needs an exact range of one partition */
+        return in->partition >= 0 && in->last_offset >= in->first_offset;
+    return true;
+}
+
+/* Checks the request, and finds the topic that it names, if any. SCRUB_STATUS changes nothing, so it needs
+ * only DESCRIBE and stays out of the audit log. */
 static enum err check_request(const struct request *r, const struct image_topic **topic)
 {
     const struct ScrubRequest *in = r->in;
@@ -194,14 +216,17 @@ static enum err check_request(const struct request *r, const struct image_topic 
 
     if (!authorize(r, in->action == SCRUB_STATUS ? OP_DESCRIBE : OP_ALTER, RES_CLUSTER, CLUSTER_NAME))
         return E_CLUSTER_AUTHORIZATION_FAILED;
-    if (in->action < SCRUB_STATUS || in->action > SCRUB_CHECK_STARTS ||
-        (!in->topic.p && in->partition >= 0) || in->first_offset < 0 || in->last_offset == INT64_MAX ||
-        (skips && (in->partition < 0 || in->last_offset < in->first_offset)))
+    if (!is_well_formed(in))
         return E_INVALID_REQUEST;
     if (skips && !authorize(r, OP_DELETE, RES_TOPIC, in->topic))
         return E_TOPIC_AUTHORIZATION_FAILED;
-    *topic = in->topic.p ? image_topic_by_name(r->net->image, in->topic) : NULL;
-    if (in->topic.p && (!*topic || (in->partition >= 0 && !image_partition(*topic, in->partition))))
+    *topic = NULL;
+    if (!in->topic.p)
+        return E_OK;
+    *topic = image_topic_by_name(r->net->image, in->topic);
+    if (!*topic)
+        return E_UNKNOWN_TOPIC_OR_PARTITION;
+    if (in->partition >= 0 && !image_partition(*topic, in->partition))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
     return E_OK;
 }
@@ -211,21 +236,23 @@ void scrub(struct request *r)
     const struct ScrubRequest *in = r->in;
     const struct image_topic *topic;
     enum err err = check_request(r, &topic);
-    struct scatter_item *item;
-    struct scatter *s;
 
     if (err) {
         ((struct ScrubResponse *)r->out)->error_code = err_wire(err);
         request_respond(r);
         return;
     }
-    s = scatter_new(r, in->action == SCRUB_SKIP ? skip_damage : NULL, visit_loop, respond_with_status);
+    struct scatter *s =
+        scatter_new(r, in->action == SCRUB_SKIP ? skip_damage : NULL, visit_loop, respond_with_status);
+
     s->shard_state_bytes = sizeof(struct loop_status);
     if (in->partition < 0) {
         scatter_send_to_all(s);
         return;
     }
-    item = arena_alloc(&r->arena, sizeof(*item)); /* the scatter loads the partition, and so its damage */
+    /* An item makes the scatter load the partition, so that the partition's damage is known. */
+    struct scatter_item *item = arena_alloc(&r->arena, sizeof(*item));
+
     item->id.index = in->partition;
     scatter_set_destination(r, item, topic);
     scatter_add(s, item);

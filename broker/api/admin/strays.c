@@ -35,16 +35,27 @@ static void visit_first_loop(struct shard *shard)
     shard_return(shard);
 }
 
+/* Translates the result of a removal into one of Kafka's errors. */
+static enum err removal_error(enum err err)
+{
+    switch (err) {
+    case E_OK:
+        return E_OK;
+    case E_NOENT:
+        return E_LOG_DIR_NOT_FOUND;
+    case E_CANCELED:
+        return E_BROKER_NOT_AVAILABLE;
+    default:
+        return E_KAFKA_STORAGE_ERROR;
+    }
+}
+
 static void respond(struct scatter *s)
 {
     const struct strays_call *c = s->state;
-    const enum err err = c->removal.err;
     struct StraysResponse *out = s->request->out;
 
-    out->error_code = err_wire(!err                ? E_OK
-                               : err == E_NOENT    ? E_LOG_DIR_NOT_FOUND
-                               : err == E_CANCELED ? E_BROKER_NOT_AVAILABLE
-                                                   : E_KAFKA_STORAGE_ERROR);
+    out->error_code = err_wire(removal_error(c->removal.err));
     PROTO_ARRAY_NEW(&s->request->arena, StraysResponse_Stray, out->strays, c->n_listed);
     for (int i = 0; i < c->n_listed; i++)
         out->strays.v[i] = (struct StraysResponse_Stray){.path = c->listed[i].path,
@@ -59,16 +70,16 @@ static void respond(struct scatter *s)
 void list_or_remove_strays(struct request *r)
 {
     const struct StraysRequest *in = r->in;
-    struct strays_call *c;
-    struct scatter *s;
 
     if (!authorize(r, in->remove.p ? OP_ALTER : OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME)) {
         ((struct StraysResponse *)r->out)->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
         request_respond(r);
         return;
     }
-    s = scatter_new(r, NULL, visit_first_loop, respond);
-    s->state = c = arena_alloc(&r->arena, sizeof(*c));
+    struct scatter *s = scatter_new(r, NULL, visit_first_loop, respond);
+    struct strays_call *c = arena_alloc(&r->arena, sizeof(*c));
+
+    s->state = c;
     c->shard = scatter_shard(s, r->net->node->serving->v[0]);
     scatter_send(s);
 }

@@ -23,7 +23,8 @@ static struct slice requester_of(struct request *r)
     return principal_join(r->principal->type, r->principal->name, &r->arena);
 }
 
-/* The holder of a token may not manage tokens, or else it could outlast its own by creating another. */
+/* Checks that the client may use the token APIs at all. A client that has logged in with a token may not, or
+ * else it could outlast that token by creating another. */
 static enum err check_token_request(const struct request *r)
 {
     if (r->principal->by_token || slice_eq(r->principal->name, principal_anonymous.name))
@@ -31,17 +32,18 @@ static enum err check_token_request(const struct request *r)
     return config_token_key(r->net->config).len ? E_OK : E_DELEGATION_TOKEN_AUTH_DISABLED;
 }
 
-/* The value of the timestamps beside an error, as in Kafka. */
+/* Returns the value that Kafka puts into the timestamps of a response with this error. */
 static int64_t no_time(enum err err)
 {
     return err == E_DELEGATION_TOKEN_AUTH_DISABLED || err == E_DELEGATION_TOKEN_NOT_FOUND ? 0 : -1;
 }
 
+/* Responds with `err` if the checks have failed. Otherwise logs the request, and gives it to the controller
+ * together with the settings for tokens. */
 static void decide_or_refuse(struct request *r, enum err err, struct slice owner, ctl_decide_fn decide,
                              cluster_failed_fn failed)
 {
     const struct config *c = r->net->node->config;
-    struct token_request *ask;
 
     if (err) {
         failed(r, err);
@@ -49,7 +51,8 @@ static void decide_or_refuse(struct request *r, enum err err, struct slice owner
         return;
     }
     audit_request(r);
-    ask = arena_alloc(&r->arena, sizeof(*ask));
+    struct token_request *ask = arena_alloc(&r->arena, sizeof(*ask));
+
     *ask = (struct token_request){.request = r->in,
                                   .requester = requester_of(r),
                                   .owner = owner,
@@ -173,10 +176,13 @@ static bool is_wanted(const struct listing *l, const struct DelegationTokenRecor
     return mentions_find_count(&l->wanted, t->owner) || mentions_find_count(&l->wanted, t->requester);
 }
 
+/* The response has the token's secret. So it is shown only to the token's owner, requester and renewers, and
+ * to clients with an ACL for the token or its owner. */
 static bool may_describe(struct request *r, struct slice requester, const struct DelegationTokenRecord *t)
 {
-    return token_may_renew(t, requester) || slice_eq(t->requester, requester) ||
-           may(r, OP_DESCRIBE, RES_DELEGATION_TOKEN, t->token_id) ||
+    if (token_may_renew(t, requester) || slice_eq(t->requester, requester))
+        return true;
+    return may(r, OP_DESCRIBE, RES_DELEGATION_TOKEN, t->token_id) ||
            may(r, OP_DESCRIBE_TOKENS, RES_USER, t->owner);
 }
 
@@ -205,11 +211,12 @@ static void add_token(struct long_response *a, struct request *r, const struct D
     long_add(a, &DescribeDelegationTokenResponse_DescribedDelegationToken_type, &out);
 }
 
+/* One step of the response. The first steps each put one requested owner into l->wanted, because the list may
+ * be long. Each later step looks at one token. */
 static bool add_next_token(struct long_response *a, struct request *r, void *state)
 {
     const struct DescribeDelegationTokenRequest *in = r->in;
     struct listing *l = state;
-    const struct image_token *t;
 
     if (l->n_wanted < in->owners.n) {
         int i = l->n_wanted++;
@@ -220,10 +227,13 @@ static bool add_next_token(struct long_response *a, struct request *r, void *sta
         long_count_work(a, 1 + (int)(name.len / BYTES_PER_STEP));
         return true;
     }
-    t = image_tokens_next(&l->walk);
+    const struct image_token *t = image_tokens_next(&l->walk);
+
     if (!t)
         return false;
-    if ((in->owners.n < 0 || is_wanted(l, &t->token)) && may_describe(r, l->requester, &t->token))
+    const bool is_requested = in->owners.n < 0 || is_wanted(l, &t->token);
+
+    if (is_requested && may_describe(r, l->requester, &t->token))
         add_token(a, r, &t->token);
     long_count_work(a, TOKEN_STEPS + t->token.renewers.n);
     return true;

@@ -94,18 +94,19 @@ static void hide_unauthorized_configs(const struct request *r, created_topic *t)
     t->configs.n = 0;
 }
 
+/* Responds with the controller's results, followed by the topics that the client may not create. */
 static void respond_create_topics(struct control_call *call)
 {
     struct change *c = container_of(call, struct change, call);
     struct request *r = call->arg;
     struct CreateTopicsResponse *out = r->out;
-    created_topic *all;
-    int32_t n;
 
     if (call->err)
         set_create_errors(r, c);
-    n = out->topics.n;
-    all = proto_new(&CreateTopicsResponse_CreatableTopicResult_type, &r->arena, n + c->n_refused);
+    const int32_t n = out->topics.n;
+    created_topic *all =
+        proto_new(&CreateTopicsResponse_CreatableTopicResult_type, &r->arena, n + c->n_refused);
+
     for (int32_t i = 0; i < n; i++) {
         all[i] = out->topics.v[i];
         hide_unauthorized_configs(r, &all[i]);
@@ -155,15 +156,16 @@ void create_topics(struct request *r)
 
 typedef struct DeleteTopicsResponse_DeletableTopicResult deleted_topic;
 
-/* Only a client that may describe a topic learns that the topic doesn't exist. */
+/* Returns the error for a topic that the client may not delete. Only a client that may describe a topic
+ * learns that the topic doesn't exist. */
 static enum err delete_error(const struct request *r, const struct DeleteTopicsRequest_DeleteTopicState *t,
                              struct slice name)
 {
     if (!name.p)
         return E_UNKNOWN_TOPIC_ID;
-    return t->name.p && may(r, OP_DESCRIBE, RES_TOPIC, name) && !image_topic_by_name(r->net->image, name)
-               ? E_UNKNOWN_TOPIC_OR_PARTITION
-               : E_TOPIC_AUTHORIZATION_FAILED;
+    if (t->name.p && may(r, OP_DESCRIBE, RES_TOPIC, name) && !image_topic_by_name(r->net->image, name))
+        return E_UNKNOWN_TOPIC_OR_PARTITION;
+    return E_TOPIC_AUTHORIZATION_FAILED;
 }
 
 /* Returns true, and fills `result`, if the client may not delete the topic. A topic's name is hidden from
@@ -176,8 +178,9 @@ static bool refuse_unauthorized_delete(const struct request *r,
     const struct image_topic *topic = t->name.p ? NULL : image_topic_by_id(r->net->image, t->topic_id);
     struct slice name = topic ? topic->name : t->name;
 
-    if (name.p ? authorize_topic_or_cluster(r, OP_DELETE, name)
-               : authorize(r, OP_DELETE, RES_CLUSTER, CLUSTER_NAME))
+    if (name.p && authorize_topic_or_cluster(r, OP_DELETE, name))
+        return false;
+    if (!name.p && authorize(r, OP_DELETE, RES_CLUSTER, CLUSTER_NAME))
         return false;
     if (!name.p && uuid_is_zero(t->topic_id))
         return false; /* names no topic: the controller reports that */
@@ -212,13 +215,13 @@ static void respond_delete_topics(struct control_call *call)
     struct change *c = container_of(call, struct change, call);
     struct request *r = call->arg;
     struct DeleteTopicsResponse *out = r->out;
-    deleted_topic *all;
-    int32_t n;
 
     if (call->err)
         set_delete_errors(r, c);
-    n = out->responses.n;
-    all = proto_new(&DeleteTopicsResponse_DeletableTopicResult_type, &r->arena, n + c->n_refused);
+    const int32_t n = out->responses.n;
+    deleted_topic *all =
+        proto_new(&DeleteTopicsResponse_DeletableTopicResult_type, &r->arena, n + c->n_refused);
+
     for (int32_t i = 0; i < n; i++)
         all[i] = out->responses.v[i];
     for (int32_t i = 0; i < c->n_refused; i++)
@@ -240,11 +243,11 @@ void delete_topics(struct request *r)
     allowed->topic_names.v = alloc_array(r, in->topic_names.n, sizeof(*allowed->topic_names.v));
     allowed->topics.n = allowed->topic_names.n = 0;
     c->remove.refused = alloc_array(r, in->topics.n + in->topic_names.n, sizeof(*c->remove.refused));
-    for (int32_t i = 0; i < in->topics.n; i++) {
-        if (refuse_unauthorized_delete(r, &in->topics.v[i], &c->remove.refused[c->n_refused]))
+    each (topic, in->topics) {
+        if (refuse_unauthorized_delete(r, topic, &c->remove.refused[c->n_refused]))
             c->n_refused++;
         else
-            allowed->topics.v[allowed->topics.n++] = in->topics.v[i];
+            allowed->topics.v[allowed->topics.n++] = *topic;
     }
     each_value (topic_name, in->topic_names) {
         const struct DeleteTopicsRequest_DeleteTopicState by_name = {.name = topic_name};
@@ -277,13 +280,13 @@ static void respond_create_partitions(struct control_call *call)
     struct change *c = container_of(call, struct change, call);
     struct request *r = call->arg;
     struct CreatePartitionsResponse *out = r->out;
-    grown_topic *all;
-    int32_t n;
 
     if (call->err)
         set_create_partitions_errors(r, c);
-    n = out->results.n;
-    all = proto_new(&CreatePartitionsResponse_CreatePartitionsTopicResult_type, &r->arena, n + c->n_refused);
+    const int32_t n = out->results.n;
+    grown_topic *all =
+        proto_new(&CreatePartitionsResponse_CreatePartitionsTopicResult_type, &r->arena, n + c->n_refused);
+
     for (int32_t i = 0; i < n; i++)
         all[i] = out->results.v[i];
     for (int32_t i = 0; i < c->n_refused; i++) {
@@ -306,11 +309,11 @@ void create_partitions(struct request *r)
     allowed->topics.v = alloc_array(r, in->topics.n, sizeof(*allowed->topics.v));
     allowed->topics.n = 0;
     c->grow.refused = alloc_array(r, in->topics.n, sizeof(*c->grow.refused));
-    for (int32_t i = 0; i < in->topics.n; i++) {
-        if (authorize(r, OP_ALTER, RES_TOPIC, in->topics.v[i].name))
-            allowed->topics.v[allowed->topics.n++] = in->topics.v[i];
+    each (topic, in->topics) {
+        if (authorize(r, OP_ALTER, RES_TOPIC, topic->name))
+            allowed->topics.v[allowed->topics.n++] = *topic;
         else
-            c->grow.refused[c->n_refused++] = in->topics.v[i].name;
+            c->grow.refused[c->n_refused++] = topic->name;
     }
     send_change(c, allowed, in->timeout_ms);
 }

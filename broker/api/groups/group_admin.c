@@ -14,6 +14,7 @@
 
 /* ---- DescribeGroups ---- */
 
+/* Each group may have another coordinator, so each gets a request and a response of its own. */
 struct described {
     struct DescribeGroupsRequest in;
     struct DescribeGroupsResponse out;
@@ -182,22 +183,26 @@ void delete_groups(struct request *r)
 
 /* ---- ListGroups ---- */
 
+/* Merges the lists of this broker's partitions of __consumer_offsets. A partition that has meanwhile moved to
+ * another broker is left out without an error. */
 static void respond_list_groups(struct request *r)
 {
     struct ListGroupsResponse *out = r->out;
     const struct coordinator_calls *calls = r->state;
     int32_t n = 0;
 
-    coordinator_calls_each(call, calls) n += ((const struct ListGroupsResponse *)call->request.out)->groups.n;
+    coordinator_calls_each (call, calls)
+        n += ((const struct ListGroupsResponse *)call->request.out)->groups.n;
     PROTO_ARRAY_NEW(&r->arena, ListGroupsResponse_ListedGroup, out->groups, n);
     n = 0;
-    coordinator_calls_each(call, calls)
-    {
+    coordinator_calls_each (call, calls) {
         const struct ListGroupsResponse *part = call->request.out;
         if (part->error_code && part->error_code != err_wire(E_NOT_COORDINATOR))
             out->error_code = part->error_code;
-        for (int32_t i = 0; !part->error_code && i < part->groups.n; i++)
-            out->groups.v[n++] = part->groups.v[i];
+        if (part->error_code)
+            continue;
+        each_value (group, part->groups)
+            out->groups.v[n++] = group;
     }
     out->groups.n = out->error_code ? 0 : n;
     request_respond(r);

@@ -12,6 +12,8 @@ struct lag_call {
     VECTOR(struct slice) allowed;
 };
 
+/* The monitor's answer names a topic for each group. A client that may not describe that topic doesn't get
+ * the name. */
 static void respond_with_lags(struct msg *call)
 {
     struct request *r = container_of(call, struct lag_call, call)->request;

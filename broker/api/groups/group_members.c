@@ -24,13 +24,15 @@ void call_group_coordinator(struct request *r, struct slice group, enum err err)
         request_respond(r);
         return;
     }
-    if (api == API_JoinGroup || api == API_ConsumerGroupHeartbeat ||
-        api == API_ShareGroupHeartbeat) { /* it may add a member */
+    const bool may_add_member =
+        api == API_JoinGroup || api == API_ConsumerGroupHeartbeat || api == API_ShareGroupHeartbeat;
+
+    if (may_add_member) {
         calls->common.client_host = SLICE(arena_printf(&r->arena, "/%s", peer_ip_text(r)));
         io_random(r->net->node->io, &calls->common.random, sizeof(calls->common.random));
     }
-    calls->release_frame =
-        api == API_JoinGroup || api == API_SyncGroup; /* may wait a long time for other members */
+    /* These two may wait a long time for the other members, and shouldn't hold their bytes meanwhile. */
+    calls->release_frame = api == API_JoinGroup || api == API_SyncGroup;
     coordinator_calls_add(calls, group, r->in, r->out);
     coordinator_calls_send(calls);
 }
@@ -67,13 +69,15 @@ void leave_group(struct request *r)
 
 /* ---- The new protocol ---- */
 
+/* Returns true if both the settings and the feature level enable a rebalance protocol. Otherwise notes
+ * `why_not` as the message for UNSUPPORTED_VERSION. */
 static bool is_protocol_enabled(const struct request *r, const char *protocol, const char *feature,
                                 const char *why_not)
 {
     struct config_list protocols = config_list(r->net->config, C_group_coordinator_rebalance_protocols);
 
-    for (int i = 0; i < protocols.n; i++)
-        if (strcmp(protocols.v[i], protocol) == 0 && image_feature(r->net->image, feature) > 0)
+    each_value (name, protocols)
+        if (strcmp(name, protocol) == 0 && image_feature(r->net->image, feature) > 0)
             return true;
     (void)request_explain(r, E_UNSUPPORTED_VERSION, why_not);
     return false;

@@ -32,7 +32,7 @@ static enum err topic_check(const struct request *r, const struct image_topic *t
     return topic ? E_OK : E_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-/* Returns true if the partition passes the checks and is sent to the coordinator. `err` is the error of the
+/* Returns true if the partition is valid and is to be sent to the coordinator. `err` is the error of the
  * whole topic, if any. */
 static bool accept_partition(struct accepted_partitions *a, enum err err, const struct image_topic *topic,
                              int32_t partition, int16_t *error)
@@ -56,11 +56,13 @@ struct commit {
     void (*done)(struct request *r);
 };
 
+/* Copies the coordinator's results into the client's response. The coordinator has answered the accepted
+ * partitions in their order. */
 static void on_commit_returned(struct request *r)
 {
     struct commit *c = r->state;
 
-    if (c->call->request.overtaken) {
+    if (c->call->request.overtaken) { /* the client may have committed again on a newer connection */
         TRACE_CLIENT(r->net->net, r->peer, commit_overtaken,
                      client_name_text((char[CLIENT_NAME_MAX]){0}, c->known.group_id));
         request_abort(r);
@@ -73,6 +75,8 @@ static void on_commit_returned(struct request *r)
     c->done(r);
 }
 
+/* Adds a topic to the client's response, and the topic's valid partitions to the request for the
+ * coordinator. */
 static void add_commit_topic(struct request *r, struct commit *c,
                              const struct OffsetCommitRequest_OffsetCommitRequestTopic *in,
                              struct OffsetCommitResponse_OffsetCommitResponseTopic *out)
@@ -208,6 +212,8 @@ static void on_transaction_check_ended(struct transaction_check *c)
     shard_release(container_of(c, struct commit_transaction, check)->call->shard);
 }
 
+/* Runs on the loop of the group's partition, before the commit is decided. The gate calls
+ * on_transaction_verified(), at once or when the transaction's coordinator has confirmed the partition. */
 static void verify_transaction(struct coordinator_call *call)
 {
     struct commit_transaction *t = container_of(call->request.producer, struct commit_transaction, producer);
@@ -264,11 +270,12 @@ static void make_commit_transactional(struct coordinator_calls *calls)
  * COORDINATOR_NOT_AVAILABLE. */
 static int16_t error_for_client_version(const struct request *r, int16_t error)
 {
-    return r->version < 2 && error == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS)
-               ? err_wire(E_COORDINATOR_NOT_AVAILABLE)
-               : error;
+    if (r->version < 2 && error == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS))
+        return err_wire(E_COORDINATOR_NOT_AVAILABLE);
+    return error;
 }
 
+/* Converts the OffsetCommit's response back into that of TxnOffsetCommit. */
 static void respond_txn_offset_commit(struct request *r)
 {
     const struct OffsetCommitResponse *from = ((const struct commit *)r->state)->out;
@@ -392,8 +399,6 @@ void offset_delete(struct request *r)
 {
     const struct OffsetDeleteRequest *in = r->in;
     struct OffsetDeleteResponse *out = r->out;
-    struct offset_delete *d;
-    struct coordinator_calls *calls;
     bool allowed = authorize(r, OP_DELETE, RES_GROUP, in->group_id);
     size_t n = 0;
 
@@ -404,7 +409,9 @@ void offset_delete(struct request *r)
     }
     each (topic, in->topics)
         n += (size_t)topic->partitions.n;
-    r->state = d = arena_alloc(&r->arena, sizeof(*d));
+    struct offset_delete *d = arena_alloc(&r->arena, sizeof(*d));
+
+    r->state = d;
     d->accepted.errors = arena_array(&r->arena, *d->accepted.errors, n);
     d->in = *in;
     proto_defaults(&OffsetDeleteResponse_type, &d->out);
@@ -413,7 +420,8 @@ void offset_delete(struct request *r)
     PROTO_ARRAY_NEW(&r->arena, OffsetDeleteResponse_OffsetDeleteResponseTopic, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
         add_delete_topic(r, d, &in->topics.v[i], &out->topics.v[i]);
-    calls = coordinator_calls_new(r, &group_coordinator, respond_offset_delete);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_offset_delete);
+
     coordinator_calls_add(calls, in->group_id, &d->in, &d->out);
     coordinator_calls_send(calls);
 }
@@ -438,19 +446,20 @@ struct offset_fetch {
     int32_t n;
 };
 
-/* Before version 8 a request is for one group. */
+/* Returns the request's groups in the form of version 8. Before that version, a request is for one group. */
 static void get_requested_groups(struct request *r, fetch_group **v, int32_t *n)
 {
     const struct OffsetFetchRequest *in = r->in;
-    fetch_group *g;
 
     if (r->version >= 8) {
         *v = in->groups.v;
         *n = in->groups.n;
         return;
     }
+    fetch_group *g = proto_new(&OffsetFetchRequest_OffsetFetchRequestGroup_type, &r->arena, 1);
+
+    *v = g;
     *n = 1;
-    *v = g = proto_new(&OffsetFetchRequest_OffsetFetchRequestGroup_type, &r->arena, 1);
     g->group_id = in->group_id;
     if (in->topics.n < 0) {
         g->topics.n = -1;
@@ -478,6 +487,8 @@ static void fill_topic_error(struct request *r, const fetch_topic *t, enum err e
     }
 }
 
+/* Divides a group's topics into those that go to the coordinator, and those that get an error here. The
+ * coordinator knows topics by name, so ids are looked up. */
 static void split_off_refused_topics(struct request *r, struct group_fetch *f, const fetch_group *g)
 {
     f->group = *g;
@@ -486,10 +497,9 @@ static void split_off_refused_topics(struct request *r, struct group_fetch *f, c
     PROTO_ARRAY_NEW(&r->arena, OffsetFetchRequest_OffsetFetchRequestTopics, f->group.topics, g->topics.n);
     f->group.topics.n = 0;
     f->refused = proto_new(&OffsetFetchResponse_OffsetFetchResponseTopics_type, &r->arena, g->topics.n);
-    for (int32_t i = 0; i < g->topics.n; i++) {
+    each_value (t, g->topics) {
         const struct image_topic *topic =
-            r->version >= 10 ? image_topic_by_id(r->net->image, g->topics.v[i].topic_id) : NULL;
-        fetch_topic t = g->topics.v[i];
+            r->version >= 10 ? image_topic_by_id(r->net->image, t.topic_id) : NULL;
         enum err err = r->version >= 10 && !topic ? E_UNKNOWN_TOPIC_ID : E_OK;
         if (topic)
             t.name = arena_copy(&r->arena, topic->name);
@@ -509,6 +519,7 @@ static void merge_fetched_topics(struct request *r, struct group_fetch *f,
                                  struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
 {
     const struct OffsetFetchResponse_OffsetFetchResponseGroup *from = &f->out.groups.v[0];
+    const bool wants_all = f->group.topics.n < 0;
     int32_t n = 0;
 
     PROTO_ARRAY_NEW(&r->arena, OffsetFetchResponse_OffsetFetchResponseTopics, out->topics,
@@ -516,10 +527,15 @@ static void merge_fetched_topics(struct request *r, struct group_fetch *f,
     for (int32_t i = 0; i < from->topics.n; i++) {
         fetched_topic t = from->topics.v[i];
         const struct image_topic *topic = image_topic_by_name(r->net->image, t.name);
-        if (f->group.topics.n < 0 &&
-            (!authorize(r, OP_DESCRIBE, RES_TOPIC, t.name) || (r->version >= 10 && !topic)))
+
+        if (!wants_all)
+            t.topic_id = f->group.topics.v[i].topic_id;
+        else if (!authorize(r, OP_DESCRIBE, RES_TOPIC, t.name))
             continue;
-        t.topic_id = f->group.topics.n >= 0 ? f->group.topics.v[i].topic_id : topic ? topic->id : t.topic_id;
+        else if (topic)
+            t.topic_id = topic->id;
+        else if (r->version >= 10)
+            continue;
         out->topics.v[n++] = t;
     }
     for (int32_t i = 0; i < f->n_refused; i++)
@@ -538,6 +554,7 @@ static void copy_error_to_partitions(struct request *r, struct group_fetch *f,
         fill_topic_error(r, &f->group.topics.v[i], err, &out->topics.v[i]);
 }
 
+/* Converts a group's result into the form of the versions before 8. */
 static void fill_single_group_response(struct request *r,
                                        const struct OffsetFetchResponse_OffsetFetchResponseGroup *g)
 {

@@ -33,8 +33,8 @@ static bool may_describe(const struct request *r, const struct slice *topics, in
     return true;
 }
 
-/* True if the client may describe all topics of a topology, which may be NULL. Each API has its own type for
- * it. */
+/* True if the client may describe all topics of a topology, which may be NULL. This is a macro because each
+ * API has its own type for a topology. */
 #define MAY_DESCRIBE_TOPOLOGY(r, topology)                                                                   \
     ({                                                                                                       \
         bool may_ = true;                                                                                    \
@@ -78,7 +78,8 @@ static void on_topics_created(struct request *r)
     request_respond(r);
 }
 
-/* As in Kafka, the client must be allowed to create all missing topics, or none is created. */
+/* Creates the internal topics that the coordinator has found missing, and responds. As in Kafka, the client
+ * must be allowed to create all of them, or none is created. */
 static void on_heartbeat_decided(struct request *r)
 {
     struct heartbeat_state *state = r->state;
@@ -91,9 +92,9 @@ static void on_heartbeat_decided(struct request *r)
         return;
     }
     state->creation = auto_topics_new(r, missing->topics.n);
-    for (int32_t i = 0; i < missing->topics.n; i++)
-        if (auto_topics_add_configured(state->creation, &missing->topics.v[i])) {
-            explain_missing_topic(r, missing->topics.v[i].name, "the client isn't authorized to create it.");
+    each (topic, missing->topics)
+        if (auto_topics_add_configured(state->creation, topic)) {
+            explain_missing_topic(r, topic->name, "the client isn't authorized to create it.");
             request_respond(r);
             return;
         }
@@ -105,8 +106,6 @@ void streams_group_heartbeat(struct request *r)
     const struct StreamsGroupHeartbeatRequest *in = r->in;
     struct StreamsGroupHeartbeatResponse *out = r->out;
     enum err err = check_group(r, OP_READ, in->group_id);
-    struct coordinator_calls *calls;
-    struct heartbeat_state *state;
 
     if (!err && !MAY_DESCRIBE_TOPOLOGY(r, in->topology))
         err = E_TOPIC_AUTHORIZATION_FAILED;
@@ -115,9 +114,12 @@ void streams_group_heartbeat(struct request *r)
         request_respond(r);
         return;
     }
-    r->state = state = arena_alloc(&r->arena, sizeof(*state));
+    struct heartbeat_state *state = arena_alloc(&r->arena, sizeof(*state));
+
+    r->state = state;
     state->result.response = *out;
-    calls = coordinator_calls_new(r, &group_coordinator, on_heartbeat_decided);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, on_heartbeat_decided);
+
     calls->common.client_host = SLICE(arena_printf(&r->arena, "/%s", peer_ip_text(r)));
     coordinator_calls_add(calls, in->group_id, in, &state->result);
     coordinator_calls_send(calls);
@@ -131,12 +133,13 @@ typedef struct StreamsGroupDescribeResponse_DescribedGroup described_group;
 static bool add_next_group(struct long_response *to, struct request *r, void *state)
 {
     const struct StreamsGroupDescribeRequest *in = r->in;
-    described_group *g = r->state;
+    described_group *groups = r->state;
     int32_t *at = state;
 
     if (*at == in->group_ids.n)
         return false;
-    g += *at;
+    described_group *g = &groups[*at];
+
     if (g->topology)
         long_count_work(to, TOPOLOGY_WORK);
     if (!MAY_DESCRIBE_TOPOLOGY(r, g->topology)) {
@@ -174,8 +177,10 @@ static void add_describe_call(struct request *r, int32_t i, void *calls)
     described_group *group = (described_group *)r->state + i;
     enum err err = check_group(r, OP_DESCRIBE, *id);
 
-    if (err || id->len == 0)
-        group->error_code = err_wire(err ? err : E_INVALID_GROUP_ID);
+    if (!err && id->len == 0)
+        err = E_INVALID_GROUP_ID;
+    if (err)
+        group->error_code = err_wire(err);
     else
         coordinator_calls_add(calls, *id, id, group);
 }

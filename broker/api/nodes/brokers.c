@@ -63,6 +63,7 @@ void alter_tier(struct request *r)
 {
     const struct AlterTierRequest *in = r->in;
 
+    /* A request without a broker id comes from an operator's tool. */
     cluster_authorize_and_decide(r, in->broker_id < 0 ? OP_ALTER : OP_CLUSTER_ACTION, decide_alter_tier,
                                  alter_tier_failed);
 }
@@ -90,9 +91,12 @@ void broker_heartbeat(struct request *r)
     in->request = r->in;
     if (!cluster_authorize_or_respond(r, OP_CLUSTER_ACTION, heartbeat_failed))
         return;
-    track_broker_connection(r, in->request->broker_id, in->request->broker_epoch,
-                            in->request->current_metadata_offset < 0);
-    if (in->request->current_metadata_offset < 0 && in->request->heartbeat_interval_ms > 0)
+    /* A heartbeat without a metadata offset comes on the connection that only shows that the broker is
+     * alive. */
+    const bool is_dedicated = in->request->current_metadata_offset < 0;
+
+    track_broker_connection(r, in->request->broker_id, in->request->broker_epoch, is_dedicated);
+    if (is_dedicated && in->request->heartbeat_interval_ms > 0)
         handle_fast_heartbeat(r);
     else
         control_decide_with_input(r, decide_broker_heartbeat, in, heartbeat_failed);

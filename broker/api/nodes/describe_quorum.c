@@ -20,8 +20,9 @@ struct describe {
 
 static bool is_metadata_request(const struct DescribeQuorumRequest *in)
 {
-    return in->topics.n == 1 && slice_eq(in->topics.v[0].topic_name, SLICE(METADATA_TOPIC)) &&
-           in->topics.v[0].partitions.n == 1 && in->topics.v[0].partitions.v[0].partition_index == 0;
+    if (in->topics.n != 1 || !slice_eq(in->topics.v[0].topic_name, SLICE(METADATA_TOPIC)))
+        return false;
+    return in->topics.v[0].partitions.n == 1 && in->topics.v[0].partitions.v[0].partition_index == 0;
 }
 
 /* Reports all requested partitions as unknown: only the metadata partition has a quorum. */
@@ -89,7 +90,7 @@ static void add_observers(const struct observers *f, const struct quorum_view *v
     }
 }
 
-/* This node's own endpoints, until it has registered. */
+/* Returns this node's endpoint according to its settings. That is needed until the node has registered. */
 static struct config_voter own_endpoint(const struct node *node)
 {
     int n;
@@ -132,7 +133,7 @@ static void add_endpoint(const struct node *node, const struct config_voter *at,
     to->listeners.v[0].port = at->port;
 }
 
-/* The endpoints of the voters: from controller.quorum.voters, else from their registrations. */
+/* Adds the voters' endpoints: from controller.quorum.voters, or else from their registrations. */
 static void add_nodes(const struct image *tip, const struct node *node, const struct quorum_view *v,
                       struct ctl_out *o, struct DescribeQuorumResponse *out)
 {
@@ -157,13 +158,13 @@ static void add_nodes(const struct image *tip, const struct node *node, const st
     }
 }
 
-/* in: a DescribeQuorumRequest that describe_quorum() made. */
+/* Runs on the active controller, and writes no records. `in` is the copy of the request in struct
+ * describe. */
 static void decide_describe_quorum(const struct image *tip, const void *in, void *response, struct ctl_out *o)
 {
     const struct describe *d = container_of(in, const struct describe, in);
     const struct quorum_view v = control_quorum_view(d->call.node->control);
     struct DescribeQuorumResponse *out = response;
-    struct DescribeQuorumResponse_PartitionData *p;
 
     if (!is_metadata_request(in)) {
         respond_unknown(o->arena, in, out);
@@ -172,7 +173,8 @@ static void decide_describe_quorum(const struct image *tip, const void *in, void
     PROTO_ARRAY_NEW(o->arena, DescribeQuorumResponse_TopicData, out->topics, 1);
     out->topics.v[0].topic_name = SLICE(METADATA_TOPIC);
     PROTO_ARRAY_NEW(o->arena, DescribeQuorumResponse_PartitionData, out->topics.v[0].partitions, 1);
-    p = &out->topics.v[0].partitions.v[0];
+    struct DescribeQuorumResponse_PartitionData *p = &out->topics.v[0].partitions.v[0];
+
     p->leader_id = v.leader;
     p->leader_epoch = v.epoch;
     p->high_watermark = v.committed;
@@ -198,14 +200,14 @@ static void on_quorum_described(struct control_call *call)
 void describe_quorum(struct request *r)
 {
     struct DescribeQuorumResponse *out = r->out;
-    struct describe *d;
 
     if (!authorize(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
         request_respond(r);
         return;
     }
-    d = arena_alloc(&r->arena, sizeof(*d));
+    struct describe *d = arena_alloc(&r->arena, sizeof(*d));
+
     d->in = *(const struct DescribeQuorumRequest *)r->in;
     d->call = control_call_for_request(r, decide_describe_quorum, &d->in, on_quorum_described, r);
     control_start_call(&d->call);

@@ -18,6 +18,7 @@ static void respond_with_error(struct request *r, enum err err)
     request_respond(r);
 }
 
+/* Decodes a principal in Kafka's format: a version of two bytes, and then a DefaultPrincipalData. */
 static bool parse_principal(struct request *r, struct slice in, struct principal *out)
 {
     struct DefaultPrincipalData d;
@@ -30,6 +31,7 @@ static bool parse_principal(struct request *r, struct slice in, struct principal
     return true;
 }
 
+/* Accepts 4 or 16 bytes. An IPv4 address is stored in its IPv6 form, ::ffff:a.b.c.d. */
 static bool parse_address(struct slice in, struct addr *out)
 {
     *out = (struct addr){.ip = {[10] = 0xff, [11] = 0xff}};
@@ -80,7 +82,8 @@ void envelope(struct request *r)
         err = E_INVALID_REQUEST;
     else
         err = request_run_embedded(r, in->request_data, &origin, on_inner_response);
+    if (err == E_TRUNCATED || err == E_MALFORMED || err == E_NOMEM) /* the inner request can't be decoded */
+        err = E_INVALID_REQUEST;
     if (err)
-        respond_with_error(r, err == E_TRUNCATED || err == E_MALFORMED || err == E_NOMEM ? E_INVALID_REQUEST
-                                                                                         : err);
+        respond_with_error(r, err);
 }

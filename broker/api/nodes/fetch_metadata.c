@@ -54,15 +54,18 @@ static bool find_leader_address(const struct metadata_fetch *f, struct slice *ho
 
     if (leader < 0 || !transport)
         return false;
-    /* Only the cluster's loop may use the transport. It lacks this node's own address, which only a Kafka
-     * broker needs. */
-    if (net->index != CLUSTER_LOOP || (leader == net->node->id && f->fetch.leader_epoch >= 0))
+    /* Only the cluster's loop may use the transport. The transport lacks this node's own address, which only
+     * a Kafka broker needs. Such a broker is recognized by sending a leader epoch. */
+    const bool needs_own_address = leader == net->node->id && f->fetch.leader_epoch >= 0;
+
+    if (net->index != CLUSTER_LOOP || needs_own_address)
         return dial_find_address(net, DIAL_CONTROLLERS, leader, host, port);
     return raft_transport_find_address(transport, leader, host, port);
 }
 
-/* A Kafka broker stops if it learns of a leader without an address. And it never returns from an epoch, so it
- * must not learn that of a failed election. In both cases it is only told to ask again. */
+/* Names the leader and its address in the response. A Kafka broker stops if it learns of a leader without an
+ * address. And it never goes back to an older epoch, so it must not learn the epoch of a failed election. In
+ * both cases such a broker is only told to ask again. */
 static void name_leader(struct metadata_fetch *f)
 {
     struct observer_fetch *x = &f->fetch;
@@ -85,6 +88,8 @@ static void name_leader(struct metadata_fetch *f)
     out->node_endpoints.v[0].port = port;
 }
 
+/* Responds with one of three results: the snapshot that the observer must load because the log begins later,
+ * the point at which the observer's log diverges, or records. */
 static void on_fetched(struct observer_fetch *x)
 {
     struct metadata_fetch *f = container_of(x, struct metadata_fetch, fetch);
@@ -114,10 +119,8 @@ static void on_fetched(struct observer_fetch *x)
 static void start_observer_fetch(struct metadata_fetch *f)
 {
     const struct FetchRequest *in = f->r->in;
-    int32_t max = f->requested->partition_max_bytes;
+    const int32_t requested_bytes = min(f->requested->partition_max_bytes, in->max_bytes);
 
-    if (in->max_bytes < max)
-        max = in->max_bytes;
     f->fetch = (struct observer_fetch){
         .observers = control_observers(f->r->net->node->control),
         .replica = f->r->version >= 15 ? in->replica_state.replica_id : in->replica_id,
@@ -126,9 +129,7 @@ static void start_observer_fetch(struct metadata_fetch *f)
         .last_epoch = f->requested->last_fetched_epoch,
         .leader_epoch = f->requested->current_leader_epoch,
         .wait_ms = in->max_wait_ms,
-        .max_bytes = max < 1                      ? 1
-                     : max < METADATA_FETCH_BYTES ? (size_t)max
-                                                  : METADATA_FETCH_BYTES,
+        .max_bytes = min((size_t)max(requested_bytes, 1), (size_t)METADATA_FETCH_BYTES),
         .done = on_fetched,
     };
     request_enter_phase(f->r, TIME_IDLE);

@@ -1,5 +1,5 @@
-/* NodeAddresses: notes where a node calls from, and tells it where the others do
- * (peer/address_exchange.h). */
+/* NodeAddresses: notes the address from which a node calls, and tells that node the addresses from which the
+ * other nodes have called (peer/address_exchange.h). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "net/seen_addresses.h"
@@ -11,7 +11,8 @@ static void exchange_addresses(struct request *r)
     struct NodeAddressesResponse *out = r->out;
     struct seen_addresses *seen = r->net->node->seen_addresses;
     const int64_t now = loop_now(r->net->loop);
-    struct seen_address sender = {.node = in->node_id, .at = now}, all[SEEN_ADDRESSES_MAX];
+    struct seen_address sender = {.node = in->node_id, .at = now};
+    struct seen_address all[SEEN_ADDRESSES_MAX];
 
     memcpy(sender.ip, r->peer->ip, IP_BYTES);
     if (in->just_started)

@@ -15,20 +15,22 @@ static struct slice endpoint_text(struct request *r, const struct endpoint *at)
     return arena_copy(&r->arena, SLICE(text));
 }
 
-/* The address of a live broker with that id. A broker at the requester's own address is the requester before
- * its restart, and is ignored. */
+/* Returns the address of a live broker with the requester's id, or null. A broker at the requester's own
+ * address is the requester before its restart, and is ignored. */
 static struct slice broker_with_id(struct request *r, const struct NodeIdentityRequest *in)
 {
     const struct image_broker *b = image_broker(r->net->image, in->node_id);
 
-    for (int i = 0; b && !b->reg.fenced && i < b->reg.n_endpoints; i++)
+    if (!b || b->reg.fenced || b->reg.n_endpoints <= 0)
+        return SLICE_NULL;
+    for (int i = 0; i < b->reg.n_endpoints; i++)
         if (slice_eq(b->reg.endpoints[i].host, in->host) && b->reg.endpoints[i].port == in->port)
             return SLICE_NULL;
-    return b && !b->reg.fenced && b->reg.n_endpoints > 0 ? endpoint_text(r, &b->reg.endpoints[0])
-                                                         : SLICE_NULL;
+    return endpoint_text(r, &b->reg.endpoints[0]);
 }
 
-/* The address of the controller with that id, even if it is down: a new broker can't take its id. */
+/* Returns the address of the controller with that id, or null. A controller counts even if it is down,
+ * because a new broker can't take its id. */
 static struct slice controller_with_id(struct request *r, int32_t id)
 {
     const struct image_controller *c = image_controller(r->net->image, id);

@@ -64,7 +64,8 @@ static bool is_identity_query(const struct request *r)
     return ((const struct RaftHelloRequest *)r->in)->voter_id == -1;
 }
 
-/* Checks a hello; `why` explains an error in words. */
+/* Checks that the sender belongs to this cluster, has reached the node that it wanted, and has an id and a
+ * directory that don't clash with this node's. `why` explains an error in words. */
 static enum err identity_check(struct request *r, const char **why)
 {
     const struct RaftHelloRequest *in = r->in;
@@ -83,10 +84,12 @@ static enum err identity_check(struct request *r, const char **why)
         *why = "its node id or directory id is missing";
         return E_INVALID_VOTER_KEY;
     }
-    if ((in->node_id == node->id) !=
-        uuid_eq(in->directory_id, control_transport(node->control)->directory_id)) {
-        *why = in->node_id == node->id ? "it has this node's id and another directory"
-                                       : "it has a copy of this node's directory";
+    const bool has_same_id = in->node_id == node->id;
+    const bool has_same_directory = uuid_eq(in->directory_id, control_transport(node->control)->directory_id);
+
+    if (has_same_id != has_same_directory) {
+        *why = has_same_id ? "it has this node's id and another directory"
+                           : "it has a copy of this node's directory";
         return E_INVALID_VOTER_KEY;
     }
     return E_OK;
@@ -109,20 +112,22 @@ static bool is_peer_connected(const struct transport_peer *p)
     return false;
 }
 
-/* Finds the peer of a hello. NULL: this node itself. */
+/* Finds or adds the peer that has sent a hello; *peer is NULL if the sender is this node itself. A known node
+ * may come back with a new directory, but not while it is still connected with the old one. */
 static enum err peer_check(struct request *r, struct transport_peer **peer, const char **why)
 {
     const struct RaftHelloRequest *in = r->in;
     struct raft_transport *l = control_transport(r->net->node->control);
     char a[UUID_TEXT_LEN + 1], b[UUID_TEXT_LEN + 1];
-    struct transport_peer *p;
 
     *peer = NULL;
     if (in->node_id == r->net->node->id) {
         *why = "it is this node itself";
         return is_identity_query(r) ? E_OK : E_INVALID_VOTER_KEY;
     }
-    *peer = p = transport_peer_add(l, in->node_id);
+    struct transport_peer *p = transport_peer_add(l, in->node_id);
+
+    *peer = p;
     if (!p) {
         *why = arena_printf(&r->arena, "there are %d other controllers already", RAFT_PEERS_MAX);
         return E_INVALID_REQUEST;
@@ -138,7 +143,8 @@ static enum err peer_check(struct request *r, struct transport_peer **peer, cons
     return E_OK;
 }
 
-/* A node has one process at a time, so connections of an earlier one are dead. */
+/* Notes which process of the peer is connecting. A node has one process at a time, so the connections of an
+ * earlier process are dead, and are closed. */
 static void set_incarnation(struct transport_peer *p, const struct uuid *incarnation)
 {
     if (uuid_eq(p->incarnation, *incarnation))
@@ -153,6 +159,8 @@ static void set_incarnation(struct transport_peer *p, const struct uuid *incarna
     }
 }
 
+/* Stores the peer's address, and binds the connection to the peer. On a connection that is bound already, a
+ * hello only shows that the peer is alive. */
 static void accept_hello(struct request *r, struct transport_peer *p)
 {
     const struct RaftHelloRequest *hello = r->in;
@@ -202,12 +210,14 @@ static enum err hello_check(struct request *r, struct transport_peer **p, const 
     *why = "it isn't authorized as a controller, which needs CLUSTER_ACTION on the cluster";
     if (!control_transport(r->net->node->control))
         return E_BROKER_NOT_AVAILABLE;
-    if (is_cluster_action_authorized(r) &&
-        r->net->index == CLUSTER_LOOP) /* only there may the transport be used */
+    /* Only the cluster's loop may use the transport. */
+    if (is_cluster_action_authorized(r) && r->net->index == CLUSTER_LOOP)
         err = identity_check(r, why);
     if (!err)
         err = peer_check(r, p, why);
-    return err || is_identity_query(r) ? err : binding_check(r, *p, why);
+    if (!err && !is_identity_query(r))
+        err = binding_check(r, *p, why);
+    return err;
 }
 
 void raft_hello(struct request *r)
@@ -249,6 +259,7 @@ static void on_message_delivered(struct msg *msg)
         request_abort(in->r);
 }
 
+/* Runs on the control loop. An invalid message closes its connection. */
 static void deliver_message(struct msg *msg)
 {
     struct raft_in *in = container_of(msg, struct raft_in, msg);
@@ -263,16 +274,17 @@ void raft_message(struct request *r)
 {
     struct RaftResponse *out = r->out;
     struct inbound_connection *binding = find_inbound_connection(r);
-    struct raft_in *in;
+    const bool is_bound_to_peer = binding && !binding->old;
 
-    if (!binding || binding->old || !is_cluster_action_authorized(r) ||
+    if (!is_bound_to_peer || !is_cluster_action_authorized(r) ||
         !uuid_eq(binding->directory_id, binding->peer->directory_id)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
         request_respond(r);
         return;
     }
     binding->last_request_ns = loop_now(binding->peer->transport->net);
-    in = arena_alloc(&r->arena, sizeof(*in));
+    struct raft_in *in = arena_alloc(&r->arena, sizeof(*in));
+
     in->r = r;
     in->peer = binding->peer;
     loop_call(r->net->loop, binding->peer->transport->control, &in->msg, deliver_message,
@@ -288,9 +300,9 @@ struct snapshot_read {
 
 static enum err epoch_check(int32_t requested, int32_t now)
 {
-    return requested < 0 || requested == now ? E_OK
-           : requested < now                 ? E_FENCED_LEADER_EPOCH
-                                             : E_UNKNOWN_LEADER_EPOCH;
+    if (requested < 0 || requested == now)
+        return E_OK;
+    return requested < now ? E_FENCED_LEADER_EPOCH : E_UNKNOWN_LEADER_EPOCH;
 }
 
 static void on_snapshot_read(struct msg *call)
@@ -346,9 +358,6 @@ void fetch_snapshot(struct request *r)
 {
     const struct FetchSnapshotRequest *in = r->in;
     struct FetchSnapshotResponse *out = r->out;
-    struct FetchSnapshotResponse_PartitionSnapshot *p;
-    const struct FetchSnapshotRequest_PartitionSnapshot *requested;
-    struct snapshot_read *s;
     enum err err = snapshot_check(r);
 
     out->error_code = err_wire(err);
@@ -356,11 +365,13 @@ void fetch_snapshot(struct request *r)
         request_respond(r);
         return;
     }
-    requested = &in->topics.v[0].partitions.v[0];
+    const struct FetchSnapshotRequest_PartitionSnapshot *requested = &in->topics.v[0].partitions.v[0];
+
     PROTO_ARRAY_NEW(&r->arena, FetchSnapshotResponse_TopicSnapshot, out->topics, 1);
     out->topics.v[0].name = in->topics.v[0].name;
     PROTO_ARRAY_NEW(&r->arena, FetchSnapshotResponse_PartitionSnapshot, out->topics.v[0].partitions, 1);
-    p = &out->topics.v[0].partitions.v[0];
+    struct FetchSnapshotResponse_PartitionSnapshot *p = &out->topics.v[0].partitions.v[0];
+
     p->index = requested->partition;
     if (requested->partition != 0 || !slice_eq(in->topics.v[0].name, SLICE(METADATA_TOPIC))) {
         p->error_code = err_wire(E_UNKNOWN_TOPIC_OR_PARTITION);
@@ -368,15 +379,14 @@ void fetch_snapshot(struct request *r)
         request_respond(r);
         return;
     }
-    s = arena_alloc(&r->arena, sizeof(*s));
+    struct snapshot_read *s = arena_alloc(&r->arena, sizeof(*s));
+
     s->r = r;
-    s->read = (struct quorum_read){
-        .offset = requested->position,
-        .max_bytes = (size_t)(in->max_bytes < 1                      ? 1
-                              : in->max_bytes < SNAPSHOT_PIECE_BYTES ? in->max_bytes
-                                                                     : SNAPSHOT_PIECE_BYTES),
-        .is_snapshot = true,
-        .snapshot = {requested->snapshot_id.end_offset, requested->snapshot_id.epoch}};
+    s->read =
+        (struct quorum_read){.offset = requested->position,
+                             .max_bytes = (size_t)min(max(in->max_bytes, 1), SNAPSHOT_PIECE_BYTES),
+                             .is_snapshot = true,
+                             .snapshot = {requested->snapshot_id.end_offset, requested->snapshot_id.epoch}};
     call_begin(r->net->loop, &s->read.call, on_snapshot_read);
     control_read_log(r->net->node->control, &s->read);
 }

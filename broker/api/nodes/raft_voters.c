@@ -34,9 +34,9 @@ struct voter_change {
     bool has_begun;            /* on_change_begun() has run */
     struct control_call *call; /* NULL: the response has been sent */
     struct node *node;
-    struct timer timeout; /* the request's timeout; the change goes on */
-    bool waits;           /* the response waits for the commit */
-    bool over;
+    struct timer timeout;         /* the request's timeout; the change goes on */
+    bool waits;                   /* the response waits for the commit */
+    bool over;                    /* the quorum has ended the change */
     struct controller_address at; /* AddRaftVoter: the new voter's address; its host is from the heap */
 };
 
@@ -90,6 +90,7 @@ static void free_change_if_finished(struct voter_change *c)
     heap_free(c->node->heap, c);
 }
 
+/* Responds to the change's request, unless that has happened already. */
 static void change_respond(struct voter_change *c, enum err err)
 {
     struct voter_call *v = c->call ? container_of(c->call, struct voter_call, call) : NULL;
@@ -132,6 +133,8 @@ static void on_change_begun(struct msg *msg)
     free_change_if_finished(c);
 }
 
+/* Gives the change to the quorum. If `waits` is false, the response is sent as soon as the change has
+ * begun. */
 static struct voter_change *start_voter_change(struct control_call *call, enum quorum_change_kind kind,
                                                int32_t node, const struct uuid *directory_id, bool waits)
 {
@@ -169,19 +172,20 @@ static bool is_controller_listener(const struct node *node, struct slice name)
     return slice_is_caseless(name, config_controller_listener(node->config));
 }
 
+/* The new voter has been asked for its identity. If it is the right node, the change begins. */
 static void on_voter_checked(struct voter_check *probe, enum err err)
 {
     struct voter_call *v = container_of(probe, struct voter_call, probe);
     const struct AddRaftVoterRequest *in = v->call.in;
-    struct voter_change *c;
 
     if (err) {
         snprintf(v->why, sizeof(v->why), "%s", probe->why);
         end_voter_call(v, err);
         return;
     }
-    c = start_voter_change(&v->call, QUORUM_ADD, in->voter_id, &in->voter_directory_id,
-                           in->ack_when_committed);
+    struct voter_change *c = start_voter_change(&v->call, QUORUM_ADD, in->voter_id, &in->voter_directory_id,
+                                                in->ack_when_committed);
+
     c->at =
         (struct controller_address){in->voter_id, heap_copy(v->call.node->heap, probe->host), probe->port};
 }
@@ -207,7 +211,7 @@ static void probe_voter(struct control_call *call, const struct AddRaftVoterRequ
                                     .host = at->host,
                                     .port = at->port,
                                     .kraft_version = control_quorum_view(call->node->control).kraft_version,
-                                    .timeout_ms = left > 0 ? left : 1,
+                                    .timeout_ms = max(left, 1),
                                     .done = on_voter_checked};
     voter_check_start(control_transport(call->node->control), &v->probe);
 }
@@ -266,11 +270,13 @@ static enum err request_check(const struct request *r, enum acl_operation op, st
 {
     if (!authorize(r, op, RES_CLUSTER, CLUSTER_NAME))
         return E_CLUSTER_AUTHORIZATION_FAILED;
-    return cluster_id.p && !slice_eq(cluster_id, SLICE(r->net->node->cluster_id)) ? E_INCONSISTENT_CLUSTER_ID
-                                                                                  : E_OK;
+    if (cluster_id.p && !slice_eq(cluster_id, SLICE(r->net->node->cluster_id)))
+        return E_INCONSISTENT_CLUSTER_ID;
+    return E_OK;
 }
 
-/* timeout_ms: 0 or less: the default. */
+/* Checks the request, and sends it to the active controller, which runs `here`. A `timeout_ms` of 0 or less
+ * means the default. */
 static void forward_change(struct request *r, struct slice cluster_id, int32_t timeout_ms,
                            ctl_decide_fn decide, void (*here)(struct control_call *call), int16_t *error_code,
                            struct slice *error_message)
@@ -336,11 +342,13 @@ static enum err update_check(const struct request *r, const struct quorum_view *
     if (in->kraft_version_feature.min_supported_version > view->kraft_version ||
         in->kraft_version_feature.max_supported_version < view->kraft_version)
         return E_INVALID_REQUEST;
-    return at >= 0 && uuid_eq(view->progress[at].directory_id, in->voter_directory_id) ? E_OK
-                                                                                       : E_VOTER_NOT_FOUND;
+    const bool is_voter = at >= 0 && uuid_eq(view->progress[at].directory_id, in->voter_directory_id);
+
+    return is_voter ? E_OK : E_VOTER_NOT_FOUND;
 }
 
-/* The response names the current leader. */
+/* Stores the voter's new address, if this node leads. In any case the response names the current leader, so
+ * that the voter can go there. */
 static void update_voter_address(struct msg *call)
 {
     const struct control_query *query = container_of(call, struct control_query, call);

@@ -26,8 +26,8 @@ typedef struct ShareGroupDescribeResponse_DescribedGroup described_group;
 
 static bool may_describe_topics(struct long_response *to, const struct request *r, const described_group *g)
 {
-    for (int32_t i = 0; i < g->members.n; i++) {
-        const struct ShareGroupDescribeResponse_Assignment *has = &g->members.v[i].assignment;
+    each (member, g->members) {
+        const struct ShareGroupDescribeResponse_Assignment *has = &member->assignment;
 
         long_count_work(to, 1 + has->topic_partitions.n);
         each (topic_partition, has->topic_partitions)
@@ -37,15 +37,18 @@ static bool may_describe_topics(struct long_response *to, const struct request *
     return true;
 }
 
+/* Adds one group to the response. A client that may not describe all of the group's topics gets only an
+ * error. */
 static bool add_next_group(struct long_response *to, struct request *r, void *state)
 {
     const struct ShareGroupDescribeRequest *in = r->in;
-    described_group *g = r->state;
+    described_group *groups = r->state;
     int32_t *at = state;
 
     if (*at == in->group_ids.n)
         return false;
-    g += *at;
+    described_group *g = &groups[*at];
+
     if (!may_describe_topics(to, r, g)) {
         proto_defaults(&ShareGroupDescribeResponse_DescribedGroup_type, g);
         g->error_code = err_wire(E_TOPIC_AUTHORIZATION_FAILED);
@@ -95,6 +98,7 @@ void share_group_describe(struct request *r)
 
 /* ---- AlterShareGroupOffsets, DeleteShareGroupOffsets ---- */
 
+/* Prepares a topic's part of the response, with an error for each partition that can't be changed. */
 static void check_altered_topic(
     struct request *r, const struct AlterShareGroupOffsetsRequest_AlterShareGroupOffsetsRequestTopic *from,
     struct AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponseTopic *to)

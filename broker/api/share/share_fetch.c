@@ -14,8 +14,8 @@
 
 enum acquire_mode { ACQUIRE_WHOLE_BATCHES, ACQUIRE_RECORD_LIMIT };
 
-/* Each record may take two elements of the request that acknowledges it, which has CLIENT_ELEMENTS_MAX. The
- * last batch may exceed this. */
+/* The most records in one response, although the last batch may exceed this. The reason: each record may take
+ * two elements of the request that acknowledges it, and that request may have only CLIENT_ELEMENTS_MAX. */
 enum { FETCH_RECORDS_MAX = 10000 };
 
 /* The two APIs have the same fields in different types, hence the macros. */
@@ -47,16 +47,17 @@ enum { FETCH_RECORDS_MAX = 10000 };
         (response)->partition_index = (id).index;                                                            \
     } while (0)
 
-/* Without an error it is all zero, as in Kafka. With one, some clients would take that for broker 0, and
- * stall. */
+/* Returns the value for a partition's field CurrentLeader. Without an error the field is all zero, as in
+ * Kafka. Beside an error, some clients would take the zero for broker 0 and stall, so it is -1 then. */
 static struct new_leader leader_hint(struct new_leaders *leaders, const struct share_part *part)
 {
     const struct share_ticket *t = &part->ticket;
 
     if (t->fetch_err == E_NOT_LEADER_OR_FOLLOWER || t->ack_err == E_NOT_LEADER_OR_FOLLOWER)
         return new_leaders_look_up(leaders, &part->item.id.topic_id, part->item.id.index);
-    return t->fetch_err || t->ack_err || part->item.err ? (struct new_leader){-1, -1}
-                                                        : (struct new_leader){0};
+    if (t->fetch_err || t->ack_err || part->item.err)
+        return (struct new_leader){-1, -1};
+    return (struct new_leader){0};
 }
 
 /* ---- ShareFetch ---- */
@@ -94,14 +95,15 @@ static void fill_fetch_response(struct share_request *q)
     struct request *r = q->r;
     struct ShareFetchResponse *out = r->out;
     struct new_leaders leaders = {.request = r};
-    struct ShareFetchResponse_PartitionData *next;
 
     out->error_code = err_wire(q->session.err);
     if (q->session.err)
         return;
     out->acquisition_lock_timeout_ms = share_lock_duration_ms(r->net->serving, q->session.group_id);
     out->responses.v = proto_new(&ShareFetchResponse_ShareFetchableTopicResponse_type, &r->arena, q->parts.n);
-    next = proto_new(&ShareFetchResponse_PartitionData_type, &r->arena, q->parts.n);
+    struct ShareFetchResponse_PartitionData *next =
+        proto_new(&ShareFetchResponse_PartitionData_type, &r->arena, q->parts.n);
+
     each_value (part, q->parts) {
         const struct share_ticket *t = &part->ticket;
         struct new_leader leader = leader_hint(&leaders, part);
@@ -127,7 +129,9 @@ static void fill_fetch_response(struct share_request *q)
 
 static enum err check_fetch(const struct request *r, const struct ShareFetchRequest *in)
 {
-    if (in->is_renew_ack && (in->max_bytes || in->min_bytes || in->max_records || in->max_wait_ms))
+    const bool asks_for_records = in->max_bytes || in->min_bytes || in->max_records || in->max_wait_ms;
+
+    if (in->is_renew_ack && asks_for_records)
         return request_explain(r, E_INVALID_REQUEST,
                                "a ShareFetch that renews locks must not ask for records or wait");
     for (int t = 0; in->share_session_epoch == SHARE_SESSION_OPEN && t < in->topics.n; t++)
@@ -144,7 +148,6 @@ void share_fetch(struct request *r)
 {
     const struct ShareFetchRequest *in = r->in;
     enum err err = share_request_check(r, in->group_id, in->member_id);
-    struct share_request *q;
 
     if (!err)
         err = check_fetch(r, in);
@@ -153,7 +156,8 @@ void share_fetch(struct request *r)
         request_respond(r);
         return;
     }
-    q = arena_alloc(&r->arena, sizeof(*q));
+    struct share_request *q = arena_alloc(&r->arena, sizeof(*q));
+
     *q = (struct share_request){
         .r = r,
         .session = {.group_id = in->group_id,
@@ -188,7 +192,6 @@ static void fill_acknowledge_response(struct share_request *q)
     struct request *r = q->r;
     struct ShareAcknowledgeResponse *out = r->out;
     struct new_leaders leaders = {.request = r};
-    struct ShareAcknowledgeResponse_PartitionData *next;
 
     out->error_code = err_wire(q->session.err);
     if (q->session.err)
@@ -196,7 +199,9 @@ static void fill_acknowledge_response(struct share_request *q)
     out->acquisition_lock_timeout_ms = share_lock_duration_ms(r->net->serving, q->session.group_id);
     out->responses.v =
         proto_new(&ShareAcknowledgeResponse_ShareAcknowledgeTopicResponse_type, &r->arena, q->parts.n);
-    next = proto_new(&ShareAcknowledgeResponse_PartitionData_type, &r->arena, q->parts.n);
+    struct ShareAcknowledgeResponse_PartitionData *next =
+        proto_new(&ShareAcknowledgeResponse_PartitionData_type, &r->arena, q->parts.n);
+
     each_value (part, q->parts) {
         struct new_leader leader = leader_hint(&leaders, part);
 
@@ -216,15 +221,16 @@ void share_acknowledge(struct request *r)
 {
     const struct ShareAcknowledgeRequest *in = r->in;
     enum err err = share_request_check(r, in->group_id, in->member_id);
-    struct share_request *q;
 
-    if (err || in->share_session_epoch == SHARE_SESSION_OPEN) {
-        ((struct ShareAcknowledgeResponse *)r->out)->error_code =
-            err_wire(err ? err : E_INVALID_SHARE_SESSION_EPOCH);
+    if (!err && in->share_session_epoch == SHARE_SESSION_OPEN) /* only a ShareFetch opens a session */
+        err = E_INVALID_SHARE_SESSION_EPOCH;
+    if (err) {
+        ((struct ShareAcknowledgeResponse *)r->out)->error_code = err_wire(err);
         request_respond(r);
         return;
     }
-    q = arena_alloc(&r->arena, sizeof(*q));
+    struct share_request *q = arena_alloc(&r->arena, sizeof(*q));
+
     *q = (struct share_request){
         .r = r,
         .session = {.group_id = in->group_id, .member_id = in->member_id, .epoch = in->share_session_epoch},

@@ -6,9 +6,8 @@
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/share/state/share_entry.h"
 
-enum {
-    GROUP_BYTES_MAX = 2 << 20
-}; /* of a request: its group id is hashed and stored once for each partition */
+/* A request's group id is hashed and stored once for each partition. This limits the sum of those bytes. */
+enum { GROUP_BYTES_MAX = 2 << 20 };
 
 struct state_request {
     struct share_entries entries, results;
@@ -44,10 +43,11 @@ void share_group_state(struct request *r)
 {
     bool allowed = authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
     struct share_entries entries = share_entries_read(r->handler->in, r->in, &r->arena);
-    struct state_request *s = r->state = arena_alloc(&r->arena, sizeof(*s));
+    struct state_request *s = arena_alloc(&r->arena, sizeof(*s));
     struct coordinator_calls *calls = coordinator_calls_new(r, &share_coordinator, respond_with_results);
     size_t group_bytes = entries.n > 0 ? (size_t)entries.n * entries.v[0].group_id.len : 0;
 
+    r->state = s;
     if (allowed)
         request_exempt_from_quota(r);
     if (allowed && group_bytes == 0)

@@ -27,8 +27,8 @@ struct lagging_partition {
     struct slice group;
     struct uuid topic_id;
     described_partition *out;
-    int32_t finished;        /* -1: unknown */
-    struct topic_ends *ends; /* NULL: it has no lag */
+    int32_t finished;        /* the finished records after the start offset; -1 if unknown */
+    struct topic_ends *ends; /* NULL if the lag can't be computed */
 };
 
 struct share_lag {
@@ -47,9 +47,11 @@ static void respond_with_lags(struct end_offsets *ends)
     each (p, l->partitions) {
         int64_t end = end_offset(p->ends, p->out->partition_index);
 
-        if (end >= 0)
-            p->out->lag =
-                end - p->finished > p->out->start_offset ? end - p->finished - p->out->start_offset : 0;
+        if (end < 0)
+            continue;
+        const int64_t unfinished_end = end - p->finished;
+
+        p->out->lag = unfinished_end > p->out->start_offset ? unfinished_end - p->out->start_offset : 0;
     }
     end_offsets_drop(ends);
     request_respond(l->request);
@@ -139,8 +141,8 @@ static void request_summaries(struct request *r)
 
         if (in->groups.v[i].topics.n < 0)
             drop_hidden_topics(r, g);
-        for (int32_t j = 0; j < g->topics.n; j++)
-            add_topic(l, g->group_id, &g->topics.v[j]);
+        each (topic, g->topics)
+            add_topic(l, g->group_id, topic);
     }
     if (l->partitions.n == 0 || allowance_exceeded(r->arena.allowance)) {
         request_respond(r);

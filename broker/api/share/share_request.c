@@ -7,7 +7,7 @@
 
 enum { MEMBER_ID_MAX = 36 }; /* the longest form of a UUID */
 
-/* The state of a shard. */
+/* The request's work on one serving loop. A "turn" is one call in which that loop acquires records. */
 struct loop_operation {
     struct share_request *q;
     struct shard *shard;
@@ -43,6 +43,7 @@ static void begin_waiting(struct shard *shard)
     shard_return(shard);
 }
 
+/* Acquires records on one loop. If the request has none yet and may go on, the loop waits for new records. */
 static void take_turn(struct msg *call)
 {
     struct loop_operation *l = container_of(call, struct loop_operation, turn);
@@ -60,7 +61,7 @@ static void end_operation(struct shard *shard)
     shard_return(shard);
 }
 
-/* The only loop of a request needs no further pass. */
+/* A request with only one loop waits for no other loop to settle, so it ends the operation at once. */
 static void on_operation_settled(struct msg *call)
 {
     struct loop_operation *l = container_of(call, struct loop_operation, turn);
@@ -128,7 +129,8 @@ static void on_turn_ended(struct msg *call)
     advance(l->q);
 }
 
-/* Returns false if none of the remaining loops needs a turn. */
+/* Gives the next loop its turn. Only loops that were woken get one, except in the last try. Returns false if
+ * none of the remaining loops needs a turn. */
 static bool begin_next_turn(struct share_request *q)
 {
     q->budget.work = SHARE_WORK_MAX;
@@ -153,6 +155,8 @@ static void advance(struct share_request *q)
     request_enter_phase(q->r, TIME_LOCAL);
     if (begin_next_turn(q))
         return;
+    /* Nothing is acquired yet, so the turns begin anew. Once the request may wait no longer, all loops get a
+     * last try, in which min.bytes doesn't apply. */
     if (!q->budget.is_used && !q->is_last_try) {
         q->next_turn = 0;
         q->is_last_try = !q->may_wait;
@@ -165,6 +169,7 @@ static void advance(struct share_request *q)
             return;
         }
     }
+    /* The request has its records, or gives up: settle the operations, and then respond. */
     q->is_away = true;
     q->scatter->visit = NULL;
     q->scatter->finish = settle_operation;
@@ -209,7 +214,8 @@ static struct share_part *add_part(struct share_request *q, struct partition_id 
     struct share_part *part = arena_alloc(&q->r->arena, sizeof(*part));
 
     part->item.id = id;
-    return *vector_add(&q->r->arena, &q->parts) = part;
+    *vector_add(&q->r->arena, &q->parts) = part;
+    return part;
 }
 
 struct ack_batch *share_request_add(struct share_request *q, struct uuid topic_id, int32_t index,
@@ -219,7 +225,8 @@ struct ack_batch *share_request_add(struct share_request *q, struct uuid topic_i
 
     part->has_acks = n_acks > 0;
     part->ticket.acks.n = n_acks;
-    return part->ticket.acks.v = arena_array(&q->r->arena, struct ack_batch, n_acks);
+    part->ticket.acks.v = arena_array(&q->r->arena, struct ack_batch, n_acks);
+    return part->ticket.acks.v;
 }
 
 static void refuse_acks(struct share_part *part, enum err err, const char *why)
@@ -237,7 +244,8 @@ static int compare_parts(const void *a, const void *b)
                                 &(*(struct share_part *const *)b)->item.id);
 }
 
-/* A partition that is named twice gets one response, which can't confirm two lists of acknowledgements. */
+/* Sorts the parts, and merges those of the same partition. A partition that is named twice gets one response,
+ * which can't confirm two lists of acknowledgements. */
 static void sort_parts(struct share_request *q)
 {
     int n = 0;
@@ -256,16 +264,23 @@ static void sort_parts(struct share_request *q)
     q->parts.n = n;
 }
 
+/* Makes the request fetch from all partitions of its session, and adds a part for those that the request
+ * doesn't name. Both lists are sorted, so one walk merges them. */
 static void add_parts_of_session(struct share_request *q)
 {
-    for (int i = 0, k = 0, n_named = q->parts.n; i < q->session.partitions.n; i++) {
-        const struct session_partition *p = &q->session.partitions.v[i];
-        struct share_part *part;
+    const int n_named = q->parts.n;
+    int k = 0;
+
+    each (p, q->session.partitions) {
         int order = 1;
 
-        while (k < n_named && (order = partition_id_compare(&q->parts.v[k]->item.id, &p->id)) < 0)
-            k++;
-        part = order == 0 ? q->parts.v[k] : add_part(q, p->id);
+        for (; k < n_named; k++) {
+            order = partition_id_compare(&q->parts.v[k]->item.id, &p->id);
+            if (order >= 0)
+                break;
+        }
+        struct share_part *part = order == 0 ? q->parts.v[k] : add_part(q, p->id);
+
         part->ticket.fetches = !q->renews;
         part->ticket.is_new = p->is_new;
     }
@@ -295,14 +310,15 @@ static int place_parts(struct share_request *q)
 {
     struct request *r = q->r;
     struct named_topic topic = {0};
-    uint32_t first;
-    int n_fetching = 0, n_calls = 0;
+    int n_fetching = 0;
+    int n_calls = 0;
+    /* Each request begins with another partition. The epoch is hashed for that: acknowledgements use up
+     * epochs too, so the epoch itself might never select some partitions. */
+    const uint32_t first =
+        (uint32_t)map_hash(q->session.holder, slice_of(&q->session.epoch, sizeof(q->session.epoch)));
 
-    /* Acknowledgements use up epochs too, so the epoch itself might never select some partitions. */
-    first = (uint32_t)map_hash(q->session.holder, slice_of(&q->session.epoch, sizeof(q->session.epoch)));
     for (int i = 0; i < q->parts.n; i++) {
         struct share_part *part = q->parts.v[((int64_t)first + i) % q->parts.n];
-        enum err err;
 
         if (!topic.topic || !uuid_eq(topic.topic->id, part->item.id.topic_id)) {
             topic.topic = image_topic_by_id(r->net->image, part->item.id.topic_id);
@@ -312,7 +328,9 @@ static int place_parts(struct share_request *q)
             refuse_acks(
                 part, E_INVALID_REQUEST,
                 "acknowledgements need rising offsets, and a valid type for each batch or for each offset");
-        err = part->item.err = topic.topic ? partition_resolve(r, topic, &part->item) : E_UNKNOWN_TOPIC_ID;
+        const enum err err = topic.topic ? partition_resolve(r, topic, &part->item) : E_UNKNOWN_TOPIC_ID;
+
+        part->item.err = err;
         if (err) {
             refuse_acks(part, err, NULL);
             part->ticket.fetch_err = part->ticket.fetches ? err : E_OK;
@@ -329,6 +347,7 @@ static int place_parts(struct share_request *q)
 
 /* ---- beginning ---- */
 
+/* The member's session has been looked up and updated. Sends the partitions to their loops. */
 static void on_session_used(struct msg *call)
 {
     struct share_request *q = container_of(call, struct share_request, session.call);
@@ -348,7 +367,7 @@ static void on_session_used(struct msg *call)
     q->scatter->state = q;
     q->scatter->shard_state_bytes = sizeof(struct loop_operation);
     q->scatter->must_finish = q->scatter->uses_no_logs = true; /* a share partition prepares its own log */
-    /* A member for which there is no room waits too, or it would ask again at once. */
+    /* A member for whose session there is no room waits too, or it would ask again at once. */
     if (!q->session.err) {
         add_parts_of_session(q);
         n_fetching = place_parts(q);

@@ -56,7 +56,7 @@ struct share_request {
      * request then takes no further step on a timeout or on new records. */
     bool is_away;
     bool may_wait; /* true if the request may wait for records */
-    /* True during the last round in which the partitions' event loops acquire records, after which the
+    /* True during the last turns in which the partitions' event loops acquire records, after which the
      * request waits no longer. */
     bool is_last_try;
     atomic_bool is_abandoned;

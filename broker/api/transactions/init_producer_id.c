@@ -39,14 +39,22 @@ void producer_ids_drop(struct producer_ids *ids)
 
 static void serve_waiting(struct producer_ids *ids);
 
+/* A block may come from a Kafka controller, so its bounds aren't trusted. */
+static bool is_block_valid(const struct AllocateProducerIdsResponse *block)
+{
+    return block->producer_id_start >= 0 && block->producer_id_len > 0 &&
+           block->producer_id_start <= INT64_MAX - block->producer_id_len;
+}
+
+/* Serves the waiting requests from the new block. After a failure they all get an error, after which clients
+ * retry. */
 static void on_block_allocated(struct control_call *c)
 {
     struct producer_ids *ids = c->arg;
     enum err err = c->err ? c->err : err_of_wire(ids->response.error_code);
 
     ids->allocating = false;
-    if (!err && (ids->response.producer_id_start < 0 || ids->response.producer_id_len <= 0 ||
-                 ids->response.producer_id_start > INT64_MAX - ids->response.producer_id_len))
+    if (!err && !is_block_valid(&ids->response))
         err = E_MALFORMED;
     if (!err) {
         ids->next = ids->response.producer_id_start;
@@ -132,7 +140,6 @@ void init_producer_id(struct request *r)
 {
     const struct InitProducerIdRequest *in = r->in;
     bool transactional = in->transactional_id.p != NULL;
-    struct init *init;
 
     if (transactional && !authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id)) {
         respond_with_producer_id(r, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1);
@@ -143,8 +150,11 @@ void init_producer_id(struct request *r)
         respond_with_producer_id(r, E_CLUSTER_AUTHORIZATION_FAILED, -1);
         return;
     }
-    if ((r->version >= 3 && (in->producer_id == -1) != (in->producer_epoch == -1)) ||
-        (transactional && in->transactional_id.len == 0)) {
+    const bool has_half_an_identity =
+        r->version >= 3 && (in->producer_id == -1) != (in->producer_epoch == -1);
+    const bool has_empty_id = transactional && in->transactional_id.len == 0;
+
+    if (has_half_an_identity || has_empty_id) {
         respond_with_producer_id(r, E_INVALID_REQUEST, -1);
         return;
     }
@@ -152,7 +162,8 @@ void init_producer_id(struct request *r)
         transactional_producer_init(r);
         return;
     }
-    init = arena_alloc(&r->arena, sizeof(*init));
+    struct init *init = arena_alloc(&r->arena, sizeof(*init));
+
     init->request = r;
     init->wait.done = on_producer_id_taken;
     producer_id_take(r->net->producer_ids, &init->wait);

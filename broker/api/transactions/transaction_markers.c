@@ -49,7 +49,9 @@ static struct marker marker_from_request(const marker_in *in)
                            .commit = in->transaction_result};
 }
 
-static void pass_to_coordinator(struct marker_part *part)
+/* A coordinator writes the marker for its own partition, because it must also apply the transaction's
+ * records, such as a group's offsets. */
+static void hand_to_coordinator(struct marker_part *part)
 {
     struct marker marker = marker_from_request(part->in);
     struct coordinator *c;
@@ -85,6 +87,7 @@ static enum err marker_append(struct partitions *ps, struct marker_part *part, s
     return err;
 }
 
+/* Appends one marker, and holds the shard until the marker has committed. */
 static void write_partition_marker(struct shard *shard, struct scatter_item *it)
 {
     struct partitions *ps = shard->owner->partitions;
@@ -92,17 +95,18 @@ static void write_partition_marker(struct shard *shard, struct scatter_item *it)
         loop_now(shard->owner->loop) + config_int(shard->owner->config, C_request_timeout_ms) * NS_PER_MS;
     struct marker_part *part = container_of(it, struct marker_part, item);
     struct partition *p;
-    enum err err;
 
     part->shard = shard;
     shard_hold(shard);
     if (part->kind) {
-        pass_to_coordinator(part);
+        hand_to_coordinator(part);
         return;
     }
-    err = marker_append(ps, part, &p);
+    const enum err err = marker_append(ps, part, &p);
+
     part->replicated.deadline = deadline;
-    part->replicated.ends_below_min_isr = true; /* the markers of other users wait for the same response */
+    /* Don't wait for the ISR to grow again, because the markers of other users wait for the same response. */
+    part->replicated.ends_below_min_isr = true;
     part->replicated.done = on_marker_replicated;
     if (err || part->replicated.last_offset < partition_hw(p))
         part_end(part, err);
@@ -112,7 +116,8 @@ static void write_partition_marker(struct shard *shard, struct scatter_item *it)
 
 /* ---- on the request's loop ---- */
 
-/* Kafka's coordinator expects only these errors. After any other one, it would never end the transaction. */
+/* Kafka's coordinator expects only certain errors. After any other one it would never end the transaction, so
+ * those become NOT_LEADER_OR_FOLLOWER, after which it retries. */
 static int16_t error_for_sender(enum err err)
 {
     static const enum err expected[] = {E_OK,
@@ -152,7 +157,6 @@ static void add_topic_partitions(struct scatter *s, enum err refused, const mark
     for (int32_t i = 0; i < in->partition_indexes.n; i++) {
         int32_t index = in->partition_indexes.v[i];
         const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
-        struct marker_part *part;
         enum err err = refused;
 
         if (!err)
@@ -161,7 +165,8 @@ static void add_topic_partitions(struct scatter *s, enum err refused, const mark
         out->partitions.v[i].error_code = error_for_sender(err);
         if (err)
             continue;
-        part = arena_alloc(&r->arena, sizeof(*part));
+        struct marker_part *part = arena_alloc(&r->arena, sizeof(*part));
+
         part->item.id.index = index;
         part->in = marker;
         part->kind = kind && kind->transaction_ended ? kind : NULL;

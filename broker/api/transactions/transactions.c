@@ -78,9 +78,13 @@ void transactional_producer_init(struct request *r)
 
 static struct named_topic find_and_authorize_topic(const struct request *r, struct slice name)
 {
-    return (struct named_topic){
-        .topic = image_topic_by_name(r->net->image, name),
-        .allowed = r->version >= 4 || (!topic_is_internal(name) && authorize(r, OP_WRITE, RES_TOPIC, name))};
+    struct named_topic named = {.topic = image_topic_by_name(r->net->image, name)};
+
+    if (r->version >= 4) /* the sender is a broker, which has authorized its client */
+        named.allowed = true;
+    else
+        named.allowed = !topic_is_internal(name) && authorize(r, OP_WRITE, RES_TOPIC, name);
+    return named;
 }
 
 static enum err partition_check(struct named_topic t, int32_t partition)
@@ -90,7 +94,8 @@ static enum err partition_check(struct named_topic t, int32_t partition)
     return t.topic && image_partition(t.topic, partition) ? E_OK : E_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-/* If one partition can't be added, none is. */
+/* Returns true if all partitions can be added. If one can't, none is: `out` then has that partition's error,
+ * and OPERATION_NOT_ATTEMPTED for the others. */
 static bool check_all_partitions(struct request *r,
                                  const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in,
                                  struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out)
@@ -136,7 +141,8 @@ static void respond_add_partitions(struct request *r)
     request_respond(r);
 }
 
-/* In advance, because no quota may hold back a marker. */
+/* Counts the transaction's markers against the client's request quota now, because no quota may hold back a
+ * marker later. */
 static void pay_for_markers(struct request *r,
                             const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in)
 {
@@ -176,7 +182,8 @@ static bool find_unknown_partition(struct client_add *a)
     return false;
 }
 
-/* A client that lacks a right gets its refusal at once, so the delay doesn't tell what exists. */
+/* Returns true if the request mixes known topics with unknown partitions. A client that lacks a right gets
+ * its refusal at once, so that the delay doesn't show what exists. */
 static bool should_wait_for_metadata(struct client_add *a)
 {
     bool has_known_topic = false;
@@ -251,7 +258,6 @@ void add_partitions_to_txn(struct request *r)
 {
     const struct AddPartitionsToTxnRequest *in = r->in;
     struct AddPartitionsToTxnResponse *out = r->out;
-    struct coordinator_calls *calls;
 
     if (r->version < 4) {
         add_partitions_for_client(r);
@@ -263,7 +269,9 @@ void add_partitions_to_txn(struct request *r)
         return;
     }
     request_exempt_from_quota(r);
-    calls = coordinator_calls_new(r, &transaction_coordinator, respond_add_partitions);
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &transaction_coordinator, respond_add_partitions);
+
     PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnResponse_AddPartitionsToTxnResult,
                     out->results_by_transaction, in->transactions.n);
     for (int32_t i = 0; i < in->transactions.n; i++) {
@@ -294,9 +302,6 @@ void add_offsets_to_txn(struct request *r)
     const struct AddOffsetsToTxnRequest *in = r->in;
     struct AddOffsetsToTxnResponse *out = r->out;
     const struct image_topic *offsets = image_topic_by_name(r->net->image, SLICE(group_coordinator.topic));
-    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one;
-    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic *topic;
-    struct coordinator_calls *calls;
     enum err err = E_OK;
 
     if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id))
@@ -308,12 +313,15 @@ void add_offsets_to_txn(struct request *r)
         request_respond(r);
         return;
     }
-    one = proto_new(&AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction_type, &r->arena, 1);
+    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one =
+        proto_new(&AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction_type, &r->arena, 1);
+
     one->transactional_id = in->transactional_id;
     one->producer_id = in->producer_id;
     one->producer_epoch = in->producer_epoch;
     PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnRequest_AddPartitionsToTxnTopic, one->topics, 1);
-    topic = &one->topics.v[0];
+    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic *topic = &one->topics.v[0];
+
     topic->name = SLICE(group_coordinator.topic);
     topic->partitions.v = arena_alloc(&r->arena, sizeof(*topic->partitions.v));
     topic->partitions.n = 1;
@@ -321,7 +329,8 @@ void add_offsets_to_txn(struct request *r)
         in->group_id, offsets ? (int32_t)offsets->partitions.count
                               : (int32_t)config_int(r->net->config, C_offsets_topic_num_partitions));
     r->state = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
-    calls = coordinator_calls_new(r, &transaction_coordinator, respond_add_offsets);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &transaction_coordinator, respond_add_offsets);
+
     calls->common.api = API_AddPartitionsToTxn;
     calls->common.version = min(r->version, 3); /* later ones stand for transaction.version 2 */
     coordinator_calls_add(calls, in->transactional_id, one, r->state);
@@ -363,9 +372,9 @@ static void respond_describe_transactions(struct request *r)
         int32_t visible = 0;
 
         *t = d[i].out.transaction_states.v[0];
-        for (int32_t j = 0; j < t->topics.n; j++)
-            if (authorize(r, OP_DESCRIBE, RES_TOPIC, t->topics.v[j].topic))
-                t->topics.v[visible++] = t->topics.v[j];
+        each (topic, t->topics)
+            if (authorize(r, OP_DESCRIBE, RES_TOPIC, topic->topic))
+                t->topics.v[visible++] = *topic;
         t->topics.n = visible;
     }
     request_respond(r);
@@ -410,6 +419,8 @@ struct list_filter {
     int32_t kept;
 };
 
+/* Matches the next ids against the pattern, and responds after the last id. The loop serves other clients
+ * between the steps, because a client's pattern may be slow. */
 static void filter_next_ids(struct msg *msg)
 {
     struct list_filter *f = container_of(msg, struct list_filter, step);
@@ -449,18 +460,19 @@ static void list_filter_start(struct request *r)
     filter_next_ids(&f->step);
 }
 
+/* Merges the lists of this broker's partitions of __transaction_state. A partition that has meanwhile moved
+ * to another broker is left out without an error. */
 static void merge_listed_transactions(struct request *r)
 {
     struct ListTransactionsResponse *out = r->out;
     const struct coordinator_calls *calls = r->state;
     int32_t n = 0;
 
-    coordinator_calls_each(call, calls) n +=
-        ((const struct ListTransactionsResponse *)call->request.out)->transaction_states.n;
+    coordinator_calls_each (call, calls)
+        n += ((const struct ListTransactionsResponse *)call->request.out)->transaction_states.n;
     PROTO_ARRAY_NEW(&r->arena, ListTransactionsResponse_TransactionState, out->transaction_states, n);
     n = 0;
-    coordinator_calls_each(call, calls)
-    {
+    coordinator_calls_each (call, calls) {
         const struct ListTransactionsResponse *part = call->request.out;
 
         if (part->error_code && part->error_code != err_wire(E_NOT_COORDINATOR))

@@ -12,17 +12,16 @@ struct lag_call {
     VECTOR(struct slice) allowed;
 };
 
-/* The monitor's answer names a topic for each group. A client that may not describe that topic doesn't get
- * the name. */
-static void respond_with_lags(struct msg *call)
-{
-    struct request *r = container_of(call, struct lag_call, call)->request;
-    struct GroupLagResponse *out = r->out;
+static void add_if_allowed(struct request *r, int32_t index, void *state);
+static void ask_monitor(void *state);
+static void respond_with_lags(struct msg *call);
 
-    each (group, out->groups)
-        if (group->topic.len > 0 && !may(r, OP_DESCRIBE, RES_TOPIC, group->topic))
-            group->topic = SLICE("");
-    request_respond(r);
+void group_lag(struct request *r)
+{
+    struct lag_call *c = arena_alloc(&r->arena, sizeof(*c));
+
+    c->request = r;
+    request_for_each(r, ((const struct GroupLagRequest *)r->in)->group_ids.n, c, add_if_allowed, ask_monitor);
 }
 
 static void add_if_allowed(struct request *r, int32_t index, void *state)
@@ -49,10 +48,15 @@ static void ask_monitor(void *state)
                    call_begin(r->net->loop, &c->call, respond_with_lags));
 }
 
-void group_lag(struct request *r)
+/* The monitor's answer names a topic for each group. A client that may not describe that topic doesn't get
+ * the name. */
+static void respond_with_lags(struct msg *call)
 {
-    struct lag_call *c = arena_alloc(&r->arena, sizeof(*c));
+    struct request *r = container_of(call, struct lag_call, call)->request;
+    struct GroupLagResponse *out = r->out;
 
-    c->request = r;
-    request_for_each(r, ((const struct GroupLagRequest *)r->in)->group_ids.n, c, add_if_allowed, ask_monitor);
+    each (group, out->groups)
+        if (group->topic.len > 0 && !may(r, OP_DESCRIBE, RES_TOPIC, group->topic))
+            group->topic = SLICE("");
+    request_respond(r);
 }

@@ -38,69 +38,54 @@ struct share_lag {
     struct end_offsets ends;
 };
 
-/* ---- the third step: lags ---- */
+static void request_summaries(struct request *r);
+static struct share_state_call prepare_summary(struct share_state_series *s, int32_t i);
+static void store_summary(struct share_state_series *s, int32_t i, const struct share_state_call *call);
+static void request_end_offsets(struct share_state_series *s);
+static void respond_with_lags(struct end_offsets *ends);
 
-static void respond_with_lags(struct end_offsets *ends)
+/* ---- 1. the partitions ---- */
+
+static void copy_topics(struct arena *a, const requested_topic *from, int32_t n, described_group *g)
 {
-    struct share_lag *l = container_of(ends, struct share_lag, ends);
+    PROTO_ARRAY_NEW(a, DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseTopic, g->topics,
+                    n);
+    for (int32_t i = 0; i < n; i++) {
+        described_topic *to = &g->topics.v[i];
 
-    each (p, l->partitions) {
-        int64_t end = end_offset(p->ends, p->out->partition_index);
-
-        if (end < 0)
-            continue;
-        const int64_t unfinished_end = end - p->finished;
-
-        p->out->lag = unfinished_end > p->out->start_offset ? unfinished_end - p->out->start_offset : 0;
+        to->topic_name = from[i].topic_name;
+        PROTO_ARRAY_NEW(a, DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponsePartition,
+                        to->partitions, from[i].partitions.n);
+        for (int32_t j = 0; j < to->partitions.n; j++)
+            to->partitions.v[j].partition_index = from[i].partitions.v[j];
     }
-    end_offsets_drop(ends);
-    request_respond(l->request);
 }
 
-static void request_end_offsets(struct share_state_series *s)
+void describe_share_group_offsets(struct request *r)
 {
-    struct share_lag *l = container_of(s, struct share_lag, summaries);
-    struct net_loop *net = l->request->net;
+    const struct DescribeShareGroupOffsetsRequest *in = r->in;
+    struct DescribeShareGroupOffsetsResponse *out = r->out;
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, request_summaries);
 
-    end_offsets_init(&l->ends, net, respond_with_lags);
-    for (int32_t i = 0; l->request->version >= 1 && i < l->partitions.n; i++) {
-        struct lagging_partition *p = &l->partitions.v[i];
+    PROTO_ARRAY_NEW(&r->arena, DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseGroup,
+                    out->groups, in->groups.n);
+    for (int32_t i = 0; i < in->groups.n; i++) {
+        described_group *g = &out->groups.v[i];
 
-        if (p->out->start_offset >= 0 && p->finished >= 0)
-            p->ends = end_offsets_topic(&l->ends, image_topic_by_id(net->image, p->topic_id));
-        end_offsets_want(p->ends, p->out->partition_index);
+        g->group_id = in->groups.v[i].group_id;
+        if (!is_share_protocol_enabled(r))
+            g->error_code = err_wire(E_UNSUPPORTED_VERSION);
+        else if (!authorize(r, OP_DESCRIBE, RES_GROUP, g->group_id))
+            g->error_code = err_wire(E_GROUP_AUTHORIZATION_FAILED);
+        else if (in->groups.v[i].topics.n < 0)
+            coordinator_calls_add(calls, g->group_id, &g->group_id, g);
+        else
+            copy_topics(&r->arena, in->groups.v[i].topics.v, in->groups.v[i].topics.n, g);
     }
-    l->ends.timeout_ms = END_OFFSETS_TIMEOUT_MS;
-    end_offsets_request(&l->ends, net->image, net->share_lags->to_leaders);
+    coordinator_calls_send(calls);
 }
 
-/* ---- the second step: start offsets ---- */
-
-static struct share_state_call prepare_summary(struct share_state_series *s, int32_t i)
-{
-    const struct lagging_partition *p = &container_of(s, struct share_lag, summaries)->partitions.v[i];
-
-    return (struct share_state_call){.type = SHARE_STATE_SUMMARY,
-                                     .group_id = p->group,
-                                     .topic_id = p->topic_id,
-                                     .partition = p->out->partition_index};
-}
-
-static void store_summary(struct share_state_series *s, int32_t i, const struct share_state_call *call)
-{
-    struct share_lag *l = container_of(s, struct share_lag, summaries);
-    struct lagging_partition *p = &l->partitions.v[i];
-
-    p->out->error_code = err_wire(call->err);
-    if (call->err == E_INVALID_REQUEST)
-        (void)request_explain(l->request, call->err,
-                              "the group id is empty, or too long for the share coordinator");
-    if (call->err)
-        return;
-    p->out->start_offset = call->start_offset;
-    p->out->leader_epoch = call->leader_epoch;
-    p->finished = call->delivery_complete_count;
-}
+/* ---- 2. the start offsets ---- */
 
 /* As in Kafka, a partition that doesn't exist has no offset and no error. */
 static void add_topic(struct share_lag *l, struct slice group, described_topic *to)
@@ -158,46 +143,69 @@ static void request_summaries(struct request *r)
     share_state_series_start(&l->summaries);
 }
 
-/* ---- the first step: partitions ---- */
-
-static void copy_topics(struct arena *a, const requested_topic *from, int32_t n, described_group *g)
+static struct share_state_call prepare_summary(struct share_state_series *s, int32_t i)
 {
-    PROTO_ARRAY_NEW(a, DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseTopic, g->topics,
-                    n);
-    for (int32_t i = 0; i < n; i++) {
-        described_topic *to = &g->topics.v[i];
+    const struct lagging_partition *p = &container_of(s, struct share_lag, summaries)->partitions.v[i];
 
-        to->topic_name = from[i].topic_name;
-        PROTO_ARRAY_NEW(a, DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponsePartition,
-                        to->partitions, from[i].partitions.n);
-        for (int32_t j = 0; j < to->partitions.n; j++)
-            to->partitions.v[j].partition_index = from[i].partitions.v[j];
-    }
+    return (struct share_state_call){.type = SHARE_STATE_SUMMARY,
+                                     .group_id = p->group,
+                                     .topic_id = p->topic_id,
+                                     .partition = p->out->partition_index};
 }
 
-void describe_share_group_offsets(struct request *r)
+static void store_summary(struct share_state_series *s, int32_t i, const struct share_state_call *call)
 {
-    const struct DescribeShareGroupOffsetsRequest *in = r->in;
-    struct DescribeShareGroupOffsetsResponse *out = r->out;
-    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, request_summaries);
+    struct share_lag *l = container_of(s, struct share_lag, summaries);
+    struct lagging_partition *p = &l->partitions.v[i];
 
-    PROTO_ARRAY_NEW(&r->arena, DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseGroup,
-                    out->groups, in->groups.n);
-    for (int32_t i = 0; i < in->groups.n; i++) {
-        described_group *g = &out->groups.v[i];
-
-        g->group_id = in->groups.v[i].group_id;
-        if (!is_share_protocol_enabled(r))
-            g->error_code = err_wire(E_UNSUPPORTED_VERSION);
-        else if (!authorize(r, OP_DESCRIBE, RES_GROUP, g->group_id))
-            g->error_code = err_wire(E_GROUP_AUTHORIZATION_FAILED);
-        else if (in->groups.v[i].topics.n < 0)
-            coordinator_calls_add(calls, g->group_id, &g->group_id, g);
-        else
-            copy_topics(&r->arena, in->groups.v[i].topics.v, in->groups.v[i].topics.n, g);
-    }
-    coordinator_calls_send(calls);
+    p->out->error_code = err_wire(call->err);
+    if (call->err == E_INVALID_REQUEST)
+        (void)request_explain(l->request, call->err,
+                              "the group id is empty, or too long for the share coordinator");
+    if (call->err)
+        return;
+    p->out->start_offset = call->start_offset;
+    p->out->leader_epoch = call->leader_epoch;
+    p->finished = call->delivery_complete_count;
 }
+
+/* ---- 3. the lags ---- */
+
+static void request_end_offsets(struct share_state_series *s)
+{
+    struct share_lag *l = container_of(s, struct share_lag, summaries);
+    struct net_loop *net = l->request->net;
+
+    end_offsets_init(&l->ends, net, respond_with_lags);
+    for (int32_t i = 0; l->request->version >= 1 && i < l->partitions.n; i++) {
+        struct lagging_partition *p = &l->partitions.v[i];
+
+        if (p->out->start_offset >= 0 && p->finished >= 0)
+            p->ends = end_offsets_topic(&l->ends, image_topic_by_id(net->image, p->topic_id));
+        end_offsets_want(p->ends, p->out->partition_index);
+    }
+    l->ends.timeout_ms = END_OFFSETS_TIMEOUT_MS;
+    end_offsets_request(&l->ends, net->image, net->share_lags->to_leaders);
+}
+
+static void respond_with_lags(struct end_offsets *ends)
+{
+    struct share_lag *l = container_of(ends, struct share_lag, ends);
+
+    each (p, l->partitions) {
+        int64_t end = end_offset(p->ends, p->out->partition_index);
+
+        if (end < 0)
+            continue;
+        const int64_t unfinished_end = end - p->finished;
+
+        p->out->lag = unfinished_end > p->out->start_offset ? unfinished_end - p->out->start_offset : 0;
+    }
+    end_offsets_drop(ends);
+    request_respond(l->request);
+}
+
+/* ---- a loop's connections to the leaders ---- */
 
 struct share_lags *share_lags_new(struct net_loop *net)
 {

@@ -14,8 +14,9 @@ static void set_decision(struct forming_decision *out, enum forming_action actio
     FORMAT_ARGUMENTS(out->why, fmt);
 }
 
-/* `member` belongs to a cluster. This node joins it, unless
- * machines contradict each other or its node id is taken. */
+/* Decides for the case that the machine `member` belongs to a cluster. This node joins that cluster, unless
+ * machines contradict each other or its node id is taken. A node that is no voter waits until a machine has
+ * loaded the metadata, because only that shows whether its id is taken. */
 static void decide_join(const struct machine *v, int n, int self, const struct machine *member,
                         struct forming_decision *out)
 {
@@ -35,7 +36,8 @@ static void decide_join(const struct machine *v, int n, int self, const struct m
             return;
         }
         loaded |= v[i].loaded;
-        holder = v[i].holder ? v[i].holder : holder;
+        if (v[i].holder)
+            holder = v[i].holder;
     }
     if (holder) {
         set_decision(out, FORMING_REFUSE,
@@ -80,8 +82,8 @@ void forming_decide(const struct machine *v, int n, int self, struct forming_dec
 
 /* ---- whether to ask at all ---- */
 
-/* No name is resolved: many machines resolve their own name to a loopback address, although others reach them
- * by that name. */
+/* Returns true if `host` is "localhost" or a loopback address. No other name is resolved: many machines
+ * resolve their own name to a loopback address, although others reach them by that name. */
 static bool loopback_address(struct slice host, uint8_t ip[IP_BYTES])
 {
     return ip_parse(slice_is_caseless(host, "localhost") ? SLICE("127.0.0.1") : host, ip) &&
@@ -116,10 +118,18 @@ enum forming_way forming_choose_way(const struct config *c, bool single)
     for (int i = 0; i < n; i++) {
         if (!l[i].controller)
             continue;
-        if (loopback_address(host, ip) && (single || (port == l[i].port && listens_on(&l[i], ip))))
-            return FORMING_ALONE;
-        if ((port == l[i].port && slice_is_caseless(host, l[i].host)) ||
-            (port == l[i].advertised_port && slice_is_caseless(host, l[i].advertised_host)))
+        if (loopback_address(host, ip)) {
+            const bool is_own_port = port == l[i].port && listens_on(&l[i], ip);
+
+            if (single || is_own_port)
+                return FORMING_ALONE;
+        }
+        /* The only bootstrap server is this node, under a name by which other machines can reach it too. */
+        const bool is_bound_name = port == l[i].port && slice_is_caseless(host, l[i].host);
+        const bool is_advertised_name =
+            port == l[i].advertised_port && slice_is_caseless(host, l[i].advertised_host);
+
+        if (is_bound_name || is_advertised_name)
             return FORMING_BY_OPERATOR;
     }
     return FORMING_BY_ASKING;

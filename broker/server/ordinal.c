@@ -13,10 +13,11 @@ const char *ordinal_expand(struct arena *a, const char *text, int ordinal)
         done = arena_printf(a, "%s%.*s", done, STR(plain));
         if (!slice_cut(&rest, '}', &inside))
             break;
-        if (memchr(inside.p, '+', inside.len) && slice_cut(&inside, '+', &number) &&
-            !slice_int(number, 0, UINT16_MAX, &base))
+        const bool has_base = memchr(inside.p, '+', inside.len) && slice_cut(&inside, '+', &number);
+
+        if (has_base && !slice_int(number, 0, UINT16_MAX, &base))
             return NULL;
-        if (!rest.p || !slice_is(inside, "ordinal"))
+        if (!rest.p || !slice_is(inside, "ordinal")) /* rest.p is null if the brace isn't closed */
             return NULL;
         done = arena_printf(a, "%s%d", done, (int)base + ordinal);
     }

@@ -1,4 +1,4 @@
-/* Carries out the rows of node/parts.def. */
+/* Creates, informs, stops and frees the parts of a node, as the rows of node/parts.def say. */
 #include "broker/api/records/fetch_session.h"
 #include "broker/api/share/share_lag.h"
 #include "broker/api/topic_rules.h"
@@ -77,7 +77,8 @@ static void drain_connections(struct net *net, struct msg *call)
 
 #define NOTHING(...) (void)0
 
-/* A node that fails early stops and frees parts that it hasn't created. */
+/* Defines run_<field>() for one row. A part may be NULL at the stop, because a node that fails early also
+ * stops and frees the parts that it hasn't created. */
 #define PART_FUNCTION(owner_type, field, type, create, on_image, when, stop, drop)                           \
     static void run_##field(void *arg, const struct part_event *e)                                           \
     {                                                                                                        \
@@ -111,8 +112,11 @@ void parts_run(enum part_owner of, void *owner, struct part_event e)
 {
     const int n = sizeof(PARTS) / sizeof(PARTS[0]);
 
+    /* Parts stop and are freed in reverse order, because a part may use those in the rows above it. */
+    const bool is_forward = e.kind == PART_CREATE || e.kind == PART_IMAGE;
+
     for (int i = 0; i < n; i++) {
-        const int row = e.kind == PART_CREATE || e.kind == PART_IMAGE ? i : n - 1 - i;
+        const int row = is_forward ? i : n - 1 - i;
 
         if (PARTS[row].owner == of)
             PARTS[row].run(owner, &e);

@@ -6,6 +6,7 @@
 #include "proto/schema/BrokerRegistration.h"
 #include "proto/schema/ControllerRegistration.h"
 
+/* With port 0 in the settings, the node advertises the port that the system has chosen. */
 static uint16_t advertised_port_of(const struct listener_open *o)
 {
     return o->config->advertised_port ? o->config->advertised_port : o->at.port;
@@ -89,18 +90,18 @@ void server_report_cordoned(struct server *s, const struct image *image)
 {
     const struct image_broker *self = image_broker(image, s->node.id);
     const struct config *config = control_config(s->node.control);
-    struct uuid *dirs;
-    int n = 0;
-    bool known;
 
     if (!self || self->reg.epoch != s->broker_epoch ||
         image_feature(image, FEATURE_METADATA) < METADATA_VERSION_CORDONED)
         return;
-    dirs = heap_array(s->node.heap, *dirs, s->log_dirs.n);
+    struct uuid *dirs = heap_array(s->node.heap, *dirs, s->log_dirs.n);
+    int n = 0;
+
     for (int i = 0; i < s->log_dirs.n; i++)
         if (!s->log_dirs.dirs[i].offline && config_is_cordoned(config, i))
             dirs[n++] = s->log_dirs.dirs[i].meta.directory_id;
-    known = n == self->reg.cordoned.n;
+    bool known = n == self->reg.cordoned.n; /* true if the metadata has exactly these directories */
+
     for (int i = 0; i < n && known; i++)
         known = uuids_have(self->reg.cordoned, dirs[i]);
     if (!known)
@@ -145,10 +146,12 @@ static void on_left_cluster(void *arg)
 
 static void on_registration_failed(void *arg, enum err err, const char *what)
 {
-    server_fail(arg, err, what,
-                err == E_UNSUPPORTED_VERSION ? "install a version that supports the levels in `weir features "
-                                               "describe`. CHANGELOG.md lists the levels of each version"
-                                             : NULL);
+    const char *advice = NULL;
+
+    if (err == E_UNSUPPORTED_VERSION)
+        advice = "install a version that supports the levels in `weir features "
+                 "describe`. CHANGELOG.md lists the levels of each version";
+    server_fail(arg, err, what, advice);
 }
 
 static void on_health_changed(void *arg)

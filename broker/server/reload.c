@@ -4,8 +4,8 @@
  *   control: start_check() ──► pool: read_changes() ──► control ──► acceptor: apply_changes() ──► control: end_check()
  *
  * New connections use the new certificates; existing ones keep the old. If the new certificates can't be
- * used, the old ones stay in use and a warning says why. So they do if the node could connect to itself with
- * the old ones, as to another node, and can't with the new ones. */
+ * used, the old ones stay in use and a warning says why. The old ones also stay if the node could connect to
+ * itself with them, as it would to another node, and can't with the new ones. */
 #include "broker/peer/security_trial.h"
 #include "broker/request/listener_security.h"
 #include "broker/server/server_internal.h"
@@ -21,7 +21,7 @@ struct reloader {
     struct msg *awaited;   /* the call of reloader_await() */
 
     /* The check in progress. */
-    struct published *held; /* its settings; NULL: there is none */
+    struct published *held; /* the settings that the check uses; NULL if no check is running */
     struct pool_job job;
     bool has_limits;
     struct net_limits limits;
@@ -32,9 +32,11 @@ struct reloader {
     uint8_t listeners[LISTENERS_MAX][DIGEST_MAX], http[HTTP_LISTENERS][DIGEST_MAX];
     struct peer_credentials {
         uint8_t digest[DIGEST_MAX];
-        bool connected; /* to this node itself, with those in use */
-        bool refused;   /* each check tries them again: a certificate may not be valid yet */
-    } peers[2];         /* for each enum dial_to */
+        bool connected; /* the node has connected to itself with the credentials in use */
+        /* The new credentials have failed that trial. Each check tries them again, because a certificate may
+         * not be valid yet. */
+        bool refused;
+    } peers[2]; /* for each enum dial_to */
 };
 
 /* ---- in the pool ---- */
@@ -44,17 +46,18 @@ struct reloader {
 static bool update_digest(struct reloader *r, const char *listener, uint8_t *last)
 {
     uint8_t digest[DIGEST_MAX];
-    bool changed;
 
     if (!r->has_digests)
         listener_security_digest(r->server->node.io, r->server->options.config, listener, last);
     listener_security_digest(r->server->node.io, r->held->config, listener, digest);
-    changed = memcmp(digest, last, DIGEST_MAX) != 0;
+    const bool changed = memcmp(digest, last, DIGEST_MAX) != 0;
+
     memcpy(last, digest, DIGEST_MAX);
     return changed;
 }
 
-/* NULL: the listener stays as it is. */
+/* Returns a listener's new certificates and mechanisms, or NULL if the listener stays as it is. A listener
+ * for nodes also stays as it is while the node's own new credentials for that listener are refused. */
 static struct listener_security *read_listener_if_changed(struct reloader *r, const struct config_listener *l,
                                                           uint8_t *digest)
 {
@@ -83,7 +86,6 @@ static void renew_peer_credentials_if_changed(struct reloader *r, enum dial_to t
     const struct config_peers *peers = dial_peer_settings(node, to);
     struct peer_credentials *p = &r->peers[to];
     char why[400];
-    bool connects;
 
     if (strcmp(peers->protocol, "PLAINTEXT") == 0)
         return;
@@ -91,7 +93,8 @@ static void renew_peer_credentials_if_changed(struct reloader *r, enum dial_to t
         p->connected = security_connects_to_itself(node, r->server->options.config, to, why, sizeof(why));
     if (!update_digest(r, peers->listener ? peers->listener : "", p->digest) && !p->refused)
         return;
-    connects = security_connects_to_itself(node, r->held->config, to, why, sizeof(why));
+    const bool connects = security_connects_to_itself(node, r->held->config, to, why, sizeof(why));
+
     p->refused = p->connected && !connects;
     p->connected |= connects;
     if (p->refused)
@@ -115,13 +118,14 @@ static void read_changes(struct pool_job *job)
         r->renewed_http[i] = read_listener_if_changed(r, &l, r->http[i]);
     }
     r->has_digests = true;
-    if (r->has_limits) /* they may have host names */
+    if (r->has_limits) /* the limits may have host names, which are resolved here */
         net_limits_from_config(s->node.io, s->node.heap, r->held->config, &r->limits);
 }
 
 /* ---- on the acceptor's loop ---- */
 
-/* Takes what the check has found. It leaves the previous limits in their place, which end_check() frees. */
+/* Puts into use what the check has found. The previous limits are left in r->limits, and end_check() frees
+ * them. */
 static void apply_changes(struct msg *call)
 {
     struct reloader *r = container_of(call, struct reloader, job.call);
@@ -160,12 +164,13 @@ static void renew_http_port(const struct server *s, struct http_port *port, stru
         listener_security_unref(renewed);
 }
 
+/* Renews the HTTP ports, frees what the check has left, and schedules the next check. */
 static void end_check(struct msg *call)
 {
     struct reloader *r = container_of(call, struct reloader, job.call);
     struct server *s = r->server;
 
-    for (int i = 0; i < s->n_listeners; i++) /* they are left only if the node stops */
+    for (int i = 0; i < s->n_listeners; i++) /* these are unused only if the node is stopping */
         listener_security_unref(r->renewed[i]);
     renew_http_port(s, monitor_http_port(s->node.monitor), r->renewed_http[HTTP_METRICS]);
     renew_http_port(s, registry_http_port(s->node.registry_port), r->renewed_http[HTTP_REGISTRY]);
@@ -210,7 +215,9 @@ static void on_new_image(struct image_slot *slot, const struct published *old, c
 {
     struct reloader *r = container_of(slot, struct reloader, slot);
 
-    r->settings_changed |= now->config != (old ? old->config : r->server->options.config);
+    const struct config *before = old ? old->config : r->server->options.config;
+
+    r->settings_changed |= now->config != before;
     if (r->settings_changed || !old)
         start_check(r);
 }

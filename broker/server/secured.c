@@ -18,19 +18,15 @@ enum { FILE_MAX = 64 * 1024, PASSWORD_BYTES = 16 };
 enum credential {
     NODE_KEY,
     NODE_CHAIN,
-    NODE_TRUST,
+    NODE_TRUST, /* the authority's certificate, without those above it */
     CLIENT_TRUST,
     NODE_PASSWORD,
     ADMIN_PASSWORD,
     CREDENTIALS
 };
-static const char *const credential_files[CREDENTIALS] = {[NODE_KEY] = "node.key",
-                                                          [NODE_CHAIN] = "node.crt",
-                                                          [NODE_TRUST] =
-                                                              "authority.crt", /* without those above it */
-                                                          [CLIENT_TRUST] = SECURED_CA_FILE,
-                                                          [NODE_PASSWORD] = "node.password",
-                                                          [ADMIN_PASSWORD] = "admin.password"};
+static const char *const credential_files[CREDENTIALS] = {
+    [NODE_KEY] = "node.key",          [NODE_CHAIN] = "node.crt",         [NODE_TRUST] = "authority.crt",
+    [CLIENT_TRUST] = SECURED_CA_FILE, [NODE_PASSWORD] = "node.password", [ADMIN_PASSWORD] = "admin.password"};
 struct credentials {
     const char *text[CREDENTIALS];
     bool scram; /* as in struct secured */
@@ -46,15 +42,17 @@ static bool fail_with_file_error(const struct secured_node *node, const char *di
     return false;
 }
 
-/* All files but the authority's certificate hold a secret. */
+/* Writes a file into the metadata directory. Only the node's user may read it, because all files but the
+ * authority's certificate hold a secret. */
 static bool write_file(const struct secured_node *node, const char *name, struct slice text)
 {
     const bool is_public = strcmp(name, SECURED_CA_FILE) == 0;
     enum err err = log_dir_make(node->io, node->dir);
 
-    if (!err)
-        err = is_public ? whole_file_replace(node->io, node->dir, name, text)
-                        : whole_file_replace_private(node->io, node->dir, name, text);
+    if (!err && is_public)
+        err = whole_file_replace(node->io, node->dir, name, text);
+    else if (!err)
+        err = whole_file_replace_private(node->io, node->dir, name, text);
     return !err || fail_with_file_error(node, node->dir, name, err);
 }
 
@@ -74,6 +72,8 @@ static void authority_make(const struct secured_node *node, struct bytes *to)
     authority_create("weir authority", io_wall_ms(node->io) / 1000, to);
 }
 
+/* Reads authority.pem. If the file is missing, the cluster's first machine creates it, and the other machines
+ * must be given a copy. */
 static bool authority_read(const struct secured_node *node, struct bytes *to)
 {
     const char *path = arena_printf(node->arena, "%s/" SECURED_AUTHORITY_FILE, node->dir);
@@ -236,17 +236,18 @@ static bool file_differs(const struct secured_node *node, const char *name, stru
 {
     const char *path = arena_printf(node->arena, "%s/%s", node->dir, name);
     struct bytes old;
-    bool differs;
 
     bytes_init(&old, io_heap(node->io));
-    differs = whole_file_read(node->io, path, FILE_MAX, &old) == E_OK && !slice_eq(bytes_slice(&old), text);
+    const bool differs =
+        whole_file_read(node->io, path, FILE_MAX, &old) == E_OK && !slice_eq(bytes_slice(&old), text);
+
     bytes_drop(&old);
     return differs;
 }
 
-/* As long as the login can't have changed, an existing file stays, because somebody may have edited it. The
- * certificate is written last, so that the next start completes an interrupted replacement. A usual start
- * writes nothing, so it works on a full disk. */
+/* Writes the files with which the user admin connects. As long as the login can't have changed, an existing
+ * file stays, because somebody may have edited it. The certificate is written last, so that the next start
+ * completes an interrupted replacement. A usual start writes nothing, so it works on a full disk. */
 static bool write_client_files(const struct secured_node *node, const struct admin_login *login)
 {
     static const struct {
@@ -267,13 +268,17 @@ static bool write_client_files(const struct secured_node *node, const struct adm
 
         if (err && err != E_NOENT)
             return fail_with_file_error(node, node->dir, files[i].name, err);
-        if (!err)
+        const bool exists = !err;
+
+        if (exists)
             file_unref(had);
-        if (!node->writes || (!err && !may_be_stale))
+        const bool may_need_writing = !exists || may_be_stale;
+
+        if (!node->writes || !may_need_writing)
             continue;
         bytes_init(&text, io_heap(node->io));
         files[i].print(login, &text);
-        if (err || file_differs(node, files[i].name, bytes_slice(&text)))
+        if (!exists || file_differs(node, files[i].name, bytes_slice(&text)))
             ok = write_file(node, files[i].name, bytes_slice(&text));
         bytes_drop(&text);
     }
@@ -287,8 +292,8 @@ static const char *bytes_to_string(struct arena *a, const struct bytes *b)
     return arena_str(a, bytes_slice(b));
 }
 
-/* Nodes send their password to whomever they trust. So they trust only their own authority, and none above
- * it. */
+/* Issues this node's key and certificate, and derives whom nodes and clients trust. Nodes send their password
+ * to whomever they trust. So they trust only their own authority, and no authority above it. */
 static bool issue_certificates(const struct secured_node *node, struct slice authority,
                                struct credentials *out)
 {
@@ -323,8 +328,10 @@ static bool issue_certificates(const struct secured_node *node, struct slice aut
 static bool issue_passwords(const struct secured_node *node, struct slice authority, struct credentials *out)
 {
     out->text[NODE_PASSWORD] = derive_password(node->arena, authority, SECURED_NODE);
-    out->text[ADMIN_PASSWORD] = node->password_file ? read_supplied_password(node)
-                                                    : derive_password(node->arena, authority, SECURED_ADMIN);
+    if (node->password_file)
+        out->text[ADMIN_PASSWORD] = read_supplied_password(node);
+    else
+        out->text[ADMIN_PASSWORD] = derive_password(node->arena, authority, SECURED_ADMIN);
     out->scram = !has_supplied_files(node) &&
                  !memmem(authority.p, authority.len, ADMIN_IS_PLAIN, strlen(ADMIN_IS_PLAIN));
     return out->text[ADMIN_PASSWORD] != NULL;
@@ -335,8 +342,12 @@ static bool credentials_issue(const struct secured_node *node, struct credential
     struct bytes authority;
 
     bytes_init(&authority, io_heap(node->io));
-    bool ok = node->authority_files.p ? read_supplied_authority(node, &authority)
-                                      : authority_read(node, &authority);
+    bool ok;
+
+    if (node->authority_files.p)
+        ok = read_supplied_authority(node, &authority);
+    else
+        ok = authority_read(node, &authority);
     ok = ok && issue_certificates(node, bytes_slice(&authority), out) &&
          issue_passwords(node, bytes_slice(&authority), out);
     bytes_drop(&authority);
@@ -411,13 +422,22 @@ static void add_settings(struct arena *a, const struct credentials *c, struct se
     add_setting(a, out, "super.users", "User:" SECURED_ADMIN ";User:" SECURED_NODE);
 }
 
+/* With secure.credentials.dir, an earlier run with --issue-credentials has stored the credentials. Otherwise
+ * they are issued now. */
+static bool credentials_get(const struct secured_node *node, struct credentials *out)
+{
+    if (node->credentials_dir && !node->issues)
+        return credentials_read(node, out);
+    return credentials_issue(node, out);
+}
+
 bool secured_prepare(const struct secured_node *node, struct secured *out)
 {
     struct credentials c = {0};
 
     ASSERT(node->credentials_dir || !node->issues);
     *out = (struct secured){.client = arena_printf(node->arena, "%s/" SECURED_CLIENT_FILE, node->dir)};
-    if (!(node->credentials_dir && !node->issues ? credentials_read(node, &c) : credentials_issue(node, &c)))
+    if (!credentials_get(node, &c))
         return false;
     out->password = c.text[ADMIN_PASSWORD];
     out->scram = c.scram;

@@ -15,7 +15,8 @@ static int count_other_nodes(const struct server *s, const struct image *image)
     struct image_controllers controllers = image_controllers_all(image);
     const struct image_broker *b;
     const struct image_controller *c;
-    int n = 0, voters;
+    int n = 0;
+    int voters;
 
     while ((b = image_brokers_next(&brokers)))
         n += b->reg.id != s->node.id;
@@ -33,6 +34,7 @@ static const char *describe_start(const struct server *s)
     return s->phase == STARTING ? "registering with the active controller" : "waiting to become a voter";
 }
 
+/* Sends the line that `systemctl status` shows. */
 static void status_report(struct server *s)
 {
     int unscanned = s->storage ? log_storage_unscanned(s->storage) : 0;

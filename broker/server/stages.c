@@ -6,7 +6,7 @@ static void run_on_control(struct msg *call)
 {
     struct server *s = call_arg(call);
 
-    if (s->phase == STOPPING && s->stages != STOP_STAGES)
+    if (s->phase == STOPPING && s->stages != STOP_STAGES) /* a stop has overtaken this stage of the start */
         loop_return(call);
     else
         s->stage->control(s, call);
@@ -35,9 +35,9 @@ static void run_on_net(struct msg *call)
 
 static void run_on_serving(struct msg *call)
 {
-    struct serving_loop *d = call_arg(call);
+    struct serving_loop *serving = call_arg(call);
 
-    server_of(d->node)->stage->each_serving(d, call);
+    server_of(serving->node)->stage->each_serving(serving, call);
 }
 
 static void on_stage_ended(struct msg *call);
@@ -64,6 +64,14 @@ static void stage_run(struct server *s, const struct stage *stage)
     call_group_close(g);
 }
 
+static bool is_end_of_table(const struct stage *stage)
+{
+    return !stage->control && !stage->acceptor && !stage->registry && !stage->each_net &&
+           !stage->each_serving;
+}
+
+/* Runs the next stage, or turns from the start to the stop. After the last stage of the stop, frees the
+ * node. */
 static void on_stage_ended(struct msg *call)
 {
     struct server *s = container_of(call, struct server, stage_call);
@@ -73,7 +81,7 @@ static void on_stage_ended(struct msg *call)
         server_fail(s, s->start_err, s->start_why, NULL);
     if (s->phase == STOPPING && s->stages != STOP_STAGES)
         stages_run(s, STOP_STAGES);
-    else if (next->control || next->acceptor || next->registry || next->each_net || next->each_serving)
+    else if (!is_end_of_table(next))
         stage_run(s, next);
     else if (s->stages == STOP_STAGES)
         server_free(s);

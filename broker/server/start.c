@@ -89,7 +89,8 @@ static void start_controller_net_loops(struct server *s)
 
 /* ---- listeners ---- */
 
-/* Sets buffer sizes only if the settings name them; the kernel chooses better ones. */
+/* Returns a socket's buffer size if the operator has set one. Otherwise returns -1, because the kernel
+ * chooses better sizes than Kafka's defaults. */
 static int32_t buffer_bytes(const struct config *c, enum config_id id)
 {
     return config_is_given(c, id) ? (int32_t)config_int(c, id) : -1;
@@ -128,7 +129,7 @@ static void on_monitor_failed(void *arg, enum err err)
     TRACE(s->node.io, monitor_not_open, config_str(s->node.config, C_metrics_listener), err_text(err));
 }
 
-/* *host is NULL if the setting is empty. */
+/* Resolves a setting of the form host:port. *host is NULL if the setting is empty. */
 static enum err resolve_setting(const struct node *node, enum config_id id, struct arena *a,
                                 const char **host, struct addr *at)
 {
@@ -138,7 +139,7 @@ static enum err resolve_setting(const struct node *node, enum config_id id, stru
     *host = NULL;
     if (config_address(node->config, id, a, host, &at->port) && **host)
         err = addr_resolve(node->io, *host, at->port, at, 1, &found);
-    return err || found ? err : E_NOENT;
+    return !err && !found ? E_NOENT : err;
 }
 
 const char *metrics_listener_resolve(const struct node *node, struct arena *a, struct addr *at)
@@ -310,11 +311,13 @@ static enum err credentials_read(struct server *s)
     for (enum http_listener i = 0; i < HTTP_LISTENERS && !err; i++)
         err = http_port_read_security(s->node.io, s->options.config, i, s->log_dirs.why,
                                       sizeof(s->log_dirs.why), &s->http_security[i]);
-    return err ? err
-               : dial_load_credentials(&s->node, s->options.config, s->log_dirs.why, sizeof(s->log_dirs.why));
+    if (!err)
+        err = dial_load_credentials(&s->node, s->options.config, s->log_dirs.why, sizeof(s->log_dirs.why));
+    return err;
 }
 
-/* It sends no request, so a bucket that is down doesn't stop the start. */
+/* Opens the bucket, if this is a broker with bucket.url. This sends no request, so a bucket that is down
+ * doesn't stop the start. */
 static enum err open_bucket(struct server *s, const char *folder)
 {
     _Static_assert(sizeof(s->log_dirs.why) >= BUCKET_WHY_MAX, "bucket_open() writes its message there");
@@ -331,14 +334,18 @@ static enum err open_bucket(struct server *s, const char *folder)
     return E_OK;
 }
 
-/* It uses no cluster's folder, because a new node has none yet. */
+/* Tests the access to the bucket, for server_check(). The test uses no cluster's folder, because a new node
+ * has none yet. */
 static enum err try_bucket(struct server *s)
 {
     enum err err = open_bucket(s, "");
     struct bucket_call call = {.bucket = s->node.bucket, .heap = s->node.heap};
 
-    if (call.bucket && (err = bucket_check(&call)) != E_OK)
-        snprintf(s->log_dirs.why, sizeof(s->log_dirs.why), "%s", call.why);
+    if (call.bucket) {
+        err = bucket_check(&call);
+        if (err)
+            snprintf(s->log_dirs.why, sizeof(s->log_dirs.why), "%s", call.why);
+    }
     bucket_close(call.bucket);
     return err;
 }
@@ -346,18 +353,22 @@ static enum err try_bucket(struct server *s)
 /* Returns true if the start may go on. Whatever can stop it here, server_check() must find as well. */
 static bool prepare_start(struct server *s)
 {
-    enum err err = check_file_limit(s) ? E_OK : E_FILES;
+    if (!check_file_limit(s)) {
+        server_fail(s, E_FILES, s->log_dirs.why, NULL);
+        return false;
+    }
+    enum err err = log_dirs_open(&s->log_dirs, s->node.io, s->node.config);
 
-    if (!err && (err = log_dirs_open(&s->log_dirs, s->node.io, s->node.config)) != E_OK) {
+    if (err) {
         fail_for_metadata_dir(s, err, s->log_dirs.why, NULL);
         return false;
     }
-    if (!err && (err = initial_state_load(s)) != E_OK) {
+    err = initial_state_load(s);
+    if (err) {
         on_metadata_failed(s, err, s->log_dirs.why);
         return false;
     }
-    if (!err)
-        err = credentials_read(s);
+    err = credentials_read(s);
     if (!err)
         err = open_bucket(s, s->log_dirs.metadata.meta.cluster_id);
     if (err)
@@ -368,21 +379,22 @@ static bool prepare_start(struct server *s)
 const char *server_check(struct io *io, const struct config *config, bool formats, struct arena *a)
 {
     struct server *s = heap_alloc(io_heap(io), sizeof(*s));
-    const char *why;
-    enum err err;
+    enum err err = E_FILES;
 
     s->node.io = io;
     s->node.heap = io_heap(io);
     s->node.config = s->options.config = config;
     arena_init(&s->arena, s->node.heap, SIZE_MAX);
-    err = check_file_limit(s) ? log_dirs_check(&s->log_dirs, io, config, formats) : E_FILES;
+    if (check_file_limit(s))
+        err = log_dirs_check(&s->log_dirs, io, config, formats);
     if (!err && s->log_dirs.metadata.path)
         err = initial_state_load(s);
     if (!err)
         err = credentials_read(s);
     if (!err)
         err = try_bucket(s);
-    why = err ? arena_str(a, SLICE(s->log_dirs.why)) : NULL;
+    const char *why = err ? arena_str(a, SLICE(s->log_dirs.why)) : NULL;
+
     for (int i = 0; i < s->n_listeners; i++)
         listener_security_unref(s->listeners[i].security);
     for (int i = 0; i < HTTP_LISTENERS; i++)
@@ -473,8 +485,10 @@ static void await_metadata(struct server *s, struct msg *call)
 static void start_loops_and_publish(struct server *s, struct msg *call)
 {
     struct node *n = &s->node;
-    enum err err = s->serves ? partitions_start(s, control_image(n->control)) : E_OK;
+    enum err err = E_OK;
 
+    if (s->serves)
+        err = partitions_start(s, control_image(n->control));
     if (err) {
         server_fail(s, err, s->log_dirs.why, NULL);
         loop_return(call);
@@ -522,7 +536,8 @@ static void accept_clients(struct server *s, struct msg *call)
     loop_return(call);
 }
 
-/* No client may log in with a password or a certificate that a dynamic setting has replaced. */
+/* Waits until the dynamic settings are applied, so that no client logs in with a password or a certificate
+ * that such a setting has replaced. */
 static void await_dynamic_settings(struct server *s, struct msg *call)
 {
     reloader_await(s->reloader, call);
@@ -534,7 +549,8 @@ static void prefetch_ids_on_loop(struct msg *call)
     loop_return(call);
 }
 
-/* Kafka's controllers may soon be stopped for a takeover. New producers shouldn't have to wait for their ids
+/* While a Kafka controller leads, each serving loop gets a block of producer ids in advance. Kafka's
+ * controllers may soon be stopped for a takeover, and new producers shouldn't have to wait for their ids
  * then. */
 static void prefetch_producer_ids(struct server *s, struct msg *call)
 {
@@ -564,8 +580,9 @@ static void check_vote(struct timer *timer)
     }
 }
 
-/* Automation takes "ready" as its permission to stop the next node. If this node has a new disk and doesn't
- * vote yet, that stop can end the quorum. The node already serves clients while it waits. */
+/* Postpones saying "ready" until this controller votes. Automation takes "ready" as its permission to stop
+ * the next node. If this node has a new disk and doesn't vote yet, that stop can end the quorum. The node
+ * already serves clients while it waits. */
 static void await_vote(struct server *s, struct msg *call)
 {
     if (s->options.serving)

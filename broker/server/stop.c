@@ -12,11 +12,12 @@
 #include "net/client/client_security.h"
 #include <stdio.h>
 
-/* After a fatal error, the sooner this broker is gone, the sooner its partitions get other leaders. */
-static void hand_over_partitions(struct serving_loop *d, struct msg *call)
+/* Lets the followers copy the last records, but only if the stop was asked for. After a fatal error, the
+ * sooner this broker is gone, the sooner its partitions get other leaders. */
+static void hand_over_partitions(struct serving_loop *serving, struct msg *call)
 {
-    if (server_of(d->node)->hands_over && d->partitions)
-        partitions_hand_over(d->partitions, call);
+    if (server_of(serving->node)->hands_over && serving->partitions)
+        partitions_hand_over(serving->partitions, call);
     else
         loop_return(call);
 }
@@ -53,9 +54,9 @@ static void stop_net_parts(struct net_loop *l, struct msg *call)
     stop_parts(l->node, l->loop, OF_NET_LOOP, l, call);
 }
 
-static void stop_serving_parts(struct serving_loop *d, struct msg *call)
+static void stop_serving_parts(struct serving_loop *serving, struct msg *call)
 {
-    stop_parts(d->node, d->loop, OF_SERVING_LOOP, d, call);
+    stop_parts(serving->node, serving->loop, OF_SERVING_LOOP, serving, call);
 }
 
 static void end_controller_calls_and_parts(struct server *s, struct msg *call)
@@ -114,9 +115,9 @@ static void stop_watching_directories(struct server *s, struct msg *call)
         loop_return(call);
 }
 
-static void close_partitions(struct serving_loop *d, struct msg *call)
+static void close_partitions(struct serving_loop *serving, struct msg *call)
 {
-    partitions_close(d->partitions, call);
+    partitions_close(serving->partitions, call);
 }
 
 static void end_serving_loops(struct server *s, struct msg *call)

@@ -14,24 +14,26 @@
  * also share one physical core. */
 int serving_loop_count(const struct node *n)
 {
-    int given = (int)config_int(n->config, C_num_serving_threads), half = io_cores(n->io) / 2;
+    const int given = (int)config_int(n->config, C_num_serving_threads);
+    const int half = io_cores(n->io) / 2;
 
     if (!config_is_broker(n->config))
         return 0;
-    return given > 0 ? given : half > 1 ? half : 1;
+    return given > 0 ? given : max(half, 1);
 }
 
-static void serving_loop_on_image(struct serving_loop *d, const struct published *old,
+static void serving_loop_on_image(struct serving_loop *serving, const struct published *old,
                                   const struct published *now)
 {
-    d->image = now->image;
-    d->config = now->config;
-    parts_run(OF_SERVING_LOOP, d, (struct part_event){.kind = PART_IMAGE, .old = old, .now = now});
+    serving->image = now->image;
+    serving->config = now->config;
+    parts_run(OF_SERVING_LOOP, serving, (struct part_event){.kind = PART_IMAGE, .old = old, .now = now});
     if (!old)
-        log_storage_start_on_loop(d);
+        log_storage_start_on_loop(serving);
 }
 
-/* A loop may skip images, so a broker that has restarted may never appear as fenced. */
+/* Notes a broker that has gone, and closes this loop's connections to it. A loop may skip images, so a broker
+ * that has restarted may never appear as fenced, but only with a new epoch. */
 static void on_broker_changed(void *arg, const struct image_broker *before, const struct image_broker *after)
 {
     struct net_loop *n = arg;
@@ -58,8 +60,9 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
 
     n->image = now->image;
     n->config = now->config;
-    n->access_version += !old || old->image->topics.root != now->image->topics.root ||
-                         old->image->acls.root != now->image->acls.root;
+    if (!old || old->image->topics.root != now->image->topics.root ||
+        old->image->acls.root != now->image->acls.root)
+        n->access_version++;
     if (old)
         image_diff(old->image, now->image, &(struct image_diff){.broker = on_broker_changed, .arg = n});
     parts_run(OF_NET_LOOP, n, (struct part_event){.kind = PART_IMAGE, .old = old, .now = now});
@@ -70,19 +73,19 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
 struct serving_loop *serving_loop_new(struct server *s, struct net_loop *net)
 {
     struct node *n = &s->node;
-    struct serving_loop *d = heap_alloc(n->heap, sizeof(*d));
+    struct serving_loop *serving = heap_alloc(n->heap, sizeof(*serving));
 
-    d->node = n;
-    d->loop = net->loop;
-    d->index = net->index - FIRST_SERVING_LOOP;
-    d->net = net;
-    net->serving = d;
-    list_init(&d->long_shards);
-    list_init(&d->broker_channels);
-    d->config = n->config;
-    log_storage_add_loop(s->storage, d);
-    parts_run(OF_SERVING_LOOP, d, (struct part_event){.kind = PART_CREATE});
-    return d;
+    serving->node = n;
+    serving->loop = net->loop;
+    serving->index = net->index - FIRST_SERVING_LOOP;
+    serving->net = net;
+    net->serving = serving;
+    list_init(&serving->long_shards);
+    list_init(&serving->broker_channels);
+    serving->config = n->config;
+    log_storage_add_loop(s->storage, serving);
+    parts_run(OF_SERVING_LOOP, serving, (struct part_event){.kind = PART_CREATE});
+    return serving;
 }
 
 struct net_loop *net_loop_start(struct server *s, int index)

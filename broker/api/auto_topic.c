@@ -29,7 +29,7 @@ struct coordinator_topic {
     enum config_id replicas;
     struct {
         const char *name;
-        const char *value; /* NULL: the value of `from` */
+        const char *value; /* if NULL, the broker setting `from` has the value */
         enum config_id from;
     } settings[SETTINGS_MAX];
 };

@@ -17,7 +17,7 @@ struct telemetry_call {
     struct msg call;
     struct request *request;
     const struct node *node;
-    const struct PushTelemetryRequest *in; /* NULL: GetTelemetrySubscriptions */
+    const struct PushTelemetryRequest *in; /* NULL for GetTelemetrySubscriptions */
     struct client_software software;
     struct client_identity client;
     struct published *published; /* held while the unpacker has the job */

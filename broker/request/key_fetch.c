@@ -19,7 +19,7 @@ struct token_keys {
     _Atomic int refs;
     const char *url;
     const char *login;       /* the login module's options, which say how to verify an https: server */
-    struct tls_context *tls; /* NULL: plain text */
+    struct tls_context *tls; /* NULL for an http: server */
     int64_t refresh_ns;
     _Atomic uint32_t n; /* how many sets of keys have come so far */
     struct jwt_keys *v[KEPT];
@@ -36,7 +36,7 @@ struct key_fetch {
     struct pool_queue queue; /* not shared, so that a slow server delays nothing else */
     struct pool_job job;
     struct http_call http;
-    struct jwt_keys *fetched; /* NULL: http.why has the reason */
+    struct jwt_keys *fetched; /* NULL after a failure, whose reason is in http.why */
 };
 
 /* ---- The keys ---- */

@@ -33,7 +33,7 @@ struct long_response {
     bool kept;
     int16_t version;
     enum err err;
-    int16_t first_error; /* the first error code in its elements; 0: none */
+    int16_t first_error; /* the first error code in its elements, or 0 */
     int32_t n;           /* elements in the array */
     size_t len;          /* their size in bytes */
     VECTOR(struct bytes) pages;
@@ -43,7 +43,7 @@ struct long_response {
     struct arena scratch;
     struct proto_explainer *explainer; /* of the request that builds it; only for encode_piece() */
     size_t max;                        /* the limit of len */
-    struct share *share;               /* counts the pages; NULL: none does */
+    struct share *share;               /* the share in which the pages count, or NULL */
     int64_t charged;
 
     bool shared; /* true if other requests may use it, provided that the next fields are equal */

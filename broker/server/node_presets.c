@@ -189,8 +189,8 @@ static bool host_names_match(const char *a, const char *b)
     return len == strcspn(b, ".") && strncasecmp(a, b, len) == 0 && (!a[len] || !b[len]);
 }
 
-/* Returns this machine's position in the list, counted from 1, by its name. 0: no entry or several entries
- * match. */
+/* Returns this machine's position in the list, counted from 1, by its name. Returns 0 unless exactly one
+ * entry matches. */
 static int position_by_name(const struct presets_builder *builder)
 {
     char own[256];

@@ -25,7 +25,8 @@ struct reloader {
     struct pool_job job;
     bool has_limits;
     struct net_limits limits;
-    struct listener_security *renewed[LISTENERS_MAX], *renewed_http[HTTP_LISTENERS]; /* NULL: unchanged */
+    /* Or NULL if unchanged. */
+    struct listener_security *renewed[LISTENERS_MAX], *renewed_http[HTTP_LISTENERS];
 
     /* Digests of settings and files, as the last check found them. */
     bool has_digests;

@@ -41,12 +41,12 @@ struct alter {
     int16_t code; /* the controller's result, if it was forwarded */
     const char *why;
     struct slice message;
-    int forwarded; /* index in the controller's request; -1: decided here */
+    int forwarded; /* the index in the controller's request; -1 if decided here */
 };
 
 /* A change of this node's TLS or SASL settings. */
 struct security_change {
-    struct alter *resource; /* NULL: the request has none */
+    struct alter *resource; /* NULL if the request makes no such change */
     struct published *before;
     struct config *after;
     struct pool_job job;

@@ -24,7 +24,7 @@ struct page {
     bool in_topic;
     struct image_partitions partitions;                         /* the rest of the current topic */
     int32_t n_partitions;                                       /* how many of them go into this response */
-    const struct DescribeTopicPartitionsRequest_Cursor *cursor; /* NULL: from the start */
+    const struct DescribeTopicPartitionsRequest_Cursor *cursor; /* NULL for the first page */
     struct slice *names;                                        /* the requested topics, sorted and unique */
     int32_t n_names;
     int32_t left; /* partitions that still fit into this response */

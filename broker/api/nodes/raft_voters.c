@@ -32,7 +32,7 @@ struct voter_change {
     struct quorum_change change;
     struct msg begun;
     bool has_begun;            /* on_change_begun() has run */
-    struct control_call *call; /* NULL: the response has been sent */
+    struct control_call *call; /* NULL once the response has been sent */
     struct node *node;
     struct timer timeout;         /* the request's timeout; the change goes on */
     bool waits;                   /* the response waits for the commit */

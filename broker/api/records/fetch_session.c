@@ -6,10 +6,10 @@
 /* A partition of a session in the cache. */
 struct session_part {
     struct fetch_part part;
-    uint64_t rank;         /* its place in the session's order */
-    int64_t hw, log_start; /* as the last response had them; -1: the next one has to name the partition */
-    int64_t copied_below;  /* as the last response had it */
-    uint8_t key[];         /* partition_key() */
+    uint64_t rank; /* its place in the session's order */
+    /* The offsets that the last response had. With an hw of -1, the next response must name the partition. */
+    int64_t hw, log_start, copied_below;
+    uint8_t key[]; /* partition_key() */
 };
 
 /* The sessions of all clients, or of all followers. */

@@ -444,7 +444,7 @@ struct delete_part {
     struct scatter_item item;
     struct hw_wait wait; /* until all replicas have deleted the records */
     struct shard *shard;
-    int64_t offset; /* -1: the high watermark */
+    int64_t offset; /* -1 stands for the high watermark */
     struct DeleteRecordsResponse_DeleteRecordsPartitionResult *out;
 };
 

@@ -45,7 +45,7 @@ struct produce_part {
     struct scatter_item item;
     struct ProduceResponse_PartitionProduceResponse *out;
     struct produce_batch batch;
-    struct produce_transaction *transaction; /* NULL: not transactional, or verification is off */
+    struct produce_transaction *transaction; /* NULL unless the batch must be verified */
     int64_t last_offset;
     int32_t leader_epoch; /* the epoch in which the batch was appended */
     bool must_flush;
@@ -71,7 +71,7 @@ struct produce_shard {
     size_t appended;  /* bytes */
     int32_t pause_ms; /* partition_pause_ms() */
     struct msg flushed;
-    struct shard_verification *verification; /* NULL: no batch is to be verified */
+    struct shard_verification *verification; /* NULL if no batch is to be verified */
 };
 
 /* A shard's part of the verification request to the transaction coordinator. */

@@ -19,7 +19,7 @@ enum {
 struct topic_subjects {
     struct topic_subjects *next;
     struct uuid topic_id;
-    struct subject_use *uses[RECORD_FIELDS]; /* NULL: that field isn't checked */
+    struct subject_use *uses[RECORD_FIELDS]; /* NULL if that field isn't checked */
     bool is_refreshed;
 };
 

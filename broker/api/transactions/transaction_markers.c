@@ -16,7 +16,7 @@ typedef struct WriteTxnMarkersResponse_WritableTxnMarkerResult marker_out;
 struct marker_part {
     struct scatter_item item;
     const marker_in *in;
-    const struct coordinator_kind *kind; /* the coordinator that must apply the marker; NULL: none */
+    const struct coordinator_kind *kind; /* the coordinator that must apply the marker, or NULL */
     struct shard *shard;
     struct hw_wait replicated;
     struct coordinator_wait committed;

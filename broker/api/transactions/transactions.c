@@ -413,7 +413,7 @@ enum { IDS_PER_STEP = 1000 };
 struct list_filter {
     struct msg step;
     struct request *request;
-    struct regex *regex; /* NULL: there is no pattern */
+    struct regex *regex; /* NULL if the request has no pattern */
     struct regex_matcher *matcher;
     int32_t next; /* in the response */
     int32_t kept;

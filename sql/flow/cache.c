@@ -1,9 +1,9 @@
-/* The entries are in a hash table with chains. That takes 16 to 24 bytes for a row, and `struct map` would
+/* The entries are in a hash table with chains. That takes 16 to 24 bytes for a row, where `struct map` would
  * take 40 to 120.
  *
- * Eviction is the clock algorithm: a hand goes round the buckets, and takes the entries that weren't used
- * since it last came by. It passes unwritten entries, until it finds too few others. Then all are written at
- * once, so that each page of the file gets many rows. */
+ * Eviction uses the clock algorithm: a hand circles over the buckets, and frees the entries that weren't used
+ * since it last came by. The hand skips unwritten entries. If it finds too few others, all unwritten entries
+ * are written at once, so that each page of the file gets many rows. */
 #include "sql/flow/cache.h"
 #include "base/check.h"
 #include "base/compression/codec.h"
@@ -11,10 +11,11 @@
 
 enum { BUCKETS_MIN = 64, EVICTED_PART = 8 };
 
+/* The memory of all caches of the process. */
 static struct {
     struct usage used;
     _Atomic size_t limit;
-    _Atomic uint64_t round; /* how often the limit was reached */
+    _Atomic uint64_t shortages; /* how often the limit was reached */
 } memory = {.limit = SIZE_MAX};
 
 void sql_caches_set_limit(size_t bytes)
@@ -37,7 +38,8 @@ static struct sql_cached_space *space_of(struct sql_cache *c, struct slice key)
     return &c->spaces[key.len ? (unsigned)(key.p[0] - 'a') % SQL_SPACES : 0];
 }
 
-/* Its sum is stored in the topic. The shift keeps the sum from staying the same if two rows swap their
+/* Returns a row's share of the checksum, which is 0 for a deleted row. The checksum is stored in the topic,
+ * so this function must never change. The shift keeps the sum from staying the same if two rows swap their
  * values. */
 static uint64_t hash_row(struct slice key, struct slice value)
 {
@@ -77,7 +79,8 @@ static sqlite3_stmt *prepare(struct sql_cache *c, sqlite3 *db, const char *text)
     return statement;
 }
 
-/* Returns whether there is a row. The caller resets the statement. */
+/* Runs the statement with `key` as its first parameter, and returns true if it gives a row. The caller resets
+ * the statement. */
 static bool run(struct sql_cache *c, sqlite3_stmt *statement, struct slice key)
 {
     if (c->has_failed)
@@ -114,7 +117,7 @@ static void resize_table(struct sql_cache *c, size_t n_buckets)
     struct sql_entry **old = c->buckets;
     size_t n_old = c->n_buckets;
 
-    c->buckets = heap_alloc(c->heap, n_buckets * sizeof *c->buckets);
+    c->buckets = heap_array(c->heap, *c->buckets, n_buckets);
     c->n_buckets = n_buckets;
     for (size_t i = 0; i < n_old; i++)
         for (struct sql_entry *entry = old[i], *next; entry; entry = next) {
@@ -124,7 +127,7 @@ static void resize_table(struct sql_cache *c, size_t n_buckets)
     heap_free(c->heap, old);
 }
 
-/* A new entry has no value yet. */
+/* Returns the entry for the key. If there is none, adds one that has no value yet, and sets *is_new. */
 static struct sql_entry *find_or_add(struct sql_cache *c, struct slice key, bool *is_new)
 {
     uint32_t hash = (uint32_t)map_hash(c->seed, key);
@@ -155,6 +158,7 @@ static void free_entry(struct sql_cache *c, struct sql_entry **link)
     heap_free(c->heap, entry);
 }
 
+/* Frees the entry if its row doesn't exist, and neither the topic nor the file still has to learn that. */
 static void forget_if_deleted(struct sql_cache *c, struct sql_entry *entry)
 {
     if (entry->len || entry->is_unsent || entry->is_unwritten)
@@ -166,12 +170,17 @@ static void forget_if_deleted(struct sql_cache *c, struct sql_entry *entry)
     free_entry(c, link);
 }
 
+/* Replaces the entry's value. If that creates or deletes the row, also updates the space's sorted index. */
 static void copy_value(struct sql_cache *c, struct sql_entry *entry, struct slice value)
 {
     struct sql_cached_space *space = space_of(c, sql_entry_key(entry));
 
-    if (space->has_order && !entry->len != !value.len)
-        (value.len ? sql_key_order_add : sql_key_order_remove)(&space->order, c->heap, entry);
+    if (space->has_order) {
+        if (value.len && !entry->len)
+            sql_key_order_add(&space->order, c->heap, entry);
+        else if (!value.len && entry->len)
+            sql_key_order_remove(&space->order, c->heap, entry);
+    }
     if (value.len != entry->len) {
         heap_free(c->heap, entry->value);
         entry->value = value.len ? heap_resize(c->heap, NULL, value.len) : NULL;
@@ -193,10 +202,10 @@ void sql_cache_defer(struct sql_cache *c, struct sql_entry *entry)
 
 void sql_cache_release(struct sql_cache *c)
 {
-    for (int i = 0; i < c->pending.n; i++) {
-        if (c->pending.v[i]->len && !c->has_failed)
-            c->finish(c->user, c->pending.v[i]);
-        c->pending.v[i]->is_pending = false;
+    each_value (entry, c->pending) {
+        if (entry->len && !c->has_failed)
+            c->finish(c->user, entry);
+        entry->is_pending = false;
     }
     c->pending.n = 0;
 }
@@ -211,7 +220,8 @@ bool sql_cache_has_unsent(const struct sql_cache *c)
     return c->unsent.n > 0;
 }
 
-/* Most rows of a short window come and go between two writes of the file. */
+/* Frees the entries of rows that were created and deleted again without ever reaching the file. Most rows of
+ * a short window are like that, and would otherwise take memory until the next write. */
 static void forget_fleeting(struct sql_cache *c, struct sql_cached_space *space)
 {
     int n = 0;
@@ -226,6 +236,7 @@ static void forget_fleeting(struct sql_cache *c, struct sql_cached_space *space)
     space->n_fleeting = 0;
 }
 
+/* Sends all unsent rows to the state topic, and adds them to the checksum. */
 static void send_rows(struct sql_cache *c)
 {
     sql_cache_release(c);
@@ -234,8 +245,8 @@ static void send_rows(struct sql_cache *c)
         if (c->send && !c->has_failed && (entry->len || entry->needs_tombstone))
             c->has_failed = !c->send(c, sql_entry_key(entry), value_of(entry), &c->error);
         entry->is_unsent = false;
-        space_of(c, sql_entry_key(entry))->n_fleeting +=
-            entry->is_unwritten && !entry->len && !entry->may_be_in_file;
+        if (entry->is_unwritten && !entry->len && !entry->may_be_in_file)
+            space_of(c, sql_entry_key(entry))->n_fleeting++;
         forget_if_deleted(c, entry);
     }
     vector_drop(c->heap, &c->unsent);
@@ -248,8 +259,9 @@ static void write_space(struct sql_cache *c, struct sql_cached_space *space)
 {
     struct sql_entries *rows = &space->unwritten;
 
-    sql_entries_sort(rows); /* SQLite then visits each page once */
+    sql_entries_sort(rows); /* In key order, SQLite visits each page only once. */
     each_value (entry, *rows) {
+        /* The `finish` callback may still change a pending entry's value, so it must run first. */
         if (entry->is_pending)
             sql_cache_release(c);
         sqlite3_stmt *statement = entry->len ? c->replace : c->remove;
@@ -296,7 +308,8 @@ static void mark_incomplete(struct sql_cache *c, struct sql_cached_space *space)
     sql_key_order_drop(&space->order, c->heap);
 }
 
-/* Moves the hand by at most one round. Returns whether the cache has shrunk to `goal` bytes. */
+/* Frees clean, unused entries, moving the hand at most once over all buckets. Returns true if the cache has
+ * shrunk to `goal` bytes. */
 static bool sweep(struct sql_cache *c, size_t goal)
 {
     for (size_t n = 0; n < c->n_buckets && heap_used(c->heap) > goal; n++)
@@ -315,6 +328,8 @@ static bool sweep(struct sql_cache *c, size_t goal)
     return heap_used(c->heap) <= goal;
 }
 
+/* Frees an eighth of the cache's memory. If too few entries can go, sends and writes all changed rows, so
+ * that they can go too. */
 static void evict(struct sql_cache *c)
 {
     const size_t goal = heap_used(c->heap) - heap_used(c->heap) / EVICTED_PART;
@@ -329,7 +344,8 @@ static void evict(struct sql_cache *c)
         resize_table(c, c->n_buckets / 2);
 }
 
-/* Ends the life of the entry that the caller has had. */
+/* Frees the entry that the last sql_cache_get() made for a missing key, unless the caller has given it a
+ * value. */
 static void drop_absent(struct sql_cache *c)
 {
     if (c->absent)
@@ -337,16 +353,19 @@ static void drop_absent(struct sql_cache *c)
     c->absent = NULL;
 }
 
+/* Evicts rows if the process's limit has been reached since this cache's last call. The cache that finds the
+ * limit exceeded counts a shortage, and every cache evicts once for it. So all caches give up memory, and not
+ * only the one that grows. */
 static void make_room(struct sql_cache *c)
 {
     drop_absent(c);
     if (heap_used(c->heap) > SQL_CACHE_BYTES_MIN) {
-        if (c->round == memory.round && sql_caches_used() > memory.limit)
-            memory.round++;
-        if (c->round != memory.round)
+        if (c->shortages == memory.shortages && sql_caches_used() > memory.limit)
+            memory.shortages++;
+        if (c->shortages != memory.shortages)
             evict(c);
     }
-    c->round = memory.round;
+    c->shortages = memory.shortages;
 }
 
 void sql_cache_send(struct sql_cache *c)
@@ -413,7 +432,7 @@ static void build_order(struct sql_cache *c, struct sql_cached_space *space)
 }
 
 struct row {
-    struct slice key, value; /* null: there is none */
+    struct slice key, value; /* both null if there is no row */
 };
 
 static struct row find_next_in_memory(struct sql_cache *c, struct sql_cached_space *space, struct slice key)
@@ -423,15 +442,19 @@ static struct row find_next_in_memory(struct sql_cache *c, struct sql_cached_spa
     const struct sql_entry *entry = sql_key_order_next(&space->order, key);
     if (entry && entry->is_pending)
         sql_cache_release(c);
-    return entry ? (struct row){sql_entry_key(entry), value_of(entry)} : (struct row){0};
+    if (!entry)
+        return (struct row){0};
+    return (struct row){sql_entry_key(entry), value_of(entry)};
 }
 
-/* The caller resets the statement. */
+/* Searches the file, after writing the space's changed rows to it. The row is valid until the caller resets
+ * c->seek. */
 static struct row find_next_in_file(struct sql_cache *c, struct sql_cached_space *space, struct slice key)
 {
     write_space(c, space);
-    return run(c, c->seek, key) ? (struct row){column_of(c->seek, 0), column_of(c->seek, 1)}
-                                : (struct row){0};
+    if (!run(c, c->seek, key))
+        return (struct row){0};
+    return (struct row){column_of(c->seek, 0), column_of(c->seek, 1)};
 }
 
 bool sql_cache_next(struct sql_cache *c, struct bytes *cursor, size_t prefix, struct arena *a,
@@ -440,8 +463,13 @@ bool sql_cache_next(struct sql_cache *c, struct bytes *cursor, size_t prefix, st
     ASSERT(prefix > 0 && prefix <= cursor->len);
     drop_absent(c);
     struct sql_cached_space *space = space_of(c, bytes_slice(cursor));
-    struct row next =
-        (space->is_complete ? find_next_in_memory : find_next_in_file)(c, space, bytes_slice(cursor));
+    struct row next;
+
+    if (space->is_complete)
+        next = find_next_in_memory(c, space, bytes_slice(cursor));
+    else
+        next = find_next_in_file(c, space, bytes_slice(cursor));
+
     bool is_found = !c->has_failed && next.key.len >= prefix && !memcmp(next.key.p, cursor->p, prefix);
     if (is_found) {
         *value = arena_copy(a, next.value);
@@ -458,7 +486,7 @@ void sql_cache_open(struct sql_cache *c, sqlite3 *db, uint64_t seed)
 {
     /* A heap of its own keeps these bytes out of other limits, such as that of a server's running
      * statements. */
-    *c = (struct sql_cache){.root = heap_new(false), .seed = seed, .round = memory.round};
+    *c = (struct sql_cache){.root = heap_new(false), .seed = seed, .shortages = memory.shortages};
     c->heap = heap_part(c->root);
     heap_count_in(c->heap, &memory.used);
     resize_table(c, BUCKETS_MIN);
@@ -468,7 +496,7 @@ void sql_cache_open(struct sql_cache *c, sqlite3 *db, uint64_t seed)
     c->remove = prepare(c, db, "DELETE FROM state WHERE key = ?");
 }
 
-/* The file has the row, or may have an older one. */
+/* Caches a row that the file has, or of which the file may have an older version. */
 static struct sql_entry *add_stored_row(struct sql_cache *c, struct slice key, struct slice value)
 {
     bool is_new;
@@ -485,6 +513,7 @@ void sql_cache_restore(struct sql_cache *c, struct slice key, struct slice value
     mark_unwritten(c, add_stored_row(c, key, value));
 }
 
+/* Caches a row that sql_cache_load() has read, unless that would bring the process near its limit. */
 static void keep_if_room(struct sql_cache *c, struct slice key, struct slice value)
 {
     const size_t limit = memory.limit;
@@ -509,8 +538,11 @@ bool sql_cache_load(struct sql_cache *c)
         c->spaces[space].is_complete = true;
     while (is_valid && sqlite3_step(all) == SQLITE_ROW) {
         is_valid = sqlite3_column_type(all, 0) == SQLITE_BLOB;
-        struct slice key = column_of(all, 0), value = column_of(all, 1);
-        is_valid &= value.len > 0 && slice_cmp(bytes_slice(&last), key) < 0; /* else a search would miss it */
+        const struct slice key = column_of(all, 0);
+        const struct slice value = column_of(all, 1);
+
+        /* A search would miss a row whose key is no blob, or is out of order. */
+        is_valid &= value.len > 0 && slice_cmp(bytes_slice(&last), key) < 0;
         last.len = 0;
         bytes_add(&last, key.p, key.len);
         c->checksum += hash_row(key, value);

@@ -88,7 +88,8 @@ struct sql_cache {
 
     /* ---- cache.c's own ---- */
     struct heap *root, *heap;
-    uint64_t seed, round;
+    uint64_t seed;
+    uint64_t shortages; /* how often the process had reached its limit at the last call of this cache */
     sqlite3_stmt *select, *seek, *replace, *remove;
     struct sql_entry **buckets;
     size_t n_buckets, n_entries, hand;

@@ -1,10 +1,12 @@
-/* A stored clock is a list of numbers: `closed_ms`, the newest timestamp of each side, and that of each
- * partition. */
+/* A stored clock is a list of numbers: `closed_ms`, the newest timestamp of each side, and the newest
+ * timestamp of each partition. */
 #include "sql/flow/clock.h"
 
 enum {
     FUTURE_MS = 24 * 3600 * 1000,
-    PARTITIONS_MAX = 1 << 16, /* further ones share the times of these, so that a clock fits into a row */
+    /* Further partitions share the times of the first ones, so that a clock fits into one row of the
+     * state. */
+    PARTITIONS_MAX = 1 << 16,
 };
 
 void sql_clock_expect(struct sql_clock *c, int32_t partitions)
@@ -72,8 +74,8 @@ int64_t sql_clock_observe(struct sql_clock *c, int32_t partition, int side, int6
     int64_t reached = min(timestamp, now);
     int index = (uint32_t)partition % PARTITIONS_MAX;
 
-    /* After a silence of all partitions, such as an outage, the first that is back mustn't run away from the
-     * others. */
+    /* After a silence of all partitions, such as an outage, none counts as idle. Otherwise the first
+     * partition that is back would close the windows of the others. */
     for (int i = 0; now - c->arrival_ms >= SQL_IDLE_MS && i < c->partitions.n; i++)
         c->partitions.v[i].arrival_ms = now;
     sql_clock_expect(c, index + 1);

@@ -2,12 +2,12 @@
  *
  * The layout has all that gives the stored rows and the result's keys their meaning: the inputs, the joins
  * with the columns that they store, the window, the terms of the key, and the aggregates. So WHERE, HAVING,
- * the rest of SELECT, aliases and spelling may change. It begins with the version of the format in
- * state.h. */
+ * the rest of SELECT, aliases and spelling may change without changing the layout. The layout begins with the
+ * version of the format in state.h. */
 #include "sql/flow/planner.h"
 #include <inttypes.h>
 
-/* These words are stored. */
+/* These words are part of the stored layout, so they must not change. */
 static const char *const METHODS[] = {[SQL_STREAM_TABLE] = "stream-table",
                                       [SQL_STREAM_STREAM] = "stream-stream",
                                       [SQL_TABLE_TABLE] = "table-table",
@@ -58,9 +58,10 @@ static const char *const NODES[] = {
 
 struct description {
     struct bytes text;
-    struct arena types; /* their texts */
+    struct arena types; /* holds the text of a type while it is printed */
     const struct sql_plan *plan;
-    const struct sql_scope *scope; /* NULL: it is for EXPLAIN, which shows expressions as they are written */
+    /* Resolves the names for a layout. NULL for EXPLAIN, which shows expressions as they are written. */
+    const struct sql_scope *scope;
 };
 
 static void add_type(struct description *d, const struct sql_type *type)
@@ -75,20 +76,21 @@ static void add_slot(struct description *d, int slot)
                  d->plan->steps->slots.v[slot].name);
 }
 
+/* Adds a line with these columns and their types to a layout. EXPLAIN doesn't show such lines. */
 static void add_slots(struct description *d, const char *title, const struct sql_slots *slots)
 {
     if (!d->scope)
         return;
     bytes_printf(&d->text, "\n%s", title);
-    for (int i = 0; i < slots->n; i++) {
-        add_slot(d, slots->v[i]);
-        add_type(d, d->plan->steps->slots.v[slots->v[i]].type);
+    each_value (slot, *slots) {
+        add_slot(d, slot);
+        add_type(d, d->plan->steps->slots.v[slot].type);
     }
 }
 
 static bool add_if_column(struct description *d, const struct sql_node *node)
 {
-    struct sql_error unknown; /* the name is a unit or a lambda's parameter */
+    struct sql_error unknown; /* A name that is no column is a unit of time, or a lambda's parameter. */
     const struct sql_scope_column *column =
         node->kind == SQL_NODE_COLUMN ? sql_scope_find(d->scope, node, &unknown) : NULL;
 
@@ -97,6 +99,8 @@ static bool add_if_column(struct description *d, const struct sql_node *node)
     return column != NULL;
 }
 
+/* Adds an expression. A layout gets a canonical form, such as (+ 1.`X` (number 1:2)) for x + 2, which doesn't
+ * depend on spelling or aliases. */
 static void add_node(struct description *d, const struct sql_node *node)
 {
     if (!d->scope) {
@@ -127,18 +131,18 @@ static void add_step(struct description *d, const char *title, const struct sql_
 
 static void add_terms(struct description *d, const char *title, const struct sql_terms *terms)
 {
-    for (int i = 0; i < terms->n; i++) {
-        add_step(d, title, terms->v[i].node);
+    each (term, *terms) {
+        add_step(d, title, term->node);
         if (d->scope)
-            add_type(d, sql_expression_type(terms->v[i].value));
+            add_type(d, sql_expression_type(term->value));
     }
 }
 
 static void add_calls(struct description *d, const char *title, const struct sql_planned_calls *calls)
 {
-    for (int i = 0; i < calls->n; i++) {
-        const struct sql_call *call = &calls->v[i].compiled->call;
-        add_step(d, title, calls->v[i].node);
+    each (planned, *calls) {
+        const struct sql_call *call = &planned->compiled->call;
+        add_step(d, title, planned->node);
         for (int k = 0; k < call->n_arguments && d->scope; k++)
             add_type(d, call->arguments[k].type);
     }
@@ -146,7 +150,8 @@ static void add_calls(struct description *d, const char *title, const struct sql
 
 static void add_join(struct description *d, const struct sql_join *j)
 {
-    const struct sql_join_side *left = &j->sides[SQL_LEFT], *right = &j->sides[SQL_RIGHT];
+    const struct sql_join_side *left = &j->sides[SQL_LEFT];
+    const struct sql_join_side *right = &j->sides[SQL_RIGHT];
 
     bytes_printf(&d->text, "\n%s %s join on", JOINS[left->is_outer][right->is_outer], METHODS[j->method]);
     add_node(d, left->on.node);
@@ -175,6 +180,7 @@ static void add_window(struct description *d, const struct sql_window *w)
                  d->plan->select->emit == SQL_EMIT_FINAL ? ", final" : "");
 }
 
+/* Returns the layout of the plan's state, or the text for EXPLAIN if `scope` is NULL. */
 static const char *describe(struct arena *a, const struct sql_plan *plan, const struct sql_scope *scope)
 {
     struct description d = {.plan = plan, .scope = scope};

@@ -153,12 +153,14 @@ void sql_flow_emit(struct sql_flow *f, const struct sql_change *c)
         f->state.rows->has_failed = !f->output->change(f->output, &result, &f->state.rows->error);
 }
 
+/* Returns the function's results for the row, as an array. A failure is reported, and gives an empty array,
+ * as NULL does. */
 static struct sql_value run_table_function(struct sql_flow *f, const struct sql_compiled_call *compiled,
                                            const struct sql_value *row)
 {
-    struct sql_value *arguments =
-        arena_alloc(&f->context->scratch, compiled->call.n_arguments * sizeof *arguments);
-    struct sql_value rows, none = SQL_ITEMS_VALUE(SQL_ARRAY, NULL, 0);
+    struct sql_value *arguments = arena_array(&f->context->scratch, *arguments, compiled->call.n_arguments);
+    const struct sql_value none = SQL_ITEMS_VALUE(SQL_ARRAY, NULL, 0);
+    struct sql_value rows;
     struct sql_error why;
 
     for (int i = 0; i < compiled->call.n_arguments; i++)
@@ -169,7 +171,8 @@ static struct sql_value run_table_function(struct sql_flow *f, const struct sql_
     return none;
 }
 
-/* Result n has row n of each table function, or NULL if that has fewer. The job's number is n. */
+/* Emits the next row of the table functions. Row number job->number has that item of each function's results,
+ * or NULL if a function has fewer items. */
 bool sql_flow_step_table_functions(struct sql_flow *f, struct sql_job *job)
 {
     const struct sql_planned_calls *calls = &f->steps->table_functions;
@@ -189,11 +192,14 @@ bool sql_flow_step_table_functions(struct sql_flow *f, struct sql_job *job)
     return has_row;
 }
 
+/* Computes the results of all table functions for the row, and adds the job that emits them one by one. */
 static void run_table_functions(struct sql_flow *f, const struct sql_change *c)
 {
     const struct sql_planned_calls *calls = &f->steps->table_functions;
-    struct sql_value *lists = arena_alloc(&f->context->scratch, calls->n * sizeof *lists);
-    size_t stored_bytes = 0; /* the lists may share values in memory */
+    struct sql_value *lists = arena_array(&f->context->scratch, *lists, calls->n);
+    /* What a paused job would store. That can exceed the memory in use, because the lists may share
+     * values. */
+    size_t stored_bytes = 0;
 
     for (int i = 0; i < calls->n; i++) {
         lists[i] = run_table_function(f, calls->v[i].compiled, c->values);
@@ -207,6 +213,8 @@ static void run_table_functions(struct sql_flow *f, const struct sql_change *c)
     sql_work_add(f, SQL_JOB_TABLE_FUNCTIONS, 0, c)->lists = lists;
 }
 
+/* Applies PARTITION BY and the table functions to a stream's row, and emits the results. A row that WHERE has
+ * refused arrives as a tombstone. */
 static void emit_to_stream(struct sql_flow *f, struct sql_change c)
 {
     const struct sql_steps *s = f->steps;
@@ -216,8 +224,7 @@ static void emit_to_stream(struct sql_flow *f, struct sql_change c)
         return;
     if (s->partition_by.n) {
         struct sql_value *row = sql_flow_new_row(f, c.values);
-        for (const struct sql_term *term = s->partition_by.v; term < s->partition_by.v + s->partition_by.n;
-             term++)
+        each (term, s->partition_by)
             if (!c.is_tombstone || !term->reads_value)
                 sql_flow_evaluate(f, term->value, c.values, &row[term->slot]);
         c.values = row;
@@ -230,8 +237,9 @@ static void emit_to_stream(struct sql_flow *f, struct sql_change c)
         sql_flow_emit(f, &c);
 }
 
-/* With WHERE, only a row that the result has gets a tombstone. A persistent query may be replaced by one with
- * WHERE, so it always keeps track of its rows. */
+/* Emits a table's changed row. With WHERE, a key gets a tombstone only if the result has a row for that key,
+ * so the state notes which keys are shown. A persistent query always notes that, because it may be replaced
+ * by one with WHERE. */
 static void emit_to_table(struct sql_flow *f, const struct sql_change *c)
 {
     struct sql_change named = *c;
@@ -241,12 +249,15 @@ static void emit_to_table(struct sql_flow *f, const struct sql_change *c)
     sql_flow_pack_window(f, &f->key, c);
     named.group = arena_copy(&f->context->scratch, bytes_slice(&f->key));
     if (f->steps->where || f->steps->purpose == SQL_FOR_TOPIC) {
-        if (!sql_flow_check_size(f, f->key.len + SQL_MARK.len))
+        if (!sql_flow_check_size(f, f->key.len + SQL_PRESENT.len))
             return;
         struct sql_entry *shown = sql_cache_get(f->state.rows, bytes_slice(&f->key));
-        if (c->is_tombstone == (shown->len > 0))
-            sql_cache_set(f->state.rows, shown, c->is_tombstone ? SLICE_NULL : SQL_MARK);
-        else if (c->is_tombstone && f->steps->where)
+        const bool was_shown = shown->len > 0;
+        const bool is_shown = !c->is_tombstone;
+
+        if (is_shown != was_shown)
+            sql_cache_set(f->state.rows, shown, is_shown ? SQL_PRESENT : SLICE_NULL);
+        else if (!is_shown && f->steps->where)
             return;
     }
     sql_flow_emit(f, &named);
@@ -261,6 +272,7 @@ void sql_flow_forward(struct sql_flow *f, int join, const struct sql_change *c)
         return;
     }
     struct sql_change filtered = *c;
+    /* A row that WHERE refuses becomes a tombstone, because in a table it removes the key's earlier row. */
     filtered.is_tombstone = c->is_tombstone || !sql_flow_holds(f, s->where, c->values);
     if (s->is_grouped)
         sql_grouping_push(f, &filtered);
@@ -304,6 +316,7 @@ bool sql_flow_push(struct sql_flow *f, const struct sql_arrival *arrival, struct
         c.window_start = pseudo[SQL_WINDOWSTART].integer;
         c.window_end = pseudo[SQL_WINDOWEND].integer;
     }
+    /* If the query has more slots than this input, the input's values move into a row of the full width. */
     if (f->steps->slots.n > sql_source_slots(source)) {
         struct sql_value *row = sql_flow_new_row(f, NULL);
         memcpy(row + f->steps->first_slots[arrival->input], arrival->row,
@@ -321,7 +334,8 @@ bool sql_flow_push(struct sql_flow *f, const struct sql_arrival *arrival, struct
     return sql_flow_resume(f, e);
 }
 
-/* Advances the clock of the join with the job's number, and at last that of the grouping. */
+/* Each step advances the clock of the join number job->number, and expires what has closed by then. The last
+ * step does the same for the grouping. */
 bool sql_flow_step_clocks(struct sql_flow *f, struct sql_job *job)
 {
     if (job->number >= f->steps->joins.n) {
@@ -362,6 +376,7 @@ void sql_flow_expect_partitions(struct sql_flow *f, int32_t partitions)
     sql_clock_expect(&f->clock, partitions);
 }
 
+/* Passes on a problem that occurs inside an expression without failing the whole expression. */
 static void report_inner_problem(struct sql_context *c, const struct sql_error *why)
 {
     struct sql_flow_output *output = c->reporter;
@@ -380,7 +395,7 @@ struct sql_flow *sql_flow_new(const struct sql_plan *plan, struct sql_cache *row
     f->context->reporter = output;
     bytes_init(&f->key, heap);
     bytes_init(&f->value, heap);
-    f->result = heap_alloc(heap, f->steps->columns.n * sizeof *f->result);
+    f->result = heap_array(heap, *f->result, f->steps->columns.n);
     f->state = (struct sql_state){f->context, rows};
     sql_key_begin(&f->key, SQL_SPACE_SEQUENCE, 0);
     struct slice sequence = sql_state_copy(&f->state, bytes_slice(&f->key));

@@ -1,19 +1,22 @@
-/* GROUP BY, windows and HAVING. An aggregate that has no room for a row leaves it out and says so; the others
- * still take it.
+/* The operator for GROUP BY, windows and HAVING. An aggregate that has no room for a row leaves the row out,
+ * and reports that; the group's other aggregates still take the row.
  *
- * A stored group has a byte that says whether the result has its row, its newest timestamp, and for each
- * aggregate the length of its state and that state. */
+ * A stored group has: one byte that says whether the query's result has the group's row; the group's newest
+ * timestamp; and for each aggregate, the length of its state and that state. */
 #include "sql/flow/operators.h"
 
-/* A state that is large leaves some room to the others, such as those of MAX and COUNT_DISTINCT. */
+/* An aggregate whose state is large must leave some of the group's room to the other aggregates, such as MAX
+ * and COUNT_DISTINCT. */
 enum { LARGE_STATE_BYTES = 20 * 1000, LARGE_GROUP_BYTES_MAX = SQL_STATE_BYTES_MAX - 5 * LARGE_STATE_BYTES };
 enum { COMBINED_MS = 100 }; /* the time between two commits of a query that has caught up */
+/* These limit the groups whose results are delayed; see limit_pending(). */
 enum { RELEASE_MS = 1000, FIRST_PENDING_MAX = 16, PENDING_GROWTH_MAX = 16 };
 
 struct group {
-    bool is_shown;
+    bool is_shown; /* The query's result has a row for this group. */
     int64_t timestamp;
-    struct slice states; /* empty: the group is new */
+    /* The aggregates' states that take_state() hasn't taken yet; empty for a new group. */
+    struct slice states;
 };
 
 static inline struct group read_group(struct sql_flow *f, struct slice stored)
@@ -42,6 +45,8 @@ static bool is_final(const struct sql_flow *f)
 
 /* ---- results ---- */
 
+/* Decodes a group's key into the terms and window bounds of f->group_row, and returns a change with that
+ * row. */
 static struct sql_change read_key(struct sql_flow *f, struct slice key)
 {
     const struct sql_steps *s = f->steps;
@@ -64,11 +69,12 @@ static struct sql_change read_key(struct sql_flow *f, struct slice key)
     return c;
 }
 
-/* Emits the group's row, or its tombstone if the result must lose it. Returns whether the result has it
- * now. */
+/* Emits the group's row. If the group is removed or HAVING refuses it, emits a tombstone instead, provided
+ * that the result had the row. Returns true if the result has the row now. */
 static bool emit_group(struct sql_flow *f, struct slice key, struct slice stored, bool is_removed)
 {
-    struct arena outer = f->context->scratch; /* one row or flush may emit any number of groups */
+    /* One row or flush may emit any number of groups, so each uses an arena that is reset afterwards. */
+    struct arena outer = f->context->scratch;
     struct group g = read_group(f, stored);
     struct sql_error why;
 
@@ -93,14 +99,17 @@ static bool emit_group(struct sql_flow *f, struct slice key, struct slice stored
     return !c.is_tombstone;
 }
 
+/* Emits a cached group, and notes in the group's first byte whether it is shown. This is also the cache's
+ * `finish` callback. */
 static void emit_entry(void *flow, struct sql_entry *entry)
 {
     entry->value[0] =
         emit_group(flow, slice_of(entry->key, entry->key_len), slice_of(entry->value, entry->len), false);
 }
 
-/* A flush emits all pending groups without a pause. So only as many may be pending as can be emitted in
- * RELEASE_MS, at the pace of the last ones that reached this limit. */
+/* Emits the pending groups if there are too many, and sets the next limit from how long that took. A flush
+ * emits all pending groups without a pause, so only as many may be pending as can be emitted in
+ * RELEASE_MS. */
 static void limit_pending(struct sql_flow *f)
 {
     const int64_t n = sql_cache_count_pending(f->state.rows);
@@ -114,6 +123,8 @@ static void limit_pending(struct sql_flow *f)
                          f->output->is_cautious ? FIRST_PENDING_MAX : n * PENDING_GROWTH_MAX);
 }
 
+/* Emits the result of a changed group, at once or combined with its later changes. With EMIT FINAL, the
+ * result comes only when the window closes. */
 static void announce(struct sql_flow *f, struct sql_entry *entry)
 {
     if (is_final(f))
@@ -125,7 +136,8 @@ static void announce(struct sql_flow *f, struct sql_entry *entry)
     limit_pending(f);
 }
 
-/* History must give the versions that a live query would have written, because a stream may be joined with
+/* Emits the pending groups once their rows' timestamps span COMBINED_MS. So a query that reads old records
+ * writes as many versions of a group as a live query would have, which matters if a stream is joined with
  * them. All groups are emitted together, which keeps their topic in the order of time. */
 static void limit_combining(struct sql_flow *f, int64_t timestamp)
 {
@@ -140,14 +152,16 @@ static void limit_combining(struct sql_flow *f, int64_t timestamp)
 
 /* ---- changing a group ---- */
 
+/* One change of a group's aggregates. */
 struct update {
     enum { ADD, RETRACT, MERGE } kind;
     int64_t timestamp;
     const struct sql_value *arguments; /* of all aggregates */
-    struct group later;                /* MERGE */
-    struct slice refusals;             /* RETRACT: as they were when the row was added */
+    struct group later;                /* for MERGE: the later of the two sessions */
+    struct slice refusals; /* for RETRACT: the aggregates that left the row out when it was added */
 };
 
+/* If the list `refusals` begins with this aggregate's index, removes that index and returns true. */
 static bool take_refusal(struct sql_flow *f, struct slice *refusals, int aggregate)
 {
     struct slice rest = *refusals;
@@ -158,8 +172,8 @@ static bool take_refusal(struct sql_flow *f, struct slice *refusals, int aggrega
     return true;
 }
 
-/* Puts the changed state into f->aggregate, or reports why it can't change. The rest of the group has
- * `other_bytes`. */
+/* Puts one aggregate's changed state into f->aggregate. Returns false, and reports the reason, if the update
+ * fails or makes the group too large. `other_bytes` is the size of the rest of the group. */
 static bool change_state(struct sql_flow *f, const struct sql_call *call, struct slice state,
                          size_t other_bytes, struct update *u)
 {
@@ -168,21 +182,28 @@ static bool change_state(struct sql_flow *f, const struct sql_call *call, struct
 
     changed->len = 0;
     bytes_add(changed, state.p, state.len);
-    bool ok = u->kind == ADD       ? sql_aggregate_add(call, changed, u->arguments, f->sequence, &why)
-              : u->kind == RETRACT ? sql_aggregate_retract(call, changed, u->arguments, &why)
-                                   : sql_aggregate_merge(call, changed, take_state(f, &u->later), &why);
-    size_t max = changed->len > LARGE_STATE_BYTES ? LARGE_GROUP_BYTES_MAX : SQL_STATE_BYTES_MAX;
-    if (ok && changed->len > state.len && other_bytes + changed->len > max)
+
+    bool ok;
+    if (u->kind == ADD)
+        ok = sql_aggregate_add(call, changed, u->arguments, f->sequence, &why);
+    else if (u->kind == RETRACT)
+        ok = sql_aggregate_retract(call, changed, u->arguments, &why);
+    else
+        ok = sql_aggregate_merge(call, changed, take_state(f, &u->later), &why);
+
+    const size_t bytes_max = changed->len > LARGE_STATE_BYTES ? LARGE_GROUP_BYTES_MAX : SQL_STATE_BYTES_MAX;
+    if (ok && changed->len > state.len && other_bytes + changed->len > bytes_max)
         ok = sql_fail_at(&why, call->place,
                          "%s leaves values out, because their group would take more than %zu bytes",
-                         call->function->name, max);
+                         call->function->name, bytes_max);
     if (!ok)
         f->output->problem(f->output, &why);
     return ok;
 }
 
-/* Puts the changed group into f->value and sets f->refusals, or reports why it can't change. It uses up
- * `u`. */
+/* Applies the update to the `stored` group, and puts the changed group into f->value. An aggregate that can't
+ * take the row keeps its state, and is listed in f->refusals. Returns false, after a report, if a retraction
+ * fails or the group is too large. `u` can't be used again. */
 static bool compute(struct sql_flow *f, struct slice stored, struct update *u)
 {
     struct group g = read_group(f, stored);
@@ -236,19 +257,20 @@ static void begin_group_key(struct sql_flow *f, struct slice terms)
     bytes_add(&f->key, terms.p, terms.len);
 }
 
-/* Sets f->terms and f->arguments. False: the row belongs to no group. */
+/* Evaluates the row's terms of GROUP BY into f->terms, and the aggregates' arguments into f->arguments.
+ * Returns false if the row belongs to no group. */
 static bool evaluate_row(struct sql_flow *f, const struct sql_value *row)
 {
     const struct sql_steps *s = f->steps;
-    struct sql_value term, *argument = f->arguments;
+    struct sql_value *argument = f->arguments;
+    struct sql_value term;
 
     f->terms.len = 0;
-    for (int i = 0; i < s->group_by.n; i++) {
-        if (!sql_flow_evaluate(f, s->group_by.v[i].value, row, &term))
+    each (by, s->group_by) {
+        if (!sql_flow_evaluate(f, by->value, row, &term))
             return false;
         if (term.kind == SQL_NULL) {
-            sql_flow_report(f, s->group_by.v[i].node->place,
-                            "the row is left out, because a term of GROUP BY is NULL");
+            sql_flow_report(f, by->node->place, "the row is left out, because a term of GROUP BY is NULL");
             return false;
         }
         sql_value_pack(&f->terms, &term);
@@ -262,7 +284,8 @@ static bool evaluate_row(struct sql_flow *f, const struct sql_value *row)
     return true;
 }
 
-/* Adds the length of the terms, these, and the arguments. It stops once `out` has more than `bytes_max`. */
+/* Appends the evaluated row to `out`: the length of f->terms, those terms, and f->arguments. Stops early once
+ * `out` has more than `bytes_max`. */
 static void pack_evaluated_row(const struct sql_flow *f, struct bytes *out, size_t bytes_max)
 {
     sql_number_add(out, f->terms.len);
@@ -282,20 +305,22 @@ static void take_arguments(struct sql_flow *f, struct slice *packed, struct sql_
 
 /* ---- tables ---- */
 
-/* A contribution has the evaluated row, and the refusals, which are added later. Null: it is too large. */
+/* Returns the start of a table row's *contribution*, which is stored so that the row can be retracted later.
+ * A contribution has the evaluated row, and then the refusals, which the caller appends. Returns a null slice
+ * if it could become too large. */
 static struct slice pack_contribution(struct sql_flow *f, struct slice key)
 {
     f->value.len = 0;
     pack_evaluated_row(f, &f->value, SQL_STATE_BYTES_MAX);
-    return sql_flow_check_size(f, key.len + f->value.len + (size_t)f->steps->aggregates.n * SQL_NUMBER_BYTES)
-               ? arena_copy(&f->context->scratch, bytes_slice(&f->value))
-               : SLICE_NULL;
+    if (!sql_flow_check_size(f, key.len + f->value.len + (size_t)f->steps->aggregates.n * SQL_NUMBER_BYTES))
+        return SLICE_NULL;
+    return arena_copy(&f->context->scratch, bytes_slice(&f->value));
 }
 
+/* Takes a row out of the group `entry`. `packed` is the row's contribution, without its terms. */
 static bool retract_row(struct sql_flow *f, struct sql_entry *entry, struct slice packed, int64_t timestamp)
 {
-    struct sql_value *arguments =
-        arena_alloc(&f->context->scratch, f->steps->n_arguments * sizeof *arguments);
+    struct sql_value *arguments = arena_array(&f->context->scratch, *arguments, f->steps->n_arguments);
 
     take_arguments(f, &packed, arguments);
     return update_group(
@@ -304,6 +329,8 @@ static bool retract_row(struct sql_flow *f, struct sql_entry *entry, struct slic
             .kind = RETRACT, .timestamp = timestamp, .arguments = arguments, .refusals = packed});
 }
 
+/* Applies a change of an input table: retracts the key's old row from its group, adds the new row to its
+ * group, and stores the new row's contribution. */
 static void replace_row(struct sql_flow *f, const struct sql_change *c)
 {
     sql_key_begin(&f->key, SQL_SPACE_CONTRIBUTION, 0);
@@ -311,10 +338,14 @@ static void replace_row(struct sql_flow *f, const struct sql_change *c)
     sql_flow_pack_window(f, &f->key, c);
     struct slice key = arena_copy(&f->context->scratch, bytes_slice(&f->key));
     struct slice old = sql_state_copy(&f->state, key);
-    struct slice added =
-        !c->is_tombstone && evaluate_row(f, c->values) ? pack_contribution(f, key) : SLICE_NULL;
-    bool was_counted = old.len > 0, is_counted = false;
-    bool stays = false; /* in its group, which then changes only once */
+    struct slice added = SLICE_NULL;
+
+    if (!c->is_tombstone && evaluate_row(f, c->values))
+        added = pack_contribution(f, key);
+
+    const bool was_counted = old.len > 0;
+    bool is_counted = false;
+    bool stays = false; /* The row stays in its group, which then emits only one change. */
 
     if (was_counted) {
         struct slice terms = sql_state_take(&f->state, &old, sql_state_take_number(&f->state, &old));
@@ -358,8 +389,8 @@ static bool fill_windows(struct sql_flow *f, int64_t timestamp, int64_t *start)
     return *start <= timestamp;
 }
 
-/* The job's number is the start of the next window. Its cursor is no key: it has the row's timestamp, and the
- * evaluated row. */
+/* Goes on adding a row to its hopping windows, after a pause. job->number is the start of the next window.
+ * job->cursor is no key here: it holds the row's timestamp and the evaluated row. */
 bool sql_grouping_step_hops(struct sql_flow *f, struct sql_job *job)
 {
     struct slice packed = bytes_slice(&job->cursor);
@@ -369,13 +400,16 @@ bool sql_grouping_step_hops(struct sql_flow *f, struct sql_job *job)
     f->terms.len = 0;
     bytes_add(&f->terms, terms.p, terms.len);
     take_arguments(f, &packed, f->arguments);
-    return sql_state_check(&f->state, f->steps->window.kind == SQL_WINDOW_HOPPING &&
-                                          timestamp <= SQL_TIME_MAX && job->number <= timestamp &&
-                                          timestamp - job->number < f->steps->window.size_ms) &&
-           fill_windows(f, timestamp, &job->number);
+
+    /* The job may come from the stored state, which may be damaged. */
+    const bool is_intact = f->steps->window.kind == SQL_WINDOW_HOPPING && timestamp <= SQL_TIME_MAX &&
+                           job->number <= timestamp && timestamp - job->number < f->steps->window.size_ms;
+    return sql_state_check(&f->state, is_intact) && fill_windows(f, timestamp, &job->number);
 }
 
-/* Most rows are done before a pause is due, so only the others get a job. */
+/* Adds the evaluated row to each open tumbling or hopping window that contains it. The row is reported as
+ * late if any of its windows has closed. Most rows are done before a pause is due, so only the others get a
+ * job. */
 static void add_to_windows(struct sql_flow *f, int64_t timestamp, int64_t stream_time)
 {
     const struct sql_window *w = &f->steps->window;
@@ -391,7 +425,8 @@ static void add_to_windows(struct sql_flow *f, int64_t timestamp, int64_t stream
     f->value.len = 0;
     sql_number_add(&f->value, timestamp);
     pack_evaluated_row(f, &f->value, SQL_JOB_BYTES_MAX);
-    if (f->value.len > SQL_JOB_BYTES_MAX) {
+    if (f->value.len >
+        SQL_JOB_BYTES_MAX) { /* The row is too large for a job, so it is finished without a pause. */
         while (sql_flow_goes_on(f) && fill_windows(f, timestamp, &start))
             continue;
         return;
@@ -408,6 +443,8 @@ struct session {
 };
 enum { NEIGHBOURS_MAX = 2 }; /* sessions are more than a gap apart, so a row reaches no more of them */
 
+/* Finds the group's sessions that lie within one gap of the timestamp, the earlier one first. Returns their
+ * number. */
 static int find_sessions(struct sql_flow *f, int64_t timestamp, struct session found[NEIGHBOURS_MAX])
 {
     int64_t gap = f->steps->window.size_ms;
@@ -429,13 +466,21 @@ static int find_sessions(struct sql_flow *f, int64_t timestamp, struct session f
     return n;
 }
 
+/* Adds the evaluated row to a session: a new one, a neighbour that the row extends, or two neighbours that
+ * the row merges. The bounds are part of a session's key, so the old sessions are replaced. */
 static void add_to_session(struct sql_flow *f, int64_t timestamp, int64_t stream_time)
 {
     struct session old[NEIGHBOURS_MAX];
-    int n = find_sessions(f, timestamp, old);
-    int64_t start = n ? min(old[0].start, timestamp) : timestamp,
-            end = n ? max(old[n - 1].end, timestamp) : timestamp;
-    struct slice stored = n ? old[0].stored : SLICE_NULL;
+    const int n = find_sessions(f, timestamp, old);
+    int64_t start = timestamp;
+    int64_t end = timestamp;
+    struct slice stored = SLICE_NULL;
+
+    if (n > 0) {
+        start = min(old[0].start, timestamp);
+        end = max(old[n - 1].end, timestamp);
+        stored = old[0].stored;
+    }
 
     if (end < stream_time - f->steps->window.grace_ms - f->steps->window.size_ms) {
         f->output->late(f->output);
@@ -458,15 +503,16 @@ static void add_to_session(struct sql_flow *f, int64_t timestamp, int64_t stream
         emit_group(f, old[i].key, old[i].stored, true);
         sql_cache_put(f->state.rows, old[i].key, SLICE_NULL);
         sql_timeline_put(f, &f->windows, old[i].end, old[i].key, SLICE_NULL);
-        f->value.p[0] = false;
+        f->value.p[0] = false; /* The new session isn't shown yet. */
     }
     if (!is_final(f))
         f->value.p[0] = emit_group(f, key, bytes_slice(&f->value), false);
     sql_cache_put(f->state.rows, key, bytes_slice(&f->value));
-    sql_timeline_put(f, &f->windows, end, key, SQL_MARK);
+    sql_timeline_put(f, &f->windows, end, key, SQL_PRESENT);
 }
 
-/* The timeline has the groups themselves, or the keys of sessions. */
+/* Deletes the oldest closed window, and with EMIT FINAL emits its result. For tumbling and hopping windows,
+ * the timeline has the groups themselves. For sessions, it has only their keys. */
 bool sql_grouping_step_windows(struct sql_flow *f, struct sql_job *job)
 {
     struct slice rest, stored;
@@ -489,6 +535,8 @@ void sql_grouping_expire(struct sql_flow *f)
     const struct sql_window *w = &f->steps->window;
     int64_t limit = f->clock.closed_ms - w->grace_ms - w->size_ms;
 
+    /* A window that starts exactly at `limit` is closed, but a session that ends there can still be
+     * extended. */
     if (w->kind != SQL_WINDOW_NONE)
         sql_timeline_expire(f, &f->windows, limit + (w->kind != SQL_WINDOW_SESSION), SQL_JOB_CLOSE_WINDOWS);
 }
@@ -530,7 +578,7 @@ void sql_grouping_init(struct sql_flow *f)
     bytes_init(&f->aggregate, heap);
     bytes_init(&f->refusals, heap);
     arena_init(&f->group_scratch, heap, SIZE_MAX);
-    f->group_row = heap_alloc(heap, (n_slots + s->n_arguments) * sizeof *f->group_row);
+    f->group_row = heap_array(heap, *f->group_row, n_slots + s->n_arguments);
     f->arguments = f->group_row + n_slots;
     f->pending_max = FIRST_PENDING_MAX;
     f->state.rows->finish = emit_entry;

@@ -1,11 +1,12 @@
-/* The four methods of joining. Their results, timestamps and tombstones are those of Kafka Streams. NULL
- * matches nothing.
+/* The operator for the four methods of joining. Their results, timestamps and tombstones are those of Kafka
+ * Streams. NULL matches nothing.
  *
  * A stored row has its timestamp, the bounds of its window if the inputs have windows, its value of ON, and
  * its side's stored slots. */
 #include "sql/flow/operators.h"
 
-enum { FAN_OUT_MAX = 1000 * 1000 }; /* the matches of several joins multiply */
+/* The most results for one input row. Without a limit, the matches of several joins would multiply. */
+enum { FAN_OUT_MAX = 1000 * 1000 };
 
 static const enum sql_space ROWS[SQL_SIDES] = {SQL_SPACE_LEFT, SQL_SPACE_RIGHT};
 
@@ -24,7 +25,8 @@ static bool has_key(const struct sql_join *j, const struct sql_change *c)
     return c->values[j->key_slot].kind != SQL_NULL;
 }
 
-/* Returns the stored form, in f->value. A row that is too large becomes a tombstone, whose form is empty. */
+/* Encodes the row for the state into f->value, and returns those bytes. Returns a null slice for a tombstone.
+ * A row that is too large to store becomes a tombstone. */
 static struct slice pack_row(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change *c)
 {
     if (c->is_tombstone)
@@ -41,7 +43,8 @@ static struct slice pack_row(struct sql_flow *f, const struct sql_join *j, int s
     return c->is_tombstone ? SLICE_NULL : bytes_slice(&f->value);
 }
 
-/* Returns a stored row, joined with `partner` unless that is NULL. */
+/* Decodes a stored row of this side. The other slots get the values of the row `partner`, or SQL's NULL if
+ * `partner` is NULL. */
 static struct sql_change unpack_row(struct sql_flow *f, const struct sql_join *j, int side,
                                     struct slice stored, const struct sql_value *partner)
 {
@@ -54,12 +57,13 @@ static struct sql_change unpack_row(struct sql_flow *f, const struct sql_join *j
         c.window_end = sql_state_take_number(&f->state, &stored);
     }
     row[j->key_slot] = sql_state_take_value(&f->state, &stored, f->steps->slots.v[j->key_slot].type);
-    for (int i = 0; i < slots->n; i++)
-        row[slots->v[i]] = sql_state_take_value(&f->state, &stored, f->steps->slots.v[slots->v[i]].type);
+    each_value (slot, *slots)
+        row[slot] = sql_state_take_value(&f->state, &stored, f->steps->slots.v[slot].type);
     return c;
 }
 
-/* Joins a change of one side with a stored row of the other. */
+/* Joins a change of one side with the stored row `partner` of the other side. A tombstone deletes the joined
+ * row, unless an outer join keeps the partner alone. */
 static struct sql_change combine(struct sql_flow *f, const struct sql_join *j, int side,
                                  const struct sql_change *c, struct slice partner)
 {
@@ -78,7 +82,7 @@ static void forward(struct sql_flow *f, const struct sql_join *j, struct sql_cha
     sql_flow_forward(f, j->number + 1, &c);
 }
 
-/* False: the current row has too many. */
+/* Counts one more match for the current input row. Returns false, after a report, if the row has too many. */
 static bool count_match(struct sql_flow *f, const struct sql_join_side *partner)
 {
     if (++f->fan_out <= FAN_OUT_MAX)
@@ -90,7 +94,8 @@ static bool count_match(struct sql_flow *f, const struct sql_join_side *partner)
 
 /* ---- tables ---- */
 
-/* Returns whether the table had a row with this key. */
+/* Stores or deletes a table's row under its value of ON. Returns true if the table had a row with this
+ * key. */
 static bool update_table(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change *c)
 {
     struct sql_entry *entry = sql_cache_get(f->state.rows, begin_key(f, j, ROWS[side], c));
@@ -106,6 +111,7 @@ static struct slice look_up(struct sql_flow *f, const struct sql_join *j, int si
     return has_key(j, c) ? sql_state_copy(&f->state, begin_key(f, j, ROWS[side], c)) : SLICE_NULL;
 }
 
+/* A change of the table is only stored. A row of the stream is joined with the table's present row. */
 static void join_stream_table(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change c)
 {
     if (side == SQL_RIGHT) {
@@ -120,6 +126,7 @@ static void join_stream_table(struct sql_flow *f, const struct sql_join *j, int 
     }
 }
 
+/* Joins two tables on their primary keys. A change on either side is stored, and changes the joined row. */
 static void join_tables(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change c)
 {
     bool existed = update_table(f, j, side, &c);
@@ -133,6 +140,8 @@ static void join_tables(struct sql_flow *f, const struct sql_join *j, int side, 
 
 /* ---- tables with an index on their value of ON ---- */
 
+/* Adds or deletes the index entry that leads from the row's value of ON to the row's key. A null `value`
+ * deletes the entry. */
 static void put_reference(struct sql_flow *f, const struct sql_join *j, const struct sql_change *c,
                           struct slice row_key, struct slice value)
 {
@@ -143,7 +152,9 @@ static void put_reference(struct sql_flow *f, const struct sql_join *j, const st
     sql_cache_put(f->state.rows, bytes_slice(&f->key), value);
 }
 
-/* Returns whether the table had a row with this key. A tombstone gets the values of that row. */
+/* Stores or deletes a table's row under its primary key, and moves its entry in the index. Returns true if
+ * the table had a row with this key. A tombstone gets the values of that old row, so that its old partner can
+ * be found. */
 static bool update_indexed_table(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change *c)
 {
     sql_key_begin(&f->key, ROWS[side], j->number);
@@ -159,7 +170,7 @@ static bool update_indexed_table(struct sql_flow *f, const struct sql_join *j, i
         if (c->is_tombstone)
             c->values = old.values;
     }
-    put_reference(f, j, c, key, SQL_MARK);
+    put_reference(f, j, c, key, SQL_PRESENT);
     return stored.len > 0;
 }
 
@@ -173,13 +184,15 @@ static void match_by_index(struct sql_flow *f, const struct sql_join *j, int sid
     bytes_add(&job->cursor, f->key.p, f->key.len);
 }
 
+/* Joins the job's row with the next row that the index has for it. At the end, an outer join forwards a
+ * stream's row that had no match. */
 bool sql_join_step_index(struct sql_flow *f, struct sql_job *job)
 {
     const struct sql_join *j = &f->steps->joins.v[job->join];
     const bool is_stream = j->method == SQL_STREAM_TABLE;
-    struct slice mark;
+    struct slice unused;
 
-    if (!sql_job_next_row(f, job, &mark)) {
+    if (!sql_job_next_row(f, job, &unused)) {
         if (is_stream && !job->is_matched && j->sides[job->side].is_outer)
             forward(f, j, job->change);
         return false;
@@ -203,6 +216,8 @@ static void join_stream_indexed_table(struct sql_flow *f, const struct sql_join 
         match_by_index(f, j, side, &c);
 }
 
+/* In a foreign-key join, handles a change of the left table, whose rows each refer to one row of the right
+ * table. */
 static void change_referring_row(struct sql_flow *f, const struct sql_join *j, struct sql_change c)
 {
     bool existed = update_indexed_table(f, j, SQL_LEFT, &c);
@@ -216,6 +231,8 @@ static void change_referring_row(struct sql_flow *f, const struct sql_join *j, s
         forward(f, j, c);
 }
 
+/* In a foreign-key join, handles a change of the right table, which affects all left rows that refer to
+ * it. */
 static void change_referred_row(struct sql_flow *f, const struct sql_join *j, struct sql_change c)
 {
     update_table(f, j, SQL_RIGHT, &c);
@@ -224,37 +241,40 @@ static void change_referred_row(struct sql_flow *f, const struct sql_join *j, st
 
 /* ---- two streams ---- */
 
-/* The timestamp of the oldest row that a side keeps. Kafka Streams leaves out the first millisecond, which
- * only a one-sided window still needs. */
+/* Returns the oldest timestamp for which a side still keeps rows. Kafka Streams drops the rows of the first
+ * millisecond; they are kept only if WITHIN reaches in a single direction, and so still needs them. */
 static int64_t kept_from(const struct sql_flow *f, const struct sql_join *j, int side)
 {
     const struct sql_clock *clock = &f->joins[j->number].clock;
-    int64_t before = j->sides[SQL_RIGHT].reach_ms, after = j->sides[SQL_LEFT].reach_ms;
+    const int64_t before = j->sides[SQL_RIGHT].reach_ms;
+    const int64_t after = j->sides[SQL_LEFT].reach_ms;
 
     return min(clock->closed_ms, clock->newest_ms[side]) - before - after - j->grace_ms +
            (before > 0 && after > 0);
 }
 
+/* Forwards the oldest row of an outer join that has waited in vain for a partner. */
 bool sql_join_step_unmatched(struct sql_flow *f, struct sql_job *job)
 {
     const struct sql_join *j = &f->steps->joins.v[job->join];
-    struct slice key, mark;
+    struct slice key, unused;
 
-    if (!sql_timeline_take(f, &f->joins[job->join].unmatched, job, &key, &mark)) {
+    if (!sql_timeline_take(f, &f->joins[job->join].unmatched, job, &key, &unused)) {
         f->fan_out = job->fan_out;
         return false;
     }
     int side = key.len && key.p[0] == SQL_SPACE_LEFT ? SQL_LEFT : SQL_RIGHT;
-    f->fan_out = 0; /* this is another row */
+    f->fan_out = 0; /* This isn't the current input row, so its results are counted on their own. */
     forward(f, j, unpack_row(f, j, side, sql_state_copy(&f->state, key), NULL));
     return true;
 }
 
+/* Deletes a side's oldest row, if no row that is still in time can match it. */
 bool sql_join_step_old_rows(struct sql_flow *f, struct sql_job *job)
 {
-    struct slice key, mark;
+    struct slice key, unused;
 
-    if (!sql_timeline_take(f, &f->joins[job->join].rows[job->side], job, &key, &mark))
+    if (!sql_timeline_take(f, &f->joins[job->join].rows[job->side], job, &key, &unused))
         return false;
     sql_cache_put(f->state.rows, key, SLICE_NULL);
     return true;
@@ -268,7 +288,7 @@ void sql_join_expire(struct sql_flow *f, const struct sql_join *j)
         return;
     for (int side = 0; side < SQL_SIDES; side++)
         sql_timeline_expire(f, &t->rows[side], kept_from(f, j, side), SQL_JOB_EXPIRE_ROWS);
-    /* This job runs first, while its rows still exist. */
+    /* The newest job runs first. So the unmatched rows are forwarded before the jobs above delete them. */
     sql_timeline_expire(f, &t->unmatched, t->clock.closed_ms - j->grace_ms, SQL_JOB_EXPIRE_UNMATCHED);
 }
 
@@ -281,7 +301,8 @@ static struct slice make_row_key(struct sql_flow *f, const struct sql_join *j, i
     return arena_copy(&f->context->scratch, bytes_slice(&f->key));
 }
 
-/* Stores the row for later partners, and returns its sequence number. 0: it isn't stored. */
+/* Stores a stream's row for later partners, and returns its sequence number, or 0 if the row is too late or
+ * too large to store. The row is also reported as late if some of its partners may have expired. */
 static int64_t keep_row(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change c)
 {
     const bool is_expired = c.timestamp < kept_from(f, j, side);
@@ -296,11 +317,12 @@ static int64_t keep_row(struct sql_flow *f, const struct sql_join *j, int side, 
     if (!stored.len)
         return 0;
     sql_cache_put(f->state.rows, key, stored);
-    sql_timeline_put(f, &f->joins[j->number].rows[side], c.timestamp, key, SQL_MARK);
+    sql_timeline_put(f, &f->joins[j->number].rows[side], c.timestamp, key, SQL_PRESENT);
     return f->sequence;
 }
 
-/* `sequence` is that of keep_row(). */
+/* Handles a row that has found no partner. An outer join forwards the row, either now or when no partner can
+ * come any more. `sequence` is the result of keep_row(). */
 static void handle_unmatched(struct sql_flow *f, const struct sql_join *j, int side,
                              const struct sql_change *c, int64_t sequence)
 {
@@ -311,7 +333,7 @@ static void handle_unmatched(struct sql_flow *f, const struct sql_join *j, int s
         return;
     /* As in Kafka Streams, a row that comes after the end of its window gets no grace period. */
     if (sequence && j->awaits_partner && last_partner >= t->clock.closed_ms)
-        sql_timeline_put(f, &t->unmatched, last_partner, make_row_key(f, j, side, c, sequence), SQL_MARK);
+        sql_timeline_put(f, &t->unmatched, last_partner, make_row_key(f, j, side, c, sequence), SQL_PRESENT);
     else
         forward(f, j, *c);
 }
@@ -335,6 +357,7 @@ bool sql_join_step_stream(struct sql_flow *f, struct sql_job *job)
     job->is_matched = true;
     if (!count_match(f, other))
         return false;
+    /* The partner has a match now, so it must not be forwarded alone later. */
     if (other->is_outer && j->awaits_partner)
         sql_timeline_put(f, &f->joins[j->number].unmatched, timestamp + other->reach_ms,
                          bytes_slice(&job->cursor), SLICE_NULL);
@@ -342,6 +365,7 @@ bool sql_join_step_stream(struct sql_flow *f, struct sql_job *job)
     return true;
 }
 
+/* Stores the job's row, and adds the job that joins it with the other side's rows in the range of WITHIN. */
 bool sql_join_step_keep(struct sql_flow *f, struct sql_job *job)
 {
     const struct sql_join *j = &f->steps->joins.v[job->join];
@@ -366,11 +390,13 @@ static void join_streams(struct sql_flow *f, const struct sql_join *j, int side,
         return;
     sql_clock_observe(&f->joins[j->number].clock, f->partition, side, c.timestamp);
     sql_work_add(f, SQL_JOB_KEEP_ROW, j->number, &c)->side = side;
-    sql_join_expire(f, j); /* these jobs run first */
+    sql_join_expire(f, j); /* These jobs are newer, so old rows expire before this row looks for partners. */
 }
 
 /* ---- the operator ---- */
 
+/* Returns the row's value of ON, or NULL if the evaluation fails. Numbers are cast to the type of the join's
+ * key, so that both sides encode equal numbers alike. */
 static struct sql_value evaluate_on(struct sql_flow *f, const struct sql_join *j, int side,
                                     const struct sql_change *c)
 {

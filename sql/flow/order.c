@@ -1,4 +1,4 @@
-/* A sorted array, cut into chunks so that a change moves few entries. */
+/* The index is a sorted array, which is cut into chunks so that a change moves only few entries. */
 #include "base/check.h"
 #include "sql/flow/cache.h"
 #include <stdlib.h>
@@ -21,7 +21,8 @@ struct place {
     int chunk, index;
 };
 
-/* Returns the place behind the last key that isn't greater. Only the first chunk can give the index 0. */
+/* Returns the place behind the last key that isn't greater than `key`, by a binary search for the chunk and
+ * another within it. The index is 0 only if all keys are greater. */
 static struct place find_place(const struct sql_key_order *o, struct slice key)
 {
     struct place at = {0};
@@ -45,7 +46,8 @@ static struct place find_place(const struct sql_key_order *o, struct slice key)
 
 static void split_chunk(struct sql_key_order *o, struct heap *heap, int chunk)
 {
-    struct sql_entries *upper = vector_insert(heap, &o->chunks, chunk + 1), *lower = upper - 1;
+    struct sql_entries *upper = vector_insert(heap, &o->chunks, chunk + 1);
+    struct sql_entries *lower = upper - 1;
 
     for (int i = lower->n / 2; i < lower->n; i++)
         *vector_add(heap, upper) = lower->v[i];
@@ -55,7 +57,11 @@ static void split_chunk(struct sql_key_order *o, struct heap *heap, int chunk)
 void sql_key_order_add(struct sql_key_order *o, struct heap *heap, struct sql_entry *entry)
 {
     const struct place at = find_place(o, sql_entry_key(entry));
-    struct sql_entries *chunk = o->chunks.n ? &o->chunks.v[at.chunk] : vector_add(heap, &o->chunks);
+
+    if (o->chunks.n == 0)
+        vector_add(heap, &o->chunks);
+
+    struct sql_entries *chunk = &o->chunks.v[at.chunk];
 
     *vector_insert(heap, chunk, at.index) = entry;
     if (chunk->n == CHUNK_ENTRIES_MAX)

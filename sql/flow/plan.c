@@ -1,4 +1,4 @@
-/* Plans a query clause by clause, and follows what each does to the key. */
+/* Plans a continuous query clause by clause, and tracks what each clause does to the rows' key. */
 #include "sql/flow/planner.h"
 
 enum { TERMS_MAX = 100, HOPS_MAX = 20 * 1000, DAY_MS = 24 * 3600 * 1000 };
@@ -23,8 +23,8 @@ struct sql_slots sql_planner_key_slots(const struct sql_planner *p)
 {
     struct sql_slots slots = {0};
 
-    for (int i = 0; i < p->key.n; i++)
-        *vector_add(p->arena, &slots) = p->key.v[i].slot;
+    each (column, p->key)
+        *vector_add(p->arena, &slots) = column->slot;
     return slots;
 }
 
@@ -105,6 +105,7 @@ static bool check_node(const struct sql_node *node, struct sql_error *e)
     return true;
 }
 
+/* Refuses the clauses that a continuous query can't have, each with advice on what to write instead. */
 static bool check_clauses(const struct sql_select *s, enum sql_purpose purpose, struct sql_error *e)
 {
     if (s->with.n)
@@ -128,8 +129,8 @@ static bool check_clauses(const struct sql_select *s, enum sql_purpose purpose, 
         if (i > 0 && !s->from.v[i].on)
             return refuse(e, s->from.v[i].place, "a join without ON", "write JOIN b ON a.x = b.y");
     }
-    for (int i = 0; i < s->items.n; i++)
-        if (!check_node(s->items.v[i].value, e))
+    each (item, s->items)
+        if (!check_node(item->value, e))
             return false;
     return check_node(s->where, e) && check_node(s->having, e);
 }
@@ -144,6 +145,7 @@ static bool plan_where(struct sql_planner *p)
     return p->steps->where != NULL;
 }
 
+/* Returns true if the expression reads anything but the key columns of the first input. */
 static bool reads_value(const struct sql_planner *p, const struct sql_expression *x)
 {
     const struct sql_columns *columns = &p->plan->inputs.v[0].source->columns;
@@ -196,6 +198,8 @@ static bool plan_partition_by(struct sql_planner *p)
     return true;
 }
 
+/* Returns the window's grace period. If the query names none, EMIT FINAL has no grace. Otherwise a window
+ * stays open until a day after its start, but no longer than its RETENTION. */
 static int64_t choose_grace_ms(const struct sql_window *w, const struct sql_select *select)
 {
     if (w->grace_ms != SQL_UNSET)
@@ -275,7 +279,8 @@ static void mark_slots(const struct sql_slots *slots, bool *is_used)
         is_used[slot] = true;
 }
 
-/* Goes from the last step to the first, so that a join stores only what comes after it needs. */
+/* Finds the slots that each input must decode, and that each join must store. It goes from the last step to
+ * the first, so that a join stores only what later steps need. */
 static void find_used_slots(struct sql_planner *p)
 {
     struct sql_steps *s = p->steps;

@@ -27,15 +27,16 @@ static bool is_call_of(const struct sql_node *node, enum sql_function_kind kind)
     return function && function->kind == kind;
 }
 
+/* Gives an aggregate or a table function a slot for its result. Equal calls share one slot. */
 static const struct sql_planned_call *add_call(struct sql_planner *p, const struct sql_node *node,
                                                struct sql_error *e)
 {
     struct sql_steps *s = p->steps;
     struct sql_planned_calls *calls = s->is_grouped ? &s->aggregates : &s->table_functions;
 
-    for (int i = 0; i < calls->n; i++)
-        if (sql_nodes_equal(&p->inputs, calls->v[i].node, node))
-            return &calls->v[i];
+    each (earlier, *calls)
+        if (sql_nodes_equal(&p->inputs, earlier->node, node))
+            return earlier;
     if (calls->n == CALLS_MAX) {
         sql_fail_at(e, node->place, "a query can have at most %d aggregates or table functions", CALLS_MAX);
         return NULL;
@@ -53,6 +54,8 @@ static const struct sql_planned_call *add_call(struct sql_planner *p, const stru
     return &calls->v[calls->n - 1];
 }
 
+/* In a grouped query, sets *out to read a term of GROUP BY or an aggregate from the group's row. Refuses any
+ * other column, except for the window's bounds. */
 static bool supply_from_group(struct sql_planner *p, const struct sql_node *node,
                               const struct sql_expression **out, struct sql_error *e)
 {
@@ -82,6 +85,8 @@ static bool supply_from_group(struct sql_planner *p, const struct sql_node *node
     return true;
 }
 
+/* The compiler's callback for SELECT and HAVING. Sets *out for a node whose value an earlier step computes,
+ * and leaves any other node to the compiler. */
 static bool supply(struct sql_scope *scope, const struct sql_node *node, const struct sql_expression **out,
                    struct sql_error *e)
 {
@@ -102,7 +107,8 @@ static bool supply(struct sql_scope *scope, const struct sql_node *node, const s
 
 /* ---- the scope of SELECT ---- */
 
-/* The bounds of the query's own window hide those of its inputs. */
+/* Adds WINDOWSTART and WINDOWEND of the query's own window to the scope, where they replace those of the
+ * inputs. */
 static void add_bounds(struct sql_planner *p)
 {
     const char *qualifier = p->steps->joins.n ? NULL : p->inputs.columns.v[0].qualifier;
@@ -120,8 +126,9 @@ static void add_bounds(struct sql_planner *p)
     }
 }
 
-/* Where a star has this column after PARTITION BY: the new key comes first, and each input ends with its old
- * key. After a join, ksqlDB also shows the first three pseudo columns. */
+/* Returns the column's rank in the expansion of a star after PARTITION BY, in ksqlDB's order: the new key
+ * comes first, and each input's columns end with its old key. After a join, ksqlDB also shows the first three
+ * pseudo columns, so this function unhides them. */
 static int rank_in_star(const struct sql_planner *p, struct sql_scope_column *column)
 {
     const struct sql_steps *s = p->steps;
@@ -138,6 +145,7 @@ static int rank_in_star(const struct sql_planner *p, struct sql_scope_column *co
     return s->partition_by.n + 2 * input + is_old_key;
 }
 
+/* Builds the scope of SELECT and HAVING from the inputs' columns, in the order in which a star shows them. */
 static void make_scope(struct sql_planner *p)
 {
     p->results = (struct sql_scope){.context = p->plan->context, .supply = supply};
@@ -159,21 +167,22 @@ static int find_item(const struct sql_planner *p, const struct sql_items *items,
     return -1;
 }
 
-/* A star also stands for the values that PARTITION BY computes. */
+/* Expands the stars of SELECT. The first star also stands for the values that PARTITION BY computes, unless
+ * SELECT lists them itself. */
 static bool expand_items(struct sql_planner *p, struct sql_items *out)
 {
     const struct sql_items *written = &p->select->items;
     struct sql_items items = {0};
     int term = 0;
 
-    for (int i = 0; i < written->n; i++) {
-        const struct sql_node *node = written->v[i].value;
+    each (item, *written) {
+        const struct sql_node *node = item->value;
         while (node->kind == SQL_NODE_STAR && !node->operands.n && term < p->steps->partition_by.n) {
             const struct sql_node *key = p->steps->partition_by.v[term++].node;
             if (key->kind != SQL_NODE_COLUMN && find_item(p, written, 0, key) < 0)
                 vector_add(p->arena, &items)->value = key;
         }
-        *vector_add(p->arena, &items) = written->v[i];
+        *vector_add(p->arena, &items) = *item;
     }
     return sql_expand_items(&p->results, &items, out, p->error);
 }
@@ -199,7 +208,8 @@ static void add_rowkey(struct sql_planner *p, const struct sql_expression *value
     add_column(p, (struct sql_field){.name = "ROWKEY"}, value, value);
 }
 
-/* Only a query on an undeclared topic may leave its key out. */
+/* Handles a key column that a persistent query doesn't select. That is an error, except for a query on an
+ * undeclared topic that makes no new key; its key becomes the column ROWKEY. */
 static bool add_unselected_key(struct sql_planner *p, const struct sql_key_column *key)
 {
     const struct sql_source *first = p->plan->inputs.v[0].source;
@@ -207,11 +217,14 @@ static bool add_unselected_key(struct sql_planner *p, const struct sql_key_colum
     const struct sql_steps *s = p->steps;
 
     if (!first->is_undeclared || s->is_grouped || s->partition_by.n) {
-        struct slice name = node->place.p ? node->place : SLICE(node->name.text);
-        return sql_fail_at(p->error, node->place.p ? node->place : p->select->place,
+        const bool is_written = node->place.p != NULL;
+        const struct slice name = is_written ? node->place : SLICE(node->name.text);
+        const struct slice place = is_written ? node->place : p->select->place;
+
+        return sql_fail_at(p->error, place,
                            "the result's key is missing from its columns; add %.*s to SELECT", STR(name));
     }
-    /* A stream keeps its own key when it only looks rows up. */
+    /* A stream keeps its own key if all its joins only look up rows of tables. */
     int slot = s->joins.n && s->joins.v[0].left_key.n ? s->joins.v[0].left_key.v[0] : key->slot;
     each (join, s->joins)
         if (join->method != SQL_STREAM_TABLE)
@@ -220,7 +233,8 @@ static bool add_unselected_key(struct sql_planner *p, const struct sql_key_colum
     return true;
 }
 
-/* Sets `keys` for the item that selects this column of the key. For a topic it also adds the column. */
+/* Finds the item of SELECT that names this key column, and sets that item's element of `keys`. If the result
+ * goes to a topic, also adds the column to the result, so that the key's columns come first. */
 static bool select_key(struct sql_planner *p, const struct sql_key_column *key, const struct sql_items *items,
                        const struct sql_expression **keys)
 {
@@ -243,18 +257,24 @@ static bool select_key(struct sql_planner *p, const struct sql_key_column *key, 
     return true;
 }
 
+/* Adds an item of SELECT to the result's columns. `key` is the item's key expression from select_key(), or
+ * NULL. */
 static bool select_item(struct sql_planner *p, const struct sql_item *item, const struct sql_expression *key)
 {
-    const struct sql_expression *value =
-        key ? sql_compile_as(&p->results, item->value, sql_expression_type(key), p->error)
-            : sql_compile(&p->results, item->value, p->error);
-    int bound = p->plan->result.window.kind == SQL_WINDOW_NONE ? -1 : bound_of(item->value);
+    const struct sql_expression *value;
+
+    if (key)
+        value = sql_compile_as(&p->results, item->value, sql_expression_type(key), p->error);
+    else
+        value = sql_compile(&p->results, item->value, p->error);
+
+    const int bound = p->plan->result.window.kind == SQL_WINDOW_NONE ? -1 : bound_of(item->value);
 
     if (!value)
         return false;
     if (p->steps->purpose == SQL_FOR_TOPIC) {
         if (key || (bound >= 0 && !strcmp(item->alias.text, BOUNDS[bound])))
-            return true; /* the record's key has it */
+            return true; /* The record's key already has this value. */
         if (sql_expression_type(value)->kind == SQL_NULL)
             return sql_fail_at(p->error, item->value->place,
                                "a stored column needs a type; write CAST(NULL AS STRING), for example");
@@ -263,6 +283,7 @@ static bool select_item(struct sql_planner *p, const struct sql_item *item, cons
     *vector_add(p->arena, &p->plan->shown) =
         (struct sql_result_column){item->alias.text, sql_expression_type(value),
                                    bound >= 0 || sql_node_is_time(&p->inputs, item->value), key != NULL};
+    /* A client needs the window's bounds in a tombstone too, to know which row it deletes. */
     if (bound >= 0 && p->steps->purpose == SQL_FOR_CLIENT)
         p->steps->columns.v[p->steps->columns.n - 1].key = value;
     return true;
@@ -276,9 +297,9 @@ bool sql_plan_columns(struct sql_planner *p)
     make_scope(p);
     if (!expand_items(p, &items))
         return false;
-    const struct sql_expression **keys = arena_alloc(p->arena, items.n * sizeof *keys);
-    for (int i = 0; i < p->key.n; i++)
-        if (!select_key(p, &p->key.v[i], &items, keys))
+    const struct sql_expression **keys = arena_array(p->arena, *keys, items.n);
+    each (key, p->key)
+        if (!select_key(p, key, &items, keys))
             return false;
     if (s->is_grouped && !p->key.n && s->purpose == SQL_FOR_TOPIC) { /* even a table of one row needs a key */
         const struct sql_node all = {.kind = SQL_NODE_STRING, .literal = SLICE("all")};

@@ -6,6 +6,8 @@ static const char *qualifier_of(const struct sql_from *from)
     return from->alias.text ? from->alias.text : from->name.text;
 }
 
+/* Resolves one item of FROM, gives its columns their slots, and adds them to the scope. Each input but the
+ * first also gets a join, which is planned later. */
 static bool add_input(struct sql_planner *p, struct sql_resolver *resolver, int input)
 {
     const struct sql_from *from = &p->select->from.v[input];
@@ -73,6 +75,8 @@ static bool split_condition(struct sql_planner *p, struct sql_join *j, const str
     return true;
 }
 
+/* Chooses the join's method from which of its sides are tables, and refuses the combinations that can't run
+ * continuously. `is_on_key` says that the left side of ON is the left rows' key. */
 static bool choose_method(struct sql_planner *p, struct sql_join *j, const struct sql_from *from,
                           bool is_on_key)
 {
@@ -102,7 +106,10 @@ static bool choose_method(struct sql_planner *p, struct sql_join *j, const struc
                 qualifier_of(from));
         j->indexed_key = key;
     }
-    j->method = !p->steps->reads_table ? SQL_STREAM_TABLE : is_on_key ? SQL_TABLE_TABLE : SQL_FOREIGN_KEY;
+    if (!p->steps->reads_table)
+        j->method = SQL_STREAM_TABLE;
+    else
+        j->method = is_on_key ? SQL_TABLE_TABLE : SQL_FOREIGN_KEY;
     if (j->method != SQL_TABLE_TABLE && j->sides[SQL_RIGHT].is_outer)
         return sql_fail_at(e, from->place,
                            "a RIGHT or FULL join needs two streams, or the primary keys of two tables; use "
@@ -112,6 +119,7 @@ static bool choose_method(struct sql_planner *p, struct sql_join *j, const struc
     return true;
 }
 
+/* Checks that both sides have the same kind of windows, because a window is part of the key. */
 static bool check_windows(struct sql_planner *p, const struct sql_join *j, const struct sql_from *from)
 {
     static const char *const KINDS[] = {
@@ -152,8 +160,8 @@ static void plan_within(struct sql_join *j, const struct sql_from *from)
         j->awaits_partner ? from->within.grace_ms : sql_default_grace_ms(2 * from->within.before_ms);
 }
 
-/* Each plain column that equals the key can name it. After a FULL JOIN none does, because either may be
- * NULL. */
+/* Makes the join's value of ON the key of the rows. SELECT can name that key by any plain column that equals
+ * it. After a FULL JOIN no column does, because either side may be NULL. */
 static void take_join_key(struct sql_planner *p, const struct sql_join *j, const struct sql_from *from,
                           bool is_on_key)
 {
@@ -163,9 +171,9 @@ static void take_join_key(struct sql_planner *p, const struct sql_join *j, const
         *vector_add(p->arena, &p->joined_on) = j->sides[side].on.node;
     p->key.n = 0;
     sql_planner_add_key(p, j->key_slot, p->steps->slots.v[j->key_slot].type, NULL);
-    for (int i = 0; i < p->joined_on.n; i++)
-        if (p->joined_on.v[i]->kind == SQL_NODE_COLUMN)
-            *vector_add(p->arena, &p->key.v[0].names) = p->joined_on.v[i];
+    each_value (node, p->joined_on)
+        if (node->kind == SQL_NODE_COLUMN)
+            *vector_add(p->arena, &p->key.v[0].names) = node;
 }
 
 static bool plan_join(struct sql_planner *p, struct sql_join *j)
@@ -190,16 +198,21 @@ static bool plan_join(struct sql_planner *p, struct sql_join *j)
     return true;
 }
 
+static bool has_column(const struct sql_scope *scope, const char *name)
+{
+    each (column, scope->columns)
+        if (!strcmp(column->field.name, name))
+            return true;
+    return false;
+}
+
 /* A key that equals no column becomes the column ROWKEY, or ROWKEY_1 and so on if a source has that name. */
 static void add_synthetic_key(struct sql_planner *p, struct sql_key_column *key)
 {
     const char *name = "ROWKEY";
 
-    for (int i = 0, number = 0; i < p->inputs.columns.n;)
-        if (!strcmp(p->inputs.columns.v[i++].field.name, name)) {
-            name = arena_printf(p->arena, "ROWKEY_%d", ++number);
-            i = 0;
-        }
+    for (int number = 1; has_column(&p->inputs, name); number++)
+        name = arena_printf(p->arena, "ROWKEY_%d", number);
     *vector_insert(p->arena, &p->inputs.columns, 0) =
         (struct sql_scope_column){.field = {.name = name, .type = key->type}, .slot = key->slot};
     *vector_add(p->arena, &key->names) = sql_planner_column(p, NULL, name);
@@ -225,8 +238,8 @@ bool sql_plan_from(struct sql_planner *p, struct sql_resolver *resolver)
     if (p->key.n == 1)
         *vector_add(p->arena, &p->joined_on) = p->key.v[0].names.v[0];
 
-    for (int i = 0; i < p->steps->joins.n; i++)
-        if (!plan_join(p, &p->steps->joins.v[i]))
+    each (join, p->steps->joins)
+        if (!plan_join(p, join))
             return false;
     if (p->key.n == 1 && !p->key.v[0].names.n)
         add_synthetic_key(p, &p->key.v[0]);

@@ -1,4 +1,4 @@
-/* Reads stored bytes, which may be damaged. */
+/* Reads the bytes of a query's stored state, which may be damaged. */
 #include "sql/flow/state.h"
 
 bool sql_state_check(struct sql_state *s, bool is_intact)
@@ -40,6 +40,7 @@ struct sql_value sql_state_take_value(struct sql_state *s, struct slice *rest, c
 {
     struct sql_value value;
 
-    return sql_state_check(s, sql_value_unpack(&s->context->scratch, rest, type, &value)) ? value
-                                                                                          : SQL_NULL_VALUE;
+    if (!sql_state_check(s, sql_value_unpack(&s->context->scratch, rest, type, &value)))
+        return SQL_NULL_VALUE;
+    return value;
 }

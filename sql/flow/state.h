@@ -10,7 +10,7 @@
 #include "sql/functions/function.h"
 
 /* The kinds of rows in a query's state. Each comment says what follows the two-byte prefix in a row's key,
- * and what the row's value is. A *mark* is the single byte 1. Parts in brackets are optional. */
+ * and what the row's value is. Parts in brackets are optional. */
 enum sql_space {
     /* A single row, whose key is only the prefix. Value: the number of input rows that were aggregated, or
      * stored with their timestamps for a join. */
@@ -50,7 +50,8 @@ enum sql_space {
     SQL_SPACE_WORK = 'w',
 };
 enum { SQL_PREFIX_BYTES = 2, SQL_NUMBER_BYTES = 8 };
-#define SQL_MARK SLICE("\1")
+/* The value of a row whose key says it all. An empty value would delete the row. */
+#define SQL_PRESENT SLICE("\1")
 
 struct sql_state {
     struct sql_context *context;

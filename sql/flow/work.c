@@ -13,6 +13,8 @@
 
 enum { PIECE_BYTES = 256 << 10 };
 
+/* For each kind of job: its step, and which of the job's fields it uses. take_job() checks a stored job
+ * against this table. */
 static const struct kind {
     sql_step_fn *step;
     enum { NO_JOIN, ANY_JOIN, STREAM_JOIN } join;
@@ -56,6 +58,7 @@ bool sql_job_next_row(struct sql_flow *f, struct sql_job *job, struct slice *val
     return sql_cache_next(f->state.rows, &job->cursor, job->prefix, &f->context->scratch, value);
 }
 
+/* Runs one step of the job, with the job's own arena as the context's scratch arena. */
 static void run_step(struct sql_flow *f, struct sql_job *job)
 {
     const struct arena outer = f->context->scratch;
@@ -84,10 +87,10 @@ void sql_work_drop(struct sql_flow *f)
 {
     struct sql_work *w = &f->work;
 
-    each (job, w->jobs) {
-        bytes_drop(&(*job)->cursor);
-        arena_drop(&(*job)->scratch);
-        heap_free(f->context->heap, *job);
+    each_value (job, w->jobs) {
+        bytes_drop(&job->cursor);
+        arena_drop(&job->scratch);
+        heap_free(f->context->heap, job);
     }
     vector_drop(f->context->heap, &w->jobs);
     arena_drop(&w->loaded);
@@ -156,7 +159,7 @@ void sql_work_save(struct sql_flow *f)
     for (size_t at = 0; at < packed.len; at += PIECE_BYTES) {
         struct slice piece = slice_of(packed.p + at, min(packed.len - at, PIECE_BYTES));
         struct sql_entry *entry = get_piece(f, n++);
-        if (!slice_eq(piece, slice_of(entry->value, entry->len)))
+        if (!slice_eq(piece, slice_of(entry->value, entry->len))) /* An unchanged piece isn't sent again. */
             sql_cache_set(f->state.rows, entry, piece);
     }
     for (int i = n; i < f->work.stored_pieces; i++)
@@ -186,11 +189,11 @@ static struct sql_change take_change(struct sql_flow *f, struct slice *rest)
 static const struct sql_value *take_lists(struct sql_flow *f, struct slice *rest)
 {
     const struct sql_planned_calls *calls = &f->steps->table_functions;
-    struct sql_value *lists = arena_alloc(&f->context->scratch, calls->n * sizeof *lists);
+    struct sql_value *lists = arena_array(&f->context->scratch, *lists, calls->n);
 
     for (int i = 0; i < calls->n; i++) {
         int n = sql_state_take_below(&f->state, rest, min(rest->len, INT32_MAX));
-        struct sql_value *items = arena_alloc(&f->context->scratch, n * sizeof *items);
+        struct sql_value *items = arena_array(&f->context->scratch, *items, n);
         for (int k = 0; k < n; k++)
             items[k] = sql_state_take_value(&f->state, rest, f->steps->slots.v[calls->v[i].slot].type);
         lists[i] = SQL_ITEMS_VALUE(SQL_ARRAY, items, n);
@@ -198,6 +201,8 @@ static const struct sql_value *take_lists(struct sql_flow *f, struct slice *rest
     return lists;
 }
 
+/* Decodes one stored job, and puts it on the stack. Fails the query if the job doesn't fit its kind or the
+ * plan, because its steps trust these fields. */
 static void take_job(struct sql_flow *f, struct slice *rest)
 {
     struct sql_state *s = &f->state;
@@ -205,7 +210,11 @@ static void take_job(struct sql_flow *f, struct slice *rest)
     const struct kind *kind = &KINDS[number];
     int join = sql_state_take_below(s, rest, kind->join == NO_JOIN ? 1 : f->steps->joins.n);
     int side = sql_state_take_below(s, rest, SQL_SIDES);
-    struct sql_change c = kind->has_row ? take_change(f, rest) : (struct sql_change){0};
+    struct sql_change c = {0};
+
+    if (kind->has_row)
+        c = take_change(f, rest);
+
     struct sql_job *job = sql_work_add(f, number, join, kind->has_row ? &c : NULL);
 
     job->side = side;
@@ -228,8 +237,14 @@ void sql_work_load(struct sql_flow *f)
     struct bytes packed = {.heap = f->context->heap};
     const struct arena outer = f->context->scratch;
 
-    for (const struct sql_entry *piece; (piece = get_piece(f, w->stored_pieces))->len; w->stored_pieces++)
+    for (;; w->stored_pieces++) {
+        const struct sql_entry *piece = get_piece(f, w->stored_pieces);
+
+        if (!piece->len)
+            break;
         bytes_add(&packed, piece->value, piece->len);
+    }
+    /* The jobs' rows go into a new arena, which lasts as long as the flow. */
     arena_init(&f->context->scratch, f->context->heap, SIZE_MAX);
     if (packed.len) {
         struct slice rest = arena_copy(&f->context->scratch, bytes_slice(&packed));

@@ -10,6 +10,7 @@ enum { ATTEMPTS_MAX = 30, SCRIPT_DEPTH_MAX = 8 };
 
 struct sql_engine {
     struct sql_session session;
+    /* What the current or last sql_engine_run() has done, for sql_engine_stopped_normally(). */
     struct last_run {
         int script_depth;
         bool has_endless_query, has_undone_work, was_interrupted;
@@ -72,6 +73,8 @@ static struct sql_runner runner_of(const struct sql_session *session, struct sql
                                .state_dir = session->options.state_dir};
 }
 
+/* Returns true if statements of this session have created private queries, which always come last in the
+ * image. */
 static bool has_own_queries(const struct sql_session *session)
 {
     const struct sql_stored_queries *queries = &sql_catalog_image(session->catalog)->queries;
@@ -84,6 +87,7 @@ static bool run_nothing(struct sql_run *r)
     return true;
 }
 
+/* Runs a SELECT: as a push query if it has EMIT, and otherwise as a one-time query. */
 static bool run_query(struct sql_run *r)
 {
     const struct sql_select *select = r->statement->query;
@@ -139,18 +143,20 @@ static bool (*const handlers[SQL_STATEMENT_KINDS])(struct sql_run *r) = {
     [SQL_STATEMENT_RUN_SCRIPT] = refuse_script,
 };
 
-/* A statement that can be parsed without the types of CREATE TYPE costs no request. */
+/* The statement is first parsed without the types of CREATE TYPE. Only if that fails is the catalog read, so
+ * most statements cost no request here. */
 const struct sql_statement *sql_engine_parse(struct sql_engine *engine, struct arena *a, struct slice text,
                                              struct sql_error *e)
 {
     struct sql_session *session = &engine->session;
     const struct slice plain = sql_variables_replace(a, text, &session->settings, &session->variables, e);
-    const struct sql_statement *s;
     struct sql_error failure;
 
     if (text.p && !plain.p)
         return NULL;
-    if ((s = sql_parse(a, plain, NULL, e)))
+
+    const struct sql_statement *s = sql_parse(a, plain, NULL, e);
+    if (s)
         return s;
     if (!sql_session_refresh(session, &failure)) {
         sql_fail_at(e, e->place, "%s\nThe types of CREATE TYPE are unknown: %s", e->message, failure.message);
@@ -163,20 +169,22 @@ const struct sql_statement *sql_engine_parse(struct sql_engine *engine, struct a
     return types.n > 0 ? sql_parse(a, plain, &types, e) : NULL;
 }
 
-/* The caller has set the run's arena, statement, output, outcome and error. */
+/* Runs the statement's handler, and runs it again from the start as long as it asks for that, as it does
+ * after a conflict in the catalog. The caller has set the run's arena, statement, output, outcome and
+ * error. */
 static bool execute(struct sql_session *session, struct sql_run *r)
 {
     struct sql_run fresh = *r;
     int attempts = 0;
     bool ok;
 
-    if (sql_cluster_is_interrupted(session->cluster)) /* a quick statement wouldn't notice it */
+    if (sql_cluster_is_interrupted(session->cluster)) /* A quick statement wouldn't notice that by itself. */
         return sql_fail_interrupted(r->e);
     fresh.session = session;
     fresh.cluster = session->cluster;
     fresh.resolver.resolve = sql_resolve;
-    for (int i = 0; i < session->settings.n; i++)
-        *vector_add(r->arena, &fresh.settings) = session->settings.v[i];
+    each_value (setting, session->settings)
+        *vector_add(r->arena, &fresh.settings) = setting;
     if (!properties_get(&fresh.settings, SQL_OFFSET_RESET))
         *vector_add(r->arena, &fresh.settings) = (struct property){
             .name = SQL_OFFSET_RESET,
@@ -215,30 +223,37 @@ bool sql_engine_insert_json(struct sql_engine *engine, struct arena *a, struct s
 
 /* ---- a text of statements ---- */
 
+/* Returns true if `place` points into `text`. A place before the text wraps around to a huge distance. */
 static bool is_inside(struct slice place, struct slice text)
 {
     return (uintptr_t)place.p - (uintptr_t)text.p <= text.len;
 }
 
-/* For a statement that an interruption has ended, or kept from running. s NULL: it is invalid. */
+/* Notes a statement that has failed, or that an interruption has kept from running. `s` is NULL if the
+ * statement is invalid. A query that never ends may be interrupted, and so may a statement that would only
+ * have changed this session. Any other statement is undone work. */
 static void note_unfinished(struct sql_engine *engine, const struct sql_statement *s)
 {
     const bool is_headless = engine->session.options.is_headless;
     const enum sql_statement_kind kind = s ? s->kind : SQL_STATEMENT_KINDS;
+    const bool is_push = kind == SQL_STATEMENT_PRINT || (kind == SQL_STATEMENT_QUERY && s->query->emit);
+    const bool is_persistent =
+        kind == SQL_STATEMENT_CREATE_AS || (kind == SQL_STATEMENT_INSERT_QUERY && s->query->emit);
+    const bool is_assignment = kind == SQL_STATEMENT_SET || kind == SQL_STATEMENT_DEFINE;
+    const bool is_declaration =
+        kind == SQL_STATEMENT_CREATE || kind == SQL_STATEMENT_CREATE_TYPE || kind == SQL_STATEMENT_DROP;
 
-    if (kind == SQL_STATEMENT_PRINT || (kind == SQL_STATEMENT_QUERY && s->query->emit) ||
-        (is_headless &&
-         (kind == SQL_STATEMENT_CREATE_AS || (kind == SQL_STATEMENT_INSERT_QUERY && s->query->emit))))
+    if (is_push || (is_headless && is_persistent))
         engine->last.has_endless_query = true;
-    else if (kind != SQL_STATEMENT_SET && kind != SQL_STATEMENT_DEFINE &&
-             !(is_headless && (kind == SQL_STATEMENT_CREATE || kind == SQL_STATEMENT_CREATE_TYPE ||
-                               kind == SQL_STATEMENT_DROP)))
+    else if (!is_assignment && !(is_headless && is_declaration))
         engine->last.has_undone_work = true;
 }
 
 static bool run_text(struct sql_engine *engine, struct slice text, struct sql_output *output,
                      struct sql_error *e);
 
+/* Runs the file of RUN SCRIPT. An error in the file gets the file's path and line, and points to the RUN
+ * SCRIPT statement. */
 static bool run_script(struct sql_engine *engine, const struct sql_run *r)
 {
     const char *path = r->statement->value;
@@ -273,13 +288,15 @@ static bool run_statement(struct sql_engine *engine, struct arena *a, struct sli
         note_unfinished(engine, s);
         return false;
     }
-    if (!engine->session.is_private &&
-        (outcome.query_id || outcome.queries.n > 0 || s->kind == SQL_STATEMENT_RESUME) &&
-        engine->session.options.on_query)
+
+    const bool concerns_query = outcome.query_id || outcome.queries.n > 0 || s->kind == SQL_STATEMENT_RESUME;
+    if (!engine->session.is_private && concerns_query && engine->session.options.on_query)
         engine->session.options.on_query(engine->session.options.user, output);
     return true;
 }
 
+/* Runs the statements of `text` up to the first error. After an interruption, the remaining statements are
+ * still parsed, to note what was left undone. */
 static bool run_text(struct sql_engine *engine, struct slice text, struct sql_output *output,
                      struct sql_error *e)
 {
@@ -290,10 +307,13 @@ static bool run_text(struct sql_engine *engine, struct slice text, struct sql_ou
     arena_init(&arena, engine->session.heap, SIZE_MAX);
     for (struct slice next, rest = text; (ok || e->interrupted) && (next = sql_take_statement(&rest)).p;
          arena_reset(&arena)) {
-        if (!ok)
+        if (!ok) {
             note_unfinished(engine, sql_engine_parse(engine, &arena, next, &ignored));
-        else if (!(ok = run_statement(engine, &arena, next, output, e)) && e->place.p &&
-                 !is_inside(e->place, text))
+            continue;
+        }
+        ok = run_statement(engine, &arena, next, output, e);
+        /* The place may point into a copy with replaced variables, which doesn't outlive the arena. */
+        if (!ok && e->place.p && !is_inside(e->place, text))
             e->place = next;
     }
     arena_drop(&arena);
@@ -316,8 +336,11 @@ static bool finish_own_queries(struct sql_session *session, bool ok, struct sql_
             *vector_add(session->heap, &removals) =
                 (struct sql_edit){.kind = SQL_EDIT_QUERY, .name = query->definition->id};
         }
-    if (ok && !(ok = sql_tasks_run(&runner, own.v, own.n, e)))
-        e->place = SLICE_NULL;
+    if (ok) {
+        ok = sql_tasks_run(&runner, own.v, own.n, e);
+        if (!ok)
+            e->place = SLICE_NULL;
+    }
     sql_catalog_commit_privately(session->catalog, &removals, &ignored);
     vector_drop(session->heap, &own);
     vector_drop(session->heap, &removals);
@@ -356,6 +379,7 @@ const char *sql_engine_export(struct sql_engine *engine, struct arena *a, struct
         return NULL;
 
     const struct sql_statement *s = sql_engine_parse(engine, a, last, e);
+    /* With the option `flink_brokers`, EXPLAIN gives the translation. */
     const struct sql_statement explain = {.kind = SQL_STATEMENT_EXPLAIN, .text = last, .explained = s};
 
     if (s &&

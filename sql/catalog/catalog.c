@@ -37,14 +37,16 @@ enum {
 
 static const char *const kind_names[SQL_EDIT_KINDS] = {"source", "type", "query", "pause", "resume"};
 
+/* One source, type or query, with the edit that has defined it. */
 struct entry {
     struct arena arena;
     struct sql_edit edit;
     int64_t version;
     bool is_paused;
-    int index; /* in the image */
+    int index; /* in the image's list for this kind */
 };
 
+/* A set of entries, with a map by name for each of sources, types and queries. */
 struct layer {
     struct map names[NAMESPACES];
     size_t memory;
@@ -55,11 +57,13 @@ struct sql_catalog {
     struct sql_cluster *cluster;
     struct arena arena;
     const char *service_id, *topic;
-    struct layer shared, own;
+    struct layer shared; /* the entries of the topic */
+    struct layer own;    /* the private entries */
     struct sql_catalog_image image;
     int64_t next_offset;
     int64_t last_offset, last_id; /* of the last record that has counted */
-    int64_t pending_id;           /* of our record, until it counts */
+    /* The id of the record that this process has written; 0 once that record has counted. */
+    int64_t pending_id;
 };
 
 bool sql_check_service_id(const char *service_id, struct sql_error *e)
@@ -125,10 +129,13 @@ static const char *copy_text(struct arena *a, const struct doc *object, const ch
     return text ? arena_str(a, SLICE(text)) : NULL;
 }
 
+/* Parses one stored edit. Returns false if it is invalid; `e` is then set only if the edit's value has failed
+ * to load. */
 static bool load_edit(struct arena *a, const struct doc *saved, struct sql_edit *edit, struct sql_error *e)
 {
     const struct doc *value = doc_get(saved, "value");
-    const char *kind = copy_text(a, saved, "kind"), *type = copy_text(a, saved, "value");
+    const char *kind = copy_text(a, saved, "kind");
+    const char *type = copy_text(a, saved, "value");
 
     *edit = (struct sql_edit){.name = copy_text(a, saved, "name"),
                               .text = copy_text(a, saved, "text"),
@@ -137,15 +144,26 @@ static bool load_edit(struct arena *a, const struct doc *saved, struct sql_edit 
         edit->kind++;
     if (!kind || edit->kind == SQL_EDIT_KINDS || !edit->name)
         return false;
-    if (value && edit->kind == SQL_EDIT_SOURCE)
-        return edit->text && (edit->source = sql_source_load(a, value, e)) &&
-               strcmp(edit->source->name, edit->name) == 0;
-    if (value && edit->kind == SQL_EDIT_TYPE)
-        return type && (edit->type = sql_parse_type(a, SLICE(type), e));
-    if (value && edit->kind == SQL_EDIT_QUERY)
-        return (edit->definition = sql_definition_load(a, value, e)) &&
-               strcmp(edit->definition->id, edit->name) == 0;
-    return !value;
+    if (!value)
+        return true;
+
+    switch (edit->kind) {
+    case SQL_EDIT_SOURCE:
+        if (!edit->text)
+            return false;
+        edit->source = sql_source_load(a, value, e);
+        return edit->source && strcmp(edit->source->name, edit->name) == 0;
+    case SQL_EDIT_TYPE:
+        if (!type)
+            return false;
+        edit->type = sql_parse_type(a, SLICE(type), e);
+        return edit->type != NULL;
+    case SQL_EDIT_QUERY:
+        edit->definition = sql_definition_load(a, value, e);
+        return edit->definition && strcmp(edit->definition->id, edit->name) == 0;
+    default: /* Pausing and resuming have no value. */
+        return false;
+    }
 }
 
 /* ---- entries ---- */
@@ -161,7 +179,8 @@ static void drop_entry(struct sql_catalog *c, struct entry *entry)
     heap_free(c->heap, entry);
 }
 
-/* Takes the entry. A query that is replaced stays paused. */
+/* Applies the entry's edit to the layer: defines or removes a name, or pauses or resumes a query. The layer
+ * keeps the entry, or frees it. A paused query that is replaced stays paused. */
 static void apply_entry(struct sql_catalog *c, struct layer *layer, struct entry *entry)
 {
     const bool is_pausing = entry->edit.kind > SQL_EDIT_QUERY;
@@ -186,7 +205,8 @@ static void apply_entry(struct sql_catalog *c, struct layer *layer, struct entry
     }
 }
 
-/* A service id may have a '-', so a query's id may not. */
+/* Returns true if the query's state topic has the name that invariant 5 demands. A service id may contain a
+ * '-', so a query's id may not, or the name could also belong to another service id. */
 static bool has_own_state(const struct sql_catalog *c, struct arena *a, const struct sql_definition *d)
 {
     const char *prefix = arena_printf(a, SQL_INTERNAL_PREFIX "%s-%s-", c->service_id, d->id);
@@ -201,6 +221,8 @@ static bool has_own_state(const struct sql_catalog *c, struct arena *a, const st
 
 enum mode { CHECK_ONLY, APPLY };
 
+/* Loads all edits of a change, and with APPLY applies them to the layer. If any edit is invalid, or the
+ * catalog would grow too large, none is applied. */
 static bool load_change(struct sql_catalog *c, struct layer *layer, const struct doc *change, enum mode mode,
                         struct sql_error *e)
 {
@@ -217,14 +239,17 @@ static bool load_change(struct sql_catalog *c, struct layer *layer, const struct
         ok = load_edit(&entry->arena, doc_at(edits, i), &entry->edit, &why);
         if (ok && entry->edit.definition && layer == &c->shared)
             ok = has_own_state(c, &entry->arena, entry->edit.definition);
-        if (ok && has_value(entry) && (memory += arena_size(&entry->arena)) > MEMORY_MAX)
-            ok = sql_fail(&why, "it is full; drop what is no longer needed");
+        if (ok && has_value(entry)) {
+            memory += arena_size(&entry->arena);
+            if (memory > MEMORY_MAX)
+                ok = sql_fail(&why, "it is full; drop what is no longer needed");
+        }
     }
-    for (int i = 0; i < entries.n; i++)
+    each_value (entry, entries)
         if (ok && mode == APPLY)
-            apply_entry(c, layer, entries.v[i]);
+            apply_entry(c, layer, entry);
         else
-            drop_entry(c, entries.v[i]);
+            drop_entry(c, entry);
     vector_drop(c->heap, &entries);
     return ok || sql_fail(e, "the catalog can't take this statement: %s", why.message);
 }
@@ -266,6 +291,7 @@ static void add_to_image(struct sql_catalog *c, struct entry *entry, bool is_pri
     }
 }
 
+/* Lists the entries of both layers in the image, except for shared entries that a private one hides. */
 static void build_image(struct sql_catalog *c)
 {
     c->image.sources.n = c->image.types.n = c->image.queries.n = 0;
@@ -311,8 +337,9 @@ struct sql_catalog_share sql_catalog_share_of(const struct sql_catalog *c, const
     for (int kind = 0; kind < NAMESPACES; kind++)
         map_each (struct entry, entry, &c->shared.names[kind]) {
             const struct sql_definition *d = entry->edit.definition;
+            const char *owner = d ? d->creator : entry->edit.creator;
 
-            if (strcmp((d ? d->creator : entry->edit.creator) ?: "", creator) == 0) {
+            if (strcmp(owner ?: "", creator) == 0) {
                 share.memory += arena_size(&entry->arena);
                 share.inputs += d ? d->inputs.n : 0;
             }
@@ -366,7 +393,8 @@ static void forget_topic(struct sql_catalog *c)
     c->image.version = c->image.unreadable = c->next_offset = c->last_offset = 0;
 }
 
-/* False: the record is from a new topic. */
+/* Applies a record if it is the first with the next version (invariant 2). Returns false if the record shows
+ * that the topic was created again (invariant 4). */
 static bool replay(struct sql_catalog *c, const struct sql_record *record)
 {
     struct arena scratch;
@@ -382,13 +410,16 @@ static bool replay(struct sql_catalog *c, const struct sql_record *record)
         c->image.version++;
         c->last_offset = record->offset;
         c->last_id = id;
-        c->pending_id = id == c->pending_id ? 0 : c->pending_id;
-        c->image.unreadable += !load_change(c, &c->shared, change, APPLY, &ignored);
+        if (id == c->pending_id)
+            c->pending_id = 0;
+        if (!load_change(c, &c->shared, change, APPLY, &ignored))
+            c->image.unreadable++;
     }
     arena_drop(&scratch);
     return is_same_topic;
 }
 
+/* Fails if the topic has lost its first records, without which the later changes can't be applied. */
 static bool check_start(struct sql_catalog *c, struct sql_error *e)
 {
     int64_t start;
@@ -400,11 +431,15 @@ static bool check_start(struct sql_catalog *c, struct sql_error *e)
                                    c->topic));
 }
 
+/* Replays the topic up to `end`. If the topic turns out to be a new one, forgets all its entries instead, and
+ * the caller reads again. */
 static bool read_changes(struct sql_catalog *c, int64_t end, struct sql_error *e)
 {
+    if (!check_start(c, e))
+        return false;
+
     const struct sql_range range = {.start = c->last_offset, .end = end};
-    struct sql_reader *reader =
-        check_start(c, e) ? sql_reader_open(c->cluster, c->topic, &range, 1, e) : NULL;
+    struct sql_reader *reader = sql_reader_open(c->cluster, c->topic, &range, 1, e);
     enum sql_read read;
     struct sql_record record;
 
@@ -431,7 +466,8 @@ bool sql_catalog_refresh(struct sql_catalog *c, struct sql_error *e)
 
     if (!ok || end == c->next_offset)
         return ok;
-    if (end < c->next_offset || end <= c->last_offset)
+    if (end < c->next_offset ||
+        end <= c->last_offset) /* The topic is shorter than it was, so it is a new one. */
         forget_topic(c);
     while (ok && c->next_offset < end)
         ok = read_changes(c, end, e);
@@ -441,7 +477,9 @@ bool sql_catalog_refresh(struct sql_catalog *c, struct sql_error *e)
 
 /* ---- writing ---- */
 
-/* The topic may be an administrator's, or a broker may have created it for some client. */
+/* Creates the catalog's topic if it is missing, and fails if its settings would delete records. An existing
+ * topic may have other settings, because an administrator has created it, or a broker did so for some
+ * client. */
 static bool ensure_topic(struct sql_catalog *c, struct sql_error *e)
 {
     struct property wanted[] = {{.name = "cleanup.policy", .value = "delete"},
@@ -465,6 +503,7 @@ static bool ensure_topic(struct sql_catalog *c, struct sql_error *e)
     return ok;
 }
 
+/* Refreshes the catalog until it has read the record at `offset`. */
 static bool read_back(struct sql_catalog *c, int64_t offset, struct sql_error *e)
 {
     const int64_t deadline_ms = sql_cluster_monotonic_ms(c->cluster) + READ_BACK_MS;
@@ -482,6 +521,7 @@ static bool read_back(struct sql_catalog *c, int64_t offset, struct sql_error *e
     return false;
 }
 
+/* Writes a change to the topic and reads it back, after which c->pending_id says whether it has counted. */
 static bool append(struct sql_catalog *c, struct slice value, struct sql_error *e)
 {
     const struct sql_record record = {.timestamp = -1, .value = value};
@@ -502,7 +542,8 @@ enum sql_commit sql_catalog_commit(struct sql_catalog *c, const struct sql_edits
     struct arena scratch;
 
     arena_init(&scratch, c->heap, SIZE_MAX);
-    c->pending_id = (int64_t)(sql_cluster_random(c->cluster) >> 12) + 1; /* exact in every reader of JSON */
+    /* The id has 52 bits, so that it stays exact in a reader of JSON that uses doubles. */
+    c->pending_id = (int64_t)(sql_cluster_random(c->cluster) >> 12) + 1;
 
     struct bytes saved = save_change(c, edits);
     const struct doc *change = parse_change(&scratch, bytes_slice(&saved));
@@ -511,7 +552,9 @@ enum sql_commit sql_catalog_commit(struct sql_catalog *c, const struct sql_edits
 
     arena_drop(&scratch);
     bytes_drop(&saved);
-    return !ok ? SQL_COMMIT_FAILED : c->pending_id ? SQL_COMMIT_CONFLICT : SQL_COMMIT_DONE;
+    if (!ok)
+        return SQL_COMMIT_FAILED;
+    return c->pending_id ? SQL_COMMIT_CONFLICT : SQL_COMMIT_DONE;
 }
 
 bool sql_catalog_commit_privately(struct sql_catalog *c, const struct sql_edits *edits, struct sql_error *e)

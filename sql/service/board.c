@@ -1,4 +1,5 @@
-/* The record's value is as in assignment.c. It is no report, so readers of reports skip it. */
+/* The board's record has the JSON of assignment.c as its value. That is no status report, so readers of
+ * reports skip the record. */
 #include "sql/service/board.h"
 #include "base/text/text.h"
 
@@ -9,10 +10,10 @@ struct sql_board {
     struct sql_reporter *reporter;
     struct arena arena;
     const char *service_id, *topic, *key;
-    struct sql_reader *reader; /* NULL: not opened yet, or it has failed */
-    struct bytes last;
-    /* The writer builds on its own record before that comes back. After `sent_until_ms` the record counts as
-     * lost. */
+    struct sql_reader *reader; /* NULL before the first read, and after a failure */
+    struct bytes last;         /* the latest assignment that was read */
+    /* The assignment that this member has written last. The member builds on it before the record comes back
+     * from the topic. After `sent_until_ms`, the record counts as lost. */
     struct bytes sent;
     int64_t sent_until_ms;
 };
@@ -41,7 +42,8 @@ void sql_board_drop(struct sql_board *b)
     heap_free(heap, b);
 }
 
-/* Returns what has ended the records. */
+/* Reads the records that the reader has now, and keeps the last assignment among them. Returns the reader's
+ * first result that is no record. */
 static enum sql_read take_records(struct sql_board *b, struct sql_error *e)
 {
     struct sql_record record;
@@ -57,6 +59,8 @@ static enum sql_read take_records(struct sql_board *b, struct sql_error *e)
     return read;
 }
 
+/* Opens the reader, and waits until it has read the whole topic, so that no member acts on an outdated
+ * assignment. */
 static bool read_from_start(struct sql_board *b, struct arena *a, struct sql_error *e)
 {
     const int64_t deadline_ms = sql_cluster_monotonic_ms(b->cluster) + FIRST_READ_MS;
@@ -64,8 +68,10 @@ static bool read_from_start(struct sql_board *b, struct arena *a, struct sql_err
     enum sql_read read;
 
     if (!sql_reports_create_topic(b->cluster, a, b->service_id, e) ||
-        !sql_cluster_find_offsets(b->cluster, b->topic, 1, SQL_LOG_START, &range.start, e) ||
-        !(b->reader = sql_reader_open(b->cluster, b->topic, &range, 1, e)))
+        !sql_cluster_find_offsets(b->cluster, b->topic, 1, SQL_LOG_START, &range.start, e))
+        return false;
+    b->reader = sql_reader_open(b->cluster, b->topic, &range, 1, e);
+    if (!b->reader)
         return false;
     while ((read = take_records(b, e)) == SQL_READ_WAIT) {
         if (sql_cluster_is_interrupted(b->cluster))
@@ -93,7 +99,13 @@ static struct slice get_newest(const struct sql_board *b)
 
 bool sql_board_read(struct sql_board *b, struct arena *a, struct sql_assignment *last, struct sql_error *e)
 {
-    if (b->reader ? read_news(b, e) : read_from_start(b, a, e)) {
+    bool ok;
+
+    if (b->reader)
+        ok = read_news(b, e);
+    else
+        ok = read_from_start(b, a, e);
+    if (ok) {
         *last = sql_assignment_load(a, get_newest(b));
         return true;
     }

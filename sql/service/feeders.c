@@ -3,8 +3,10 @@
 #include "sql/flow/steps.h"
 #include "sql/running/task.h"
 
-enum { GOOD_ROUNDS = 2 };
+enum { GOOD_SCANS = 2 };
 
+/* Appends the queries that write the inputs of `reader`, each after its own feeders. `is_seen` has a flag for
+ * each query of the image. */
 static void add_feeders(struct arena *a, const struct sql_catalog_image *image,
                         const struct sql_definition *reader, bool *is_seen, struct sql_feeders *out)
 {
@@ -39,6 +41,7 @@ bool sql_feeders_equal(const struct sql_feeders *x, const struct sql_feeders *y)
 
 /* ---- watching ---- */
 
+/* What a feeder has last reported. A position is the sum of the offsets of one input's partitions. */
 struct progress {
     bool is_running;
     int64_t positions[SQL_INPUTS_MAX];
@@ -49,15 +52,17 @@ struct sql_feeder_watch {
     const char *service_id;
     const struct sql_feeders *feeders;
     struct arena scratch;
-    struct sql_reader *reader; /* of the reports; NULL: not needed yet */
-    bool has_read_reports;     /* up to their end, once */
+    struct sql_reader *reader; /* reads the status reports; NULL until the first check */
+    bool has_read_reports;     /* The reader has reached the end of the reports at least once. */
     int64_t due_ms;
 
-    int visited, awaited; /* feeders */
-    int rounds_to_wait;
+    int visited;       /* the index of the feeder at which the current scan stands */
+    int awaited;       /* the index of the feeder that a scan last had to wait for */
+    int scans_to_wait; /* how many scans must still end before the join may run */
+    /* The ends of the visited feeder's inputs, and when they were looked up. */
     bool has_goal;
     int64_t goal[SQL_INPUTS_MAX], goal_ms;
-    struct progress reported[]; /* by each feeder */
+    struct progress reported[]; /* for each feeder */
 };
 
 struct sql_feeder_watch *sql_feeder_watch_new(struct heap *heap, struct sql_cluster *c,
@@ -68,7 +73,7 @@ struct sql_feeder_watch *sql_feeder_watch_new(struct heap *heap, struct sql_clus
     *w = (struct sql_feeder_watch){.cluster = c,
                                    .service_id = service_id,
                                    .feeders = feeders,
-                                   .rounds_to_wait = feeders->n > 0 ? GOOD_ROUNDS : 0};
+                                   .scans_to_wait = feeders->n > 0 ? GOOD_SCANS : 0};
     arena_init(&w->scratch, heap, SIZE_MAX);
     return w;
 }
@@ -87,10 +92,13 @@ static bool open_reports(struct sql_feeder_watch *w, struct sql_error *e)
     const char *topic = sql_report_topic(&w->scratch, w->service_id);
     struct sql_range range = {.end = SQL_NO_END};
 
-    return sql_cluster_find_offsets(w->cluster, topic, 1, SQL_LOG_START, &range.start, e) &&
-           (w->reader = sql_reader_open(w->cluster, topic, &range, 1, e));
+    if (!sql_cluster_find_offsets(w->cluster, topic, 1, SQL_LOG_START, &range.start, e))
+        return false;
+    w->reader = sql_reader_open(w->cluster, topic, &range, 1, e);
+    return w->reader != NULL;
 }
 
+/* Reads the new status reports, and updates w->reported from those of the feeders. */
 static bool read_reports(struct sql_feeder_watch *w, struct sql_error *e)
 {
     struct sql_record record;
@@ -105,7 +113,7 @@ static bool read_reports(struct sql_feeder_watch *w, struct sql_error *e)
             w->has_read_reports = true;
     }
 
-    /* No report counts as stale, so the clocks of the servers needn't agree. */
+    /* With the time 0, no report counts as stale, so the clocks of the servers needn't agree. */
     const struct sql_reports news = sql_reports_finish(&latest, &w->scratch, 0);
 
     for (int i = 0; i < w->feeders->n; i++) {
@@ -119,6 +127,7 @@ static bool read_reports(struct sql_feeder_watch *w, struct sql_error *e)
     return read != SQL_READ_FAILED;
 }
 
+/* Notes the current ends of the visited feeder's inputs, up to which that feeder must read. */
 static bool set_goal(struct sql_feeder_watch *w, struct sql_error *e)
 {
     const struct sql_definition *d = w->feeders->v[w->visited];
@@ -144,7 +153,9 @@ static bool has_reached_goal(const struct sql_feeder_watch *w)
     return true;
 }
 
-static bool continue_round(struct sql_feeder_watch *w, struct sql_error *e)
+/* Goes on from feeder to feeder, until one hasn't reached its goal or the scan ends. If that feeder isn't
+ * running or is too slow, the join must wait for the rest of this scan and for GOOD_SCANS more. */
+static bool continue_scan(struct sql_feeder_watch *w, struct sql_error *e)
 {
     for (; w->visited < w->feeders->n; w->visited++, w->has_goal = false) {
         if (!w->has_goal && !set_goal(w, e))
@@ -153,12 +164,13 @@ static bool continue_round(struct sql_feeder_watch *w, struct sql_error *e)
             continue;
         if (!w->reported[w->visited].is_running ||
             sql_cluster_monotonic_ms(w->cluster) - w->goal_ms > SQL_FEEDER_DELAY_MS)
-            w->rounds_to_wait = 1 + GOOD_ROUNDS;
+            w->scans_to_wait = 1 + GOOD_SCANS;
         w->awaited = w->visited;
         return true;
     }
     w->visited = 0;
-    w->rounds_to_wait -= w->rounds_to_wait > 0;
+    if (w->scans_to_wait > 0)
+        w->scans_to_wait--;
     return true;
 }
 
@@ -167,10 +179,10 @@ bool sql_feeder_watch_check(struct sql_feeder_watch *w, const char **awaited, st
     if (w->feeders->n > 0 && sql_cluster_monotonic_ms(w->cluster) >= w->due_ms) {
         arena_reset(&w->scratch);
         if ((!w->reader && !open_reports(w, e)) || !read_reports(w, e) ||
-            (w->has_read_reports && !continue_round(w, e)))
+            (w->has_read_reports && !continue_scan(w, e)))
             return false;
         w->due_ms = sql_cluster_monotonic_ms(w->cluster) + SQL_TASK_PACE_MS;
     }
-    *awaited = w->rounds_to_wait > 0 ? w->feeders->v[w->awaited]->id : NULL;
+    *awaited = w->scans_to_wait > 0 ? w->feeders->v[w->awaited]->id : NULL;
     return true;
 }

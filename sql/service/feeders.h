@@ -1,11 +1,11 @@
 /* Keeps a persistent query with a join from running ahead of its *feeders*. The feeders are the queries, on
  * any server, that write the join's input topics, and the feeders of those queries in turn.
  *
- * The check runs in *rounds*. A round visits each feeder after that feeder's own feeders. The round notes the
+ * The check runs in *scans*. A scan visits each feeder after that feeder's own feeders. The scan notes the
  * end offsets of the feeder's inputs, and goes on once the feeder has reported that it has read that far. The
- * noted offsets stay fixed meanwhile, so a steady flow of input doesn't prolong a round.
- * A round fails if a feeder isn't running, or needs more than SQL_FEEDER_DELAY_MS. The join may run while the
- * last two rounds have succeeded. The second round gives the brokers time to make visible what was committed
+ * noted offsets stay fixed meanwhile, so a steady flow of input doesn't prolong a scan.
+ * A scan fails if a feeder isn't running, or needs more than SQL_FEEDER_DELAY_MS. The join may run while the
+ * last two scans have succeeded. The second scan gives the brokers time to make visible what was committed
  * in the first. */
 #pragma once
 #include "sql/catalog/catalog.h"

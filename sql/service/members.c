@@ -39,7 +39,8 @@ bool sql_members_list(struct sql_cluster *c, struct arena *a, const char *group,
     if (!sql_group_list_members(c, group, a, &names, e))
         return false;
     each_value (name, names) {
-        struct slice rest = SLICE(name), kind, id;
+        struct slice rest = SLICE(name);
+        struct slice kind, id;
 
         if (slice_cut(&rest, '/', &kind) && (slice_is(kind, "server") || slice_is(kind, "prompt")) &&
             slice_cut(&rest, '/', &id) && !sql_members_have(out, id))

@@ -12,6 +12,8 @@ static void send_report(struct heap *heap, struct sql_cluster *c, const char *se
     sql_reporter_drop(reporter);
 }
 
+/* Puts the positions at which a new query will start into its first report, so that its lag is known before
+ * it runs. */
 static bool find_positions(struct sql_cluster *c, struct arena *a, const struct sql_definition *d,
                            struct sql_report *report, struct sql_error *e)
 {
@@ -46,16 +48,18 @@ bool sql_service_prepare_query(struct heap *heap, struct sql_cluster *cluster, c
     return ok;
 }
 
-/* Without the topic no transaction can get its checkpoint. Fencing aborts the open one, which would hold up
- * the readers of the results. */
+/* Once the state's topic is deleted, no transaction of the query can get its checkpoint. Opening a producer
+ * with the query's transactional id then aborts the open transaction, which would hold up the readers of the
+ * results. */
 bool sql_service_remove_query(struct heap *heap, struct sql_cluster *cluster, const char *service_id,
                               const struct sql_definition *d, struct sql_error *e)
 {
-    struct sql_writer *fence;
-
     send_report(heap, cluster, service_id, d->state_topic, NULL);
-    if (!sql_cluster_delete_topic(cluster, d->state_topic, e) ||
-        !(fence = sql_writer_open(cluster, d->state_topic, e)))
+    if (!sql_cluster_delete_topic(cluster, d->state_topic, e))
+        return false;
+
+    struct sql_writer *fence = sql_writer_open(cluster, d->state_topic, e);
+    if (!fence)
         return false;
     sql_writer_close(fence);
     return true;

@@ -1,4 +1,4 @@
-/* The service's thread. In each round it reads the queries and the group's members, and starts and stops
+/* The service's thread. In each turn it reads the queries and the group's members, and starts and stops
  * workers to match them.
  *
  * Always: a query's state topic has at most one worker in this process, because two would fence each other
@@ -16,7 +16,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-enum { ROUND_MS = 250, RETRY_MS = 1000 };
+enum { TURN_MS = 250, RETRY_MS = 1000 };
 
 struct sql_service {
     struct sql_workplace place;
@@ -29,9 +29,9 @@ struct sql_service {
     const char *group, *member_name, *subscribed_topic;
     struct sql_membership *membership;
     struct sql_board *board;
-    struct sql_catalog *catalog; /* NULL: it has the queries of a file */
-    struct sql_catalog_image file;
-    int64_t swept_version;
+    struct sql_catalog *catalog;   /* NULL if the service runs the queries of a file */
+    struct sql_catalog_image file; /* those queries */
+    int64_t swept_version;         /* the catalog's version at the last sweep_files(); -1 if a sweep is due */
     VECTOR(struct sql_worker *) workers;
 };
 
@@ -50,7 +50,8 @@ static int find_query(const struct sql_catalog_image *image, struct slice state_
 
 /* ---- workers ---- */
 
-/* Returns a flag for each query. */
+/* Computes the next assignment, and posts it to the board. Returns for each query of the image whether this
+ * process is to run it. */
 static bool *find_own_queries(struct sql_service *s, const struct sql_assignment *last,
                               const struct sql_servers *members)
 {
@@ -70,12 +71,14 @@ static bool *find_own_queries(struct sql_service *s, const struct sql_assignment
     return is_own;
 }
 
+/* Waits for the worker's thread, and frees the worker. `unless_gone` is the farewell if its query still
+ * exists. */
 static void remove_worker(struct sql_service *s, int index, enum sql_farewell unless_gone)
 {
     struct sql_worker *w = s->workers.v[index];
+    const bool is_gone = find_query(get_image(s), SLICE(w->definition->state_topic)) < 0;
 
-    sql_worker_stop(w, find_query(get_image(s), SLICE(w->definition->state_topic)) < 0 ? SQL_QUERY_ENDS
-                                                                                       : unless_gone);
+    sql_worker_stop(w, is_gone ? SQL_QUERY_ENDS : unless_gone);
     vector_remove(&s->workers, index, 1);
     s->swept_version = -1;
 }
@@ -87,8 +90,9 @@ static bool has_same_feeders(struct sql_service *s, const struct sql_worker *w)
     return sql_feeders_equal(&feeders, &w->feeders);
 }
 
-/* Also clears the flags of the queries that still have workers. It waits for none, because one record may
- * take very long. */
+/* Interrupts the workers whose queries have ended, changed or moved, and removes the workers that have
+ * finished. It waits for none, because one record may take very long. Clears `is_own` for each query that
+ * still has a worker, so that the remaining flags say which workers to start. */
 static void stop_other_workers(struct sql_service *s, bool *is_own)
 {
     const struct sql_catalog_image *image = get_image(s);
@@ -100,12 +104,14 @@ static void stop_other_workers(struct sql_service *s, bool *is_own)
         if (at >= 0 && is_own[at] && image->queries.v[at].version == w->version && has_same_feeders(s, w)) {
             w->is_paused = image->queries.v[at].is_paused;
         } else if (!sql_cluster_is_interrupted(w->cluster)) {
+            const char *fate = "moves to another server";
+
+            if (at < 0)
+                fate = "terminated";
+            else if (is_own[at])
+                fate = "starts again, because it or the queries that feed it have changed";
             sql_cluster_set_interrupted(w->cluster, true);
-            sql_workplace_notice(&s->place, "%s: %s", w->definition->id,
-                                 at < 0 ? "terminated"
-                                 : is_own[at]
-                                     ? "starts again, because it or the queries that feed it have changed"
-                                     : "moves to another server");
+            sql_workplace_notice(&s->place, "%s: %s", w->definition->id, fate);
         }
         if (w->has_ended)
             remove_worker(s, i, SQL_QUERY_MOVES);
@@ -142,12 +148,16 @@ static void sweep_files(struct sql_service *s)
 {
     const struct sql_catalog_image *image = get_image(s);
     const char *path = s->place.options.state_dir;
-    DIR *directory = s->catalog && path && image->version != s->swept_version ? opendir(path) : NULL;
 
+    if (!s->catalog || !path || image->version == s->swept_version)
+        return;
+
+    DIR *directory = opendir(path);
     if (!directory)
         return;
     for (const struct dirent *file; (file = readdir(directory));) {
-        const char *name = file->d_name, *dot = strrchr(name, '.');
+        const char *name = file->d_name;
+        const char *dot = strrchr(name, '.');
 
         if (dot && slice_starts_with(SLICE(name), SQL_INTERNAL_PREFIX) &&
             slice_starts_with(SLICE(dot), ".db") && find_query(image, slice_of(name, dot - name)) < 0)
@@ -157,8 +167,9 @@ static void sweep_files(struct sql_service *s)
     s->swept_version = image->version;
 }
 
-/* ---- rounds ---- */
+/* ---- turns ---- */
 
+/* Refreshes the catalog, and tells the cache of tables which sources exist now. */
 static bool read_catalog(struct sql_service *s, struct sql_error *e)
 {
     const struct sql_catalog_image *image = get_image(s);
@@ -167,8 +178,8 @@ static bool read_catalog(struct sql_service *s, struct sql_error *e)
     sql_table_cache_await_catalog(s->place.options.table_cache);
     if (!sql_catalog_refresh(s->catalog, e))
         return false;
-    for (int i = 0; i < image->sources.n; i++)
-        *vector_add(&s->scratch, &sources) = image->sources.v[i].source;
+    each (stored, image->sources)
+        *vector_add(&s->scratch, &sources) = stored->source;
     sql_table_cache_set_catalog(s->place.options.table_cache, image->version, &sources);
     return true;
 }
@@ -184,8 +195,9 @@ static bool stay_in_group(struct sql_service *s, struct sql_error *e)
     return s->membership != NULL;
 }
 
-/* After an error the workers go on as they are. */
-static bool run_round(struct sql_service *s, struct sql_error *e)
+/* Reads the queries and the members, and makes the workers match this process's share. After an error, the
+ * workers go on as they are. */
+static bool take_turn(struct sql_service *s, struct sql_error *e)
 {
     const int64_t began_ms = sql_cluster_monotonic_ms(s->cluster);
     struct sql_assignment last;
@@ -195,7 +207,7 @@ static bool run_round(struct sql_service *s, struct sql_error *e)
     if (s->catalog && !read_catalog(s, e))
         return false;
     if (s->self.is_prompt && !s->membership && get_image(s)->queries.n == 0)
-        return true; /* a prompt that only reads creates nothing */
+        return true; /* Without queries, a prompt joins no group, and so creates nothing in the cluster. */
     if (!stay_in_group(s, e) || !sql_board_read(s->board, &s->scratch, &last, e) ||
         !sql_members_list(s->cluster, &s->scratch, s->group, &members, e))
         return false;
@@ -209,25 +221,30 @@ static bool run_round(struct sql_service *s, struct sql_error *e)
     return start_workers(s, is_own, e);
 }
 
+/* The main function of the service's thread. It repeats take_turn() until the service is stopped. The same
+ * error is told only once in a row. */
 static void *run_service(void *arg)
 {
     struct sql_service *s = arg;
-    struct sql_error e, last = {0};
+    struct sql_error e;
+    struct sql_error last = {0};
     bool ok;
 
     do {
-        if ((ok = run_round(s, &e))) {
+        ok = take_turn(s, &e);
+        if (ok) {
             last.message[0] = '\0';
             continue;
         }
         s->is_healthy = false;
-        if (s->self.is_prompt && e.is_denied) /* its user leaves the queries to servers */
+        if (s->self.is_prompt &&
+            e.is_denied) /* A user without the rights leaves the queries to the servers. */
             break;
         if (!e.interrupted && strcmp(e.message, last.message) != 0 && (!s->self.is_prompt || s->membership))
             sql_workplace_notice(&s->place, "%s; trying again", e.message);
         last = e;
     } while (sql_cluster_sleep_until(s->cluster,
-                                     sql_cluster_monotonic_ms(s->cluster) + (ok ? ROUND_MS : RETRY_MS)));
+                                     sql_cluster_monotonic_ms(s->cluster) + (ok ? TURN_MS : RETRY_MS)));
 
     each_value (worker, s->workers)
         sql_cluster_set_interrupted(worker->cluster, true);
@@ -239,7 +256,8 @@ static void *run_service(void *arg)
 
 /* ---- starting and stopping ---- */
 
-/* Servers with other files can't run these queries, so each list has a group of its own. */
+/* Makes the service run the queries of a file. Servers with other files can't run these queries, so each list
+ * of queries has a group of its own. */
 static void use_file(struct sql_service *s, const struct sql_service_options *o)
 {
     uint64_t hash = 0;
@@ -251,7 +269,8 @@ static void use_file(struct sql_service *s, const struct sql_service_options *o)
     s->group = arena_printf(&s->arena, "%s-%016" PRIx64, s->group, hash);
 }
 
-/* The files get a directory of their own, which can be swept. */
+/* Makes the service run the catalog's queries. Their files get a directory of their own, so that
+ * sweep_files() can't remove those of other queries. */
 static void use_catalog(struct sql_service *s, const struct sql_service_options *o)
 {
     s->catalog = sql_catalog_new(s->place.heap, s->cluster, o->service_id);
@@ -295,6 +314,7 @@ struct sql_service *sql_service_start(struct heap *heap, struct sql_cluster *clu
         use_catalog(s, options);
     s->board = sql_board_new(heap, s->cluster, s->place.reporter, options->service_id, s->group);
 
+    /* The new thread inherits the mask, so signals go only to the process's other threads. */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     const int error = system_start_thread(&s->thread, run_service, s);

@@ -1,5 +1,5 @@
-/* Completes the reports of queries by what the group and the topics say now. If the user may not ask those, a
- * report stays as it is. */
+/* Corrects the status reports of queries by what the group and the topics say now. If the user may not ask
+ * the group or the topics, a report stays as it is. */
 #include "sql/running/reporter.h"
 #include "sql/service/members.h"
 
@@ -29,12 +29,12 @@ static bool measure_lag(struct sql_cluster *c, struct arena *a, struct sql_repor
 {
     int64_t lag = 0;
 
-    for (int i = 0; i < r->inputs.n; i++) {
+    each (input, r->inputs) {
         struct sql_offsets ends;
 
-        if (!sql_cluster_list_offsets(c, a, r->inputs.v[i].topic, SQL_LAST_STABLE, &ends, e))
+        if (!sql_cluster_list_offsets(c, a, input->topic, SQL_LAST_STABLE, &ends, e))
             return false;
-        lag += sql_report_input_lag(&r->inputs.v[i], ends.sum);
+        lag += sql_report_input_lag(input, ends.sum);
     }
     r->lag = r->inputs.n > 0 ? lag : -1;
     return true;
@@ -46,7 +46,7 @@ bool sql_status_read(struct sql_cluster *c, struct arena *a, const char *service
     struct sql_servers servers;
     struct sql_topics topics = {0};
     struct sql_error why;
-    bool is_available = true; /* each further request would wait for its timeout */
+    bool is_available = true; /* After an outage shows, each further request would wait for its timeout. */
 
     if (!sql_reports_read(c, a, service_id, out, e) ||
         (out->n > 0 && !sql_cluster_list_topics(c, a, &topics, e)))
@@ -57,10 +57,13 @@ bool sql_status_read(struct sql_cluster *c, struct arena *a, const char *service
     for (int i = out->n - 1; i >= 0; i--) {
         struct sql_report *r = &out->v[i];
 
+        /* A server that has died couldn't report that its query has stopped. */
         if (knows_servers && !r->is_headless && !has_server(&servers, r->server)) {
             r->server = NULL;
-            r->state = r->state == SQL_QUERY_RUNNING ? SQL_QUERY_WAITING : r->state;
+            if (r->state == SQL_QUERY_RUNNING)
+                r->state = SQL_QUERY_WAITING;
         }
+        /* A query from a file has no entry in the catalog. It exists as long as its state's topic does. */
         if (r->is_headless && !has_topic(&topics, r->state_topic))
             vector_remove(out, i, 1);
         else if (r->state != SQL_QUERY_RUNNING && is_available)

@@ -1,4 +1,4 @@
-/* The thread of one query. */
+/* The thread that runs one persistent query of a service. */
 #include "sql/service/worker.h"
 #include "base/reason.h"
 #include "base/system/threads.h"
@@ -25,22 +25,33 @@ static int64_t now_ms(const struct sql_worker *w)
     return sql_cluster_monotonic_ms(w->cluster);
 }
 
+/* Sleeps briefly. Returns false if the worker is interrupted. */
 static bool rest(const struct sql_worker *w)
 {
     return sql_cluster_sleep_until(w->cluster, now_ms(w) + SQL_TASK_PACE_MS);
 }
 
-static void check_rights(struct sql_worker *w)
+static bool ask_for_rights(const struct sql_worker *w, struct sql_error *e)
 {
     const struct sql_service_options *o = &w->place->options;
-    struct sql_error e = {0};
-    const bool ok = o->check_rights
-                        ? o->check_rights(o->user, w->definition, &e)
-                        : !w->definition->creator ||
-                              sql_fail(&e, "only a server with logins can check the rights of its creator");
 
-    w->rights_due_ms = now_ms(w) + (!ok && e.retriable ? RIGHTS_RETRY_MS : o->rights_interval_ms ?: RIGHTS_INTERVAL_MS);
-    if (!ok && e.retriable && w->has_rights)
+    if (o->check_rights)
+        return o->check_rights(o->user, w->definition, e);
+    return !w->definition->creator ||
+           sql_fail(e, "only a server with logins can check the rights of its creator");
+}
+
+/* Updates w->has_rights, and tells the operator about a new refusal. If the check only fails for now, a query
+ * that had the rights keeps them, and the check is repeated soon. */
+static void check_rights(struct sql_worker *w)
+{
+    const int interval_ms = w->place->options.rights_interval_ms ?: RIGHTS_INTERVAL_MS;
+    struct sql_error e = {0};
+    const bool ok = ask_for_rights(w, &e);
+    const bool is_unknown = !ok && e.retriable;
+
+    w->rights_due_ms = now_ms(w) + (is_unknown ? RIGHTS_RETRY_MS : interval_ms);
+    if (is_unknown && w->has_rights)
         return;
     if (!ok && (w->has_rights || strcmp(e.message, w->refusal.message) != 0))
         sql_workplace_notice(w->place, "%s: paused: %s", w->definition->id, e.message);
@@ -57,6 +68,8 @@ static bool may_run(struct sql_worker *w)
     return w->has_rights;
 }
 
+/* Lets the query process records, unless it must wait for its creator's quota or for a query that feeds
+ * it. */
 static enum sql_step take_step(struct sql_worker *w, struct sql_feeder_watch *watch, struct sql_error *e)
 {
     const char *feeder;
@@ -72,23 +85,27 @@ static enum sql_step take_step(struct sql_worker *w, struct sql_feeder_watch *wa
     return sql_task_hold(w->task, awaited, e);
 }
 
-/* Succeeds when the query has to pause or end. */
+/* Starts the query, and runs it. Returns true when the query has to pause or end, and false after an
+ * error. */
 static bool run_task(struct sql_worker *w, struct sql_error *e)
 {
     struct sql_feeder_watch *watch =
         sql_feeder_watch_new(w->place->heap, w->cluster, w->place->options.service_id, &w->feeders);
     enum sql_step step = sql_task_start(w->task, e) ? SQL_STEP_BUSY : SQL_STEP_FAILED;
 
-    while (step != SQL_STEP_FAILED && may_run(w))
-        if ((step = take_step(w, watch, e)) == SQL_STEP_IDLE && !rest(w))
+    while (step != SQL_STEP_FAILED && may_run(w)) {
+        step = take_step(w, watch, e);
+        if (step == SQL_STEP_IDLE && !rest(w))
             break;
+    }
     sql_feeder_watch_drop(watch);
     sql_task_stop(w->task);
     return step != SQL_STEP_FAILED;
 }
 
-/* A query that has moved or was terminated fails too. So the error counts only once the service has confirmed
- * the worker. */
+/* Reports the query's error, and waits until `delay_ms` after the failure. A query that has moved or was
+ * terminated fails too, so the error is reported only once the service has confirmed that this process still
+ * has the query. */
 static void back_off(struct sql_worker *w, int delay_ms, const struct sql_error *e)
 {
     const int64_t failed_ms = now_ms(w);
@@ -125,7 +142,8 @@ static void *run_worker(void *arg)
     return NULL;
 }
 
-/* Then an INSERT INTO of the same file may have started first. */
+/* Returns true if another query of the file writes to the same topic. That query may have started first, so
+ * the topic needn't be empty. */
 static bool shares_sink(const struct sql_service_options *o, const struct sql_definition *d)
 {
     for (int i = 0; i < o->n_definitions; i++)
@@ -155,11 +173,11 @@ struct sql_worker *sql_worker_start(struct sql_workplace *place, const struct sq
                              .is_paused = query->is_paused};
     arena_init(&w->arena, place->heap, SIZE_MAX);
     w->definition = sql_definition_copy(&w->arena, query->definition);
-    /* Without a host it keeps the server's rights in the registry. Its columns are fixed, so it shows nothing
-     * of the schemas that it reads. */
+    /* The identity has no host, so the query keeps the server's rights in the registry. That is safe: the
+     * query's columns are fixed, so it shows nothing of the schemas that it reads. */
     sql_cluster_work_for(w->cluster, (struct sql_identity){.principal = w->definition->creator});
-    for (int i = 0; i < feeders->n; i++)
-        *vector_add(&w->arena, &w->feeders) = sql_definition_copy(&w->arena, feeders->v[i]);
+    each_value (feeder, *feeders)
+        *vector_add(&w->arena, &w->feeders) = sql_definition_copy(&w->arena, feeder);
 
     const struct sql_runner runner = {.heap = place->heap,
                                       .cluster = w->cluster,

@@ -21,8 +21,8 @@ struct request {
 
 static void write_properties(struct json *j, const struct properties *list)
 {
-    for (int i = 0; i < list->n; i++)
-        json_str(j, list->v[i].name, list->v[i].value);
+    each (property, *list)
+        json_str(j, property->name, property->value);
 }
 
 static void write_request(struct json *j, const struct sql_client *client, struct slice text)
@@ -45,7 +45,8 @@ static void write_request(struct json *j, const struct sql_client *client, struc
     bytes_drop(&statement);
 }
 
-/* Closing the connection ends a query on the server. */
+/* Passes on a query's rows as they arrive. Cancels the call after an error or an interruption; that closes
+ * the connection, which ends the query on the server. */
 static void consume_body(struct http_call *call, struct bytes *body)
 {
     struct request *q = container_of(call, struct request, call);
@@ -58,12 +59,14 @@ static void consume_body(struct http_call *call, struct bytes *body)
     call->canceled = r->has_failed || q->client->is_interrupted();
 }
 
-/* The call has no timeout, because a query may rightly be silent for hours. */
+/* Sends the statement, and passes the response to the output. The call has no timeout, because a query may
+ * rightly be silent for hours. */
 static bool send_statement(struct request *q)
 {
     struct sql_client *client = q->client;
     struct sql_response *r = &q->response;
-    struct bytes content = {.heap = client->heap}, body = {.heap = client->heap};
+    struct bytes content = {.heap = client->heap};
+    struct bytes body = {.heap = client->heap};
 
     write_request(&(struct json){.out = &content}, client, r->text);
     q->call.url = arena_printf(r->arena, "%s/%s", client->access.url, q->is_query ? "query" : "ksql");
@@ -79,10 +82,12 @@ static bool send_statement(struct request *q)
         else
             sql_response_read_entities(r, bytes_slice(&body));
     } else if (!r->has_failed && client->is_interrupted()) {
-        r->has_failed = !sql_fail_interrupted(r->e);
+        sql_fail_interrupted(r->e);
+        r->has_failed = true;
         client->stopped_normally = r->has_begun && r->is_continuous;
     } else if (!r->has_failed) {
-        r->has_failed = !sql_fail(r->e, "the SQL server gave no complete response: %s", q->call.why);
+        sql_fail(r->e, "the SQL server gave no complete response: %s", q->call.why);
+        r->has_failed = true;
         r->e->retriable = true;
     }
     sql_response_end(r);
@@ -101,7 +106,8 @@ static bool has_word(struct slice text, const char *word)
     return false;
 }
 
-/* A statement that the client can't parse is sent all the same, by its first word. It may name a type of
+/* Runs SET and DEFINE here, and sends any other statement to the server. A statement that the client can't
+ * parse is sent all the same, and its first word chooses the endpoint. Such a statement may name a type of
  * CREATE TYPE, or be one that only a newer server knows. */
 static bool run_statement(struct sql_client *client, struct arena *a, struct slice text,
                           struct sql_output *output, struct sql_error *e)
@@ -124,7 +130,7 @@ static bool run_statement(struct sql_client *client, struct arena *a, struct sli
     if (s && (s->kind == SQL_STATEMENT_SET || s->kind == SQL_STATEMENT_DEFINE))
         return sql_run_assignment(client->heap, &client->settings, &client->variables, s, e);
     if (client->read_only && !only_reads) {
-        if (s || sql_token_is(first, "CREATE ALTER INSERT"))
+        if (s || sql_token_is(first, "CREATE ALTER INSERT")) /* Otherwise the parser's error stays. */
             sql_fail_at(e, first.text, "this statement changes the cluster, which --read-only forbids");
         return false;
     }
@@ -153,10 +159,13 @@ bool sql_client_run(struct sql_client *client, struct slice text, struct sql_out
     client->stopped_normally = false;
     arena_init(&arena, client->heap, SIZE_MAX);
     for (struct slice next, rest = text; ok && (next = sql_take_statement(&rest)).p; arena_reset(&arena)) {
-        ok = client->is_interrupted() ? sql_fail_interrupted(e)
-                                      : run_statement(client, &arena, next, output, e);
+        if (client->is_interrupted())
+            ok = sql_fail_interrupted(e);
+        else
+            ok = run_statement(client, &arena, next, output, e);
+        /* The place may point into a copy with replaced variables, which doesn't outlive the arena. */
         if (!ok && e->place.p && (uintptr_t)e->place.p - (uintptr_t)next.p > next.len)
-            e->place = next; /* it lies in a copy with the values of variables */
+            e->place = next;
     }
     arena_drop(&arena);
     return ok;
@@ -164,8 +173,8 @@ bool sql_client_run(struct sql_client *client, struct slice text, struct sql_out
 
 bool sql_client_define(struct sql_client *client, const char *name, const char *value, struct sql_error *e)
 {
-    if (!utf8_ok(SLICE(name)) ||
-        !utf8_ok(SLICE(value))) /* the server would get another text, and so run another statement */
+    /* JSON can't carry other bytes, so the server would get another text, and run another statement. */
+    if (!utf8_ok(SLICE(name)) || !utf8_ok(SLICE(value)))
         return sql_fail(e, "the name and the value of a variable must be UTF-8");
     return sql_variables_put(client->heap, &client->variables, name, value, e);
 }

@@ -5,6 +5,7 @@
 
 /* ---- cells ---- */
 
+/* Turns a member of an entity into a cell of a table. `member` is NULL if the server hasn't sent it. */
 typedef struct sql_value cell_reader(struct arena *a, const struct doc *member);
 
 static struct sql_value text_value(const char *text)
@@ -27,7 +28,7 @@ static struct sql_value text_unless_empty(struct arena *a, const struct doc *mem
     return doc_string(member).len > 0 ? text(a, member) : SQL_NULL_VALUE;
 }
 
-/* Without its semicolon. */
+/* Returns a statement's text without its semicolon. */
 static struct sql_value statement(struct arena *a, const struct doc *member)
 {
     struct sql_value value = text_unless_empty(a, member);
@@ -54,15 +55,16 @@ static struct sql_value first_count(struct arena *a, const struct doc *member)
     return count(a, doc_at(member, 0));
 }
 
-/* Of an array of names, or of queries. */
+/* Joins an array of names with commas. An item may also be a query, whose id is then used. */
 static struct sql_value names(struct arena *a, const struct doc *member)
 {
     struct bytes list = {.heap = a->heap};
 
     for (int i = 0; i < doc_length(member); i++) {
         const struct doc *item = doc_at(member, i);
+        const struct doc *name = doc_get(item, "id") ?: item;
 
-        bytes_printf(&list, "%s%s", i > 0 ? ", " : "", doc_str(doc_get(item, "id") ?: item) ?: "");
+        bytes_printf(&list, "%s%s", i > 0 ? ", " : "", doc_str(name) ?: "");
     }
 
     const char *joined = list.len > 0 ? arena_str(a, bytes_slice(&list)) : "";
@@ -82,28 +84,31 @@ static struct sql_value last_error(struct arena *a, const struct doc *member)
     return text(a, doc_get(doc_at(member, max(doc_length(member) - 1, 0)), "errorMessage"));
 }
 
-/* weir's server puts the usage before the description. */
+/* Returns a function's description without the usage, which weir's server puts in front of it. */
 static struct sql_value function_description(struct arena *a, const struct doc *function)
 {
     const char *description = doc_str(doc_get(function, "description"));
     const char *prefix = arena_printf(a, "%s: ", doc_str(doc_get(function, "usage")) ?: "");
 
-    return text_value(description && slice_starts_with(SLICE(description), prefix)
-                          ? description + strlen(prefix)
-                          : description);
+    if (description && slice_starts_with(SLICE(description), prefix))
+        description += strlen(prefix);
+    return text_value(description);
 }
 
 /* ---- types ---- */
 
-/* What it can't read becomes the type of NULL. A map's keys are strings, unless weir's server adds
- * "keySchema". */
+/* Reads a type in ksqlDB's form. An unknown type becomes the type of NULL. A map's keys are strings, unless
+ * weir's server adds "keySchema". */
 static const struct sql_type *read_type(struct arena *a, const struct doc *schema)
 {
-    const struct doc *parameters = doc_get(schema, "parameters"), *list = doc_get(schema, "fields");
-    const struct doc *key = doc_get(schema, "keySchema"), *element = doc_get(schema, "memberSchema");
+    const struct doc *parameters = doc_get(schema, "parameters");
+    const struct doc *list = doc_get(schema, "fields");
+    const struct doc *key = doc_get(schema, "keySchema");
+    const struct doc *element = doc_get(schema, "memberSchema");
     enum sql_kind kind = SQL_KINDS - 1;
     struct sql_fields fields = {0};
-    int64_t precision = 1, scale = 0;
+    int64_t precision = 1;
+    int64_t scale = 0;
 
     while (kind > SQL_NULL && !slice_is(doc_string(doc_get(schema, "type")), sql_kind_name(kind)))
         kind--;
@@ -139,11 +144,12 @@ static struct sql_value own_name(struct arena *a, const struct doc *member)
 
 /* ---- tables ---- */
 
+/* One column of a table that shows a list of items. */
 struct column {
     const char *heading;
-    const char *member; /* NULL: the item itself */
+    const char *member; /* the item's member that the column shows; NULL for the item itself */
     cell_reader *read;
-    enum { ALWAYS, EXTENDED } shown;
+    enum { ALWAYS, EXTENDED } shown; /* The EXTENDED columns must come last. */
 };
 
 /* clang-format off */
@@ -220,7 +226,7 @@ static const struct listing {
 #define ROW(r, ...)                                                                                          \
     (r)->output->row((r)->output, &(struct sql_row){.values = (struct sql_value[]){__VA_ARGS__}})
 
-/* The headings have blanks between them. */
+/* Begins a table whose columns are all strings. `headings` has their names, with blanks between them. */
 static void begin_texts(struct sql_response *r, const char *headings)
 {
     VECTOR(struct sql_result_column) columns = {0};
@@ -231,6 +237,7 @@ static void begin_texts(struct sql_response *r, const char *headings)
     sql_response_begin(r, (struct sql_result){.columns = columns.v, .n_columns = columns.n});
 }
 
+/* Shows a table with a row for each item. `first_heading` names the column that has no heading in `all`. */
 static void show_items(struct sql_response *r, const struct column *all, bool is_extended,
                        const char *first_heading, const struct doc *items, int n_items)
 {
@@ -271,7 +278,9 @@ static const char *describe_part(struct arena *a, const struct doc *field, bool 
 
     if (slice_is(part, "HEADER"))
         return header ? arena_printf(a, "header '%s'", header) : "headers";
-    return !slice_is(part, "KEY") ? "value" : is_table ? "primary key" : "key";
+    if (!slice_is(part, "KEY"))
+        return "value";
+    return is_table ? "primary key" : "key";
 }
 
 static void show_columns(struct sql_response *r, const struct doc *description, bool is_table)
@@ -314,7 +323,7 @@ static void show_explanation(struct sql_response *r, const struct doc *query)
 
 /* ---- an entity ---- */
 
-/* For what only another server has, such as ksqlDB's connectors. */
+/* Shows an entity that only another server has, such as ksqlDB's connectors, as its JSON. */
 static void show_as_json(struct sql_response *r, const struct doc *entity)
 {
     struct bytes json = {.heap = r->arena->heap};

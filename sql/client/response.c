@@ -32,11 +32,12 @@ void sql_response_refuse(struct sql_response *r)
 
 /* ---- errors ---- */
 
-/* Removes "line 2:15: " from the message, and returns the token of the text that begins there. Null: the
- * message names no place. */
+/* Removes a prefix such as "line 2:15: " from the message, and returns the token of `text` that begins at
+ * that place. Returns a null slice if the message names no place. */
 static struct slice take_place(struct slice *message, struct slice text)
 {
-    struct slice rest = *message, word, line_text, column_text;
+    struct slice rest = *message;
+    struct slice word, line_text, column_text;
     int64_t line, column;
 
     if (!slice_cut(&rest, ' ', &word) || !slice_is(word, "line") || !slice_cut(&rest, ':', &line_text) ||
@@ -51,7 +52,7 @@ static struct slice take_place(struct slice *message, struct slice text)
     return sql_token_peek(text).text;
 }
 
-/* The first three digits of the code are a status of HTTP. */
+/* The first three digits of ksqlDB's error code are an HTTP status, of which only 503 is worth a retry. */
 void sql_response_read_error(struct sql_response *r, const struct doc *error)
 {
     struct slice message = doc_string(doc_get(error, "message"));

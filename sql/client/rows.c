@@ -17,8 +17,8 @@
 
 /* ---- the header ---- */
 
-/* JSON has a map's keys as text, from which an ARRAY, a MAP or a STRUCT can't be read again. So such keys
- * stay strings. */
+/* Returns the type as which the client can read the values of `type`. JSON has a map's keys as text, from
+ * which an ARRAY, a MAP or a STRUCT can't be read again, so such keys stay strings. */
 static const struct sql_type *readable_type(struct arena *a, const struct sql_type *type)
 {
     struct sql_fields fields = {0};
@@ -30,16 +30,16 @@ static const struct sql_type *readable_type(struct arena *a, const struct sql_ty
         return sql_type_map(a, type->key->kind < SQL_ARRAY ? type->key : sql_type_of(SQL_STRING),
                             readable_type(a, type->element));
     case SQL_STRUCT:
-        for (int i = 0; i < type->fields.n; i++)
-            *vector_add(a, &fields) =
-                (struct sql_field){type->fields.v[i].name, .type = readable_type(a, type->fields.v[i].type)};
+        each (field, type->fields)
+            *vector_add(a, &fields) = (struct sql_field){field->name, .type = readable_type(a, field->type)};
         return sql_type_struct(a, fields);
     default:
         return type;
     }
 }
 
-/* Takes what follows a column's name, and the comma after that. Returns NULL if it is no type. */
+/* Removes a column's type, and the comma after it, from the front of a header's schema. Sets *is_key if the
+ * type is followed by KEY or PRIMARY KEY. Returns NULL if there is no valid type. */
 static const struct sql_type *take_type(struct arena *a, struct slice *rest, bool *is_key)
 {
     struct bytes text = {.heap = a->heap};
@@ -47,8 +47,8 @@ static const struct sql_type *take_type(struct arena *a, struct slice *rest, boo
 
     for (struct sql_token t;
          (t = sql_token_next(rest)).kind != SQL_TOKEN_END && (depth > 0 || !sql_token_is(t, ","));) {
-        /* The language has no name for the type of the literal NULL, and any other type takes its one
-         * value. */
+        /* A column of the literal NULL has a type that the parser doesn't know. STRING can hold its only
+         * value too. */
         const struct slice word = sql_token_is(t, "NULL") ? SLICE("STRING") : t.text;
 
         depth += sql_token_is(t, "< (") - sql_token_is(t, "> )");
@@ -71,6 +71,8 @@ static bool is_name_of_time(const char *name)
     return sql_token_is((struct sql_token){.text = SLICE(name)}, "ROWTIME WINDOWSTART WINDOWEND");
 }
 
+/* Parses the columns in the header's schema, and begins the result. Returns false if the header is invalid,
+ * or isn't the first. */
 static bool read_header(struct sql_response *r, const struct doc *header)
 {
     VECTOR(struct sql_result_column) columns = {0};
@@ -80,7 +82,10 @@ static bool read_header(struct sql_response *r, const struct doc *header)
         struct sql_result_column *column = vector_add(r->arena, &columns);
 
         *column = (struct sql_result_column){0};
-        if (!sql_token_is_name(name) || !(column->type = take_type(r->arena, &rest, &column->is_key)))
+        if (!sql_token_is_name(name))
+            return false;
+        column->type = take_type(r->arena, &rest, &column->is_key);
+        if (!column->type)
             return false;
         column->name = sql_token_value(r->arena, name);
         column->is_time = column->type->kind == SQL_BIGINT && is_name_of_time(column->name);
@@ -97,7 +102,8 @@ static bool read_header(struct sql_response *r, const struct doc *header)
 /* ---- values: the reverse of sql_value_print_json() ---- */
 
 /* Reads a DATE or a TIMESTAMP such as +10000-01-01, which CAST refuses. The calendar repeats every 400 years,
- * so it reads the same day of a year near 2000, and moves that. */
+ * so the same day of a year near 2000 is parsed, and then moved by the days between the two years. Returns
+ * false if the result doesn't fit the type. */
 static bool read_distant_time(struct arena *a, struct slice text, const struct sql_type *type,
                               struct sql_value *out)
 {
@@ -121,7 +127,7 @@ static bool read_distant_time(struct arena *a, struct slice text, const struct s
     return type->kind == SQL_DATE ? out->integer == (int32_t)out->integer : out->integer == moved;
 }
 
-/* `text` has no quotes. */
+/* Reads a value that is no ARRAY, MAP or STRUCT from its text, which has no quotes. */
 static bool read_scalar(struct arena *a, struct slice text, const struct sql_type *type,
                         struct sql_value *out)
 {
@@ -143,7 +149,7 @@ static bool read_scalar(struct arena *a, struct slice text, const struct sql_typ
 static bool read_value(struct arena *a, struct slice json, const struct sql_type *type,
                        struct sql_value *out);
 
-/* A field that is missing is NULL. */
+/* Reads a STRUCT from a JSON object. A missing field is NULL, and an unknown field is an error. */
 static bool read_struct(struct arena *a, struct slice json, const struct sql_type *type,
                         struct sql_value *out)
 {
@@ -179,7 +185,7 @@ static bool read_array_or_map(struct arena *a, struct slice json, const struct s
     return true;
 }
 
-/* `json` is valid. The type limits the depth. */
+/* Reads a value of this type. `json` is known to be valid, and the type limits the depth of the recursion. */
 static bool read_value(struct arena *a, struct slice json, const struct sql_type *type, struct sql_value *out)
 {
     switch (json.p[0]) {
@@ -189,8 +195,9 @@ static bool read_value(struct arena *a, struct slice json, const struct sql_type
     case '[':
         return type->kind == SQL_ARRAY && read_array_or_map(a, json, type, out);
     case '{':
-        return type->kind == SQL_STRUCT ? read_struct(a, json, type, out)
-                                        : type->kind == SQL_MAP && read_array_or_map(a, json, type, out);
+        if (type->kind == SQL_STRUCT)
+            return read_struct(a, json, type, out);
+        return type->kind == SQL_MAP && read_array_or_map(a, json, type, out);
     default:
         return read_scalar(a, json.p[0] == '"' ? json_unquote(a, json) : json, type, out);
     }
@@ -198,6 +205,7 @@ static bool read_value(struct arena *a, struct slice json, const struct sql_type
 
 /* ---- lines ---- */
 
+/* Passes the object of a "row" to the output. Returns false unless it has exactly the header's columns. */
 static bool read_row(struct sql_response *r, struct arena *a, struct slice json)
 {
     struct sql_value *values = arena_array(a, struct sql_value, r->result.n_columns);
@@ -239,10 +247,12 @@ static struct slice item_of(struct sql_response *r, struct slice line)
     return line;
 }
 
-/* Rows are many, so they get no tree. */
+/* Reads one item of the response: a row, the header, an error or the final message. Returns false if the item
+ * is invalid. Rows are many, so they are read without building a tree of their JSON. */
 static bool read_item(struct sql_response *r, struct arena *scratch, struct slice text)
 {
-    struct slice rest = json_check(text), name, first;
+    struct slice rest = json_check(text);
+    struct slice name, first;
 
     if (!rest.p || rest.p[0] != '{')
         return false;
@@ -250,7 +260,8 @@ static bool read_item(struct sql_response *r, struct arena *scratch, struct slic
         return read_row(r, scratch, first);
 
     const struct doc *item = sql_response_parse(scratch, text);
-    const struct doc *header = doc_get(item, "header"), *error = doc_get(item, "errorMessage");
+    const struct doc *header = doc_get(item, "header");
+    const struct doc *error = doc_get(item, "errorMessage");
 
     if (doc_is(header, DOC_OBJECT) && !read_header(r, header))
         return false;
@@ -261,8 +272,8 @@ static bool read_item(struct sql_response *r, struct arena *scratch, struct slic
     return item != NULL;
 }
 
-/* A record's value may have line breaks. So a line that looks like an error is one only if the response ends
- * with it. */
+/* Passes a line of PRINT to the output. A record's value may have line breaks, so a line that looks like an
+ * error counts as one only if the response ends with it. */
 static void read_printed_line(struct sql_response *r, struct arena *scratch, struct slice line, bool is_last)
 {
     const struct doc *error = is_last ? sql_response_parse(scratch, line) : NULL;
@@ -298,10 +309,12 @@ void sql_response_read_rows(struct sql_response *r, struct bytes *body, bool is_
         if (body->p[r->searched] != '\n')
             continue;
 
-        const struct slice line = slice_of(body->p + start, r->searched - start), item = item_of(r, line);
+        const struct slice line = slice_of(body->p + start, r->searched - start);
+        const struct slice item = item_of(r, line);
         const bool may_be_error = r->searched + 1 == body->len && slice_starts_with(line, "{");
 
-        if (is_print && may_be_error && !is_complete)
+        if (is_print && may_be_error &&
+            !is_complete) /* Only the next bytes tell whether this is the last line. */
             break;
         if (is_print)
             read_printed_line(r, &scratch, line, may_be_error);

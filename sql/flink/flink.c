@@ -7,14 +7,16 @@ struct printer {
     const struct sql_select *select;
     struct arena *arena;
     struct sql_scope scope;
-    const char **slots; /* each as Flink SQL; NULL: Flink's tables don't have it */
+    const char **slots; /* each slot's name in Flink SQL; NULL if Flink's tables lack that column */
     struct sql_error *error;
-    bool has_failed; /* printing goes on, and the first error counts */
+    bool has_failed; /* Printing goes on after an error, but only the first error is kept. */
 };
 #define TEXT(...) arena_printf(p->arena, __VA_ARGS__)
 
+/* The names of the first and the second input in the printed query. */
 static const char *const aliases[] = {"a", "b"};
 
+/* Fails the translation, and returns an empty text, so that callers need no checks. */
 static const char *refuse(struct printer *p, struct slice place, const char *what)
 {
     if (!p->has_failed)
@@ -25,7 +27,9 @@ static const char *refuse(struct printer *p, struct slice place, const char *wha
 
 static const char *quoted_name(struct printer *p, const char *name)
 {
-    return strchr(name, '`') ? refuse(p, SLICE_NULL, "a name with a backtick") : TEXT("`%s`", name);
+    if (strchr(name, '`'))
+        return refuse(p, SLICE_NULL, "a name with a backtick");
+    return TEXT("`%s`", name);
 }
 
 static const char *type_name(struct printer *p, const struct sql_field *field)
@@ -37,7 +41,7 @@ static const char *type_name(struct printer *p, const struct sql_field *field)
     return sql_kind_name(kind);
 }
 
-/* Flink allows two digits for each unit. */
+/* Prints a duration as an INTERVAL, in which Flink allows only two digits for the days. */
 static const char *interval(struct printer *p, int64_t ms, struct slice place)
 {
     int64_t s = ms / 1000;
@@ -62,10 +66,11 @@ static const char *interval(struct printer *p, int64_t ms, struct slice place)
         SQL_NODE_##kind, NULL, "((", " " symbol " ", ") IS TRUE)"                                            \
     }
 
+/* How each supported operator and function is printed. */
 static const struct form {
     enum sql_node_kind kind;
     const char *function;
-    const char *before, *between, *after; /* the operands */
+    const char *before, *between, *after; /* the text before, between and after the operands */
 } forms[] = {
     OPERATOR(ADD, "+"),
     OPERATOR(SUBTRACT, "-"),
@@ -89,6 +94,7 @@ static const struct form {
     {SQL_NODE_CALL, "AVG", "COALESCE(AVG(CAST(", "", " AS DOUBLE)), 0)"},
 };
 
+/* Prints a column. KSQL has a window's bounds as milliseconds, so Flink's timestamps are converted. */
 static const char *column(struct printer *p, const struct sql_node *node)
 {
     struct sql_error ignored;
@@ -100,7 +106,9 @@ static const char *column(struct printer *p, const struct sql_node *node)
             return TEXT("(UNIX_TIMESTAMP(CAST(window_%s AS STRING)) * 1000)", i ? "end" : "start");
 
     const struct sql_scope_column *found = sql_scope_find(&p->scope, node, &ignored);
-    return found && p->slots[found->slot] ? p->slots[found->slot] : refuse(p, node->place, "this column");
+    if (!found || !p->slots[found->slot])
+        return refuse(p, node->place, "this column");
+    return p->slots[found->slot];
 }
 
 static const struct sql_type *type_of(struct printer *p, const struct sql_node *node)
@@ -113,8 +121,8 @@ static const struct sql_type *type_of(struct printer *p, const struct sql_node *
 
 static const char *expression(struct printer *p, const struct sql_node *node);
 
-/* Flink would parse a flat chain of ANDs or ORs into a tree as deep as the chain is long. So this prints it
- * in halves. */
+/* Prints a chain of ANDs or ORs in nested halves. Flink would parse a flat chain into a tree as deep as the
+ * chain is long. */
 static const char *chain(struct printer *p, const struct form *f, const struct sql_node *const *operands,
                          int n)
 {
@@ -164,23 +172,30 @@ static const char *create_table(struct printer *p, const char *topic, const char
                 sql_quote_string(p->arena, SLICE(p->query->brokers)), options);
 }
 
+/* Returns the field's name as the topic's records spell it, because Flink matches JSON's names exactly, while
+ * KSQL ignores their case. */
 static const char *spelling(struct printer *p, const struct sql_source *sample, const struct sql_field *field)
 {
     const char *name = NULL;
     int found = 0;
 
     each (column, sample->columns) {
-        if ((field->keeps_case ? strcmp : strcasecmp)(column->field.name, field->name) == 0) {
+        const bool matches = field->keeps_case ? strcmp(column->field.name, field->name) == 0
+                                               : strcasecmp(column->field.name, field->name) == 0;
+
+        if (matches) {
             name = column->field.name;
             found++;
         }
     }
-    return found == 1 ? quoted_name(p, name)
-                      : refuse(p, SLICE_NULL,
-                               TEXT("%s has %d spellings in a sample of %s, so it", field->name, found,
-                                    sample->topic));
+    if (found != 1)
+        return refuse(
+            p, SLICE_NULL,
+            TEXT("%s has %d spellings in a sample of %s, so it", field->name, found, sample->topic));
+    return quoted_name(p, name);
 }
 
+/* Returns the grace period of the query's window or join, which in Flink is the delay of the watermark. */
 static const char *watermark_delay(struct printer *p)
 {
     const struct sql_within *within = &p->select->from.v[p->select->from.n - 1].within;
@@ -190,14 +205,16 @@ static const char *watermark_delay(struct printer *p)
     return interval(p, within->place.p ? within->grace_ms : 0, within->place);
 }
 
-/* It also adds the columns that the query uses to the scope. */
+/* Prints CREATE TABLE for one input, with the columns that the query uses. Also adds the input to the scope,
+ * and names those columns in p->slots. */
 static const char *input_table(struct printer *p, int input, const struct sql_source *sample, int first_slot)
 {
     const struct sql_from *from = &p->select->from.v[input];
     const struct sql_source *source = p->query->plan->inputs.v[input].source;
-    const char *columns = "", *key = "";
+    const char *columns = "";
+    const char *key = "";
 
-    if (source->is_table) /* with tombstones, Flink's temporal join gave other rows than ours */
+    if (source->is_table) /* With tombstones, Flink's temporal join gives other rows than weir's join. */
         refuse(p, from->place, "a query that reads a table");
     if (source->value.kind != SQL_SERDE_JSON || source->value.is_unwrapped ||
         source->window.kind != SQL_WINDOW_NONE || source->timestamp_column || source->shows_tombstones)
@@ -228,14 +245,16 @@ static const char *input_table(struct printer *p, int input, const struct sql_so
                              key));
 }
 
-/* Flink can't write ksqlDB's keys. So it gets a topic of its own, whose values have all columns. */
+/* Prints the table for the results, and the INSERT INTO. Flink can't write ksqlDB's keys, so it gets a topic
+ * of its own, whose values have all columns. */
 static const char *insert_clause(struct printer *p, const struct sql_items *items)
 {
     const struct sql_columns *result = &p->query->plan->result.columns;
-    const char *topic = TEXT("%s-flink", p->query->sink_topic), *columns = "";
+    const char *topic = TEXT("%s-flink", p->query->sink_topic);
+    const char *columns = "";
 
     for (int i = 0; i < items->n; i++)
-        for (const struct sql_column *c = result->v; c < result->v + result->n; c++)
+        each (c, *result)
             if (strcmp(c->field.name, items->v[i].alias.text) == 0)
                 columns = TEXT("%s%s\n  %s %s", columns, i > 0 ? "," : "", quoted_name(p, c->field.name),
                                type_name(p, &c->field));
@@ -280,13 +299,14 @@ static const char *from_clause(struct printer *p)
 static const char *select_statement(struct printer *p, const struct sql_items *items)
 {
     const struct sql_select *s = p->select;
-    const char *text = "SELECT",
-               *groups = s->window.kind == SQL_WINDOW_NONE ? "" : "\nGROUP BY window_start, window_end";
+    const char *text = "SELECT";
+    const char *groups = s->window.kind == SQL_WINDOW_NONE ? "" : "\nGROUP BY window_start, window_end";
     const char *where = s->where ? TEXT("\nWHERE %s", expression(p, s->where)) : "";
 
     for (int i = 0; i < items->n; i++)
         text = TEXT("%s%s\n  %s AS %s", text, i > 0 ? "," : "", expression(p, items->v[i].value),
                     quoted_name(p, items->v[i].alias.text));
+    /* KSQL leaves out a row whose GROUP BY term is NULL, so Flink needs a condition for that. */
     for (int i = 0; i < s->group_by.n; i++) {
         groups = TEXT("%s, %s", groups, column(p, s->group_by.v[i]));
         where =

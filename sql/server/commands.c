@@ -1,4 +1,4 @@
-/* The latest changes, the oldest first. */
+/* Keeps the latest changes that this server has made in a list, the oldest first. */
 #include "sql/server/commands.h"
 #include "base/containers/vector.h"
 #include <pthread.h>
@@ -15,6 +15,7 @@ struct sql_commands {
     VECTOR(struct entry);
 };
 
+/* Compares the ids of two commands, and ignores backticks, which a client may leave out of a URL. */
 static bool is_same_id(const char *x, const char *y)
 {
     for (;; x++, y++) {
@@ -61,6 +62,7 @@ void sql_commands_add(struct sql_commands *all, const struct sql_command *comman
     sql_command_write_status(&(struct json){.out = &entry.status}, NULL, command);
     pthread_mutex_lock(&all->lock);
     const int earlier = find_entry(all, entry.principal, entry.id);
+    /* The entry replaces an earlier one with its id, or else the oldest one if the list is full. */
     if (earlier >= 0 || all->n == COMMANDS_MAX)
         remove_entry(all, max(earlier, 0));
     *vector_add(all->heap, all) = entry;
@@ -81,9 +83,9 @@ void sql_commands_write_all(struct sql_commands *all, const char *principal, str
 {
     json_open(j, NULL, '{');
     pthread_mutex_lock(&all->lock);
-    for (int i = 0; i < all->n; i++)
-        if (strcmp(all->v[i].principal, principal) == 0)
-            json_str(j, all->v[i].id, "SUCCESS");
+    each (entry, *all)
+        if (strcmp(entry->principal, principal) == 0)
+            json_str(j, entry->id, "SUCCESS");
     pthread_mutex_unlock(&all->lock);
     json_close(j, '}');
 }

@@ -1,5 +1,6 @@
-/* Clients' classes require some members that mean nothing here, such as the tasks of Kafka Streams. Those are
- * written empty. Clients ignore the members that weir adds; docs/sql-server.md lists them. */
+/* The classes of ksqlDB's clients require some members that mean nothing in weir, such as the tasks of Kafka
+ * Streams. Those members are written empty. Clients ignore the members that weir adds; docs/sql-server.md
+ * lists them. */
 #include "sql/server/entities.h"
 #include "sql/server/rest.h"
 #include "sql/service/status.h"
@@ -26,6 +27,8 @@ static void write_statement(const struct sql_entity *x, const char *name, const 
 
 static void write_column(struct json *j, const struct sql_column *column);
 
+/* Writes a type in ksqlDB's form, or null if `type` is NULL. "keySchema" is weir's addition, for a map whose
+ * keys aren't strings. */
 static void write_schema(struct json *j, const char *name, const struct sql_type *type)
 {
     if (!type) {
@@ -36,8 +39,8 @@ static void write_schema(struct json *j, const char *name, const struct sql_type
     json_str(j, "type", sql_kind_name(type->kind));
     if (type->kind == SQL_STRUCT) {
         json_open(j, "fields", '[');
-        for (int i = 0; i < type->fields.n; i++)
-            write_column(j, &(struct sql_column){.field = type->fields.v[i]});
+        each_value (field, type->fields)
+            write_column(j, &(struct sql_column){.field = field});
         json_close(j, ']');
     } else {
         json_str(j, "fields", NULL);
@@ -86,14 +89,19 @@ static void write_fields(struct json *j, const struct sql_columns *columns, enum
 
 /* ---- queries ---- */
 
-/* ksqlDB has no state for a query that waits for its server. It does so only briefly while a server lives,
- * and this one does. */
+/* Returns the query's state as ksqlDB's clients know it. ksqlDB has no state for a query that waits for a
+ * server. Such a wait is brief while any server lives, as this one does, so the query counts as running. */
+static enum sql_query_state shown_state(const struct sql_stored_query *query, const struct sql_report *report)
+{
+    if (query->is_paused)
+        return SQL_QUERY_PAUSED;
+    return report->state == SQL_QUERY_WAITING ? SQL_QUERY_RUNNING : report->state;
+}
+
 static void write_query_state(const struct sql_entity *x, const struct sql_stored_query *query)
 {
     const struct sql_report *report = sql_status_find(&x->reports, query->definition->state_topic);
-    const char *state = sql_query_state_name(query->is_paused                     ? SQL_QUERY_PAUSED
-                                             : report->state == SQL_QUERY_WAITING ? SQL_QUERY_RUNNING
-                                                                                  : report->state);
+    const char *state = sql_query_state_name(shown_state(query, report));
     struct json *j = x->json;
 
     json_str(j, "id", query->definition->id);
@@ -179,7 +187,7 @@ void sql_entity_write_explanation(const struct sql_entity *x)
     struct json *j = x->json;
 
     json_str(j, "@type", "queryDescription");
-    if (!x->statement->explained) {
+    if (!x->statement->explained) { /* EXPLAIN names an existing query, and no statement. */
         write_query_description(x, "queryDescription", &x->outcome->queries.v[0]);
         return;
     }
@@ -201,8 +209,8 @@ static void list_queries(const struct sql_entity *x)
         return;
     }
     json_open(x->json, "queryDescriptions", '[');
-    for (int i = 0; i < x->outcome->queries.n; i++)
-        write_query_description(x, NULL, &x->outcome->queries.v[i]);
+    each (query, x->outcome->queries)
+        write_query_description(x, NULL, query);
     json_close(x->json, ']');
 }
 
@@ -266,20 +274,29 @@ static void list_sources(const struct sql_entity *x)
 
     json_str(x->json, "@type", x->statement->is_extended ? "source_descriptions" : name);
     json_open(x->json, x->statement->is_extended ? "sourceDescriptions" : name, '[');
-    for (int i = 0; i < x->outcome->sources.n; i++)
-        write_source(x, NULL, &x->outcome->sources.v[i]);
+    each (source, x->outcome->sources)
+        write_source(x, NULL, source);
     json_close(x->json, ']');
 }
 
 /* ---- functions ---- */
 
+static const char *function_type(const struct sql_function *f)
+{
+    switch (f->kind) {
+    case SQL_FUNCTION_AGGREGATE:
+        return "AGGREGATE";
+    case SQL_FUNCTION_TABLE:
+        return "TABLE";
+    default:
+        return "SCALAR";
+    }
+}
+
 static void write_function_summary(struct json *j, const struct sql_function *f)
 {
     json_str(j, "name", f->name);
-    json_str(j, "type",
-             f->kind == SQL_FUNCTION_AGGREGATE ? "AGGREGATE"
-             : f->kind == SQL_FUNCTION_TABLE   ? "TABLE"
-                                               : "SCALAR");
+    json_str(j, "type", function_type(f));
     json_str(j, "category", f->category);
     json_str(j, "usage", f->usage);
 }

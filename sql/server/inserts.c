@@ -1,6 +1,6 @@
 /* POST /inserts-stream: the first line of the body names a stream or a table, and each further line is a row.
- * The response acknowledges each row once the brokers have. It ends with the body, or with the first row that
- * fails.
+ * The response acknowledges each row once the brokers have acknowledged it. The response ends with the body,
+ * or with the first row that fails.
  *
  * The rows that have arrived together are one INSERT. So each batch finds the target and checks the caller's
  * rights anew.
@@ -13,22 +13,22 @@
 
 enum {
     BATCH_ROWS = 1000,
-    PIECE_ROWS = 2000, /* their acknowledgements have about HTTP_PIECE bytes */
-    /* A body that ends by then is an ordinary request, like that of a single row. Any other takes a place
-     * among the push queries. */
+    PIECE_ROWS = 2000, /* The acknowledgements of so many rows have about HTTP_PIECE bytes. */
+    /* A request whose body ends within this time is an ordinary one, like that for a single row. Any other
+     * request takes a place among the push queries. */
     ENDLESS_AFTER_MS = SQL_BODY_WAIT_MS,
 };
 
 struct inserts {
     struct sql_job *job;
     struct bytes input;
-    struct slice unread; /* of `input` */
+    struct slice unread; /* the part of `input` that isn't inserted yet */
     bool has_all_input;
     struct slice target;
-    bool is_array; /* the response, which else has a line for each row */
+    bool is_array; /* The response is one JSON array, and not a line for each row. */
     int64_t n_written, n_acknowledged;
     struct sql_error error;
-    bool lacks_place;
+    bool lacks_place; /* The request was ended because too many endless requests are running. */
 };
 
 /* ---- the response ---- */
@@ -48,7 +48,8 @@ static struct json open_item(struct inserts *in, const char *status)
 static void close_item(const struct inserts *in, struct json *j)
 {
     json_close(j, '}');
-    bytes_add(j->out, "\n", !in->is_array);
+    if (!in->is_array)
+        bytes_add(j->out, "\n", 1);
 }
 
 static bool owes_acknowledgements(const struct inserts *in)
@@ -73,7 +74,7 @@ static void acknowledge_without_waiting(struct inserts *in)
     sql_job_flush(in->job);
 }
 
-/* `code` is for an error that is neither a denial nor retriable. */
+/* Turns in->error into a REST error. `code` is used if the error is neither a denial nor retriable. */
 static struct sql_rest_error describe_error(struct inserts *in, int code)
 {
     struct sql_rest_error error = sql_rest_describe_error(in->job, &in->error, SLICE_NULL);
@@ -97,6 +98,8 @@ static void report_failed_row(struct inserts *in)
 
 /* ---- the request ---- */
 
+/* Waits briefly for more of the body, and appends it to the unread bytes. Fails if those are already too long
+ * for one line. */
 static bool receive(struct inserts *in)
 {
     if (in->unread.len > SQL_REST_BODY_MAX)
@@ -110,8 +113,8 @@ static bool receive(struct inserts *in)
     return !sql_cluster_is_interrupted(in->job->cluster) || sql_fail_interrupted(&in->error);
 }
 
-/* Skips empty lines. The last line needs no line feed. False: no line is complete, or the next one is too
- * long. */
+/* Takes the next line that isn't empty from the received bytes. The body's last line needs no line feed.
+ * Returns false if no line is complete, or if the next one is too long. */
 static bool take_line(struct inserts *in, struct slice *line)
 {
     for (struct slice rest = in->unread; rest.len > 0 && slice_cut(&rest, '\n', line);) {
@@ -126,6 +129,7 @@ static bool take_line(struct inserts *in, struct slice *line)
     return false;
 }
 
+/* Inserts all complete lines that have arrived, in batches of up to BATCH_ROWS. */
 static bool insert_lines(struct inserts *in)
 {
     struct arena a;
@@ -146,6 +150,7 @@ static bool insert_lines(struct inserts *in)
     return ok;
 }
 
+/* Inserts rows as they arrive. Returns true at the end of the body, and false at the first error. */
 static bool insert_rows(struct inserts *in, int64_t began_ms)
 {
     while (insert_lines(in)) {
@@ -162,16 +167,19 @@ static bool insert_rows(struct inserts *in, int64_t began_ms)
     return false;
 }
 
-/* False: the response has an error. */
+/* Reads the body's first line, and checks that the caller may insert into the target that it names. If this
+ * returns false, the response already has the error. */
 static bool read_target(struct inserts *in, int64_t began_ms)
 {
     struct slice line = SLICE("");
     bool ok = true;
 
-    while (ok && !take_line(in, &line) && !(in->has_all_input && in->unread.len == 0))
-        ok = sql_cluster_monotonic_ms(in->job->cluster) - began_ms < HTTP_PIECE_MS
-                 ? receive(in)
-                 : sql_fail(&in->error, "the first line of the body hasn't arrived in time");
+    while (ok && !take_line(in, &line) && !(in->has_all_input && in->unread.len == 0)) {
+        if (sql_cluster_monotonic_ms(in->job->cluster) - began_ms < HTTP_PIECE_MS)
+            ok = receive(in);
+        else
+            ok = sql_fail(&in->error, "the first line of the body hasn't arrived in time");
+    }
     if (!ok)
         return sql_rest_fail(in->job, describe_error(in, SQL_REST_BAD_REQUEST));
     if (!sql_rest_read_target(in->job, line, &in->target))

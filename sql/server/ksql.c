@@ -10,7 +10,8 @@ enum { RESPONSE_MAX = 16 << 20 };
 /* A statement that has neither a writer nor an action has no entity. */
 static const struct kind {
     void (*write)(const struct sql_entity *x);
-    const char *action, *object; /* parts of a change's id; no object: "stream" or "table" */
+    /* Parts of a change's id, such as type/MONEY/create. Without an object, "stream" or "table" is used. */
+    const char *action, *object;
 } kinds[SQL_STATEMENT_KINDS] = {
     [SQL_STATEMENT_CREATE] = {.action = "create"},
     [SQL_STATEMENT_CREATE_AS] = {.action = "create"},
@@ -28,6 +29,7 @@ static const struct kind {
     [SQL_STATEMENT_EXPLAIN] = {.write = sql_entity_write_explanation},
 };
 
+/* The state of one request, which may have several statements. */
 struct script {
     struct sql_output output;
     struct sql_job *job;
@@ -44,23 +46,31 @@ static void add_warning(struct sql_output *o, const char *text)
     *vector_add(&s->job->arena, &s->warnings) = arena_str(&s->arena, SLICE(text));
 }
 
-/* An INSERT may have a long query. Nothing is sent yet. */
+/* An INSERT may run a long query. The flush sends nothing yet, but lets the server notice a long request or a
+ * lost client. */
 static void on_progress(struct sql_output *o, const struct sql_progress *progress)
 {
     sql_job_flush(container_of(o, struct script, output)->job);
 }
 
-static void write_change(struct sql_job *job, const struct sql_entity *x)
+static const char *command_id(const struct sql_entity *x)
 {
     const struct kind *kind = &kinds[x->statement->kind];
     const char *name = x->statement->name.text ?: "ALL";
-    const struct sql_command command = {
-        .principal = job->principal,
-        .id = kind->object ? arena_printf(x->arena, "%s/%s/%s", kind->object, name, kind->action)
-                           : arena_printf(x->arena, "%s/`%s`/%s", x->statement->is_table ? "table" : "stream",
-                                          name, kind->action),
-        .message = x->outcome->message ?: "",
-        .query_id = x->outcome->query_id};
+
+    if (kind->object)
+        return arena_printf(x->arena, "%s/%s/%s", kind->object, name, kind->action);
+    return arena_printf(x->arena, "%s/`%s`/%s", x->statement->is_table ? "table" : "stream", name,
+                        kind->action);
+}
+
+/* Writes the entity for a statement that changes the catalog, and remembers the change for /status. */
+static void write_change(struct sql_job *job, const struct sql_entity *x)
+{
+    const struct sql_command command = {.principal = job->principal,
+                                        .id = command_id(x),
+                                        .message = x->outcome->message ?: "",
+                                        .query_id = x->outcome->query_id};
 
     if (x->outcome->is_warning) {
         json_str(x->json, "@type", "warning_entity");
@@ -97,6 +107,7 @@ static void write_entity(struct script *s, const struct sql_entity *x)
     json_close(j, '}');
 }
 
+/* Returns true if the entity will show persistent queries, and so needs their status reports. */
 static bool names_queries(const struct sql_outcome *outcome)
 {
     each (source, outcome->sources)
@@ -115,7 +126,8 @@ static bool run_statement(struct script *s, struct slice text, struct sql_error 
     s->warnings.n = 0;
     if (s->entities.out->len > RESPONSE_MAX)
         return sql_fail(e, "the response is full; send this statement and the rest in another request");
-    if (!(x.statement = sql_engine_parse(job->engine, x.arena, text, e)))
+    x.statement = sql_engine_parse(job->engine, x.arena, text, e);
+    if (!x.statement)
         return false;
     s->has_query = x.statement->kind == SQL_STATEMENT_QUERY || x.statement->kind == SQL_STATEMENT_PRINT;
     if (s->has_query)
@@ -148,7 +160,8 @@ void sql_rest_ksql(struct sql_job *job)
     if (text.p) {
         struct sql_rest_error error = sql_rest_describe_error(job, &e, text);
 
-        error.code = s.has_query ? SQL_REST_WRONG_ENDPOINT : error.code;
+        if (s.has_query)
+            error.code = SQL_REST_WRONG_ENDPOINT;
         error.entities = bytes_slice(&entities);
         sql_rest_fail(job, error);
     } else {

@@ -1,5 +1,5 @@
-/* A cluster may know one user by SCRAM and another by PLAIN, so a login tries one mechanism after the
- * other. */
+/* Checks a caller's password by logging in to the cluster with it. A cluster may know one user by SCRAM and
+ * another by PLAIN, so a login tries one mechanism after the other. */
 #include "sql/server/logins.h"
 #include "base/check.h"
 #include "base/text/utf8.h"
@@ -14,26 +14,28 @@ static const enum sasl_mechanism mechanisms[] = {SASL_SCRAM_SHA_512, SASL_SCRAM_
 struct sql_logins {
     struct client_options own;
     int n_mechanisms;
-    struct http_queue turns; /* of addresses */
+    struct http_queue turns; /* Client addresses take turns at having their passwords checked. */
     struct login_cache cache;
 };
 
 struct login {
     struct sql_logins *all;
-    struct http_turn turn; /* it lasts through the delay of a refusal */
+    struct http_turn turn; /* is held through the delay of a refusal too, which slows a guesser down */
     void (*done)(struct http_request *r, const char *principal);
     struct http_credentials given;
-    /* Its hint is the mechanism to try, so that the brokers log no failed login the next time. */
+    /* cached.hint is the index of the mechanism to try. The cache keeps it, so that the brokers log no failed
+     * login the next time. */
     struct cached_login cached;
     int tries;
-    bool is_refused; /* by a broker, in the last try */
+    bool is_refused; /* A broker has refused the last try, as opposed to not responding. */
     struct client *client;
     struct client_call call;
     struct timer refusal;
     int64_t refuse_at;
 };
 
-/* SASL can't carry a NUL, and the name becomes part of messages. */
+/* Refuses a password with a NUL, which SASL can't carry, and a name that isn't printable, because it becomes
+ * part of messages. */
 static bool is_usable_password(const struct http_credentials *c)
 {
     return c->password.p && !memchr(c->password.p, 0, c->password.len) && c->user.len > 0 &&
@@ -61,6 +63,7 @@ static void refuse_login(struct timer *timer)
 
 static void try_mechanism(struct login *l);
 
+/* Ends one try: accepts the login, tries the next mechanism, or sends the refusal after its delay. */
 static void on_client_closed(void *login)
 {
     struct login *l = login;
@@ -87,7 +90,8 @@ static void on_response(struct client_call *call)
     client_close(l->client, on_client_closed, l);
 }
 
-/* Every user may ask for the metadata of no topics, but only after its login. */
+/* Logs in with the caller's password, and asks for the metadata of no topics. That request needs no
+ * permission, so it succeeds exactly if the login does. */
 static void try_mechanism(struct login *l)
 {
     struct arena *a = &l->turn.request->arena;
@@ -133,8 +137,8 @@ void sql_log_in(struct sql_logins *all, struct http_request *r,
         http_respond_text(r, 401, "Log in with the name and the password of a user of this cluster.");
 }
 
-/* PLAIN sends the password itself. Without TLS it is tried only if the server's own password travels in the
- * same way. */
+/* PLAIN sends the password itself. So without TLS, PLAIN is tried only if the server's own password travels
+ * in the same way. */
 struct sql_logins *sql_logins_new(const struct client_options *own)
 {
     struct sql_logins *all = heap_alloc(io_heap(own->io), sizeof(*all));

@@ -8,7 +8,7 @@
 
 static const struct metric {
     const char *name, *type, *help;
-    size_t offset; /* of an int64_t; a negative one is unknown */
+    size_t offset; /* of the int64_t in a report; a negative value there is unknown, and isn't shown */
 } state = {"state", "gauge", "1 for the state that the query is in.", 0},
   numbers[] = {
       {"lag", "gauge", "Offsets that the query has still to read.", IN_REPORT(lag)},
@@ -41,7 +41,9 @@ static void write_line(struct sql_job *job, const struct metric *m, const char *
     prometheus_write_value(&job->out, (double)value);
 }
 
-/* The id of a query names its sink. Only the catalog has the sink's topic. */
+/* Returns true if the caller may describe all topics of the query. That includes the output topic, because a
+ * query's id names its sink; only the catalog knows that topic. A report without inputs is shown only to
+ * admins. */
 static bool may_see(struct sql_job *job, const struct sql_report *report)
 {
     const struct sql_stored_query *query =
@@ -49,8 +51,8 @@ static bool may_see(struct sql_job *job, const struct sql_report *report)
     struct sql_error ignored;
     bool may = report->inputs.n > 0 || sql_job_has_right(job, SQL_RIGHT_ADMIN, NULL, &ignored);
 
-    for (int i = 0; i < report->inputs.n; i++)
-        may = may && sql_job_has_right(job, SQL_RIGHT_DESCRIBE, report->inputs.v[i].topic, &ignored);
+    each (input, report->inputs)
+        may = may && sql_job_has_right(job, SQL_RIGHT_DESCRIBE, input->topic, &ignored);
     return may &&
            (!query || sql_job_has_right(job, SQL_RIGHT_DESCRIBE, query->definition->sink->topic, &ignored));
 }
@@ -71,12 +73,12 @@ void sql_rest_metrics(struct sql_job *job)
             vector_remove(&all, i, 1);
     job->type = "text/plain; version=0.0.4; charset=utf-8";
     write_help(&job->out, &state);
-    for (int i = 0; i < all.n; i++)
+    each (report, all)
         for (enum sql_query_state s = 0; s < SQL_QUERY_STATES; s++)
-            write_line(job, &state, all.v[i].id, sql_query_state_name(s), all.v[i].state == s);
+            write_line(job, &state, report->id, sql_query_state_name(s), report->state == s);
     for (const struct metric *m = numbers; m < numbers + sizeof(numbers) / sizeof(numbers[0]); m++) {
         write_help(&job->out, m);
-        for (int i = 0; i < all.n; i++)
-            write_line(job, m, all.v[i].id, NULL, *(const int64_t *)((const char *)&all.v[i] + m->offset));
+        each (report, all)
+            write_line(job, m, report->id, NULL, *(const int64_t *)((const char *)report + m->offset));
     }
 }

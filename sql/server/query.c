@@ -11,9 +11,11 @@
 
 enum { NOTICES_MAX = 8192 };
 
+/* One of the forms in which ksqlDB's endpoints send rows. */
 struct layout {
     const char *type;
-    bool has_envelopes; /* {"header":…} and {"row":…} */
+    bool has_envelopes; /* The header and each row are wrapped, as {"header":…} and {"row":…}. */
+    /* The text before the header, before each later item, after the header and each row, and at the end. */
     const char *first, *between, *after_each, *last;
 };
 static const struct layout ENVELOPE_ARRAY = {"application/json", true, "[", ",\n", "", "]"};
@@ -30,13 +32,15 @@ struct response {
     const struct layout *layout;
     bool is_print;
     struct sql_result result;
-    struct bytes header; /* its members; empty before the result begins, and once it is sent */
-    struct bytes rows;   /* that aren't sent yet */
+    /* The members of the header's object. Empty before the result begins, and once the header is sent. */
+    struct bytes header;
+    struct bytes rows; /* the rows that aren't passed to the job yet */
     struct bytes notices;
 };
 
 /* ---- the header ---- */
 
+/* Writes the columns as one text, such as "`ID` STRING KEY, `TOTAL` INTEGER". */
 static void write_schema(struct json *j, struct arena *a, const struct sql_result *result)
 {
     struct bytes text = {.heap = a->heap};
@@ -45,8 +49,12 @@ static void write_schema(struct json *j, struct arena *a, const struct sql_resul
         const struct sql_result_column *c = &result->columns[i];
 
         bytes_printf(&text, i > 0 ? ", `" : "`");
-        for (const char *at = c->name; *at; at++)
-            bytes_add(&text, *at == '`' ? "``" : at, *at == '`' ? 2 : 1);
+        for (const char *at = c->name; *at; at++) {
+            if (*at == '`')
+                bytes_add(&text, "``", 2);
+            else
+                bytes_add(&text, at, 1);
+        }
         bytes_printf(&text, "` %s%s", sql_type_text(a, c->type),
                      c->is_key && !result->is_continuous ? " KEY" : "");
     }
@@ -54,6 +62,7 @@ static void write_schema(struct json *j, struct arena *a, const struct sql_resul
     bytes_drop(&text);
 }
 
+/* Prepares the response's header, which move_to_job() sends later. */
 static void on_begin(struct sql_output *o, const struct sql_result *result)
 {
     struct response *r = container_of(o, struct response, output);
@@ -83,7 +92,8 @@ static void on_begin(struct sql_output *o, const struct sql_result *result)
     json_close(&j, ']');
 }
 
-/* The header is completed last, so that it has as many notices as possible. */
+/* Appends the header, if it isn't sent yet, and the waiting rows to the job's response. The header is
+ * completed only now, so that it has as many notices as possible. */
 static void move_to_job(struct response *r)
 {
     struct bytes *out = &r->job->out;
@@ -101,6 +111,7 @@ static void move_to_job(struct response *r)
 
 /* ---- rows ---- */
 
+/* Writes a record of PRINT as a line of text, in ksqlDB's form. */
 static void print_record(struct response *r, const struct sql_value *values)
 {
     enum { TIME, PARTITION, OFFSET, KEY, VALUE };
@@ -134,10 +145,10 @@ static void on_row(struct sql_output *o, const struct sql_row *row)
 {
     struct response *r = container_of(o, struct response, output);
 
+    /* As in ksqlDB, a layout without envelopes can't show a tombstone. */
     if (r->is_print)
         print_record(r, row->values);
-    else if (!row->is_deleted ||
-             r->layout->has_envelopes) /* as in ksqlDB, bare rows can't show a tombstone */
+    else if (!row->is_deleted || r->layout->has_envelopes)
         write_row(r, row);
     if (r->rows.len >= HTTP_PIECE) {
         move_to_job(r);
@@ -147,7 +158,7 @@ static void on_row(struct sql_output *o, const struct sql_row *row)
 
 static void on_end(struct sql_output *o)
 {
-    (void)o; /* whether the query has failed isn't known yet */
+    (void)o; /* finish() ends the response, because it isn't known yet whether the query has failed. */
 }
 
 static void on_progress(struct sql_output *o, const struct sql_progress *progress)
@@ -167,7 +178,8 @@ static void on_notice(struct sql_output *o, const char *text)
         bytes_printf(&r->notices, "%s%s", r->notices.len > 0 ? "\n" : "", text);
 }
 
-/* After the header, bare rows leave room only for an error, and a hint is none. */
+/* Treats a hint as a notice, but drops it after the header of a layout without envelopes. There finish()
+ * could send it only as an error, and a hint is no error. */
 static void on_hint(struct sql_output *o, const char *text)
 {
     const struct response *r = container_of(o, struct response, output);
@@ -178,6 +190,9 @@ static void on_hint(struct sql_output *o, const char *text)
 
 /* ---- the query ---- */
 
+/* Sends the remaining rows, and ends the response: with an error, with a final message, or with just the
+ * layout's last text. `error` may be NULL. `was_closed` says that a push query was interrupted, and hasn't
+ * reached its LIMIT. */
 static void finish(struct response *r, const struct sql_rest_error *error, bool was_closed)
 {
     const struct layout *layout = r->layout;
@@ -185,14 +200,16 @@ static void finish(struct response *r, const struct sql_rest_error *error, bool 
 
     move_to_job(r);
 
-    /* After bare rows only an error can follow. A one-time result that lacks records mustn't look
-     * complete. */
+    /* Without envelopes, only an error can follow the rows. So a late notice becomes an error, because a
+     * one-time result that lacks records mustn't look complete. */
     const struct sql_rest_error incomplete = {SQL_REST_BAD_STATEMENT,
                                               .message = arena_str(&r->job->arena, bytes_slice(&r->notices))};
 
     if (!error && !layout->has_envelopes && !r->result.is_continuous && r->notices.len > 0)
         error = &incomplete;
-    if (!error && !(layout->has_envelopes && (r->result.is_continuous || r->notices.len > 0))) {
+
+    const bool has_final_message = layout->has_envelopes && (r->result.is_continuous || r->notices.len > 0);
+    if (!error && !has_final_message) {
         bytes_printf(j.out, "%s", layout->last);
         return;
     }
@@ -228,6 +245,7 @@ static void run_query(struct sql_job *job, const struct sql_statement *statement
         const struct sql_rest_error error = sql_rest_describe_error(job, &e, statement->text);
         const bool was_closed = e.interrupted && r.result.is_continuous;
 
+        /* Once bytes are sent, the status is 200, and an error can only end the body. */
         if (job->has_flushed)
             finish(&r, was_closed ? NULL : &error, was_closed);
         else
@@ -238,6 +256,8 @@ static void run_query(struct sql_job *job, const struct sql_statement *statement
     bytes_drop(&r.notices);
 }
 
+/* Parses the request's first statement `text`. Fails unless that is a SELECT or PRINT, and `rest` has no
+ * further statement. */
 static const struct sql_statement *parse_query(struct sql_job *job, struct slice text, struct slice rest,
                                                struct sql_error *e)
 {

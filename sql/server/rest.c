@@ -1,4 +1,4 @@
-/* The arguments and errors of the REST API. */
+/* Reads the arguments of the REST API's requests, and writes its errors. */
 #include "sql/server/rest.h"
 #include "base/text/text.h"
 #include <inttypes.h>
@@ -12,27 +12,39 @@ const char *sql_rest_statement_text(struct arena *a, struct slice text)
     return arena_printf(a, "%.*s;", STR(text));
 }
 
+/* Returns the error's message, after the line and column of its place in `text`, as in "line 2:15: …". */
 static const char *message_with_place(struct arena *a, const struct sql_error *e, struct slice text)
 {
     const size_t at = (uintptr_t)e->place.p - (uintptr_t)text.p;
-    int line = 1, column = 1;
+    int line = 1;
+    int column = 1;
 
-    if (!text.p || at > text.len) /* it has no place, or one in a copy with the values of variables */
+    if (!text.p || at > text.len) /* The error has no place, or one in a copy with replaced variables. */
         return arena_str(a, SLICE(e->message));
     for (size_t i = 0; i < at; i++) {
-        line += text.p[i] == '\n';
-        column = text.p[i] == '\n' ? 1 : column + ((text.p[i] & 0xc0) != 0x80);
+        if (text.p[i] == '\n') {
+            line++;
+            column = 1;
+        } else if ((text.p[i] & 0xc0) != 0x80) { /* The further bytes of a UTF-8 character don't count. */
+            column++;
+        }
     }
     return arena_printf(a, "line %d:%d: %s", line, column, e->message);
+}
+
+static enum sql_rest_code code_of(const struct sql_error *e, bool has_statement)
+{
+    if (e->is_denied)
+        return SQL_REST_DENIED;
+    if (e->retriable || e->interrupted)
+        return SQL_REST_UNAVAILABLE;
+    return has_statement ? SQL_REST_BAD_STATEMENT : SQL_REST_BAD_REQUEST;
 }
 
 struct sql_rest_error sql_rest_describe_error(struct sql_job *job, struct sql_error *e, struct slice text)
 {
     sql_job_explain_error(job, e);
-    return (struct sql_rest_error){.code = e->is_denied                     ? SQL_REST_DENIED
-                                           : e->retriable || e->interrupted ? SQL_REST_UNAVAILABLE
-                                           : text.p                         ? SQL_REST_BAD_STATEMENT
-                                                                            : SQL_REST_BAD_REQUEST,
+    return (struct sql_rest_error){.code = code_of(e, text.p != NULL),
                                    .message = message_with_place(&job->arena, e, text),
                                    .statement = text.p ? sql_rest_statement_text(&job->arena, text) : NULL};
 }
@@ -63,17 +75,22 @@ bool sql_rest_fail(struct sql_job *job, struct sql_rest_error error)
 
 /* ---- arguments ---- */
 
-/* NULL: it is null, an array or an object. A number with a fraction or an exponent is printed as Java prints
- * a double. */
+/* Returns a JSON value as the text of a setting or variable, or NULL for null, an array or an object. A
+ * number with a fraction or an exponent is printed as Java prints a double. */
 static const char *scalar_text(struct arena *a, const struct doc *value)
 {
     const char *text = (const char *)value->text.p;
 
     if (value->kind == DOC_NUMBER && strpbrk(text, ".eE"))
         return text_of_double(a, strtod(text, NULL));
-    return value->kind == DOC_TRUE ? "true" : value->kind == DOC_FALSE ? "false" : text;
+    if (value->kind == DOC_TRUE)
+        return "true";
+    if (value->kind == DOC_FALSE)
+        return "false";
+    return text;
 }
 
+/* Calls `set` for each name and value of the object `member` of the body, which may be missing or null. */
 static bool apply_map(struct sql_job *job, const struct doc *body, const char *member,
                       typeof(sql_engine_set) *set, struct sql_error *e)
 {
@@ -82,7 +99,8 @@ static bool apply_map(struct sql_job *job, const struct doc *body, const char *m
     if (map && !doc_is(map, DOC_NULL) && !doc_is(map, DOC_OBJECT))
         return sql_fail(e, "%s must be an object", member);
     for (int i = 0; map && i < map->n; i++) {
-        const char *name = (const char *)map->v[i].name.p, *value = scalar_text(&job->arena, &map->v[i]);
+        const char *name = (const char *)map->v[i].name.p;
+        const char *value = scalar_text(&job->arena, &map->v[i]);
 
         if (!value)
             return sql_fail(e, "%s in %s must be a string, a number or a boolean", name, member);
@@ -92,8 +110,8 @@ static bool apply_map(struct sql_job *job, const struct doc *body, const char *m
     return true;
 }
 
-/* A change has its response only once it is in the catalog's topic. So there is nothing to wait for after a
- * refresh. */
+/* Makes sure that the engine's catalog has at least the version that the client asks for. One refresh is
+ * enough, because a client learns of a version only once that change is in the catalog's topic. */
 static bool catch_up(struct sql_job *job, int64_t version)
 {
     struct sql_catalog *catalog = sql_engine_catalog(job->engine);
@@ -111,17 +129,20 @@ static bool catch_up(struct sql_job *job, int64_t version)
                             &job->arena, "no command has the sequence number %" PRId64 " yet", version)});
 }
 
-/* The older and the newer endpoints name their arguments differently, and their documents mix the names up.
- * So both count everywhere. */
+/* Parses a request's JSON, applies its settings and variables, and sets *out to its target or its statements.
+ * The older and the newer endpoints name their arguments differently, and ksqlDB's documents mix the names
+ * up, so both names count everywhere. */
 static bool read_arguments(struct sql_job *job, struct slice json, bool has_target, struct slice *out)
 {
     struct doc_outcome outcome;
-    struct arena scratch; /* a push query keeps the job's arena, and a tree is far larger than its text */
+    /* A push query keeps the job's arena for long, and the parsed JSON is far larger than its text. */
+    struct arena scratch;
 
     arena_init(&scratch, job->arena.heap, SIZE_MAX);
 
     const struct doc *body = doc_parse(&scratch, json, NULL, &outcome);
-    const char *text = doc_str(has_target ? doc_get(body, "target") : doc_get(body, "ksql") ?: doc_get(body, "sql"));
+    const struct doc *statements = doc_get(body, "ksql") ?: doc_get(body, "sql");
+    const char *text = doc_str(has_target ? doc_get(body, "target") : statements);
     const int64_t version = doc_int_or_zero(doc_get(body, "commandSequenceNumber"));
     struct sql_error e;
     const bool ok =
@@ -134,7 +155,9 @@ static bool read_arguments(struct sql_job *job, struct slice json, bool has_targ
 
     *out = arena_copy(&job->arena, SLICE(text ?: ""));
     arena_drop(&scratch);
-    return ok ? catch_up(job, version) : sql_rest_fail(job, sql_rest_describe_error(job, &e, SLICE_NULL));
+    if (!ok)
+        return sql_rest_fail(job, sql_rest_describe_error(job, &e, SLICE_NULL));
+    return catch_up(job, version);
 }
 
 bool sql_rest_read_arguments(struct sql_job *job, struct slice *statements)

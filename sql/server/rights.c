@@ -1,5 +1,5 @@
-/* The copy of the ACLs is an image of the metadata that has nothing else, so that the brokers' own code
- * searches it. */
+/* The server's copy of the ACLs is an image of the cluster's metadata that has nothing else, so that the
+ * brokers' own code can search it. */
 #include "sql/server/rights.h"
 #include "base/text/text.h"
 #include "metadata/acl_settings.h"
@@ -9,10 +9,10 @@
 #include <pthread.h>
 
 struct snapshot {
-    struct image *image; /* NULL: the cluster has no authorizer */
+    struct image *image; /* NULL if the cluster has no authorizer */
     char *super_users;
-    bool allows_everyone;
-    bool is_safe;
+    bool allows_everyone; /* A resource without any ACL is open to everybody. */
+    bool is_safe;         /* The ACLs are valid, and protect the service's internal topics. */
     int64_t taken_ms;
 };
 
@@ -36,6 +36,7 @@ static bool allows_on_cluster(const struct snapshot *s, struct acl_question q, e
     return allows(s, (struct acl_question){q.who, q.ip, operation, RES_CLUSTER, CLUSTER_NAME});
 }
 
+/* Fails with a retriable error if the copy of the ACLs is unsafe or too old to decide anything. */
 static bool check_snapshot(const struct snapshot *s, int64_t now_ms, struct sql_error *e)
 {
     if (s->is_safe && (!s->image || now_ms - s->taken_ms <= SQL_RIGHTS_MAX_AGE_MS))
@@ -102,17 +103,20 @@ bool sql_rights_have_acls(struct sql_rights *r)
 
 /* ---- the service's own topics ---- */
 
-/* Stands for all topics with the prefix. No literal ACL has this name, because it has a NUL. */
+/* Returns a name that stands for all topics with the prefix. The name ends with a NUL, so only ACLs for a
+ * prefix or for "*" can match it. */
 static struct slice any_name_with(struct arena *a, struct slice prefix)
 {
     return slice_of(arena_str(a, prefix), prefix.len + 1);
 }
 
-/* Returns a name that stands for the service's topics which the ACL covers. Null: it covers none. */
+/* Returns a name that stands for those of the service's topics which the ACL covers, or a null slice if it
+ * covers none. */
 static struct slice covered_name(const struct sql_rights *r, struct arena *a,
                                  const struct AccessControlEntryRecord *acl)
 {
-    const struct slice name = acl->resource_name, prefix = SLICE(r->prefix);
+    const struct slice name = acl->resource_name;
+    const struct slice prefix = SLICE(r->prefix);
     const bool is_prefixed = acl->pattern_type == ACL_PREFIXED;
 
     if (slice_starts_with(name, r->prefix))
@@ -122,7 +126,9 @@ static struct slice covered_name(const struct sql_rights *r, struct arena *a,
     return SLICE_NULL;
 }
 
-/* An admin is trusted, because it could give itself any right. User:* may be one only from some hosts. */
+/* Fails if the ACL's user may change the service's topics, and is neither a SQL server nor an admin. An admin
+ * is trusted, because it could give itself any right. User:* never counts as an admin, because it may be one
+ * only from some hosts. */
 static bool check_grant(const struct sql_rights *r, const struct snapshot *s, struct arena *a,
                         const struct AccessControlEntryRecord *acl, struct sql_error *e)
 {
@@ -146,6 +152,7 @@ static bool check_grant(const struct sql_rights *r, const struct snapshot *s, st
     return true;
 }
 
+/* Checks that only SQL servers and admins can change the service's internal topics. */
 static bool check_protection(const struct sql_rights *r, const struct snapshot *s, struct arena *a,
                              const struct sql_access_rules *rules, struct sql_error *e)
 {
@@ -167,6 +174,8 @@ static bool check_protection(const struct sql_rights *r, const struct snapshot *
 
 /* ---- the copy ---- */
 
+/* Puts the ACLs for topics and for the cluster into the image. An image needs a different id for each ACL, so
+ * they are numbered. */
 static bool add_acls(struct image *image, struct free_list *fl, struct arena *a,
                      const struct DescribeAclsResponse *acls, struct sql_error *e)
 {

@@ -45,15 +45,16 @@ static bool are_rights_known(const struct sql_routes *routes, struct sql_error *
 static void serve_health(struct http_request *r)
 {
     const struct sql_routes *routes = r->arg;
-    const bool kafka = routes->reaches_cluster,
-               metastore = routes->runs_queries && are_rights_known(routes, &(struct sql_error){0});
+    const bool kafka = routes->reaches_cluster;
+    const bool metastore = routes->runs_queries && are_rights_known(routes, &(struct sql_error){0});
+    const bool is_healthy = kafka && metastore;
     struct bytes text = {.heap = r->arena.heap};
 
     bytes_printf(
         &text,
         "{\"isHealthy\":%s,\"details\":{\"metastore\":{\"isHealthy\":%s},\"kafka\":{\"isHealthy\":%s}}}",
-        kafka && metastore ? "true" : "false", metastore ? "true" : "false", kafka ? "true" : "false");
-    respond_json(r, kafka && metastore ? 200 : 503, &text);
+        is_healthy ? "true" : "false", metastore ? "true" : "false", kafka ? "true" : "false");
+    respond_json(r, is_healthy ? 200 : 503, &text);
 }
 
 static void serve_info(struct http_request *r)
@@ -63,7 +64,7 @@ static void serve_info(struct http_request *r)
 
     json_open(&j, NULL, '{');
     json_open(&j, "KsqlServerInfo", '{');
-    json_str(&j, "version", "0.29.0"); /* clients choose their requests by it */
+    json_str(&j, "version", "0.29.0"); /* ksqlDB's clients choose their requests by this version. */
     json_str(&j, "weirVersion", WEIR_VERSION_TEXT);
     json_str(&j, "kafkaClusterId", routes->cluster_id);
     json_str(&j, "ksqlServiceId", routes->shared.engine.service_id);
@@ -100,7 +101,8 @@ static void serve_command(struct http_request *r)
         respond_text(r, 404, "You have lately sent this server no command with that id.");
 }
 
-/* ksqlDB's CLI asks before each SET. Removing a setting fails only if there is no such name. */
+/* Says whether a setting exists, which ksqlDB's CLI asks before each SET. The test removes the setting from
+ * an empty list, which fails only for an unknown name. */
 static void serve_property_check(struct http_request *r)
 {
     const char *name = arena_str(&r->arena, http_path_part(r, PROPERTY_PATH, "{name}"));
@@ -122,9 +124,10 @@ static bool is_from_web_page(const struct http_request *r)
     return http_header(r, "Origin").p || (site.p && !slice_is(site, "none"));
 }
 
-/* A site can point its own name at this server, but then has no login for it. Beyond loopback, programs use
- * names that we can't know, and some look like browsers. So there only the GETs that name queries are kept
- * from browsers. */
+/* Guards against DNS rebinding, by which a web site points its own name at this server. With logins that is
+ * harmless, because the site has no password. On loopback, only IP addresses and localhost are allowed.
+ * Elsewhere, programs use names that the server can't know, and some look like browsers; so there only the
+ * paths that name queries are kept from browsers. */
 static bool is_allowed_host(const struct sql_routes *routes, const struct http_request *r)
 {
     const struct slice host = http_host(r);
@@ -132,11 +135,13 @@ static bool is_allowed_host(const struct sql_routes *routes, const struct http_r
         slice_starts_with(r->path, "/metrics") || slice_starts_with(r->path, "/status");
     uint8_t ip[IP_BYTES];
 
-    return routes->logins || !host.p || ip_parse(host, ip) || slice_is_caseless(host, "localhost") ||
-           (!routes->is_on_loopback && !(names_queries && http_is_from_browser(r)));
+    if (routes->logins || !host.p || ip_parse(host, ip) || slice_is_caseless(host, "localhost"))
+        return true;
+    return !routes->is_on_loopback && !(names_queries && http_is_from_browser(r));
 }
 
-/* Only routes with a worker have a body, so their turns limit the connections that are busy. */
+/* Admits the request of a known caller: at once, or in its turn if it needs a worker. Only routes with a
+ * worker have a body, so their turns limit the connections that are busy. */
 static void admit_caller(struct http_request *r, const char *principal)
 {
     const struct sql_routes *routes = r->arg;

@@ -11,11 +11,12 @@
 #include <time.h>
 
 enum {
-    /* An interrupted job outlasts its turn a little, and a long one has a worker while it waits. */
+    /* There are more workers than turns: an interrupted job outlasts its turn a little, and a long job has a
+     * worker while it waits. */
     WORKERS_MAX = 3 * SQL_TURNS + SQL_WAITING_MAX + SQL_ENDLESS_MAX,
     IDLE_MAX = 16,
-    STALL_MS = 60000,
-    BUSY_BYTES_MAX = 1 << 30,
+    STALL_MS = 60000,         /* A client that reads nothing for so long is disconnected. */
+    BUSY_BYTES_MAX = 1 << 30, /* the memory of all running jobs together */
     LIMITS_CHECK_MS = 20,
 };
 
@@ -24,12 +25,12 @@ struct sql_workers {
     struct loop *loop;
     const struct sql_shared *shared;
     struct http_queue turns, long_turns;
-    struct list idle; /* the most recently used first, because its catalog is fresh */
+    struct list idle; /* workers; the most recently used is first, because its catalog is fresh */
     struct list busy;
-    struct list endless; /* the jobs of that kind */
+    struct list endless; /* the jobs with JOB_ENDLESS */
     int n_workers, n_idle;
-    struct timer limits_check; /* while a worker is busy */
-    struct msg *stopped;
+    struct timer limits_check; /* runs while any worker is busy */
+    struct msg *stopped;       /* the message of sql_workers_stop(); NULL until then */
 };
 
 struct worker {
@@ -40,19 +41,19 @@ struct worker {
     struct msg msg;
     struct heap *heap; /* of its engine and its handler */
     struct sql_cluster *cluster;
-    struct job *job; /* NULL when it is woken: the thread ends */
+    struct job *job; /* A worker that is woken without a job ends its thread. */
 };
 
-/* It is freed when both its request and its handler have ended. */
+/* One HTTP request that needs a worker. A job is freed when both its request and its handler have ended. */
 struct job {
     struct sql_job public;
     struct sql_workers *all;
     const struct sql_handler *handler;
-    struct worker *worker;        /* NULL: the handler doesn't run */
-    struct http_request *request; /* NULL: it has ended */
+    struct worker *worker;        /* NULL while the handler doesn't run */
+    struct http_request *request; /* NULL once the request has ended */
     atomic_bool has_lost_client, is_client_behind, is_too_large, has_timed_out;
-    /* The loop's. */
-    struct http_turn *turn; /* NULL: it is given back */
+    /* The loop changes these fields. */
+    struct http_turn *turn; /* NULL while the job holds no turn */
     struct http_turn long_turn;
     struct list of_endless;
     enum {
@@ -61,17 +62,17 @@ struct job {
         JOB_REFUSED,
         JOB_LONG,
         JOB_ENDLESS
-    } kind; /* it changes only while the worker sleeps */
-    bool has_piece;
+    } kind;         /* changes only while the worker sleeps */
+    bool has_piece; /* public.out has bytes that the HTTP server hasn't taken yet. */
     int64_t began_at;
     struct http_body body;
     struct timer stall, body_wait;
     bool waits_for_body, has_whole_body;
-    /* The worker's. */
+    /* The worker changes these fields. */
     struct sql_caller caller;
     char host[IP_TEXT_MAX];
-    VECTOR(const char *) read_topics;
-    struct sql_error reason; /* for which the worker has interrupted itself */
+    VECTOR(const char *) read_topics; /* Each flush checks that the caller may still read these. */
+    struct sql_error reason;          /* why the worker has interrupted itself */
     int64_t first_step_ms, began_computing_ms;
     struct bytes *body_to;   /* the loop appends to it while the worker waits for the body */
     bool has_output;         /* as given to sql_job_take_body() */
@@ -109,6 +110,7 @@ static void refuse_long_turn(struct http_turn *turn)
     wake_worker(j->worker);
 }
 
+/* Tells the running handler that its client has left, and ends the job's wait for a long turn. */
 static void on_client_gone(struct http_request *r)
 {
     struct job *j = r->state;
@@ -122,6 +124,8 @@ static void on_client_gone(struct http_request *r)
     }
 }
 
+/* Frees the job if its handler isn't running. Otherwise on_job_done() does that, and a worker that waits for
+ * its piece to be sent is woken. */
 static void on_request_ended(struct http_request *r)
 {
     struct job *j = r->state;
@@ -162,7 +166,9 @@ static void end_body_wait(struct timer *timer)
     wake_worker(j->worker);
 }
 
-/* The HTTP server calls it when it has sent the previous piece. */
+/* Gives the HTTP server the job's next piece of the response, if there is one, and wakes the worker that
+ * waits for that. The HTTP server calls this when it has sent the previous piece. Returns false after the
+ * last piece. */
 static bool take_piece(struct http_body *body, struct bytes *to)
 {
     struct job *j = container_of(body, struct job, body);
@@ -196,6 +202,8 @@ static void send_piece(struct job *j)
 
 /* ---- memory and time, on the loop ---- */
 
+/* Returns the memory of a busy worker. A job that is already being ended for its size counts as 0, so that no
+ * further job is ended for the same bytes. */
 static size_t count_job_bytes(struct list *link)
 {
     const struct worker *w = container_of(link, struct worker, link);
@@ -215,11 +223,13 @@ static void check_time(struct worker *w)
     sql_cluster_set_interrupted(w->cluster, true);
 }
 
-/* Each statement is bounded, but many large ones are too much. Then those above the mean are ended. */
+/* Interrupts the jobs that have run for too long. Also limits the memory: each statement is bounded, but many
+ * large ones together are too much, and then the jobs at or above the mean are ended. */
 static void on_limits_check(struct timer *timer)
 {
     struct sql_workers *all = container_of(timer, struct sql_workers, limits_check);
-    size_t total = 0, n = 0;
+    size_t total = 0;
+    size_t n = 0;
 
     list_each (it, &all->busy) {
         total += count_job_bytes(it);
@@ -252,6 +262,8 @@ static void on_flush(struct msg *msg)
         wake_worker(w);
 }
 
+/* Returns the name under which the job queues for turns. Without logins all callers are anonymous, so their
+ * addresses tell them apart. */
 static struct slice user_of_turns(const struct job *j)
 {
     return SLICE(j->all->shared->has_logins ? j->public.principal : j->host);
@@ -267,6 +279,8 @@ static void begin_long_turn(struct http_turn *turn)
     wake_worker(j->worker);
 }
 
+/* Moves a job that is no longer short to the queue for long turns. Its worker sleeps until that turn begins
+ * or is refused. */
 static void on_long(struct msg *msg)
 {
     struct job *j = container_of(msg, struct worker, msg)->job;
@@ -282,13 +296,15 @@ static void on_long(struct msg *msg)
         http_queue_add(&j->all->long_turns, user_of_turns(j), &j->long_turn);
 }
 
-/* As with turns, a user gets a place only while more than three times its own are free. A job keeps its place
- * until it is freed: a response that nobody reads outlasts its handler, and the HTTP server can't take that
- * request's connection for another client. */
+/* Gives the job one of the places for endless requests, if it may have one. As with turns, a user gets a
+ * place only while the free places are more than three times the user's own. A job keeps its place until it
+ * is freed: a response that nobody reads outlasts its handler, and the HTTP server can't take that request's
+ * connection for another client. */
 static void on_endless(struct msg *msg)
 {
     struct worker *w = container_of(msg, struct worker, msg);
-    int n_free = SQL_ENDLESS_MAX, n_own = 0;
+    int n_free = SQL_ENDLESS_MAX;
+    int n_own = 0;
 
     list_each (it, &w->all->endless) {
         const struct job *other = container_of(it, struct job, of_endless);
@@ -304,6 +320,8 @@ static void on_endless(struct msg *msg)
     wake_worker(w);
 }
 
+/* Passes the bytes of the body that have arrived to the waiting worker. Wakes the worker if there are any, if
+ * the body has ended, or if the worker has output that the client can take now. */
 static void take_body(struct http_request *r)
 {
     struct job *j = r->state;
@@ -314,7 +332,7 @@ static void take_body(struct http_request *r)
 
     j->has_whole_body = !http_take_body(r, j->body_to, take_body);
     if (j->body_to->len > len && j->is_client_behind)
-        restart_stall_timer(j); /* the client may read only after it has sent all */
+        restart_stall_timer(j); /* The client isn't stuck: it may read only after it has sent all. */
     if (j->has_whole_body || j->body_to->len > len || (j->has_output && !j->is_client_behind))
         end_body_wait(&j->body_wait);
 }
@@ -346,6 +364,7 @@ static void on_body_wanted(struct msg *msg)
         take_body(j->request);
 }
 
+/* Interrupts the running job with the id `id_to_close`, if it belongs to the same user. */
 static void on_close_query(struct msg *msg)
 {
     struct worker *w = container_of(msg, struct worker, msg);
@@ -363,6 +382,8 @@ static void on_close_query(struct msg *msg)
     wake_worker(w);
 }
 
+/* Sends the rest of the response after the handler has returned. The worker becomes idle, or is woken without
+ * a job, which ends it. */
 static void on_job_done(struct msg *msg)
 {
     struct worker *w = container_of(msg, struct worker, msg);
@@ -405,6 +426,7 @@ static void wait_for_loop(struct worker *w)
     system_semaphore_wait(&w->wake);
 }
 
+/* Runs `run` on the server's loop, and sleeps until the loop wakes this worker. */
 static void call_loop(struct worker *w, msg_fn run)
 {
     loop_post(w->all->loop, &w->msg, run);
@@ -419,6 +441,7 @@ bool sql_job_has_right(struct sql_job *job, enum sql_right right, const char *to
                             e);
 }
 
+/* The engine's callback for checking a right. It also notes the topics that the statement reads. */
 static bool check_caller(struct sql_caller *caller, enum sql_right right, const char *topic,
                          struct sql_error *e)
 {
@@ -449,7 +472,8 @@ static bool before_scan(void *worker, struct sql_error *e)
     return become_long(((struct worker *)worker)->job, e);
 }
 
-/* Of this thread. A busy machine doesn't add to it, and neither does waiting for the copy of a table. */
+/* Returns this thread's CPU time. Unlike the elapsed time, it doesn't grow on a busy machine, or while a
+ * query waits for the copy of a table. */
 static int64_t computed_ms(void)
 {
     struct timespec spent;
@@ -496,13 +520,14 @@ bool sql_job_is_client_behind(const struct sql_job *job)
     return container_of(job, struct job, public)->is_client_behind;
 }
 
-/* Call it before each step of a request: a statement, or a wait for its body. The time counts from the first
- * step, so that one never is late. */
+/* Returns true if the request has run for SQL_SHORT_MS. Call it before each step of a request: a statement,
+ * or a wait for the body. The time counts from the first step, so the first step is never late. */
 static bool is_past_short_time(struct job *j)
 {
     const int64_t now_ms = sql_cluster_monotonic_ms(j->public.cluster);
 
-    j->first_step_ms = j->first_step_ms ?: now_ms;
+    if (j->first_step_ms == 0)
+        j->first_step_ms = now_ms;
     return now_ms - j->first_step_ms >= SQL_SHORT_MS;
 }
 
@@ -583,6 +608,7 @@ static void run_handler(struct worker *w)
     job->arena = of_request;
 }
 
+/* The main function of a worker's thread. It keeps one engine, and runs job after job with it. */
 static void *run_worker(void *worker)
 {
     struct worker *w = worker;
@@ -612,7 +638,7 @@ static void *run_worker(void *worker)
 
 /* ---- the start of a job, on the loop ---- */
 
-/* NULL: the system has no thread. */
+/* Starts a worker's thread. Returns NULL if the system refuses that. */
 static struct worker *start_worker(struct sql_workers *all)
 {
     struct worker *w = heap_alloc(all->shared->heap, sizeof(*w));
@@ -634,8 +660,12 @@ static struct worker *start_worker(struct sql_workers *all)
 
 static struct worker *take_worker(struct sql_workers *all)
 {
-    if (all->n_idle == 0)
-        return all->n_workers < WORKERS_MAX && !all->stopped ? start_worker(all) : NULL;
+    if (all->n_idle == 0) {
+        if (all->n_workers >= WORKERS_MAX || all->stopped)
+            return NULL;
+        return start_worker(all);
+    }
+
     struct worker *w = container_of(all->idle.next, struct worker, link);
 
     list_remove(&w->link);

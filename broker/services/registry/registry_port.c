@@ -59,6 +59,8 @@ static void await_turn(struct http_request *r, const struct principal *user)
 
 /* ---- who the client is ---- */
 
+/* The user is named by the client's certificate, as on a Kafka listener. A client without a certificate is
+ * anonymous. */
 static void log_in_by_certificate(struct http_request *r, const struct name_rules *rules)
 {
     struct bytes subject = {.heap = r->arena.heap}, name = {.heap = r->arena.heap};
@@ -77,6 +79,7 @@ static void log_in_by_certificate(struct http_request *r, const struct name_rule
     bytes_drop(&name);
 }
 
+/* The host of schema.registry.advertised.listener counts as one of this node's names. */
 static bool is_host_allowed(struct http_request *r)
 {
     const char *host = "";
@@ -86,8 +89,9 @@ static bool is_host_allowed(struct http_request *r)
     return http_port_allows_host(r, OTHER_NAMES_PROGRAMS, (struct config_list){.v = &host, .n = 1});
 }
 
-/* Only an open port checks the host name. For a rebound name, a browser has no password, and refuses the
- * node's certificate. */
+/* Finds out who the client is. Only a port without logins and TLS checks the host name, against DNS
+ * rebinding: on any other port, a browser that a web page has led here has no password, or refuses the node's
+ * certificate. */
 static void admit(struct http_request *r)
 {
     const struct registry_port *p = port_of(r);
@@ -116,8 +120,8 @@ static void respond_with_error(struct http_request *r, int status, const char *t
 const char *registry_port_url(const struct registry_port *p, struct slice broker_host, struct arena *a)
 {
     const struct config *c = p->port.net->node->config;
-    const char *host = p->port.host,
-               *scheme = strstr(config_http_listener(c, HTTP_REGISTRY).protocol, "SSL") ? "https" : "http";
+    const char *scheme = strstr(config_http_listener(c, HTTP_REGISTRY).protocol, "SSL") ? "https" : "http";
+    const char *host = p->port.host;
     uint16_t port = p->port.at.port;
 
     (void)config_address(c, C_schema_registry_advertised_listener, a, &host, &port);
@@ -137,12 +141,14 @@ bool registry_port_is_reachable(const struct registry_port *p, const struct addr
 
 /* ---- start and end ---- */
 
+/* Returns how many requests of a queue may be served at once: as many as the machine's memory and the port's
+ * connections allow. */
 static int count_turns(struct io *io, int conns)
 {
     const int64_t by_memory = io_memory_max(io) / MEMORY_PER_TURN;
-    const int turns = by_memory < conns / 16 ? (int)by_memory : conns / 16;
+    const int turns = (int)min(by_memory, (int64_t)(conns / 16));
 
-    return turns < TURNS_MIN ? TURNS_MIN : turns > TURNS_MAX ? TURNS_MAX : turns;
+    return max(min(turns, (int)TURNS_MAX), (int)TURNS_MIN);
 }
 
 struct registry_port *registry_port_new(struct net_loop *net, const char *host, const struct addr *at,
@@ -173,7 +179,8 @@ struct http_port *registry_http_port(struct registry_port *p)
 
 void registry_port_serve(struct registry_port *p)
 {
-    if (p->port.security) /* a dynamic setting may have replaced the trust store since their handshakes */
+    /* A dynamic setting may have replaced the trust store since the handshakes of the open connections. */
+    if (p->port.security)
         http_close_connections(p->port.http);
     p->serves = true;
 }

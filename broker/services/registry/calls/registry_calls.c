@@ -46,6 +46,7 @@ static void retry_or_fail(struct registry_call *call, const char *why)
         fail_call(call, SR_NO_LEADER, arena_printf(call->arena, "The registry isn't available: %s", why));
 }
 
+/* Says, for the REST client, why the call failed with `err`. The coordinator's own message comes first. */
 static const char *explain(struct send_request *r, enum err err)
 {
     const struct RegistryResponse *out = r->call.out;
@@ -59,6 +60,7 @@ static const char *explain(struct send_request *r, enum err err)
     return arena_printf(&r->arena, "the leader of " REGISTRY_TOPIC ": %s", err_text(err));
 }
 
+/* Returns the response's error. Callers use a schema type as an index, so an unknown type is an error too. */
 static enum err check_response(const struct RegistryResponse *out)
 {
     each (entry, out->entries)
@@ -67,16 +69,25 @@ static enum err check_response(const struct RegistryResponse *out)
     return err_of_wire(out->error_code);
 }
 
+/* Without a response, only an error that keeps the request from being sent proves that nothing was
+ * written. */
+static bool call_may_have_written(const struct RegistryResponse *out, enum err err)
+{
+    if (out)
+        return out->may_have_written;
+    return err != E_REFUSED && err != E_BROKER_NOT_AVAILABLE && err != E_UNSUPPORTED_VERSION;
+}
+
+/* Ends the call, or sends it again. A deletion that may have taken effect isn't repeated: "delete the latest
+ * version" would delete a second one. */
 static void on_response(struct send_request *r)
 {
     struct registry_call *call = r->state;
     const struct RegistryResponse *out = r->call.out;
     const enum err err = out ? check_response(out) : r->call.err;
-    const bool may_have_written =
-        out ? out->may_have_written
-            : err != E_REFUSED && err != E_BROKER_NOT_AVAILABLE && err != E_UNSUPPORTED_VERSION;
+    const bool may_have_written = call_may_have_written(out, err);
 
-    if (!call)
+    if (!call) /* stop_waiting() has ended the call */
         return;
     call->request = NULL;
     call->is_in_doubt |= err && may_have_written;
@@ -115,7 +126,8 @@ static void send_call(struct send_queue *q)
 
     struct registry_call *call = container_of(item, struct registry_call, item);
     struct send_request *r = sender_new_request(q);
-    struct RegistryRequest *in = arena_alloc(&r->arena, sizeof(*in)); /* a look-up's may outlive its call */
+    /* The request is copied, because it may still be under way when stop_waiting() ends the call. */
+    struct RegistryRequest *in = arena_alloc(&r->arena, sizeof(*in));
 
     *in = call->in;
     in->subject = arena_copy(&r->arena, in->subject);
@@ -131,7 +143,7 @@ static void send_call(struct send_queue *q)
     sender_send(r);
 }
 
-/* Without the topic, this broker's own handler creates it. */
+/* While the registry's topic doesn't exist, the call goes to this broker, whose handler creates the topic. */
 static int32_t find_coordinator_broker(struct send_item *item)
 {
     const struct net_loop *net = item->sender->net;

@@ -6,7 +6,7 @@
 #include "broker/services/registry/rest/rest_internal.h"
 #include "proto/schema/Registry.h"
 
-/* NULL: the operation only reads. */
+/* Returns the audit log's word for the request, or NULL if the request only reads. */
 static const char *change_name(const struct RegistryRequest *in)
 {
     switch (in->operation) {
@@ -31,7 +31,8 @@ bool exchange_may_change(struct exchange *x)
            exchange_fail(x, SR_STORE_FAILED, "The broker's audit log is behind. Try again");
 }
 
-/* Their values may be long, and have secrets. The names are valid ones. */
+/* Adds only the settings' names, because a value may be long or hold a secret. The names were checked when
+ * the request was read. */
 static void add_setting_names(struct arena *a, struct slice settings, struct bytes *text)
 {
     const struct doc *all = settings_parse_object(a, settings);
@@ -51,8 +52,9 @@ void exchange_audit_call(struct exchange *x)
     if (!change_name(in) || !(is_confirmed || x->call.is_in_doubt))
         return;
 
-    const registry_entry *e =
-        in->operation == REGISTRY_DELETE && !in->version ? NULL : exchange_first_result(x);
+    /* The deletion of a whole subject has one result for each version, and the line names none of them. */
+    const bool deletes_subject = in->operation == REGISTRY_DELETE && !in->version;
+    const registry_entry *e = deletes_subject ? NULL : exchange_first_result(x);
 
     if (in->subject.p)
         bytes_printf(&text, "%s SUBJECT %s", change_name(in), client_name_text(name, in->subject));

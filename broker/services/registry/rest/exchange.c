@@ -12,10 +12,10 @@
 #define MEDIA_TYPE "application/vnd.schemaregistry.v1+json"
 
 enum {
-    RETRY_MS = 8000,
-    QUOTA_WAIT_MS = 20000,
-    REFRESH_MS = 1000,
-    OUTAGE_MS = 5000,
+    RETRY_MS = 8000,       /* for how long a call is repeated while the registry has no coordinator */
+    QUOTA_WAIT_MS = 20000, /* for how long a change waits for its user's quota */
+    REFRESH_MS = 1000,     /* the wait for the coordinator, if an older response is cached */
+    OUTAGE_MS = 5000, /* after such a wait was in vain, cached responses are served at once for this long */
     CACHE_BYTES = 16 << 20,
     MESSAGE_MAX = 8192
 };
@@ -24,7 +24,8 @@ enum {
 
 void registry_rest_refuse(struct http_request *r, int code, struct slice message)
 {
-    const int status = code >= 1000 ? code / 100 : code;
+    const int status =
+        code >= 1000 ? code / 100 : code; /* a code such as 40401 begins with its HTTP status */
     struct bytes body = {.heap = r->arena.heap};
     struct json j = {.out = &body};
 
@@ -62,7 +63,10 @@ void exchange_respond(struct exchange *x)
 
 static void continue_or_refuse(struct exchange *x)
 {
-    (x->status ? exchange_respond : x->then)(x);
+    if (x->status)
+        exchange_respond(x);
+    else
+        x->then(x);
 }
 
 /* ---- the cache ---- */
@@ -104,7 +108,8 @@ static bool asks_for_format(struct http_request *r)
     return http_parameter(r, "format").len > 0;
 }
 
-/* All users get the same response. */
+/* The key names no user: all users share a cached response, and their rights are checked after the
+ * look-up. */
 struct slice look_up_key(struct http_request *r, int32_t skip)
 {
     struct {
@@ -117,7 +122,8 @@ struct slice look_up_key(struct http_request *r, int32_t skip)
     return arena_copy(&r->arena, slice_of(&key, sizeof(key)));
 }
 
-/* A new topic of the same name has other ids. */
+/* Empties the cache first if the registry's topic was deleted, because in a new topic the same ids mean other
+ * schemas. */
 static struct cached_response *find_cached(const struct exchange *x)
 {
     const struct image_topic *topic = image_topic_by_name(x->rest->net->image, SLICE(REGISTRY_TOPIC));
@@ -130,7 +136,8 @@ static struct cached_response *find_cached(const struct exchange *x)
     return map_get(&cache->entries, x->cache_key);
 }
 
-/* A newer response keeps the entry of the older one, with all users who hold it. c NULL: there is none. */
+/* Caches the coordinator's response. `c` is the older response to the same look-up, or NULL. That entry is
+ * reused, so the users who hold it keep their share. */
 static void store_response(struct exchange *x, struct cached_response *c)
 {
     struct response_cache *cache = &x->rest->cache;
@@ -162,6 +169,8 @@ static void take_cached(struct exchange *x, struct cached_response *c)
     shrink_cache(&x->rest->cache, CACHE_BYTES);
 }
 
+/* A schema from the coordinator is cached. If the coordinator didn't answer, an older cached response takes
+ * the answer's place. A refusal, such as "not found", removes the older response. */
 static void update_or_use_cache(struct exchange *x)
 {
     struct cached_response *c = find_cached(x);
@@ -210,18 +219,25 @@ void exchange_call(struct exchange *x, exchange_fn then)
     registry_call(x->rest->net, &x->call);
 }
 
+/* Returns how long a look-up waits for the coordinator; 0 is no limit. A look-up that has an old response to
+ * fall back on waits briefly, and hardly at all during an outage. */
+static int64_t look_up_wait_ms(const struct exchange *x, bool has_cached_response)
+{
+    if (!has_cached_response)
+        return 0;
+    return loop_now(x->rest->net->loop) < x->rest->cache.outage_until ? 1 : REFRESH_MS;
+}
+
 void exchange_call_cached(struct exchange *x, int64_t fresh_ms, exchange_fn then)
 {
-    struct cached_response *c;
-
     x->cache_key = look_up_key(x->http, x->call.in.skip);
-    c = find_cached(x);
+
+    struct cached_response *c = find_cached(x);
+
     x->is_from_cache = c && c->stored_at > x->rest->cache.deleted_at &&
                        loop_now(x->rest->net->loop) - c->stored_at < fresh_ms * NS_PER_MS;
     x->call.retry_ms = c ? 0 : RETRY_MS;
-    x->call.wait_max_ms = !c                                                           ? 0
-                          : loop_now(x->rest->net->loop) < x->rest->cache.outage_until ? 1
-                                                                                       : REFRESH_MS;
+    x->call.wait_max_ms = look_up_wait_ms(x, c != NULL);
     if (!x->is_from_cache) {
         exchange_call(x, then);
         return;
@@ -262,14 +278,17 @@ void exchange_work(struct exchange *x, exchange_fn work, exchange_fn then)
 
 /* ---- rights ---- */
 
+/* A right on a subject is the right on its topic: "orders" for orders-key and orders-value. Any other subject
+ * counts as a topic of the subject's name. */
 static struct slice topic_of_subject(struct slice subject)
 {
     const uint8_t *dash = subject.len > 0 ? memrchr(subject.p, '-', subject.len) : NULL;
     const size_t len = dash ? (size_t)(dash - subject.p) : 0;
     const struct slice suffix = slice_of(subject.p + len, subject.len - len);
 
-    return len > 0 && (slice_is(suffix, "-key") || slice_is(suffix, "-value")) ? slice_head(subject, len)
-                                                                               : subject;
+    if (len > 0 && (slice_is(suffix, "-key") || slice_is(suffix, "-value")))
+        return slice_head(subject, len);
+    return subject;
 }
 
 bool exchange_may_see(const struct exchange *x, struct slice subject)
@@ -285,22 +304,26 @@ bool exchange_authorize(struct exchange *x, enum acl_operation right, struct sli
     const struct slice name = subject.p ? topic_of_subject(subject) : CLUSTER_NAME;
     const enum acl_resource type = subject.p ? RES_TOPIC : RES_CLUSTER;
 
-    /* The audit log names only users who have logged in here. */
-    return ((!x->served.principal || caller_may(&x->served, right, type, name)) &&
-            caller_authorize(&x->caller, right, type, name)) ||
-           exchange_fail(x, SR_FORBIDDEN, "This needs the right %s on the %s %.*s", acl_operation_name(right),
+    /* A service and the user whom it serves both need the right. Only the service's check goes to the audit
+     * log, which names only users who have logged in here. */
+    const bool may_served_user = !x->served.principal || caller_may(&x->served, right, type, name);
+
+    if (may_served_user && caller_authorize(&x->caller, right, type, name))
+        return true;
+    return exchange_fail(x, SR_FORBIDDEN, "This needs the right %s on the %s %.*s", acl_operation_name(right),
                          subject.p ? "topic" : "cluster", STR(name));
 }
 
 /* ---- admission ---- */
 
+/* Takes the subject, version, id and GUID from the URL's path, as far as the route has them. */
 static bool read_path(struct exchange *x)
 {
     struct http_request *r = x->http;
     struct RegistryRequest *in = &x->call.in;
-    const struct slice version = http_path_part(r, r->route->path, "{version}"),
-                       id = http_path_part(r, r->route->path, "{id}"),
-                       guid = http_path_part(r, r->route->path, "{guid}");
+    const struct slice version = http_path_part(r, r->route->path, "{version}");
+    const struct slice id = http_path_part(r, r->route->path, "{id}");
+    const struct slice guid = http_path_part(r, r->route->path, "{guid}");
     int64_t number = VERSION_LATEST;
 
     in->subject = http_path_part(r, r->route->path, "{subject}");
@@ -318,27 +341,31 @@ static bool read_path(struct exchange *x)
                          "Schema not found: a GUID has 32 hexadecimal digits, in five groups");
 }
 
-/* Any web page can have a browser post a form here. For JSON the browser would ask first, and get no
- * permission. */
+/* Refuses a form that a browser posts, because any web page can make a browser post one here. Before posting
+ * JSON, the browser would ask this server for permission, and get none. */
 static bool is_no_form(struct exchange *x)
 {
     const struct slice type = http_header(x->http, "Content-Type");
+    const bool is_posted_by_browser =
+        strcmp(x->http->method, "POST") == 0 && http_header(x->http, "Origin").p;
+    const bool is_json = slice_starts_with(type, "application/json") ||
+                         slice_starts_with(type, "application/vnd.schemaregistry");
 
-    return strcmp(x->http->method, "POST") != 0 || !http_header(x->http, "Origin").p ||
-           slice_starts_with(type, "application/json") ||
-           slice_starts_with(type, "application/vnd.schemaregistry") ||
-           exchange_fail(x, SR_WRONG_MEDIA_TYPE, "A browser must send the Content-Type " MEDIA_TYPE);
+    if (is_posted_by_browser && !is_json)
+        return exchange_fail(x, SR_WRONG_MEDIA_TYPE, "A browser must send the Content-Type " MEDIA_TYPE);
+    return true;
 }
 
-/* The same id means another schema in each context. */
+/* Refuses a look-up in one of Confluent's contexts. An id means another schema in each context, so ignoring
+ * the context would return a wrong schema. */
 static bool has_no_context(struct exchange *x)
 {
     return !subject_has_context(x->parameters[P_SUBJECT]) ||
            exchange_fail(x, SR_INVALID_SUBJECT, "weir has no contexts");
 }
 
-/* Reads the header of metadata/payer.h. A service doesn't wait for its payer's quota, because it has other
- * users to serve. */
+/* Reads the header in which a service, such as KSQL, names the user whom it serves (metadata/payer.h). The
+ * service doesn't wait for that user's quota, because the service has other users to serve. */
 static bool read_payer(struct exchange *x)
 {
     struct arena *a = &x->http->arena;
@@ -366,6 +393,7 @@ static bool read_payer(struct exchange *x)
     return true;
 }
 
+/* A read that names no subject needs no right here: its results are checked one by one. */
 static bool has_right(struct exchange *x)
 {
     return (!x->call.in.subject.p && x->route->right == OP_DESCRIBE) ||
@@ -375,7 +403,6 @@ static bool has_right(struct exchange *x)
 void registry_rest_admit(struct registry_rest *rest, struct http_request *r, const struct principal *user)
 {
     struct heap *heap = rest->net->node->heap;
-    struct exchange *x;
 
     if (!r->route) {
         registry_rest_refuse(r, SR_NOT_FOUND,
@@ -383,7 +410,10 @@ void registry_rest_admit(struct registry_rest *rest, struct http_request *r, con
                                    "no contexts, exporters, tags and keys for encryption"));
         return;
     }
-    r->state = x = arena_alloc(&r->arena, sizeof(*x));
+
+    struct exchange *x = arena_alloc(&r->arena, sizeof(*x));
+
+    r->state = x;
     *x = (struct exchange){.rest = rest,
                            .http = r,
                            .route = r->route->data,

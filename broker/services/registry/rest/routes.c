@@ -6,8 +6,8 @@
 enum {
     SCHEMA_BODY_MAX = 2 * SCHEMA_TEXT_MAX,
     SMALL_BODY_MAX = 4096,
-    ID_FRESH_MS =
-        5000, /* so long, a broker may still serve an id that was deleted permanently through another one */
+    /* For this long, a broker may still serve an id that was deleted permanently through another broker. */
+    ID_FRESH_MS = 5000,
     SCHEMAS_LISTED = 1000 /* unless the client names a limit */
 };
 
@@ -39,8 +39,8 @@ static void write_guid(struct exchange *x, const registry_entry *e)
         json_str(&x->json, "guid", text);
 }
 
-/* A serializer that gets a schema back uses that one in place of its own. That is how it learns of inherited
- * rules. */
+/* The response has the schema only if the client must learn something new: a serializer that gets a schema
+ * back uses that schema in place of its own, and so learns of inherited rules. */
 static void write_registered(struct exchange *x, const registry_entry *e)
 {
     json_open(&x->json, NULL, '{');
@@ -99,14 +99,19 @@ static void turn_page(struct exchange *x)
     x->call.in.skip = x->call.out.next_skip;
 }
 
+/* Writes the entries that the client asked for and may see, and then asks the coordinator for its next page.
+ * `offset` and `limit` count only those entries, so they are applied here and not by the coordinator. */
 static void on_page(struct exchange *x)
 {
     const struct RegistryResponse *out = &x->call.out;
     const bool is_deleted_only = exchange_flag(x, P_DELETED_ONLY);
 
-    for (const registry_entry *e = out->entries.v; e < out->entries.v + out->entries.n && x->to_list > 0;
-         e++) {
-        if ((is_deleted_only && !e->is_deleted) || !exchange_may_see(x, e->subject) || x->to_skip-- > 0)
+    each (e, out->entries) {
+        if (x->to_list <= 0)
+            break;
+        if (is_deleted_only && !e->is_deleted)
+            continue;
+        if (!exchange_may_see(x, e->subject) || x->to_skip-- > 0)
             continue;
         x->route->write(x, e);
         x->to_list--;
@@ -133,8 +138,8 @@ static void serve_list(struct exchange *x)
         x->to_skip = 0;
     if (!slice_int(x->parameters[P_LIMIT], 1, INT32_MAX, &x->to_list))
         x->to_list = in->with_text ? SCHEMAS_LISTED : INT32_MAX;
-    if (slice_starts_with(prefix, ":*:") ||
-        slice_starts_with(prefix, ":.:")) /* all contexts, or the default */
+    /* Confluent's prefixes for all contexts and for the default context. */
+    if (slice_starts_with(prefix, ":*:") || slice_starts_with(prefix, ":.:"))
         in->prefix = slice_of(prefix.p + 3, prefix.len - 3);
     else if (subject_has_context(prefix))
         exchange_fail(x, SR_INVALID_SUBJECT, "weir has no contexts");
@@ -173,7 +178,7 @@ static void on_found(struct exchange *x)
     }
 }
 
-/* It is never cached: after a permanent deletion, a version's number may mean another schema. */
+/* A version is never cached: after a permanent deletion, the version's number may mean another schema. */
 static void serve_version(struct exchange *x)
 {
     x->call.in.with_deleted = exchange_flag(x, P_DELETED);
@@ -181,7 +186,8 @@ static void serve_version(struct exchange *x)
     exchange_call(x, on_found);
 }
 
-/* The first `key` belongs to the first `value`, and so on. */
+/* Finds the newest version whose metadata has the query's properties. The first parameter `key` belongs to
+ * the first `value`, and so on. */
 static void serve_by_metadata(struct exchange *x)
 {
     struct slice keys = x->http->query, values = keys, key, value;
@@ -208,12 +214,14 @@ static void serve_by_metadata(struct exchange *x)
     serve_version(x);
 }
 
-/* The schema may have come into one of the client's subjects since the response was cached. */
+/* A client gets a schema by its id if the client may see one of the schema's subjects. Before refusing, this
+ * asks the coordinator itself and reads all its pages: the schema may have come into one of the client's
+ * subjects since the response was cached. */
 static void on_subjects_of_id(struct exchange *x)
 {
     const struct RegistryResponse *out = &x->call.out;
 
-    for (const registry_entry *e = out->entries.v; e < out->entries.v + out->entries.n; e++)
+    each (e, out->entries)
         if (e->roles & ENTRY_RESULT && exchange_may_see(x, e->subject)) {
             on_found(x);
             return;
@@ -267,21 +275,24 @@ static void serve_deletion(struct exchange *x)
 #define LEVELS_MESSAGE                                                                                       \
     "The compatibility must be NONE, or BACKWARD, FORWARD or FULL with or without _TRANSITIVE"
 
-/* A change gets back what it has set, under the names of its request. */
+/* A read gets the settings that hold. A change gets back what it has set, under the names that its request
+ * used. */
 static void respond_with_settings(struct exchange *x)
 {
     const struct RegistryRequest *in = &x->call.in;
     const struct RegistryResponse *out = &x->call.out;
     const struct slice further = in->settings.len > 0 ? in->settings : out->settings;
+    const int8_t level = in->level ? in->level : out->level;
+    const int8_t normalize = in->normalize ? in->normalize : out->normalize;
+    const int8_t mode = in->mode ? in->mode : out->mode;
 
     json_open(&x->json, NULL, '{');
-    if (in->level || out->level)
-        json_str(&x->json, in->level ? "compatibility" : "compatibilityLevel",
-                 compatibility_name(in->level ? in->level : out->level));
-    if (in->normalize || out->normalize)
-        json_bool(&x->json, "normalize", (in->normalize ? in->normalize : out->normalize) == NORMALIZE_YES);
-    if (in->mode || out->mode)
-        json_str(&x->json, "mode", registry_mode_name(in->mode ? in->mode : out->mode));
+    if (level)
+        json_str(&x->json, in->level ? "compatibility" : "compatibilityLevel", compatibility_name(level));
+    if (normalize)
+        json_bool(&x->json, "normalize", normalize == NORMALIZE_YES);
+    if (mode)
+        json_str(&x->json, "mode", registry_mode_name(mode));
     if (further.len > 0)
         json_raw(&x->json, NULL, slice_of(further.p + 1, further.len - strlen("{}")));
     json_close(&x->json, '}');
@@ -307,18 +318,23 @@ static const struct doc *parse_settings(struct exchange *x)
     return NULL;
 }
 
-/* A null removes a setting. */
+/* Reads one member of the body of PUT /config. The level and `normalize` have fields of their own in the
+ * request, and other settings are written to `further`. So is a null, which removes its setting. */
 static void read_setting(struct exchange *x, const struct doc *d, struct json *further)
 {
     struct RegistryRequest *in = &x->call.in;
     const bool is_null = d->kind == DOC_NULL;
-    const char *name = (const char *)d->name.p, *problem;
+    const char *name = (const char *)d->name.p;
 
     if (slice_is(d->name, "compatibility") || slice_is(d->name, "compatibilityLevel")) {
-        const bool is_empty = is_null || (d->kind == DOC_STRING && d->text.len == 0); /* Go sends that */
+        /* The client for Go sends an empty string when it sets no level. */
+        const bool is_empty = is_null || (d->kind == DOC_STRING && d->text.len == 0);
 
-        if (!is_empty && !(in->level = (int8_t)compatibility_by_name(doc_string(d))))
-            exchange_fail(x, SR_INVALID_LEVEL, LEVELS_MESSAGE);
+        if (!is_empty) {
+            in->level = (int8_t)compatibility_by_name(doc_string(d));
+            if (!in->level)
+                exchange_fail(x, SR_INVALID_LEVEL, LEVELS_MESSAGE);
+        }
         if (is_null && slice_is(d->name, "compatibility"))
             doc_write(further, name, d, DOC_AS_GIVEN);
     } else if (slice_is(d->name, "normalize")) {
@@ -327,14 +343,18 @@ static void read_setting(struct exchange *x, const struct doc *d, struct json *f
             doc_write(further, name, d, DOC_AS_GIVEN);
         else if (!in->normalize)
             exchange_fail(x, SR_NOT_PERMITTED, "The setting 'normalize' must be true or false");
-    } else if ((problem = setting_problem(&x->call_arena, d))) {
-        exchange_fail(x, SR_NOT_PERMITTED, "The setting '%.100s' %s", name, problem);
     } else {
-        doc_write(further, name, d, DOC_AS_GIVEN);
+        const char *problem = setting_problem(&x->call_arena, d);
+
+        if (problem)
+            exchange_fail(x, SR_NOT_PERMITTED, "The setting '%.100s' %s", name, problem);
+        else
+            doc_write(further, name, d, DOC_AS_GIVEN);
     }
 }
 
-/* It runs in the pool. */
+/* Reads the body of PUT /config into the request for the coordinator. Runs in the pool, because default rules
+ * can be large. */
 static void read_config(struct exchange *x)
 {
     const struct doc *body = parse_settings(x);
@@ -386,18 +406,18 @@ static void serve_cluster_id(struct exchange *x)
     exchange_respond(x);
 }
 
+/* weir has only the default context, ".". */
 static void serve_contexts(struct exchange *x)
 {
     int64_t offset;
+    const bool skips_first = slice_int(x->parameters[P_OFFSET], 1, INT32_MAX, &offset);
 
-    bytes_printf(&x->body, slice_int(x->parameters[P_OFFSET], 1, INT32_MAX, &offset)
-                               ? "[]"
-                               : "[\".\"]"); /* the default one */
+    bytes_printf(&x->body, skips_first ? "[]" : "[\".\"]");
     exchange_respond(x);
 }
 
-/* Serializers ask this before their first record. After a 404, Confluent's client for JavaScript would try
- * its other addresses, and fail if the last one is down. */
+/* weir has no associations, but serializers ask for them before their first record. After a 404, Confluent's
+ * client for JavaScript would try its other addresses, and fail if the last address is down. */
 static void serve_associations(struct exchange *x)
 {
     bytes_printf(&x->body, "[]");

@@ -37,16 +37,18 @@ static const struct schema *find_import(struct parser *p, const struct reference
     return NULL;
 }
 
-/* Its schema is NULL if the entry is invalid. */
+/* Parses the entry's text with the imports that its references name. The result's schema is NULL if the entry
+ * is invalid. */
 static struct schema_identity parse_entry(struct parser *p, const registry_entry *e)
 {
     struct references references;
-    struct schema_import *imports;
 
     p->work.problems = (typeof(p->work.problems)){0};
     if (!references_parse(&p->work, e->references, &references))
         return (struct schema_identity){0};
-    imports = arena_array(p->work.arena, *imports, references.n);
+
+    struct schema_import *imports = arena_array(p->work.arena, *imports, references.n);
+
     for (int i = 0; i < references.n; i++) {
         imports[i] = (struct schema_import){references.v[i].name, find_import(p, &references.v[i])};
         if (!imports[i].schema)
@@ -61,6 +63,8 @@ static struct schema_identity parse_entry(struct parser *p, const registry_entry
     return (struct schema_identity){schema_parse(&p->work, e->type, &source), references};
 }
 
+/* Parses the imports of the coordinator's last response. The response lists an import before the schemas that
+ * refer to it. */
 static void parser_begin(struct parser *p, struct exchange *x)
 {
     *p = (struct parser){.x = x};
@@ -83,7 +87,8 @@ static void parser_end(struct parser *p, bool is_valid)
     arena_drop(&p->arena);
 }
 
-/* `is_known`: it is only looked for among stored ones, which may have flaws that a new one must not. */
+/* Parses the client's schema. With `is_known`, the schema is only looked for among the stored schemas, so it
+ * may have the flaws that a stored schema may have and a new schema must not. */
 static struct schema_identity parse_request(struct parser *p, bool is_known)
 {
     const struct RegistryRequest *in = &p->x->call.in;
@@ -126,12 +131,13 @@ static void write_result(struct exchange *x)
 
 void respond_with_result(struct exchange *x)
 {
-    /* Each format is for one type of schema. */
+    /* The parameter `format` has one value for Protobuf and one for Avro, and is ignored otherwise. */
     const struct slice format = x->parameters[P_FORMAT];
+    const bool wants_serialized =
+        x->result.type == SCHEMA_PROTOBUF && slice_is_caseless(format, "serialized");
+    const bool wants_resolved = x->result.type == SCHEMA_AVRO && slice_is_caseless(format, "resolved");
 
-    if (x->result.text.len > 0 &&
-        ((x->result.type == SCHEMA_PROTOBUF && slice_is_caseless(format, "serialized")) ||
-         (x->result.type == SCHEMA_AVRO && slice_is_caseless(format, "resolved"))))
+    if (x->result.text.len > 0 && (wants_serialized || wants_resolved))
         exchange_work(x, format_result, write_result);
     else
         write_result(x);
@@ -139,6 +145,8 @@ void respond_with_result(struct exchange *x)
 
 /* ---- in the pool: the request's schema ---- */
 
+/* Returns false for null, false, and objects and arrays that hold nothing else. Clients send such members for
+ * features that they don't use. */
 static bool has_content(const struct doc *d)
 {
     for (int i = 0; d && i < d->n; i++)
@@ -147,7 +155,8 @@ static bool has_content(const struct doc *d)
     return d && d->kind != DOC_NULL && d->kind != DOC_FALSE && d->kind != DOC_OBJECT && d->kind != DOC_ARRAY;
 }
 
-/* The last three are what a response adds, so that a client may post what it has fetched. */
+/* Refuses a member that asks for something that weir doesn't do. "subject", "ts" and "deleted" are allowed
+ * because responses have them, and a client may post what it has fetched. */
 static bool has_only_known_members(struct parser *p, const struct doc *body)
 {
     static const char *const known[] = {"schema",  "schemaType", "references", "metadata", "ruleSet", "id",
@@ -176,8 +185,8 @@ static bool read_contract(struct parser *p, const struct doc *body)
     return true;
 }
 
-/* An import names the id, and may name the GUID. The version -1 stands for the next one, unless the schema is
- * the latest already. */
+/* Reads where a registration wants its schema. An import names the id, and may name the GUID. The version -1
+ * asks for the next version, unless the schema is the latest version already. */
 static bool read_place(struct parser *p, const struct doc *body)
 {
     const struct slice guid = doc_string(doc_get(body, "guid"));
@@ -206,7 +215,7 @@ static bool read_members(struct parser *p, const struct doc *body)
         return schema_fail(&p->work, "the schemaType must be AVRO, PROTOBUF or JSON");
     if (!references_read(&p->work, doc_get(body, "references"), &references))
         return false;
-    for (const struct reference *r = references.v; r < references.v + references.n; r++)
+    each (r, references)
         *vector_add(a, &p->x->references) =
             (struct reference){arena_copy(a, r->name), arena_copy(a, r->subject), r->version};
     in->type = (int8_t)type;
@@ -217,33 +226,43 @@ static bool read_members(struct parser *p, const struct doc *body)
                              REFERENCES_TEXT_MAX);
     if (in->text.len + in->references.len > SCHEMA_TEXT_MAX)
         return exchange_fail(p->x, SR_TOO_LARGE, "The schema has more than %d bytes", SCHEMA_TEXT_MAX);
-    return in->text.len > 0 ||
-           (in->operation == REGISTRY_REGISTER && in->extras.len > 0 && !in->id && !in->version) ||
-           schema_fail(&p->work, "the body needs the member 'schema', with the schema as a string");
+
+    /* A registration of metadata or rules alone means the schema of the latest version. */
+    const bool changes_only_contract =
+        in->operation == REGISTRY_REGISTER && in->extras.len > 0 && !in->id && !in->version;
+
+    if (in->text.len == 0 && !changes_only_contract)
+        return schema_fail(&p->work, "the body needs the member 'schema', with the schema as a string");
+    return true;
 }
 
 static void read_body(struct exchange *x)
 {
-    const struct doc *body;
     struct parser p;
 
     parser_begin(&p, x);
-    if (!(body = schema_parse_json(&p.work, x->http->body)))
+
+    const struct doc *body = schema_parse_json(&p.work, x->http->body);
+
+    if (!body)
         exchange_fail(x, SR_BAD_REQUEST, "The body is invalid: %s", schema_why(&p.work));
     parser_end(&p, body && read_members(&p, body));
 }
 
+/* Replaces the client's text with its canonical and its normalized form, so that the coordinator can compare
+ * texts without parsing them. */
 static void print_texts(struct exchange *x)
 {
     struct RegistryRequest *in = &x->call.in;
-    const struct schema *s;
     struct parser p;
 
     parser_begin(&p, x);
     if (!in->id && !x->copies_latest) /* an import also copies a stored text */
         p.sender = (struct schema_sender){http_header(x->http, "Confluent-Client-Version"),
                                           in->normalize == NORMALIZE_YES};
-    s = parse_request(&p, true).schema;
+
+    const struct schema *s = parse_request(&p, true).schema;
+
     in->text = print_schema(&p, s, SCHEMA_CANONICAL, &x->http->arena);
     in->normalized_text = print_schema(&p, s, SCHEMA_NORMALIZED, &x->http->arena);
     if (in->text.len > SCHEMA_TEXT_MAX || in->normalized_text.len > SCHEMA_TEXT_MAX)
@@ -253,6 +272,7 @@ static void print_texts(struct exchange *x)
 
 /* ---- in the pool: comparing it with the subject's versions ---- */
 
+/* Notes why a version is incompatible, as "BEFORE version AFTER: the findings". */
 static void add_objection(struct parser *p, const char *before, int32_t version, const char *after)
 {
     struct arena *a = &p->x->http->arena;
@@ -266,7 +286,8 @@ static void check_compatibility(struct parser *p, const struct schema_identity *
                                 const registry_entry *e)
 {
     const enum compatibility level = p->x->call.out.level;
-    const struct schema *own = posted->schema, *other = parse_entry(p, e).schema;
+    const struct schema *own = posted->schema;
+    const struct schema *other = parse_entry(p, e).schema;
 
     if (!other) {
         add_objection(p, "Version", e->version, "can't be parsed");
@@ -290,7 +311,9 @@ static void check_equality(struct parser *p, const struct schema_identity *poste
         p->x->result = *e;
 }
 
-/* Each version is parsed in an arena of its own, and all share the steps. */
+/* Calls `check` for the response's entries with that role, until an equal version or enough objections are
+ * found. Each version's memory is freed before the next is parsed, but all versions share one limit of
+ * steps. */
 static void check_each(struct parser *p, enum entry_role role, const struct schema_identity *posted,
                        void (*check)(struct parser *p, const struct schema_identity *posted,
                                      const registry_entry *e))
@@ -300,11 +323,11 @@ static void check_each(struct parser *p, enum entry_role role, const struct sche
 
     arena_init(&arena, x->body.heap, SIZE_MAX);
     p->work.arena = &arena;
-    for (int i = 0;
-         i < x->call.out.entries.n && !x->result.id && x->objections.n < OBJECTIONS_MAX && !p->work.exceeded;
-         i++) {
-        if (x->call.out.entries.v[i].roles & role)
-            check(p, posted, &x->call.out.entries.v[i]);
+    each (entry, x->call.out.entries) {
+        if (x->result.id || x->objections.n >= OBJECTIONS_MAX || p->work.exceeded)
+            break;
+        if (entry->roles & role)
+            check(p, posted, entry);
         /* The findings lie in the version's arena. */
         if (p->work.exceeded)
             p->work.exceeded = arena_str(&p->arena, SLICE(p->work.exceeded));
@@ -323,8 +346,9 @@ static bool has_entry(const struct exchange *x, enum entry_role role)
     return false;
 }
 
-/* This has limits of its own, and ends without an error when it reaches one. Otherwise a subject with many
- * large versions could never get another version. */
+/* Looks for a version that means the same as the posted schema. The search has limits of its own, and ends
+ * without an error when it reaches one. Otherwise a subject with many large versions could never get another
+ * version. */
 static void find_same_version(struct exchange *x)
 {
     struct parser p;
@@ -371,6 +395,9 @@ static void write_verdict(struct exchange *x)
     json_close(&x->json, '}');
 }
 
+/* Responds, unless the schema is new and compatible. Then the registration goes to the coordinator again,
+ * with the fingerprint of the versions that were compared. If the subject has changed meanwhile, the
+ * coordinator sends versions to compare once more. */
 static void on_compared(struct exchange *x)
 {
     const char *level = compatibility_name(x->call.out.level);
@@ -415,8 +442,8 @@ static void ask_coordinator(struct exchange *x)
     exchange_call(x, on_coordinator_response);
 }
 
-/* A refusal may quote any import, so the client must be allowed to see them all. The results say which
- * version was the latest. */
+/* The client must be allowed to see all imports, because a refusal of its schema may quote any of them. The
+ * results are the request's own references, in their order, and say which version "latest" was. */
 static void on_imports_found(struct exchange *x)
 {
     for (int i = 0, n = 0; i < x->call.out.entries.n && !x->status; i++) {
@@ -429,7 +456,8 @@ static void on_imports_found(struct exchange *x)
     exchange_work(x, print_texts, ask_coordinator);
 }
 
-/* Ids belong to all subjects, so choosing one takes a right on the cluster. */
+/* Checks the client's rights on the subjects that its schema refers to, and fetches their schemas. Ids belong
+ * to all subjects, so a client that chooses the id needs a right on the cluster. */
 static void find_imports(struct exchange *x)
 {
     if (x->call.in.id)
@@ -449,7 +477,7 @@ static void find_imports(struct exchange *x)
         on_imports_found(x);
 }
 
-/* It runs in the pool. */
+/* Puts the text and the references of the subject's latest version into the request. Runs in the pool. */
 static void take_latest_schema(struct exchange *x)
 {
     const registry_entry *latest = exchange_first_result(x);

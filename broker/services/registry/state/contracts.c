@@ -40,14 +40,15 @@ struct contract_digest contract_digest_of(const struct registry *reg, struct are
     return d;
 }
 
-/* 0: the contract has no such property. */
+/* Returns the hash of the property's value, or 0 if the contract has no such property. */
 static uint64_t property_value(const struct contract_digest *d, uint64_t name)
 {
-    const struct property_digest key = {.name = name},
-                                 *found = d->n_properties > 0
-                                              ? bsearch(&key, d->properties, (size_t)d->n_properties,
-                                                        sizeof(key), compare_properties)
-                                              : NULL;
+    if (d->n_properties == 0)
+        return 0;
+
+    const struct property_digest key = {.name = name};
+    const struct property_digest *found =
+        bsearch(&key, d->properties, (size_t)d->n_properties, sizeof(key), compare_properties);
 
     return found ? found->value : 0;
 }
@@ -60,16 +61,20 @@ bool contract_digest_includes(const struct contract_digest *d, const struct cont
     return d->has_metadata;
 }
 
-/* The registry writes the number, so a request without one means any. Otherwise each repetition of a request
- * would add a version. */
+/* Returns whether a request with the contract `d` means the version `v`. The registry itself writes the
+ * version's number into the metadata, so a request without a number matches any number. Otherwise each
+ * repetition of a request would add a version. */
 static bool digest_means(const struct contract_digest *d, const struct subject_version *v)
 {
     const struct contract_digest *stored = &v->schema->contract;
 
     if (d->whole == stored->whole)
         return true;
-    return d->unnumbered == stored->unnumbered &&
-           (d->number ? !stored->number && d->number == v->number : stored->number != 0);
+    if (d->unnumbered != stored->unnumbered)
+        return false;
+    if (d->number)
+        return !stored->number && d->number == v->number;
+    return stored->number != 0;
 }
 
 /* ---- GUIDs ---- */
@@ -83,7 +88,7 @@ struct uuid entry_compute_guid(struct schema_work *w, const registry_entry *e)
 
     bytes_add(&all, e->text.p, e->text.len);
     (void)references_parse(w, e->references, &references);
-    for (const struct reference *r = references.v; r < references.v + references.n; r++) {
+    each (r, references) {
         bytes_add(&all, r->name.p, r->name.len);
         bytes_add(&all, r->subject.p, r->subject.len);
         put_be32(bytes_more(&all, sizeof(r->version)), (uint32_t)r->version);
@@ -97,16 +102,17 @@ struct uuid entry_compute_guid(struct schema_work *w, const registry_entry *e)
 
 /* ---- a request's contract ---- */
 
+/* Returns the contract that a new version would get; the top of this file has the order. */
 static struct contract inherit(const struct registry_step *s, const struct further_settings *settings,
                                struct contract own)
 {
     const struct subject_version *latest = s->contract.latest;
     struct arena *a = &s->fx->arena;
-    const struct contract before = contract_parse(a, latest ? latest->schema->extras : SLICE("")),
-                          defaults = contract_read(a, settings->v[SETTING_DEFAULT_METADATA],
-                                                   settings->v[SETTING_DEFAULT_RULES]),
-                          overrides = contract_read(a, settings->v[SETTING_OVERRIDE_METADATA],
-                                                    settings->v[SETTING_OVERRIDE_RULES]);
+    const struct contract before = contract_parse(a, latest ? latest->schema->extras : SLICE(""));
+    const struct contract defaults =
+        contract_read(a, settings->v[SETTING_DEFAULT_METADATA], settings->v[SETTING_DEFAULT_RULES]);
+    const struct contract overrides =
+        contract_read(a, settings->v[SETTING_OVERRIDE_METADATA], settings->v[SETTING_OVERRIDE_RULES]);
 
     if (!own.metadata.is_given || !own.rules.is_given)
         own.flaw = own.flaw ?: before.flaw;
@@ -145,9 +151,11 @@ void step_plan_contract(struct registry_step *s)
 
 enum contract_match step_match_contract(const struct registry_step *s, const struct subject_version *v)
 {
-    return digest_means(&s->contract.named, v)       ? CONTRACT_AS_NAMED
-           : digest_means(&s->contract.inherited, v) ? CONTRACT_AS_INHERITED
-                                                     : CONTRACT_DIFFERS;
+    if (digest_means(&s->contract.named, v))
+        return CONTRACT_AS_NAMED;
+    if (digest_means(&s->contract.inherited, v))
+        return CONTRACT_AS_INHERITED;
+    return CONTRACT_DIFFERS;
 }
 
 bool step_shares_group(const struct registry_step *s, const struct subject_version *v)

@@ -50,7 +50,8 @@ static bool may_grow(struct registry_step *s, size_t bytes)
                        "The broker has no memory for more schemas of this user. Delete some permanently");
 }
 
-/* `old` is NULL if the subject doesn't exist. */
+/* A subject's setting needs memory only if it grows. `old` is the charge for the present setting, or NULL if
+ * the subject doesn't exist. */
 static bool may_store_setting(struct registry_step *s, const struct charge *old, size_t text_bytes)
 {
     const size_t bytes = ITEM_BYTES + s->in->subject.len + text_bytes;
@@ -79,7 +80,8 @@ static registry_entry requested_entry(const struct registry_step *s, bool is_nor
                             .extras = SLICE("")};
 }
 
-/* With the version -1, a registration asks for its schema to be the latest. */
+/* Returns whether the request may mean `v`, judging by all but the schema's text. With the version -1, a
+ * registration asks for its schema to be the latest, so it can't mean an older version. */
 static bool may_be_meant(const struct registry_step *s, const struct subject_version *v,
                          enum contract_match match)
 {
@@ -88,8 +90,13 @@ static bool may_be_meant(const struct registry_step *s, const struct subject_ver
     return step_match_contract(s, v) == match && (!wants_latest || v == s->contract.latest);
 }
 
-/* Returns the newest version with that text, and prefers a live one. An import names the version or the id
- * that it means. */
+static int count_versions(const struct subject *subject)
+{
+    return subject ? subject->versions.n : 0;
+}
+
+/* Returns the newest version with the request's text, and prefers a live version. An import finds only the
+ * version or the id that it names. */
 static const struct subject_version *find_text(const struct registry_step *s, bool is_normalized,
                                                enum contract_match match)
 {
@@ -97,47 +104,65 @@ static const struct subject_version *find_text(const struct registry_step *s, bo
     const struct content_hash hash = entry_hash(s->reg, &e, &s->contract.named);
     const struct subject_version *deleted = NULL;
 
-    for (int i = s->subject ? s->subject->versions.n - 1 : -1; i >= 0; i--) {
+    for (int i = count_versions(s->subject) - 1; i >= 0; i--) {
         const struct subject_version *v = s->subject->versions.v[i];
+        const bool names_other_version = e.version && e.version != v->number;
+        const bool names_other_id = e.id && e.id != v->schema->id;
 
-        if (memcmp(v->schema->hash.text, hash.text, sizeof(hash.text)) != 0 || !may_be_meant(s, v, match) ||
-            (e.version && e.version != v->number) || (e.id && e.id != v->schema->id))
+        if (memcmp(v->schema->hash.text, hash.text, sizeof(hash.text)) != 0 || !may_be_meant(s, v, match))
+            continue;
+        if (names_other_version || names_other_id)
             continue;
         if (!v->is_deleted)
             return v;
-        deleted = deleted ? deleted : v;
+        if (!deleted)
+            deleted = v;
     }
     return s->in->with_deleted ? deleted : NULL;
 }
 
-/* A shortcut for the usual case, in which a producer posts the very text that is stored. Otherwise the broker
- * asks schema_is_same(). */
+/* A shortcut for the usual case, in which a producer posts the very text that is stored. If the texts differ,
+ * the requesting broker has to parse both schemas and ask schema_is_same(). */
 static const struct subject_version *find_same_schema(const struct registry_step *s,
                                                       enum contract_match match)
 {
     const struct subject_version *v = find_text(s, false, match);
 
-    return v || !normalizes(s) ? v : find_text(s, true, match);
+    if (!v && normalizes(s))
+        return find_text(s, true, match);
+    return v;
 }
 
-/* The broker has to parse each of these, so only the newest ones of a huge subject are sent. An import means
- * its text exactly. */
+/* Returns whether `v` may mean the same as the posted schema, although the texts differ. The requesting
+ * broker has to parse each such version, so of a huge subject only the newest versions count. An import means
+ * its exact text, and has no such versions. */
 static bool may_equal_request(const struct registry_step *s, struct schema_summary posted,
                               const struct subject_version *v, enum contract_match match)
 {
     const struct RegistryRequest *in = s->in;
+    const bool is_import = in->id || in->version;
+    const bool is_visible = !v->is_deleted || in->with_deleted;
 
-    return in->operation != REGISTRY_CHECK && may_be_meant(s, v, match) && !in->id && !in->version &&
-           (!v->is_deleted || in->with_deleted) && s->bytes < COMPARED_BYTES_MAX &&
+    if (in->operation == REGISTRY_CHECK || is_import || !is_visible)
+        return false;
+    return may_be_meant(s, v, match) && s->bytes < COMPARED_BYTES_MAX &&
            schema_may_be_same(posted, v->schema->summary);
 }
 
+/* Returns with how many of the newest live versions a new schema must be compatible. */
+static int count_versions_to_check(enum compatibility level)
+{
+    if (level == COMPAT_NONE)
+        return 0;
+    return level >= COMPAT_BACKWARD_TRANSITIVE ? INT32_MAX : 1;
+}
+
 /* Adds all that a broker needs to compare the request's schema, the newest version first. The broker takes
- * the first equal version, so those with inherited rules come last: a client that names no rules may not run
- * them either. */
+ * the first equal version, so versions with inherited rules come last: a client that names no rules may not
+ * be able to run rules either. */
 static bool add_versions_to_compare(struct registry_step *s, enum compatibility level)
 {
-    int n_to_check = level == COMPAT_NONE ? 0 : level >= COMPAT_BACKWARD_TRANSITIVE ? INT32_MAX : 1;
+    int n_to_check = count_versions_to_check(level);
     struct references references;
 
     s->out->level = (int8_t)level;
@@ -146,16 +171,18 @@ static bool add_versions_to_compare(struct registry_step *s, enum compatibility 
         return false;
     const struct schema_summary posted = schema_summarize(s->in->type, &references, s->reg->seed);
 
-    for (int i = s->subject ? s->subject->versions.n - 1 : -1; i >= 0; i--) {
+    for (int i = count_versions(s->subject) - 1; i >= 0; i--) {
         const struct subject_version *v = s->subject->versions.v[i];
-        const int roles =
-            (!v->is_deleted && step_shares_group(s, v) && n_to_check-- > 0 ? ENTRY_TO_CHECK : 0) |
-            (may_equal_request(s, posted, v, CONTRACT_AS_NAMED) ? ENTRY_MAY_EQUAL : 0);
+        int roles = 0;
 
+        if (!v->is_deleted && step_shares_group(s, v) && n_to_check-- > 0)
+            roles |= ENTRY_TO_CHECK;
+        if (may_equal_request(s, posted, v, CONTRACT_AS_NAMED))
+            roles |= ENTRY_MAY_EQUAL;
         if (roles && !step_add_entry(s, v, roles, WITH_IMPORTS))
             return false;
     }
-    for (int i = s->subject ? s->subject->versions.n - 1 : -1; i >= 0; i--)
+    for (int i = count_versions(s->subject) - 1; i >= 0; i--)
         if (may_equal_request(s, posted, s->subject->versions.v[i], CONTRACT_AS_INHERITED) &&
             !step_add_entry(s, s->subject->versions.v[i], ENTRY_MAY_EQUAL, WITH_IMPORTS))
             return false;
@@ -164,20 +191,21 @@ static bool add_versions_to_compare(struct registry_step *s, enum compatibility 
 
 static bool has_version_as_named(const struct registry_step *s)
 {
-    for (int i = 0; s->subject && i < s->subject->versions.n; i++)
+    for (int i = 0; i < count_versions(s->subject); i++)
         if (may_be_meant(s, s->subject->versions.v[i], CONTRACT_AS_NAMED))
             return true;
     return false;
 }
 
-/* Returns true if the shortcut has found the request's version. */
+/* Returns true if find_same_schema() has found the request's version, which is then the response. */
 static bool respond_with_same_schema(struct registry_step *s)
 {
-    const struct subject_version *v;
-
     step_plan_contract(s);
-    v = find_same_schema(s, CONTRACT_AS_NAMED);
-    /* With a fingerprint, the broker has compared the versions that are as named. */
+
+    const struct subject_version *v = find_same_schema(s, CONTRACT_AS_NAMED);
+
+    /* A version with exactly the named contract comes first, even if its text is spelled differently. A
+     * fingerprint says that the broker has compared those versions already. */
     if (!v && (s->in->version || s->in->fingerprint || !has_version_as_named(s)))
         v = find_same_schema(s, CONTRACT_AS_INHERITED);
     if (v)
@@ -191,7 +219,8 @@ static void look_up_schema(struct registry_step *s)
         add_versions_to_compare(s, COMPAT_NONE);
 }
 
-/* A first version is compatible with anything, so "the latest" needn't exist. */
+/* Adds the versions against which the broker checks the schema: the version that the request names, or else
+ * all that the level demands. A first version is compatible with anything, so "the latest" needn't exist. */
 static void check_schema(struct registry_step *s)
 {
     const enum compatibility level = step_config(s).level;
@@ -208,18 +237,20 @@ static void check_schema(struct registry_step *s)
 
 /* ---- registering ---- */
 
-/* An id stands for its text, so the ids say what was compared. It is never 0. */
+/* Returns a hash of the level and the versions to compare, which is never 0. The broker sends the hash back
+ * after comparing, and so proves that the subject hasn't changed. An id stands for its text, so the texts
+ * needn't be hashed. */
 static int64_t fingerprint(const struct registry_step *s)
 {
     uint64_t hash = s->reg->seed + (uint64_t)s->out->level;
 
-    for (const registry_entry *e = s->entries.v; e < s->entries.v + s->entries.n; e++)
+    each (e, s->entries)
         hash = map_hash(hash, slice_of((int32_t[]){e->id, e->version, e->roles}, sizeof(int32_t[3])));
     return (int64_t)(hash | 1);
 }
 
-/* Rule 5. A GUID is the MD5 of texts without separators, so different schemas can have the same one, by
- * chance or on purpose. */
+/* Refuses a schema whose GUID means another schema already (rule 5 of registry.h). A GUID is the MD5 of texts
+ * without separators, so different schemas can have the same GUID, by chance or on purpose. */
 static bool choose_guid(struct registry_step *s, registry_entry *e, struct content_hash hash)
 {
     struct schema_work w = schema_work_begin(&s->fx->arena, s->reg->seed);
@@ -235,7 +266,8 @@ static bool choose_guid(struct registry_step *s, registry_entry *e, struct conte
                        other->id);
 }
 
-/* Also gives the entry its contract and its GUID. */
+/* Gives the entry its contract, its GUID and its id. A schema that is stored already keeps its id; a new
+ * schema gets the next id, or the id that an import names. */
 static bool choose_id(struct registry_step *s, registry_entry *e)
 {
     struct contract_digest contract;
@@ -273,8 +305,8 @@ static bool choose_id(struct registry_step *s, registry_entry *e)
 
 static bool choose_version(struct registry_step *s, registry_entry *e)
 {
-    const struct subject_version *last = version_find(s->subject, VERSION_LATEST, true),
-                                 *taken = version_find(s->subject, e->version, true);
+    const struct subject_version *last = version_find(s->subject, VERSION_LATEST, true);
+    const struct subject_version *taken = version_find(s->subject, e->version, true);
 
     if (last && (s->subject->versions.n >= SUBJECT_VERSIONS_MAX || last->number == INT32_MAX))
         return step_refuse(s, SR_NOT_PERMITTED, "Subject '%s' has too many versions. Delete some permanently",
@@ -291,8 +323,8 @@ static bool choose_version(struct registry_step *s, registry_entry *e)
     return true;
 }
 
-/* Of the versions that were to be compared, only the imports stay: the broker may have to parse the
- * result. */
+/* The new version replaces the versions that were to be compared. Their imports stay in the response, because
+ * the broker may have to parse the new version. */
 static void respond_with_new_version(struct registry_step *s, registry_entry e)
 {
     int n = 0;
@@ -306,6 +338,8 @@ static void respond_with_new_version(struct registry_step *s, registry_entry e)
     *vector_add(s->arena, &s->entries) = e;
 }
 
+/* A new schema takes two requests. The first has no matching fingerprint, and gets the versions to compare.
+ * The broker compares them, and repeats the request with their fingerprint. */
 static void register_schema(struct registry_step *s)
 {
     registry_entry e = requested_entry(s, normalizes(s));
@@ -314,8 +348,9 @@ static void register_schema(struct registry_step *s)
         !add_versions_to_compare(s, step_mode(s) == MODE_IMPORT ? COMPAT_NONE : step_config(s).level))
         return;
     s->out->fingerprint = fingerprint(s);
-    if (s->in->fingerprint != s->out->fingerprint || !may_change_subject(s) || !choose_version(s, &e) ||
-        !choose_id(s, &e) || !may_grow(s, entry_bytes(&e)))
+    if (s->in->fingerprint != s->out->fingerprint || !may_change_subject(s))
+        return;
+    if (!choose_version(s, &e) || !choose_id(s, &e) || !may_grow(s, entry_bytes(&e)))
         return;
     record_version(s, &e, s->user);
     respond_with_new_version(s, e);
@@ -323,8 +358,9 @@ static void register_schema(struct registry_step *s)
 
 /* ---- deleting ---- */
 
-/* Rule 2. A soft-deleted schema can still be read by its id, so it needs its references until it is deleted
- * permanently. number 0: all versions of the subject go, so they may refer to each other. */
+/* Refuses the deletion of a version that another schema refers to (rule 2 of registry.h). A soft-deleted
+ * schema can still be read by its id, so it needs its references until it is deleted permanently. With
+ * `number` 0, all versions of the subject are deleted together, so they may refer to each other. */
 static bool is_unreferenced(struct registry_step *s, int32_t number)
 {
     list_each (it, &s->reg->referring) {
@@ -334,8 +370,10 @@ static bool is_unreferenced(struct registry_step *s, int32_t number)
             continue;
         list_each (at, &schema->versions) {
             const struct subject_version *v = container_of(at, struct subject_version, of_schema);
+            const bool needs_reference = s->in->permanent || !v->is_deleted;
+            const bool is_deleted_too = number == 0 && v->subject == s->subject;
 
-            if ((s->in->permanent || !v->is_deleted) && (number || v->subject != s->subject))
+            if (needs_reference && !is_deleted_too)
                 return step_refuse(s, SR_IS_REFERENCED,
                                    "The schema with the id %d refers to it. Delete that one%s first",
                                    schema->id, s->in->permanent ? " permanently" : "");
@@ -372,9 +410,12 @@ static void delete_version(struct registry_step *s)
     }
 }
 
+/* A soft deletion marks the subject's live versions. A permanent deletion needs a soft deletion first, and
+ * removes all versions and the subject's settings. */
 static void delete_subject(struct registry_step *s)
 {
-    const bool is_live = version_find(s->subject, VERSION_LATEST, false), is_permanent = s->in->permanent;
+    const bool is_live = version_find(s->subject, VERSION_LATEST, false);
+    const bool is_permanent = s->in->permanent;
     const struct subject *subject = s->subject;
 
     if (!step_need_subject(s, true))
@@ -400,10 +441,15 @@ static void delete_subject(struct registry_step *s)
 
 static void delete_subject_or_version(struct registry_step *s)
 {
-    if (may_change_subject(s))
-        (s->in->version ? delete_version : delete_subject)(s);
+    if (!may_change_subject(s))
+        return;
+    if (s->in->version)
+        delete_version(s);
+    else
+        delete_subject(s);
     if (s->out->status || !s->in->permanent)
         return;
+    /* A stray record of a deleted version would bring that version back after compaction. */
     map_each (struct stray_record, stray, &s->reg->strays)
         if (slice_eq(stray->subject, s->in->subject) &&
             (!s->in->version || stray->number == s->entries.v[0].version))
@@ -412,6 +458,8 @@ static void delete_subject_or_version(struct registry_step *s)
 
 /* ---- settings ---- */
 
+/* Changes the settings that the request names, and keeps the others. A request that names none deletes them
+ * all, and gets the old settings as its response. */
 static void set_config(struct registry_step *s)
 {
     const struct RegistryRequest *in = s->in;
@@ -441,6 +489,7 @@ static void set_config(struct registry_step *s)
         record_config(s, config);
 }
 
+/* Looks at the request's subject, or at all subjects if the request names none. */
 static bool has_live_versions(const struct registry_step *s)
 {
     struct pmap_iter it = pmap_first(&s->reg->subjects);
@@ -466,7 +515,8 @@ static void set_mode(struct registry_step *s)
         record_mode(s, s->in->mode);
 }
 
-/* A stray record would count again once compaction has removed the record that hides it. */
+/* Makes weir the writer of a topic that another registry has written. Stray records get tombstones, because a
+ * stray record would count again once compaction has removed the record that hides it. */
 static void take_over(struct registry_step *s)
 {
     if (!may_write_topic(s) || s->reg->owner != OWNED_BY_OTHER)
@@ -506,19 +556,29 @@ static void (*const OPERATIONS[REGISTRY_OPS])(struct registry_step *s) = {
     [REGISTRY_FIND_BY_METADATA] = find_version_by_metadata,
 };
 
+static bool has_valid_subject(const struct RegistryRequest *in)
+{
+    if (!in->subject.p)
+        return in->operation != REGISTRY_REGISTER;
+    return in->operation == REGISTRY_LIST || !subject_name_problem(in->subject);
+}
+
+/* The request comes from another broker, so nothing in it is trusted. */
 static bool is_valid_request(const struct RegistryRequest *in)
 {
-    const bool is_subject_valid = in->subject.p
-                                      ? in->operation == REGISTRY_LIST || !subject_name_problem(in->subject)
-                                      : in->operation != REGISTRY_REGISTER;
+    const int32_t lowest_version = in->operation == REGISTRY_REGISTER ? 0 : VERSION_LATEST;
+    const bool has_known_codes = (uint8_t)in->operation < REGISTRY_OPS && (uint8_t)in->type < SCHEMA_TYPES &&
+                                 (uint8_t)in->level < COMPAT_LEVELS && (uint8_t)in->mode < REGISTRY_MODES &&
+                                 (uint8_t)in->normalize <= NORMALIZE_YES;
+    const bool has_valid_numbers = in->id >= 0 && in->version >= lowest_version;
+    const bool is_within_limits =
+        in->text.len <= SCHEMA_TEXT_MAX && in->normalized_text.len <= SCHEMA_TEXT_MAX &&
+        in->references.len <= REFERENCES_TEXT_MAX && in->extras.len <= CONTRACT_TEXT_MAX &&
+        in->settings.len <= SETTINGS_TEXT_MAX;
 
-    return is_subject_valid && (uint8_t)in->operation < REGISTRY_OPS && (uint8_t)in->type < SCHEMA_TYPES &&
-           (uint8_t)in->level < COMPAT_LEVELS && (uint8_t)in->mode < REGISTRY_MODES &&
-           (uint8_t)in->normalize <= NORMALIZE_YES && in->id >= 0 &&
-           in->version >= (in->operation == REGISTRY_REGISTER ? 0 : VERSION_LATEST) &&
-           in->text.len <= SCHEMA_TEXT_MAX && in->normalized_text.len <= SCHEMA_TEXT_MAX &&
-           in->references.len <= REFERENCES_TEXT_MAX && in->extras.len <= CONTRACT_TEXT_MAX &&
-           in->settings.len <= SETTINGS_TEXT_MAX && utf8_ok(in->text) && utf8_ok(in->normalized_text);
+    if (!has_valid_subject(in) || !has_known_codes || !has_valid_numbers || !is_within_limits)
+        return false;
+    return utf8_ok(in->text) && utf8_ok(in->normalized_text);
 }
 
 void registry_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx)

@@ -24,12 +24,15 @@ bool step_refuse(struct registry_step *s, enum registry_status status, const cha
 
 /* ---- entries ---- */
 
+/* Adds the referenced versions to the response, each once, and each after the versions that it refers to
+ * itself. */
 static bool add_imports(struct registry_step *s, const struct reference *all, int n, int depth)
 {
     for (const struct reference *r = all; r < all + n; r++) {
         struct subject_version *v = version_find(subject_find(s->reg, r->subject), r->version, true);
 
-        if (!v || v->imported_by == s->reg->n_requests) /* whoever parses the schema reports a missing one */
+        /* A missing version is reported by the broker that parses the schema. */
+        if (!v || v->imported_by == s->reg->n_requests)
             continue;
         v->imported_by = s->reg->n_requests;
         if (depth >= IMPORT_DEPTH_MAX || ++s->n_imports > REFERENCES_MAX)
@@ -70,7 +73,7 @@ bool step_add_request_imports(struct registry_step *s, struct references *refere
 
     if (!references_parse(&w, s->in->references, references))
         return step_refuse(s, SR_INVALID_SCHEMA, "Invalid schema: %s", schema_why(&w));
-    for (struct reference *r = references->v; r < references->v + references->n; r++) {
+    each (r, *references) {
         const bool with_deleted =
             r->version != VERSION_LATEST && (s->in->with_deleted || step_mode(s) == MODE_IMPORT);
         const struct subject_version *v =
@@ -88,7 +91,9 @@ bool step_add_request_imports(struct registry_step *s, struct references *refere
 
 static enum entry_detail requested_detail(const struct registry_step *s)
 {
-    return s->in->with_imports ? WITH_IMPORTS : s->in->with_text ? WITH_TEXT : WITHOUT_TEXT;
+    if (s->in->with_imports)
+        return WITH_IMPORTS;
+    return s->in->with_text ? WITH_TEXT : WITHOUT_TEXT;
 }
 
 /* ---- one version ---- */
@@ -108,13 +113,15 @@ struct subject_version *step_need_version(struct registry_step *s, bool with_del
     return v;
 }
 
-/* Clients ask for deleted versions in order to resolve references. As the latest version they want a live
- * one, if there is any. */
+/* A live version comes first, even if the request includes deleted versions: clients ask for those in order
+ * to resolve references, and as "the latest" they still want a live version. */
 void get_subject_version(struct registry_step *s)
 {
     const struct subject_version *v = version_find(s->subject, s->in->version, false);
 
-    if (v || (v = step_need_version(s, s->in->with_deleted)))
+    if (!v)
+        v = step_need_version(s, s->in->with_deleted);
+    if (v)
         step_add_entry(s, v, ENTRY_RESULT, s->in->with_imports ? WITH_IMPORTS : WITH_TEXT);
 }
 
@@ -163,12 +170,14 @@ static void end_page(struct registry_step *s, struct slice next_subject, int32_t
 /* Adds the versions whose number is above `skip`. Returns false if the page is full. */
 static bool add_versions(struct registry_step *s, const struct subject *subject, int32_t skip)
 {
-    const struct subject_version *live = version_find(subject, VERSION_LATEST, false),
-                                 *latest = live ? live : version_find(subject, VERSION_LATEST, true);
+    const struct subject_version *live = version_find(subject, VERSION_LATEST, false);
+    const struct subject_version *latest = live ? live : version_find(subject, VERSION_LATEST, true);
 
     each_value (v, subject->versions) {
-        if (v->number <= skip || (v->is_deleted && !s->in->with_deleted) ||
-            (s->in->latest_only && v != latest))
+        const bool is_visible = !v->is_deleted || s->in->with_deleted;
+        const bool is_wanted = !s->in->latest_only || v == latest;
+
+        if (v->number <= skip || !is_visible || !is_wanted)
             continue;
         if (s->bytes >= PAGE_BYTES) {
             end_page(s, subject->name, v->number - 1);
@@ -249,6 +258,7 @@ void list_version_referrers(struct registry_step *s)
     }
 }
 
+/* Returns whether a later version of the same subject has the same schema. */
 static bool is_repeated_later(const struct subject_version *v, bool with_deleted)
 {
     for (int i = v->subject->versions.n - 1; v->subject->versions.v[i] != v; i--) {
@@ -260,21 +270,25 @@ static bool is_repeated_later(const struct subject_version *v, bool with_deleted
     return false;
 }
 
-/* `n_passed` counts the versions of all pages. */
+/* Adds one page of the versions that have the schema. Only the first entry has the schema's text. `n_passed`
+ * counts the versions of all pages, and `n_added` those of this page. */
 static void add_versions_of_schema(struct registry_step *s, const struct stored_schema *schema, int *n_passed,
                                    int *n_added)
 {
     list_each (it, &schema->versions) {
         const struct subject_version *v = container_of(it, struct subject_version, of_schema);
 
-        /* As a rule the first page is enough. Later ones are long, because each walks the list from its
+        /* As a rule the first page is enough. Later pages are long, because each page walks the list from its
          * start. */
         if (*n_added == (s->in->skip > 0 ? LATER_ID_PAGE_ENTRIES : ID_PAGE_ENTRIES)) {
             end_page(s, SLICE_NULL, *n_passed);
             return;
         }
-        if ((*n_passed)++ < s->in->skip || (v->is_deleted && !s->in->with_deleted) ||
-            (s->in->latest_only && is_repeated_later(v, s->in->with_deleted)))
+        if ((*n_passed)++ < s->in->skip)
+            continue;
+        if (v->is_deleted && !s->in->with_deleted)
+            continue;
+        if (s->in->latest_only && is_repeated_later(v, s->in->with_deleted))
             continue;
         step_add_entry(s, v, ENTRY_RESULT, (*n_added)++ == 0 ? requested_detail(s) : WITHOUT_TEXT);
     }
@@ -291,6 +305,7 @@ void get_schema_by_id(struct registry_step *s)
     s->out->last_id = s->last_ids.used;
     if (!first)
         step_refuse(s, SR_NO_SCHEMA, "Schema %s not found", schema_id_text(id, text));
+    /* Imports may have given one schema several ids, so a GUID finds the versions of all those ids. */
     for (const struct stored_schema *schema = first; schema && !s->out->has_more;
          schema = id.number ? NULL : schema->next_of_guid)
         if (stored_schema_is(schema, first->hash))
@@ -301,12 +316,11 @@ void get_schema_by_id(struct registry_step *s)
 
 struct subject_config step_config(const struct registry_step *s)
 {
-    const struct subject_config global = s->reg->global.config,
-                                own = s->subject ? s->subject->config : global;
+    const struct subject_config global = s->reg->global.config;
+    const struct subject_config own = s->subject ? s->subject->config : global;
+    const enum compatibility default_level = global.level ? global.level : COMPAT_BACKWARD;
 
-    return (struct subject_config){.level = own.level      ? own.level
-                                            : global.level ? global.level
-                                                           : COMPAT_BACKWARD,
+    return (struct subject_config){.level = own.level ? own.level : default_level,
                                    .normalize = own.normalize ? own.normalize : global.normalize};
 }
 

@@ -69,7 +69,7 @@ static struct record_key version_key(const struct subject_version *v)
     return (struct record_key){"SCHEMA", v->subject->name, v->number};
 }
 
-/* value NULL: a tombstone. */
+/* Adds a record to the step's batch, charged to `owner`. With `value` NULL, the record is a tombstone. */
 static void add_record(struct registry_step *s, struct record_key key, struct json *value,
                        const struct account *owner)
 {
@@ -178,6 +178,8 @@ struct replay {
     struct slice raw_key, owner;
 };
 
+/* Remembers a record that weir's own tombstone for its version wouldn't remove, so that a permanent deletion
+ * or a take-over can write a tombstone with the record's exact key. */
 static void note_stray(struct registry *reg, struct stray_record from)
 {
     struct stray_record *stray = heap_alloc(reg->heap, sizeof(from) + from.key.len + from.subject.len);
@@ -195,7 +197,8 @@ static int32_t number_or_zero(const struct doc *object, const char *name)
     return doc_int(doc_get(object, name), 0, INT32_MAX, &n) ? (int32_t)n : 0;
 }
 
-/* They are kept as they are spelled, so that clients also get the members that weir doesn't know. */
+/* Returns the record's metadata and rule set as they are spelled, so that clients also get the members that
+ * weir doesn't know. */
 static struct slice read_extras(struct replay *r)
 {
     static const char *const names[] = {"metadata", "ruleSet"};
@@ -210,10 +213,11 @@ static struct slice read_extras(struct replay *r)
     return copy;
 }
 
+/* A record without a valid "md5" has the GUID that follows from its other members. */
 static struct uuid read_guid(struct replay *r, const registry_entry *e)
 {
-    const struct slice text = doc_string(doc_get(r->value, "md5")),
-                       given = text.p ? base64_read(r->work.arena, text) : SLICE_NULL;
+    const struct slice text = doc_string(doc_get(r->value, "md5"));
+    const struct slice given = text.p ? base64_read(r->work.arena, text) : SLICE_NULL;
     struct uuid guid;
 
     if (given.len != sizeof(guid.b))
@@ -236,17 +240,22 @@ static bool replay_schema_value(struct replay *r, int32_t number)
     const struct contract_digest digest = contract_digest_of(r->reg, r->work.arena, &contract);
     enum schema_type type = SCHEMA_AVRO;
     struct references references;
-    struct subject_version *v;
 
-    raise_to(&r->reg->last_ids.used, e.id);
-    if (!e.subject.p || !e.version || !e.id || !e.text.p ||
-        (type_name.p && !schema_type_by_name(type_name, &type)) ||
-        !references_read(&r->work, doc_get(r->value, "references"), &references))
+    raise_to(&r->reg->last_ids.used, e.id); /* even the id of an invalid record is never given again */
+    if (!e.subject.p || !e.version || !e.id || !e.text.p)
+        return false;
+    if (type_name.p && !schema_type_by_name(type_name, &type))
+        return false;
+    if (!references_read(&r->work, doc_get(r->value, "references"), &references))
         return false;
     e.type = (int8_t)type;
     e.references = references_text(&references, r->work.arena);
     e.guid = read_guid(r, &e);
-    v = version_put(r->reg, &e, &references, &digest);
+
+    struct subject_version *v = version_put(r->reg, &e, &references, &digest);
+
+    /* The record is a stray if its id means another schema already, or if its key is spelled unlike
+     * weir's. */
     if (!v || !slice_eq(r->raw_key, key_text(version_key(v), r->work.arena)))
         note_stray(r->reg, (struct stray_record){r->raw_key, e.subject, number, v ? 0 : e.id});
     if (v)
@@ -257,12 +266,14 @@ static bool replay_schema_value(struct replay *r, int32_t number)
 static bool replay_schema(struct replay *r)
 {
     const int32_t number = number_or_zero(r->key, "version");
-    struct subject_version *v;
 
     heap_free(r->reg->heap, map_remove(&r->reg->strays, r->raw_key));
     if (r->value)
         return replay_schema_value(r, number);
-    if ((v = version_find(r->subject, number, true))) {
+
+    struct subject_version *v = version_find(r->subject, number, true);
+
+    if (v) {
         raise_to(&r->reg->last_ids.deleted, v->schema->id);
         version_remove(r->reg, v);
     }
@@ -278,6 +289,7 @@ static bool replay_subject_deletion(struct replay *r)
     return true;
 }
 
+/* The removed versions have no tombstones of their own, so their records become strays. */
 static void remove_deleted_versions(struct registry *reg, struct subject *s)
 {
     for (int i = s->versions.n - 1; i >= 0; i--) {
@@ -292,6 +304,7 @@ static void remove_deleted_versions(struct registry *reg, struct subject *s)
     }
 }
 
+/* CLEAR_SUBJECT removes the soft-deleted versions of its subject, or of all subjects if it names none. */
 static bool replay_clearing(struct replay *r)
 {
     struct pmap_iter it = pmap_first(&r->reg->subjects);
@@ -350,8 +363,8 @@ static bool replay_by_type(struct replay *r)
                  {"CLEAR_SUBJECT", replay_clearing},
                  {"CONFIG", replay_config},
                  {"MODE", replay_mode}};
-    const struct slice type = doc_string(doc_get(r->key, "keytype")),
-                       subject = doc_string(doc_get(r->key, "subject"));
+    const struct slice type = doc_string(doc_get(r->key, "keytype"));
+    const struct slice subject = doc_string(doc_get(r->key, "subject"));
     bool is_valid = false;
 
     if (slice_is(type, "NOOP"))
@@ -371,12 +384,14 @@ enum err registry_replay(void *core, struct slice key, struct slice value, struc
     struct registry *reg = core;
     struct replay r = {
         .reg = reg, .work = schema_work_begin(&reg->scratch, reg->seed), .raw_key = key, .owner = owner};
-    bool is_valid;
 
-    reg->owner = OWNED_BY_OTHER;
+    reg->owner = OWNED_BY_OTHER; /* until weir's own record ends the batch */
     r.key = schema_parse_json(&r.work, key);
     r.value = value.p ? schema_parse_json(&r.work, value) : NULL;
-    is_valid = r.key && (r.value || !value.p) && replay_by_type(&r);
+
+    const bool is_json = r.key && (r.value || !value.p);
+    const bool is_valid = is_json && replay_by_type(&r);
+
     arena_reset(&reg->scratch);
     return is_valid ? E_OK : E_MALFORMED;
 }
@@ -390,7 +405,8 @@ void registry_appended(void *core, struct step_effects *fx, enum err err, struct
             list_each (it, &fx->responses_committed) /* what can't be read back isn't acknowledged */
                 registry_refuse(container_of(it, struct step_request, link), E_CORRUPT_MESSAGE);
     }
-    if (err == E_COORDINATOR_NOT_AVAILABLE) /* unlike a failing disk, that leaves nothing in the log */
+    /* Unlike a failing disk, too few replicas in sync leave nothing in the log. */
+    if (err == E_COORDINATOR_NOT_AVAILABLE)
         list_each (it, &fx->responses_committed) {
             struct RegistryResponse *out = container_of(it, struct step_request, link)->out;
 

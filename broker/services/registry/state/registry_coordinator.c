@@ -31,15 +31,20 @@ static void *open_registry(struct coordinator *c, uint64_t seed)
     return registry_new(node->heap, seed, node->accounts, state_memory_max(node->io, STATE_SCHEMAS));
 }
 
-/* Clients don't retry when they hear that an id doesn't exist: a consumer may skip the record, and a producer
- * gives it up. */
+/* Returns whether the response may tell a client that an id doesn't exist. Such a response must not come from
+ * a deposed leader, because clients don't retry it: a consumer may skip the record, and a producer gives the
+ * record up. */
 static bool denies_ids(const struct registry *reg, const struct RegistryRequest *in)
 {
-    return in->operation == REGISTRY_LIST_IDS ||
-           (in->operation == REGISTRY_GET_ID &&
-            (in->id ? in->id > registry_last_id(reg) : !registry_has_guid(reg, in->guid)));
+    if (in->operation != REGISTRY_GET_ID)
+        return in->operation == REGISTRY_LIST_IDS;
+    if (in->id)
+        return in->id > registry_last_id(reg);
+    return !registry_has_guid(reg, in->guid);
 }
 
+/* Returns false if the followers have confirmed lately that this broker still leads the registry's
+ * partition. */
 static bool may_have_successor(struct coordinator *c)
 {
     enum { CONFIRMATION_MS = 1000 }; /* by default it takes longer to fence a broker */
@@ -50,7 +55,7 @@ static bool may_have_successor(struct coordinator *c)
            !partition_confirm_end(all, p, partition_end(p) + 1, CONFIRMATION_MS);
 }
 
-/* Returns true if the request's user is over its quota. */
+/* Charges `bytes` to the request's user, and returns true if that user is over its quota. */
 static bool use_quota(const struct coordinator *c, const struct RegistryRequest *in, size_t bytes)
 {
     const struct serving_loop *owner = c->owner;
@@ -69,6 +74,8 @@ static void charge_records(struct coordinator *c, const struct coordinator_call 
     (void)use_quota(c, call->request.in, bytes);
 }
 
+/* Tells the registry's logic what it can't see itself: the topic's cleanup.policy and the user's quota.
+ * Returns true if the call was refused instead, because another broker may know newer ids. */
 static bool prepare_or_refuse(struct coordinator *c, struct coordinator_call *call)
 {
     registry_set_records_expire(c->core, registry_topic_asks_for_deletion(c->owner->config, c->owner->image));

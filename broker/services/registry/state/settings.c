@@ -31,10 +31,13 @@ static bool is_unset(const struct doc *d)
     return !d || d->kind == DOC_NULL || (d->kind == DOC_STRING && d->text.len == 0);
 }
 
+/* Returns the end of a sentence that says what is wrong with the setting's value, or NULL if the value is
+ * valid. */
 static const char *value_problem(struct arena *a, enum further_setting i, const struct doc *d)
 {
     const bool is_flag = d->kind == DOC_TRUE || d->kind == DOC_FALSE;
-    const struct slice text = !is_flag ? d->text : d->kind == DOC_TRUE ? SLICE("true") : SLICE("false");
+    const char *flag_text = d->kind == DOC_TRUE ? "true" : "false";
+    const struct slice text = is_flag ? SLICE(flag_text) : d->text;
 
     if (SETTINGS[i].kind == A_FLAG && !is_flag)
         return "must be true or false";
@@ -63,9 +66,10 @@ const char *setting_problem(struct arena *a, const struct doc *member)
     const struct contract c = contract_read(a, SETTINGS[i].kind == A_METADATA ? member : NULL,
                                             SETTINGS[i].kind == A_RULE_SET ? member : NULL);
 
-    if (!problem && (problem = contract_problem(a, &c)))
-        return arena_printf(a, "is invalid: %s", problem);
-    return problem;
+    if (problem)
+        return problem;
+    problem = contract_problem(a, &c);
+    return problem ? arena_printf(a, "is invalid: %s", problem) : NULL;
 }
 
 void settings_apply(struct arena *a, struct further_settings *all, const struct doc *changes)
@@ -73,17 +77,20 @@ void settings_apply(struct arena *a, struct further_settings *all, const struct 
     for (int i = 0; i < FURTHER_SETTINGS; i++) {
         const struct doc *d = doc_get(changes, SETTINGS[i].name);
 
-        if (d)
-            all->v[i] = is_unset(d) || !is_unset(doc_get(d, GUARD)) || value_problem(a, i, d) ? NULL : d;
+        if (!d)
+            continue;
+
+        const bool is_no_setting = is_unset(d) || !is_unset(doc_get(d, GUARD)) || value_problem(a, i, d);
+
+        all->v[i] = is_no_setting ? NULL : d;
     }
 }
 
 const struct doc *settings_parse_object(struct arena *a, struct slice text)
 {
-    return text.len > 0
-               ? doc_parse(a, text, &(struct doc_options){.depth_max = SCHEMA_DEPTH_MAX, .allows_nul = true},
-                           NULL)
-               : NULL;
+    if (text.len == 0)
+        return NULL;
+    return doc_parse(a, text, &(struct doc_options){.depth_max = SCHEMA_DEPTH_MAX, .allows_nul = true}, NULL);
 }
 
 struct further_settings settings_parse(struct arena *a, struct slice text)

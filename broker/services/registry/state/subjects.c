@@ -60,7 +60,7 @@ struct stored_schema *stored_schema_of_guid(const struct registry *reg, struct u
     return map_get(&reg->by_guid, slice_of(&guid, sizeof(guid)));
 }
 
-/* The hash of the text is the key for that of the references. */
+/* The text's hash is the key for hashing the references, so the result depends on both. */
 struct content_hash entry_hash(const struct registry *reg, const registry_entry *e,
                                const struct contract_digest *contract)
 {
@@ -109,6 +109,8 @@ static void toggle_in_guids(struct registry *reg, struct stored_schema *schema)
         map_put(&reg->by_guid, slice_of(&first->guid, sizeof(first->guid)), first);
 }
 
+/* Stores a new schema in one allocation, with its references, properties and texts, and enters the schema in
+ * the maps by id, by hash and by GUID. */
 static struct stored_schema *add_schema(struct registry *reg, const registry_entry *e,
                                         struct content_hash hash, const struct references *references,
                                         const struct contract_digest *contract)
@@ -217,7 +219,7 @@ struct subject_version *version_put(struct registry *reg, const registry_entry *
     struct subject_version *v = version_find(s, e->version, true);
 
     if (v && (v->schema->id != e->id || !stored_schema_is(v->schema, hash))) {
-        version_remove(reg, v); /* as compaction will */
+        version_remove(reg, v); /* compaction will remove the older record too */
         v = NULL;
     }
 

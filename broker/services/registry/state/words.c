@@ -46,7 +46,9 @@ enum registry_mode registry_mode_by_name(struct slice name)
 
 enum normalization normalization_of(const struct doc *d)
 {
-    return doc_is(d, DOC_TRUE) ? NORMALIZE_YES : doc_is(d, DOC_FALSE) ? NORMALIZE_NO : NORMALIZE_UNSET;
+    if (doc_is(d, DOC_TRUE))
+        return NORMALIZE_YES;
+    return doc_is(d, DOC_FALSE) ? NORMALIZE_NO : NORMALIZE_UNSET;
 }
 
 bool subject_has_context(struct slice name)
@@ -107,11 +109,11 @@ struct slice references_text(const struct references *all, struct arena *a)
     if (all->n == 0)
         return SLICE("");
     json_open(&j, NULL, '[');
-    for (int i = 0; i < all->n; i++) {
+    each (reference, *all) {
         json_open(&j, NULL, '{');
-        json_text(&j, "name", all->v[i].name);
-        json_text(&j, "subject", all->v[i].subject);
-        json_int(&j, "version", all->v[i].version);
+        json_text(&j, "name", reference->name);
+        json_text(&j, "subject", reference->subject);
+        json_int(&j, "version", reference->version);
         json_close(&j, '}');
     }
     json_close(&j, ']');

@@ -12,7 +12,7 @@ enum {
     OVERDUE_MS = 1000 /* nobody waits longer for one call */
 };
 
-/* It never changes, because the pool may be reading it. */
+/* The sorted ids of a subject. A list never changes, because the pool may be reading it. */
 struct id_list {
     int refs;
     struct uuid *guids; /* they follow `v`. NULL: the response didn't have a GUID for each id */
@@ -58,12 +58,13 @@ static void id_list_unref(struct heap *heap, struct id_list *list)
 static void replace_ids(struct cached_subject *s, const struct RegistryResponse *out)
 {
     const size_t n = (size_t)out->ids.n;
-    struct id_list *list =
-        n > 0 ? heap_alloc(s->cache->heap, sizeof(*list) + n * (sizeof(*list->v) + sizeof(*list->guids)))
-              : NULL;
+    struct id_list *list = NULL;
 
+    if (n > 0)
+        list = heap_alloc(s->cache->heap, sizeof(*list) + n * (sizeof(*list->v) + sizeof(*list->guids)));
     id_list_unref(s->cache->heap, s->list);
-    if (!(s->list = list))
+    s->list = list;
+    if (!list)
         return;
     *list = (struct id_list){.refs = 1, .n = out->ids.n};
     memcpy(list->v, out->ids.v, n * sizeof(*list->v));
@@ -144,8 +145,8 @@ static void ask_registry(struct cached_subject *s)
     registry_call(net, &s->call);
 }
 
-/* A call that is under way won't do for these uses: the registry may have decided it before their schema was
- * registered. */
+/* Begins or schedules the call for the uses in `awaiting_next_call`. The call that is under way won't do for
+ * those uses: the registry may have decided that call before their schema was registered. */
 static void plan_next_call(struct cached_subject *s)
 {
     struct loop *loop = s->cache->net->loop;
@@ -180,6 +181,7 @@ static void on_call_done(struct registry_call *call)
     if (!problem)
         replace_ids(s, &call->out);
     update_size(s);
+    /* While the registry fails, the old ids stay trusted, so producers of known schemas go on. */
     s->trusted_until = (problem ? loop_now(s->cache->net->loop) : s->asked_at) + SUBJECT_TRUST_MS * NS_PER_MS;
     s->state = NOT_ASKING;
     timer_stop(&s->timer);
@@ -281,6 +283,7 @@ static void remove_postponed(struct subject_cache *c, struct postponed_batch *b)
     heap_free(c->heap, map_remove(&c->postponed, slice_of(&b->key, sizeof(b->key))));
 }
 
+/* Forgets the batches that have expired, and then as many as the limit of memory demands. */
 static void forget_postponed(struct subject_cache *c, int64_t now)
 {
     for (struct postponed_batch *b; (b = map_next(&c->postponed, &(uint32_t){0})) && b->expires_at <= now;)

@@ -22,8 +22,9 @@
  *         3. member.join waits only while the group is PREPARING, member.sync only while it is COMPLETING */
 
 enum {
-    NEW_MEMBER_TIMEOUT_MS =
-        5 * 60 * 1000,     /* a member that waits for its first response can't send heartbeats */
+    /* Replaces the session timeout while a new member waits for its first JoinGroup response. The member
+     * can't send heartbeats before that response. */
+    NEW_MEMBER_TIMEOUT_MS = 5 * 60 * 1000,
     MEMBER_ID_SUFFIX = 37, /* -xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx */
     CLIENT_ID_MAX = 255,   /* bytes; a member id doesn't contain a longer client id */
     JOINING_MAX = 5000,    /* ids that were issued and haven't joined yet */
@@ -59,7 +60,8 @@ void classic_join_refuse(struct step *s, struct step_request *r, struct slice me
     group_respond(s, r);
 }
 
-/* Responds with the current generation. The member that assigns partitions also gets the list of members. */
+/* Fills a JoinGroup response with the current generation. `with_members` adds the list of members, which the
+ * leader needs to assign the partitions. */
 static void fill_join_response(const struct group *g, const struct member *m, bool with_members,
                                struct step_request *r)
 {
@@ -109,6 +111,8 @@ static void sync_respond(struct step *s, const struct group *g, const struct mem
 
 /* ---- Members ---- */
 
+/* Detaches the member's waiting JoinGroup, so that the caller can respond to it. Returns NULL if none waits.
+ * take_sync() does the same for SyncGroup. */
 static struct step_request *take_join(struct group *g, struct member *m)
 {
     struct step_request *r = m->join;
@@ -131,7 +135,8 @@ static struct step_request *take_sync(struct member *m)
  * rejoins if it is still alive. */
 static void refuse_waiting(struct step *s, struct group *g, struct member *m, struct slice id, enum err err)
 {
-    struct step_request *join = take_join(g, m), *sync = take_sync(m);
+    struct step_request *join = take_join(g, m);
+    struct step_request *sync = take_sync(m);
 
     if (join)
         classic_join_refuse(s, join, id, err);
@@ -177,8 +182,10 @@ void classic_renew_session(struct step *s, struct group *g, struct member *m)
 enum err classic_member_find(const struct group *g, struct slice id, struct slice instance_id,
                              struct member **out)
 {
-    *out =
-        instance_id.p ? map_get(&g->classic.static_members, instance_id) : map_get(&g->classic.members, id);
+    if (instance_id.p)
+        *out = map_get(&g->classic.static_members, instance_id);
+    else
+        *out = map_get(&g->classic.members, id);
     if (!*out)
         return E_UNKNOWN_MEMBER_ID;
     return slice_eq((*out)->id, id) ? E_OK : E_FENCED_INSTANCE_ID;
@@ -209,11 +216,14 @@ static bool have_all_joined(const struct group *g)
     return g->classic.members.count == g->classic.waiting_to_join && g->classic.joining.count == 0;
 }
 
-/* If the leader hasn't rejoined, picks a member that has. Returns false if there is none. */
+/* Makes sure that the group's leader is a member that has rejoined, because only such a member gets the
+ * JoinGroup response with the list of members. Returns false if no member has rejoined. */
 static bool elect_leader(struct group *g)
 {
-    if (!g->classic.leader || g->classic.leader->join)
-        return g->classic.leader != NULL;
+    if (!g->classic.leader)
+        return false;
+    if (g->classic.leader->join)
+        return true;
     map_each (struct member, m, &g->classic.members) {
         if (m->join) {
             g->classic.leader = m;
@@ -236,8 +246,9 @@ static void complete_join(struct step *s, struct group *g)
             remove_member(s, g, m);
         }
     if (!elect_leader(g) && g->classic.members.count > 0) {
-        int32_t ms = group_rebalance_timeout(g);
-        set_join_deadline(s, g, max(ms, JOIN_RETRY_MS)); /* ms may be 0 */
+        /* Only static members are left, and none has rejoined. Wait for one, but not in a busy loop: the
+         * rebalance timeout may be 0. */
+        set_join_deadline(s, g, max(group_rebalance_timeout(g), JOIN_RETRY_MS));
         return;
     }
     g->classic.generation = group_next_epoch(g->classic.generation);
@@ -262,6 +273,8 @@ static void complete_join(struct step *s, struct group *g)
     group_wake_no_later_than(s->gs, g, g->classic.sync_due);
 }
 
+/* Discards the assignments of a generation that won't become stable, and refuses the waiting SyncGroup
+ * requests with `err`. */
 static void clear_assignments(struct step *s, struct group *g, enum err err)
 {
     map_each (struct member, m, &g->classic.members) {
@@ -274,6 +287,8 @@ static void clear_assignments(struct step *s, struct group *g, enum err err)
     }
 }
 
+/* Begins a rebalance, in which all members must join again. A group that was empty first waits for
+ * group.initial.rebalance.delay.ms, so that consumers that start together share one rebalance. */
 static void prepare_rebalance(struct step *s, struct group *g)
 {
     rebalance_begins(s, g);
@@ -286,9 +301,11 @@ static void prepare_rebalance(struct step *s, struct group *g)
     g->classic.initial = g->classic.state == GROUP_EMPTY;
     set_state(s, g, GROUP_PREPARING_REBALANCE);
     if (g->classic.initial) {
-        int32_t delay = s->gs->config.initial_rebalance_delay_ms, most = group_rebalance_timeout(g);
+        const int32_t delay = s->gs->config.initial_rebalance_delay_ms;
+        const int32_t timeout = group_rebalance_timeout(g);
+
         g->classic.initial_delay_ms = delay;
-        g->classic.initial_left_ms = most > delay ? most - delay : 0;
+        g->classic.initial_left_ms = timeout > delay ? timeout - delay : 0;
         set_join_deadline(s, g, delay);
     } else if (have_all_joined(g)) {
         complete_join(s, g);
@@ -297,7 +314,8 @@ static void prepare_rebalance(struct step *s, struct group *g)
     }
 }
 
-/* Call this after members have joined, left or changed their protocols. */
+/* Begins a rebalance, or completes the running one if it waits for no further member. Call this after members
+ * have joined, left or changed their protocols. */
 void classic_rebalance(struct step *s, struct group *g)
 {
     if (g->classic.state != GROUP_PREPARING_REBALANCE)
@@ -306,24 +324,27 @@ void classic_rebalance(struct step *s, struct group *g)
         complete_join(s, g);
 }
 
+/* Ends the wait for JoinGroup requests. The initial delay of a new group is repeated instead if members have
+ * arrived during the delay, until the rebalance timeout is used up. */
 static void on_join_deadline(struct step *s, struct group *g)
 {
-    int32_t delay = g->classic.initial_delay_ms, left = g->classic.initial_left_ms;
+    const int32_t delay = g->classic.initial_delay_ms;
+    const int32_t left = g->classic.initial_left_ms;
+    const bool expects_more_members = g->classic.initial && g->classic.member_added;
 
-    if (!g->classic.initial || !g->classic.member_added || left == 0) {
+    if (!expects_more_members || left == 0) {
         complete_join(s, g);
         return;
     }
     g->classic.member_added = false;
-    g->classic.initial_delay_ms = s->gs->config.initial_rebalance_delay_ms;
-    if (g->classic.initial_delay_ms > left)
-        g->classic.initial_delay_ms = left;
+    g->classic.initial_delay_ms = min(s->gs->config.initial_rebalance_delay_ms, left);
     g->classic.initial_left_ms = left > delay ? left - delay : 0;
     set_join_deadline(s, g, g->classic.initial_delay_ms);
 }
 
 /* ---- JoinGroup ---- */
 
+/* Keeps the member's JoinGroup until complete_join() responds to it. */
 static void wait_to_join(struct step *s, struct group *g, struct member *m, struct step_request *r)
 {
     struct step_request *earlier = take_join(g, m);
@@ -334,6 +355,7 @@ static void wait_to_join(struct step *s, struct group *g, struct member *m, stru
     g->classic.waiting_to_join++;
 }
 
+/* JoinGroup version 0 has no rebalance timeout, so the session timeout serves as one. */
 static int32_t join_rebalance_timeout(const struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
@@ -380,8 +402,8 @@ static void update_member(struct step *s, struct group *g, struct member *m, str
 static void replace_static_member(struct step *s, struct group *g, struct member *m, struct slice id,
                                   struct step_request *r)
 {
-    struct slice leader = arena_copy(r->arena, g->classic.leader->id);
-    bool leads = g->classic.leader == m;
+    const struct slice old_leader_id = arena_copy(r->arena, g->classic.leader->id);
+    const bool is_leader = g->classic.leader == m;
     struct JoinGroupResponse *out = r->out;
 
     refuse_waiting(s, g, m, m->id, E_FENCED_INSTANCE_ID);
@@ -394,11 +416,16 @@ static void replace_static_member(struct step *s, struct group *g, struct member
     } else if (g->classic.state != GROUP_STABLE || !slice_eq(g->classic.protocol, group_choose_protocol(g))) {
         classic_rebalance(s, g);
     } else {
+        /* No rebalance is needed, so the member gets the current generation. A leader must not compute a new
+         * assignment. Version 9 can tell it so; an older client gets the leader's old id, and so believes
+         * that another member leads. */
+        const bool skips_assignment = is_leader && r->version >= 9;
+
         (void)take_join(g, m);
-        fill_join_response(g, m, leads && r->version >= 9, r);
-        out->skip_assignment = leads && r->version >= 9;
-        if (r->version < 9) /* it can't skip the assignment, so hide that it is the leader */
-            out->leader = leader;
+        fill_join_response(g, m, skips_assignment, r);
+        out->skip_assignment = skips_assignment;
+        if (r->version < 9)
+            out->leader = old_leader_id;
         classic_record_group(s, g, true);
         group_respond_committed(s, r);
     }
@@ -418,12 +445,15 @@ static void issue_member_id(struct step *s, struct group *g, struct slice id, st
     classic_join_refuse(s, r, id, E_MEMBER_ID_REQUIRED);
 }
 
+/* Makes a member id as Kafka does: the group.instance.id, or else the client id, followed by a hyphen and a
+ * random UUID. */
 static struct slice new_member_id(const struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct slice client = r->client_id.len <= CLIENT_ID_MAX ? r->client_id : SLICE("");
     struct slice name = in->group_instance_id.p ? in->group_instance_id : client;
-    char *id = arena_alloc(r->arena, name.len + MEMBER_ID_SUFFIX), *to = id + name.len;
+    char *id = arena_alloc(r->arena, name.len + MEMBER_ID_SUFFIX);
+    char *to = id + name.len;
 
     if (name.len > 0)
         memcpy(id, name.p, name.len);
@@ -436,6 +466,8 @@ static struct slice new_member_id(const struct step_request *r)
     return slice_of(id, (size_t)(to - id));
 }
 
+/* Handles a client's first JoinGroup. A static member joins at once, because its instance id identifies a
+ * retry. So does a client before version 4, which doesn't know MEMBER_ID_REQUIRED. */
 static void join_without_member_id(struct step *s, struct group *g, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
@@ -453,25 +485,26 @@ static void join_without_member_id(struct step *s, struct group *g, struct step_
         classic_join_refuse(s, r, SLICE(""), E_COORDINATOR_NOT_AVAILABLE); /* the client tries again */
 }
 
+/* Handles the JoinGroup of a client that returns with the id from issue_member_id(), or of a member that
+ * rejoins. */
 static void join_with_member_id(struct step *s, struct group *g, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct member *m;
-    enum err err;
 
     if (map_get(&g->classic.joining, in->member_id) && !in->group_instance_id.p) {
         add_member(s, g, in->member_id, r);
         return;
     }
-    err = classic_member_find(g, in->member_id, in->group_instance_id, &m);
+    const enum err err = classic_member_find(g, in->member_id, in->group_instance_id, &m);
     if (err) {
         classic_join_refuse(s, r, in->member_id, err);
         return;
     }
     /* The leader rejoins to trigger a new assignment. Any other member whose protocols are unchanged has only
      * missed a response. */
-    if (g->classic.state == GROUP_PREPARING_REBALANCE ||
-        (g->classic.state == GROUP_STABLE && m == g->classic.leader) ||
+    const bool leader_asks_for_rebalance = g->classic.state == GROUP_STABLE && m == g->classic.leader;
+    if (g->classic.state == GROUP_PREPARING_REBALANCE || leader_asks_for_rebalance ||
         !member_protocols_same(m->protocols, in->protocols.v, in->protocols.n)) {
         update_member(s, g, m, r);
         classic_rebalance(s, g);
@@ -501,6 +534,7 @@ enum err classic_join_check(const struct groups *gs, const struct JoinGroupReque
     if (in->session_timeout_ms < gs->config.min_session_timeout_ms ||
         in->session_timeout_ms > gs->config.max_session_timeout_ms)
         return E_INVALID_SESSION_TIMEOUT;
+    /* A static member's id begins with its instance id, and must fit a string of the protocol. */
     return in->group_instance_id.len + MEMBER_ID_SUFFIX > INT16_MAX ? E_INVALID_REQUEST : E_OK;
 }
 
@@ -534,7 +568,6 @@ static bool both_set_and_differ(struct slice requested, struct slice have)
 static enum err sync_check(const struct group *g, const struct step_request *r, struct member **out)
 {
     const struct SyncGroupRequest *in = r->in;
-    enum err err;
 
     if (r->version >= 5 && (!in->protocol_type.p || !in->protocol_name.p))
         return E_INCONSISTENT_GROUP_PROTOCOL;
@@ -542,7 +575,7 @@ static enum err sync_check(const struct group *g, const struct step_request *r, 
         return E_INVALID_GROUP_ID;
     if (!g || g->classic.state == GROUP_EMPTY)
         return E_UNKNOWN_MEMBER_ID;
-    err = classic_member_find(g, in->member_id, in->group_instance_id, out);
+    const enum err err = classic_member_find(g, in->member_id, in->group_instance_id, out);
     if (err)
         return err;
     if (in->generation_id != g->classic.generation)
@@ -553,6 +586,8 @@ static enum err sync_check(const struct group *g, const struct step_request *r, 
     return g->classic.state == GROUP_PREPARING_REBALANCE ? E_REBALANCE_IN_PROGRESS : E_OK;
 }
 
+/* Gives each member the assignment that the leader's SyncGroup has for it, or else an empty one, and adds the
+ * group's record. The members get their responses in classic_on_assignments_appended(). */
 static void store_leader_assignments(struct step *s, struct group *g, const struct SyncGroupRequest *in)
 {
     size_t bytes = 0;
@@ -578,11 +613,9 @@ static void store_leader_assignments(struct step *s, struct group *g, const stru
 void classic_sync(struct step *s, struct group *g, struct step_request *r)
 {
     const struct SyncGroupRequest *in = r->in;
-    struct step_request *earlier;
     struct member *m;
-    enum err err;
+    const enum err err = sync_check(g, r, &m);
 
-    err = sync_check(g, r, &m);
     if (err) {
         sync_refuse(s, r, err);
         return;
@@ -594,7 +627,7 @@ void classic_sync(struct step *s, struct group *g, struct step_request *r)
         sync_respond(s, g, m, r);
         return;
     }
-    earlier = take_sync(m);
+    struct step_request *earlier = take_sync(m);
     if (earlier) /* the client has abandoned the earlier request */
         sync_refuse(s, earlier, E_REBALANCE_IN_PROGRESS);
     m->sync = r;
@@ -623,29 +656,37 @@ void classic_on_assignments_appended(struct step *s, struct group *g, enum err e
 
 /* ---- Heartbeat ---- */
 
+/* Renews the member's session, and returns the heartbeat's error code. REBALANCE_IN_PROGRESS is how a member
+ * learns that it must join again. */
+static enum err accept_heartbeat(struct step *s, struct group *g, const struct HeartbeatRequest *in)
+{
+    struct member *m;
+
+    if (in->group_id.len == 0)
+        return E_INVALID_GROUP_ID;
+    if (!g)
+        return E_UNKNOWN_MEMBER_ID;
+    const enum err err = classic_member_find(g, in->member_id, in->group_instance_id, &m);
+    if (err)
+        return err;
+    if (in->generation_id != g->classic.generation)
+        return E_ILLEGAL_GENERATION;
+    classic_renew_session(s, g, m);
+    return g->classic.state == GROUP_PREPARING_REBALANCE ? E_REBALANCE_IN_PROGRESS : E_OK;
+}
+
 void classic_heartbeat(struct step *s, struct group *g, struct step_request *r)
 {
-    const struct HeartbeatRequest *in = r->in;
-    struct member *m;
-    enum err err;
+    struct HeartbeatResponse *out = r->out;
 
-    err = in->group_id.len == 0 ? E_INVALID_GROUP_ID
-          : g                   ? classic_member_find(g, in->member_id, in->group_instance_id, &m)
-                                : E_UNKNOWN_MEMBER_ID;
-    if (!err && in->generation_id != g->classic.generation)
-        err = E_ILLEGAL_GENERATION;
-    if (!err) {
-        classic_renew_session(s, g, m);
-        if (g->classic.state == GROUP_PREPARING_REBALANCE)
-            err = E_REBALANCE_IN_PROGRESS;
-    }
-    ((struct HeartbeatResponse *)r->out)->error_code = err_wire(err);
+    out->error_code = err_wire(accept_heartbeat(s, g, r->in));
     group_respond(s, r);
 }
 
 /* ---- LeaveGroup ---- */
 
-/* An admin removes a static member by its instance id alone. */
+/* Removes one member that a LeaveGroup names. `id` is empty if an admin removes a static member by its
+ * instance id alone. `told` is the reason that the client gave. */
 static enum err remove_leaving_member(struct step *s, struct group *g, struct slice id,
                                       struct slice instance_id, struct slice told)
 {
@@ -713,6 +754,8 @@ static void after_session_expiry(struct step *s, struct group *g)
         complete_join(s, g);
 }
 
+/* Removes the issued ids and the members whose session has expired. A member whose JoinGroup or SyncGroup
+ * waits here can't send heartbeats, so it stays, unless it is new and has used up NEW_MEMBER_TIMEOUT_MS. */
 static void remove_expired(struct step *s, struct group *g)
 {
     map_each (struct joining, j, &g->classic.joining) {
@@ -725,7 +768,8 @@ static void remove_expired(struct step *s, struct group *g)
     map_each (struct member, m, &g->classic.members) {
         if (m->deadline > s->now.ms)
             continue;
-        if (m->is_new || (!m->join && !m->sync)) {
+        const bool waits_for_response = m->join || m->sync;
+        if (m->is_new || !waits_for_response) {
             rebalance_note(s, reason_of_member(m, REBALANCE_SILENT));
             if (g->classic.state == GROUP_PREPARING_REBALANCE)
                 rebalance_tell(s, g);
@@ -775,8 +819,9 @@ void classic_loaded(struct step *s, struct group *g)
         m->commit_order = commit_order_unknown(s);
         classic_renew_session(s, g, m);
     }
+    /* group.max.size may have been lowered. A rebalance drops the surplus members, and lets them commit their
+     * offsets first. */
     if (g->classic.members.count > (uint32_t)s->gs->config.max_size)
-        /* max_size is smaller now; members commit their offsets before they join again */
         prepare_rebalance(s, g);
 }
 

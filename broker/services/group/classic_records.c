@@ -52,12 +52,10 @@ static void release_reserve(struct group *g)
 
 void classic_keep_reserve(struct group *g)
 {
-    size_t missing;
-
     if (!g || g->type != &classic_type)
         return;
     release_reserve(g);
-    missing = growth_between(heap_used(g->heap), g->classic.stored_bytes);
+    const size_t missing = growth_between(heap_used(g->heap), g->classic.stored_bytes);
     if (missing > 0)
         g->classic.reserve = slice_of(heap_resize(g->heap, NULL, missing), missing);
 }
@@ -68,6 +66,9 @@ void classic_on_stored(struct group *g)
     g->classic.stored_bytes = heap_used(g->heap);
 }
 
+/* Replaces the state of the group `id` by that of its record, and keeps the group's offsets. A group with
+ * members is loaded as Stable. The record is untrusted, so a member that it lists twice is added only
+ * once. */
 static enum err replay_group(struct groups *gs, struct slice id, const struct GroupMetadataValue *v)
 {
     struct group *g = group_find(gs, id);
@@ -85,14 +86,18 @@ static enum err replay_group(struct groups *gs, struct slice id, const struct Gr
     g->classic.protocol = heap_copy(g->heap, v->protocol);
     each (from, v->members) {
         member_protocol protocol = {.name = v->protocol, .metadata = from->subscription};
-        struct member *m;
-        if (map_get(&g->classic.members, from->member_id) ||
-            (from->group_instance_id.p && map_get(&g->classic.static_members, from->group_instance_id)))
+        const bool repeats_id = map_get(&g->classic.members, from->member_id);
+        const bool repeats_instance_id =
+            from->group_instance_id.p && map_get(&g->classic.static_members, from->group_instance_id);
+
+        if (repeats_id || repeats_instance_id)
             continue;
-        m = group_member_new(g, from->member_id, from->group_instance_id, from->client_id, from->client_host);
+        struct member *m =
+            group_member_new(g, from->member_id, from->group_instance_id, from->client_id, from->client_host);
         group_member_protocols_set(g, m, &protocol, 1);
         group_member_assign(g, m, from->assignment);
         m->session_timeout_ms = from->session_timeout;
+        /* Version 0 of the record has no rebalance timeout. */
         m->rebalance_timeout_ms =
             from->rebalance_timeout == -1 ? from->session_timeout : from->rebalance_timeout;
         group_member_add(g, m);
@@ -119,5 +124,7 @@ enum err classic_replay(struct groups *gs, const struct proto_record *row, struc
         return E_OK;
     }
     err = proto_record_value_read(row, value, &gs->scratch, &v);
-    return err ? err : replay_group(gs, k.group, &v);
+    if (err)
+        return err;
+    return replay_group(gs, k.group, &v);
 }

@@ -8,7 +8,7 @@
 
 /* The classic group type (see group_type.h), and DescribeGroups. The protocol itself is in classic.c. */
 
-enum { RECORD_USUAL = 1 << 20 };
+enum { RECORD_USUAL = 1 << 20 }; /* about the default max.message.bytes; the lowest classic_record_limit() */
 
 static const char *const states[] = {[GROUP_EMPTY] = "Empty",
                                      [GROUP_PREPARING_REBALANCE] = "PreparingRebalance",
@@ -87,19 +87,20 @@ void classic_describe(struct step *s, struct step_request *r)
 
 /* ---- Offsets ---- */
 
-/* A commit without a generation is allowed while the group has no members. */
+/* Checks that an offset commit comes from a member of the current generation, so that a consumer that has
+ * lost its partitions can't overwrite its successor's offsets. A commit without a generation is allowed while
+ * the group has no members. */
 static enum err check_commit(struct step *s, struct group *g, struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
     int32_t generation = in->generation_id_or_member_epoch;
     struct member *m;
-    enum err err;
 
     if (generation < 0 && is_empty(g))
         return E_OK;
     if (generation < 0 && in->member_id.len == 0 && !in->group_instance_id.p)
         return E_UNKNOWN_MEMBER_ID;
-    err = classic_member_find(g, in->member_id, in->group_instance_id, &m);
+    const enum err err = classic_member_find(g, in->member_id, in->group_instance_id, &m);
     if (err)
         return err;
     if (generation != g->classic.generation)
@@ -112,19 +113,23 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
     return offsets_check_order(g, r, &m->commit_order);
 }
 
+/* Offsets may expire in an empty group, and in a stable group whose subscribed topics are known. */
 static void read_subscription(const struct group *g, struct subscription *out)
 {
-    const struct classic_group *mg = &g->classic;
+    const struct classic_group *classic = &g->classic;
 
-    out->consumers = mg->protocol_type.p && slice_eq(mg->protocol_type, SLICE("consumer"));
+    out->consumers = classic->protocol_type.p && slice_eq(classic->protocol_type, SLICE("consumer"));
     out->topics = group_collect_subscribed_topics(g, &out->arena, &out->own) ? &out->own : NULL;
-    out->may_expire = is_empty(g) || (mg->state == GROUP_STABLE && out->topics);
-    if (mg->protocol_type.p && is_empty(g))
-        out->empty_since_ms = mg->state_since_ms;
+    const bool has_known_topics = classic->state == GROUP_STABLE && out->topics;
+    out->may_expire = is_empty(g) || has_known_topics;
+    if (classic->protocol_type.p && is_empty(g))
+        out->empty_since_ms = classic->state_since_ms;
 }
 
 /* ---- Limits ---- */
 
+/* Estimates the memory of a member's protocols. Each name counts twice, because the group's votes also have a
+ * copy. */
 static size_t protocols_size(const member_protocol *v, int32_t n)
 {
     size_t size = (size_t)n * (sizeof(v[0]) + sizeof(struct protocol_votes) + ENTRY_BYTES);
@@ -134,14 +139,23 @@ static size_t protocols_size(const member_protocol *v, int32_t n)
     return size;
 }
 
+/* Returns the member that sends this JoinGroup, or NULL if the sender isn't a member yet. */
+static const struct member *find_rejoining_member(const struct group *g, const struct JoinGroupRequest *in)
+{
+    if (!g)
+        return NULL;
+    if (in->group_instance_id.p)
+        return map_get(&g->classic.static_members, in->group_instance_id);
+    return map_get(&g->classic.members, in->member_id);
+}
+
+/* Estimates the memory that a JoinGroup adds: a whole new member, or the growth of a known member's
+ * protocols. */
 static size_t join_growth(const struct group *g, const struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
-    size_t size = protocols_size(in->protocols.v, in->protocols.n);
-    const struct member *m = !g ? NULL
-                             : in->group_instance_id.p
-                                 ? map_get(&g->classic.static_members, in->group_instance_id)
-                                 : map_get(&g->classic.members, in->member_id);
+    const size_t size = protocols_size(in->protocols.v, in->protocols.n);
+    const struct member *m = find_rejoining_member(g, in);
 
     if (m)
         return growth_between(protocols_size(m->protocols->v, m->protocols->n), size);
@@ -149,9 +163,11 @@ static size_t join_growth(const struct group *g, const struct step_request *r)
            in->protocol_type.len;
 }
 
+/* Returns by how many bytes the assignments of a SyncGroup exceed those that they replace. */
 static size_t sync_growth(const struct group *g, const struct SyncGroupRequest *in)
 {
-    size_t before = 0, after = 0;
+    size_t before = 0;
+    size_t after = 0;
 
     each (assignment, in->assignments)
         after += assignment->assignment.len;
@@ -163,15 +179,17 @@ static size_t sync_growth(const struct group *g, const struct SyncGroupRequest *
 
 size_t classic_record_limit(const struct groups *gs)
 {
-    return gs->config.record_max_bytes > RECORD_USUAL ? (size_t)gs->config.record_max_bytes : RECORD_USUAL;
+    return (size_t)max(gs->config.record_max_bytes, RECORD_USUAL);
 }
 
-/* All members of a group are in one record. A group that is far too large for it could never become
- * stable. */
+/* Returns true if `bytes` more would make the group far too large for the one record that stores all its
+ * members. Such a group could never become stable. */
 static bool exceeds_record_limit(const struct groups *gs, const struct group *g, size_t bytes)
 {
-    return bytes > 0 && (g ? heap_used(g->heap) - g->classic.reserve.len : 0) + bytes >
-                            RECORD_FACTOR * classic_record_limit(gs);
+    if (bytes == 0)
+        return false;
+    const size_t used = g ? heap_used(g->heap) - g->classic.reserve.len : 0;
+    return used + bytes > RECORD_FACTOR * classic_record_limit(gs);
 }
 
 static enum err estimate_request_growth(const struct groups *gs, const struct group *g,
@@ -195,33 +213,33 @@ static void on_records_appended(struct step *s, enum err err)
 
 void classic_init(const struct groups *gs, struct group *g)
 {
-    struct classic_group *mg = &g->classic;
+    struct classic_group *classic = &g->classic;
 
     g->type = &classic_type;
-    *mg = (struct classic_group){
+    *classic = (struct classic_group){
         .state = GROUP_EMPTY, .state_since_ms = -1, .join_due = NEVER, .sync_due = NEVER};
-    map_init(&mg->members, g->heap, gs->seed);
-    map_init(&mg->static_members, g->heap, gs->seed);
-    map_init(&mg->joining, g->heap, gs->seed);
-    map_init(&mg->votes.protocols, g->heap, gs->seed);
+    map_init(&classic->members, g->heap, gs->seed);
+    map_init(&classic->static_members, g->heap, gs->seed);
+    map_init(&classic->joining, g->heap, gs->seed);
+    map_init(&classic->votes.protocols, g->heap, gs->seed);
 }
 
 static void drop_classic_state(struct groups *gs, struct group *g)
 {
-    struct classic_group *mg = &g->classic;
+    struct classic_group *classic = &g->classic;
 
-    map_each (struct member, m, &mg->members)
+    map_each (struct member, m, &classic->members)
         group_member_remove(g, m);
-    map_each (struct joining, j, &mg->joining)
+    map_each (struct joining, j, &classic->joining)
         heap_free(g->heap, j);
-    ASSERT(mg->votes.protocols.count == 0 && mg->waiting_to_join == 0);
-    map_drop(&mg->members);
-    map_drop(&mg->static_members);
-    map_drop(&mg->joining);
-    map_drop(&mg->votes.protocols);
-    heap_free(g->heap, mg->protocol_type.p);
-    heap_free(g->heap, mg->protocol.p);
-    heap_free(g->heap, mg->reserve.p);
+    ASSERT(classic->votes.protocols.count == 0 && classic->waiting_to_join == 0);
+    map_drop(&classic->members);
+    map_drop(&classic->static_members);
+    map_drop(&classic->joining);
+    map_drop(&classic->votes.protocols);
+    heap_free(g->heap, classic->protocol_type.p);
+    heap_free(g->heap, classic->protocol.p);
+    heap_free(g->heap, classic->reserve.p);
 }
 
 const struct group_type classic_type = {

@@ -25,6 +25,8 @@ int32_t committed_partition(const struct committed *c)
     return (int32_t)get_be32(c->key);
 }
 
+/* Unlinks a pending offset from its partition and its transaction, and frees it. The caller takes over
+ * p->commit. */
 static void pending_remove(struct heap *heap, struct committed *partition, struct pending *p)
 {
     struct pending **at = &partition->pending;
@@ -45,6 +47,8 @@ static void partition_free(struct heap *heap, struct committed *c)
     heap_free(heap, c);
 }
 
+/* Frees one group's offsets for one topic. If groups.by_topic points to these offsets, it moves on to the
+ * next group in the ring. */
 static void topic_drop(struct groups *gs, struct topic_offsets *t)
 {
     struct topic_offsets *next = container_of(t->same_topic.next, struct topic_offsets, same_topic);
@@ -70,6 +74,7 @@ void offsets_drop(struct groups *gs, struct group *g)
 
 void offsets_move(struct group *from, struct group *to)
 {
+    /* The groups swap their maps together with the heaps, so no offset is copied. */
     struct map none = to->topics;
 
     to->topics = from->topics;
@@ -92,7 +97,7 @@ static void partition_drop(struct groups *gs, struct topic_offsets *t, struct co
 
 static struct topic_offsets *find_or_add_topic(struct groups *gs, struct group *g, struct slice name)
 {
-    struct topic_offsets *t = map_get(&g->topics, name), *oldest;
+    struct topic_offsets *t = map_get(&g->topics, name);
 
     if (t)
         return t;
@@ -102,7 +107,7 @@ static struct topic_offsets *find_or_add_topic(struct groups *gs, struct group *
     map_init(&t->partitions, g->offsets_heap, gs->seed);
     (void)map_put(&g->topics, t->name, t);
     list_init(&t->same_topic);
-    oldest = map_get(&gs->by_topic, name);
+    struct topic_offsets *oldest = map_get(&gs->by_topic, name);
     if (oldest)
         list_add(&oldest->same_topic, &t->same_topic);
     else
@@ -110,15 +115,20 @@ static struct topic_offsets *find_or_add_topic(struct groups *gs, struct group *
     return t;
 }
 
-/* A long pause fades by an eighth with each later move, so a few quick commits don't hide it. */
+/* Updates when the committed offset last changed, and the longest recent pause between two changes, for the
+ * metrics. A long pause fades by an eighth with each later change, so a few quick commits don't hide it. */
 static void note_move(struct committed *c, const struct committed *old)
 {
+    if (c->offset == old->offset) {
+        c->moved_ms = old->moved_ms;
+        c->pace_ms = old->pace_ms;
+        return;
+    }
     const int64_t pause_ms = c->commit_ms > old->moved_ms ? c->commit_ms - old->moved_ms : 1;
     const int64_t faded_ms = old->pace_ms - old->pace_ms / 8;
-    const bool has_moved = c->offset != old->offset;
 
-    c->moved_ms = has_moved ? c->commit_ms : old->moved_ms;
-    c->pace_ms = !has_moved ? old->pace_ms : pause_ms > faded_ms ? pause_ms : faded_ms;
+    c->moved_ms = c->commit_ms;
+    c->pace_ms = max(pause_ms, faded_ms);
 }
 
 /* Replaces the partition's committed offset. */
@@ -134,31 +144,36 @@ static void committed_put(struct topic_offsets *t, struct committed *c)
     heap_free(t->group->offsets_heap, old);
 }
 
-/* Stores a transaction's pending offset. A second offset for the same partition replaces the first. */
-static void pending_put(struct groups *gs, struct topic_offsets *t, int64_t producer_id, struct committed *c)
+static struct transaction *find_or_add_transaction(struct groups *gs, int64_t producer_id)
 {
-    struct committed *partition = map_get(&t->partitions, partition_key(c));
     uint8_t key[8];
-    struct transaction *txn;
-    struct pending *p, **at;
 
     put_be64(key, (uint64_t)producer_id);
-    txn = map_get(&gs->transactions, slice_of(key, sizeof(key)));
+    struct transaction *txn = map_get(&gs->transactions, slice_of(key, sizeof(key)));
     if (!txn) {
         txn = heap_alloc(gs->heap, sizeof(*txn));
         memcpy(txn->producer_id, key, sizeof(key));
         list_init(&txn->pending);
         (void)map_put(&gs->transactions, slice_of(txn->producer_id, sizeof(key)), txn);
     }
-    if (!partition) {
+    return txn;
+}
+
+/* Stores a transaction's pending offset. A second offset for the same partition replaces the first. */
+static void pending_put(struct groups *gs, struct topic_offsets *t, int64_t producer_id, struct committed *c)
+{
+    struct committed *partition = map_get(&t->partitions, partition_key(c));
+    struct transaction *txn = find_or_add_transaction(gs, producer_id);
+
+    if (!partition) { /* nothing is committed yet: an entry with count == 0 holds the pending offsets */
         partition = heap_alloc(t->group->offsets_heap, sizeof(*partition));
         memcpy(partition->key, c->key, sizeof(c->key));
         (void)map_put(&t->partitions, partition_key(partition), partition);
     }
-    at = &partition->pending;
+    struct pending **at = &partition->pending;
     while (*at && (*at)->transaction != txn)
         at = &(*at)->next;
-    p = *at;
+    struct pending *p = *at;
     if (p) {
         *at = p->next;
     } else {
@@ -176,17 +191,17 @@ void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetC
                     const struct OffsetCommitValue *v)
 {
     struct group *g = group_find(gs, key->group);
-    struct topic_offsets *t;
-    struct committed *c;
 
     if (!v) {
-        c = committed_find(g, key->topic, key->partition);
+        struct committed *c = committed_find(g, key->topic, key->partition);
         if (c)
             partition_drop(gs, map_get(&g->topics, key->topic), c);
         return;
     }
-    t = find_or_add_topic(gs, g ? g : group_new(gs, key->group, -1), key->topic);
-    c = heap_alloc(t->group->offsets_heap, sizeof(*c) + v->metadata.len);
+    if (!g)
+        g = group_new(gs, key->group, -1);
+    struct topic_offsets *t = find_or_add_topic(gs, g, key->topic);
+    struct committed *c = heap_alloc(t->group->offsets_heap, sizeof(*c) + v->metadata.len);
     put_be32(c->key, (uint32_t)key->partition);
     c->leader_epoch = v->leader_epoch;
     c->offset = v->offset;
@@ -201,27 +216,28 @@ void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetC
         pending_put(gs, t, producer_id, c);
 }
 
-/* A pending offset doesn't replace an offset whose record is later in the log. */
 void groups_transaction_ended(void *core, int64_t producer_id, bool commit)
 {
     struct groups *gs = core;
     uint8_t key[8];
-    struct transaction *txn;
 
     put_be64(key, (uint64_t)producer_id);
-    txn = map_remove(&gs->transactions, slice_of(key, sizeof(key)));
+    struct transaction *txn = map_remove(&gs->transactions, slice_of(key, sizeof(key)));
     if (!txn)
         return;
     list_each_safe (it, &txn->pending) {
         struct pending *p = container_of(it, struct pending, link);
         struct topic_offsets *t = p->topic;
-        struct committed *c = p->commit, *partition = map_get(&t->partitions, partition_key(c));
+        struct committed *c = p->commit;
+        struct committed *partition = map_get(&t->partitions, partition_key(c));
 
         pending_remove(t->group->offsets_heap, partition, p);
+        /* A pending offset doesn't replace an offset whose record is later in the log. */
         if (commit && c->count > partition->count)
             committed_put(t, c);
         else
             heap_free(t->group->offsets_heap, c);
+        /* After an abort, drop an entry that only served to hold pending offsets. */
         if (!commit && partition->count == 0 && !partition->pending)
             partition_drop(gs, t, partition);
     }

@@ -18,9 +18,11 @@
  * neither. */
 static int assignor_vote(const struct groups *gs, const struct modern_member *m)
 {
-    const struct slice *have = gs->config.consumer_assignors;
+    const struct slice *offered = gs->config.consumer_assignors;
 
-    return m && m->assignor.p ? slice_eq(m->assignor, have[1]) - slice_eq(m->assignor, have[0]) : 0;
+    if (!m || !m->assignor.p)
+        return 0;
+    return slice_eq(m->assignor, offered[1]) - slice_eq(m->assignor, offered[0]);
 }
 
 /* Returns the assignor that most members request once `m` has replaced `old`, or else the first of
@@ -36,6 +38,8 @@ static struct slice choose_assignor(const struct groups *gs, const struct modern
     return gs->config.consumer_assignors[votes > 0];
 }
 
+/* Returns true if the group gets another assignor when `m` replaces `old`. All members' votes are counted
+ * only if this member's vote changes, so an ordinary heartbeat doesn't loop over the group. */
 static bool changes_assignor(const struct groups *gs, const struct modern_group *mg,
                              const struct modern_member *old, const struct modern_member *m)
 {
@@ -43,23 +47,27 @@ static bool changes_assignor(const struct groups *gs, const struct modern_group 
            !slice_eq(choose_assignor(gs, mg, NULL, NULL), choose_assignor(gs, mg, old, m));
 }
 
-/* Returns a copy of the member `it` that also subscribes to the topics in `matched`, as the member will once
- * this step's records are applied. `like` is the previous copy, or NULL. If it names the same topics, the two
- * share one list. */
-static struct modern_member *copy_with_matched_topics(struct arena *a, struct modern_member *it,
+/* Returns a copy of `member` that also subscribes to the topics in `matched`, as the member will once this
+ * step's records are applied. `like` is the previous copy, or NULL. If both members name the same topics,
+ * they share one list. */
+static struct modern_member *copy_with_matched_topics(struct arena *a, struct modern_member *member,
                                                       const struct names *matched,
                                                       const struct modern_member *like)
 {
     struct modern_member *copy = arena_alloc(a, sizeof(*copy));
 
-    *copy = *it;
-    copy->topics = like && topic_names_same(&like->own, &it->own) ? like->topics
-                                                                  : topic_names_union(a, &it->own, matched);
+    *copy = *member;
+    if (like && topic_names_same(&like->own, &member->own))
+        copy->topics = like->topics;
+    else
+        copy->topics = topic_names_union(a, &member->own, matched);
     return copy;
 }
 
-/* Computes and records the epoch's target assignment, with `m` replacing `old` (NULL: m is new). Returns m's
- * target. */
+/* Computes and records the epoch's target assignment, and returns the target of `m`. The group doesn't have
+ * this step's changes yet, so the assignor gets `m` in place of `old`, which is NULL for a new member. If m's
+ * regular expression now matches other topics, `matched` has them, and they count for all members with that
+ * expression. */
 static struct assignment compute_target_assignment(struct step *s, struct slice group,
                                                    const struct modern_group *mg,
                                                    const struct modern_member *old, struct modern_member *m,
@@ -68,19 +76,22 @@ static struct assignment compute_target_assignment(struct step *s, struct slice 
     struct arena *a = &s->fx->arena;
     int32_t most = mg ? (int32_t)mg->members.count + 1 : 1;
     struct modern_member **members = arena_array(a, members[0], most);
-    struct assignor_task task;
     int32_t n = 0;
     struct modern_member *last = NULL;
 
     if (mg)
         map_each (struct modern_member, it, &mg->members) {
-            if (it != old && matched && slice_eq(it->regex, m->regex))
-                members[n++] = last = copy_with_matched_topics(a, it, matched, last);
-            else if (it != old)
+            if (it == old)
+                continue;
+            if (matched && slice_eq(it->regex, m->regex)) {
+                last = copy_with_matched_topics(a, it, matched, last);
+                members[n++] = last;
+            } else {
                 members[n++] = it;
+            }
         }
     members[n++] = m;
-    task = membership_assignor_task(s, members, n);
+    struct assignor_task task = membership_assignor_task(s, members, n);
     if (slice_eq(choose_assignor(s->gs, mg, old, m), SLICE("range")))
         assign_range(&task);
     else
@@ -102,34 +113,46 @@ static bool has_assignor(const struct groups *gs, struct slice name)
            slice_eq(name, gs->config.consumer_assignors[1]);
 }
 
+/* Returns true if the heartbeat has all that a joining member must send. */
+static bool is_complete_join(const struct ConsumerGroupHeartbeatRequest *in)
+{
+    const bool has_subscription = in->subscribed_topic_names.n >= 0 || in->subscribed_topic_regex.p;
+
+    return in->rebalance_timeout_ms != -1 && in->topic_partitions.n == 0 && has_subscription;
+}
+
+/* Checks the fields of a ConsumerGroupHeartbeat as Kafka does, without looking at the group. */
 static struct refusal check_request(const struct groups *gs, const struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     const struct group_config *c = &gs->config;
+    /* In version 0, the coordinator makes up the id of a joining member. Later versions bring their own. */
+    const bool needs_member_id = r->version >= 1 || in->member_epoch > 0 || in->member_epoch == CONSUMER_LEFT;
+    const bool lacks_instance_id = in->member_epoch == CONSUMER_LEFT_TEMPORARILY && !in->instance_id.p;
 
-    if ((r->version >= 1 || in->member_epoch > 0 || in->member_epoch == CONSUMER_LEFT) &&
-        is_empty_string(in->member_id))
+    if (needs_member_id && is_empty_string(in->member_id))
         return (struct refusal){E_INVALID_REQUEST, "MemberId can't be empty."};
     if (in->group_id.len == 0 || is_empty_string(in->instance_id) || is_empty_string(in->rack_id))
         return (struct refusal){E_INVALID_REQUEST, "GroupId, InstanceId and RackId can't be empty."};
-    if (in->member_epoch < CONSUMER_LEFT_TEMPORARILY ||
-        (in->member_epoch == CONSUMER_LEFT_TEMPORARILY && !in->instance_id.p))
+    if (in->member_epoch < CONSUMER_LEFT_TEMPORARILY || lacks_instance_id)
         return (struct refusal){E_INVALID_REQUEST, "MemberEpoch is invalid, or needs an InstanceId."};
-    if (in->member_epoch == 0 && (in->rebalance_timeout_ms == -1 || in->topic_partitions.n != 0 ||
-                                  (in->subscribed_topic_names.n < 0 && !in->subscribed_topic_regex.p)))
+    if (in->member_epoch == 0 && !is_complete_join(in))
         return (struct refusal){
             E_INVALID_REQUEST,
             "A joining member must send RebalanceTimeoutMs, a subscription and empty TopicPartitions."};
     if (in->server_assignor.p && !has_assignor(gs, in->server_assignor))
         return (struct refusal){E_UNSUPPORTED_ASSIGNOR, "The broker doesn't have this ServerAssignor."};
-    if (in->subscribed_topic_regex.len > 0 &&
-        (!c->topics_matching ||
-         c->topics_matching(c->arg, NULL, in->subscribed_topic_regex, r, NULL, NULL, NULL)))
+    if (in->subscribed_topic_regex.len == 0)
+        return NO_REFUSAL;
+    /* Without an image, topics_matching() only validates the expression. */
+    if (!c->topics_matching ||
+        c->topics_matching(c->arg, NULL, in->subscribed_topic_regex, r, NULL, NULL, NULL))
         return (struct refusal){E_INVALID_REGULAR_EXPRESSION, "SubscribedTopicRegex can't be used."};
     return NO_REFUSAL;
 }
 
-/* n < 0: the heartbeat doesn't say. */
+/* Returns the partitions that the heartbeat says its member has. The result has n < 0 if the heartbeat omits
+ * them. */
 static struct assignment owned_partitions(struct step *s, const struct ConsumerGroupHeartbeatRequest *in)
 {
     struct assignment owned = {.n = -1};
@@ -139,16 +162,20 @@ static struct assignment owned_partitions(struct step *s, const struct ConsumerG
     return owned;
 }
 
+/* Finds the sender of a heartbeat; *out is NULL for a new member. A member that sends its previous epoch may
+ * only have missed a response, so it is fenced only if it claims a partition that isn't assigned to it. */
 static struct refusal find_member(struct step *s, const struct modern_group *mg,
                                   const struct ConsumerGroupHeartbeatRequest *in, struct modern_member **out)
 {
     struct refusal why =
         membership_find(mg, (struct member_claim){in->member_id, in->instance_id, in->member_epoch}, out);
 
-    if (!why.err && in->member_epoch > 0 && in->member_epoch != (*out)->epoch &&
-        !owns_only_assigned(*out, owned_partitions(s, in)))
+    if (why.err)
+        return why;
+    const bool sends_previous_epoch = in->member_epoch > 0 && in->member_epoch != (*out)->epoch;
+    if (sends_previous_epoch && !owns_only_assigned(*out, owned_partitions(s, in)))
         return MEMBER_FENCED;
-    return why;
+    return NO_REFUSAL;
 }
 
 /* ---- Responses ---- */
@@ -207,34 +234,40 @@ void consumer_update_and_reconcile(struct step *s, struct slice group, struct mo
     struct modern_member before = *m;
     bool updated = update_member_from_request(&s->fx->arena, r, m);
     const struct names *matched = pattern_resolve(s, group, mg, r, m);
-    bool changed = !topic_names_same(&before.topics, &m->topics);
-    int32_t epoch = mg ? mg->epoch : CONSUMER_NEW_GROUP_EPOCH, target_epoch = mg ? mg->assignment_epoch : -1;
+    bool has_new_topics = !topic_names_same(&before.topics, &m->topics);
+    int32_t epoch = mg ? mg->epoch : CONSUMER_NEW_GROUP_EPOCH;
+    int32_t target_epoch = mg ? mg->assignment_epoch : -1;
     struct assignment target = m->target;
     int64_t hash;
 
     if (updated || force_record || !old)
         consumer_record_member(s, group, m);
-    if (changed && (!topic_names_same(&before.own, &m->own) || !slice_eq(before.regex, m->regex)) &&
-        !limits_allow_subscription(s, mg, old, &m->topics)) {
+    /* If only the matches of a regular expression have changed, pattern_resolve() has checked the limits. */
+    const bool changes_subscription =
+        has_new_topics && (!topic_names_same(&before.own, &m->own) || !slice_eq(before.regex, m->regex));
+    if (changes_subscription && !limits_allow_subscription(s, mg, old, &m->topics)) {
         s->too_many_topics = true;
         return;
     }
     if (old && !slice_eq(before.regex, m->regex))
         patterns_record_unused(s, group, mg, &old, 1, m);
-    if (membership_needs_epoch(s, mg, old, m, changed || changes_assignor(s->gs, mg, old, m), &hash)) {
+    /* Begin a new epoch of the group if the assignor's input has changed. */
+    if (membership_needs_epoch(s, mg, old, m, has_new_topics || changes_assignor(s->gs, mg, old, m), &hash)) {
         epoch = group_next_epoch(epoch);
         consumer_record_group(s, group, epoch, hash);
     }
+    /* Compute the epoch's target assignment, but at most once in each assignment interval. */
     if (target_epoch < epoch &&
         membership_may_assign(s, mg, group_timing(s->gs, PROTOCOL_CONSUMER, group).assignment_interval_ms)) {
         target = compute_target_assignment(s, group, mg, old, m, epoch, matched);
         target_epoch = epoch;
     }
-    if (changed || m->state != CONSUMER_STABLE || m->epoch != target_epoch) {
+    /* Move the member towards its target. */
+    if (has_new_topics || m->state != CONSUMER_STABLE || m->epoch != target_epoch) {
         struct reconcile rec = {.group = mg,
                                 .target_epoch = target_epoch,
                                 .target = target,
-                                .subscription_changed = changed,
+                                .subscription_changed = has_new_topics,
                                 .owned = owned_partitions(s, r->in),
                                 .arena = &s->fx->arena};
         rec.topics = sorted_topic_ids(s, &m->topics, &rec.topics_n);
@@ -249,13 +282,15 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct modern_gr
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct ConsumerGroupHeartbeatResponse *out = r->out;
-    struct modern_member *old, m = {.state = CONSUMER_STABLE};
-    bool full =
+    struct modern_member *old;
+    struct modern_member m = {.state = CONSUMER_STABLE};
+    /* A client sends all fields after an error or a lost response, and then needs its assignment again. */
+    const bool is_full_request =
         in->rebalance_timeout_ms != -1 && in->subscribed_topic_names.n >= 0 && in->topic_partitions.n >= 0;
     struct refusal why = find_member(s, mg, in, &old);
-    struct assignment before;
+    const bool is_group_full = mg && mg->members.count >= (uint32_t)s->gs->config.consumer_max_size;
 
-    if (!why.err && !old && mg && mg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
+    if (!why.err && !old && is_group_full)
         why = (struct refusal){E_GROUP_MAX_SIZE_REACHED, "The group has reached group.consumer.max.size."};
     if (why.err) {
         consumer_refuse_heartbeat(s, r, why);
@@ -263,6 +298,7 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct modern_gr
     }
     if (old)
         m = *old;
+    /* A new member begins with epoch 0. So does a returning static member, but it keeps its partitions. */
     if (!old || old->epoch == CONSUMER_LEFT_TEMPORARILY || !slice_eq(old->id, in->member_id)) {
         char *id = arena_alloc(r->arena, UUID_TEXT_LEN + 1);
         uuid_text(r->random, id);
@@ -271,13 +307,14 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct modern_gr
     }
     if (old && g)
         membership_renew_session(s, g, old);
-    before = m.assigned;
+    const struct assignment before = m.assigned;
+    const bool changes_protocol = old && old->classic;
     m.classic = NULL;
-    consumer_update_and_reconcile(s, in->group_id, mg, old, r, &m, old && old->classic);
+    consumer_update_and_reconcile(s, in->group_id, mg, old, r, &m, changes_protocol);
     out->member_id = arena_copy(r->arena, m.id);
     out->member_epoch = m.epoch;
     out->heartbeat_interval_ms = group_timing(s->gs, PROTOCOL_CONSUMER, in->group_id).heartbeat_interval_ms;
-    if (in->member_epoch == 0 || full || !assignment_same(before, m.assigned))
+    if (in->member_epoch == 0 || is_full_request || !assignment_same(before, m.assigned))
         put_assignment(r, m.assigned);
     membership_start_session(s, in->group_id, m.id);
     group_respond_committed(s, r); /* the epoch may be from an earlier step that hasn't committed yet */
@@ -323,7 +360,9 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
     struct refusal why = check_request(s->gs, r);
     struct modern_member *m;
 
-    if (!why.err && !mg && (in->member_epoch != 0 || (g && g->type != &classic_type)))
+    /* Only a joining member creates a consumer group, and only under a new id or that of a classic group. */
+    const bool may_create = in->member_epoch == 0 && (!g || g->type == &classic_type);
+    if (!why.err && !mg && !may_create)
         why = (struct refusal){E_GROUP_ID_NOT_FOUND, "There is no such consumer group."};
     if (!why.err && upgrades && !migration_may_upgrade(s->gs, g))
         why = (struct refusal){E_GROUP_ID_NOT_FOUND,
@@ -361,7 +400,7 @@ static void describe_member(const struct step *s, struct arena *a, const struct 
     to->member_epoch = m->epoch;
     to->client_id = arena_copy(a, m->client_id);
     to->client_host = arena_copy(a, m->client_host);
-    to->member_type = !m->classic;
+    to->member_type = m->classic ? 0 : 1; /* Kafka's numbers for the classic and the consumer protocol */
     to->subscribed_topic_regex = arena_copy(a, m->regex);
     to->subscribed_topic_names.v = arena_array(a, struct slice, m->own.n);
     to->subscribed_topic_names.n = m->own.n;

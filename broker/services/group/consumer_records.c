@@ -61,10 +61,8 @@ typedef struct ConsumerGroupCurrentMemberAssignmentValue_TopicPartitions current
 
 static current_topic *encode_current_assignment(struct arena *a, struct assignment has, int32_t *n)
 {
-    current_topic *v;
-
     *n = assignment_count_topics(has);
-    v = proto_new(&ConsumerGroupCurrentMemberAssignmentValue_TopicPartitions_type, a, *n);
+    current_topic *v = proto_new(&ConsumerGroupCurrentMemberAssignmentValue_TopicPartitions_type, a, *n);
     for (int32_t i = 0; i < *n; i++) {
         struct assignment topic = assignment_next_topic(&has);
         v[i].topic_id = topic.v[0].topic_id;
@@ -96,7 +94,8 @@ void consumer_record_end(struct step *s, const struct group *g)
     struct ConsumerGroupPartitionMetadataKey key = {.group_id = g->id};
 
     patterns_record_unused(s, g->id, g->modern, NULL, 0, NULL);
-    group_record_add(s, CONSUMER_TOPICS_RECORD, &key, 0, NULL); /* or Kafka would revive the group from it */
+    /* Kafka 4.0 may have written a record of the group's topics. Kafka would revive the group from it. */
+    group_record_add(s, CONSUMER_TOPICS_RECORD, &key, 0, NULL);
     membership_record_end(s, g);
 }
 
@@ -150,15 +149,16 @@ static struct assignment decode_current_assignment(struct arena *a, const curren
     for (int32_t i = 0; i < n; i++)
         sum += v[i].partitions.n;
     to.v = arena_array(a, to.v[0], sum);
-    for (int32_t i = 0; i < n; i++)
+    for (int32_t i = 0; i < n; i++) {
+        const bool has_epochs = v[i].assignment_epochs.n == v[i].partitions.n;
+
         for (int32_t j = 0; j < v[i].partitions.n; j++)
             to.v[to.n++] = (struct assigned){
                 .topic_id = v[i].topic_id,
                 .partition = v[i].partitions.v[j],
-                .epoch = v[i].assignment_epochs.n == v[i].partitions.n ? v[i].assignment_epochs.v[j]
-                         : epoch > 0                                   ? epoch
-                                                                       : 0,
+                .epoch = has_epochs ? v[i].assignment_epochs.v[j] : max(epoch, 0),
             };
+    }
     return assignment_normalize(to);
 }
 

@@ -13,8 +13,30 @@ static struct slice protocol_type(const struct group *g)
 
 /* ---- Offsets ---- */
 
-/* A commit with an older member epoch is accepted if the member already owned the partitions in that
- * epoch. */
+/* Returns true if the member has had all partitions of the commit since the commit's epoch, or longer. */
+static bool owned_partitions_in_epoch(const struct groups *gs, const struct group *g,
+                                      const struct modern_member *m, const struct OffsetCommitRequest *in,
+                                      bool (*find_id)(const struct groups *gs, const struct group *g,
+                                                      struct slice topic, struct uuid *id))
+{
+    each (topic, in->topics) {
+        struct uuid id;
+
+        if (!find_id(gs, g, topic->name, &id))
+            return false;
+        each (partition, topic->partitions) {
+            const struct assigned *has = assignment_find(m->assigned, id, partition->partition_index);
+            if (!has)
+                has = assignment_find(m->revoking, id, partition->partition_index);
+            if (!has || in->generation_id_or_member_epoch < has->epoch)
+                return false;
+        }
+    }
+    return true;
+}
+
+/* A heartbeat may raise the member's epoch while a commit is on its way. So a commit with an older epoch is
+ * accepted if the member already owned the partitions in that epoch. */
 enum err consumer_check_commit(struct step *s, struct group *g, struct step_request *r,
                                bool (*find_id)(const struct groups *gs, const struct group *g,
                                                struct slice topic, struct uuid *id))
@@ -22,30 +44,20 @@ enum err consumer_check_commit(struct step *s, struct group *g, struct step_requ
     const struct OffsetCommitRequest *in = r->in;
     const struct modern_group *mg = g->modern;
     struct modern_member *m = map_get(&mg->members, in->member_id);
-    enum err stale = r->version < 9 || (m && m->classic) ? E_ILLEGAL_GENERATION : E_STALE_MEMBER_EPOCH;
+    const int32_t epoch = in->generation_id_or_member_epoch;
 
-    if (in->generation_id_or_member_epoch < 0 && mg->members.count == 0)
+    if (epoch < 0 && mg->members.count == 0) /* an admin, or a consumer that assigns partitions to itself */
         return E_OK;
     if (!m)
         return E_UNKNOWN_MEMBER_ID;
     if (r->version < 9 && !m->classic && !r->producer)
         return E_UNSUPPORTED_VERSION;
-    if (in->generation_id_or_member_epoch > m->epoch)
+    const bool knows_member_epochs = r->version >= 9 && !m->classic;
+    const enum err stale = knows_member_epochs ? E_STALE_MEMBER_EPOCH : E_ILLEGAL_GENERATION;
+    if (epoch > m->epoch)
         return stale;
-    for (int32_t i = 0; in->generation_id_or_member_epoch < m->epoch && i < in->topics.n; i++) {
-        struct uuid id;
-
-        if (!find_id(s->gs, g, in->topics.v[i].name, &id))
-            return stale;
-        for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++) {
-            int32_t partition = in->topics.v[i].partitions.v[j].partition_index;
-            const struct assigned *has = assignment_find(m->assigned, id, partition);
-            if (!has)
-                has = assignment_find(m->revoking, id, partition);
-            if (!has || in->generation_id_or_member_epoch < has->epoch)
-                return stale;
-        }
-    }
+    if (epoch < m->epoch && !owned_partitions_in_epoch(s->gs, g, m, in, find_id))
+        return stale;
     return offsets_check_order(g, r, &m->commit_order);
 }
 
@@ -67,11 +79,9 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
 enum err consumer_check_fetch(const struct group *g,
                               const struct OffsetFetchRequest_OffsetFetchRequestGroup *in)
 {
-    const struct modern_member *m;
-
     if (!in->member_id.p && in->member_epoch < 0)
         return E_OK;
-    m = in->member_id.p ? map_get(&g->modern->members, in->member_id) : NULL;
+    const struct modern_member *m = in->member_id.p ? map_get(&g->modern->members, in->member_id) : NULL;
     if (!m)
         return E_UNKNOWN_MEMBER_ID;
     return in->member_epoch == m->epoch ? E_OK : E_STALE_MEMBER_EPOCH;

@@ -27,6 +27,7 @@
 
 /* ---- ListGroups ---- */
 
+/* Returns true if a ListGroups filter has `word`, in any case. An empty filter matches every word. */
 static bool filter_matches(const struct slice *filter, int32_t n, const char *word)
 {
     for (int32_t i = 0; i < n; i++)
@@ -71,7 +72,8 @@ size_t group_listed_bytes(struct slice id)
     return listed_bytes(id.len + LISTED_PROTOCOL_TYPE_MAX);
 }
 
-/* A member could otherwise make its group take 32 KB of the list. */
+/* Returns the group's protocol type, cut after a whole UTF-8 character. A client chooses that text, and could
+ * otherwise make its group take 32 KB of the list. */
 static struct slice listed_protocol_type(const struct group *g)
 {
     struct slice type = slice_head(g->type->protocol_type(g), LISTED_PROTOCOL_TYPE_MAX);
@@ -196,7 +198,8 @@ static void refuse_delete(struct step_request *r, int16_t code)
     }
 }
 
-/* For the APIs whose `out` is the entry of one group. false: it is another API. */
+/* Puts the error into the response of an API whose `out` is the entry of one group, and not a whole response.
+ * Returns false for any other API. */
 static bool refuse_entry(struct step_request *r, int16_t code)
 {
     if (r->api == API_ShareGroupDescribe) {

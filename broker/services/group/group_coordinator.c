@@ -23,7 +23,7 @@ struct group_shared {
     struct share_tasks share_tasks;
     struct turns searches; /* struct searching_call.link; a turn is one step */
     struct timer search_turn;
-    /* The search of the heartbeat that is being decided; NULL: it has none. */
+    /* The finished search of the heartbeat that is being decided, or NULL if there is none. */
     const struct topic_search *finished;
 };
 
@@ -41,7 +41,8 @@ static bool may_describe(const void *call, struct slice topic)
     return coordinator_call_may(call, OP_DESCRIBE, RES_TOPIC, topic);
 }
 
-/* Decides the heartbeat, or refuses it with `err`. */
+/* Ends a search, and frees it. Without an error, the core now decides the heartbeat, and gets the topics from
+ * get_matching_topics(). Otherwise the heartbeat is refused with `err`. */
 static void search_end(struct group_shared *shared, struct searching_call *s, enum err err)
 {
     if (err) {
@@ -66,6 +67,8 @@ static void queue_search(struct group_shared *shared, struct searching_call *s)
     turns_add(&shared->searches, request_user_hash(s->call->calls->from), &s->link);
 }
 
+/* Runs one step of a search, and charges its time to the client's quota. An unfinished search queues up
+ * again, so that the searches of different users take turns. */
 static void advance_search(struct group_shared *shared, struct searching_call *s)
 {
     const struct serving_loop *owner = shared->owner;
@@ -95,13 +98,13 @@ static bool search_if_due(struct coordinator *c, struct coordinator_call *call)
 {
     struct group_shared *shared = c->shared;
     struct heap *heap = c->owner->node->heap;
-    struct slice regex =
-        shared->finished ? SLICE_NULL : groups_regex_due(c->core, &call->request, coordinator_now(c));
-    struct searching_call *s;
 
+    if (shared->finished) /* this is the call of search_end(), which has the result */
+        return false;
+    const struct slice regex = groups_regex_due(c->core, &call->request, coordinator_now(c));
     if (regex.len == 0)
         return false;
-    s = heap_alloc(heap, sizeof(*s));
+    struct searching_call *s = heap_alloc(heap, sizeof(*s));
     s->call = call;
     topic_search_init(&s->search, heap, call->request.arena->allowance, regex, c->owner->image);
     if (turns_empty(&shared->searches))
@@ -111,6 +114,8 @@ static bool search_if_due(struct coordinator *c, struct coordinator_call *call)
     return true;
 }
 
+/* Implements group_config.topics_matching. It doesn't search, but hands out the result of the search that
+ * search_if_due() has begun for this heartbeat. */
 static enum err get_matching_topics(void *arg, const struct image *image, struct slice regex,
                                     const struct step_request *by, struct arena *a, struct slice **topics,
                                     int32_t *n)
@@ -153,12 +158,17 @@ static const struct {
     [PROTOCOL_STREAMS] = TIMING(streams),
 };
 
+/* Returns a group's setting, clamped to the broker's bounds, which may have changed since the group got
+ * it. */
 static int32_t read_bounded(const struct serving_loop *owner, struct slice group, struct bounded_setting id)
 {
-    int64_t value = setting_int(settings_of(owner->config, owner->image, group), id.group);
-    int64_t min = config_int(owner->config, id.min), max = config_int(owner->config, id.max);
+    const int64_t value = setting_int(settings_of(owner->config, owner->image, group), id.group);
+    const int64_t lowest = config_int(owner->config, id.min);
+    const int64_t highest = config_int(owner->config, id.max);
 
-    return (int32_t)(value < min ? min : value > max ? max : value);
+    if (value < lowest)
+        return (int32_t)lowest;
+    return (int32_t)min(value, highest);
 }
 
 static void read_group_timing(void *arg, enum group_protocol protocol, struct slice group,
@@ -168,7 +178,7 @@ static void read_group_timing(void *arg, enum group_protocol protocol, struct sl
     struct image_configs own = image_configs_of(shared->owner->image, CONFIG_GROUP, group);
 
     if (!image_configs_next(&own))
-        return;
+        return; /* the group has no settings of its own, so `out` keeps the broker's */
     out->session_timeout_ms = read_bounded(shared->owner, group, TIMINGS[protocol].session);
     out->heartbeat_interval_ms = read_bounded(shared->owner, group, TIMINGS[protocol].heartbeat);
     out->assignment_interval_ms = read_bounded(shared->owner, group, TIMINGS[protocol].assignment);
@@ -241,6 +251,7 @@ static enum codec offsets_topic_codec(const struct config *c)
     return (enum codec)config_int(c, C_offsets_topic_compression_codec);
 }
 
+/* Has the groups' offsets for a topic deleted when the topic is deleted, which is when `after` is NULL. */
 static void on_topic_changed(void *arg, const struct image_topic *before, const struct image_topic *after)
 {
     struct group_shared *shared = arg;

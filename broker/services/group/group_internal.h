@@ -95,7 +95,7 @@ enum group_state { GROUP_EMPTY, GROUP_PREPARING_REBALANCE, GROUP_COMPLETING_REBA
 struct votes {
     struct map protocols; /* name → struct protocol_votes */
     uint32_t members;
-    uint32_t passes; /* incremented for each pass over one member's list of protocols */
+    uint32_t scans; /* incremented for each scan of one member's list of protocols */
 };
 
 /* The state of a classic group. */
@@ -236,7 +236,7 @@ struct protocol_votes {
     struct slice name;
     uint32_t members; /* how many members support this protocol */
     uint32_t votes;
-    /* The value of votes.passes when this protocol was last counted. It makes a protocol count only once,
+    /* The value of votes.scans when this protocol was last counted. It makes a protocol count only once,
      * even if a member names it twice. */
     uint32_t counted;
     uint8_t text[];

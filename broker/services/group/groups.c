@@ -20,6 +20,7 @@ const struct group_type *const group_types[] = {&classic_type, &consumer_type, &
 
 enum { DELETION_RETRY_MS = 1000 /* after the records for a deleted topic couldn't be appended */ };
 
+/* A deleted topic for which some groups may still have committed offsets. */
 struct deleted_topic {
     struct list link;
     struct uuid id;
@@ -53,7 +54,8 @@ struct slice group_next_owner(const struct step *s, struct slice id)
     return owner_name(owner_after_write(g ? g->owner : NULL, s->user));
 }
 
-/* Every key begins with its type and the group's id. */
+/* Returns the group's id from a record's key. Every key begins with a 2-byte type, a 2-byte length and that
+ * id. */
 static struct slice group_id_in_key(struct slice key)
 {
     return key.len < 4 ? SLICE("") : slice_head(slice_of(key.p + 4, key.len - 4), get_be16(key.p + 2));
@@ -96,6 +98,8 @@ static int64_t deletion_due(const struct groups *gs)
     return list_empty(&gs->deleted_topics) ? NEVER : gs->deletion_due;
 }
 
+/* Deletes the next batch of offsets of the first deleted topic. The topic leaves the list when a step finds
+ * no more of its offsets. */
 static void delete_next_topic_offsets(struct step *s)
 {
     struct deleted_topic *t = list_first(&s->gs->deleted_topics, struct deleted_topic, link);
@@ -117,10 +121,8 @@ void group_wake_no_later_than(struct groups *gs, struct group *g, int64_t ms)
 int64_t groups_due(const void *core)
 {
     const struct groups *gs = core;
-    int64_t first = deadlines_due(&gs->deadlines);
+    const int64_t first = min(deadlines_due(&gs->deadlines), deletion_due(gs));
 
-    if (deletion_due(gs) < first)
-        first = deletion_due(gs);
     return min(first, gs->check_due);
 }
 
@@ -188,7 +190,8 @@ struct group *group_find(const struct groups *gs, struct slice id)
     return map_get(&gs->by_id, id);
 }
 
-/* Charges what a group takes outside its two heaps. sign -1: takes it back. */
+/* Charges the account for the memory that a group takes outside its two heaps, and for the group's entry in a
+ * ListGroups response. `sign` is 1 to charge, and -1 to take the charge back. */
 static void charge_entry(struct account *a, const struct group *g, int sign)
 {
     account_charge(a, ACCOUNT_GROUPS, sign * (int64_t)(sizeof(*g) + g->id.len + 2 * ENTRY_BYTES));
@@ -286,21 +289,25 @@ void groups_close(void *core, enum err err, struct step_effects *fx)
 
 /* ---- Records ---- */
 
+/* Applies the record of a committed offset. A record of the legacy type is converted to the current type. */
 static enum err replay_offset(struct groups *gs, int64_t producer_id, const struct proto_record *row,
                               struct slice key, struct slice value)
 {
     struct OffsetCommitKey k;
     struct OffsetCommitValue v;
-    struct LegacyOffsetCommitValue old;
-    enum err err = proto_record_key_read(row, key, &gs->scratch, &k); /* both kinds have the same key */
+    enum err err = proto_record_key_read(row, key, &gs->scratch, &k); /* both types have the same key */
 
-    if (!err && !value.p) {
+    if (err)
+        return err;
+    if (!value.p) {
         offsets_replay(gs, producer_id, &k, NULL);
         return E_OK;
     }
-    if (!err && row->type == OFFSET_COMMIT_RECORD) {
+    if (row->type == OFFSET_COMMIT_RECORD) {
         err = proto_record_value_read(row, value, &gs->scratch, &v);
-    } else if (!err) {
+    } else {
+        struct LegacyOffsetCommitValue old;
+
         err = proto_record_value_read(row, value, &gs->scratch, &old);
         proto_defaults(&OffsetCommitValue_type, &v);
         v.offset = old.offset;
@@ -314,35 +321,40 @@ static enum err replay_offset(struct groups *gs, int64_t producer_id, const stru
 
 const struct group_type *group_type_of_record(int16_t record)
 {
-    for (const struct group_type *const *type = group_types; *type && record >= 0 && record < 64; type++)
+    if (record < 0 || record >= 64) /* beyond the bits of group_type.records */
+        return NULL;
+    for (const struct group_type *const *type = group_types; *type; type++)
         if ((*type)->records & RECORD_BIT(record))
             return *type;
     return NULL;
 }
 
-/* producer_id: the record's transaction; -1: in none. decided: the record comes from a step and not from the
- * log. */
+/* Applies one record to the groups, and gives the record's group its `owner`. Unknown types of record are
+ * skipped. `producer_id` names the record's transaction, or is -1. `decided` says that the record comes from
+ * a step, and not from the log. A step has already changed a classic group, so of that step's records for the
+ * group only a tombstone is applied. */
 static enum err apply_record(struct groups *gs, int64_t producer_id, struct slice key, struct slice value,
                              struct slice owner, bool decided)
 {
     const struct proto_record *row;
-    const struct group_type *type;
-    struct group *g;
     enum err err = proto_record_type(SLICE(TOPIC), key, &row);
 
     arena_reset(&gs->scratch);
     if (err)
         return err == E_UNSUPPORTED_VERSION ? E_OK : err;
-    type = group_type_of_record(row->type);
+    const struct group_type *type = group_type_of_record(row->type);
     if (row->type == OFFSET_COMMIT_RECORD || row->type == LEGACY_OFFSET_COMMIT_RECORD)
         err = replay_offset(gs, producer_id, row, key, value);
     else if (!type)
         return E_OK;
     else if (!decided || !value.p || type->membership)
         err = type->replay(gs, row, key, value);
-    if (!err && owner.p && (g = group_find(gs, group_id_in_key(key))))
+    if (err || !owner.p)
+        return err;
+    struct group *g = group_find(gs, group_id_in_key(key));
+    if (g)
         group_set_owner(gs, g, owner);
-    return err;
+    return E_OK;
 }
 
 enum err groups_replay(void *core, struct slice key, struct slice value, struct slice owner)
@@ -356,12 +368,15 @@ enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key
     return apply_record(core, producer_id, key, value, owner, false);
 }
 
-/* After a record of the group itself, and after loading. */
+/* Notes that the log has the group's current state. Called after loading, and after each record that isn't an
+ * offset. `g` is NULL if that record has deleted the group. */
 static void note_change(struct group *g, struct step_time now)
 {
-    if (g && g->type->membership)
+    if (!g)
+        return;
+    if (g->type->membership)
         g->modern->changed_ms = now.wall_ms;
-    else if (g)
+    else
         classic_on_stored(g);
 }
 
@@ -381,7 +396,9 @@ void groups_loaded(void *core, struct step_time now, struct step_effects *fx)
 /* True if the record gives a consumer, share or streams group a new epoch. */
 static bool begins_epoch(const struct group *g, const struct batch_record *r)
 {
-    return g && g->type->membership && r->value.p && get_be16(r->key.p) == g->type->membership->group_record;
+    if (!g || !g->type->membership)
+        return false;
+    return r->value.p && get_be16(r->key.p) == g->type->membership->group_record;
 }
 
 void groups_appended(void *core, struct step_effects *fx, enum err err, struct step_time now)
@@ -393,6 +410,7 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
     if (err) {
         list_take(&fx->responses_committed, &fx->again);
         step_fail(fx, group_refuse, err);
+        /* Postpone the coordinator's own deletions, which would otherwise fail again at once. */
         if (gs->unfinished.deletes_topic)
             gs->deletion_due = now.ms + DELETION_RETRY_MS;
         if (gs->check_due <= now.ms)
@@ -404,7 +422,8 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
             continue;
         struct group *g = group_find(gs, group_id_in_key(r->key));
         note_change(g, now);
-        rebalancing = begins_epoch(g, r) ? group_id_in_key(r->key) : rebalancing;
+        if (begins_epoch(g, r))
+            rebalancing = group_id_in_key(r->key);
     }
     if (rebalancing.p && group_find(gs, rebalancing))
         rebalance_begins(&s, group_find(gs, rebalancing));
@@ -417,7 +436,8 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
 
 /* ---- Requests of the classic protocol ---- */
 
-/* Returns NULL also for a group whose type admits no members of the classic protocol. */
+/* Finds the group that a request of the classic protocol names. A group whose type admits no members of that
+ * protocol counts as missing. */
 static struct group *find_for_classic_member(const struct step *s, struct slice id)
 {
     struct group *g = group_find(s->gs, id);
@@ -436,7 +456,9 @@ static void handle_join_group(struct step *s, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct group *g = group_find(s->gs, in->group_id);
-    bool creates = !g || (g->type != &classic_type && !g->type->keeps_id && g->type->is_empty(g));
+    const bool replaces_empty_group =
+        g && g->type != &classic_type && !g->type->keeps_id && g->type->is_empty(g);
+    const bool creates = !g || replaces_empty_group;
     enum err err = classic_join_check(s->gs, in);
 
     if (!err && !creates && !g->type->join) {
@@ -449,14 +471,16 @@ static void handle_join_group(struct step *s, struct step_request *r)
         classic_join_refuse(s, r, in->member_id, err);
         return;
     }
-    if (g && creates) { /* a join can't be undone, so the tombstones must be in the log first */
+    if (replaces_empty_group) {
+        /* A join can't be undone. So append the old group's tombstones first, and then decide the request
+         * again. */
         g->type->record_end(s, g);
         list_add(&s->fx->again, &r->link);
         return;
     }
     if (!g)
         g = group_new(s->gs, in->group_id, s->now.wall_ms);
-    if (!g->type->membership) /* it grows before it writes a record */
+    if (!g->type->membership) /* a classic group grows before it writes the record that names its owner */
         group_set_owner(s->gs, g, group_next_owner(s, g->id));
     g->type->join(s, g, r);
     classic_keep_reserve(g);

@@ -13,7 +13,7 @@
 /* Refuses requests for which there is no memory (base/fairness/growth.h). The groups' heaps measure the
  * memory in use. Only the growth by one request is estimated, so errors of the estimates don't accumulate. */
 
-enum { RECORDS_PER_MEMBER = 3 };
+enum { RECORDS_PER_MEMBER = 3 }; /* its metadata, its target assignment and its current assignment */
 
 /* Returns the memory that a group is charged for. Each record has the group id in its key, and one step
  * builds the tombstones of all members or offsets. So the id is charged once for each of them. */
@@ -26,7 +26,8 @@ static size_t group_size(const struct group *g)
            g->id.len * (members + offsets / (sizeof(struct committed) + ENTRY_BYTES));
 }
 
-/* A step without a user can only enlarge a group that exists. */
+/* Returns the account that pays for a step's growth: that of the request's user, or else that of the group's
+ * owner. A step without a user can only enlarge a group that exists. */
 static struct account *paying_account(const struct step *s, const struct group *g)
 {
     ASSERT(s->user || g);
@@ -54,24 +55,26 @@ bool group_may_grow(const struct step *s, const struct group *g, size_t bytes)
     return growth_fits(growth, memory_used(s, g), s->gs->config.memory_max);
 }
 
-/* Rebalances and the offsets of transactions must go on when a user can't grow any more, but they take memory
- * too. They may use half of the room that the user leaves to others. If loaded state has left no room, there
- * is none to protect. */
+/* Returns true if the request's user may take `bytes` beyond its share. Rebalances and the offsets of
+ * transactions must go on when a user can't grow any more, but they take memory too. They may use half of the
+ * room that the user leaves to others. If loaded state has left no room, there is none to protect. */
 static bool may_overdraw(const struct step *s, size_t bytes)
 {
     struct growth growth = {.bytes = bytes, .user = paying_user(s, NULL)};
     const struct growth least = {.bytes = 1, .user.rank = USER_ORDINARY};
-    size_t used = memory_used(s, NULL), max = s->gs->config.memory_max;
+    const size_t used = memory_used(s, NULL);
+    const size_t limit = s->gs->config.memory_max;
 
+    if (growth.user.rank != USER_ORDINARY)
+        return true;
     growth.user.bytes /= 2;
-    return growth.user.rank != USER_ORDINARY || growth_fits(growth, used, max) ||
-           !growth_fits(least, used, max);
+    return growth_fits(growth, used, limit) || !growth_fits(least, used, limit);
 }
 
 /* ---- Estimates from the request, before it is decided ---- */
 
-/* The first pending offset of a partition with a committed offset counts in *overdraft instead, so that
- * transactions can commit at the memory limit. */
+/* Estimates the memory that an OffsetCommit adds. The first pending offset of a partition with a committed
+ * offset counts in *overdraft instead, so that transactions can commit at the memory limit. */
 static size_t commit_growth(const struct group *g, const struct step_request *r, size_t *overdraft)
 {
     const struct OffsetCommitRequest *in = r->in;
@@ -83,10 +86,12 @@ static size_t commit_growth(const struct group *g, const struct step_request *r,
         each (partition, t->partitions) {
             const struct committed *c = committed_find(g, t->name, partition->partition_index);
             size_t metadata = partition->committed_metadata.len;
+            const bool is_first_pending = c && r->producer && !c->pending;
+            const bool is_further_pending = c && r->producer && c->pending;
 
-            if (c && r->producer && !c->pending)
+            if (is_first_pending)
                 *overdraft += sizeof(*c) + ENTRY_BYTES + metadata;
-            if (c && !(r->producer && c->pending))
+            if (c && !is_further_pending)
                 bytes += growth_between(c->metadata.len, metadata);
             else
                 bytes += sizeof(*c) + ENTRY_BYTES + metadata + in->group_id.len;
@@ -122,6 +127,8 @@ static struct slice growing_group(const struct step_request *r)
     }
 }
 
+/* Estimates in *bytes what a request would add to the group `g`, which is NULL for a new group. A group with
+ * `membership` is checked later instead, by limits_review(). */
 static enum err estimate_growth(const struct groups *gs, const struct group *g, const struct step_request *r,
                                 size_t *bytes, size_t *overdraft)
 {
@@ -131,9 +138,12 @@ static enum err estimate_growth(const struct groups *gs, const struct group *g, 
     }
     if (!g || (r->api == API_JoinGroup && g->type != &classic_type && g->type->is_empty(g)))
         return classic_type.admit(gs, NULL, r, bytes); /* a JoinGroup would create a classic group */
-    return g->type->membership ? E_OK : g->type->admit(gs, g, r, bytes);
+    if (g->type->membership)
+        return E_OK;
+    return g->type->admit(gs, g, r, bytes);
 }
 
+/* Returns true if a ListGroups response still has room for a new group of the request's user. */
 static bool fits_into_list(const struct step *s, struct slice id)
 {
     const struct group_config *c = &s->gs->config;
@@ -141,25 +151,34 @@ static bool fits_into_list(const struct step *s, struct slice id)
     return list_has_room(c->accounts, s->user, ACCOUNT_GROUP_LIST, group_listed_bytes(id), c->request_max);
 }
 
-/* Returns false after refusing the request, if the group would grow too much, or is new and has too long an
- * id. */
+/* Returns an error if the request would make the group `id` grow too much, or would create it with too long
+ * an id. */
+static enum err check_growth(struct step *s, const struct step_request *r, struct slice id)
+{
+    const struct group *g = group_find(s->gs, id);
+    size_t bytes = 0;
+    size_t overdraft = 0;
+
+    if (!g && id.len > s->gs->config.new_id_max_bytes)
+        return E_INVALID_GROUP_ID;
+    const enum err err = estimate_growth(s->gs, g, r, &bytes, &overdraft);
+    if (err)
+        return err;
+    const bool has_memory = group_may_grow(s, g, bytes) && may_overdraw(s, overdraft);
+    if (has_memory && (g || fits_into_list(s, id)))
+        return E_OK;
+    s->fx->no_memory_for = id;
+    return E_COORDINATOR_NOT_AVAILABLE;
+}
+
 bool limits_admit(struct step *s, struct step_request *r)
 {
-    struct slice id = growing_group(r);
-    const struct group *g = id.p ? group_find(s->gs, id) : NULL;
-    size_t bytes = 0, overdraft = 0;
-    enum err err;
+    const struct slice id = growing_group(r);
 
     if (!id.p)
         return true;
     s->user = r->user;
-    err = !g && id.len > s->gs->config.new_id_max_bytes ? E_INVALID_GROUP_ID
-                                                        : estimate_growth(s->gs, g, r, &bytes, &overdraft);
-    if (!err &&
-        !(group_may_grow(s, g, bytes) && may_overdraw(s, overdraft) && (g || fits_into_list(s, id)))) {
-        s->fx->no_memory_for = id;
-        err = E_COORDINATOR_NOT_AVAILABLE;
-    }
+    const enum err err = check_growth(s, r, id);
     if (err) {
         group_refuse(r, err);
         group_respond(s, r);
@@ -184,18 +203,26 @@ size_t topic_names_weight(const struct names *names)
 
 bool limits_allow_topics(const struct modern_group *mg, size_t weight, size_t subscriptions)
 {
-    return (weight == 0 || (mg ? mg->lists_weight : 0) + weight <= LISTS_WEIGHT_MAX) &&
-           (subscriptions == 0 || (mg ? mg->subscriptions : 0) + subscriptions <= SUBSCRIPTIONS_MAX);
+    const size_t old_weight = mg ? mg->lists_weight : 0;
+    const size_t old_subscriptions = mg ? mg->subscriptions : 0;
+
+    /* A group that was loaded above a limit keeps working, as long as it doesn't grow. */
+    if (weight > 0 && old_weight + weight > LISTS_WEIGHT_MAX)
+        return false;
+    return subscriptions == 0 || old_subscriptions + subscriptions <= SUBSCRIPTIONS_MAX;
 }
 
 bool limits_allow_subscription(struct step *s, const struct modern_group *mg, const struct modern_member *old,
                                const struct names *topics)
 {
-    bool shared = mg && map_get(&mg->lists, topic_names_key(&s->fx->arena, topics));
-    size_t freed = old && old->list && old->list->members == 1 ? topic_names_weight(&old->topics) : 0;
+    /* A list that the group already has adds no weight, and a list that loses its last member frees some. */
+    const bool is_known_list = mg && map_get(&mg->lists, topic_names_key(&s->fx->arena, topics));
+    const bool frees_old_list = old && old->list && old->list->members == 1;
+    const size_t freed_weight = frees_old_list ? topic_names_weight(&old->topics) : 0;
+    const size_t added_weight = is_known_list ? 0 : growth_between(freed_weight, topic_names_weight(topics));
+    const size_t old_topics = old ? (size_t)old->topics.n : 0;
 
-    return limits_allow_topics(mg, shared ? 0 : growth_between(freed, topic_names_weight(topics)),
-                               growth_between(old ? (size_t)old->topics.n : 0, (size_t)topics->n));
+    return limits_allow_topics(mg, added_weight, growth_between(old_topics, (size_t)topics->n));
 }
 
 /* ---- Estimates from the records, after a request is decided ---- */
@@ -227,10 +254,13 @@ void limits_review(struct step *s, struct step_request *r)
     }
     if (growth.bytes == 0)
         return;
-    if (has_member
-            ? group_may_grow(s, group_find(gs, id), growth.bytes)
-            : may_overdraw(s, growth.bytes) && growth_fits(growth, memory_used(s, NULL),
-                                                           gs->config.memory_max + gs->config.memory_max / 2))
+    const size_t raised_limit = gs->config.memory_max + gs->config.memory_max / 2;
+    bool fits;
+    if (has_member)
+        fits = group_may_grow(s, group_find(gs, id), growth.bytes);
+    else
+        fits = may_overdraw(s, growth.bytes) && growth_fits(growth, memory_used(s, NULL), raised_limit);
+    if (fits)
         return;
     s->fx->no_memory_for = id;
     groups_appended(gs, s->fx, E_COORDINATOR_NOT_AVAILABLE, s->now);

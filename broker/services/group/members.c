@@ -10,14 +10,12 @@
 struct member_protocols *member_protocols_copy(struct heap *heap, const member_protocol *v, int32_t n)
 {
     size_t size = sizeof(struct member_protocols) + (size_t)n * sizeof(v[0]);
-    struct member_protocols *p;
-    uint8_t *to;
 
     for (int32_t i = 0; i < n; i++)
         size += v[i].name.len + v[i].metadata.len;
-    p = heap_alloc(heap, size);
+    struct member_protocols *p = heap_alloc(heap, size);
     p->n = n;
-    to = (uint8_t *)(p->v + n);
+    uint8_t *to = (uint8_t *)(p->v + n);
     for (int32_t i = 0; i < n; i++) {
         p->v[i].name = slice_copy_to(to, v[i].name);
         to += v[i].name.len;
@@ -32,9 +30,9 @@ void votes_add(struct votes *votes, const struct member_protocols *p)
     if (!p)
         return;
     votes->members++;
-    votes->passes++;
-    for (int32_t i = 0; i < p->n; i++) {
-        struct slice name = p->v[i].name;
+    votes->scans++;
+    each (protocol, *p) {
+        struct slice name = protocol->name;
         struct protocol_votes *pv = map_get(&votes->protocols, name);
 
         if (!pv) {
@@ -42,9 +40,9 @@ void votes_add(struct votes *votes, const struct member_protocols *p)
             pv->name = slice_of(memcpy(pv->text, name.p, name.len), name.len);
             (void)map_put(&votes->protocols, pv->name, pv);
         }
-        if (pv->counted != votes->passes)
+        if (pv->counted != votes->scans)
             pv->members++;
-        pv->counted = votes->passes;
+        pv->counted = votes->scans;
     }
 }
 
@@ -53,13 +51,13 @@ void votes_remove(struct votes *votes, const struct member_protocols *p)
     if (!p)
         return;
     votes->members--;
-    votes->passes++;
-    for (int32_t i = 0; i < p->n; i++) {
-        struct protocol_votes *pv = map_get(&votes->protocols, p->v[i].name);
+    votes->scans++;
+    each (protocol, *p) {
+        struct protocol_votes *pv = map_get(&votes->protocols, protocol->name);
 
-        if (!pv || pv->counted == votes->passes) /* the member named it twice */
+        if (!pv || pv->counted == votes->scans) /* the member named it twice */
             continue;
-        pv->counted = votes->passes;
+        pv->counted = votes->scans;
         if (--pv->members == 0) {
             map_remove(&votes->protocols, pv->name);
             heap_free(votes->protocols.heap, pv);
@@ -86,6 +84,16 @@ bool group_supports_protocols(const struct group *g, struct slice protocol_type,
            votes_agree(&g->classic.votes, v, n);
 }
 
+/* Returns true if the protocol `a` beats `b`, which may be NULL. */
+static bool wins_vote(const struct protocol_votes *a, const struct protocol_votes *b)
+{
+    if (!b)
+        return true;
+    if (a->votes != b->votes)
+        return a->votes > b->votes;
+    return java_bucket(a->name) < java_bucket(b->name);
+}
+
 /* Each member votes for the first of its protocols that all members support. Ties are broken as in Kafka, by
  * the order of a Java HashMap. */
 struct slice group_choose_protocol(struct group *g)
@@ -104,8 +112,7 @@ struct slice group_choose_protocol(struct group *g)
         }
     }
     map_each (struct protocol_votes, pv, &g->classic.votes.protocols)
-        if (pv->votes > 0 && (!best || pv->votes > best->votes ||
-                              (pv->votes == best->votes && java_bucket(pv->name) < java_bucket(best->name))))
+        if (pv->votes > 0 && wins_vote(pv, best))
             best = pv;
     return best ? best->name : SLICE_NULL;
 }
@@ -171,8 +178,9 @@ void group_member_protocols_set(struct group *g, struct member *m, const member_
     struct member_protocols *new = member_protocols_copy(g->heap, v, n);
 
     if (m->protocols) { /* else the member is new, and group_member_add() follows */
-        votes_add(&g->classic.votes,
-                  new); /* first, so that a retained protocol isn't freed and reallocated */
+        /* Add before removing, so that the votes of a protocol that stays aren't freed and allocated
+         * again. */
+        votes_add(&g->classic.votes, new);
         votes_remove(&g->classic.votes, m->protocols);
     }
     heap_free(g->heap, m->protocols);
@@ -191,9 +199,9 @@ bool member_protocols_same(const struct member_protocols *p, const member_protoc
 
 struct slice group_member_metadata(const struct member *m, struct slice protocol)
 {
-    for (int32_t i = 0; i < m->protocols->n; i++)
-        if (slice_eq(m->protocols->v[i].name, protocol))
-            return m->protocols->v[i].metadata;
+    each (supported, *m->protocols)
+        if (slice_eq(supported->name, protocol))
+            return supported->metadata;
     return SLICE("");
 }
 
@@ -208,14 +216,15 @@ int32_t group_rebalance_timeout(const struct group *g)
     int32_t most = 0;
 
     map_each (struct member, m, &g->classic.members)
-        if (m->rebalance_timeout_ms > most)
-            most = m->rebalance_timeout_ms;
+        most = max(most, m->rebalance_timeout_ms);
     return most;
 }
 
 /* ---- What the members of a `consumer` group subscribe to ---- */
 
-/* The metadata begins with its version; every version begins with the topics. */
+/* Adds the topics of one member's subscription to the set `topics`. Returns false if the subscription can't
+ * be decoded. The metadata begins with a 2-byte version. Every version begins with the topics, so all are
+ * read as version 0. */
 static bool add_subscribed_topics(struct arena *arena, struct slice metadata, struct map *topics)
 {
     struct ConsumerProtocolSubscription in;

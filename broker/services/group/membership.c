@@ -13,13 +13,15 @@ struct group_timing group_timing(const struct groups *gs, enum group_protocol pr
     return timing;
 }
 
-/* True if the assignment interval has passed. `since` is negative if the previous coordinator's clock was
- * ahead. */
+/* Returns true if the group may compute a new target assignment, because the assignment interval has passed
+ * since the last one. */
 bool membership_may_assign(const struct step *s, const struct modern_group *mg, int32_t interval_ms)
 {
-    int64_t since = mg ? s->now.wall_ms - mg->assignment_ms : 0;
-
-    return !mg || mg->assignment_ms == 0 || interval_ms == 0 || since < 0 || since >= interval_ms;
+    if (!mg || mg->assignment_ms == 0 || interval_ms == 0)
+        return true;
+    const int64_t since_ms = s->now.wall_ms - mg->assignment_ms;
+    /* since_ms is negative if the previous coordinator's clock was ahead. Don't wait for that clock. */
+    return since_ms < 0 || since_ms >= interval_ms;
 }
 
 bool membership_is_empty(const struct group *g)
@@ -51,23 +53,30 @@ struct slice membership_not_found(const struct step *s, struct arena *a, const s
 
 /* ---- Joining and leaving ---- */
 
+/* A member may send its current epoch, or its previous one if it has missed a response. Epochs below 1 mean
+ * that the member joins again or leaves, which it always may. */
 static bool is_epoch_valid(const struct modern_member *m, int32_t epoch)
 {
-    return epoch <= 0 || epoch == m->epoch || (epoch < m->epoch && epoch == m->previous_epoch);
+    const bool is_previous = epoch < m->epoch && epoch == m->previous_epoch;
+
+    return epoch <= 0 || epoch == m->epoch || is_previous;
 }
 
 struct refusal membership_find(const struct modern_group *mg, struct member_claim claim,
                                struct modern_member **out)
 {
-    struct modern_member *m = !mg                   ? NULL
-                              : claim.instance_id.p ? map_get(&mg->static_members, claim.instance_id)
-                                                    : map_get(&mg->members, claim.id);
+    const bool static_member_joins = claim.epoch == 0 && claim.instance_id.p;
+    struct modern_member *m = NULL;
 
+    if (mg && claim.instance_id.p)
+        m = map_get(&mg->static_members, claim.instance_id);
+    else if (mg)
+        m = map_get(&mg->members, claim.id);
     *out = m;
     if (!m)
         return claim.epoch == 0 ? NO_REFUSAL
                                 : (struct refusal){E_UNKNOWN_MEMBER_ID, "The group has no such member."};
-    if (slice_eq(m->id, claim.id) && (claim.epoch != 0 || !claim.instance_id.p))
+    if (slice_eq(m->id, claim.id) && !static_member_joins)
         return is_epoch_valid(m, claim.epoch) ? NO_REFUSAL : MEMBER_FENCED;
     if (claim.epoch != 0)
         return (struct refusal){E_FENCED_INSTANCE_ID, "Another member has this InstanceId."};
@@ -84,6 +93,7 @@ void membership_init_member(struct step *s, const struct group_type *type, struc
     rebalance_note_join(s, group_find(s->gs, group));
     if (!old || slice_eq(old->id, id))
         return;
+    /* A static member has returned with a new id. Records have the id in their key, so write them anew. */
     membership_record_removal(s, type, group, old->id);
     type->membership->record_member(s, group, m);
     type->membership->record_target(s, group, id, m->target);
@@ -101,6 +111,7 @@ void membership_note_leave(struct step *s, struct group *g, const struct modern_
 void membership_leave(struct step *s, struct group *g, struct modern_member *m, int32_t epoch)
 {
     if (epoch == CONSUMER_LEFT_TEMPORARILY) {
+        /* The member keeps its partitions, but with epoch 0, because it will return with that epoch. */
         struct modern_member away = *m;
         away.epoch = CONSUMER_LEFT_TEMPORARILY;
         away.revoking = (struct assignment){0};
@@ -138,6 +149,7 @@ void membership_renew_session(struct step *s, struct group *g, struct modern_mem
         membership_start_rebalance_timeout(s, g, m);
 }
 
+/* Notes which timeout the member has missed, as the reason for the rebalance. */
 static void note_timeout(struct step *s, const struct group *g, const struct modern_member *m)
 {
     const bool is_silent = m->deadline <= s->now.ms;
@@ -160,7 +172,7 @@ void membership_tick(struct step *s, struct group *g)
             if (n == 0)
                 note_timeout(s, g, m);
             gone[n++] = m;
-            /* the time of a retry if the records can't be appended */
+            /* If the removal can't be appended, it is tried again after another session timeout. */
             m->deadline =
                 s->now.ms + group_timing(s->gs, g->modern->type->protocol, g->id).session_timeout_ms;
             m->rebalance_due = NEVER;
@@ -190,15 +202,15 @@ void membership_start_session(struct step *s, struct slice group, struct slice m
 
 void membership_appended(struct step *s, enum err err)
 {
-    const struct unfinished *left = &s->gs->unfinished;
-    struct group *g = !err && left->session_group.p ? group_find(s->gs, left->session_group) : NULL;
-    struct modern_member *m;
+    const struct unfinished *unfinished = &s->gs->unfinished;
+    struct group *g =
+        !err && unfinished->session_group.p ? group_find(s->gs, unfinished->session_group) : NULL;
 
     if (!g || !g->type->membership)
         return;
-    if (left->upgraded)
+    if (unfinished->upgraded)
         membership_loaded(s, g);
-    m = map_get(&g->modern->members, left->session_member);
+    struct modern_member *m = map_get(&g->modern->members, unfinished->session_member);
     if (!m)
         return;
     membership_renew_session(s, g, m);

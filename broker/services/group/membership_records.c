@@ -24,8 +24,8 @@ void membership_record_target_epoch(struct step *s, const struct group_type *typ
 void membership_record_removal(struct step *s, const struct group_type *type, struct slice group,
                                struct slice member)
 {
-    struct ConsumerGroupMemberMetadataKey key = {
-        .group_id = group, .member_id = member}; /* the key is the same for all three records */
+    /* All three records have the same key. Kafka needs the assignments' tombstones before the member's. */
+    struct ConsumerGroupMemberMetadataKey key = {.group_id = group, .member_id = member};
 
     group_record_add(s, type->membership->current_record, &key, 0, NULL);
     group_record_add(s, type->membership->target_record, &key, 0, NULL);
@@ -42,6 +42,8 @@ void membership_record_end(struct step *s, const struct group *g)
 
 /* ---- Memory ---- */
 
+/* Counts a list of topics in (by == 1) or out (by == -1) of the group's subscribed topics. A topic's entry
+ * exists while some list has the topic. */
 static void adjust_topic_counts(struct modern_group *mg, const struct names *names, int by)
 {
     each_value (name, *names) {
@@ -65,13 +67,13 @@ static struct topic_list *find_or_add_topic_list(struct groups *gs, struct moder
 {
     struct slice key = topic_names_key(&gs->scratch, topics);
     struct topic_list *l = map_get(&mg->lists, key);
-    uint8_t *at;
 
     if (l)
         return l;
+    /* One block has the struct, the slices of the names, and the key, into which those slices point. */
     l = heap_alloc(mg->heap, sizeof(*l) + (size_t)topics->n * sizeof(l->v[0]) + key.len);
     l->topics = (struct names){l->v, topics->n};
-    at = memcpy(l->v + topics->n, key.p, key.len);
+    uint8_t *at = memcpy(l->v + topics->n, key.p, key.len);
     l->key = slice_of(at, key.len);
     for (int32_t i = 0; i < topics->n; i++) {
         l->v[i] = slice_of(at + sizeof(uint32_t), topics->v[i].len);
@@ -105,13 +107,12 @@ void consumer_refresh_topics(struct groups *gs, struct modern_group *mg, struct 
                              const struct modern_member *like)
 {
     const struct pattern *p = map_get(&mg->patterns, m->regex);
-    struct names all;
 
     if (like && topic_names_same(&like->own, &m->own)) {
         set_list(mg, m, like->list);
         return;
     }
-    all = p ? topic_names_union(&gs->scratch, &m->own, &p->topics) : m->own;
+    const struct names all = p ? topic_names_union(&gs->scratch, &m->own, &p->topics) : m->own;
     set_list(mg, m, find_or_add_topic_list(gs, mg, &all));
 }
 
@@ -129,13 +130,17 @@ bool consumer_partition_is_held(const struct modern_group *mg, const struct assi
     return mg && map_get(&mg->held, slice_of(key, sizeof(key)));
 }
 
+/* Counts a member in (by == 1) or out (by == -1) as a holder of these partitions. Share groups need no such
+ * counts, because their members may share a partition. */
 static void adjust_held_counts(struct modern_group *mg, struct assignment a, int by)
 {
-    for (int32_t i = 0; mg->type->exclusive && i < a.n; i++) {
+    if (!mg->type->exclusive)
+        return;
+    each (partition, a) {
         uint8_t key[HELD_KEY];
-        struct held_partition *h;
-        held_key(&a.v[i], key);
-        h = map_get(&mg->held, slice_of(key, sizeof(key)));
+
+        held_key(partition, key);
+        struct held_partition *h = map_get(&mg->held, slice_of(key, sizeof(key)));
         if (!h) {
             h = heap_alloc(mg->heap, sizeof(*h));
             memcpy(h->key, key, sizeof(key));
@@ -215,7 +220,7 @@ void membership_set_instance_id(struct modern_group *mg, struct modern_member *m
         (void)map_put(&mg->static_members, m->instance_id, m);
 }
 
-static void consumer_free(struct modern_group *mg, struct modern_member *m)
+static void remove_member(struct modern_group *mg, struct modern_member *m)
 {
     if (mg->type->free_member)
         mg->type->free_member(mg, m);
@@ -244,7 +249,7 @@ void membership_drop(struct groups *gs, struct group *g)
     struct modern_group *mg = g->modern;
 
     map_each (struct modern_member, m, &mg->members)
-        consumer_free(mg, m);
+        remove_member(mg, m);
     if (mg->type->free_group)
         mg->type->free_group(gs, mg);
     ASSERT(mg->topics.count == 0 && mg->lists_weight == 0 && mg->subscriptions == 0 && mg->held.count == 0);
@@ -268,7 +273,6 @@ static struct modern_group *find_or_add_group(struct groups *gs, const struct gr
                                               struct slice id)
 {
     struct group *g = group_find(gs, id);
-    struct modern_group *mg;
 
     if (!g)
         g = group_new(gs, id, -1);
@@ -277,7 +281,7 @@ static struct modern_group *find_or_add_group(struct groups *gs, const struct gr
     if (!g->type->is_empty(g))
         return NULL;
     g->type->drop(gs, g);
-    mg = heap_alloc(g->heap, sizeof(*mg));
+    struct modern_group *mg = heap_alloc(g->heap, sizeof(*mg));
     mg->heap = g->heap;
     mg->group = g;
     mg->type = type->membership;
@@ -298,6 +302,8 @@ static struct modern_group *find_or_add_group(struct groups *gs, const struct gr
     return mg;
 }
 
+/* Applies a tombstone to the group. `name` is the second field of the record's key, usually a member id. The
+ * tombstone of an unknown member changes nothing. */
 static void replay_tombstone(struct groups *gs, struct group *g, int16_t record, struct slice name)
 {
     struct modern_group *mg = g->modern;
@@ -313,7 +319,7 @@ static void replay_tombstone(struct groups *gs, struct group *g, int16_t record,
                record != type->current_record) {
         type->apply(gs, mg, record, name, NULL);
     } else if (m && record == type->member_record) {
-        consumer_free(mg, m);
+        remove_member(mg, m);
     } else if (m && record == type->target_record) {
         membership_set_assignment(mg, &m->target, (struct assignment){0});
         m->has_target = false;
@@ -327,11 +333,10 @@ enum err membership_replay(struct groups *gs, const struct proto_record *row, st
                            struct slice value)
 {
     const struct group_type *type = group_type_of_record(row->type);
-    /* the other keys begin with the same fields */
+    /* Every key of these types has the group's id and perhaps one more string, so this struct holds them
+     * all. */
     struct ConsumerGroupMemberMetadataKey k = {.group_id = SLICE_NULL};
-    struct modern_group *mg;
     enum err err = proto_record_key_read(row, key, &gs->scratch, &k);
-    void *v;
 
     if (err)
         return err;
@@ -342,11 +347,11 @@ enum err membership_replay(struct groups *gs, const struct proto_record *row, st
             replay_tombstone(gs, g, row->type, k.member_id);
         return E_OK;
     }
-    v = proto_new(row->value, &gs->scratch, 1);
+    void *v = proto_new(row->value, &gs->scratch, 1);
     err = proto_record_value_read(row, value, &gs->scratch, v);
     if (err)
         return err;
-    mg = find_or_add_group(gs, type, k.group_id);
+    struct modern_group *mg = find_or_add_group(gs, type, k.group_id);
     if (!mg)
         return E_MALFORMED;
     if (row->type == mg->type->target_epoch_record) {

@@ -12,12 +12,10 @@ static const struct image_topic *find_topic(const struct step *s, struct slice n
     return group_topic_by_name(s->gs, name);
 }
 
-int64_t topics_hash(const struct step *s, struct modern_group *mg, struct modern_member *const *gone,
-                    int32_t gone_n, const struct modern_member *m)
+/* Sets subscribed_topic.leaving to the number of lists with that topic that lose their last member when the
+ * members in `gone` leave. The caller must reset these counts to 0. */
+static void count_leaving_lists(struct modern_group *mg, struct modern_member *const *gone, int32_t gone_n)
 {
-    const struct image_topic *t;
-    VECTOR(const struct image_topic *) topics = {0};
-
     for (int32_t i = 0; i < gone_n; i++) {
         struct topic_list *l = gone[i]->list;
 
@@ -28,15 +26,25 @@ int64_t topics_hash(const struct step *s, struct modern_group *mg, struct modern
     for (int32_t i = 0; i < gone_n; i++)
         if (gone[i]->list)
             gone[i]->list->leaving = 0;
+}
+
+int64_t topics_hash(const struct step *s, struct modern_group *mg, struct modern_member *const *gone,
+                    int32_t gone_n, const struct modern_member *m)
+{
+    VECTOR(const struct image_topic *) topics = {0};
+
+    count_leaving_lists(mg, gone, gone_n);
     if (mg)
         map_each (struct subscribed_topic, sub, &mg->topics) {
-            t = sub->lists > sub->leaving ? find_topic(s, sub->name) : NULL;
+            const bool stays = sub->lists > sub->leaving;
+            const struct image_topic *t = stays ? find_topic(s, sub->name) : NULL;
+
             sub->leaving = 0;
-            if (t && !(m && topic_names_has(&m->topics, sub->name)))
+            if (t && !(m && topic_names_has(&m->topics, sub->name))) /* the next loop adds m's topics */
                 *vector_add(&s->fx->arena, &topics) = t;
         }
     for (int32_t i = 0; m && i < m->topics.n; i++) {
-        t = find_topic(s, m->topics.v[i]);
+        const struct image_topic *t = find_topic(s, m->topics.v[i]);
         if (t)
             *vector_add(&s->fx->arena, &topics) = t;
     }
@@ -47,7 +55,7 @@ bool membership_needs_epoch(struct step *s, struct modern_group *mg, struct mode
                             const struct modern_member *m, bool changed, int64_t *hash)
 {
     if (!changed && mg && mg->images == s->gs->images)
-        return false;
+        return false; /* the hash was already checked against this metadata image */
     *hash = topics_hash(s, mg, &old, old != NULL, m);
     if (changed || !mg || *hash != mg->topics_hash) {
         rebalance_note_if_first(s, REBALANCE_SUBSCRIPTION);
@@ -114,34 +122,46 @@ static int32_t *first_with_list(const struct step *s, struct modern_member *cons
     return first;
 }
 
-/* Fills in the topics that exist, and which of them each member subscribes to. */
-static void fill_task_topics(const struct step *s, struct modern_member *const *members,
-                             struct assignor_task *t)
+/* Fills t->topics with the subscribed topics that exist, sorted by id, and maps each one's name to its entry
+ * in `index`. Each shared list of topics is read only once, for its `first` member. */
+static void collect_task_topics(const struct step *s, struct modern_member *const *members,
+                                const int32_t *first, struct assignor_task *t, struct map *index)
 {
-    struct map index; /* name → its entry in t->topics */
-    struct arena *a = t->arena;
-    const int32_t *first = first_with_list(s, members, t->members_n);
-    const struct image_topic *it;
-
-    map_init(&index, s->gs->heap, s->gs->seed);
-    for (int32_t i = 0; i < t->members_n; i++)
-        for (int32_t j = 0; first[i] == i && j < members[i]->topics.n; j++)
-            if (!map_get(&index, members[i]->topics.v[j]) && (it = find_topic(s, members[i]->topics.v[j])))
-                (void)map_put(&index, it->name, (void *)it);
-    t->topics = arena_array(a, t->topics[0], index.count);
-    map_each (const struct image_topic, topic, &index)
+    for (int32_t i = 0; i < t->members_n; i++) {
+        if (first[i] != i)
+            continue;
+        each_value (name, members[i]->topics) {
+            const struct image_topic *topic = map_get(index, name) ? NULL : find_topic(s, name);
+            if (topic)
+                (void)map_put(index, topic->name, (void *)topic);
+        }
+    }
+    t->topics = arena_array(t->arena, t->topics[0], index->count);
+    map_each (const struct image_topic, topic, index)
         t->topics[t->topics_n++] =
             (struct assignor_topic){.id = topic->id, .partitions = (int32_t)topic->partitions.count};
     qsort(t->topics, (size_t)t->topics_n, sizeof(t->topics[0]), topic_order);
     for (int32_t i = 0; i < t->topics_n; i++)
-        (void)map_put(&index, group_topic_by_id(s->gs, t->topics[i].id)->name, &t->topics[i]);
+        (void)map_put(index, group_topic_by_id(s->gs, t->topics[i].id)->name, &t->topics[i]);
+}
+
+/* Fills in the topics that exist, and which of them each member subscribes to. Members with the same list of
+ * topics share one array of indices. */
+static void fill_task_topics(const struct step *s, struct modern_member *const *members,
+                             struct assignor_task *t)
+{
+    const int32_t *first = first_with_list(s, members, t->members_n);
+    struct map index; /* name → its entry in t->topics */
+
+    map_init(&index, s->gs->heap, s->gs->seed);
+    collect_task_topics(s, members, first, t, &index);
     for (int32_t i = 0; i < t->members_n; i++) {
         struct assignor_member *to = &t->members[i];
 
         if (first[i] == i) {
-            int32_t *mine = arena_array(a, mine[0], members[i]->topics.n);
-            for (int32_t j = 0; j < members[i]->topics.n; j++) {
-                const struct assignor_topic *topic = map_get(&index, members[i]->topics.v[j]);
+            int32_t *mine = arena_array(t->arena, mine[0], members[i]->topics.n);
+            each_value (name, members[i]->topics) {
+                const struct assignor_topic *topic = map_get(&index, name);
                 if (topic)
                     mine[to->topics_n++] = (int32_t)(topic - t->topics);
             }

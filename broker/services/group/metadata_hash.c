@@ -16,6 +16,7 @@
 #include "proto/order.h"
 #include <stdlib.h>
 
+/* Appends the lowest `size` bytes of the number, in little endian. */
 static void add_number(struct bytes *b, uint64_t number, size_t size)
 {
     uint8_t *to = bytes_more(b, size);
@@ -35,7 +36,6 @@ static uint64_t hash_topic(const struct groups *gs, const struct image_topic *t)
     struct image_partitions all = image_partitions_from(t, 0);
     VECTOR(struct slice) racks = {0};
     struct bytes b;
-    uint64_t hash;
 
     bytes_init(&b, gs->heap);
     add_number(&b, 0, 1);
@@ -43,7 +43,8 @@ static uint64_t hash_topic(const struct groups *gs, const struct image_topic *t)
     add_number(&b, get_be64(t->id.b + 8), 8);
     add_string(&b, t->name);
     add_number(&b, t->partitions.count, 4);
-    for (const struct image_partition *p; (p = image_partitions_next(&all)); racks.n = 0) {
+    for (const struct image_partition *p; (p = image_partitions_next(&all));) {
+        racks.n = 0;
         for (int i = 0; i < p->n_replicas; i++) {
             const struct image_broker *broker = image_broker(gs->image, p->ids[i]);
 
@@ -58,7 +59,7 @@ static uint64_t hash_topic(const struct groups *gs, const struct image_topic *t)
             add_string(&b, rack);
         }
     }
-    hash = xxh3_64(bytes_slice(&b));
+    const uint64_t hash = xxh3_64(bytes_slice(&b));
     vector_drop(gs->heap, &racks);
     bytes_drop(&b);
     return hash;
@@ -66,7 +67,8 @@ static uint64_t hash_topic(const struct groups *gs, const struct image_topic *t)
 
 static int name_order(const void *left, const void *right)
 {
-    const struct image_topic *const *a = left, *const *b = right;
+    const struct image_topic *const *a = left;
+    const struct image_topic *const *b = right;
 
     return slice_cmp((*a)->name, (*b)->name);
 }
@@ -74,7 +76,6 @@ static int name_order(const void *left, const void *right)
 static int64_t hash_group(const struct groups *gs, const struct image_topic **topics, int n)
 {
     struct bytes b;
-    uint64_t hash;
 
     if (n == 0)
         return 0;
@@ -82,13 +83,14 @@ static int64_t hash_group(const struct groups *gs, const struct image_topic **to
     bytes_init(&b, gs->heap);
     for (int i = 0; i < n; i++)
         add_number(&b, hash_topic(gs, topics[i]), 8);
-    hash = xxh3_64(bytes_slice(&b));
+    const uint64_t hash = xxh3_64(bytes_slice(&b));
     bytes_drop(&b);
     return (int64_t)hash;
 }
 
-/* It must not change: weir 0.1.0 stored it as the hash, and a group keeps that hash through all upgrades
- * until its topics change. */
+/* Returns a cheap hash of the topics' ids and numbers of partitions, in any order. The formula must not
+ * change: weir 0.1.0 stored it as the group's hash, and a group keeps that hash through all upgrades until
+ * its topics change. */
 static int64_t fingerprint_topics(const struct image_topic **topics, int n)
 {
     uint64_t sum = 0;

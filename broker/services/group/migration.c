@@ -24,8 +24,10 @@
 
 /* ---- Subscriptions and assignments of classic consumers ---- */
 
-enum { PROTOCOL_VERSION_MAX = 3 };
+enum { PROTOCOL_VERSION_MAX = 3 }; /* the newest known version of a classic subscription or assignment */
 
+/* Decodes the metadata of a classic consumer, which begins with a 2-byte version. Newer versions only append
+ * fields, so they are read as the newest known version. Returns false if the metadata is malformed. */
 static bool read_subscription(struct arena *a, struct slice metadata,
                               struct ConsumerProtocolSubscription *out)
 {
@@ -50,19 +52,23 @@ static bool read_assignment(const struct step *s, struct slice bytes, int32_t ep
     *out = (struct assignment){0};
     if (bytes.len == 0)
         return true;
-    if (bytes.len < 2 ||
-        proto_decode_from_client(&ConsumerProtocolAssignment_type, 0, slice_of(bytes.p + 2, bytes.len - 2), a,
-                                 NESTED_ELEMENTS_MAX, &in, &used) ||
-        in.user_data.len > 0)
+    if (bytes.len < 2)
         return false;
-    each (assigned_partition, in.assigned_partitions)
-        n += assigned_partition->partitions.n;
+    /* Skip the version: all versions have the same fields. */
+    const enum err err =
+        proto_decode_from_client(&ConsumerProtocolAssignment_type, 0, slice_of(bytes.p + 2, bytes.len - 2), a,
+                                 NESTED_ELEMENTS_MAX, &in, &used);
+    if (err || in.user_data.len > 0)
+        return false;
+    each (topic, in.assigned_partitions)
+        n += topic->partitions.n;
     out->v = arena_array(a, out->v[0], n);
-    each (assigned_partition, in.assigned_partitions) {
-        const struct image_topic *t = group_topic_by_name(s->gs, assigned_partition->topic);
-        for (int32_t j = 0; t && j < assigned_partition->partitions.n; j++)
-            out->v[out->n++] = (struct assigned){
-                .topic_id = t->id, .partition = assigned_partition->partitions.v[j], .epoch = epoch};
+    each (topic, in.assigned_partitions) {
+        const struct image_topic *t = group_topic_by_name(s->gs, topic->topic);
+        if (!t)
+            continue;
+        each_value (partition, topic->partitions)
+            out->v[out->n++] = (struct assigned){.topic_id = t->id, .partition = partition, .epoch = epoch};
     }
     *out = assignment_normalize(*out);
     return true;
@@ -72,13 +78,12 @@ static bool read_assignment(const struct step *s, struct slice bytes, int32_t ep
 static struct slice write_assignment(const struct step *s, struct arena *a, struct assignment has,
                                      struct slice metadata)
 {
-    int version = metadata.len < 2 ? 0 : (int16_t)get_be16(metadata.p);
+    const int member_version = metadata.len < 2 ? 0 : (int16_t)get_be16(metadata.p);
+    const int version = min(max(member_version, 0), PROTOCOL_VERSION_MAX);
     struct ConsumerProtocolAssignment out;
-    struct slice copy;
     struct bytes b;
     int32_t n = 0;
 
-    version = version < 0 ? 0 : version < PROTOCOL_VERSION_MAX ? version : PROTOCOL_VERSION_MAX;
     proto_defaults(&ConsumerProtocolAssignment_type, &out);
     PROTO_ARRAY_NEW(a, ConsumerProtocolAssignment_TopicPartition, out.assigned_partitions,
                     assignment_count_topics(has));
@@ -97,7 +102,7 @@ static struct slice write_assignment(const struct step *s, struct arena *a, stru
     bytes_init(&b, s->gs->heap);
     put_be16(bytes_more(&b, 2), (uint16_t)version);
     ASSERT(!proto_encode(&ConsumerProtocolAssignment_type, version, &out, &b, NULL));
-    copy = arena_copy(a, bytes_slice(&b));
+    const struct slice copy = arena_copy(a, bytes_slice(&b));
     bytes_drop(&b);
     return copy;
 }
@@ -106,11 +111,15 @@ static struct slice write_assignment(const struct step *s, struct arena *a, stru
 
 bool migration_may_upgrade(const struct groups *gs, const struct group *g)
 {
-    return gs->config.upgrade && g->type == &classic_type && g->classic.members.count > 0 &&
-           slice_eq(g->classic.protocol_type, SLICE("consumer")) &&
-           g->classic.members.count <= (uint32_t)gs->config.consumer_max_size;
+    if (!gs->config.upgrade || g->type != &classic_type)
+        return false;
+    const uint32_t members = g->classic.members.count;
+    const bool has_consumers = members > 0 && slice_eq(g->classic.protocol_type, SLICE("consumer"));
+    return has_consumers && members <= (uint32_t)gs->config.consumer_max_size;
 }
 
+/* Converts a classic group's member into a consumer group's member that still uses the classic protocol. The
+ * generation becomes its epoch. Returns false if its subscription or assignment can't be converted. */
 static bool to_consumer_member(struct step *s, const struct group *g, struct slice protocol,
                                const struct member *m, struct modern_member *to)
 {
@@ -139,30 +148,31 @@ static bool to_consumer_member(struct step *s, const struct group *g, struct sli
 static bool record_upgrade(struct step *s, struct group *g)
 {
     struct slice protocol = group_choose_protocol(g);
-    size_t weight = 0, subscriptions = 0;
-    struct map lists;
+    size_t weight = 0;
+    size_t subscriptions = 0;
+    struct map lists; /* the distinct subscriptions so far; members that share one add its weight only once */
     bool ok = true;
 
     map_init(&lists, s->gs->heap, s->gs->seed);
     map_each (struct member, m, &g->classic.members) {
-        struct modern_member c;
-        ok = to_consumer_member(s, g, protocol, m, &c);
+        struct modern_member converted;
+        ok = to_consumer_member(s, g, protocol, m, &converted);
         if (ok) {
-            weight +=
-                map_put(&lists, topic_names_key(&s->fx->arena, &c.own), m) ? 0 : topic_names_weight(&c.own);
-            subscriptions += (size_t)c.own.n;
+            if (!map_put(&lists, topic_names_key(&s->fx->arena, &converted.own), m))
+                weight += topic_names_weight(&converted.own);
+            subscriptions += (size_t)converted.own.n;
             ok = limits_allow_topics(NULL, weight, subscriptions);
         }
         if (!ok)
             break;
-        consumer_record_member(s, g->id, &c);
-        consumer_record_target(s, g->id, c.id, c.assigned);
-        consumer_record_current(s, g->id, &c);
+        consumer_record_member(s, g->id, &converted);
+        consumer_record_target(s, g->id, converted.id, converted.assigned);
+        consumer_record_current(s, g->id, &converted);
     }
     map_drop(&lists);
     if (!ok)
         return false;
-    /* the joining member then starts the next epoch */
+    /* The generation becomes the group's epoch. The joining member's heartbeat then begins the next epoch. */
     consumer_record_group(s, g->id, g->classic.generation, 0);
     membership_record_target_epoch(s, &consumer_type, g->id, g->classic.generation, 0);
     return true;
@@ -181,8 +191,8 @@ static bool has_shared_partition(const struct modern_group *mg)
 static const struct refusal HAS_CUSTOM_DATA = {
     E_GROUP_ID_NOT_FOUND,
     "The group uses the classic protocol, and can't be upgraded: a member's subscription or assignment is "
-    "malformed, "
-    "or has the user data of a custom assignor. Switch its members to one of Kafka's assignors first."};
+    "malformed, or has the user data of a custom assignor. Switch its members to one of Kafka's assignors "
+    "first."};
 static const struct refusal SHARES_A_PARTITION = {
     E_GROUP_ID_NOT_FOUND, "The group uses the classic protocol, and can't be upgraded: its assignor has "
                           "given a partition to two members. "
@@ -191,26 +201,26 @@ static const struct refusal SHARES_A_PARTITION = {
 void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
 {
     struct step_effects *fx = s->fx;
-    struct groups *converted; /* a temporary copy with the records applied, for the joining member */
-    struct modern_group *mg;
-    int32_t first;
 
     classic_record_end(s, g);
-    first = fx->records.n;
+    const int32_t first = fx->records.n;
     if (!record_upgrade(s, g)) {
         fx->records.n = 0;
         consumer_refuse_heartbeat(s, r, HAS_CUSTOM_DATA);
         return;
     }
-    converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
+    /* The real group changes only after the append. So apply the records to a temporary group, and decide the
+     * joining member's heartbeat against that one. */
+    struct groups *converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
     for (int32_t i = first; i < fx->records.n; i++)
         ASSERT(!groups_replay(converted, fx->records.v[i].key, fx->records.v[i].value, SLICE_NULL));
-    mg = group_find(converted, g->id)->modern;
+    struct modern_group *mg = group_find(converted, g->id)->modern;
     if (has_shared_partition(mg)) {
         consumer_refuse_heartbeat(s, r, SHARES_A_PARTITION);
     } else {
         consumer_decide_heartbeat(s, NULL, mg, r);
     }
+    /* Only an accepted heartbeat has asked for a session. */
     s->gs->unfinished.upgraded = s->gs->unfinished.session_member.p != NULL;
     if (s->gs->unfinished.upgraded)
         classic_refuse_waiting(s, g, E_REBALANCE_IN_PROGRESS); /* members that wait must join again */
@@ -221,19 +231,25 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
 
 /* ---- Back to the classic protocol ---- */
 
-/* A stored record may give a member the instance id of another one. A classic group can't have both. */
+/* Returns true if the member could belong to a classic group. Besides using the classic protocol, it must be
+ * the one owner of its instance id: stored records may give two members the same one, which a classic group
+ * can't have. */
 static bool may_be_classic(const struct modern_group *mg, const struct modern_member *m)
 {
     return m->classic && (!m->instance_id.p || map_get(&mg->static_members, m->instance_id) == m);
 }
 
+/* Returns true if the group may become a classic one when the `n` members in `gone` leave: the policy allows
+ * that, and the remaining members all use the classic protocol and don't exceed group.max.size. */
 static bool may_downgrade(const struct groups *gs, const struct modern_group *mg,
                           struct modern_member *const *gone, int32_t n)
 {
-    uint32_t left = mg->members.count - (uint32_t)n, classic = 0;
+    const uint32_t left = mg->members.count - (uint32_t)n;
+    uint32_t classic = 0;
 
-    if (!gs->config.downgrade || left == 0 || left > mg->votes.members ||
-        left > (uint32_t)gs->config.max_size)
+    if (!gs->config.downgrade || left == 0 || left > (uint32_t)gs->config.max_size)
+        return false;
+    if (left > mg->votes.members) /* too few classic members; this spares most groups the loop below */
         return false;
     map_each (struct modern_member, m, &mg->members)
         classic += may_be_classic(mg, m);
@@ -258,14 +274,13 @@ static struct member *to_classic_member(struct group *g, const struct modern_mem
 bool migration_downgrade(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n)
 {
     struct modern_group *mg = g->modern;
-    struct groups *converted;
-    struct group *to;
     struct map leaving;
 
     if (!may_downgrade(s->gs, mg, gone, n))
         return false;
-    converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
-    to = group_new(converted, g->id, s->now.wall_ms);
+    /* Build the classic group apart from the real groups. migration_finish_downgrade() moves it in. */
+    struct groups *converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
+    struct group *to = group_new(converted, g->id, s->now.wall_ms);
     group_set_owner(converted, to, group_next_owner(s, g->id));
     to->classic.state = GROUP_STABLE;
     to->classic.generation = group_next_epoch(mg->epoch);
@@ -287,6 +302,7 @@ bool migration_downgrade(struct step *s, struct group *g, struct modern_member *
     patterns_record_unused(s, g->id, mg, gone, n, NULL);
     consumer_record_end(s, g);
     classic_record_group(s, to, true);
+    /* In memory, the members keep their epoch and partitions until that rebalance ends. */
     to->classic.generation = mg->epoch;
     map_each (struct member, m, &to->classic.members) {
         const struct modern_member *c = map_get(&mg->members, m->id);
@@ -302,14 +318,16 @@ void migration_finish_downgrade(struct step *s, enum err err)
 {
     struct groups *converted = s->gs->unfinished.downgraded;
     uint32_t first = 0;
-    struct group *g = map_next(&converted->by_id, &first), *had = group_find(s->gs, g->id);
+    struct group *g = map_next(&converted->by_id, &first);
+    struct group *remains =
+        group_find(s->gs, g->id); /* the old group outlives its tombstone if it has offsets */
 
     s->gs->unfinished.downgraded = NULL;
     if (!err) {
         map_remove(&converted->by_id, g->id);
-        if (had) { /* it has offsets */
-            offsets_move(had, g);
-            group_drop(s->gs, had);
+        if (remains) {
+            offsets_move(remains, g);
+            group_drop(s->gs, remains);
         }
         (void)map_put(&s->gs->by_id, g->id, g);
         classic_on_stored(g);
@@ -327,10 +345,9 @@ static bool protocols_compatible(struct modern_group *mg, const struct JoinGroup
                                  const struct modern_member *old)
 {
     const struct member_protocols *had = old ? old->classic : NULL;
-    bool agree;
 
-    votes_remove(&mg->votes, had);
-    agree = votes_agree(&mg->votes, in->protocols.v, in->protocols.n);
+    votes_remove(&mg->votes, had); /* for a moment, so that the member's own old protocols don't count */
+    const bool agree = votes_agree(&mg->votes, in->protocols.v, in->protocols.n);
     votes_add(&mg->votes, had);
     return agree && slice_eq(in->protocol_type, SLICE("consumer"));
 }
@@ -348,11 +365,14 @@ static enum err find_static_member(const struct modern_group *mg, struct slice i
 static enum err find_classic_member(const struct modern_group *mg, struct slice id, struct slice instance_id,
                                     struct modern_member **out)
 {
-    enum err err = instance_id.p ? find_static_member(mg, id, instance_id, out) : E_OK;
-
-    if (!instance_id.p)
+    if (instance_id.p) {
+        const enum err err = find_static_member(mg, id, instance_id, out);
+        if (err)
+            return err;
+    } else {
         *out = map_get(&mg->members, id);
-    return err ? err : *out && (*out)->classic ? E_OK : E_UNKNOWN_MEMBER_ID;
+    }
+    return *out && (*out)->classic ? E_OK : E_UNKNOWN_MEMBER_ID;
 }
 
 /* Translates a JoinGroup into a ConsumerGroupHeartbeat. */
@@ -390,6 +410,8 @@ static struct member_protocols *shallow_copy_protocols(struct arena *a, const st
     return p;
 }
 
+/* Decides an accepted JoinGroup as if it were a ConsumerGroupHeartbeat, and responds with the member's epoch
+ * as the generation. `old` is the member so far, or NULL for a new member. */
 static void join_classic_member(struct step *s, struct group *g, struct modern_member *old, struct slice id,
                                 const struct ConsumerProtocolSubscription *sub, struct step_request *r)
 {
@@ -397,9 +419,12 @@ static void join_classic_member(struct step *s, struct group *g, struct modern_m
     struct JoinGroupResponse *out = r->out;
     struct modern_member m = {.state = CONSUMER_STABLE};
     struct ConsumerGroupHeartbeatRequest beat;
-    struct step_request as = *r;
-    bool force_record = !old || !old->classic || old->classic_session_ms != in->session_timeout_ms ||
-                        !member_protocols_same(old->classic, in->protocols.v, in->protocols.n);
+    struct step_request as_heartbeat = *r;
+    /* A heartbeat has no field for the classic protocols and session timeout, so their change is noticed
+     * here. */
+    const bool was_classic = old && old->classic;
+    const bool force_record = !was_classic || old->classic_session_ms != in->session_timeout_ms ||
+                              !member_protocols_same(old->classic, in->protocols.v, in->protocols.n);
 
     if (old)
         m = *old;
@@ -408,13 +433,13 @@ static void join_classic_member(struct step *s, struct group *g, struct modern_m
     if (!old || !slice_eq(old->id, id))
         membership_init_member(s, &consumer_type, g->id, old, id, &m);
     join_to_heartbeat(s, r, sub, &beat);
-    as.in = &beat;
-    consumer_update_and_reconcile(s, in->group_id, g->modern, old, &as, &m, force_record);
+    as_heartbeat.in = &beat;
+    consumer_update_and_reconcile(s, in->group_id, g->modern, old, &as_heartbeat, &m, force_record);
     out->generation_id = m.epoch;
     out->protocol_type = SLICE("consumer");
     out->protocol_name = arena_copy(r->arena, in->protocols.v[0].name);
     out->member_id = arena_copy(r->arena, id);
-    if (s->fx->records.n == 0) {
+    if (s->fx->records.n == 0) { /* no append follows, so membership_appended() won't start the timeouts */
         membership_renew_session(s, g, old);
         membership_start_rebalance_timeout(s, g, old);
     }
@@ -429,24 +454,25 @@ void mixed_join(struct step *s, struct group *g, struct step_request *r)
     struct modern_group *mg = g->modern;
     struct ConsumerProtocolSubscription sub;
     char *text = arena_alloc(r->arena, UUID_TEXT_LEN + 1);
-    bool unknown = in->member_id.len == 0;
+    const bool is_first_join = in->member_id.len == 0;
+    const bool allows_migration = s->gs->config.upgrade || s->gs->config.downgrade;
+    const bool needs_member_id = is_first_join && !in->group_instance_id.p && r->version >= 4;
     struct modern_member *old = NULL;
     enum err err = E_OK;
-    struct slice id;
 
     uuid_text(r->random, text);
-    id = unknown ? SLICE(text) : in->member_id;
+    const struct slice id = is_first_join ? SLICE(text) : in->member_id;
     if (!in->group_instance_id.p)
         old = map_get(&mg->members, id);
-    else if (unknown)
+    else if (is_first_join)
         old = map_get(&mg->static_members, in->group_instance_id); /* a static member has restarted */
     else
         err = find_static_member(mg, id, in->group_instance_id, &old);
     if (!err && !old && mg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
         err = E_GROUP_MAX_SIZE_REACHED;
-    if (!err && ((!s->gs->config.upgrade && !s->gs->config.downgrade) || !protocols_compatible(mg, in, old)))
+    if (!err && !(allows_migration && protocols_compatible(mg, in, old)))
         err = E_INCONSISTENT_GROUP_PROTOCOL;
-    if (!err && unknown && !in->group_instance_id.p && r->version >= 4)
+    if (!err && needs_member_id)
         err = E_MEMBER_ID_REQUIRED;
     if (!err && !read_subscription(&s->fx->arena, in->protocols.v[0].metadata, &sub))
         err = E_INCONSISTENT_GROUP_PROTOCOL;
@@ -456,6 +482,22 @@ void mixed_join(struct step *s, struct group *g, struct step_request *r)
         join_classic_member(s, g, old, id, &sub, r);
 }
 
+/* Returns true if a SyncGroup names the protocol of the member's JoinGroup response. Before version 5, the
+ * request names none. */
+static bool names_member_protocol(const struct step_request *r, const struct modern_member *m)
+{
+    const struct SyncGroupRequest *in = r->in;
+    const bool names_both = in->protocol_type.p && in->protocol_name.p;
+
+    if (r->version >= 5 && !names_both)
+        return false;
+    if (in->protocol_type.p && !slice_eq(in->protocol_type, SLICE("consumer")))
+        return false;
+    return !in->protocol_name.p || slice_eq(in->protocol_name, m->classic->v[0].name);
+}
+
+/* Finds the sender of a SyncGroup, and checks that it may get its assignment. If the group has a newer target
+ * assignment, the member must join again, unless it first needs this response to learn what to revoke. */
 static enum err sync_check(struct step *s, struct group *g, const struct step_request *r,
                            struct modern_member **out)
 {
@@ -466,9 +508,7 @@ static enum err sync_check(struct step *s, struct group *g, const struct step_re
         return err;
     if (in->generation_id != (*out)->epoch)
         return E_ILLEGAL_GENERATION;
-    if ((r->version >= 5 && (!in->protocol_type.p || !in->protocol_name.p)) ||
-        (in->protocol_type.p && !slice_eq(in->protocol_type, SLICE("consumer"))) ||
-        (in->protocol_name.p && !slice_eq(in->protocol_name, (*out)->classic->v[0].name)))
+    if (!names_member_protocol(r, *out))
         return E_INCONSISTENT_GROUP_PROTOCOL;
     if (g->modern->assignment_epoch <= (*out)->epoch || (*out)->state == CONSUMER_UNREVOKED)
         return E_OK;
@@ -497,11 +537,20 @@ void mixed_sync(struct step *s, struct group *g, struct step_request *r)
 /* True if other members still hold a partition of m's target. */
 static bool waits_for_others(const struct modern_group *mg, const struct modern_member *m)
 {
-    for (int32_t i = 0; i < m->target.n; i++)
-        if (!assignment_find(m->assigned, m->target.v[i].topic_id, m->target.v[i].partition) &&
-            consumer_partition_is_held(mg, &m->target.v[i]))
+    each (wanted, m->target)
+        if (!assignment_find(m->assigned, wanted->topic_id, wanted->partition) &&
+            consumer_partition_is_held(mg, wanted))
             return true;
     return false;
+}
+
+/* Returns true if a classic member's assignment can advance. Such a member learns of changes only by joining
+ * again. */
+static bool must_rejoin(const struct modern_group *mg, const struct modern_member *m)
+{
+    if (m->epoch < mg->assignment_epoch || m->state == CONSUMER_UNREVOKED)
+        return true;
+    return m->state == CONSUMER_UNRELEASED && !waits_for_others(mg, m);
 }
 
 void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
@@ -515,8 +564,7 @@ void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
         err = E_ILLEGAL_GENERATION;
     if (!err) {
         membership_renew_session(s, g, m);
-        if (m->epoch < mg->assignment_epoch || m->state == CONSUMER_UNREVOKED ||
-            (m->state == CONSUMER_UNRELEASED && !waits_for_others(mg, m))) {
+        if (must_rejoin(mg, m)) {
             membership_start_rebalance_timeout(s, g, m);
             err = E_REBALANCE_IN_PROGRESS;
         }
@@ -525,7 +573,8 @@ void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
     group_respond(s, r);
 }
 
-/* An admin removes a static member by its instance id alone, whatever its protocol. */
+/* Adds a member that a LeaveGroup names to the map `gone`. `id` is empty if an admin removes a static member
+ * by its instance id alone. The member may use either protocol. */
 static enum err add_leaving_member(const struct modern_group *mg, struct slice id, struct slice instance_id,
                                    struct map *gone)
 {
@@ -544,7 +593,6 @@ void mixed_leave(struct step *s, struct group *g, struct step_request *r)
 {
     const struct LeaveGroupRequest *in = r->in;
     struct LeaveGroupResponse *out = r->out;
-    struct modern_member **list;
     struct map gone;
     int32_t n = 0;
 
@@ -560,7 +608,7 @@ void mixed_leave(struct step *s, struct group *g, struct step_request *r)
                 g->modern, in->members.v[i].member_id, in->members.v[i].group_instance_id, &gone));
         }
     }
-    list = arena_array(&s->fx->arena, list[0], gone.count);
+    struct modern_member **list = arena_array(&s->fx->arena, list[0], gone.count);
     map_each (struct modern_member, m, &gone)
         list[n++] = m;
     map_drop(&gone);

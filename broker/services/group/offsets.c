@@ -42,14 +42,14 @@ struct commit_order commit_order_unknown(const struct step *s)
 }
 
 /* A client gives up a silent connection and commits on a new one, but its kernel goes on sending what the old
- * one had queued. Such a commit looks like that of a member that seeks backwards and uses several
- * connections. Closing the connection tells them apart: only a client that still wants the commit sends it
- * again, on a new connection. An error wouldn't do, as the retry might use the old one. */
+ * connection had queued. Such a late commit looks like that of a member that seeks backwards and uses several
+ * connections. Closing the connection tells the two apart: only a client that still wants the commit sends it
+ * again, on a new connection. An error alone wouldn't do, because the retry might use the old connection. */
 enum err offsets_check_order(const struct group *g, struct step_request *r, struct commit_order *order)
 {
     bool is_old = r->connected_ns < order->connected_ns;
 
-    if (r->producer) /* the connection isn't the member's */
+    if (r->producer) /* a transaction commits on the producer's connection, not on the member's */
         return E_OK;
     r->overtaken = is_old && lowers_an_offset(g, r->in);
     if (r->overtaken)
@@ -59,22 +59,28 @@ enum err offsets_check_order(const struct group *g, struct step_request *r, stru
     return E_OK;
 }
 
-/* A consumer that assigns partitions to itself commits without a generation. */
+/* Checks whether the sender of an OffsetCommit may commit for the group. `g` is NULL for an unknown group. A
+ * consumer that assigns partitions to itself commits without a generation, and that commit creates the
+ * group. */
 static enum err check_commit(struct step *s, struct group *g, struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
-    int32_t generation = in->generation_id_or_member_epoch;
+    const bool has_generation = in->generation_id_or_member_epoch >= 0;
+    const bool names_member = has_generation || in->member_id.len > 0 || in->group_instance_id.p;
 
+    if (!g && !has_generation)
+        return E_OK;
     if (!g)
-        return generation < 0 ? E_OK : r->version >= 9 ? E_GROUP_ID_NOT_FOUND : E_ILLEGAL_GENERATION;
+        return r->version >= 9 ? E_GROUP_ID_NOT_FOUND : E_ILLEGAL_GENERATION;
     if (!g->type->check_commit)
         return E_GROUP_ID_NOT_FOUND;
-    if (r->producer && generation < 0 && in->member_id.len == 0 && !in->group_instance_id.p)
+    if (r->producer && !names_member)
         return E_OK; /* old clients don't name the member in a transaction */
     return g->type->check_commit(s, g, r);
 }
 
-/* expire_ms: when the offset expires, which requests up to version 4 can set; else -1. */
+/* Adds the record that commits one partition's offset. `expire_ms` is when the offset expires, which only
+ * requests up to version 4 can set; otherwise it is -1. */
 static enum err commit_partition_offset(struct step *s, const struct OffsetCommitRequest *in,
                                         const struct OffsetCommitRequest_OffsetCommitRequestTopic *topic,
                                         const struct OffsetCommitRequest_OffsetCommitRequestPartition *p,
@@ -85,8 +91,9 @@ static enum err commit_partition_offset(struct step *s, const struct OffsetCommi
     size_t most = (size_t)s->gs->config.offset_metadata_max_bytes;
     struct OffsetCommitValue value;
 
+    /* Despite the setting's name, Kafka counts the characters of a Java String, and not bytes. */
     if (p->committed_metadata.len > most && java_length(p->committed_metadata) > most)
-        return E_OFFSET_METADATA_TOO_LARGE; /* "bytes" are a String's characters in Kafka */
+        return E_OFFSET_METADATA_TOO_LARGE;
     proto_defaults(&OffsetCommitValue_type, &value);
     value.offset = p->committed_offset;
     value.leader_epoch = p->committed_leader_epoch;
@@ -95,7 +102,8 @@ static enum err commit_partition_offset(struct step *s, const struct OffsetCommi
     value.commit_timestamp = s->now.wall_ms;
     value.expire_timestamp = expire_ms;
     value.topic_id = topic->topic_id;
-    group_record_add(s, OFFSET_COMMIT_RECORD, &key, expire_ms == -1 ? 4 : 1, &value);
+    const int value_version = expire_ms == -1 ? 4 : 1; /* only version 1 has the expiry time */
+    group_record_add(s, OFFSET_COMMIT_RECORD, &key, value_version, &value);
     return E_OK;
 }
 
@@ -142,8 +150,8 @@ void offsets_commit(struct step *s, struct step_request *r)
 
 typedef struct OffsetFetchResponse_OffsetFetchResponsePartitions fetched_partition;
 
-/* Fills in one partition of the response. c == NULL: nothing is committed. `stable`: pending offsets give an
- * error. */
+/* Fills in one partition of an OffsetFetch response. `c` is NULL if nothing is committed. A client that asks
+ * for `stable` offsets gets an error, and retries, while an open transaction may still change the offset. */
 static void fill_fetched_partition(struct arena *a, const struct committed *c, bool stable,
                                    fetched_partition *to)
 {
@@ -165,7 +173,7 @@ static bool is_other_topic(struct uuid have, struct uuid requested)
 }
 
 /* Returns the id of the topic that has this name now, or zero. Offsets of earlier topics with the name may
- * still be stored, if this partition had no leader when they were deleted. */
+ * still be stored, if this partition of __consumer_offsets had no leader when those topics were deleted. */
 static struct uuid topic_id_by_name(const struct groups *gs, struct slice name)
 {
     const struct image_topic *t = group_topic_by_name(gs, name);
@@ -173,6 +181,7 @@ static struct uuid topic_id_by_name(const struct groups *gs, struct slice name)
     return t ? t->id : (struct uuid){{0}};
 }
 
+/* Responds to an OffsetFetch that names no topics, with all offsets that the group has committed. */
 static void fetch_all_offsets(const struct groups *gs, struct arena *a, const struct group *g, bool stable,
                               struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
 {
@@ -196,7 +205,8 @@ static void fetch_all_offsets(const struct groups *gs, struct arena *a, const st
         }
         to->name = arena_copy(a, t->name);
         to->partitions.n = i;
-        n += i > 0;
+        if (i > 0) /* otherwise the next topic reuses the entry */
+            n++;
     }
     out->topics.n = n;
 }
@@ -210,15 +220,18 @@ static void fetch_requested_offsets(const struct groups *gs, struct arena *a, co
         const struct OffsetFetchRequest_OffsetFetchRequestTopics *from = &in->topics.v[i];
         struct OffsetFetchResponse_OffsetFetchResponseTopics *to = &out->topics.v[i];
         struct uuid id = uuid_is_zero(from->topic_id) ? topic_id_by_name(gs, from->name) : from->topic_id;
-        bool any = g && map_get(&g->topics, from->name); /* a long name isn't hashed for each partition */
+        /* Checked once, so that a long unknown name isn't hashed again for each partition. */
+        const bool has_offsets = g && map_get(&g->topics, from->name);
         to->name = from->name;
         to->topic_id = from->topic_id;
         PROTO_ARRAY_NEW(a, OffsetFetchResponse_OffsetFetchResponsePartitions, to->partitions,
                         from->partition_indexes.n);
         for (int32_t j = 0; j < from->partition_indexes.n; j++) {
             const struct committed *c =
-                any ? committed_find(g, from->name, from->partition_indexes.v[j]) : NULL;
-            if (c && is_other_topic(c->topic_id, id) && !(stable && c->pending))
+                has_offsets ? committed_find(g, from->name, from->partition_indexes.v[j]) : NULL;
+            const bool is_unstable = stable && c && c->pending;
+            /* Hide the offset of a deleted topic, but still report an open transaction. */
+            if (c && is_other_topic(c->topic_id, id) && !is_unstable)
                 c = NULL;
             to->partitions.v[j].partition_index = from->partition_indexes.v[j];
             fill_fetched_partition(a, c, stable, &to->partitions.v[j]);
@@ -226,9 +239,10 @@ static void fetch_requested_offsets(const struct groups *gs, struct arena *a, co
     }
 }
 
-/* Adds a no-op record, so that the response waits until it has committed. Only the current leader can commit
- * it. So a broker that has lost leadership without knowing it can't return stale offsets. The proof is that
- * the followers fetch the record: without followers it proves nothing, and isn't written. */
+/* Adds a record without effect, so that the response waits until that record has committed. Only the current
+ * leader can commit a record. So a broker that has lost leadership without knowing it can't return stale
+ * offsets. The proof is that the followers fetch the record, so the caller skips this step if there are no
+ * followers. */
 static void prove_leadership(struct step *s, struct slice group)
 {
     struct OffsetCommitKey key = {.group = group, .topic = SLICE(""), .partition = -1};
@@ -262,6 +276,7 @@ void offsets_fetch(struct step *s, struct step_request *r)
 
 /* ---- Subscriptions ---- */
 
+/* Asks the group's type which offsets are in use. Free the result with subscription_drop(). */
 static void subscription_read(const struct groups *gs, const struct group *g, struct subscription *to)
 {
     *to = (struct subscription){.empty_since_ms = -1};
@@ -271,6 +286,8 @@ static void subscription_read(const struct groups *gs, const struct group *g, st
         g->type->read_subscription(g, to);
 }
 
+/* If the subscriptions of a group of consumers are unknown, each topic counts as subscribed, so that no
+ * offset in use is deleted. */
 static bool is_subscribed(const struct subscription *sub, struct slice topic)
 {
     return sub->topics ? map_get(sub->topics, topic) != NULL : sub->consumers;
@@ -284,7 +301,7 @@ static void subscription_drop(struct subscription *sub)
 
 /* ---- Reading in steps ---- */
 
-enum { SUBSCRIPTION_COST = 10 }; /* one member's takes about as long as so many offsets */
+enum { SUBSCRIPTION_COST = 10 }; /* Decoding one member's subscription costs as much as reading 10 offsets. */
 
 /* Returns the map's value at `place`, or the next one. Sets *same if the previous call returned that value,
  * too. */
@@ -298,7 +315,8 @@ static void *value_at(const struct map *m, struct walk_place *place, bool *same)
     return value;
 }
 
-/* Reading a subscription may decode each member, so that counts in `seen`. */
+/* Lists the topics for which the group has offsets, but to which no member subscribes. That may decode each
+ * member's subscription, so it counts as work in out->seen. */
 static void find_left_over_topics(const struct groups *gs, const struct group *g, struct walked_offsets *out)
 {
     struct subscription sub;
@@ -319,18 +337,16 @@ bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, int
 {
     bool same;
     const struct group *g = value_at(&gs->by_id, &walk->group, &same);
-    const struct topic_offsets *t;
-    const struct committed *c = NULL;
 
     out->n = out->seen = 0;
     out->ends_group = false;
     if (!g)
         return false;
-    if (!same)
+    if (!same) /* another group than in the previous call: begin at its first topic */
         walk->topic = (struct walk_place){0};
-    t = value_at(&g->topics, &walk->topic, &same);
+    const struct topic_offsets *t = value_at(&g->topics, &walk->topic, &same);
     out->group = g->id;
-    if (!t) {
+    if (!t) { /* all topics are read: report the facts about the group, and go on to the next group */
         walk->group.before = walk->group.after;
         out->ends_group = true;
         out->facts =
@@ -345,20 +361,26 @@ bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, int
         walk->partition = 0;
     out->state = g->type->state(g);
     out->topic_id = topic_id_by_name(gs, t->name);
-    while (!uuid_is_zero(out->topic_id) && out->seen < out->capacity &&
-           (c = map_next(&t->partitions, &walk->partition))) {
+    const bool topic_exists = !uuid_is_zero(out->topic_id);
+    const struct committed *c = NULL;
+    while (topic_exists && out->seen < out->capacity) {
+        c = map_next(&t->partitions, &walk->partition);
+        if (!c)
+            break;
         out->seen++;
         if (c->count > 0 && c->offset >= 0 && !is_other_topic(c->topic_id, out->topic_id))
             out->v[out->n++] =
                 (struct partition_offset){committed_partition(c), c->offset, c->moved_ms, c->pace_ms};
     }
-    if (!c)
+    if (!c) /* the topic is finished, so the next call reads the next topic */
         walk->topic.before = walk->topic.after;
     return true;
 }
 
 /* ---- OffsetDelete, DeleteGroups ---- */
 
+/* OffsetDelete is allowed in a group with members only if these are consumers. For other members, such as
+ * connectors, the coordinator can't tell which offsets are in use. */
 static enum err delete_check(const struct group *g, const struct subscription *sub)
 {
     return g->type->is_empty(g) || sub->consumers ? E_OK : E_NON_EMPTY_GROUP;
@@ -369,7 +391,7 @@ static void delete_requested_offsets(struct step *s, const struct group *g, cons
                                      struct arena *a,
                                      struct OffsetDeleteResponse_OffsetDeleteResponseTopic *to)
 {
-    bool keep = is_subscribed(sub, from->name);
+    bool is_in_use = is_subscribed(sub, from->name);
 
     to->name = from->name;
     PROTO_ARRAY_NEW(a, OffsetDeleteResponse_OffsetDeleteResponsePartition, to->partitions,
@@ -377,7 +399,7 @@ static void delete_requested_offsets(struct step *s, const struct group *g, cons
     for (int32_t i = 0; i < from->partitions.n; i++) {
         int32_t partition = from->partitions.v[i].partition_index;
         to->partitions.v[i].partition_index = partition;
-        if (keep)
+        if (is_in_use)
             to->partitions.v[i].error_code = err_wire(E_GROUP_SUBSCRIBED_TO_TOPIC);
         else if (committed_find(g, from->name, partition))
             record_deletion(s, g, from->name, partition);
@@ -390,7 +412,6 @@ void offsets_delete(struct step *s, struct step_request *r)
     struct OffsetDeleteResponse *out = r->out;
     const struct group *g = group_find(s->gs, in->group_id);
     struct subscription sub;
-    enum err err;
 
     if (in->group_id.len == 0 || !g || !g->type->check_commit) {
         out->error_code = err_wire(g || in->group_id.len ? E_GROUP_ID_NOT_FOUND : E_INVALID_GROUP_ID);
@@ -398,7 +419,7 @@ void offsets_delete(struct step *s, struct step_request *r)
         return;
     }
     subscription_read(s->gs, g, &sub);
-    err = delete_check(g, &sub);
+    const enum err err = delete_check(g, &sub);
     out->error_code = err_wire(err);
     if (!err)
         PROTO_ARRAY_NEW(r->arena, OffsetDeleteResponse_OffsetDeleteResponseTopic, out->topics, in->topics.n);
@@ -443,7 +464,7 @@ void groups_delete(struct step *s, struct step_request *r)
     if (!g || !g->type->is_empty(g))
         out->results.v[0].error_code = err_wire(g ? E_NON_EMPTY_GROUP : E_GROUP_ID_NOT_FOUND);
     else if (g->type->defer_deletion && g->type->defer_deletion(s, g, r))
-        return;
+        return; /* the group's type responds later */
     else
         (void)group_record_deletion(s, g, SIZE_MAX);
     group_respond_committed(s, r);
@@ -456,6 +477,8 @@ static bool is_step_full(const struct step_effects *fx)
     return fx->records.n >= STEP_RECORDS;
 }
 
+/* An offset's own expiry time wins. Otherwise the retention counts from when the group became empty, or from
+ * the commit if the group has no such time. */
 static bool is_expired(const struct step *s, const struct subscription *sub, const struct committed *c)
 {
     int64_t from = sub->empty_since_ms != -1 ? sub->empty_since_ms : c->commit_ms;
@@ -470,23 +493,27 @@ static bool is_expired(const struct step *s, const struct subscription *sub, con
 static bool expire_group_offsets(struct step *s, const struct group *g)
 {
     struct subscription sub;
-    bool all = true;
+    bool deletes_all = true;
 
     subscription_read(s->gs, g, &sub);
-    if (!sub.may_expire)
-        all = false;
-    else
-        map_each (struct topic_offsets, t, &g->topics) {
-            bool keep = is_subscribed(&sub, t->name);
-            map_each (struct committed, c, &t->partitions) {
-                if (keep || c->pending || !is_expired(s, &sub, c) || is_step_full(s->fx))
-                    all = false;
-                else
-                    record_deletion(s, g, t->name, committed_partition(c));
-            }
+    if (!sub.may_expire) {
+        subscription_drop(&sub);
+        return false;
+    }
+    map_each (struct topic_offsets, t, &g->topics) {
+        const bool has_subscribers = is_subscribed(&sub, t->name);
+
+        map_each (struct committed, c, &t->partitions) {
+            const bool is_in_use = has_subscribers || c->pending;
+
+            if (is_in_use || !is_expired(s, &sub, c) || is_step_full(s->fx))
+                deletes_all = false;
+            else
+                record_deletion(s, g, t->name, committed_partition(c));
         }
+    }
     subscription_drop(&sub);
-    return all;
+    return deletes_all;
 }
 
 /* Deletes expired offsets, up to the limit of one step. Returns true when all groups have been checked. */
@@ -523,14 +550,17 @@ static bool has_pending_for_other_topic(const struct committed *c, struct uuid t
 
 void offsets_delete_topic(struct step *s, struct slice topic, struct uuid topic_id)
 {
-    const struct topic_offsets *oldest = map_get(&s->gs->by_topic, topic), *t = oldest;
+    const struct topic_offsets *oldest = map_get(&s->gs->by_topic, topic);
+    const struct topic_offsets *t = oldest;
 
     if (!t)
         return;
-    do {
+    do { /* once around the ring of all groups that have offsets for this name */
         map_each (struct committed, c, &t->partitions) {
-            const struct committed *of = c->count > 0 ? c : c->pending->commit;
-            if (is_other_topic(of->topic_id, topic_id) || has_pending_for_other_topic(c, topic_id))
+            /* Spare the offsets of a later topic with the same name. That includes pending offsets, which a
+             * tombstone would remove too. */
+            const struct committed *commit = c->count > 0 ? c : c->pending->commit;
+            if (is_other_topic(commit->topic_id, topic_id) || has_pending_for_other_topic(c, topic_id))
                 continue;
             if (is_step_full(s->fx))
                 return;

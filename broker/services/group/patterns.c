@@ -32,7 +32,8 @@ static size_t topic_names_size(const struct names *names)
 static void names_normalize(struct names *names)
 {
     struct slice *v = names->v;
-    int32_t n = names->n, ordered = 1;
+    const int32_t n = names->n;
+    int32_t ordered = 1;
 
     while (ordered < n && slice_cmp(v[ordered - 1], v[ordered]) < 0)
         ordered++;
@@ -48,7 +49,8 @@ static void names_normalize(struct names *names)
 /* The copy must be sorted again, because Kafka's records have the names in UTF-16 order. */
 struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t n)
 {
-    struct names from = {(struct slice *)v, n}, to = {heap_alloc(heap, topic_names_size(&from)), n};
+    const struct names from = {(struct slice *)v, n};
+    struct names to = {heap_alloc(heap, topic_names_size(&from)), n};
     uint8_t *text = (uint8_t *)(to.v + n);
 
     for (int32_t i = 0; i < n; i++) {
@@ -71,10 +73,14 @@ struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t 
 
 bool topic_names_same(const struct names *a, const struct names *b)
 {
-    for (int32_t i = 0; i < a->n && a->n == b->n && a->v != b->v; i++)
+    if (a->n != b->n)
+        return false;
+    if (a->v == b->v) /* members with the same subscription share one list */
+        return true;
+    for (int32_t i = 0; i < a->n; i++)
         if (!slice_eq(a->v[i], b->v[i]))
             return false;
-    return a->n == b->n;
+    return true;
 }
 
 struct names topic_names_union(struct arena *a, const struct names *x, const struct names *y)
@@ -84,24 +90,32 @@ struct names topic_names_union(struct arena *a, const struct names *x, const str
     if (x->n == 0 || y->n == 0)
         return x->n > 0 ? *x : *y;
     all.v = arena_array(a, all.v[0], x->n + y->n);
-    for (int32_t i = 0, j = 0; i < x->n || j < y->n;) {
-        int c = i == x->n ? 1 : j == y->n ? -1 : slice_cmp(x->v[i], y->v[j]);
+    int32_t i = 0;
+    int32_t j = 0;
+    while (i < x->n && j < y->n) {
+        const int order = slice_cmp(x->v[i], y->v[j]);
 
-        all.v[all.n++] = c <= 0 ? x->v[i] : y->v[j];
-        i += c <= 0;
-        j += c >= 0;
+        all.v[all.n++] = order <= 0 ? x->v[i] : y->v[j];
+        if (order <= 0)
+            i++;
+        if (order >= 0)
+            j++;
     }
+    while (i < x->n)
+        all.v[all.n++] = x->v[i++];
+    while (j < y->n)
+        all.v[all.n++] = y->v[j++];
     return all;
 }
 
 struct slice topic_names_key(struct arena *a, const struct names *names)
 {
     size_t len = 0;
-    uint8_t *key, *at;
 
     each_value (name, *names)
         len += sizeof(uint32_t) + name.len;
-    at = key = arena_alloc(a, len + 1); /* not NULL, even without names */
+    uint8_t *key = arena_alloc(a, len + 1); /* not NULL, even without names */
+    uint8_t *at = key;
     each_value (name, *names) {
         put_be32(at, (uint32_t)name.len);
         memcpy(at + sizeof(uint32_t), name.p, name.len);
@@ -148,6 +162,9 @@ static uint32_t subscribers_count(const struct modern_group *mg, struct slice re
 
 /* ---- Patterns ---- */
 
+/* Adds the record of the topics that match `regex`, or its tombstone if `topics` is NULL. The record names
+ * the metadata offset at which the topics were found. If the search began with an `earlier` image, the record
+ * gets a lower offset than the current one, so that the result counts as stale. */
 static void record_pattern(struct step *s, struct slice group, struct slice regex, const struct names *topics,
                            bool earlier)
 {
@@ -164,29 +181,33 @@ static void record_pattern(struct step *s, struct slice group, struct slice rege
     group_record_add(s, CONSUMER_PATTERN_RECORD, &key, 0, &value);
 }
 
+/* Returns true if an expression must be matched against the topics: it has no result yet (p == NULL), topics
+ * were created or deleted, or the refresh interval has passed, in which ACLs may have changed. */
 static bool is_resolution_due(const struct groups *gs, const struct pattern *p, struct step_time now)
 {
-    int64_t age = p ? now.wall_ms - p->resolved_ms : 0;
-
-    return !p || (p->topic_sets != gs->topic_sets && age >= RESOLVE_AGAIN_MS) ||
-           age >= gs->config.regex_refresh_ms;
+    if (!p)
+        return true;
+    const int64_t age_ms = now.wall_ms - p->resolved_ms;
+    if (p->topic_sets != gs->topic_sets && age_ms >= RESOLVE_AGAIN_MS)
+        return true;
+    return age_ms >= gs->config.regex_refresh_ms;
 }
 
 struct slice groups_regex_due(const struct groups *gs, const struct step_request *r, struct step_time now)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
-    const struct modern_group *mg;
-    const struct modern_member *m;
-    struct slice regex;
 
     if (r->api != API_ConsumerGroupHeartbeat || in->member_epoch < 0)
         return SLICE_NULL;
-    mg = consumer_group_of(group_find(gs, in->group_id));
-    m = mg ? map_get(&mg->members, in->member_id) : NULL;
-    regex = in->subscribed_topic_regex.p || !m ? in->subscribed_topic_regex : m->regex;
-    return regex.len > 0 && is_resolution_due(gs, mg ? map_get(&mg->patterns, regex) : NULL, now)
-               ? regex
-               : SLICE_NULL;
+    const struct modern_group *mg = consumer_group_of(group_find(gs, in->group_id));
+    const struct modern_member *m = mg ? map_get(&mg->members, in->member_id) : NULL;
+    const bool keeps_regex = m && !in->subscribed_topic_regex.p; /* a heartbeat omits what hasn't changed */
+    const struct slice regex = keeps_regex ? m->regex : in->subscribed_topic_regex;
+
+    if (regex.len == 0)
+        return SLICE_NULL;
+    const struct pattern *p = mg ? map_get(&mg->patterns, regex) : NULL;
+    return is_resolution_due(gs, p, now) ? regex : SLICE_NULL;
 }
 
 /* Returns an upper bound on the topic lists of an expression's subscribers. Members that also name the same
@@ -224,39 +245,53 @@ static bool has_capacity(const struct step *s, struct slice group, const struct 
     return false;
 }
 
+/* Matches `regex` against the topics. `p` is the expression's result so far, or NULL. Returns the matching
+ * topics if they have changed, and adds their record. Returns NULL if they are the same, or if the search
+ * hasn't finished. */
+static const struct names *refresh_matches(struct step *s, struct slice group, const struct modern_group *mg,
+                                           const struct step_request *r, struct slice regex,
+                                           struct pattern *p)
+{
+    const struct group_config *c = &s->gs->config;
+    struct arena *a = &s->fx->arena;
+    struct names matches;
+    const enum err err = c->topics_matching(c->arg, s->gs->image, regex, r, a, &matches.v, &matches.n);
+
+    if (err == E_PENDING)
+        return NULL;
+    if (err) /* keep the old matches, so that not every heartbeat retries */
+        matches = p ? p->topics : (struct names){0};
+    struct names *found = arena_alloc(a, sizeof(*found));
+    *found = topic_names_sorted(a, matches.v, matches.n);
+    if (mg && !has_capacity(s, group, mg, regex, p, found)) /* too many topics: keep the old matches, too */
+        *found = p ? p->topics : (struct names){.v = found->v};
+    if (p && topic_names_same(found, &p->topics)) {
+        /* No record is needed. A search that began with an earlier image leaves the result stale. */
+        p->topic_sets = s->gs->topic_sets - r->matched_earlier;
+        p->resolved_ms = s->now.wall_ms;
+        return NULL;
+    }
+    record_pattern(s, group, regex, found, r->matched_earlier);
+    return found;
+}
+
 const struct names *pattern_resolve(struct step *s, struct slice group, const struct modern_group *mg,
                                     const struct step_request *r, struct modern_member *m)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
-    const struct group_config *c = &s->gs->config;
-    struct arena *a = &s->fx->arena;
+    const bool can_match = m->regex.len > 0 && s->gs->config.topics_matching && s->gs->image;
+    const bool sends_subscription = in->subscribed_topic_names.n >= 0 || in->subscribed_topic_regex.p;
     struct pattern *p = mg && m->regex.len > 0 ? map_get(&mg->patterns, m->regex) : NULL;
-    struct names *found = NULL;
-    struct slice *v;
-    int32_t n;
-    enum err err = E_PENDING;
+    const struct names *found = NULL;
 
-    if (m->regex.len > 0 && c->topics_matching && s->gs->image && is_resolution_due(s->gs, p, s->now))
-        err = c->topics_matching(c->arg, s->gs->image, m->regex, r, a, &v, &n);
-    if (err != E_PENDING) {
-        if (err) {
-            v = p ? p->topics.v : NULL; /* keep the old matches, so that not every heartbeat retries */
-            n = p ? p->topics.n : 0;
-        }
-        found = arena_alloc(a, sizeof(*found));
-        *found = topic_names_sorted(a, v, n);
-        if (mg && !has_capacity(s, group, mg, m->regex, p, found))
-            *found = p ? p->topics : (struct names){.v = found->v};
-        if (p && topic_names_same(found, &p->topics)) {
-            p->topic_sets = s->gs->topic_sets - r->matched_earlier;
-            p->resolved_ms = s->now.wall_ms;
-            found = NULL;
-        } else {
-            record_pattern(s, group, m->regex, found, r->matched_earlier);
-        }
-    }
-    if (found || in->subscribed_topic_names.n >= 0 || in->subscribed_topic_regex.p)
-        m->topics = found || p ? topic_names_union(a, &m->own, found ? found : &p->topics) : m->own;
+    if (can_match && is_resolution_due(s->gs, p, s->now))
+        found = refresh_matches(s, group, mg, r, m->regex, p);
+    if (found)
+        m->topics = topic_names_union(&s->fx->arena, &m->own, found);
+    else if (sends_subscription && p)
+        m->topics = topic_names_union(&s->fx->arena, &m->own, &p->topics);
+    else if (sends_subscription)
+        m->topics = m->own;
     return found;
 }
 
@@ -298,7 +333,8 @@ void patterns_replay(struct groups *gs, struct modern_group *mg, struct slice re
         new->resolved_ms = stored_time(v->timestamp);
         /* A result from the log may predate the newest topic. Mark it as stale, so that a heartbeat resolves
          * it again. */
-        new->topic_sets = gs->topic_sets - (!gs->image || v->version != gs->image->offset);
+        const bool is_current = gs->image && v->version == gs->image->offset;
+        new->topic_sets = is_current ? gs->topic_sets : gs->topic_sets - 1;
         (void)map_put(&mg->patterns, new->regex, new);
         if (all)
             list_each (it, &all->members) {

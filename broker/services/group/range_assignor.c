@@ -6,8 +6,8 @@
 /* Static members sort first, so that their ranges don't move when dynamic members join or leave. */
 static int member_order(const void *x, const void *y)
 {
-    const struct assignor_member *a = *(struct assignor_member *const *)x,
-                                 *b = *(struct assignor_member *const *)y;
+    const struct assignor_member *a = *(struct assignor_member *const *)x;
+    const struct assignor_member *b = *(struct assignor_member *const *)y;
 
     if (a->instance_id.p && b->instance_id.p)
         return slice_cmp(a->instance_id, b->instance_id);
@@ -26,16 +26,19 @@ void assign_range(struct assignor_task *t)
     qsort(order, (size_t)t->members_n, sizeof(order[0]), member_order);
     for (int32_t i = 0; i < t->members_n; i++) {
         struct assignor_member *m = order[i];
-        size_t n = 0;
+        size_t n = 0; /* an upper bound on the member's partitions */
         for (int32_t j = 0; j < m->topics_n; j++)
             n += (size_t)(t->topics[m->topics[j]].partitions / t->topics[m->topics[j]].subscribers + 1);
         m->after = (struct assignment){.v = arena_array(t->arena, m->after.v[0], n)};
         for (int32_t j = 0; j < m->topics_n; j++) {
             const struct assignor_topic *topic = &t->topics[m->topics[j]];
             int32_t nth = served[m->topics[j]]++;
-            int32_t each = topic->partitions / topic->subscribers,
-                    longer = topic->partitions % topic->subscribers;
-            int32_t from = nth * each + min(nth, longer), len = each + (nth < longer);
+            /* 8 partitions for 3 members give ranges of 3, 3 and 2: `shortest` is 2, and 2 ranges are
+             * longer. */
+            const int32_t shortest = topic->partitions / topic->subscribers;
+            const int32_t n_longer = topic->partitions % topic->subscribers;
+            const int32_t from = nth * shortest + min(nth, n_longer);
+            const int32_t len = nth < n_longer ? shortest + 1 : shortest;
             for (int32_t p = from; p < from + len; p++)
                 m->after.v[m->after.n++] = (struct assigned){.topic_id = topic->id, .partition = p};
         }

@@ -3,7 +3,13 @@
 #include "broker/request/client_log.h"
 #include "broker/services/group/group_internal.h"
 
-enum { MINUTE_MS = 60000, RECENT_MINUTES = 30, QUIET_MINUTES = 15, BUSY_MINUTES = 15, TOLD_MAX = 200 };
+enum {
+    MINUTE_MS = 60000,
+    RECENT_MINUTES = 30, /* older rebalances don't count */
+    QUIET_MINUTES = 15,  /* a group without a rebalance for this long has settled */
+    BUSY_MINUTES = 15,   /* a group that rebalances in this many recent minutes keeps rebalancing */
+    TOLD_MAX = 200,      /* the bytes that are kept of a client's reason */
+};
 
 #define JAVA_POLL_TIMEOUT "consumer poll timeout has expired" /* the Reason in its LeaveGroup */
 
@@ -42,9 +48,10 @@ static struct rebalance_reason reason_of_sender(const struct step *s, enum rebal
 {
     const struct step_request *r = s->request;
 
-    return (struct rebalance_reason){.cause = cause,
-                                     .client_id = r ? r->client_id : SLICE_NULL,
-                                     .client_host = r ? r->client_host : SLICE_NULL};
+    if (!r)
+        return (struct rebalance_reason){.cause = cause};
+    return (struct rebalance_reason){
+        .cause = cause, .client_id = r->client_id, .client_host = r->client_host};
 }
 
 void rebalance_note_if_first(struct step *s, enum rebalance_cause cause)
@@ -53,7 +60,7 @@ void rebalance_note_if_first(struct step *s, enum rebalance_cause cause)
         rebalance_note(s, reason_of_sender(s, cause));
 }
 
-/* 0: unknown. */
+/* Returns a hash that identifies the connection of the current request, or 0 if the connection is unknown. */
 static uint32_t connection_of_sender(const struct step *s)
 {
     const struct step_request *r = s->request;
@@ -68,6 +75,8 @@ void rebalance_note_join(struct step *s, struct group *g)
 
     if (g)
         g->rebalances.joined_ms = s->now.ms;
+    /* A member that joins on the connection on which one has left wasn't restarted, but has polled too
+     * late. */
     for (int i = 0; g && connection && i < LEAVERS_KEPT; i++) {
         struct leaver *l = &g->rebalances.leavers[i];
 
@@ -85,7 +94,8 @@ void rebalance_note_leave(struct step *s, struct group *g, struct rebalance_reas
     struct leaver *leavers = g->rebalances.leavers;
 
     member.cause = slice_starts_with(member.told, JAVA_POLL_TIMEOUT) ? REBALANCE_POLLED_LATE : REBALANCE_LEFT;
-    if (member.told.len == 0) {
+    if (member.told.len ==
+        0) { /* remember the connection, so that rebalance_note_join() can infer the reason */
         memmove(leavers + 1, leavers, (LEAVERS_KEPT - 1) * sizeof(*leavers));
         leavers[0] = (struct leaver){connection_of_sender(s), member.timeout_ms};
     }
@@ -94,20 +104,26 @@ void rebalance_note_leave(struct step *s, struct group *g, struct rebalance_reas
 
 /* ---- the history ---- */
 
-static bool has_recent_trouble(const struct rebalance_history *h, int newest, int64_t now_ms)
+/* Returns true if the group has had more than `n` troubled rebalances in the recent minutes. */
+static bool has_recent_trouble(const struct rebalance_history *h, int n, int64_t now_ms)
 {
-    return h->n_troubles > newest && now_ms - h->troubles_ms[newest] <= RECENT_MINUTES * MINUTE_MS;
+    return h->n_troubles > n && now_ms - h->troubles_ms[n] <= RECENT_MINUTES * MINUTE_MS;
 }
 
+/* Adds a rebalance's reason to the history. A recent missed timeout stays the reported cause, even if
+ * harmless rebalances follow, such as the one when that member joins again. */
 static void count_trouble(struct rebalance_history *h, const struct rebalance_reason *reason, int64_t now_ms)
 {
     if (is_troubled(reason->cause) || !has_recent_trouble(h, 0, now_ms))
         h->cause = (uint8_t)reason->cause;
-    if (!is_troubled(reason->cause) || (h->n_troubles > 0 && now_ms - h->troubles_ms[0] < reason->timeout_ms))
+    if (!is_troubled(reason->cause))
         return;
+    if (h->n_troubles > 0 && now_ms - h->troubles_ms[0] < reason->timeout_ms)
+        return; /* members that fail together count once */
     memmove(h->troubles_ms + 1, h->troubles_ms, (TROUBLES_KEPT - 1) * sizeof(*h->troubles_ms));
     h->troubles_ms[0] = now_ms;
-    h->n_troubles += h->n_troubles < TROUBLES_KEPT;
+    if (h->n_troubles < TROUBLES_KEPT)
+        h->n_troubles++;
 }
 
 /* Bit i of the result is set if a rebalance began i minutes ago. */
@@ -115,27 +131,30 @@ static uint32_t recent_minutes(const struct rebalance_history *h, int64_t now_ms
 {
     const int64_t passed = now_ms / MINUTE_MS - h->last_ms / MINUTE_MS;
 
-    return passed >= 0 && passed < RECENT_MINUTES ? h->minutes << passed & ((1u << RECENT_MINUTES) - 1) : 0;
+    if (passed < 0 || passed >= RECENT_MINUTES)
+        return 0;
+    return (h->minutes << passed) & ((1u << RECENT_MINUTES) - 1);
 }
 
 const char *rebalances_keep_coming(const struct rebalance_history *h, int64_t now_ms)
 {
     if (h->count == 0 || now_ms - h->last_ms > QUIET_MINUTES * MINUTE_MS)
         return NULL;
-    return has_recent_trouble(h, TROUBLES_KEPT - 1, now_ms) ||
-                   __builtin_popcount(recent_minutes(h, now_ms)) >= BUSY_MINUTES
-               ? CAUSES[h->cause]
-               : NULL;
+    const bool misses_timeouts = has_recent_trouble(h, TROUBLES_KEPT - 1, now_ms);
+    const bool is_busy = __builtin_popcount(recent_minutes(h, now_ms)) >= BUSY_MINUTES;
+    return misses_timeouts || is_busy ? CAUSES[h->cause] : NULL;
 }
 
 /* ---- events ---- */
 
-/* For example: worker-3 at 192.0.2.8 ("the consumer is being closed") */
+/* Names the member that caused a rebalance, by its client id and address. For a member that left, the reason
+ * that it gave follows, such as "the consumer is being closed". */
 static struct slice member_text(struct arena *a, const struct rebalance_reason *reason)
 {
     const struct slice host = reason->client_host;
-    const size_t slash = slice_starts_with(host, "/");
-    char client[CLIENT_NAME_MAX], told[CLIENT_NAME_MAX];
+    const size_t slash = slice_starts_with(host, "/"); /* Kafka writes an address as "/192.0.2.8" */
+    char client[CLIENT_NAME_MAX];
+    char told[CLIENT_NAME_MAX];
     const bool quotes = reason->cause == REBALANCE_LEFT && reason->told.len > 0;
 
     return SLICE(arena_printf(a, "client %s at %.*s%s", client_name_text(client, reason->client_id),
@@ -143,6 +162,8 @@ static struct slice member_text(struct arena *a, const struct rebalance_reason *
                               quotes ? arena_printf(a, " (%s)", client_name_text(told, reason->told)) : ""));
 }
 
+/* Returns the reason to report. A silent member counts as replaced if another member has joined within its
+ * session timeout, as when Kafka Streams restarts. */
 static const struct rebalance_reason *final_reason(struct step *s, const struct group *g)
 {
     struct rebalance_reason *reason = &s->gs->unfinished.reason;
@@ -153,6 +174,7 @@ static const struct rebalance_reason *final_reason(struct step *s, const struct 
     return reason;
 }
 
+/* Records the event "group … `what`, because …" with the noted reason, and then forgets that reason. */
 static void add_event(struct step *s, struct group *g, const char *what)
 {
     const struct rebalance_reason *reason = final_reason(s, g);

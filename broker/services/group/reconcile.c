@@ -57,9 +57,12 @@ const struct assigned *assignment_find(struct assignment a, struct uuid topic_id
         int c = assigned_cmp(&key, &a.v[half]);
         if (c == 0)
             return &a.v[half];
-        if (c > 0)
+        if (c > 0) {
             a.v += half + 1;
-        a.n = c > 0 ? a.n - half - 1 : half;
+            a.n -= half + 1;
+        } else {
+            a.n = half;
+        }
     }
     return NULL;
 }
@@ -99,12 +102,22 @@ struct assignment assignment_normalize(struct assignment a)
     return to;
 }
 
+/* Compares x.v[i] with y.v[j], to merge two sorted assignments. An assignment that has ended sorts last. */
+static int merge_order(struct assignment x, int32_t i, struct assignment y, int32_t j)
+{
+    if (i >= x.n)
+        return 1;
+    if (j >= y.n)
+        return -1;
+    return assigned_cmp(&x.v[i], &y.v[j]);
+}
+
 struct assignment assignment_union(struct arena *a, struct assignment x, struct assignment y)
 {
     struct assignment all = assignment_alloc(a, x.n + y.n);
 
     for (int32_t i = 0, j = 0; i < x.n || j < y.n;) {
-        int c = i == x.n ? 1 : j == y.n ? -1 : assigned_cmp(&x.v[i], &y.v[j]);
+        const int c = merge_order(x, i, y, j);
 
         all.v[all.n++] = c <= 0 ? x.v[i] : y.v[j];
         i += c <= 0;
@@ -133,7 +146,8 @@ struct assignment assignment_alloc(struct arena *a, int32_t capacity)
 
 static bool is_subscribed(const struct reconcile *r, struct uuid topic)
 {
-    int32_t low = 0, high = r->topics_n;
+    int32_t low = 0;
+    int32_t high = r->topics_n;
 
     while (low < high) {
         int32_t mid = (low + high) / 2;
@@ -145,31 +159,32 @@ static bool is_subscribed(const struct reconcile *r, struct uuid topic)
         else
             low = mid + 1;
     }
-    return !r->topics;
+    return !r->topics; /* NULL stands for all topics */
 }
 
 /* True if the member still owns one of these partitions. If the heartbeat omits its partitions, it is assumed
  * to own them all. */
 static bool still_owns(const struct reconcile *r, struct assignment some)
 {
-    for (int32_t i = 0; i < r->owned.n; i++)
-        if (assignment_find(some, r->owned.v[i].topic_id, r->owned.v[i].partition))
+    each (owned, r->owned)
+        if (assignment_find(some, owned->topic_id, owned->partition))
             return true;
     return r->owned.n < 0 && some.n > 0;
 }
 
 bool owns_only_assigned(const struct modern_member *m, struct assignment owned)
 {
-    for (int32_t i = 0; i < owned.n; i++)
-        if (!assignment_find(m->assigned, owned.v[i].topic_id, owned.v[i].partition))
+    each (p, owned)
+        if (!assignment_find(m->assigned, p->topic_id, p->partition))
             return false;
     return owned.n >= 0;
 }
 
 static bool is_unreleased(const struct reconcile *r, const struct assigned *p)
 {
-    return r->unreleased ? assignment_find(*r->unreleased, p->topic_id, p->partition) != NULL
-                         : consumer_partition_is_held(r->group, p);
+    if (r->unreleased)
+        return assignment_find(*r->unreleased, p->topic_id, p->partition) != NULL;
+    return consumer_partition_is_held(r->group, p);
 }
 
 static void set_epoch(struct modern_member *m, int32_t epoch)
@@ -178,30 +193,33 @@ static void set_epoch(struct modern_member *m, int32_t epoch)
     m->epoch = epoch;
 }
 
-/* Compares the member's assignment with its target; both are sorted. */
+/* Takes the member one step along the diagram at the top. It walks through the member's assignment and its
+ * target together, which are both sorted, and decides for each partition whether the member keeps it, must
+ * revoke it, gets it now, or must wait for its previous owner. */
 static void advance_towards_target(const struct reconcile *r, struct modern_member *m)
 {
-    struct assignment keep = assignment_alloc(r->arena, m->assigned.n + r->target.n),
-                      revoke = assignment_alloc(r->arena, m->assigned.n);
-    int32_t i = 0, j = 0;
+    struct assignment keep = assignment_alloc(r->arena, m->assigned.n + r->target.n);
+    struct assignment revoke = assignment_alloc(r->arena, m->assigned.n);
     bool unreleased = false;
 
-    while (i < m->assigned.n || j < r->target.n) {
-        const struct assigned *have = i < m->assigned.n ? &m->assigned.v[i] : NULL;
-        const struct assigned *want = j < r->target.n ? &r->target.v[j] : NULL;
-        ASSERT(have || want);
-        int c = !have ? 1 : !want ? -1 : assigned_cmp(have, want);
-        i += c <= 0;
-        j += c >= 0;
-        if (c < 0 || (c == 0 && !is_subscribed(r, have->topic_id)))
-            append_partition(&revoke, have, have->epoch);
-        else if (c == 0)
-            append_partition(&keep, have, have->epoch);
-        else if (is_subscribed(r, want->topic_id) && is_unreleased(r, want) &&
-                 !assignment_find(m->revoking, want->topic_id, want->partition))
-            unreleased = true;
-        else if (is_subscribed(r, want->topic_id))
-            append_partition(&keep, want, r->target_epoch);
+    for (int32_t i = 0, j = 0; i < m->assigned.n || j < r->target.n;) {
+        const int order = merge_order(m->assigned, i, r->target, j);
+        const bool is_assigned = order <= 0;
+        const bool is_in_target = order >= 0;
+        const struct assigned *p = is_assigned ? &m->assigned.v[i] : &r->target.v[j];
+
+        i += is_assigned;
+        j += is_in_target;
+        if (is_assigned) {
+            const bool stays = is_in_target && is_subscribed(r, p->topic_id);
+            append_partition(stays ? &keep : &revoke, p, p->epoch);
+        } else if (is_subscribed(r, p->topic_id)) {
+            /* A partition that this member itself was revoking has no other owner to wait for. */
+            if (is_unreleased(r, p) && !assignment_find(m->revoking, p->topic_id, p->partition))
+                unreleased = true;
+            else
+                append_partition(&keep, p, r->target_epoch);
+        }
     }
     if (still_owns(r, revoke)) { /* the member gets new partitions only after revoking these */
         int32_t n = 0;
@@ -220,12 +238,13 @@ static void advance_towards_target(const struct reconcile *r, struct modern_memb
     m->assigned = keep;
 }
 
-/* The target doesn't take the new subscription into account yet. Partitions of topics that the member doesn't
- * subscribe to any more are revoked at once. */
+/* Makes the member revoke the partitions of topics that it no longer subscribes to. That happens at once,
+ * although the target assignment doesn't reflect the new subscription yet. These partitions are merged, in
+ * sorted order, with those that the member is already revoking. */
 static void drop_unsubscribed(const struct reconcile *r, struct modern_member *m)
 {
-    struct assignment keep = assignment_alloc(r->arena, m->assigned.n),
-                      revoke = assignment_alloc(r->arena, m->revoking.n + m->assigned.n);
+    struct assignment keep = assignment_alloc(r->arena, m->assigned.n);
+    struct assignment revoke = assignment_alloc(r->arena, m->revoking.n + m->assigned.n);
     int32_t i = 0;
 
     each (have, m->assigned) {
@@ -251,14 +270,13 @@ static void drop_unsubscribed(const struct reconcile *r, struct modern_member *m
 
 void reconcile(const struct reconcile *r, struct modern_member *m)
 {
-    bool waits = m->state == CONSUMER_UNREVOKED && still_owns(r, m->revoking);
+    const bool is_still_revoking = m->state == CONSUMER_UNREVOKED && still_owns(r, m->revoking);
+    const bool has_reached_target = m->state == CONSUMER_STABLE && m->epoch == r->target_epoch;
 
-    if (waits || (m->state == CONSUMER_STABLE && m->epoch == r->target_epoch)) {
-        if (r->subscription_changed)
-            drop_unsubscribed(r, m);
-    } else {
+    if (!is_still_revoking && !has_reached_target)
         advance_towards_target(r, m);
-    }
+    else if (r->subscription_changed)
+        drop_unsubscribed(r, m);
 }
 
 bool reconcile_has_changed(const struct modern_member *before, const struct modern_member *after)

@@ -1,6 +1,6 @@
 #include "broker/services/group/topic_search.h"
 
-enum { TOPICS_PER_STEP = 1000 };
+enum { TOPICS_PER_STEP = 1000 }; /* keeps one step short, so that the loop can serve other requests */
 
 void topic_search_init(struct topic_search *s, struct heap *heap, struct allowance *allowance,
                        struct slice regex, const struct image *image)

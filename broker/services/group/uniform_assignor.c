@@ -13,6 +13,8 @@ enum { NOBODY = -1 };
  * other's partitions directly. */
 enum { CHAIN_STEPS_MAX = 3000000 };
 
+/* A topic, and the state of the search for its least loaded subscriber. A member's "load" is its number of
+ * partitions. */
 struct topic {
     int32_t first;        /* its partitions are shares[first …] */
     int32_t *subscribers; /* as indices in assignor_task.members */
@@ -22,13 +24,14 @@ struct topic {
     uint32_t looked; /* equals work.look if all subscribers were scanned since the last move */
 };
 
-/* One partition. */
+/* One partition of one topic, and the member that has it so far. */
 struct share {
     int32_t topic;
     int32_t owner;
     int32_t prev, next; /* in the circular list of its owner's partitions */
 };
 
+/* The state of one run of the assignor. Members, topics and partitions are known by their indices. */
 struct work {
     struct assignor_task *t;
     struct topic *topics;
@@ -42,7 +45,7 @@ struct work {
     struct deadlines givers;
     struct deadline *giver_entries; /* each member's entry in `givers` */
     int64_t chain_steps;
-    uint32_t look;
+    uint32_t look; /* the number of the current search; incrementing it invalidates each topic.looked */
 };
 
 static void work_init(struct work *w, struct assignor_task *t)
@@ -69,6 +72,7 @@ static void work_init(struct work *w, struct assignor_task *t)
     }
 }
 
+/* Makes member `m` the owner of a partition, and puts the partition at the head of m's circular list. */
 static void give_partition(struct work *w, int32_t m, int32_t share)
 {
     struct share *s = &w->shares[share];
@@ -81,7 +85,9 @@ static void give_partition(struct work *w, int32_t m, int32_t share)
     w->load[m]++;
 }
 
-/* The member keeps the partitions that it has. Both lists are sorted by topic id. */
+/* Gives member `m` its previous partitions, if they still exist, it still subscribes to their topics, and no
+ * other member has taken them. Its assignment and its topics are both sorted by topic id, so they are read
+ * side by side. */
 static void keep_previous_partitions(struct work *w, int32_t m)
 {
     const struct assignor_member *member = &w->t->members[m];
@@ -89,9 +95,11 @@ static void keep_previous_partitions(struct work *w, int32_t m)
 
     each (had, member->before) {
         int c = 1;
-        while (i < member->topics_n && (c = memcmp(w->t->topics[member->topics[i]].id.b, had->topic_id.b,
-                                                   sizeof(had->topic_id.b))) < 0)
-            i++;
+        for (; i < member->topics_n; i++) {
+            c = memcmp(w->t->topics[member->topics[i]].id.b, had->topic_id.b, sizeof(had->topic_id.b));
+            if (c >= 0)
+                break;
+        }
         if (i == member->topics_n)
             return;
         if (c == 0 && had->partition < w->t->topics[member->topics[i]].partitions) {
@@ -103,7 +111,7 @@ static void keep_previous_partitions(struct work *w, int32_t m)
 }
 
 /* Finds a subscriber that has no more partitions than the last result had, or else the least loaded one. The
- * search resumes where the last one ended, so one pass gives a partition to each of the least loaded
+ * search resumes where the last one ended, so one scan gives a partition to each of the least loaded
  * subscribers. */
 static int32_t least_loaded_subscriber(struct work *w, struct topic *topic)
 {
@@ -123,6 +131,8 @@ static int32_t least_loaded_subscriber(struct work *w, struct topic *topic)
     return topic->subscribers[least];
 }
 
+/* Adds member `m` to the givers, or updates its place. The queue returns the smallest key first, so the key
+ * is the negated load, with the member's index to break ties. */
 static void giver_add(struct work *w, int32_t m)
 {
     deadline_set(&w->givers, &w->giver_entries[m], -(int64_t)w->load[m] * w->t->members_n + m);
@@ -144,23 +154,24 @@ static void move_partition(struct work *w, int32_t share, int32_t to)
     w->head[from] = s->next;
     w->load[from]--;
     give_partition(w, to, share);
+    /* Both loads have changed, so update the places of those members that are still givers. */
     if (w->giver_entries[from].at)
         giver_add(w, from);
     if (w->giver_entries[to].at)
         giver_add(w, to);
 }
 
-/* Moves one of m's partitions to a member that has at least two fewer. false: there is no such member. */
+/* Moves one of m's partitions to a subscriber that has at least two partitions fewer. Returns false if there
+ * is no such member. */
 static bool move_directly(struct work *w, int32_t m)
 {
     w->look++;
     for (int32_t i = 0, share = w->head[m]; i < w->load[m]; i++, share = w->shares[share].next) {
         struct topic *topic = &w->topics[w->shares[share].topic];
-        int32_t to;
 
         if (topic->low + 2 > w->load[m]) /* `low` is too high; a subscriber may have fewer by now */
             topic->low = w->load[m] - 2;
-        to = least_loaded_subscriber(w, topic);
+        const int32_t to = least_loaded_subscriber(w, topic);
         if (w->load[to] + 2 <= w->load[m]) {
             move_partition(w, share, to);
             return true;
@@ -174,8 +185,12 @@ static bool move_directly(struct work *w, int32_t m)
  * is the most loaded giver, so if it has no chain, neither has any member that the search reached. */
 static bool move_along_chain(struct work *w, int32_t m)
 {
-    int32_t n = w->t->members_n, head = 0, tail = 0, to = NOBODY;
-    int32_t *by = w->by, *queue = w->by + n; /* by: the partition by which each member is reached */
+    const int32_t n = w->t->members_n;
+    int32_t *by = w->by;        /* for each member, the partition by which the search has reached it */
+    int32_t *queue = w->by + n; /* the members that the search has reached, in that order */
+    int32_t head = 0;
+    int32_t tail = 0;
+    int32_t to = NOBODY; /* the end of the chain */
 
     if (w->chain_steps > CHAIN_STEPS_MAX)
         return false;
@@ -183,6 +198,7 @@ static bool move_along_chain(struct work *w, int32_t m)
     for (int32_t i = 0; i < n; i++)
         by[i] = NOBODY;
     w->look++;
+    /* Search breadth first. From a member, each of its partitions leads to the subscribers of that topic. */
     for (queue[tail++] = m; head < tail && to == NOBODY; head++)
         for (int32_t left = w->load[queue[head]], share = w->head[queue[head]]; left > 0 && to == NOBODY;
              left--, share = w->shares[share].next) {
@@ -202,6 +218,7 @@ static bool move_along_chain(struct work *w, int32_t m)
                     to = next;
             }
         }
+    /* Make the chain's moves, from its end back to m. */
     for (int32_t at = to; at != NOBODY && at != m;) {
         int32_t share = by[at], owner = w->shares[share].owner;
         move_partition(w, share, at);
@@ -212,6 +229,8 @@ static bool move_along_chain(struct work *w, int32_t m)
     return to != NOBODY;
 }
 
+/* Moves partitions away from the most loaded members until no move makes the group more even. A member that
+ * can't give leaves the queue. Later moves may let it give again, so all is repeated until nothing moves. */
 static void balance_members(struct work *w)
 {
     bool moved = true;
@@ -219,15 +238,18 @@ static void balance_members(struct work *w)
     deadlines_init(&w->givers, w->t->arena->heap);
     while (moved) {
         const struct deadline *first;
-        int32_t m, least = INT32_MAX;
+        int32_t least = INT32_MAX;
 
         moved = false;
         for (int32_t i = 0; i < w->t->members_n; i++) {
             giver_add(w, i);
             least = min(w->load[i], least);
         }
-        while ((first = deadlines_first(&w->givers)) &&
-               w->load[m = (int32_t)(first - w->giver_entries)] >= least + 2) {
+        while ((first = deadlines_first(&w->givers))) {
+            const int32_t m = (int32_t)(first - w->giver_entries);
+
+            if (w->load[m] < least + 2)
+                break;
             if (move_directly(w, m) || move_along_chain(w, m))
                 moved = true;
             else

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 /* Assigns the tasks of a streams group. It places the active tasks and then the standby tasks, both in two
- * passes:
+ * steps:
  *  1. A member that has a task's state claims the task, and gets it unless that exceeds the member's fair
  *     share.
  *  2. Each remaining task goes to the member with the fewest tasks, among the processes that have no copy of
@@ -16,14 +16,17 @@ enum {
     LOAD_SCALE = 32,                          /* an average load is compared in such fractions of a task */
 };
 
+/* One instance of the application. Its members share a state directory, so it may have only one copy of a
+ * task. A "load" is a number of tasks, active or standby. */
 struct process {
     struct deadline place;  /* in sticky.queue */
     struct deadlines queue; /* struct worker.place */
     int32_t workers, load;
 };
 
+/* A member of the group, while the assignor runs. */
 struct worker {
-    struct deadline place;
+    struct deadline place; /* in process.queue */
     struct sticky_member *member;
     struct process *process;
     int32_t load;
@@ -31,13 +34,14 @@ struct worker {
 
 struct task {
     int32_t subtopology, partition;
-    int32_t copies, wanted;
+    int32_t copies, wanted;  /* how many copies are placed so far, and how many are needed */
     struct worker **holders; /* the first has the active copy */
 };
 
+/* Says that a member already has a task's state, and so could run the task without restoring all of it. */
 struct claim {
-    enum { WAS_ACTIVE, WAS_STANDBY, HAS_FILES } rank;
-    int64_t offset;
+    enum { WAS_ACTIVE, WAS_STANDBY, HAS_FILES } rank; /* the strongest claim first */
+    int64_t offset;                                   /* with HAS_FILES, how recent the files are */
     struct task *task;
     struct worker *worker;
 };
@@ -61,11 +65,14 @@ static struct worker *least_loaded_worker(const struct process *p)
     return container_of(deadlines_first(&p->queue), struct worker, place);
 }
 
+/* Packs three numbers into one key, which sorts by `load`, then by `process_load`, then by `index`. */
 static int64_t queue_key(int64_t load, int64_t process_load, int64_t index)
 {
     return (((load << KEY_BITS) + process_load) << KEY_BITS) + index;
 }
 
+/* Places a process in the queue by the load of its least loaded member, and then by its members' average
+ * load. */
 static void queue_process(struct sticky *s, struct process *p)
 {
     deadline_set(&s->queue, &p->place,
@@ -91,13 +98,14 @@ static void give_task(struct sticky *s, struct task *task, struct worker *w)
 
 static int worker_order(const void *a, const void *b)
 {
-    const struct sticky_member *x = ((const struct worker *)a)->member,
-                               *y = ((const struct worker *)b)->member;
+    const struct sticky_member *x = ((const struct worker *)a)->member;
+    const struct sticky_member *y = ((const struct worker *)b)->member;
     int c = slice_cmp(x->process_id, y->process_id);
 
     return c ? c : (x > y) - (x < y);
 }
 
+/* Makes a worker for each member, and a process for each distinct process id. */
 static void add_workers(struct sticky *s, struct sticky_member *members, int32_t n)
 {
     s->workers = arena_array(s->arena, s->workers[0], n);
@@ -130,6 +138,7 @@ static void add_tasks(struct sticky *s, int32_t standbys)
     }
 }
 
+/* Adds a claim, unless the subtopology has no such task, as when the member's report is outdated. */
 static void add_claim(struct sticky *s, int32_t subtopology, int32_t partition, struct claim claim)
 {
     if (partition < 0 || partition >= s->topology->subtopologies[subtopology].tasks)
@@ -138,11 +147,12 @@ static void add_claim(struct sticky *s, int32_t subtopology, int32_t partition, 
     *vector_add(s->arena, &s->claims) = claim;
 }
 
-/* Partitions come before subtopologies, so a member that must give up tasks loses some of each
- * subtopology. */
+/* Orders the claims in which grant_claims() considers them, the strongest first. Partitions are compared
+ * before subtopologies, so a member that must give up tasks loses some of each subtopology. */
 static int claim_order(const void *a, const void *b)
 {
-    const struct claim *x = a, *y = b;
+    const struct claim *x = a;
+    const struct claim *y = b;
 
     if (x->rank != y->rank)
         return x->rank < y->rank ? -1 : 1;
@@ -185,25 +195,30 @@ static bool process_has_copy(const struct process *p, const struct task *task)
     return false;
 }
 
-/* Each member may have `share` of all copies, and `spare` members may have one more. */
+/* Gives tasks to the members that claim them, as far as the balance allows. Each member may have `share` of
+ * all copies, and `spare` members may have one more: with 7 copies and 3 members, each gets 2, and one gets a
+ * third. */
 static void grant_claims(struct sticky *s, int64_t copies)
 {
-    int64_t share = copies / s->workers_n, spare = copies % s->workers_n;
+    const int64_t share = copies / s->workers_n;
+    int64_t spare = copies % s->workers_n;
 
     for (int32_t i = 0; i < s->workers_n; i++)
         spare -= s->workers[i].load > share;
     each (claim, s->claims) {
         struct task *task = claim->task;
         struct worker *w = claim->worker;
+        const int64_t load_max = spare > 0 ? share + 1 : share;
 
-        if (task->copies < task->wanted && w->load < share + (spare > 0) &&
-            !process_has_copy(w->process, task)) {
+        if (task->copies < task->wanted && w->load < load_max && !process_has_copy(w->process, task)) {
             give_task(s, task, w);
             spare -= w->load > share;
         }
     }
 }
 
+/* Gives a copy of the task to the least loaded member. The processes that already have a copy leave the queue
+ * for that moment. */
 static void give_to_least_loaded(struct sticky *s, struct task *task)
 {
     for (int32_t i = 0; i < task->copies; i++)
@@ -249,11 +264,10 @@ void assign_sticky(const struct topology *t, int32_t standbys, struct sticky_mem
 
     deadlines_init(&s.queue, a->heap);
     add_workers(&s, members, n);
-    if (standbys >= s.processes_n)
-        standbys = s.processes_n - 1;
+    standbys = min(standbys, s.processes_n - 1); /* each copy needs a process of its own */
     add_tasks(&s, standbys);
     add_claims(&s);
-    place_copies(&s, 0);
+    place_copies(&s, 0); /* the active tasks first, so that they are balanced by themselves */
     place_copies(&s, standbys);
     write_results(&s);
     for (int32_t i = 0; i < s.processes_n; i++)

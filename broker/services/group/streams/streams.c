@@ -24,20 +24,20 @@ enum {
 typedef struct StreamsGroupHeartbeatRequest heartbeat_request;
 typedef struct StreamsGroupMemberMetadataValue member_metadata;
 
-/* A heartbeat while it is decided. */
+/* The working state of one StreamsGroupHeartbeat, while the coordinator decides it. */
 struct streams_beat {
     struct step_request *r;
     const heartbeat_request *in;
     struct StreamsGroupHeartbeatResponse *out;
-    struct arena *arena; /* the step's */
+    struct arena *arena; /* the step's arena */
     struct streams_settings settings;
-    struct modern_group *mg;       /* NULL: the records create the group */
-    struct modern_member *old;     /* NULL: the member is new */
-    VECTOR(struct assigned) owned; /* the tasks that it reports; n < 0: it doesn't say */
+    struct modern_group *mg;       /* NULL if this heartbeat's records create the group */
+    struct modern_member *old;     /* the member so far; NULL if the member is new */
+    VECTOR(struct assigned) owned; /* the tasks that the member reports; n < 0 if the heartbeat omits them */
 
     /* The member and the group as they will be afterwards. */
     struct modern_member m;
-    struct streams_member extra; /* m.streams */
+    struct streams_member extra; /* m.streams points here */
     int32_t epoch, target_epoch, endpoints_epoch;
     int64_t delayed_until;
 };
@@ -49,21 +49,30 @@ static struct refusal invalid(const char *why)
     return (struct refusal){E_INVALID_REQUEST, why};
 }
 
+static bool is_empty_string(struct slice s)
+{
+    return s.p && s.len == 0;
+}
+
+/* Checks the fields of a heartbeat, without looking at the group. */
 static struct refusal check_request(const heartbeat_request *in)
 {
-    if (in->group_id.len == 0 || in->member_id.len == 0 || (in->instance_id.p && in->instance_id.len == 0) ||
-        (in->rack_id.p && in->rack_id.len == 0))
+    const bool joins = in->member_epoch == 0;
+    const bool lacks_id = in->group_id.len == 0 || in->member_id.len == 0;
+    const bool lacks_instance_id = in->member_epoch == CONSUMER_LEFT_TEMPORARILY && !in->instance_id.p;
+    const bool has_empty_lists =
+        in->active_tasks.n == 0 && in->standby_tasks.n == 0 && in->warmup_tasks.n == 0;
+    const int omitted_lists = (in->active_tasks.n < 0) + (in->standby_tasks.n < 0) + (in->warmup_tasks.n < 0);
+
+    if (lacks_id || is_empty_string(in->instance_id) || is_empty_string(in->rack_id))
         return invalid("GroupId, MemberId, InstanceId and RackId can't be empty.");
-    if (in->member_epoch < CONSUMER_LEFT_TEMPORARILY ||
-        (in->member_epoch == CONSUMER_LEFT_TEMPORARILY && !in->instance_id.p))
+    if (in->member_epoch < CONSUMER_LEFT_TEMPORARILY || lacks_instance_id)
         return invalid("MemberEpoch is invalid, or needs an InstanceId.");
-    if ((in->member_epoch == 0) != (in->topology != NULL))
+    if (joins != (in->topology != NULL))
         return invalid("A member must send its topology when it joins, and only then.");
-    if (in->member_epoch == 0 &&
-        (in->rebalance_timeout_ms == -1 || in->active_tasks.n || in->standby_tasks.n || in->warmup_tasks.n))
+    if (joins && (in->rebalance_timeout_ms == -1 || !has_empty_lists))
         return invalid("A joining member must send RebalanceTimeoutMs and empty lists of tasks.");
-    if ((in->active_tasks.n < 0) != (in->standby_tasks.n < 0) ||
-        (in->active_tasks.n < 0) != (in->warmup_tasks.n < 0))
+    if (omitted_lists != 0 && omitted_lists != 3)
         return invalid("A member must send all three lists of tasks, or none.");
     for (int32_t i = 0; in->topology && i < in->topology->subtopologies.n; i++)
         if (in->topology->subtopologies.v[i].source_topic_regex.n > 0)
@@ -71,24 +80,28 @@ static struct refusal check_request(const heartbeat_request *in)
     return NO_REFUSAL;
 }
 
-/* A joining member creates the group, which may replace an empty classic group. */
+/* Sets b->old to the heartbeat's sender, or to NULL for a new member. A joining member may create the group,
+ * also in place of an empty classic group. */
 static struct refusal find_member(const struct step *s, const struct group *g, struct streams_beat *b)
 {
     const heartbeat_request *in = b->in;
-    bool may_create = in->member_epoch == 0 && (!g || (g->type == &classic_type && g->type->is_empty(g)));
-    struct refusal why;
+    const bool is_id_free = !g || (g->type == &classic_type && g->type->is_empty(g));
+    const bool may_create = in->member_epoch == 0 && is_id_free;
+    const bool is_group_full = b->mg && b->mg->members.count >= (uint32_t)s->gs->config.streams_max_size;
 
     if (!b->mg && !may_create)
         return (struct refusal){E_GROUP_ID_NOT_FOUND,
                                 g ? "The group isn't a streams group." : "There is no such streams group."};
-    why = membership_find(b->mg, (struct member_claim){in->member_id, in->instance_id, in->member_epoch},
-                          &b->old);
-    if (!why.err && !b->old && b->mg && b->mg->members.count >= (uint32_t)s->gs->config.streams_max_size)
+    const struct refusal why = membership_find(
+        b->mg, (struct member_claim){in->member_id, in->instance_id, in->member_epoch}, &b->old);
+    if (!why.err && !b->old && is_group_full)
         return (struct refusal){E_GROUP_MAX_SIZE_REACHED, "The group has reached group.streams.max.size."};
     return why;
 }
 
-/* Leaves s->topology set: to the group's topology, or to the member's if the group has none. */
+/* Checks the topology that a joining member brings. If the group has none, that one becomes s->topology.
+ * Otherwise it must equal the group's, unless its epoch is older; put_statuses() tells such a member that it
+ * is stale. */
 static struct refusal check_topology(struct step *s, const struct streams_beat *b)
 {
     if (b->in->topology) {
@@ -107,13 +120,15 @@ static struct refusal check_topology(struct step *s, const struct streams_beat *
                            "application.id.");
         }
     }
-    if (!s->topology)
+    if (!s->topology) /* the log lacks the topology; a fenced member joins again, and brings it */
         return MEMBER_FENCED;
-    return s->topology->invalid ? (struct refusal){E_STREAMS_INVALID_TOPOLOGY, s->topology->invalid}
-                                : NO_REFUSAL;
+    if (s->topology->invalid)
+        return (struct refusal){E_STREAMS_INVALID_TOPOLOGY, s->topology->invalid};
+    return NO_REFUSAL;
 }
 
-/* Adds to b->owned. Returns false if a task doesn't exist. */
+/* Adds the tasks that the member reports in one role to b->owned. Returns false if the topology lacks one of
+ * these tasks. */
 static bool read_owned(const struct topology *t, struct streams_beat *b, enum task_role role,
                        const struct StreamsGroupHeartbeatRequest_TaskIds *v, int32_t n)
 {
@@ -131,6 +146,9 @@ static bool read_owned(const struct topology *t, struct streams_beat *b, enum ta
     return exist;
 }
 
+/* Fills b->owned, and checks these tasks. A member that sends its previous epoch may only have missed a
+ * response, so it is fenced only if it claims a task that isn't assigned to it. While the topology isn't
+ * ready, its numbers of tasks are unknown, so any task is accepted. */
 static struct refusal check_owned_tasks(const struct topology *t, struct streams_beat *b)
 {
     const heartbeat_request *in = b->in;
@@ -140,25 +158,27 @@ static struct refusal check_owned_tasks(const struct topology *t, struct streams
     exist &= read_owned(t, b, TASK_WARMUP, in->warmup_tasks.v, in->warmup_tasks.n);
     if (in->active_tasks.n < 0)
         b->owned.n = -1;
-    if (in->member_epoch > 0 && in->member_epoch != b->old->epoch &&
-        !owns_only_assigned(b->old, (struct assignment){b->owned.v, b->owned.n}))
+    const bool sends_previous_epoch = in->member_epoch > 0 && in->member_epoch != b->old->epoch;
+    if (sends_previous_epoch && !owns_only_assigned(b->old, (struct assignment){b->owned.v, b->owned.n}))
         return MEMBER_FENCED;
-    return exist || !topology_is_ready(t)
-               ? NO_REFUSAL
-               : invalid("The member reports a task that the topology doesn't have.");
+    if (!exist && topology_is_ready(t))
+        return invalid("The member reports a task that the topology doesn't have.");
+    return NO_REFUSAL;
 }
 
 /* ---- 1. The member's metadata and the group's epoch ---- */
 
 static int tag_order(const void *left, const void *right)
 {
-    const struct StreamsGroupMemberMetadataValue_KeyValue *a = left, *b = right;
+    const struct StreamsGroupMemberMetadataValue_KeyValue *a = left;
+    const struct StreamsGroupMemberMetadataValue_KeyValue *b = right;
     int order = slice_cmp(a->key, b->key);
 
     return order ? order : slice_cmp(a->value, b->value);
 }
 
-/* Kafka stores the tags sorted, and can't load a record that has a key twice. */
+/* Sorts the member's tags, and keeps one for each key. Kafka stores the tags sorted, and can't load a record
+ * that has a key twice. */
 static void normalize_client_tags(member_metadata *m)
 {
     struct StreamsGroupMemberMetadataValue_KeyValue *tags = m->client_tags.v;
@@ -171,7 +191,7 @@ static void normalize_client_tags(member_metadata *m)
     m->client_tags.n = n;
 }
 
-/* Keeps the fields that the request omits. */
+/* Updates the member's metadata from the heartbeat, and keeps the fields that the heartbeat omits. */
 static void update_metadata(const struct streams_beat *b, member_metadata *to)
 {
     const heartbeat_request *in = b->in;
@@ -186,7 +206,7 @@ static void update_metadata(const struct streams_beat *b, member_metadata *to)
         to->process_id = in->process_id;
     if (in->rebalance_timeout_ms != -1)
         to->rebalance_timeout_ms = in->rebalance_timeout_ms;
-    if (in->topology) {
+    if (in->topology) { /* the member joins, so an omitted endpoint means that it has none */
         to->topology_epoch = in->topology->epoch;
         to->user_endpoint = NULL;
     }
@@ -206,7 +226,8 @@ static void update_metadata(const struct streams_beat *b, member_metadata *to)
         normalize_client_tags(to);
 }
 
-/* A static member may restart on another host without a rebalance. These changes do cause one. */
+/* Returns true if a field has changed that matters for the assignment. Other changes cause no rebalance for a
+ * static member, so that it may restart on another host. */
 static bool affects_assignment(const member_metadata *before, const member_metadata *after)
 {
     member_metadata relevant = *before;
@@ -218,6 +239,7 @@ static bool affects_assignment(const member_metadata *before, const member_metad
     return !proto_equal(&StreamsGroupMemberMetadataValue_type, before, &relevant);
 }
 
+/* Converts the task offsets of a heartbeat, and skips those of unknown subtopologies. */
 static struct task_offsets read_offsets(const struct topology *t, struct arena *a,
                                         const struct StreamsGroupHeartbeatRequest_TaskOffset *v, int32_t n)
 {
@@ -231,7 +253,8 @@ static struct task_offsets read_offsets(const struct topology *t, struct arena *
     return to;
 }
 
-/* Makes b->m. Returns true if the group needs a new assignment because of this member. */
+/* Builds b->m, the member as it will be after this heartbeat, and adds the member's record if its metadata
+ * has changed. Returns true if the group needs a new assignment because of this member. */
 static bool update_member(struct step *s, struct streams_beat *b)
 {
     const heartbeat_request *in = b->in;
@@ -245,7 +268,7 @@ static bool update_member(struct step *s, struct streams_beat *b)
     b->m.streams = &b->extra;
     if (!old || old->epoch == CONSUMER_LEFT_TEMPORARILY)
         membership_init_member(s, &streams_type, in->group_id, old, in->member_id, &b->m);
-    if (old && !slice_eq(old->id, in->member_id))
+    if (old && !slice_eq(old->id, in->member_id)) /* the offsets were those of the replaced static member */
         b->extra.offsets = b->extra.end_offsets = (struct task_offsets){0};
     if (in->task_offsets.n >= 0)
         b->extra.offsets = read_offsets(s->topology, b->arena, in->task_offsets.v, in->task_offsets.n);
@@ -259,10 +282,11 @@ static bool update_member(struct step *s, struct streams_beat *b)
     return !old || !in->instance_id.p || affects_assignment(&old->streams->stored, &b->extra.stored);
 }
 
+/* Returns the hash of the topology's existing topics. While the hash equals the stored one, it is computed
+ * only once for each metadata image. */
 static int64_t hash_topology_topics(struct step *s, struct modern_group *mg)
 {
     VECTOR(const struct image_topic *) topics = {0};
-    int64_t hash;
 
     if (mg && mg->images == s->gs->images)
         return mg->topics_hash;
@@ -272,21 +296,26 @@ static int64_t hash_topology_topics(struct step *s, struct modern_group *mg)
         if (t)
             *vector_add(&s->fx->arena, &topics) = t;
     }
-    hash = metadata_hash(s->gs, mg, topics.v, topics.n);
+    const int64_t hash = metadata_hash(s->gs, mg, topics.v, topics.n);
     if (mg && hash == mg->topics_hash)
         mg->images = s->gs->images;
     return hash;
 }
 
+static bool is_same_basis(const struct streams_basis *a, const struct streams_basis *b)
+{
+    return a->topics_hash == b->topics_hash && a->ready_topology == b->ready_topology &&
+           a->standbys == b->standbys;
+}
+
+/* Begins a new epoch if the group is new, or if a member or another input of the assignment has changed. */
 static void update_epoch(struct step *s, struct streams_beat *b, bool member_changed)
 {
     const struct topology *t = s->topology;
     const struct streams_basis now = {hash_topology_topics(s, b->mg),
                                       topology_is_ready(t) ? t->stored.epoch : -1, b->settings.standbys};
-    const struct streams_basis *was = b->mg ? &b->mg->streams->basis : NULL;
 
-    if (was && !member_changed && was->topics_hash == now.topics_hash &&
-        was->ready_topology == now.ready_topology && was->standbys == now.standbys)
+    if (b->mg && !member_changed && is_same_basis(&b->mg->streams->basis, &now))
         return;
     rebalance_note_if_first(s, REBALANCE_SUBSCRIPTION);
     b->epoch = group_next_epoch(b->epoch);
@@ -309,6 +338,7 @@ static struct modern_member **list_members(struct streams_beat *b, int32_t *n)
     return all.v;
 }
 
+/* Computes the target assignment of the group's epoch, and records the targets that have changed. */
 static void compute_target(struct step *s, struct streams_beat *b)
 {
     int32_t n;
@@ -329,10 +359,13 @@ static void compute_target(struct step *s, struct streams_beat *b)
     b->target_epoch = b->epoch;
 }
 
-/* Returns why the assignment is delayed, or NULL. */
+/* Computes a target assignment if the group's epoch has none, unless that has to wait. Returns the reason for
+ * waiting, as a text for the member, or NULL. */
 static const char *update_target(struct step *s, struct streams_beat *b, int32_t interval_ms)
 {
-    if ((!b->mg || b->mg->members.count == 0) && b->delayed_until <= s->now.ms)
+    const bool is_first_member = !b->mg || b->mg->members.count == 0;
+
+    if (is_first_member && b->delayed_until <= s->now.ms)
         b->delayed_until = s->now.ms + b->settings.initial_delay_ms;
     if (s->now.ms < b->delayed_until)
         return "The first assignment waits for more members (streams.initial.rebalance.delay.ms).";
@@ -369,46 +402,47 @@ static struct assignment unreleased_tasks(struct streams_beat *b)
     if (wanted.n == 0 || !b->mg)
         return (struct assignment){all.v, all.n};
     map_each (struct modern_member, other, &b->mg->members) {
-        struct assignment has;
-
         if (other == b->old || !slice_eq(other->streams->stored.process_id, b->extra.stored.process_id))
             continue;
-        has = assignment_with_revoking(b->arena, other);
-        each (ha, has)
+        const struct assignment others_tasks = assignment_with_revoking(b->arena, other);
+        each (task, others_tasks)
             for (enum task_role role = TASK_ACTIVE; role <= TASK_STANDBY; role++)
-                if (has_task_as(wanted, ha, role))
-                    *vector_add(b->arena, &all) = task_as(ha, role);
+                if (has_task_as(wanted, task, role))
+                    *vector_add(b->arena, &all) = task_as(task, role);
     }
     return assignment_normalize((struct assignment){all.v, all.n});
 }
 
-/* A task that changes its role on a member stays open there, so that it needn't restore its state.
- * reconcile() doesn't know that two roles are one task. So it doesn't see a standby that will be promoted.
- * Afterwards, the member gets the standby of each task that is changing its role and isn't active. */
+/* Moves the member towards its target. A task that changes its role on a member must stay open there, so that
+ * it needn't restore its state. But reconcile() takes the two roles for two tasks, and would revoke one
+ * before it grants the other. So this function corrects the input and the result of reconcile(). */
 static void reconcile_tasks(struct streams_beat *b)
 {
     struct modern_member *m = &b->m;
-    const struct assignment had = m->assigned, unreleased = unreleased_tasks(b);
+    const struct assignment had = m->assigned;
+    const struct assignment unreleased = unreleased_tasks(b);
     const struct reconcile rec = {.unreleased = &unreleased,
                                   .target_epoch = b->target_epoch,
                                   .target = m->target,
                                   .owned = {b->owned.v, b->owned.n},
                                   .arena = b->arena};
-    struct assignment has;
 
+    /* Hide the standbys that will be promoted, so that they aren't revoked. */
     m->assigned = assignment_alloc(b->arena, had.n);
-    for (int32_t i = 0; i < had.n; i++)
-        if (task_role(&had.v[i]) == TASK_ACTIVE || !has_task_as(m->target, &had.v[i], TASK_ACTIVE))
-            m->assigned.v[m->assigned.n++] = had.v[i];
+    each (task, had)
+        if (task_role(task) == TASK_ACTIVE || !has_task_as(m->target, task, TASK_ACTIVE))
+            m->assigned.v[m->assigned.n++] = *task;
     reconcile(&rec, m);
-    has = assignment_alloc(b->arena, m->assigned.n + had.n);
-    for (int32_t i = 0; i < m->assigned.n; i++)
-        has.v[has.n++] = m->assigned.v[i];
-    for (int32_t i = 0; i < had.n; i++) {
-        enum task_role other = task_role(&had.v[i]) == TASK_ACTIVE ? TASK_STANDBY : TASK_ACTIVE;
 
-        if (has_task_as(m->target, &had.v[i], other) && !has_task_as(m->assigned, &had.v[i], TASK_ACTIVE))
-            has.v[has.n++] = task_as(&had.v[i], TASK_STANDBY);
+    /* Each task that is changing its role, and isn't active now, is a standby in the meantime. */
+    struct assignment has = assignment_alloc(b->arena, m->assigned.n + had.n);
+    each_value (task, m->assigned)
+        has.v[has.n++] = task;
+    each (task, had) {
+        const enum task_role other = task_role(task) == TASK_ACTIVE ? TASK_STANDBY : TASK_ACTIVE;
+
+        if (has_task_as(m->target, task, other) && !has_task_as(m->assigned, task, TASK_ACTIVE))
+            has.v[has.n++] = task_as(task, TASK_STANDBY);
     }
     m->assigned = assignment_normalize(has);
 }
@@ -426,17 +460,18 @@ static const char *find_missing_tag(const struct streams_beat *b)
 {
     const member_metadata *m = &b->extra.stored;
     struct slice *keys = arena_array(b->arena, keys[0], m->client_tags.n);
-    struct names sorted;
 
     for (int32_t i = 0; i < m->client_tags.n; i++)
         keys[i] = m->client_tags.v[i].key;
-    sorted = topic_names_sorted(b->arena, keys, m->client_tags.n);
+    const struct names sorted = topic_names_sorted(b->arena, keys, m->client_tags.n);
     for (int32_t i = 0; i < b->settings.tags_n; i++)
         if (!topic_names_has(&sorted, SLICE(b->settings.tags[i])))
             return b->settings.tags[i];
     return NULL;
 }
 
+/* Puts into the response all that keeps the member from working normally. `delayed` is why the assignment
+ * waits, or NULL. Missing internal topics also go to the request's handler, which creates them. */
 static void put_statuses(const struct topology *t, struct streams_beat *b, const char *delayed)
 {
     struct slice shutdown_by = b->mg ? b->mg->streams->shutdown_by : SLICE_NULL;
@@ -472,17 +507,23 @@ static bool has_endpoint_changed(const struct streams_beat *b)
     const struct StreamsGroupMemberMetadataValue_Endpoint *was =
         b->old ? b->old->streams->stored.user_endpoint : NULL;
 
-    return was && now ? !slice_eq(was->host, now->host) || was->port != now->port : was != now;
+    if (!was || !now)
+        return was != now;
+    return !slice_eq(was->host, now->host) || was->port != now->port;
 }
 
-/* A lost response may have had new tasks without a new epoch. The member then reports the tasks that it had
- * before. */
+/* Returns true if the member reports other tasks than those assigned to it. A lost response may have had new
+ * tasks without a new epoch, so the next response must repeat the tasks. */
 static bool may_have_missed_tasks(const struct streams_beat *b)
 {
-    return b->owned.n >= 0 && (b->owned.n != b->m.assigned.n ||
-                               !owns_only_assigned(&b->m, (struct assignment){b->owned.v, b->owned.n}));
+    if (b->owned.n < 0)
+        return false;
+    return b->owned.n != b->m.assigned.n ||
+           !owns_only_assigned(&b->m, (struct assignment){b->owned.v, b->owned.n});
 }
 
+/* Puts the member's tasks and the group's endpoints into the response, each only if the member may lack the
+ * current ones. The endpoints have their own epoch, which the member sends back. */
 static void put_tasks_and_endpoints(const struct topology *t, struct streams_beat *b, bool tasks_changed)
 {
     struct StreamsGroupHeartbeatResponse *out = b->out;
@@ -494,8 +535,9 @@ static void put_tasks_and_endpoints(const struct topology *t, struct streams_bea
                      out->standby_tasks);
         out->warmup_tasks.n = 0;
     }
-    if (has_endpoint_changed(b) || (tasks_changed && b->extra.stored.user_endpoint) ||
-        (b->mg && b->mg->streams->endpoint_removed))
+    const bool serves_other_partitions = tasks_changed && b->extra.stored.user_endpoint;
+    const bool has_lost_endpoint = b->mg && b->mg->streams->endpoint_removed;
+    if (has_endpoint_changed(b) || serves_other_partitions || has_lost_endpoint)
         b->endpoints_epoch = group_next_epoch(b->endpoints_epoch);
     if (b->endpoints_epoch != b->in->endpoint_information_epoch) {
         int32_t n;
@@ -510,7 +552,8 @@ static void put_tasks_and_endpoints(const struct topology *t, struct streams_bea
 
 /* ---- What isn't stored ---- */
 
-/* The offsets are only hints for the assignor, so the old ones stay if there is no memory. */
+/* Copies the task offsets that a member has reported into the group's heap. They are only hints for the
+ * assignor, so the old ones stay if there is no memory. */
 static void keep_offsets(const struct step *s, struct group *g, struct task_offsets *to,
                          struct task_offsets from)
 {
@@ -523,6 +566,8 @@ static void keep_offsets(const struct step *s, struct group *g, struct task_offs
     to->n = from.n;
 }
 
+/* Keeps the results of a heartbeat that no record stores. It runs once the heartbeat's records are applied,
+ * because a new group or member doesn't exist before. */
 static void remember_heartbeat(struct step *s, const struct streams_beat *b)
 {
     struct group *g = group_find(s->gs, b->in->group_id);
@@ -549,26 +594,26 @@ void streams_appended(struct step *s, enum err err)
 
 /* ---- The heartbeat ---- */
 
+/* Runs the three steps for a checked heartbeat of a member that joins or stays, and fills in the response. */
 static void decide_heartbeat(struct step *s, struct group *g, struct streams_beat *b)
 {
     const struct group_config *config = &s->gs->config;
     struct slice group = b->in->group_id;
     struct group_timing timing = group_timing(s->gs, PROTOCOL_STREAMS, group);
     bool new_topology = !b->mg || !b->mg->streams->topology;
-    struct modern_member before;
-    const char *delayed;
 
     if (config->streams_settings_of)
         b->settings = config->streams_settings_of(config->arg, group, b->arena);
-    if (g && !b->mg)
+    if (g && !b->mg) /* the streams group replaces an empty classic group */
         g->type->record_end(s, g);
     if (new_topology)
         streams_record_topology(s, group);
     if (b->old)
         membership_renew_session(s, g, b->old);
-    update_epoch(s, b, update_member(s, b) || new_topology);
-    delayed = update_target(s, b, timing.assignment_interval_ms);
-    before = b->m;
+    const bool member_changed = update_member(s, b);
+    update_epoch(s, b, member_changed || new_topology);
+    const char *delayed = update_target(s, b, timing.assignment_interval_ms);
+    const struct modern_member before = b->m;
     if (b->m.state != CONSUMER_STABLE || b->m.epoch != b->target_epoch)
         reconcile_tasks(b);
     if (!b->old || reconcile_has_changed(&before, &b->m))

@@ -9,8 +9,8 @@
 
 typedef struct StreamsGroupHeartbeatResponse_TopicPartition served_topic;
 
-/* Returns the partitions that these tasks read. A subtopology's smaller inputs have none for its last
- * tasks. */
+/* Returns the partitions that these tasks read. Task n reads partition n of each input of its subtopology, if
+ * that input has so many partitions. */
 static served_topic *list_input_partitions(const struct topology *t, struct assignment tasks, struct arena *a,
                                            int32_t *n)
 {
@@ -45,11 +45,10 @@ void streams_put_endpoints(const struct topology *t, struct modern_member *const
         const struct StreamsGroupMemberMetadataValue_Endpoint *endpoint =
             members[i]->streams->stored.user_endpoint;
         struct assignment tasks = members[i]->assigned;
-        struct StreamsGroupHeartbeatResponse_EndpointToPartitions *to;
 
         if (!endpoint)
             continue;
-        to = vector_add(r->arena, &all);
+        struct StreamsGroupHeartbeatResponse_EndpointToPartitions *to = vector_add(r->arena, &all);
         to->user_endpoint.host = arena_copy(r->arena, endpoint->host);
         to->user_endpoint.port = endpoint->port;
         to->active_partitions.v =
@@ -75,6 +74,8 @@ static struct slice *copy_names(struct arena *a, const struct slice *v, int32_t 
     return to;
 }
 
+/* Describes internal topics. A ready topology shows the derived numbers of partitions, and any other those
+ * that the application has asked for. */
 static described_topic *describe_internal_topics(const struct topology *t, struct arena *a,
                                                  const internal_topic *v, int32_t n)
 {

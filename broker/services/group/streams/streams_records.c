@@ -61,7 +61,8 @@ static void record_target(struct step *s, struct slice group, struct slice membe
     group_record_add(s, STREAMS_TARGET_RECORD, &key, 0, &value);
 }
 
-/* Only active tasks commit offsets, so only their epochs are stored. */
+/* Returns a record's list of those `tasks` that have this role, and its length in *n. Only active tasks
+ * commit offsets, so only their epochs are stored. */
 static current_ids *encode_current(struct step *s, struct assignment tasks, enum task_role role, int32_t *n)
 {
     VECTOR(current_ids) ids;
@@ -92,7 +93,8 @@ static void record_current(struct step *s, struct slice group, const struct mode
     group_record_add(s, STREAMS_CURRENT_RECORD, &key, 0, &v);
 }
 
-/* An emptied group gets its target assignment at once, since no heartbeat will compute it. */
+/* Adds the records that remove members and begin a new epoch. An emptied group gets its target assignment at
+ * once, since no heartbeat will compute it. */
 static void remove_members(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n)
 {
     const struct modern_group *mg = g->modern;
@@ -165,7 +167,9 @@ const struct topology *streams_topology_of(const struct groups *gs, const struct
 
 /* ---- Replay ---- */
 
-/* Only a forged log replaces the topology of a group whose members have tasks. They lose them. */
+/* Applies the topology's record, or its tombstone if `v` is NULL. Tasks refer to subtopologies by index, so
+ * the members lose their tasks. But only a forged log replaces the topology of a group whose members have
+ * tasks. */
 static void apply_topology(struct groups *gs, struct modern_group *mg,
                            const struct StreamsGroupTopologyValue *v)
 {
@@ -180,16 +184,16 @@ static void apply_topology(struct groups *gs, struct modern_group *mg,
     }
     arena_reset(&sg->arena);
     sg->topology = v ? topology_new(&sg->arena, &StreamsGroupTopologyValue_type, v, &why) : NULL;
-    sg->images = gs->images - 1;
+    sg->images = gs->images - 1; /* so that streams_topology_of() resolves the new topology */
 }
 
 static void apply_group(struct modern_group *mg, const struct StreamsGroupMetadataValue *v)
 {
     int64_t standbys = 0;
 
-    each (last_assignment_config, v->last_assignment_configs)
-        if (slice_is(last_assignment_config->key, STANDBYS_KEY))
-            (void)slice_int(last_assignment_config->value, 0, INT32_MAX, &standbys);
+    each (setting, v->last_assignment_configs)
+        if (slice_is(setting->key, STANDBYS_KEY))
+            (void)slice_int(setting->value, 0, INT32_MAX, &standbys);
     mg->epoch = v->epoch;
     mg->topics_hash = v->metadata_hash;
     mg->streams->basis =
@@ -227,6 +231,7 @@ static void read_target(struct task_reader *r, enum task_role role, const target
     }
 }
 
+/* Like read_target(), for a current assignment, whose active tasks also have epochs. */
 static void read_current(struct task_reader *r, enum task_role role, const current_ids *v, int32_t n)
 {
     for (int32_t i = 0; i < n; i++) {

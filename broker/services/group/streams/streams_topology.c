@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 enum {
-    PASSES_MAX = 100,              /* over all subtopologies; a real topology needs one or two */
+    SWEEPS_MAX = 100,              /* of size_repartition_topics(); a real topology needs one or two */
     NAMES_SHOWN = 3,               /* in the detail of a status */
     CREATED_PARTITIONS_MAX = 10000 /* the controller's limit for one CreateTopics */
 };
@@ -29,21 +29,27 @@ struct slice topology_copy_id(const struct topology *t, int32_t subtopology, str
     return arena_copy(a, t->subtopologies[subtopology].stored->subtopology_id);
 }
 
-/* Ids are usually numbers that grow from the sources to the sinks. So shorter ones come first. */
+/* Orders subtopologies by id. Ids are usually numbers that grow from the sources to the sinks, so shorter ids
+ * come first: "9" before "10". */
 static int subtopology_order(const void *a, const void *b)
 {
     struct slice x = ((const stored_subtopology *)a)->subtopology_id;
     struct slice y = ((const stored_subtopology *)b)->subtopology_id;
 
-    return x.len == y.len ? slice_cmp(x, y) : x.len < y.len ? -1 : 1;
+    if (x.len != y.len)
+        return x.len < y.len ? -1 : 1;
+    return slice_cmp(x, y);
 }
 
 int32_t topology_find_subtopology(const struct topology *t, struct slice id)
 {
-    const stored_subtopology key = {.subtopology_id = id}, *all = t->stored.subtopologies.v, *found = NULL;
+    const stored_subtopology key = {.subtopology_id = id};
+    const stored_subtopology *all = t->stored.subtopologies.v;
 
-    if (t->subtopologies_n > 0)
-        found = bsearch(&key, all, (size_t)t->subtopologies_n, sizeof(key), subtopology_order);
+    if (t->subtopologies_n <= 0)
+        return -1;
+    const stored_subtopology *found =
+        bsearch(&key, all, (size_t)t->subtopologies_n, sizeof(key), subtopology_order);
     return found ? (int32_t)(found - all) : -1;
 }
 
@@ -76,11 +82,11 @@ static const char *check_subtopology(const stored_subtopology *sub, int64_t *ent
         return "The id of a subtopology is too long.";
     if (inputs == 0)
         return "A subtopology reads no topic.";
-    each (state_changelog_topic, sub->state_changelog_topics)
-        if (state_changelog_topic->partitions != 0)
+    each (changelog, sub->state_changelog_topics)
+        if (changelog->partitions != 0)
             return "The topology must not set the number of partitions of a changelog topic.";
-    each (repartition_source_topic, sub->repartition_source_topics)
-        if (repartition_source_topic->partitions < 0)
+    each (repartition, sub->repartition_source_topics)
+        if (repartition->partitions < 0)
             return "A repartition topic has a negative number of partitions.";
     each (g, sub->copartition_groups) {
         if (!indexes_fit(g->source_topics.v, g->source_topics.n, sub->source_topics.n) ||
@@ -115,7 +121,7 @@ static const char *check_and_sort_subtopologies(stored_subtopology *v, int32_t n
 /* A place in a subtopology that names a topic. */
 struct topic_mention {
     struct slice name;
-    struct topology_topic **link;
+    struct topology_topic **link; /* the entry of the subtopology's list that will point to the topic */
 };
 typedef VECTOR(struct topic_mention) topic_mentions;
 
@@ -124,8 +130,8 @@ static int mention_order(const void *a, const void *b)
     return slice_cmp(((const struct topic_mention *)a)->name, ((const struct topic_mention *)b)->name);
 }
 
-/* Returns a list for the topics with these names, followed by these internal topics. link_mentions() fills
- * it. */
+/* Returns a list with room for the topics in `names`, followed by those in `internal`, and notes each entry
+ * in `all`. link_mentions() later points the entries to their topics. */
 static struct topology_topics mention_topics(struct arena *a, topic_mentions *all, const struct slice *names,
                                              int32_t names_n, const internal_topic *internal,
                                              int32_t internal_n)
@@ -139,7 +145,8 @@ static struct topology_topics mention_topics(struct arena *a, topic_mentions *al
     return to;
 }
 
-/* Makes one topic for each name. Returns what is wrong, or NULL. */
+/* Makes one entry in t->topics for each distinct name, and points all mentions of the name to that entry.
+ * Returns what is wrong with a name, or NULL. */
 static const char *link_mentions(struct arena *a, struct topology *t, struct topic_mention *v, int32_t n)
 {
     size_t names = 0;
@@ -161,6 +168,7 @@ static const char *link_mentions(struct arena *a, struct topology *t, struct top
     return NULL;
 }
 
+/* Builds t->subtopologies and t->topics from the stored topology. Returns what is wrong, or NULL. */
 static const char *collect_topics(struct arena *a, struct topology *t)
 {
     topic_mentions all = {0};
@@ -168,8 +176,9 @@ static const char *collect_topics(struct arena *a, struct topology *t)
     t->subtopologies = arena_array(a, t->subtopologies[0], t->subtopologies_n);
     for (int32_t i = 0; i < t->subtopologies_n; i++) {
         struct subtopology *sub = &t->subtopologies[i];
-        const stored_subtopology *from = sub->stored = &t->stored.subtopologies.v[i];
+        const stored_subtopology *from = &t->stored.subtopologies.v[i];
 
+        sub->stored = from;
         sub->inputs = mention_topics(a, &all, from->source_topics.v, from->source_topics.n,
                                      from->repartition_source_topics.v, from->repartition_source_topics.n);
         sub->sinks = mention_topics(a, &all, from->repartition_sink_topics.v, from->repartition_sink_topics.n,
@@ -182,7 +191,8 @@ static const char *collect_topics(struct arena *a, struct topology *t)
     return why;
 }
 
-/* Returns what is wrong, or NULL. As in Kafka Streams, a topic has one reader. So a group has no more tasks
+/* Notes in each topic of the subtopology `index` whether the topic is internal or a source, and who reads it.
+ * Returns what is wrong, or NULL. As in Kafka Streams, a topic has one reader, so a group has no more tasks
  * than partitions. */
 static const char *set_topic_roles(struct topology *t, int32_t index)
 {
@@ -206,10 +216,9 @@ enum err message_copy(struct arena *a, const struct proto_type *from_type, const
                       const struct proto_type *to_type, void *to)
 {
     struct bytes encoded;
-    enum err err;
 
     bytes_init(&encoded, a->heap);
-    err = proto_encode(from_type, 0, from, &encoded, NULL);
+    enum err err = proto_encode(from_type, 0, from, &encoded, NULL);
     if (!err)
         err = proto_decode(to_type, 0, arena_copy(a, bytes_slice(&encoded)), a, to);
     bytes_drop(&encoded);
@@ -223,8 +232,11 @@ struct topology *topology_new(struct arena *a, const struct proto_type *type, co
     enum err err = message_copy(a, type, from, &StreamsGroupTopologyValue_type, &t->stored);
 
     t->subtopologies_n = t->stored.subtopologies.n;
-    *why = err ? "The topology is too large."
-               : check_and_sort_subtopologies(t->stored.subtopologies.v, t->subtopologies_n);
+    if (err) {
+        *why = "The topology is too large.";
+        return NULL;
+    }
+    *why = check_and_sort_subtopologies(t->stored.subtopologies.v, t->subtopologies_n);
     if (!*why)
         *why = collect_topics(a, t);
     for (int32_t i = 0; i < t->subtopologies_n && !*why; i++)
@@ -239,6 +251,8 @@ static int32_t partitions_of(const struct topology_topic *topic)
     return topic->existing ? topic->existing : topic->required;
 }
 
+/* Checks that all source topics exist, or all internal topics; `status` says which. If some are missing, sets
+ * that status, and names the first few in t->detail. */
 static bool check_topics_exist(struct topology *t, enum streams_status status)
 {
     bool sources = status == STREAMS_MISSING_SOURCE_TOPICS;
@@ -248,11 +262,14 @@ static bool check_topics_exist(struct topology *t, enum streams_status status)
 
     for (int32_t i = 0; i < t->topics_n; i++) {
         const struct topology_topic *topic = &t->topics[i];
+        const bool is_needed = sources ? topic->is_source : topic->internal != NULL;
 
-        if (!topic->existing && (sources ? topic->is_source : topic->internal != NULL) &&
-            missing++ < NAMES_SHOWN)
+        if (topic->existing || !is_needed)
+            continue;
+        if (missing < NAMES_SHOWN)
             len += (size_t)snprintf(t->detail + len, sizeof(t->detail) - len, "%s%.*s", len ? ", " : head,
                                     STR(topic->name));
+        missing++;
     }
     if (missing > NAMES_SHOWN)
         (void)snprintf(t->detail + len, sizeof(t->detail) - len, " and %d more", missing - NAMES_SHOWN);
@@ -280,11 +297,13 @@ static bool size_sinks(const struct subtopology *sub)
     return decided;
 }
 
+/* Derives the repartition topics' numbers of partitions from the source topics. One subtopology's sink is
+ * another's input, so the sweep over all subtopologies repeats until it decides nothing more. */
 static bool size_repartition_topics(struct topology *t)
 {
     bool decided = true;
 
-    for (int pass = 0; decided && pass < PASSES_MAX; pass++) {
+    for (int sweep = 0; decided && sweep < SWEEPS_MAX; sweep++) {
         decided = false;
         for (int32_t i = 0; i < t->subtopologies_n; i++)
             decided |= size_sinks(&t->subtopologies[i]);
@@ -296,13 +315,15 @@ static bool size_repartition_topics(struct topology *t)
     return !t->invalid;
 }
 
+/* Returns topic `i` of a co-partition group, counting its source topics first and then its repartition
+ * topics. */
 static struct topology_topic *copartitioned_topic(const struct subtopology *sub, const copartition_group *g,
                                                   int32_t i)
 {
     if (i < g->source_topics.n)
         return sub->inputs.v[g->source_topics.v[i]];
-    return sub->inputs
-        .v[sub->stored->source_topics.n + g->repartition_source_topics.v[i - g->source_topics.n]];
+    const int32_t repartition = g->repartition_source_topics.v[i - g->source_topics.n];
+    return sub->inputs.v[sub->stored->source_topics.n + repartition];
 }
 
 static bool has_fixed_size(const struct topology_topic *topic)
@@ -314,13 +335,14 @@ static bool has_fixed_size(const struct topology_topic *topic)
  * follow them. If none is fixed, all follow the largest. */
 static bool copartition(struct topology *t, const struct subtopology *sub, const copartition_group *g)
 {
-    int32_t n = g->source_topics.n + g->repartition_source_topics.n, most = 0;
+    const int32_t n = g->source_topics.n + g->repartition_source_topics.n;
+    int32_t most = 0;
     const struct topology_topic *fixed = NULL;
 
     for (int32_t i = 0; i < n; i++) {
         const struct topology_topic *topic = copartitioned_topic(sub, g, i);
 
-        most = partitions_of(topic) > most ? partitions_of(topic) : most;
+        most = max(most, partitions_of(topic));
         if (!has_fixed_size(topic))
             continue;
         if (fixed && partitions_of(fixed) != partitions_of(topic)) {
@@ -354,15 +376,15 @@ static bool copartition_all(struct topology *t)
  * task. */
 static bool count_tasks(struct topology *t)
 {
-    int64_t tasks = 0, inputs = 0;
+    int64_t tasks = 0;
+    int64_t inputs = 0;
 
     for (int32_t i = 0; i < t->subtopologies_n; i++) {
         struct subtopology *sub = &t->subtopologies[i];
 
         sub->tasks = 0;
         each_value (input, sub->inputs)
-            if (partitions_of(input) > sub->tasks)
-                sub->tasks = partitions_of(input);
+            sub->tasks = max(sub->tasks, partitions_of(input));
         each_value (changelog, sub->changelogs)
             changelog->required = sub->tasks;
         tasks += sub->tasks;
@@ -373,6 +395,7 @@ static bool count_tasks(struct topology *t)
     return !t->invalid;
 }
 
+/* Checks that the internal topics that already exist have the numbers of partitions that were derived. */
 static bool check_internal_sizes(struct topology *t)
 {
     for (int32_t i = 0; i < t->topics_n; i++) {
@@ -411,7 +434,8 @@ bool topology_is_ready(const struct topology *t)
 
 void topology_missing_topics(const struct topology *t, struct arena *a, struct CreateTopicsRequest *out)
 {
-    int32_t n = 0, partitions = 0;
+    int32_t n = 0;
+    int32_t partitions = 0;
 
     PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopic, out->topics, t->topics_n);
     for (int32_t i = 0; i < t->topics_n; i++) {

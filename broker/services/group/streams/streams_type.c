@@ -4,6 +4,7 @@
 
 static const char *const states[] = {"Empty", "NotReady", "Assigning", "Reconciling", "Stable", NULL};
 
+/* A group with members is NotReady until one of its epochs has begun with a ready topology. */
 static const char *state(const struct group *g)
 {
     const struct streams_group *sg = g->modern->streams;
@@ -17,7 +18,8 @@ static struct slice protocol_type(const struct group *g)
     return SLICE("streams");
 }
 
-/* A member owns a partition if it has the active task that reads it. */
+/* Finds the id under which a topic's partitions are assigned, for the check of offset commits. A member owns
+ * a partition if it has the active task that reads the partition. */
 static bool find_assigned_id(const struct groups *gs, const struct group *g, struct slice name,
                              struct uuid *id)
 {
@@ -35,6 +37,7 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
     return consumer_check_commit(s, g, r, find_assigned_id);
 }
 
+/* While the group has members, the offsets of all topics that its topology reads are in use. */
 static void read_subscription(const struct group *g, struct subscription *out)
 {
     const struct topology *t = membership_is_empty(g) ? NULL : g->modern->streams->topology;
@@ -47,8 +50,8 @@ static void read_subscription(const struct group *g, struct subscription *out)
     out->may_expire = true;
 }
 
-/* The endpoints' epoch isn't stored. If it began at 0 again, a member could mistake it for the epoch of its
- * own, older list. */
+/* The endpoints' epoch isn't stored, so it restarts from the clock. If it began at 0 again, a member could
+ * mistake it for the epoch of its own, older list. */
 static void on_loaded(struct step *s, struct group *g)
 {
     g->modern->streams->endpoints_epoch = (int32_t)(s->now.wall_ms % (INT32_MAX / 2));

@@ -53,25 +53,26 @@ static const char *delete_error_text(struct tool *t, int16_t code, struct slice 
     }
 }
 
-/* DeleteGroups deletes a group of any type. So this removes the groups of other kinds from the requests, and
- * reports them. */
+/* Removes from the coordinators' lists the groups that aren't of the command's kind, and reports them.
+ * DeleteGroups deletes a group of any type, so `share-groups --delete` could otherwise delete a consumer
+ * group. */
 static void keep_groups_of_command(struct tool *t, struct groups *g, const listed_groups *listed)
 {
-    for (int i = 0; i < listed->n; i++) {
-        struct group *group = group_named(g, listed->v[i].group_id);
+    each (known, *listed) {
+        struct group *group = group_named(g, known->group_id);
 
         if (group)
-            group->exists = is_group_of_command(t, &listed->v[i]);
+            group->exists = is_group_of_command(t, known);
     }
     each (c, g->coordinators) {
         int kept = 0;
 
-        for (const struct slice *id = c->ids.v; id < c->ids.v + c->ids.n; id++)
-            if (group_named(g, *id)->exists)
-                c->ids.v[kept++] = *id;
+        each_value (id, c->ids)
+            if (group_named(g, id)->exists)
+                c->ids.v[kept++] = id;
             else
                 tool_fail(t, "there is no %s group %.*s; `weir groups --list` shows groups of all types",
-                          group_kind(t)->name, STR(*id));
+                          group_kind(t)->name, STR(id));
         c->ids.n = kept;
     }
 }
@@ -81,23 +82,39 @@ static void add_group_name(const struct tool *t, struct bytes *list, struct slic
     bytes_printf(list, "%s%.*s", list->len ? group_kind(t)->separator : "", STR(id));
 }
 
+/* Finds the groups to delete, and asks the user to confirm. With `with_topics`, the groups' internal topics
+ * are chosen too. Returns false if nothing may be deleted. */
+static bool prepare_deletion(struct tool *t, bool with_topics, struct groups *g)
+{
+    listed_groups listed = {0};
+
+    if (with_topics) {
+        if (!groups_read_details(t, g) || !streams_groups_choose_internal_topics(t, g))
+            return false;
+    } else if (!groups_find_coordinators(t, g)) {
+        return false;
+    }
+    if (!is_consumer_command(t) && !groups_read_list(t, &(struct group_filter){0}, &listed))
+        return false;
+    if (!screen_confirm(t, CONFIRM_AT_TERMINAL, "The groups will be deleted with their committed offsets%s.",
+                        with_topics ? " and their internal topics" : ""))
+        return false;
+    if (!is_consumer_command(t))
+        keep_groups_of_command(t, g, &listed);
+    return true;
+}
+
+/* Sends one DeleteGroups request to each coordinator. A group's internal topics are deleted only once the
+ * group itself is gone. */
 static void delete_groups(struct tool *t)
 {
+    const bool with_topics = flag_is_present(&t->flags, "delete-all-internal-topics");
     VECTOR(struct client_call *) calls = {0};
     struct groups g;
-    listed_groups listed = {0};
-    const bool with_topics = flag_is_present(&t->flags, "delete-all-internal-topics");
-    struct bytes done, done_with_topics;
+    struct bytes done, done_with_topics; /* the names of the deleted groups */
 
-    if (with_topics ? !groups_read_details(t, &g) || !streams_groups_choose_internal_topics(t, &g)
-                    : !groups_find_coordinators(t, &g))
+    if (!prepare_deletion(t, with_topics, &g))
         return;
-    if ((!is_consumer_command(t) && !groups_read_list(t, &(struct group_filter){0}, &listed)) ||
-        !screen_confirm(t, CONFIRM_AT_TERMINAL, "The groups will be deleted with their committed offsets%s.",
-                        with_topics ? " and their internal topics" : ""))
-        return;
-    if (!is_consumer_command(t))
-        keep_groups_of_command(t, &g, &listed);
     each (c, g.coordinators) {
         struct DeleteGroupsRequest *in = session_request(t, API_DeleteGroups);
 
@@ -113,8 +130,9 @@ static void delete_groups(struct tool *t)
     each_value (call, calls) {
         const struct DeleteGroupsResponse *out = tool_response_or_fail(t, call);
 
-        for (int k = 0; out && k < out->results.n; k++) {
-            const struct DeleteGroupsResponse_DeletableGroupResult *r = &out->results.v[k];
+        if (!out)
+            continue;
+        each (r, out->results) {
             const struct group *group = group_named(&g, r->group_id);
 
             if (r->error_code) {
@@ -151,6 +169,8 @@ static void groups_run_delete(struct tool *t)
 
 /* ---- delete-offsets ---- */
 
+/* Builds the request for the sorted partitions `at`. An entry without a partition stands for a topic that
+ * doesn't exist, and is left out. */
 static struct OffsetDeleteRequest *build_offset_delete_request(struct tool *t, struct slice group,
                                                                const struct positions *at)
 {
@@ -175,20 +195,23 @@ static struct OffsetDeleteRequest *build_offset_delete_request(struct tool *t, s
     return in;
 }
 
-/* Why a partition's offset wasn't deleted. NULL: it was. */
+/* Returns why a partition's offset wasn't deleted, or NULL if it was. */
 static const char *offset_delete_error(struct tool *t, const struct OffsetDeleteResponse *out,
                                        const struct position *p)
 {
-    each (topic, out->topics)
-        for (int k = 0; slice_eq(topic->name, p->topic) && k < topic->partitions.n; k++) {
-            int16_t code = topic->partitions.v[k].error_code;
+    each (topic, out->topics) {
+        if (!slice_eq(topic->name, p->topic))
+            continue;
+        each (partition, topic->partitions) {
+            const int16_t code = partition->error_code;
 
-            if (topic->partitions.v[k].partition_index != p->partition)
+            if (partition->partition_index != p->partition)
                 continue;
             if (err_of_wire(code) == E_GROUP_SUBSCRIBED_TO_TOPIC)
                 return "the group consumes this topic; stop its consumers first";
             return code ? tool_error_text(t, code, SLICE_NULL) : NULL;
         }
+    }
     return "there is no such topic";
 }
 
@@ -204,7 +227,7 @@ static void offset_delete_print(struct tool *t, const char *group, const struct 
     int failed = 0;
 
     rows_begin(r, NULL, &layout);
-    for (const struct position *p = at->v; p < at->v + at->n; p++) {
+    each (p, *at) {
         const char *why = offset_delete_error(t, out, p);
 
         failed += why != NULL;
@@ -226,19 +249,25 @@ static void offset_delete_print(struct tool *t, const char *group, const struct 
         tool_fail(t, "%d of %d offsets weren't deleted", failed, at->n);
 }
 
-/* `named` is empty with --all-input-topics. */
+/* Deletes the group's committed offsets in the partitions `named`. With --all-input-topics, `named` is empty,
+ * and the offsets in all input topics of the streams group are deleted. */
 static void delete_offsets(struct tool *t, const char *group, const struct positions *named)
 {
-    const struct MetadataResponse *m;
     struct positions at;
     struct groups g;
 
-    if (named->n == 0 && groups_read_details(t, &g))
+    if (named->n == 0) {
+        if (!groups_read_details(t, &g))
+            return;
         at = streams_group_input_offsets(t, &g.v[0]);
-    else if (named->n > 0 && groups_find_coordinators(t, &g) && (m = positions_fetch_metadata(t, named)))
+    } else {
+        if (!groups_find_coordinators(t, &g))
+            return;
+        const struct MetadataResponse *m = positions_fetch_metadata(t, named);
+        if (!m)
+            return;
         at = positions_expand_topics(t, named, m);
-    else
-        return;
+    }
     if (t->ended)
         return;
     const struct OffsetDeleteResponse *out =
@@ -258,17 +287,22 @@ static void groups_run_delete_offsets(struct tool *t)
     const struct flag_value *groups = flag_list(&t->flags, "group");
     const char *topic = group_kind(t)->topic_flag;
     struct positions named;
+    const char *alternative = "";
 
+    if (is_streams_command(t))
+        alternative = " or --all-input-topics";
+    else if (!is_share_command(t))
+        alternative = " or NAME:0,1";
     if (groups->n != 1 || flag_given(&t->flags, topic) == flag_is_present(&t->flags, "all-input-topics"))
-        tool_usage(t, "--delete-offsets takes one --group NAME, and --%s NAME%s", topic,
-                   is_share_command(t)     ? ""
-                   : is_streams_command(t) ? " or --all-input-topics"
-                                           : " or NAME:0,1");
+        tool_usage(t, "--delete-offsets takes one --group NAME, and --%s NAME%s", topic, alternative);
     if (t->ended || !positions_parse(t, flag_list(&t->flags, topic), &named) || !session_begin(t))
         return;
-    do
-        (is_share_command(t) ? share_group_delete_offsets : delete_offsets)(t, groups->list[0], &named);
-    while (session_should_repeat(t));
+    do {
+        if (is_share_command(t))
+            share_group_delete_offsets(t, groups->list[0], &named);
+        else
+            delete_offsets(t, groups->list[0], &named);
+    } while (session_should_repeat(t));
 }
 
 /* ---- Arguments ---- */
@@ -317,6 +351,8 @@ static const struct {
                     {"execute", RESET},
                     {"export", RESET}};
 
+/* Returns the one action that the flags name, after checking that the other flags suit it. --watch and
+ * --describe count as one action. Returns NULL after printing an error. */
 static const struct action *action_find(struct tool *t)
 {
     const struct action *found = NULL;

@@ -20,7 +20,7 @@ const struct flag flags_groups[] = {
 /* Group types, spelled as in Kafka's tools. */
 static const char *const types[] = {"Classic", "Consumer", "Share", "Streams", NULL};
 
-/* Finds the word in the list, whatever its case. NULL: it isn't there. */
+/* Returns the word of the list that equals `text` apart from case, or NULL if there is none. */
 static const char *find_word_caseless(const char *const *words, struct slice text)
 {
     while (*words && !slice_is_caseless(text, *words))
@@ -38,12 +38,12 @@ static const char *name_or_unknown(const char *const *words, struct slice text)
 static void groups_print(struct rows *r, const listed_groups *g, const struct layout *layout)
 {
     rows_begin(r, NULL, layout);
-    for (int i = 0; i < g->n; i++) {
+    each (group, *g) {
         row_begin(r, NULL);
-        row_text(r, "group", g->v[i].group_id);
-        row_str(r, "type", name_or_unknown(types, g->v[i].group_type));
-        row_text(r, "protocol", g->v[i].protocol_type);
-        row_text(r, "state", g->v[i].group_state.len ? g->v[i].group_state : SLICE("Unknown"));
+        row_text(r, "group", group->group_id);
+        row_str(r, "type", name_or_unknown(types, group->group_type));
+        row_text(r, "protocol", group->protocol_type);
+        row_text(r, "state", group->group_state.len ? group->group_state : SLICE("Unknown"));
         row_end(r);
     }
     rows_end(r);
@@ -53,7 +53,8 @@ static void groups_print(struct rows *r, const listed_groups *g, const struct la
 
 static bool matches_group_filters(const struct tool *t, const listed_group *l)
 {
-    const char *type = flag_text(&t->flags, "group-type"), *protocol = flag_text(&t->flags, "protocol");
+    const char *type = flag_text(&t->flags, "group-type");
+    const char *protocol = flag_text(&t->flags, "protocol");
 
     if (flag_given(&t->flags, "consumer"))
         return is_consumers_group(l);
@@ -73,9 +74,9 @@ static void list_groups(struct tool *t)
 
     if (!groups_read_list(t, &(struct group_filter){0}, &all))
         return;
-    for (int i = 0; i < all.n; i++)
-        if (matches_group_filters(t, &all.v[i]))
-            *vector_add(session_arena(t), &selected) = all.v[i];
+    each (group, all)
+        if (matches_group_filters(t, group))
+            *vector_add(session_arena(t), &selected) = *group;
     groups_print(&t->rows, &selected, &(struct layout){.columns = columns, .padding = PAD_EVEN});
 }
 
@@ -100,20 +101,24 @@ void cmd_groups(struct tool *t)
 
 /* ---- consumer-groups, share-groups and streams-groups ---- */
 
+/* Parses the value of --state or --type, a list of some of `words`, into *out and *n. The result is spelled
+ * as in `words`. Returns false after printing an error. */
 static bool filter_parse(struct tool *t, const char *flag, const char *const *words, struct slice **out,
                          int32_t *n)
 {
-    char *rest =
-             arena_str(&t->arena, SLICE(flag_is_present(&t->flags, flag) ? flag_text(&t->flags, flag) : "")),
-         *one;
+    const char *text = flag_is_present(&t->flags, flag) ? flag_text(&t->flags, flag) : "";
+    char *rest = arena_str(&t->arena, SLICE(text));
+    char *one;
 
     *out = arena_array(&t->arena, **out, strlen(rest) + 1);
     while ((one = strsep(&rest, ", ")) && !t->ended) {
-        const char *word = find_word_caseless(words, SLICE(one)), *all = "";
+        const char *word = find_word_caseless(words, SLICE(one));
 
         if (word) {
             (*out)[(*n)++] = SLICE(word);
         } else if (*one) {
+            const char *all = "";
+
             for (; *words; words++)
                 all = arena_printf(&t->arena, "%s%s%s", all, *all ? ", " : "", *words);
             tool_usage(t, "--%s takes some of %s, not \"%s\"", flag, all, one);
@@ -122,25 +127,29 @@ static bool filter_parse(struct tool *t, const char *flag, const char *const *wo
     return !t->ended;
 }
 
+/* Lists the groups of the command's kind: only their names, or a table with --type or --state. The widths are
+ * those of Kafka's tools, of which kafka-consumer-groups.sh has the wider columns. */
 static void list_groups_of_command(struct tool *t, const struct group_filter *filter)
 {
-    bool wide = is_consumer_command(t), type = flag_is_present(&t->flags, "type"),
-         state = flag_given(&t->flags, "state");
+    const bool wide = is_consumer_command(t);
+    const bool type = flag_is_present(&t->flags, "type");
+    const bool state = flag_given(&t->flags, "state");
     struct column columns[] = {COLUMN("GROUP", "{group}", wide ? 25 : 15),
                                COLUMN("TYPE", "{type}", 20, .hidden = !type),
                                COLUMN("STATE", "{state}", wide ? 20 : 0, .hidden = !state),
                                {0}};
-    const struct layout table = {.columns = columns, .padding = PAD_WIDTHS}, names = {.line = "{group}\n"};
+    const struct layout table = {.columns = columns, .padding = PAD_WIDTHS};
+    const struct layout names = {.line = "{group}\n"};
     listed_groups all, selected = {0};
 
     if (!groups_read_list(t, filter, &all))
         return;
-    for (int i = 0; i < all.n; i++) {
-        if (!is_group_of_command(t, &all.v[i]))
+    each (group, all) {
+        if (!is_group_of_command(t, group))
             continue;
-        *vector_add(session_arena(t), &selected) = all.v[i];
-        if (wide && (int)all.v[i].group_id.len + 10 > columns[0].width)
-            columns[0].width = (int)all.v[i].group_id.len + 10;
+        *vector_add(session_arena(t), &selected) = *group;
+        if (wide)
+            columns[0].width = max(columns[0].width, (int)group->group_id.len + 10);
     }
     groups_print(&t->rows, &selected, type || state ? &table : &names);
 }

@@ -14,11 +14,11 @@ enum { WATCH_MS = 1000, HOT_MIN_PERCENT = 80 };
 /* A partition that is assigned to a member of the group, or for which the group has a committed offset. */
 struct lag {
     const struct group *group;
-    const struct group_member *member; /* NULL: not assigned */
-    const struct position *committed;  /* NULL: no committed offset */
+    const struct group_member *member; /* NULL if the partition isn't assigned */
+    const struct position *committed;  /* NULL if there is no committed offset */
     struct slice topic;
     int32_t partition;
-    int64_t end; /* the log end offset; -1: unknown */
+    int64_t end; /* the log end offset; -1 if unknown */
 };
 
 struct lags { /* a vector */
@@ -60,21 +60,21 @@ static bool is_assigned(const struct group *group, const struct position *p)
 static bool lags_read(struct tool *t, const struct groups *g, struct lags *lags)
 {
     struct positions ends = {0};
-    const struct MetadataResponse *m;
 
-    for (const struct group *group = g->v; group < g->v + g->n; group++) {
+    each (group, *g) {
         for (int i = 0; i < group->n_members; i++)
-            for (int k = 0; k < group->members[i].assigned.n; k++)
-                lag_add(t, lags, group, &group->members[i], &group->members[i].assigned.v[k]);
-        for (int i = 0; i < group->committed.n; i++)
-            if (!is_assigned(group, &group->committed.v[i]))
-                lag_add(t, lags, group, NULL, &group->committed.v[i]);
+            each (p, group->members[i].assigned)
+                lag_add(t, lags, group, &group->members[i], p);
+        each (p, group->committed)
+            if (!is_assigned(group, p))
+                lag_add(t, lags, group, NULL, p);
     }
     each (lag, *lags)
         *vector_add(session_arena(t), &ends) =
             (struct position){.topic = lag->topic, .partition = lag->partition, .leader = NO_PARTITION};
     positions_sort(&ends);
-    if (!(m = positions_fetch_metadata(t, &ends)))
+    const struct MetadataResponse *m = positions_fetch_metadata(t, &ends);
+    if (!m)
         return false;
     positions_set_leaders(&ends, m);
     ends = positions_list_offsets(t, &ends, POSITION_LATEST);
@@ -103,20 +103,23 @@ static bool has_lag(const struct lag *r)
     return r->committed && r->end >= 0;
 }
 
-/* Only partitions that a member reads count. A partition without a committed offset may be entirely unread,
- * so all its records count as lag. */
+/* Returns the partition that has at least HOT_MIN_PERCENT of a group's lag, or zeros if there is none, or if
+ * an end offset is unknown. Only partitions that a member reads count, and there must be two of them. A
+ * partition without a committed offset may be entirely unread, so all its records count towards the group's
+ * lag. */
 static struct hot_partition find_hot_partition(struct lags lags)
 {
     const struct lag *hottest = NULL;
-    double sum = 0, most = 0;
+    double sum = 0;
+    double most = 0;
     int n_assigned = 0;
 
-    for (const struct lag *l = lags.v; l < lags.v + lags.n; l++) {
+    each (l, lags) {
         if (!l->member)
             continue;
         if (l->end < 0)
             return (struct hot_partition){0};
-        const int64_t next = committed_offset(l) > 0 ? committed_offset(l) : 0;
+        const int64_t next = max(committed_offset(l), 0);
         const double lag = l->end > next ? (double)(l->end - next) : 0;
 
         n_assigned++;
@@ -206,7 +209,8 @@ struct member_columns {
 static struct member_columns choose_member_columns(const struct tool *t, const struct group *group)
 {
     struct member_columns c = {.verbose = flag_given(&t->flags, "verbose")};
-    bool classic = false, consumer = false;
+    bool classic = false;
+    bool consumer = false;
 
     for (int i = 0; i < group->n_members; i++) {
         c.instance = c.instance || group->members[i].instance.len;
@@ -222,10 +226,10 @@ void group_add_assignment_field(struct tool *t, const char *key, const struct po
     struct rows *r = &t->rows;
 
     rows_begin(r, key, NULL);
-    for (int i = 0; i < p->n; i++) {
+    each (assigned, *p) {
         row_begin(r, NULL);
-        row_text(r, "topic", p->v[i].topic);
-        row_int(r, "partition", p->v[i].partition);
+        row_text(r, "topic", assigned->topic);
+        row_int(r, "partition", assigned->partition);
         row_end(r);
     }
     rows_end(r);
@@ -268,7 +272,10 @@ static void members_print(struct tool *t, const struct group *group)
         group_add_assignment_field(t, "assignment", &m->assigned, "-");
         group_add_assignment_field(t, "targetAssignment", &m->target, "-");
         row_label(r, "count", "%d", m->assigned.n);
-        row_label(r, "upgraded", "%s", m->upgraded < 0 ? "-" : m->upgraded ? "true" : "false");
+        if (m->upgraded < 0)
+            row_label(r, "upgraded", "-");
+        else
+            row_label(r, "upgraded", "%s", m->upgraded ? "true" : "false");
         row_end(r);
     }
     rows_end(r);
@@ -338,7 +345,7 @@ static void group_print(struct tool *t, const struct group *group, struct lags l
 static void print_described_groups(struct tool *t, struct groups *g, struct lags lags)
 {
     rows_begin(&t->rows, NULL, NULL);
-    for (struct group *group = g->v; group < g->v + g->n; group++) {
+    each (group, *g) {
         struct lags own = lags_take(&lags, group);
 
         group->hot = find_hot_partition(own);
@@ -364,14 +371,15 @@ static void print_described_groups(struct tool *t, struct groups *g, struct lags
 /* The offsets of a partition at the last refresh. */
 struct sample {
     struct slice group;
-    struct position at; /* offset: the committed one */
+    struct position at; /* with the committed offset */
     int64_t end;
 };
 
+/* What --watch remembers from one refresh to the next, in order to compute rates. */
 struct watch {
     struct arena arenas[2]; /* one has the last samples, the other the new ones */
-    int turn;
-    struct sample *v; /* sorted */
+    int turn;               /* the index of the arena that has `v` */
+    struct sample *v;       /* sorted */
     int n;
     int64_t taken; /* when the samples were taken, in ns */
 };
@@ -393,8 +401,8 @@ static const struct sample *sample_find(const struct watch *w, const struct lag 
 
 static void samples_take(struct tool *t, struct watch *w, struct lags lags)
 {
-    struct arena *a = &w->arenas[w->turn ^= 1];
-
+    w->turn ^= 1;
+    struct arena *a = &w->arenas[w->turn];
     arena_reset(a);
     w->v = arena_array(a, *w->v, lags.n + 1);
     w->n = lags.n;
@@ -416,7 +424,8 @@ static void add_rate_label(struct rows *r, const char *key, int64_t records, dou
         row_label(r, key, "-");
 }
 
-/* What has changed since the last refresh. seconds is 0 at the first one. */
+/* A partition's lag, and how many records were consumed and written in the `seconds` since the last refresh.
+ * `seconds` is 0 if there is nothing to compare with. */
 struct progress {
     int64_t lag, consumed, written;
     double seconds;
@@ -447,12 +456,12 @@ static void print_group_rates(struct arena *a, struct rows *r, const struct watc
     static const struct layout layout = {.columns = columns};
 
     rows_begin(r, NULL, &layout);
-    for (const struct group *group = g->v; group < g->v + g->n; group++) {
+    each (group, *g) {
         struct lags own = lags_take(&lags, group);
         struct progress sum = {0};
 
-        for (int i = 0; i < own.n; i++) {
-            struct progress p = progress_since_sample(w, &own.v[i], seconds);
+        each (lag, own) {
+            struct progress p = progress_since_sample(w, lag, seconds);
 
             sum.lag += p.lag;
             sum.consumed += p.consumed;
@@ -486,7 +495,7 @@ static void print_partition_rates(struct rows *r, const struct watch *w, struct 
     static const struct layout layout = {.columns = columns};
 
     rows_begin(r, NULL, &layout);
-    for (const struct lag *l = lags.v; l < lags.v + lags.n; l++) {
+    each (l, lags) {
         struct progress p = progress_since_sample(w, l, seconds);
 
         row_begin(r, NULL);
@@ -519,7 +528,7 @@ static void watch_print(struct tool *t, struct watch *w, const struct groups *g,
 
 /* ---- The action ---- */
 
-/* w: NULL without --watch. */
+/* Reads the groups and prints them once. `w` is NULL without --watch. */
 static void describe_groups(struct tool *t, struct watch *w)
 {
     struct lags lags = {0};
@@ -527,13 +536,17 @@ static void describe_groups(struct tool *t, struct watch *w)
 
     if (!groups_read_details(t, &g))
         return;
-    for (struct group *group = g.v; group < g.v + g.n; group++)
+    each (group, g)
         if (group->n_members)
             qsort(group->members, (size_t)group->n_members, sizeof(*group->members), most_partitions_first);
     /* The lag of a share group comes with its offsets. */
     if (!is_share_command(t) && !flag_given(&t->flags, "state") && !flag_given(&t->flags, "members")) {
-        if (!(is_streams_command(t) ? streams_groups_read_lags(t, &g) : lags_read(t, &g, &lags)))
+        if (is_streams_command(t)) {
+            if (!streams_groups_read_lags(t, &g))
+                return;
+        } else if (!lags_read(t, &g, &lags)) {
             return;
+        }
         if (!t->as_script)
             lag_causes_read(t, &g);
     }
@@ -543,7 +556,8 @@ static void describe_groups(struct tool *t, struct watch *w)
         print_described_groups(t, &g, lags);
 }
 
-/* Runs until Ctrl-C. It continues after an error, because the cluster may recover. */
+/* Describes the groups every WATCH_MS until Ctrl-C. An error doesn't end the loop, because the cluster may
+ * recover. */
 static void watch_forever(struct tool *t)
 {
     struct watch w = {0};
@@ -559,8 +573,9 @@ static void watch_forever(struct tool *t)
 
 void groups_run_describe(struct tool *t)
 {
-    bool state = flag_given(&t->flags, "state"), members = flag_given(&t->flags, "members"),
-         watch = flag_is_present(&t->flags, "watch");
+    const bool state = flag_given(&t->flags, "state");
+    const bool members = flag_given(&t->flags, "members");
+    const bool watch = flag_is_present(&t->flags, "watch");
 
     if (state + members + (flag_given(&t->flags, "offsets") || watch) > 1)
         tool_usage(t, "--describe shows one of --offsets, --members and --state%s",

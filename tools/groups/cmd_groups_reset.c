@@ -32,13 +32,13 @@ struct move {
 
 typedef VECTOR(struct move) moves;
 
-/* The arguments. */
+/* The parsed arguments of --reset-offsets. */
 struct reset {
     enum target target;
     const struct flag_value *groups;
     struct positions named; /* by --topic */
     int64_t time;           /* the timestamp of --to-datetime or --by-duration */
-    moves file;
+    moves file;             /* the lines of --from-file */
 };
 
 /* The first and the end offsets of the partitions' logs, and their offsets at reset.time. */
@@ -65,12 +65,14 @@ static struct positions partitions_to_reset(struct tool *t, const struct reset *
         return out;
     if (flag_is_present(&t->flags, "all-input-topics"))
         return streams_group_input_offsets(t, group);
-    if (r->target != FROM_FILE)
-        return flag_is_present(&t->flags, "all-topics") ? group->committed
-                                                        : positions_expand_topics(t, &r->named, m);
-    for (int i = 0; i < r->file.n; i++)
-        if (slice_eq(r->file.v[i].group, group->id))
-            *vector_add(session_arena(t), &out) = r->file.v[i].to;
+    if (r->target != FROM_FILE) {
+        if (flag_is_present(&t->flags, "all-topics"))
+            return group->committed;
+        return positions_expand_topics(t, &r->named, m);
+    }
+    each (line, r->file)
+        if (slice_eq(line->group, group->id))
+            *vector_add(session_arena(t), &out) = line->to;
     positions_sort(&out);
     return out;
 }
@@ -81,12 +83,12 @@ static struct positions all_partitions_to_reset(struct tool *t, const struct res
 {
     struct positions out = {0};
 
-    for (int i = 0; i < g->n; i++) {
-        struct positions scope = partitions_to_reset(t, r, &g->v[i], m);
+    each (group, *g) {
+        struct positions scope = partitions_to_reset(t, r, group, m);
 
-        for (int k = 0; k < scope.n; k++)
-            *vector_add(session_arena(t), &out) = (struct position){
-                .topic = scope.v[k].topic, .partition = scope.v[k].partition, .leader = NO_PARTITION};
+        each (p, scope)
+            *vector_add(session_arena(t), &out) =
+                (struct position){.topic = p->topic, .partition = p->partition, .leader = NO_PARTITION};
     }
     positions_sort(&out);
     return out;
@@ -97,17 +99,19 @@ static int active_groups_warn(struct tool *t, const struct groups *g)
 {
     int n = 0;
 
-    for (int i = 0; i < g->n; i++)
-        if (!is_inactive(&g->v[i])) {
+    each (group, *g)
+        if (!is_inactive(group)) {
             tool_warn(t,
                       "weir: the offsets of group %.*s were not changed, because it has members (%.*s); stop "
                       "its consumers first",
-                      STR(g->v[i].id), STR(g->v[i].state));
+                      STR(group->id), STR(group->state));
             n++;
         }
     return n;
 }
 
+/* Checks that all partitions to reset exist, and reads the offsets of their logs. Returns false after
+ * printing an error. */
 static bool log_offsets_read(struct tool *t, const struct reset *r, const struct groups *g,
                              const struct MetadataResponse *m, struct log_offsets *out)
 {
@@ -134,7 +138,7 @@ static bool log_offsets_read(struct tool *t, const struct reset *r, const struct
 static int64_t offset_clamp(struct tool *t, const struct position *p, int64_t offset, int64_t first,
                             int64_t last)
 {
-    int64_t out = offset < first ? first : offset > last ? last : offset;
+    const int64_t out = offset < first ? first : min(offset, last);
 
     if (out != offset)
         tool_warn(t, "%.*s-%d has no offset %" PRId64 "; using the nearest one, %" PRId64, STR(p->topic),
@@ -142,12 +146,31 @@ static int64_t offset_clamp(struct tool *t, const struct position *p, int64_t of
     return out;
 }
 
+/* Returns the offset of the partition's first record from the time of --to-datetime or --by-duration on. If
+ * there is no such record, the function warns, and returns the log's end `last`. */
+static int64_t offset_at_time(struct tool *t, const struct log_offsets *log, const struct position *p,
+                              int64_t last)
+{
+    const int64_t timed = positions_find(&log->timed, p->topic, p->partition)->offset;
+
+    if (timed >= 0)
+        return timed;
+    if (t->as_script)
+        bytes_printf(&t->out,
+                     "\nWarn: Partition %d from topic %.*s is empty. Falling back to latest known offset.\n",
+                     p->partition, STR(p->topic));
+    else
+        tool_warn(t, "%.*s-%d has no record from that time on; using its end", STR(p->topic), p->partition);
+    return last;
+}
+
+/* Returns the group's new offset in the partition `p`, or -1 after printing an error. */
 static int64_t choose_new_offset(struct tool *t, const struct reset *r, const struct log_offsets *log,
                                  const struct group *group, const struct position *p)
 {
     const struct position *committed = positions_find(&group->committed, p->topic, p->partition);
-    int64_t first = positions_find(&log->first, p->topic, p->partition)->offset,
-            last = positions_find(&log->last, p->topic, p->partition)->offset, timed;
+    const int64_t first = positions_find(&log->first, p->topic, p->partition)->offset;
+    const int64_t last = positions_find(&log->last, p->topic, p->partition)->offset;
 
     if (first < 0 || last < 0) {
         tool_fail(t, "nothing was changed, because the offsets of %.*s-%d can't be read", STR(p->topic),
@@ -176,21 +199,14 @@ static int64_t choose_new_offset(struct tool *t, const struct reset *r, const st
         return -1;
     case TO_DATETIME:
     case BY_DURATION:
-        timed = positions_find(&log->timed, p->topic, p->partition)->offset;
-        if (timed < 0 && t->as_script)
-            bytes_printf(
-                &t->out,
-                "\nWarn: Partition %d from topic %.*s is empty. Falling back to latest known offset.\n",
-                p->partition, STR(p->topic));
-        else if (timed < 0)
-            tool_warn(t, "%.*s-%d has no record from that time on; using its end", STR(p->topic),
-                      p->partition);
-        return timed < 0 ? last : timed;
+        return offset_at_time(t, log, p, last);
     default:
         return last;
     }
 }
 
+/* Computes the new offsets of all groups, group by group. Nothing is committed yet, so an error in any
+ * partition leaves all offsets as they are. Returns false after printing an error. */
 static bool plan_new_offsets(struct tool *t, const struct reset *r, const struct groups *g, moves *out)
 {
     struct positions topics = r->named.n ? r->named : all_partitions_to_reset(t, r, g, NULL);
@@ -217,6 +233,7 @@ static bool plan_new_offsets(struct tool *t, const struct reset *r, const struct
 
 /* ---- Committing ---- */
 
+/* Queues the commit of one group's `n` new offsets, which are sorted by topic. */
 static struct client_call *queue_offset_commit(struct tool *t, const struct group *group,
                                                const struct move *v, int n)
 {
@@ -247,12 +264,15 @@ static struct client_call *queue_offset_commit(struct tool *t, const struct grou
     return call;
 }
 
+/* Sends one OffsetCommit for each group; a group's moves are adjacent in `m`. Returns false after printing
+ * errors. */
 static bool commit_new_offsets(struct tool *t, const struct groups *g, const moves *m)
 {
     VECTOR(struct client_call *) calls = {0};
 
     for (int i = 0, n; i < m->n; i += n) {
-        for (n = 0; i + n < m->n && slice_eq(m->v[i].group, m->v[i + n].group);)
+        n = 1;
+        while (i + n < m->n && slice_eq(m->v[i].group, m->v[i + n].group))
             n++;
         *vector_add(session_arena(t), &calls) =
             queue_offset_commit(t, group_named(g, m->v[i].group), &m->v[i], n);
@@ -262,37 +282,36 @@ static bool commit_new_offsets(struct tool *t, const struct groups *g, const mov
         const struct OffsetCommitRequest *in = call->in;
         const struct OffsetCommitResponse *out = tool_response_or_fail(t, call);
 
-        for (int i = 0; out && i < out->topics.n; i++)
-            each (partition, out->topics.v[i].partitions) {
-                const struct OffsetCommitResponse_OffsetCommitResponsePartition *p = partition;
-
+        if (!out)
+            continue;
+        each (topic, out->topics)
+            each (p, topic->partitions)
                 if (p->error_code)
-                    tool_fail(t, "the offset of %.*s-%d in group %.*s wasn't changed: %s",
-                              STR(out->topics.v[i].name), p->partition_index, STR(in->group_id),
+                    tool_fail(t, "the offset of %.*s-%d in group %.*s wasn't changed: %s", STR(topic->name),
+                              p->partition_index, STR(in->group_id),
                               tool_error_text(t, p->error_code, SLICE_NULL));
-            }
     }
     return !t->ended;
 }
 
-/* The internal topics hold what the application has computed from its input, so they may be deleted with the
- * reset. */
+/* Commits the new offsets of streams groups, and then deletes the internal topics that the flags name. Those
+ * topics hold what the application has computed from its input, which is out of date after a reset. */
 static bool reset_application(struct tool *t, const struct groups *g, const moves *m)
 {
     int topics = 0;
 
     if (!streams_groups_choose_internal_topics(t, g))
         return false;
-    for (int i = 0; i < g->n; i++)
-        topics += g->v[i].topics_to_delete.n;
+    each (group, *g)
+        topics += group->topics_to_delete.n;
     if (topics > 0 &&
         !screen_confirm(t, CONFIRM_AT_TERMINAL, "%d internal topic%s will be deleted with all records.",
                         topics, topics == 1 ? "" : "s"))
         return false;
     if (!commit_new_offsets(t, g, m))
         return false;
-    for (int i = 0; i < g->n; i++)
-        (void)streams_group_delete_internal_topics(t, &g->v[i]);
+    each (group, *g)
+        (void)streams_group_delete_internal_topics(t, group);
     return true;
 }
 
@@ -304,29 +323,34 @@ static bool store_new_offsets(struct tool *t, const struct groups *g, const move
         return reset_application(t, g, m);
     if (!is_share_command(t))
         return commit_new_offsets(t, g, m);
-    for (int i = 0; i < m->n; i++)
-        *vector_add(session_arena(t), &offsets) = m->v[i].to;
+    each (move, *m)
+        *vector_add(session_arena(t), &offsets) = move->to;
     return m->n == 0 || share_group_alter_offsets(t, &g->v[0], &offsets); /* share-groups resets one group */
 }
 
 /* ---- Results ---- */
 
-/* Writes a CSV field as Kafka's tool does: in quotes if it has special characters or is long. */
+/* Writes a CSV field and its comma as Kafka's tool does: in quotes if the field has special characters or is
+ * long. */
 static void write_csv_field(struct bytes *out, struct slice text)
 {
-    bool quoted = text.len > 24;
+    enum { UNQUOTED_BYTES_MAX = 24 };
+    bool quoted = text.len > UNQUOTED_BYTES_MAX;
 
     for (size_t i = 0; i < text.len; i++)
         quoted = quoted || text.p[i] <= ',' || text.p[i] == '\\';
-    for (size_t i = 0; quoted && i < text.len; i++)
-        bytes_printf(out, "%s%s%c", i ? "" : "\"", text.p[i] == '"' ? "\"" : "", text.p[i]);
-    if (quoted)
-        bytes_printf(out, "\",");
-    else
+    if (!quoted) {
         bytes_printf(out, "%.*s,", STR(text));
+        return;
+    }
+    bytes_printf(out, "\"");
+    for (size_t i = 0; i < text.len; i++)
+        bytes_printf(out, "%s%c", text.p[i] == '"' ? "\"" : "", text.p[i]);
+    bytes_printf(out, "\",");
 }
 
-/* With --export the text is CSV, which has a column for the group only if there are several. */
+/* Prints the new offsets as a table, or with --export as CSV. The CSV has a column for the group unless the
+ * user has named exactly one group. */
 static void print_new_offsets(struct tool *t, const moves *m, bool one_group)
 {
     const bool wide = is_streams_command(t);
@@ -340,7 +364,7 @@ static void print_new_offsets(struct tool *t, const moves *m, bool one_group)
     struct rows *r = &t->rows;
 
     rows_begin(r, NULL, csv ? NULL : &table);
-    for (const struct move *move = m->v; move < m->v + m->n; move++) {
+    each (move, *m) {
         row_begin(r, NULL);
         row_text(r, "group", move->group);
         row_text(r, "topic", move->to.topic);
@@ -389,6 +413,7 @@ static struct slice read_csv_field(struct tool *t, const char **at)
 
     bytes_init(&out, t->heap);
     for (; *p && (quoted || *p != ','); p++) {
+        /* Within quotes, two quotes stand for one, and a single quote ends the field. */
         if (quoted && *p == '"' && *++p != '"')
             break;
         bytes_add(&out, p, 1);
@@ -399,22 +424,29 @@ static struct slice read_csv_field(struct tool *t, const char **at)
     return field;
 }
 
-/* Parses a line of --from-file: [group,]topic,partition,offset. */
+/* Parses a line of --from-file: [group,]topic,partition,offset. The group may be omitted only if the user has
+ * named exactly one. Returns false if the line is invalid. */
 static bool line_parse(struct tool *t, const struct reset *r, const char *line, struct move *m)
 {
-    struct slice fields[5];
+    struct slice fields[5]; /* one more than a valid line has */
     int n = 0;
-    char *end[2];
 
     while (*line && n < 5)
         fields[n++] = read_csv_field(t, &line);
-    if (n != 4 && (n != 3 || r->groups->n != 1))
+    if (n == 4)
+        m->group = fields[0];
+    else if (n == 3 && r->groups->n == 1)
+        m->group = SLICE(r->groups->list[0]);
+    else
         return false;
-    m->group = n == 4 ? fields[0] : SLICE(r->groups->list[0]);
+    const struct slice partition = fields[n - 2];
+    const struct slice offset = fields[n - 1];
+    char *after_partition, *after_offset;
     m->to = (struct position){.topic = fields[n - 3],
-                              .partition = (int32_t)strtol((const char *)fields[n - 2].p, &end[0], 10),
-                              .offset = strtoll((const char *)fields[n - 1].p, &end[1], 10)};
-    return fields[n - 2].len && fields[n - 1].len && *end[0] == 0 && *end[1] == 0 && m->to.partition >= 0;
+                              .partition = (int32_t)strtol((const char *)partition.p, &after_partition, 10),
+                              .offset = strtoll((const char *)offset.p, &after_offset, 10)};
+    const bool are_numbers = partition.len && offset.len && !*after_partition && !*after_offset;
+    return are_numbers && m->to.partition >= 0;
 }
 
 static void read_offsets_file(struct tool *t, struct reset *r)
@@ -424,7 +456,8 @@ static void read_offsets_file(struct tool *t, struct reset *r)
 
     if (!tool_read_file(t, path, &text))
         return;
-    char *rest = arena_str(&t->arena, text), *line;
+    char *rest = arena_str(&t->arena, text);
+    char *line;
     for (int i = 1; !t->ended && (line = strsep(&rest, "\n")); i++) {
         line[strcspn(line, "\r")] = 0;
         if (*line && !line_parse(t, r, line, vector_add(&t->arena, &r->file)))
@@ -433,6 +466,8 @@ static void read_offsets_file(struct tool *t, struct reset *r)
     }
 }
 
+/* Finds the one flag that says where the offsets go, and parses its value. Returns false after printing an
+ * error. */
 static bool target_parse(struct tool *t, struct reset *r)
 {
     int n = 0;
@@ -464,7 +499,8 @@ static bool target_parse(struct tool *t, struct reset *r)
 
 void groups_run_reset(struct tool *t)
 {
-    const char *topic = group_kind(t)->topic_flag, *all = group_kind(t)->all_topics_flag;
+    const char *topic = group_kind(t)->topic_flag;
+    const char *all = group_kind(t)->all_topics_flag;
     const int scopes = flag_given(&t->flags, topic) + flag_given(&t->flags, all);
     struct reset r = {.groups = flag_list(&t->flags, "group")};
 

@@ -56,8 +56,8 @@ typedef VECTOR(struct open_transaction) open_transactions;
 
 /* ---- list ---- */
 
-/* Sends ListTransactions to each broker, filtered by these producer ids (n = 0: no filter). Returns true if
- * all calls in `out` succeeded. */
+/* Sends ListTransactions to each broker, and adds the calls to `out`. If n > 0, only the transactions of
+ * these producers are listed. Returns true if all calls have succeeded. */
 static bool transactions_list(struct tool *t, int64_t *producer_ids, int n, calls *out)
 {
     const struct MetadataResponse *m = session_list_brokers(t);
@@ -115,6 +115,8 @@ static void print_transaction_list(struct tool *t)
 
 /* ---- describe, forceTerminateTransaction ---- */
 
+/* Sets *to to the coordinator of a transactional id. Returns false after printing an error or scheduling a
+ * retry. */
 static bool coordinator_find(struct tool *t, struct slice id, struct client_route *to)
 {
     struct FindCoordinatorRequest *in = session_request(t, API_FindCoordinator);
@@ -179,9 +181,10 @@ static void describe_transaction(struct tool *t)
     struct client_call *call = queue_describe_transaction(t, to, &id);
     session_wait(t);
     const struct DescribeTransactionsResponse *out = tool_response_or_fail(t, call);
-    const description *d = out ? out->transaction_states.v : NULL;
-    if (!out || !tool_response_check(t, call, out->transaction_states.n == 1) ||
-        coordinator_retry_if_unavailable(t, d->error_code))
+    if (!out || !tool_response_check(t, call, out->transaction_states.n == 1))
+        return;
+    const description *d = &out->transaction_states.v[0];
+    if (coordinator_retry_if_unavailable(t, d->error_code))
         return;
     if (d->error_code) {
         tool_fail(t, "%.*s can't be described: %s", STR(id), tool_error_text(t, d->error_code, SLICE_NULL));
@@ -203,8 +206,8 @@ static void describe_transaction(struct tool *t)
     rows_end(r);
 }
 
-/* Starts a new producer with that transactional id. So the coordinator aborts the open transaction and fences
- * its producer. */
+/* Ends a transaction by starting a new producer with the same transactional id. That makes the coordinator
+ * abort the open transaction and fence the old producer. */
 static void force_terminate(struct tool *t)
 {
     struct slice id = SLICE(flag_text(&t->flags, "transactional-id"));
@@ -216,8 +219,10 @@ static void force_terminate(struct tool *t)
     in->transactional_id = id;
     in->transaction_timeout_ms = FENCE_TIMEOUT_MS;
     const struct InitProducerIdResponse *out = session_send(t, to, API_InitProducerId, in);
-    if (!out || coordinator_retry_if_unavailable(t, out->error_code) ||
-        (err_of_wire(out->error_code) == E_CONCURRENT_TRANSACTIONS && session_schedule_retry(t)))
+    if (!out || coordinator_retry_if_unavailable(t, out->error_code))
+        return;
+    /* The coordinator gives this error until it has finished the abort. */
+    if (err_of_wire(out->error_code) == E_CONCURRENT_TRANSACTIONS && session_schedule_retry(t))
         return;
     if (out->error_code)
         tool_fail(t, "the transaction of %.*s can't be ended: %s", STR(id),
@@ -226,7 +231,8 @@ static void force_terminate(struct tool *t)
 
 /* ---- describe-producers ---- */
 
-/* Sends the request to --broker-id, or else to `leader`. leader -1: the client finds it. */
+/* Queues DescribeProducers for one partition. The request goes to --broker-id, or else to `leader`. If
+ * `leader` is -1, the client looks the leader up. */
 static struct client_call *queue_describe_producers(struct tool *t, struct slice topic, int32_t partition,
                                                     int32_t leader)
 {
@@ -243,7 +249,7 @@ static struct client_call *queue_describe_producers(struct tool *t, struct slice
                               API_DescribeProducers, in);
 }
 
-/* The partition that a call of queue_describe_producers() is about. */
+/* Returns the partition that a call of queue_describe_producers() is about, without a producer. */
 static struct open_transaction partition_of_call(const struct client_call *call)
 {
     const struct DescribeProducersRequest *in = call->in;
@@ -252,7 +258,8 @@ static struct open_transaction partition_of_call(const struct client_call *call)
                                      .partition = in->topics.v[0].partition_indexes.v[0]};
 }
 
-/* Returns NULL if it has reported an error. */
+/* Returns the producers in the response to such a call, or NULL after printing an error or scheduling a
+ * retry. */
 static const producers *producers_response(struct tool *t, const struct client_call *call)
 {
     const struct DescribeProducersResponse *out = tool_response_or_fail(t, call);
@@ -271,8 +278,8 @@ static const producers *producers_response(struct tool *t, const struct client_c
     return p;
 }
 
-/* The producers of the partition that --topic and --partition name. Returns NULL if it has reported an
- * error. */
+/* Reads the producers of the partition that --topic and --partition name. Returns NULL as
+ * producers_response() does. */
 static const producers *producers_read(struct tool *t)
 {
     struct client_call *call = queue_describe_producers(t, SLICE(flag_text(&t->flags, "topic")),
@@ -315,7 +322,9 @@ static void describe_producers(struct tool *t)
 
 /* ---- abort ---- */
 
-/* Finds the producer of the transaction to abort. Returns false if it has reported an error. */
+/* Finds the producer whose transaction begins at --start-offset. Brokers before Kafka 3.0 can't describe
+ * producers, so the flags may give the producer instead. Returns false after printing an error or scheduling
+ * a retry. */
 static bool find_producer_to_abort(struct tool *t, producer *out)
 {
     int64_t start = flag_number(&t->flags, "start-offset");
@@ -327,17 +336,19 @@ static bool find_producer_to_abort(struct tool *t, producer *out)
         return true;
     }
     const producers *in = producers_read(t);
-    for (int i = 0; in && i < in->active_producers.n; i++)
-        if (in->active_producers.v[i].current_txn_start_offset == start) {
-            *out = in->active_producers.v[i];
+    if (!in)
+        return false;
+    each (active, in->active_producers)
+        if (active->current_txn_start_offset == start) {
+            *out = *active;
             return true;
         }
-    if (in)
-        tool_fail(t, "no open transaction begins at offset %lld of %s-%d", (long long)start,
-                  flag_text(&t->flags, "topic"), (int)flag_number(&t->flags, "partition"));
+    tool_fail(t, "no open transaction begins at offset %lld of %s-%d", (long long)start,
+              flag_text(&t->flags, "topic"), (int)flag_number(&t->flags, "partition"));
     return false;
 }
 
+/* Aborts a hanging transaction by sending the partition's leader the abort marker, as a coordinator would. */
 static void abort_transaction(struct tool *t)
 {
     struct WriteTxnMarkersRequest *in = session_request(t, API_WriteTxnMarkers);
@@ -360,31 +371,34 @@ static void abort_transaction(struct tool *t)
     marker->topics.v[0].partition_indexes.n = 1;
     const struct WriteTxnMarkersResponse *out =
         session_send(t, client_leader(topic, partition), API_WriteTxnMarkers, in);
-    for (int i = 0; out && i < out->markers.n; i++)
-        for (int k = 0; k < out->markers.v[i].topics.n; k++)
-            for (int j = 0; j < out->markers.v[i].topics.v[k].partitions.n; j++) {
-                int16_t code = out->markers.v[i].topics.v[k].partitions.v[j].error_code;
-
-                if (code && !session_retry_if_leader_moved(t, code))
+    if (!out)
+        return;
+    each (written, out->markers)
+        each (of_topic, written->topics)
+            each (result, of_topic->partitions)
+                if (result->error_code && !session_retry_if_leader_moved(t, result->error_code))
                     tool_fail(t, "the transaction can't be aborted: %s",
-                              tool_error_text(t, code, SLICE_NULL));
-            }
+                              tool_error_text(t, result->error_code, SLICE_NULL));
 }
 
 /* ---- find-hanging ---- */
 
-/* The metadata of --topic, or of all topics. Returns NULL if it has reported an error. */
+/* Reads the metadata of --topic, or of all topics. Returns NULL after printing an error. */
 static const struct MetadataResponse *topics_read(struct tool *t)
 {
     const struct MetadataResponse *m = session_list_topics(t, flag_text(&t->flags, "topic"));
 
-    for (int i = 0; m && i < m->topics.n; i++)
-        if (m->topics.v[i].error_code)
-            tool_fail(t, "topic %.*s: %s", STR(m->topics.v[i].name),
-                      tool_error_text(t, m->topics.v[i].error_code, SLICE_NULL));
+    if (!m)
+        return NULL;
+    each (topic, m->topics)
+        if (topic->error_code)
+            tool_fail(t, "topic %.*s: %s", STR(topic->name),
+                      tool_error_text(t, topic->error_code, SLICE_NULL));
     return t->ended ? NULL : m;
 }
 
+/* Returns true unless --partition names another partition, or --broker-id a broker that has no replica of
+ * it. */
 static bool matches_partition_flags(struct tool *t,
                                     const struct MetadataResponse_MetadataResponsePartition *p)
 {
@@ -421,7 +435,8 @@ static bool find_old_transactions(struct tool *t, const struct MetadataResponse 
     return !t->ended;
 }
 
-/* Asks the coordinators to describe the transactions of these producers. true: all calls in `out` have a
+/* Asks the coordinators to describe the transactions of these producers. A partition knows only producer ids,
+ * so ListTransactions first finds their transactional ids. Returns true if all calls in `out` have a
  * response. */
 static bool describe_old_transactions(struct tool *t, const open_transactions *suspects, calls *out)
 {
@@ -450,14 +465,17 @@ static bool describe_old_transactions(struct tool *t, const open_transactions *s
  * there. */
 static bool is_known_to_coordinator(const calls *described, const struct open_transaction *open)
 {
-    for (int i = 0; i < described->n; i++) {
-        const struct DescribeTransactionsResponse *out = described->v[i]->out;
+    each_value (call, *described) {
+        const struct DescribeTransactionsResponse *out = call->out;
 
-        each (of, out->transaction_states)
-            for (int k = 0; of->producer_id == open->producer->producer_id && k < of->topics.n; k++)
-                each_value (partition, of->topics.v[k].partitions)
-                    if (slice_eq(of->topics.v[k].topic, open->topic) && partition == open->partition)
+        each (transaction, out->transaction_states) {
+            if (transaction->producer_id != open->producer->producer_id)
+                continue;
+            each (topic, transaction->topics)
+                each_value (partition, topic->partitions)
+                    if (slice_eq(topic->topic, open->topic) && partition == open->partition)
                         return true;
+        }
     }
     return false;
 }
@@ -521,22 +539,23 @@ static const struct action {
 static void action_flags_check(struct tool *t, const struct action *a)
 {
     const struct flags *f = &t->flags;
-    bool start = flag_given(f, "start-offset"), topic = flag_given(f, "topic");
+    const bool has_start = flag_given(f, "start-offset");
+    const bool has_topic = flag_given(f, "topic");
+    const bool has_producer =
+        flag_given(f, "producer-id") && flag_given(f, "producer-epoch") && flag_given(f, "coordinator-epoch");
 
     for (const char *const *flag = a->needs; *flag; flag++)
         if (!flag_given(f, *flag)) {
             tool_usage(t, "%s needs --%s", a->name, *flag);
             return;
         }
-    if (strcmp(a->name, "abort") == 0 && !start &&
-        !(flag_given(f, "producer-id") && flag_given(f, "producer-epoch") &&
-          flag_given(f, "coordinator-epoch")))
+    if (strcmp(a->name, "abort") == 0 && !has_start && !has_producer)
         tool_usage(t, "abort needs --start-offset; for brokers before Kafka 3.0 it needs --producer-id, "
                       "--producer-epoch and --coordinator-epoch");
-    else if (strcmp(a->name, "find-hanging") == 0 && !topic && !flag_given(f, "broker-id"))
+    else if (strcmp(a->name, "find-hanging") == 0 && !has_topic && !flag_given(f, "broker-id"))
         tool_usage(
             t, "find-hanging needs --topic or --broker-id, because it sends a request for each partition");
-    else if (flag_given(f, "partition") && !topic)
+    else if (flag_given(f, "partition") && !has_topic)
         tool_usage(t, "--partition needs --topic");
 }
 

@@ -120,7 +120,9 @@ const struct group_kind *group_kind(const struct tool *t)
                    {"Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady"}};
     /* clang-format on */
 
-    return is_share_command(t) ? &share : is_streams_command(t) ? &streams : &consumer;
+    if (is_share_command(t))
+        return &share;
+    return is_streams_command(t) ? &streams : &consumer;
 }
 
 bool is_group_of_command(const struct tool *t, const listed_group *l)
@@ -129,7 +131,8 @@ bool is_group_of_command(const struct tool *t, const listed_group *l)
                                   : slice_is_caseless(l->group_type, group_kind(t)->name);
 }
 
-/* Fills g->v with the ids of the groups. */
+/* Fills g->v with the ids of --group, or else of all groups of the command's kind, sorted and without
+ * duplicates. */
 static bool groups_choose(struct tool *t, struct groups *g)
 {
     const struct flag_value *names = flag_list(&t->flags, "group");
@@ -140,9 +143,9 @@ static bool groups_choose(struct tool *t, struct groups *g)
         return false;
     for (int i = 0; i < names->n; i++)
         vector_add(session_arena(t), g)->id = SLICE(names->list[i]);
-    for (int i = 0; i < listed.n; i++)
-        if (is_group_of_command(t, &listed.v[i]))
-            vector_add(session_arena(t), g)->id = listed.v[i].group_id;
+    each (group, listed)
+        if (is_group_of_command(t, group))
+            vector_add(session_arena(t), g)->id = group->group_id;
     if (g->n)
         qsort(g->v, (size_t)g->n, sizeof(*g->v), group_order);
     for (int i = 0; i < g->n; i++)
@@ -174,8 +177,9 @@ bool groups_find_coordinators(struct tool *t, struct groups *g)
         in->coordinator_keys.v[in->coordinator_keys.n++] = g->v[i].id;
     struct client_call *call = session_try(t, client_any(), API_FindCoordinator, in);
     const struct FindCoordinatorResponse *out = tool_response_or_fail(t, call);
-    for (int i = 0; out && i < out->coordinators.n; i++) {
-        const struct FindCoordinatorResponse_Coordinator *from = &out->coordinators.v[i];
+    if (!out)
+        return false;
+    each (from, out->coordinators) {
         struct group *group = group_named(g, from->key);
 
         if (coordinator_retry_if_unavailable(t, from->error_code))
@@ -196,10 +200,14 @@ bool groups_find_coordinators(struct tool *t, struct groups *g)
 
 /* ---- Members and committed offsets ---- */
 
+/* The calls that describe the groups of one coordinator. */
 struct describe_calls {
     struct client_call *members, *classic, *offsets;
 };
 
+/* Queues the requests for the members and the committed offsets of a coordinator's groups. It isn't known yet
+ * which protocol a consumer group uses, so both ConsumerGroupDescribe and the classic DescribeGroups are
+ * sent. */
 static struct describe_calls queue_describe_calls(struct tool *t, const struct coordinator *c)
 {
     struct ConsumerGroupDescribeRequest *members = session_request(t, API_ConsumerGroupDescribe);
@@ -222,7 +230,7 @@ static struct describe_calls queue_describe_calls(struct tool *t, const struct c
         calls.classic = session_queue_call(t, client_node(c->node), API_DescribeGroups, classic);
     }
     calls.offsets = session_queue_call(t, client_node(c->node), API_OffsetFetch, offsets);
-    calls.offsets->version_min = 8;
+    calls.offsets->version_min = 8; /* the first version that takes several groups */
     calls.offsets->version_max = 9; /* later versions identify topics by id */
     return calls;
 }
@@ -263,7 +271,8 @@ static void read_consumer_group(struct tool *t, struct group *group,
     }
 }
 
-/* Reads the assignment of a member: two bytes of version, then partitions. It is empty during a rebalance. */
+/* Decodes the assignment of a classic group's member: two bytes of version, then the partitions. The result
+ * is empty if there is no valid assignment, as during a rebalance. */
 static struct positions decode_classic_assignment(struct tool *t, struct slice bytes)
 {
     struct ConsumerProtocolAssignment in;
@@ -314,9 +323,7 @@ static void read_committed_offsets(struct tool *t, struct group *group,
     struct positions *out = &group->committed;
 
     each (topic, from->topics)
-        each (partition, topic->partitions) {
-            const struct OffsetFetchResponse_OffsetFetchResponsePartitions *p = partition;
-
+        each (p, topic->partitions) {
             if (!p->error_code && p->committed_offset >= 0)
                 *vector_add(session_arena(t), out) = (struct position){.topic = topic->name,
                                                                        .partition = p->partition_index,
@@ -334,7 +341,9 @@ struct group *group_in_response(struct tool *t, const struct groups *g, const st
     return tool_response_check(t, call, group != NULL) ? group : NULL;
 }
 
-/* Reads the responses of one coordinator. If it doesn't know a group, group.exists stays false. */
+/* Reads the responses of one coordinator. A group that ConsumerGroupDescribe hasn't described is taken from
+ * the classic response, which also reports the errors. If the coordinator doesn't know a group, group->exists
+ * stays false. */
 static void read_describe_responses(struct tool *t, const struct groups *g, const struct describe_calls *c)
 {
     const struct ConsumerGroupDescribeResponse *members =

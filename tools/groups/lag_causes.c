@@ -6,7 +6,11 @@
 #include "tools/cli/screen.h"
 #include "tools/client/load_reader.h"
 
-enum { TIMEOUT_MS = 3000, VERDICT_BYTES = 2000, THROTTLED_MIN_PERCENT = 10 };
+enum {
+    TIMEOUT_MS = 3000,
+    VERDICT_BYTES = 2000,       /* the room in a response for each group */
+    THROTTLED_MIN_PERCENT = 10, /* a quota is blamed only if a client waits for this share of the time */
+};
 
 /* ---- reading ---- */
 
@@ -15,12 +19,15 @@ static bool has_cause(const struct group *g, const char *cause)
     return g->verdict && slice_is(g->verdict->cause, cause);
 }
 
-/* The coordinator sees only offsets. So where it blames the consumers, the leaders may know better. */
+/* Returns true if the coordinator's verdict blames the consumers. The coordinator sees only offsets, so the
+ * leaders may then know the real cause: a quota, or a missing ACL. */
 static bool blames_consumers(const struct group *g)
 {
     return has_cause(g, LAG_TOO_SLOW) || has_cause(g, LAG_STUCK_PARTITION) || has_cause(g, LAG_UNDECIDED);
 }
 
+/* Returns true if the client has the id and the address of one of the group's members. A member's host has
+ * the form /192.0.2.8, and a client's address lacks that slash. */
 static bool is_member(const struct group *g, const load_row *client)
 {
     for (const struct group_member *m = g->members; m < g->members + g->n_members; m++) {
@@ -59,12 +66,14 @@ static const load_row *find_member(const struct group *g, struct load_rows clien
     return NULL;
 }
 
+/* For each group whose consumers are blamed, looks in the brokers' load for a member that a quota slows down,
+ * and for one that an ACL refuses. */
 static void find_hindered_members(struct tool *t, struct groups *all)
 {
-    const struct load_rows waiting = read_clients(t, LOAD_BY_THROTTLE),
-                           failing = read_clients(t, LOAD_BY_ERRORS);
+    const struct load_rows waiting = read_clients(t, LOAD_BY_THROTTLE);
+    const struct load_rows failing = read_clients(t, LOAD_BY_ERRORS);
 
-    for (struct group *g = all->v; g < all->v + all->n; g++)
+    each (g, *all)
         if (blames_consumers(g)) {
             g->throttled = find_member(g, waiting, is_throttled);
             g->denied = find_member(g, failing, is_denied);
@@ -91,12 +100,14 @@ void lag_causes_read(struct tool *t, struct groups *g)
     for (int i = 0; i < g->coordinators.n; i++) {
         const struct GroupLagResponse *out = calls[i]->out;
 
-        for (int k = 0; !calls[i]->err && k < out->groups.n; k++) {
-            struct group *group = group_named(g, out->groups.v[k].group_id);
+        if (calls[i]->err)
+            continue;
+        each (verdict, out->groups) {
+            struct group *group = group_named(g, verdict->group_id);
 
             if (!group)
                 continue;
-            group->verdict = &out->groups.v[k];
+            group->verdict = verdict;
             wants_load |= blames_consumers(group);
         }
     }
@@ -106,8 +117,8 @@ void lag_causes_read(struct tool *t, struct groups *g)
 
 /* ---- printing ---- */
 
-/* For example "orders-3 at offset 120, which client worker-1 at /192.0.2.8 reads". NULL: the user may not
- * describe the topic. */
+/* Says where the group's oldest unread record waits, such as "orders-3 at offset 120, which client worker-1
+ * at /192.0.2.8 reads". Returns NULL if the user may not describe the topic. */
 static const char *place_text(struct arena *a, const struct group *g)
 {
     const struct GroupLagResponse_Group *v = g->verdict;
@@ -148,7 +159,7 @@ static const char *hot_partition_text(struct arena *a, const struct hot_partitio
                                                     : "");
 }
 
-/* NULL: the group keeps up. */
+/* Says why the group lags, with the most specific cause that is known. Returns NULL if the group keeps up. */
 static const char *cause_text(struct arena *a, const struct group *g)
 {
     const struct GroupLagResponse_Group *v = g->verdict;
@@ -186,16 +197,22 @@ static const char *lag_text(struct arena *a, const struct group *g, const char *
                         v->trend.len > 0 ? ", and that is " : "", arena_str(a, v->trend), cause);
 }
 
+/* Returns the sentences about the group's lag, its lost records, and the records that retention threatens.
+ * The verdict's retention_used is in tenths of a percent. */
 static const char *summary_text(struct arena *a, const struct group *g, const char *cause)
 {
     const struct GroupLagResponse_Group *v = g->verdict;
     const char *text = lag_text(a, g, cause);
 
-    if (v->lost_records > 0) /* with no record left, the group would seem to keep up */
+    if (v->lost_records > 0) {
+        /* Without a cause, the sentence about the lag is dropped: the group may seem to keep up only because
+         * no record is left. */
+        const char *subject =
+            cause ? arena_printf(a, "%s It", text) : arena_printf(a, "Group %s", arena_str(a, g->id));
+
         text = arena_printf(a, "%s has lost records: %lld had been deleted before the group committed them.",
-                            cause ? arena_printf(a, "%s It", text)
-                                  : arena_printf(a, "Group %s", arena_str(a, g->id)),
-                            (long long)v->lost_records);
+                            subject, (long long)v->lost_records);
+    }
     if (v->retention_used >= 10 * finding_kinds[FINDING_RETENTION_OVERTAKES].limit)
         text = arena_printf(
             a,
@@ -208,7 +225,9 @@ static struct slice cause_word(const struct group *g)
 {
     if (g->denied)
         return SLICE(LAG_NOT_AUTHORIZED);
-    return g->throttled ? SLICE(LAG_QUOTA) : g->verdict->cause.len > 0 ? g->verdict->cause : SLICE_NULL;
+    if (g->throttled)
+        return SLICE(LAG_QUOTA);
+    return g->verdict->cause.len > 0 ? g->verdict->cause : SLICE_NULL;
 }
 
 const char *lag_cause_in_short(struct arena *a, const struct group *group)
@@ -216,9 +235,11 @@ const char *lag_cause_in_short(struct arena *a, const struct group *group)
     const struct GroupLagResponse_Group *v = group->verdict;
     const char *text = v && v->age_ms >= 0 ? text_of_duration(a, v->age_ms / 1000) : "-";
 
-    if (v && v->cause.len > 0 && v->trend.len > 0)
+    if (!v || v->cause.len == 0)
+        return text;
+    if (v->trend.len > 0)
         text = arena_printf(a, "%s, %s", text, arena_str(a, v->trend));
-    return v && v->cause.len > 0 ? arena_printf(a, "%s, %s", text, arena_str(a, cause_word(group))) : text;
+    return arena_printf(a, "%s, %s", text, arena_str(a, cause_word(group)));
 }
 
 void lag_cause_print(struct tool *t, const struct group *group)
@@ -228,8 +249,8 @@ void lag_cause_print(struct tool *t, const struct group *group)
 
     if (!v)
         return;
-    const char *cause = cause_text(session_arena(t), group),
-               *summary = summary_text(session_arena(t), group, cause);
+    const char *cause = cause_text(session_arena(t), group);
+    const char *summary = summary_text(session_arena(t), group, cause);
 
     row_begin(r, "lagInTime");
     row_optional(r, "ms", v->age_ms >= 0, v->age_ms);

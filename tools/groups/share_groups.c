@@ -31,7 +31,7 @@ const void *share_response(struct tool *t, const struct client_call *call)
     return t->ended ? NULL : coordinator_response(t, call);
 }
 
-/* Returns true if there is no error. Otherwise it schedules a retry, or reports the error. */
+/* Returns true if `code` is no error. Otherwise schedules a retry or reports the error, and returns false. */
 static bool group_error_check(struct tool *t, struct slice id, int16_t code, struct slice message)
 {
     if (code && !coordinator_retry_if_unavailable(t, code))
@@ -48,9 +48,7 @@ static struct group_member read_member(struct tool *t, const struct ShareGroupDe
                              .host = from->client_host,
                              .epoch = from->member_epoch};
 
-    each (topic_partition, from->assignment.topic_partitions) {
-        const struct ShareGroupDescribeResponse_TopicPartitions *topic = topic_partition;
-
+    each (topic, from->assignment.topic_partitions) {
         each_value (partition, topic->partitions)
             *vector_add(session_arena(t), &m.assigned) =
                 (struct position){.topic = topic->topic_name, .partition = partition};
@@ -88,18 +86,24 @@ static void read_topic_offsets(
         const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponsePartition *p =
             &from->partitions.v[i];
 
-        if (!p->error_code)
+        if (!p->error_code) {
             *vector_add(session_arena(t), &group->committed) =
                 (struct position){.topic = from->topic_name,
                                   .partition = p->partition_index,
                                   .offset = p->start_offset,
                                   .epoch = p->leader_epoch,
                                   .lag = p->lag};
-        else if (!coordinator_retry_if_unavailable(t, p->error_code))
+        } else if (!coordinator_retry_if_unavailable(t, p->error_code)) {
+            const char *message =
+                arena_printf(&t->arena, "the offset of %.*s-%d can't be read: %s", STR(from->topic_name),
+                             p->partition_index, share_error_text(t, p->error_code, p->error_message));
+
             /* A reset must not take an offset that it couldn't read for one that doesn't exist. */
-            (flag_given(&t->flags, "reset-offsets") ? tool_fail : tool_warn)(
-                t, "the offset of %.*s-%d can't be read: %s", STR(from->topic_name), p->partition_index,
-                share_error_text(t, p->error_code, p->error_message));
+            if (flag_given(&t->flags, "reset-offsets"))
+                tool_fail(t, "%s", message);
+            else
+                tool_warn(t, "%s", message);
+        }
     }
 }
 
@@ -147,10 +151,10 @@ bool share_groups_read_details(struct tool *t, struct groups *g)
             session_queue_call(t, client_node(c->node), API_DescribeShareGroupOffsets, offsets);
     }
     session_wait(t);
-    for (int i = 0; i < described.n; i++)
-        read_descriptions(t, g, described.v[i]);
-    for (int i = 0; i < listed.n; i++)
-        read_start_offsets(t, g, listed.v[i]);
+    each_value (call, described)
+        read_descriptions(t, g, call);
+    each_value (call, listed)
+        read_start_offsets(t, g, call);
     return !t->ended;
 }
 
@@ -183,9 +187,7 @@ bool share_group_alter_offsets(struct tool *t, const struct group *group, const 
     if (!out || !group_error_check(t, group->id, out->error_code, out->error_message))
         return false;
     each (response, out->responses)
-        each (partition, response->partitions) {
-            const struct AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponsePartition *p =
-                partition;
+        each (p, response->partitions) {
             const struct slice name = response->topic_name;
 
             if (coordinator_retry_if_unavailable(t, p->error_code))

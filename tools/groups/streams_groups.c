@@ -26,7 +26,8 @@ void streams_groups_read_response(struct tool *t, const struct groups *g, const 
     }
 }
 
-/* NULL after the last one. */
+/* Returns the group's subtopology with this index, or NULL after the last one, or if the topology is
+ * unknown. */
 static const subtopology *subtopology_at(const struct group *group, int i)
 {
     const struct StreamsGroupDescribeResponse_Topology *topology =
@@ -43,34 +44,48 @@ static void position_add(struct tool *t, struct positions *to, struct slice topi
 
 /* ---- Offsets and lag ---- */
 
-/* A task reads the partition with its number, of each topic that its subtopology reads. */
-static void add_active_partitions(struct tool *t, struct group *group,
-                                  const struct StreamsGroupDescribeResponse_TaskIds *tasks)
+static const subtopology *find_subtopology(const struct group *group, struct slice id)
 {
     const subtopology *s;
 
-    for (int i = 0; (s = subtopology_at(group, i)) && !slice_eq(s->subtopology_id, tasks->subtopology_id);)
-        i++;
-    for (int i = 0; s && i < tasks->partitions.n; i++) {
-        each_value (source_topic, s->source_topics)
-            position_add(t, &group->active, source_topic, tasks->partitions.v[i]);
-        each (repartition_source_topic, s->repartition_source_topics)
-            position_add(t, &group->active, repartition_source_topic->name, tasks->partitions.v[i]);
+    for (int i = 0; (s = subtopology_at(group, i)); i++)
+        if (slice_eq(s->subtopology_id, id))
+            return s;
+    return NULL;
+}
+
+/* Adds the partitions that these tasks read to group->active. A task reads the partition with its own number,
+ * of each topic that its subtopology reads. */
+static void add_active_partitions(struct tool *t, struct group *group,
+                                  const struct StreamsGroupDescribeResponse_TaskIds *tasks)
+{
+    const subtopology *s = find_subtopology(group, tasks->subtopology_id);
+
+    if (!s)
+        return;
+    each_value (partition, tasks->partitions) {
+        each_value (topic, s->source_topics)
+            position_add(t, &group->active, topic, partition);
+        each (topic, s->repartition_source_topics)
+            position_add(t, &group->active, topic->name, partition);
     }
 }
 
-/* Without a committed offset, all records of a partition count as lag. */
+/* Fills group->active with the partitions of the active tasks, their end offsets and their lag. Without a
+ * committed offset, all records of a partition count as lag. */
 static void read_lags(struct tool *t, struct group *group)
 {
-    struct positions *active = &group->active, first;
-    const struct MetadataResponse *m;
+    struct positions *active = &group->active;
     int n = 0;
 
     each (member, group->streams->members)
         each (active_task, member->assignment.active_tasks)
             add_active_partitions(t, group, active_task);
     positions_sort(active);
-    if (active->n == 0 || !(m = positions_fetch_metadata(t, active)))
+    if (active->n == 0)
+        return;
+    const struct MetadataResponse *m = positions_fetch_metadata(t, active);
+    if (!m)
         return;
     positions_set_leaders(active, m);
     /* Some topics of a subtopology may have fewer partitions than it has tasks. */
@@ -78,7 +93,7 @@ static void read_lags(struct tool *t, struct group *group)
         if (active->v[i].leader != NO_PARTITION)
             active->v[n++] = active->v[i];
     active->n = n;
-    first = positions_list_offsets(t, active, POSITION_EARLIEST);
+    const struct positions first = positions_list_offsets(t, active, POSITION_EARLIEST);
     if (!t->ended)
         *active = positions_list_offsets(t, active, POSITION_LATEST);
     for (int i = 0; i < active->n && !t->ended; i++) {
@@ -116,9 +131,9 @@ struct positions streams_group_input_offsets(struct tool *t, const struct group 
     if (!subtopology_at(group, 0) && !t->ended)
         tool_fail(t, "%.*s isn't a streams group with a known topology; name its topics with --input-topic",
                   STR(group->id));
-    for (int i = 0; i < group->committed.n; i++)
-        if (is_input_topic(group, group->committed.v[i].topic))
-            *vector_add(session_arena(t), &out) = group->committed.v[i];
+    each (committed, group->committed)
+        if (is_input_topic(group, committed->topic))
+            *vector_add(session_arena(t), &out) = *committed;
     return out;
 }
 
@@ -129,8 +144,9 @@ struct positions streams_group_input_offsets(struct tool *t, const struct group 
     "-(.*-)?(changelog|repartition|subscription-(registration|response)-topic|"                              \
     "KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\\d+-topic)"
 
-/* A member may call any topic a changelog in its topology. So a topic is deleted only if its name says so,
- * too. */
+/* Adds an internal topic to group->topics_to_delete, if the flags ask for that. A member may call any topic a
+ * changelog in its topology, even another application's. So the topic's name must also be the group's id,
+ * followed by the pattern `internal`. */
 static void choose_topic(struct tool *t, struct group *group, const struct pattern *internal,
                          struct slice topic)
 {
@@ -156,7 +172,7 @@ bool streams_groups_choose_internal_topics(struct tool *t, const struct groups *
     const struct pattern *internal = pattern_new(t, INTERNAL_NAME);
     const subtopology *s;
 
-    for (struct group *group = g->v; group < g->v + g->n; group++) {
+    each (group, *g) {
         if (!slice_is(group->state, "Empty"))
             continue;
         if (!subtopology_at(group, 0) && flag_given(&t->flags, "delete-all-internal-topics"))
@@ -175,8 +191,8 @@ bool streams_groups_choose_internal_topics(struct tool *t, const struct groups *
     for (int i = 0; i < named->n; i++) {
         bool found = false;
 
-        for (int k = 0; k < g->n; k++)
-            found = found || positions_find(&g->v[k].topics_to_delete, SLICE(named->list[i]), -1);
+        each (group, *g)
+            found = found || positions_find(&group->topics_to_delete, SLICE(named->list[i]), -1);
         if (!found)
             tool_fail(t, "nothing was changed, because %s isn't an internal topic of a group without members",
                       named->list[i]);
@@ -187,7 +203,6 @@ bool streams_groups_choose_internal_topics(struct tool *t, const struct groups *
 bool streams_group_delete_internal_topics(struct tool *t, const struct group *group)
 {
     struct DeleteTopicsRequest *in = session_request(t, API_DeleteTopics);
-    const struct DeleteTopicsResponse *out;
     bool failed = false;
 
     if (group->topics_to_delete.n == 0)
@@ -197,15 +212,15 @@ bool streams_group_delete_internal_topics(struct tool *t, const struct group *gr
                     group->topics_to_delete.n);
     for (int i = 0; i < in->topics.n; i++)
         in->topics.v[i].name = group->topics_to_delete.v[i].topic;
-    out = session_send(t, client_any(), API_DeleteTopics, in);
-    for (int i = 0; out && i < out->responses.n; i++) {
-        const struct DeleteTopicsResponse_DeletableTopicResult *r = &out->responses.v[i];
-
+    const struct DeleteTopicsResponse *out = session_send(t, client_any(), API_DeleteTopics, in);
+    if (!out)
+        return false;
+    each (r, out->responses) {
         if (!r->error_code || err_of_wire(r->error_code) == E_UNKNOWN_TOPIC_OR_PARTITION)
             continue;
         tool_fail(t, "the internal topic %.*s wasn't deleted: %s", STR(r->name),
                   tool_error_text(t, r->error_code, r->error_message));
         failed = true;
     }
-    return out && !failed;
+    return !failed;
 }

@@ -33,7 +33,8 @@ enum {
     BATCH_RECORDS = 100,
     RETRY_MS = 100,
     TOPIC_TIMEOUT_MS = 30000,
-    MISSING_MS = 3000,
+    MISSING_MS =
+        3000, /* how long reading waits for acknowledged records that lie beyond the high watermark */
     RECORD_MAX = 1 << 20
 };
 
@@ -42,10 +43,10 @@ struct check_partition {
     int64_t acked;  /* the number of acknowledged records, and the number of the next batch's first record */
     int64_t stored; /* the offset after the last acknowledged record */
     int64_t offset; /* the next offset to read */
-    int64_t end;
+    int64_t end;    /* the high watermark of the last Fetch; -1 if unknown */
     struct bytes batch;
     struct client_call *produce, *fetch;
-    int64_t refused_since; /* when the batch first failed, in ns; 0: it hasn't failed */
+    int64_t refused_since; /* when the batch first failed, in ns; 0 if it hasn't failed */
 };
 
 struct check {
@@ -54,11 +55,11 @@ struct check {
     const char *run; /* a random id in each value, which distinguishes our records from all others */
     struct check_partition *partitions;
     int n;
-    int64_t each; /* records for each partition */
+    int64_t records_each; /* records for each partition */
     int64_t producer_id;
     int16_t producer_epoch;
     struct codec_cache *codecs; /* a broker may compress what we write */
-    enum err refused;
+    enum err refused;           /* the last error of the latest turn of requests */
 };
 
 /* ---- the topic and the producer ---- */
@@ -97,7 +98,8 @@ static void topic_delete(struct check *k)
                   STR(k->topic));
 }
 
-/* Tries again, because a cluster that has just started needs a moment before it gives out producer ids. */
+/* Gets the id of an idempotent producer. A cluster that has just started needs a moment before it gives out
+ * producer ids, so the request is repeated until --timeout. Returns false after printing an error. */
 static bool obtain_producer_id(struct check *k)
 {
     struct tool *t = k->t;
@@ -153,7 +155,8 @@ static void build_test_batch(struct check *k, int partition, int64_t first, int 
 /* Returns the record's number from its value, or -1 if this run didn't write it to this partition. */
 static int64_t record_number(const struct check *k, int partition, struct slice value)
 {
-    char text[64] = "", run[32];
+    char text[64] = "";
+    char run[32];
     int of;
     int64_t number;
 
@@ -165,56 +168,59 @@ static int64_t record_number(const struct check *k, int partition, struct slice 
     return number;
 }
 
-/* ---- one round: a Produce and a Fetch for each partition ---- */
+/* ---- one turn: a Produce and a Fetch for each partition ---- */
 
+/* Queues the requests of partition `i`. While `writing`, they include the next batch, or the same batch again
+ * if it wasn't acknowledged. */
 static void queue_produce_and_fetch(struct check *k, int i, bool writing)
 {
-    struct check_partition *l = &k->partitions[i];
-    int64_t left = k->each - l->acked;
-    int n = left < BATCH_RECORDS ? (int)left : BATCH_RECORDS;
+    struct check_partition *p = &k->partitions[i];
+    const int n = (int)min(k->records_each - p->acked, BATCH_RECORDS);
 
-    l->produce = l->fetch = NULL;
+    p->produce = p->fetch = NULL;
     if (writing && n) {
-        if (l->checker.n < l->acked + n)
-            checker_note_written(&l->checker, l->acked + n - l->checker.n);
-        if (l->batch.len == 0)
-            build_test_batch(k, i, l->acked, n);
-        l->produce = record_log_produce(k->t, k->topic, i, bytes_slice(&l->batch), -1);
+        if (p->checker.n < p->acked + n)
+            checker_note_written(&p->checker, p->acked + n - p->checker.n);
+        if (p->batch.len == 0)
+            build_test_batch(k, i, p->acked, n);
+        p->produce = record_log_produce(k->t, k->topic, i, bytes_slice(&p->batch), -1);
     }
-    if (!writing || l->acked > 0)
-        l->fetch = record_log_fetch(k->t, k->topic, i, l->offset, 0);
+    if (!writing || p->acked > 0)
+        p->fetch = record_log_fetch(k->t, k->topic, i, p->offset, 0);
 }
 
 static void handle_produce_response(struct check *k, int i)
 {
-    struct check_partition *l = &k->partitions[i];
-    int64_t offset = -1, now = session_now(k->t);
-    enum err err = record_log_produce_result(l->produce, &offset);
-    int64_t n = l->checker.n - l->acked;
+    struct check_partition *p = &k->partitions[i];
+    int64_t offset = -1;
+    const int64_t now = session_now(k->t);
+    enum err err = record_log_produce_result(p->produce, &offset);
+    int64_t n = p->checker.n - p->acked;
 
-    if (err == E_DUPLICATE_SEQUENCE_NUMBER)
-        offset = -1; /* an earlier attempt has stored the batch */
-    else if (err) {
-        l->refused_since = l->refused_since ? l->refused_since : now;
+    if (err == E_DUPLICATE_SEQUENCE_NUMBER) {
+        offset = -1; /* an earlier attempt has stored the batch, at an unknown offset */
+    } else if (err) {
+        if (!p->refused_since)
+            p->refused_since = now;
         k->refused = err;
         session_forget_leaders(k->t);
         return;
     }
     for (int64_t r = 0; r < n; r++)
-        checker_note_acked(&l->checker, l->acked + r, offset < 0 ? -1 : offset + r);
+        checker_note_acked(&p->checker, p->acked + r, offset < 0 ? -1 : offset + r);
     if (offset >= 0)
-        l->stored = offset + n;
-    l->acked += n;
-    l->batch.len = 0;
-    l->refused_since = 0;
+        p->stored = offset + n;
+    p->acked += n;
+    p->batch.len = 0;
+    p->refused_since = 0;
 }
 
 static void handle_fetch_response(struct check *k, int i)
 {
-    struct check_partition *l = &k->partitions[i];
+    struct check_partition *p = &k->partitions[i];
     struct slice rest;
     struct batch_view view;
-    enum err err = record_log_fetch_result(l->fetch, &rest, &l->end);
+    enum err err = record_log_fetch_result(p->fetch, &rest, &p->end);
 
     if (err) {
         k->refused = err;
@@ -227,10 +233,10 @@ static void handle_fetch_response(struct check *k, int i)
 
         record_iter_open(&it, k->t->heap, k->codecs, &view, RECORD_MAX);
         while (!(view.attributes & BATCH_CONTROL) && !record_next(&it, &r))
-            if (r.offset >= l->offset)
-                checker_note_read(&l->checker, record_number(k, i, r.value), r.offset);
+            if (r.offset >= p->offset)
+                checker_note_read(&p->checker, record_number(k, i, r.value), r.offset);
         record_iter_close(&it);
-        l->offset = view.last_offset + 1;
+        p->offset = view.last_offset + 1;
     }
 }
 
@@ -241,12 +247,11 @@ static bool is_interrupted(void)
     return sigpending(&pending) == 0 && (sigismember(&pending, SIGINT) || sigismember(&pending, SIGTERM));
 }
 
-/* Sends one round of requests for all partitions; `writing` false: only Fetch. Returns false if it has
- * reported an error. */
+/* Sends the requests of all partitions, and handles the responses. Unless `writing`, only Fetch is sent.
+ * Returns false after printing an error. */
 static bool produce_and_fetch_once(struct check *k, bool writing)
 {
     int64_t timeout = flag_number(&k->t->flags, "timeout") * NS_PER_S;
-    bool refused = false;
 
     session_reset_arena(k->t);
     for (int i = 0; i < k->n; i++)
@@ -264,15 +269,15 @@ static bool produce_and_fetch_once(struct check *k, bool writing)
             return false;
         }
     }
-    refused = k->refused != E_OK;
-    if (refused)
+    if (k->refused)
         session_pause(k->t, RETRY_MS);
     return true;
 }
 
 static void write_all_records(struct check *k)
 {
-    int64_t acked = 0, all = k->each * k->n;
+    const int64_t all = k->records_each * k->n;
+    int64_t acked = 0;
 
     while (acked < all && !is_interrupted()) {
         if (!produce_and_fetch_once(k, true))
@@ -288,40 +293,42 @@ static void write_all_records(struct check *k)
 
 /* True if the partition has been read to its high watermark. With `await_acked`, all acknowledged offsets
  * must have been read as well, because a new leader may report an old high watermark at first. */
-static bool is_read_to_end(const struct check_partition *l, bool await_acked)
+static bool is_read_to_end(const struct check_partition *p, bool await_acked)
 {
-    return l->end >= 0 && l->offset >= l->end && (l->offset >= l->stored || !await_acked);
+    return p->end >= 0 && p->offset >= p->end && (p->offset >= p->stored || !await_acked);
 }
 
-/* Reads every partition to its end, and checks the records. */
+/* Reads every partition to its end, checks the records, and rewinds for the next reading. `which` names this
+ * reading in the progress line. The function gives up if no record arrives for --timeout. */
 static void records_read_all(struct check *k, const char *which)
 {
-    int64_t timeout = flag_number(&k->t->flags, "timeout") * NS_PER_S, progress_at = session_now(k->t),
-            before = 0;
-    bool all = false;
+    const int64_t timeout = flag_number(&k->t->flags, "timeout") * NS_PER_S;
+    int64_t progress_at = session_now(k->t);
+    int64_t before = 0; /* the sum of the partitions' next offsets after the previous turn */
+    bool are_all_read = false;
 
     for (int i = 0; i < k->n; i++)
         k->partitions[i].end = -1;
-    while (!all && !k->t->ended) {
-        int64_t after = 0, now;
-
+    while (!are_all_read && !k->t->ended) {
         if (!produce_and_fetch_once(k, false))
             return;
-        now = session_now(k->t);
-        all = true;
+        const int64_t now = session_now(k->t);
+        int64_t after = 0;
+        are_all_read = true;
         for (int i = 0; i < k->n; i++) {
-            all = all && is_read_to_end(&k->partitions[i], now - progress_at < MISSING_MS * NS_PER_MS);
+            are_all_read =
+                are_all_read && is_read_to_end(&k->partitions[i], now - progress_at < MISSING_MS * NS_PER_MS);
             after += k->partitions[i].offset;
         }
         if (after > before)
             progress_at = now;
-        else if (!all && now - progress_at > timeout)
+        else if (!are_all_read && now - progress_at > timeout)
             tool_fail(k->t, "the records can't be read: %s", err_text(k->refused ? k->refused : E_TIMEOUT));
         before = after;
         screen_progress(k->t, "%s: %" PRId64 " records", which, after);
     }
     for (int i = 0; i < k->n && !k->t->ended; i++) {
-        checker_end_pass(&k->partitions[i].checker, k->partitions[i].end);
+        checker_end_reading(&k->partitions[i].checker, k->partitions[i].end);
         k->partitions[i].offset = 0;
     }
 }
@@ -397,10 +404,11 @@ void cmd_check(struct tool *t)
     io_random(t->io, &seed, sizeof(seed));
     k.run = arena_printf(&t->arena, "%08x", seed);
     k.topic = SLICE(arena_printf(&t->arena, "weir-check-%s", k.run));
-    k.each = (flag_number(&t->flags, "num-records") + k.n - 1) / k.n;
+    k.records_each = (flag_number(&t->flags, "num-records") + k.n - 1) / k.n;
     k.partitions = arena_array(&t->arena, *k.partitions, k.n);
     if (!session_begin(t))
         return;
+    /* Ctrl-C stays pending, for is_interrupted() to see, so that the topic is always deleted. */
     ASSERT(pthread_sigmask(SIG_BLOCK, &stop, NULL) == 0);
     if (!topic_create(&k))
         return;

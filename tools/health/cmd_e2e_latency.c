@@ -50,11 +50,22 @@ static bool positional_parse(struct tool *t)
     return !t->ended;
 }
 
+static bool are_sizes_valid(const struct latency_test *s)
+{
+    enum { HEADERS_MAX = 10000 };
+    const bool has_negative = s->value_size < 0 || s->key_size < 0 || s->headers < 0 ||
+                              s->header_key_size < 0 || s->header_size < -1;
+    const int64_t largest = max(max(s->value_size, s->key_size), max(s->header_key_size, s->header_size));
+
+    return !has_negative && largest <= SIZE_LIMIT && s->headers <= HEADERS_MAX && s->records <= INT32_MAX;
+}
+
 static bool parse_arguments(struct tool *t, struct latency_test *s)
 {
     if (!positional_parse(t))
         return false;
-    const char *topic = flag_text(&t->flags, "topic"), *acks = flag_text(&t->flags, "producer-acks");
+    const char *topic = flag_text(&t->flags, "topic");
+    const char *acks = flag_text(&t->flags, "producer-acks");
     *s = (struct latency_test){.records = flag_number(&t->flags, "num-records"),
                                .value_size = flag_number(&t->flags, "record-size"),
                                .key_size = flag_number(&t->flags, "record-key-size"),
@@ -65,9 +76,7 @@ static bool parse_arguments(struct tool *t, struct latency_test *s)
         tool_usage(t, "--topic, --num-records, --producer-acks and --record-size are needed");
     else if (strcmp(acks, "1") != 0 && strcmp(acks, "all") != 0)
         tool_usage(t, "--producer-acks must be 1 or all: with 0, there is no response to measure");
-    else if (s->records > INT32_MAX || s->value_size < 0 || s->value_size > SIZE_LIMIT || s->key_size < 0 ||
-             s->key_size > SIZE_LIMIT || s->headers < 0 || s->headers > 10000 || s->header_key_size < 0 ||
-             s->header_key_size > SIZE_LIMIT || s->header_size < -1 || s->header_size > SIZE_LIMIT)
+    else if (!are_sizes_valid(s))
         tool_usage(t, "a number or size is negative or too large");
     if (t->ended)
         return false;
@@ -147,7 +156,7 @@ static void record_build(struct tool *t, const struct latency_test *s, struct by
     batch_build(NULL, &spec, out);
 }
 
-/* Writes the record and returns its offset. Returns -1 if it has reported an error. */
+/* Writes the record and returns its offset, or -1 after printing an error. */
 static int64_t record_send(struct tool *t, const struct latency_test *s, int partition, struct slice batch)
 {
     int64_t offset = -1;
@@ -170,6 +179,7 @@ static int64_t record_send(struct tool *t, const struct latency_test *s, int par
     return -1;
 }
 
+/* Fetches from `offset` until the record arrives. Returns false after printing an error. */
 static bool record_receive(struct tool *t, const struct latency_test *s, int partition, int64_t offset)
 {
     enum err err = E_OK;
@@ -241,7 +251,8 @@ void cmd_e2e_latency(struct tool *t)
 
         session_reset_arena(t);
         record_build(t, &s, &batch);
-        int64_t began = session_now(t), offset = record_send(t, &s, partition, bytes_slice(&batch));
+        const int64_t began = session_now(t);
+        const int64_t offset = record_send(t, &s, partition, bytes_slice(&batch));
         if (offset < 0 || !record_receive(t, &s, partition, offset))
             break;
         ns[i] = session_now(t) - began;

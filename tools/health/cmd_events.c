@@ -31,23 +31,23 @@ const struct flag flags_events[] = {
 
 enum { FOLLOW_MS = 1000, TIMEOUT_MS = 5000, RESPONSE_BYTES = 8 << 20, PAGES_MAX = 200, NODES_MAX = 1000 };
 
-enum { REPETITION_GAP_MS = 30 * 60000 };
+enum { REPETITION_GAP_MS = 30 * 60000 }; /* after a longer pause, a repeated event gets a line of its own */
 
 typedef struct NodeEventsResponse_Event node_event;
 
-/* How far a node's history has been read. */
+/* How far a node's history has been read. A "poll" reads what is new on all nodes; --follow repeats it. */
 struct place {
     int32_t node;
     int64_t after_id;
-    bool was_missing, is_missing; /* in the round before, and in this one */
-    /* These two are for one round. */
+    bool was_missing, is_missing; /* in the previous poll, and in this one */
+    /* These two fields last for one poll. */
     bool has_more;
     int32_t via; /* the broker that gets the request */
 };
 
 struct found {
     int32_t node;
-    int arrival;
+    int arrival; /* keeps events of the same millisecond in the order in which they were read */
     node_event *event;
 };
 
@@ -55,9 +55,9 @@ struct story {
     struct tool *t;
     int64_t since_ms, until_ms;
     bool follows;
-    unsigned kinds; /* by bit_of_kind(); 0: all */
+    unsigned kinds; /* the wanted kinds, by bit_of_kind(); 0 means all */
     VECTOR(struct place) places;
-    /* These three are for one round. */
+    /* These three fields last for one poll. */
     VECTOR(struct found) found;
     struct missing_nodes missing;
     int n_responses;
@@ -71,7 +71,7 @@ static bool concerns_topic(const node_event *e, const char *topic)
            event_topics_have(e->topic_hashes.v, e->topic_hashes.n, event_topic_hash(SLICE(topic)));
 }
 
-/* Returns one bit for each kind; 0: there is no such kind. */
+/* Returns the bit that stands for this kind of event, or 0 if there is no such kind. */
 static unsigned bit_of_kind(struct slice kind)
 {
     static const char *const KINDS[] = {EVENT_KINDS};
@@ -82,16 +82,28 @@ static unsigned bit_of_kind(struct slice kind)
     return 0;
 }
 
-/* An event without an id is still being counted. A follower gets it later, when it is complete. */
+/* Returns true if the event passes the filters of the flags. */
 static bool is_wanted(const struct story *s, const node_event *e)
 {
     const struct flags *f = &s->t->flags;
-    const char *topic = flag_text(f, "topic"), *group = flag_text(f, "group"), *user = flag_text(f, "user");
+    const char *topic = flag_text(f, "topic");
+    const char *group = flag_text(f, "group");
+    const char *user = flag_text(f, "user");
 
-    return (e->id > 0 || !s->follows) && e->time_ms <= s->until_ms &&
-           (!s->kinds || s->kinds & bit_of_kind(e->kind)) && (e->is_warning || !flag_given(f, "warnings")) &&
-           (!topic || concerns_topic(e, topic)) && (!group || slice_is(e->group, group)) &&
-           (!user || slice_is(e->user, user));
+    /* An event without an id is still being counted. --follow gets that event later, when it is complete. */
+    if (s->follows && e->id <= 0)
+        return false;
+    if (e->time_ms > s->until_ms)
+        return false;
+    if (s->kinds && !(s->kinds & bit_of_kind(e->kind)))
+        return false;
+    if (flag_given(f, "warnings") && !e->is_warning)
+        return false;
+    if (topic && !concerns_topic(e, topic))
+        return false;
+    if (group && !slice_is(e->group, group))
+        return false;
+    return !user || slice_is(e->user, user);
 }
 
 /* ---- reading ---- */
@@ -101,7 +113,7 @@ static bool is_node_wanted(const struct story *s, int32_t node)
     return !flag_given(&s->t->flags, "node") || flag_number(&s->t->flags, "node") == node;
 }
 
-/* NULL: there are too many nodes. */
+/* Returns the node's place, which is added if the node is new. Returns NULL if there are too many nodes. */
 static struct place *find_place(struct story *s, int32_t node)
 {
     each (place, s->places)
@@ -137,7 +149,8 @@ static struct client_call *request_page(struct story *s, const struct place *p)
     return call;
 }
 
-/* The first response also names the nodes that Metadata leaves out. */
+/* Learns from a poll's first response about the nodes that Metadata leaves out: the brokers that are down,
+ * and the controllers. A controller's events are requested through the `broker` that has responded. */
 static void learn_nodes(struct story *s, const struct MetadataResponse *running, int32_t broker,
                         const struct NodeEventsResponse *page)
 {
@@ -151,7 +164,7 @@ static void add_page(struct story *s, struct place *p, const struct NodeEventsRe
 {
     const int64_t before = p->after_id;
 
-    for (node_event *e = page->events.v; e < page->events.v + page->events.n; e++) {
+    each (e, page->events) {
         const struct found f = {p->node, s->found.n, e};
 
         p->after_id = max(e->id, p->after_id);
@@ -161,7 +174,7 @@ static void add_page(struct story *s, struct place *p, const struct NodeEventsRe
     p->has_more = page->has_more && p->after_id > before;
 }
 
-/* Asks each node that has more for its next page. False: no node had more. */
+/* Asks each node that has more events for its next page. Returns false if no node had more. */
 static bool read_pages(struct story *s, const struct MetadataResponse *running)
 {
     const int n = s->places.n;
@@ -191,13 +204,15 @@ static bool read_pages(struct story *s, const struct MetadataResponse *running)
 
 /* ---- repetitions ---- */
 
-/* Events of the other kinds are steps of the story, whose order matters. */
+/* Returns true if repetitions of this event may be folded into one line. Events of the other kinds are steps
+ * of the story, whose order matters. */
 static bool may_repeat(const node_event *e)
 {
     return slice_is(e->kind, EVENT_GROUP) || slice_is(e->kind, EVENT_CLIENT) ||
            slice_is(e->kind, EVENT_PROBLEM);
 }
 
+/* Adds the count, the end and the new names of `e` to the earlier event `sum`. */
 static void add_repetition(struct arena *a, node_event *sum, const node_event *e)
 {
     struct slice *names = arena_array(a, struct slice, EVENT_NAMES_MAX);
@@ -219,8 +234,9 @@ static void add_repetition(struct arena *a, node_event *sum, const node_event *e
         sum->count = INT64_MAX;
 }
 
-/* A node keeps a line for every few minutes of a cause that goes on, so that --since and --until can cut it.
- * This makes one line of those that are left. The events must be sorted. */
+/* Folds the repetitions of an event on one node into the first of them. For a cause that goes on, a node
+ * keeps one event every few minutes, so that --since and --until can cut them; the user gets one line for
+ * those that are left. The events must be sorted. */
 static void fold_repetitions(struct story *s)
 {
     struct arena *a = session_arena(s->t);
@@ -228,7 +244,7 @@ static void fold_repetitions(struct story *s)
     int n = 0;
 
     map_init(&sums, a->heap, 0);
-    for (const struct found *f = s->found.v; f < s->found.v + s->found.n; f++) {
+    each (f, s->found) {
         const struct slice key = SLICE(arena_printf(a, "%d %s", f->node, arena_str(a, f->event->text)));
         node_event *sum = may_repeat(f->event) ? map_get(&sums, key) : NULL;
 
@@ -255,7 +271,8 @@ static int oldest_first(const void *a, const void *b)
     return x->arrival - y->arrival;
 }
 
-/* For example: "broker 3 fell out of sync: orders-0, orders-3 (40 in all, within 25 s)" */
+/* Returns the event's text, such as "broker 3 fell out of sync: orders-0, orders-3 (40 in all, within 25
+ * s)". */
 static const char *sentence(struct arena *a, const node_event *e)
 {
     const char *text = arena_str(a, e->text);
@@ -267,9 +284,9 @@ static const char *sentence(struct arena *a, const node_event *e)
         text = arena_printf(a, "%s%s%s", text, i == 0 ? ": " : ", ", arena_str(a, e->names.v[i]));
     if (e->count <= 1 || e->count <= e->names.n)
         return text;
+    const char *within = seconds > 0 ? arena_printf(a, ", within %s", text_of_duration(a, seconds)) : "";
     return arena_printf(a, "%s (%lld %s%s)", text, (long long)e->count,
-                        e->names.n > 0 ? "in all" : "like this",
-                        seconds > 0 ? arena_printf(a, ", within %s", text_of_duration(a, seconds)) : "");
+                        e->names.n > 0 ? "in all" : "like this", within);
 }
 
 static void print_event(struct tool *t, const struct found *f)
@@ -303,13 +320,14 @@ static void print_event(struct tool *t, const struct found *f)
     tool_flush_if_full(t);
 }
 
-/* While it follows, it names a node only when that node goes missing. */
+/* Warns of the nodes whose events couldn't be read. With --follow, a node is named only when it goes missing,
+ * and not again in each poll. */
 static void print_missing(struct story *s)
 {
     struct tool *t = s->t;
 
-    for (int i = 0; i < s->missing.n; i++) {
-        struct place *p = find_place(s, s->missing.v[i].id);
+    each (missing, s->missing) {
+        struct place *p = find_place(s, missing->id);
 
         if (!p || !is_node_wanted(s, p->node))
             continue;
@@ -318,7 +336,7 @@ static void print_missing(struct story *s)
             continue;
         row_begin(&t->rows, NULL);
         row_str(&t->rows, "kind", "missing-node");
-        const char *text = missing_node_describe(t, &s->missing.v[i]);
+        const char *text = missing_node_describe(t, missing);
         row_end(&t->rows);
         tool_warn(t, "%s. The story lacks what that node has recorded", text);
     }
@@ -326,7 +344,9 @@ static void print_missing(struct story *s)
 
 /* ---- the command ---- */
 
-static void run_round(struct story *s, int64_t limit)
+/* Reads the events that all nodes have recorded since the previous poll, and prints the newest `limit` of
+ * them. */
+static void poll_and_print(struct story *s, int64_t limit)
 {
     struct tool *t = s->t;
     const struct MetadataResponse *running = session_list_brokers(t);
@@ -334,12 +354,13 @@ static void run_round(struct story *s, int64_t limit)
     if (!running)
         return;
     *s = (struct story){t, s->since_ms, s->until_ms, s->follows, s->kinds, .places = s->places};
-    for (struct place *p = s->places.v; p < s->places.v + s->places.n; p++)
+    each (p, s->places)
         *p = (struct place){.node = p->node, .after_id = p->after_id, .was_missing = p->is_missing};
     each (broker, running->brokers)
         want_node(s, broker->node_id, broker->node_id);
-    for (int pages = 0; pages < PAGES_MAX && !t->ended && read_pages(s, running); pages++)
-        ;
+    for (int pages = 0; pages < PAGES_MAX && !t->ended; pages++)
+        if (!read_pages(s, running))
+            break;
     if (t->ended)
         return;
     if (s->found.n > 0)
@@ -359,7 +380,8 @@ static void read_time(struct tool *t, const char *flag, int64_t *ms)
         tool_usage(t, "--%s takes a time, such as " MOMENT_EXAMPLES, flag);
 }
 
-/* Takes `--kind node partition`, `--kind node,partition` and `--kind node, partition`. */
+/* Returns the bits of the kinds in `--kind node partition`, `--kind node,partition` or `--kind node,
+ * partition`. */
 static unsigned read_kinds(struct tool *t)
 {
     const struct flag_value *words = flag_list(&t->flags, "kind");
@@ -388,7 +410,7 @@ void cmd_events(struct tool *t)
     t->timeout_ms = TIMEOUT_MS;
     if (t->ended || !session_begin(t))
         return;
-    run_round(&s, limit);
+    poll_and_print(&s, limit);
     if (!s.follows && !t->ended && s.found.n == 0 && screen_is_terminal(t))
         rows_printf(&t->rows, "no such event since %s; --since goes further back\n",
                     flag_text(&t->flags, "since"));
@@ -396,7 +418,7 @@ void cmd_events(struct tool *t)
         tool_flush(t);
         session_pause(t, FOLLOW_MS);
         session_reset_arena(t);
-        run_round(&s, INT32_MAX);
+        poll_and_print(&s, INT32_MAX);
         t->ended = false; /* the cluster may recover */
     }
 }

@@ -40,12 +40,13 @@ struct report {
     struct tool *t;
     struct archive archive;
     struct bytes text;
-    const char *cluster_id; /* NULL: unknown */
+    const char *cluster_id; /* NULL if unknown */
     int responses;
-    int logs; /* nodes whose log lines are in the archive */
-    bool brokers, metrics;
+    int logs;              /* nodes whose log lines are in the archive */
+    bool brokers, metrics; /* the archive has the brokers' files, and some broker's metrics */
 };
 
+/* Adds r->text to the archive as a file, and empties r->text for the next file. */
 static void archive_text_as_file(struct report *r, const char *name)
 {
     if (r->text.len == 0)
@@ -71,37 +72,43 @@ static void response_add(struct report *r, const struct client_call *call, const
 static void settings_add(struct report *r, const struct client_call *call, const char *name)
 {
     const struct DescribeConfigsResponse *out = call->err ? NULL : call->out;
+    const bool has_result = out && out->results.n == 1;
+    const char *why = NULL;
 
-    if (!out || out->results.n != 1 || out->results.v[0].error_code)
-        bytes_printf(&r->text, "# the settings can't be read: %s\n",
-                     !out                  ? err_text(call->err)
-                     : out->results.n != 1 ? err_text(E_UNKNOWN_SERVER_ERROR)
-                                           : tool_error_text(r->t, out->results.v[0].error_code,
-                                                             out->results.v[0].error_message));
-    for (int i = 0; out && out->results.n == 1 && i < out->results.v[0].configs.n; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c =
-            &out->results.v[0].configs.v[i];
-        struct slice value =
-            c->is_sensitive ? SLICE("(hidden)") : config_value_for_log(CONFIG_BROKER, c->name, c->value);
+    if (!out)
+        why = err_text(call->err);
+    else if (!has_result)
+        why = err_text(E_UNKNOWN_SERVER_ERROR);
+    else if (out->results.v[0].error_code)
+        why = tool_error_text(r->t, out->results.v[0].error_code, out->results.v[0].error_message);
+    if (why)
+        bytes_printf(&r->text, "# the settings can't be read: %s\n", why);
+    if (has_result)
+        each (c, out->results.v[0].configs) {
+            struct slice value =
+                c->is_sensitive ? SLICE("(hidden)") : config_value_for_log(CONFIG_BROKER, c->name, c->value);
 
-        bytes_printf(&r->text, "%.*s=%.*s\n", STR(c->name), STR(value));
-    }
+            bytes_printf(&r->text, "%.*s=%.*s\n", STR(c->name), STR(value));
+        }
     archive_text_as_file(r, name);
 }
 
-/* "": the broker doesn't have it. */
+/* Returns a setting's value from a broker's DescribeConfigs response, or "" if the response lacks the
+ * setting. */
 static char *setting_value(const struct client_call *settings, const char *name, struct arena *a)
 {
     const struct DescribeConfigsResponse *out = settings->err ? NULL : settings->out;
 
-    for (int i = 0; out && out->results.n == 1 && i < out->results.v[0].configs.n; i++)
-        if (slice_is(out->results.v[0].configs.v[i].name, name))
-            return arena_str(a, out->results.v[0].configs.v[i].value);
+    if (out && out->results.n == 1)
+        each (config, out->results.v[0].configs)
+            if (slice_is(config->name, name))
+                return arena_str(a, config->value);
     return "";
 }
 
-/* The password leaves only over TLS, and so only to a server that this command's own settings trust. With
- * SCRAM a broker never learns it otherwise, so the user must ask for that. */
+/* Gives the request for metrics this command's TLS settings, and with --metrics-login also its password. The
+ * password leaves only over TLS, and so only to a server that this command's own settings trust. With SCRAM,
+ * a broker would otherwise never learn the password, so the user must ask for that by the flag. */
 static void use_own_credentials(struct tool *t, const char *protocol, struct http_call *call)
 {
     const struct tls_context *tls = client_security_tls(t->options.security);
@@ -124,7 +131,8 @@ static void metrics_add(struct report *r, const struct view_broker *b, const str
 {
     struct arena *a = &r->t->arena;
     const char *protocol = setting_value(settings, "metrics.security.protocol", a);
-    char *host = setting_value(settings, "metrics.listener", a), *colon = strrchr(host, ':');
+    char *host = setting_value(settings, "metrics.listener", a);
+    char *colon = strrchr(host, ':');
     struct http_call call = {
         .timeout_ms = HTTP_S * 1000, .total_ms = HTTP_TOTAL_S * 1000, .body_max = METRICS_MAX};
 
@@ -163,12 +171,15 @@ static void log_add(struct report *r, const struct client_call *call, const char
     archive_text_as_file(r, name);
 }
 
+/* Adds each running broker's versions, settings, log directories, metrics and log lines. */
 static void add_broker_files(struct report *r, const struct view *v)
 {
     struct tool *t = r->t;
     struct arena *a = session_arena(t);
-    struct client_call **calls =
-        arena_alloc(a, ((size_t)v->n_brokers + 1) * 4 * sizeof(struct client_call *));
+    struct broker_calls {
+        struct client_call *versions, *settings, *dirs, *log;
+    };
+    struct broker_calls *calls = arena_array(a, struct broker_calls, v->n_brokers + 1);
 
     for (int i = 0; i < v->n_brokers; i++) {
         struct client_route to = client_node(v->brokers[i].id);
@@ -185,22 +196,23 @@ static void add_broker_files(struct report *r, const struct view *v)
         settings->resources.v[0].resource_name = SLICE(arena_printf(a, "%d", v->brokers[i].id));
         settings->resources.v[0].configuration_keys.n = -1;
         dirs->topics.n = -1;
-        calls[4 * i] = session_queue_call(t, to, API_ApiVersions, versions);
-        calls[4 * i + 1] = session_queue_call(t, to, API_DescribeConfigs, settings);
-        calls[4 * i + 2] = session_queue_call(t, to, API_DescribeLogDirs, dirs);
-        calls[4 * i + 3] = session_queue_call(t, to, API_NodeLog, session_request(t, API_NodeLog));
+        calls[i].versions = session_queue_call(t, to, API_ApiVersions, versions);
+        calls[i].settings = session_queue_call(t, to, API_DescribeConfigs, settings);
+        calls[i].dirs = session_queue_call(t, to, API_DescribeLogDirs, dirs);
+        calls[i].log = session_queue_call(t, to, API_NodeLog, session_request(t, API_NodeLog));
     }
     session_wait(t);
     for (int i = 0; i < v->n_brokers; i++) {
         int id = v->brokers[i].id;
 
-        if (!calls[4 * i])
+        if (!calls[i].versions)
             continue;
-        response_add(r, calls[4 * i], arena_printf(a, "report/broker-%d/versions.json", id));
-        settings_add(r, calls[4 * i + 1], arena_printf(a, "report/broker-%d/settings.properties", id));
-        response_add(r, calls[4 * i + 2], arena_printf(a, "report/broker-%d/log-dirs.json", id));
-        metrics_add(r, &v->brokers[i], calls[4 * i + 1], arena_printf(a, "report/broker-%d/metrics.txt", id));
-        log_add(r, calls[4 * i + 3], arena_printf(a, "report/broker-%d/log.txt", id));
+        response_add(r, calls[i].versions, arena_printf(a, "report/broker-%d/versions.json", id));
+        settings_add(r, calls[i].settings, arena_printf(a, "report/broker-%d/settings.properties", id));
+        response_add(r, calls[i].dirs, arena_printf(a, "report/broker-%d/log-dirs.json", id));
+        metrics_add(r, &v->brokers[i], calls[i].settings,
+                    arena_printf(a, "report/broker-%d/metrics.txt", id));
+        log_add(r, calls[i].log, arena_printf(a, "report/broker-%d/log.txt", id));
     }
 }
 
@@ -229,6 +241,8 @@ static void add_controller_logs(struct report *r, const struct view *v,
 
 /* ---- the cluster ---- */
 
+/* Adds the responses about the whole cluster. If any broker responds, the diagnosis of `weir status` and the
+ * files of each node follow. */
 static void add_cluster_files(struct report *r)
 {
     enum { METADATA = 1 };
@@ -265,7 +279,7 @@ static void add_cluster_files(struct report *r)
         return;
     const struct DescribeQuorumResponse *q = view_describe_quorum(t, NULL);
     const struct diagnosis d = diagnose(session_arena(t), &v, "");
-    for (const struct finding *f = d.v; f < d.v + d.n; f++) {
+    each (f, d) {
         bytes_printf(&r->text, "%s: %s\n", verdict_name(f->level), f->what);
         each (effect, f->effects)
             bytes_printf(&r->text, "  - %s\n", effect->what);
@@ -287,16 +301,17 @@ static bool belongs_to_cluster(const struct report *r, const struct local_node *
     return r->cluster_id && strcmp(node->cluster_id, r->cluster_id) == 0;
 }
 
-/* If no broker has responded, the cluster is that of the node which listens at a bootstrap address. */
+/* Adds the log files of the cluster's nodes on this machine. If no broker has told the cluster's id, the
+ * cluster is that of the local node which listens at a bootstrap address. */
 static void add_local_logs(struct report *r)
 {
     struct tool *t = r->t;
-    const struct local_node *first = local_nodes_find(t), *node;
+    const struct local_node *first = local_nodes_find(t);
 
-    for (node = first; node && !r->cluster_id; node = node->next)
+    for (const struct local_node *node = first; node && !r->cluster_id; node = node->next)
         if (local_node_listens_at(t, node, t->options.bootstrap))
             r->cluster_id = node->cluster_id;
-    for (node = first; node; node = node->next) {
+    for (const struct local_node *node = first; node; node = node->next) {
         if (!belongs_to_cluster(r, node))
             continue;
         local_node_read_log(t, node, LOG_BYTES, &r->text);

@@ -30,13 +30,13 @@ enum { POLL_FIRST_MS = 20, POLL_MAX_MS = 1000, STALLED_MINUTES = 30, TIMEOUT_MAX
 
 struct polled_broker {
     int32_t id;
-    const char *failure;             /* why it isn't polled any more; NULL: it is */
-    const struct ScrubResponse *out; /* its last response; NULL after a failure */
+    const char *failure;             /* why the broker isn't polled any more; NULL while it is */
+    const struct ScrubResponse *out; /* the broker's last response; NULL after a failure */
     bool has_responded;
-    struct uuid incarnation;
-    int32_t partitions; /* that it had to read at first */
-    int64_t progress;   /* a number that changes while it works */
-    int64_t progress_ns;
+    struct uuid incarnation; /* from the first response; another one means that the broker has restarted */
+    int32_t partitions;      /* how many partitions the broker had to read at first */
+    int64_t progress;        /* a number that changes while the broker works */
+    int64_t progress_ns;     /* when `progress` last changed */
 };
 
 struct run {
@@ -60,14 +60,25 @@ struct totals {
 
 /* ---- the arguments ---- */
 
+/* Parses the FIRST-LAST of --skip into the request. Returns false if the text is invalid. */
+static bool parse_skipped_offsets(const char *text, struct ScrubRequest *in)
+{
+    struct slice last = SLICE(text);
+    struct slice first;
+
+    return slice_cut(&last, '-', &first) && slice_int(first, 0, INT64_MAX - 1, &in->first_offset) &&
+           slice_int(last, in->first_offset, INT64_MAX - 1, &in->last_offset);
+}
+
+/* Checks the flags, and stores what they select in the request. Returns false after printing an error. */
 static bool read_selection(struct tool *t, struct ScrubRequest *in)
 {
-    const char *topic = flag_text(&t->flags, "topic"), *skip = flag_text(&t->flags, "skip");
+    const char *topic = flag_text(&t->flags, "topic");
+    const char *skip = flag_text(&t->flags, "skip");
     bool accepts_starts = flag_given(&t->flags, "accept-missing-starts");
     bool has_partition = flag_given(&t->flags, "partition");
     int64_t partition = has_partition ? flag_number(&t->flags, "partition") : -1;
     int64_t timeout = flag_number(&t->flags, "timeout");
-    struct slice last = SLICE(skip ? skip : ""), first;
 
     proto_defaults(&ScrubRequest_type, in);
     in->topic = topic ? SLICE(topic) : SLICE_NULL;
@@ -82,13 +93,13 @@ static bool read_selection(struct tool *t, struct ScrubRequest *in)
         tool_usage(t, "--accept-missing-starts takes neither --skip nor --broker: it concerns all replicas");
     else if (skip && (!has_partition || flag_given(&t->flags, "broker")))
         tool_usage(t, "--skip needs --topic and --partition, and no --broker: it concerns all replicas");
-    else if (skip &&
-             !(slice_cut(&last, '-', &first) && slice_int(first, 0, INT64_MAX - 1, &in->first_offset) &&
-               slice_int(last, in->first_offset, INT64_MAX - 1, &in->last_offset)))
+    else if (skip && !parse_skipped_offsets(skip, in))
         tool_usage(t, "--skip needs the first and the last offset, such as 1470-1499");
     return !t->ended;
 }
 
+/* Adds the broker to run->brokers, which is sorted by id, unless it is there already or --broker names
+ * another. */
 static void add_broker(struct run *run, const struct view *v, int32_t id)
 {
     const struct view_broker *known = view_broker(v, id);
@@ -103,7 +114,7 @@ static void add_broker(struct run *run, const struct view *v, int32_t id)
             (struct polled_broker){.id = id, .failure = known && !known->fenced ? NULL : "it is down"};
 }
 
-/* Finds the brokers that have a selected replica. Returns false if it has reported an error. */
+/* Finds the brokers that have a selected replica. Returns false after printing an error. */
 static bool choose_brokers(struct run *run)
 {
     const struct ScrubRequest *in = &run->selection;
@@ -129,7 +140,7 @@ static bool choose_brokers(struct run *run)
 
 /* ---- polling ---- */
 
-/* Returns NULL if the broker has responded without an error. */
+/* Returns why a Scrub call has failed, or NULL if the broker has responded without an error. */
 static const char *failure_text(struct tool *t, const struct client_call *call)
 {
     const struct ScrubResponse *out = call->out;
@@ -141,6 +152,8 @@ static const char *failure_text(struct tool *t, const struct client_call *call)
     return out->error_code ? tool_error_text(t, out->error_code, SLICE_NULL) : NULL;
 }
 
+/* Stores a broker's response. Returns NULL, or why polling this broker is of no further use: it has
+ * restarted, and so forgotten the scrub, or it has made no progress for STALLED_MINUTES. */
 static const char *take_response(struct polled_broker *b, const struct ScrubResponse *out, int64_t now)
 {
     int64_t progress = out->bytes_scrubbed ^ out->partitions_left;
@@ -166,7 +179,7 @@ static struct totals add_up(const struct run *run)
 {
     struct totals sum = {0};
 
-    for (const struct polled_broker *b = run->brokers.v; b < run->brokers.v + run->brokers.n; b++) {
+    each (b, run->brokers) {
         if (!b->out)
             continue;
         sum.partitions += b->partitions;
@@ -187,37 +200,40 @@ static bool are_outcomes_known(const struct ScrubResponse *out)
     return true;
 }
 
-/* Sends the action to all brokers that haven't failed. That frees the earlier responses. */
+/* Sends the action to all brokers that haven't failed, and returns the sums of their responses. The earlier
+ * responses are freed. */
 static struct totals poll_brokers(struct run *run, enum scrub_action action)
 {
     struct tool *t = run->t;
-    struct client_call **calls;
-    int64_t now;
 
     session_reset_arena(t);
-    calls = arena_array(session_arena(t), *calls, run->brokers.n);
+    struct client_call **calls = arena_array(session_arena(t), *calls, run->brokers.n);
     run->selection.action = (int8_t)action;
     for (int i = 0; i < run->brokers.n; i++)
         if (!run->brokers.v[i].failure)
             calls[i] = session_queue_call(t, client_node(run->brokers.v[i].id), API_Scrub, &run->selection);
     session_wait(t);
-    now = session_now(t);
+    const int64_t now = session_now(t);
     for (int i = 0; i < run->brokers.n; i++) {
         struct polled_broker *b = &run->brokers.v[i];
 
         b->out = NULL;
-        if (calls[i] && !(b->failure = failure_text(t, calls[i])))
-            b->failure = are_outcomes_known(calls[i]->out) ? take_response(b, calls[i]->out, now)
-                                                           : "its response is invalid";
+        if (!calls[i])
+            continue;
+        b->failure = failure_text(t, calls[i]);
+        if (!b->failure && !are_outcomes_known(calls[i]->out))
+            b->failure = "its response is invalid";
+        if (!b->failure)
+            b->failure = take_response(b, calls[i]->out, now);
     }
     return add_up(run);
 }
 
+/* Waits, and asks the brokers for their status. The wait doubles each time, so that a short scrub ends at
+ * once, and a long one sends few requests. */
 static struct totals poll_again(struct run *run)
 {
-    run->poll_ms = run->poll_ms == 0                ? POLL_FIRST_MS
-                   : 2 * run->poll_ms < POLL_MAX_MS ? 2 * run->poll_ms
-                                                    : POLL_MAX_MS;
+    run->poll_ms = run->poll_ms == 0 ? POLL_FIRST_MS : min(2 * run->poll_ms, POLL_MAX_MS);
     session_pause(run->t, run->poll_ms);
     return poll_brokers(run, SCRUB_STATUS);
 }
@@ -298,23 +314,26 @@ static bool is_same_loss(const struct ScrubResponse_Finding *a, const struct Scr
            a->first_offset == b->first_offset && a->last_offset == b->last_offset;
 }
 
+/* Prints the findings of all brokers, and then the --skip command for each lost range. Several replicas
+ * report the same loss, and sorting puts those findings side by side. */
 static void print_findings(struct run *run)
 {
     struct rows *r = &run->t->rows;
     VECTOR(struct broker_finding) all = {0};
     const struct ScrubResponse_Finding *lost = NULL;
 
-    for (const struct polled_broker *b = run->brokers.v; b < run->brokers.v + run->brokers.n; b++)
-        for (int i = 0; b->out && i < b->out->findings.n; i++)
-            *vector_add(&run->t->arena, &all) = (struct broker_finding){b->id, &b->out->findings.v[i]};
+    each (b, run->brokers)
+        if (b->out)
+            each (finding, b->out->findings)
+                *vector_add(&run->t->arena, &all) = (struct broker_finding){b->id, finding};
     if (all.n > 1)
         qsort(all.v, (size_t)all.n, sizeof(*all.v), compare_findings);
     rows_begin(r, "findings", NULL);
-    for (int i = 0; i < all.n; i++)
-        print_finding(r, &all.v[i]);
+    each (found, all)
+        print_finding(r, found);
     rows_end(r);
-    for (int i = 0; i < all.n; i++) {
-        const struct ScrubResponse_Finding *f = all.v[i].f;
+    each (found, all) {
+        const struct ScrubResponse_Finding *f = found->f;
 
         if (f->outcome != SCRUB_LOST || is_same_loss(lost, f))
             continue;
@@ -327,7 +346,8 @@ static void print_findings(struct run *run)
     }
 }
 
-/* Returns NULL if the broker has scrubbed and reported everything. */
+/* Returns why the broker's scrub is incomplete, or NULL if the broker has scrubbed and reported
+ * everything. */
 static const char *shortfall_text(struct tool *t, const struct polled_broker *b)
 {
     if (b->failure)
@@ -343,12 +363,20 @@ static const char *shortfall_text(struct tool *t, const struct polled_broker *b)
     return NULL;
 }
 
+static const char *outcome_summary(const struct totals *sum)
+{
+    if (count_damaged(sum) > 0)
+        return "damage remains";
+    if (sum->outcomes[SCRUB_REPAIRED] + sum->outcomes[SCRUB_REINDEXED] > 0)
+        return "all damage is repaired";
+    return "no damage was found";
+}
+
 static void print_results(struct run *run, const struct totals *sum)
 {
     struct tool *t = run->t;
     struct rows *r = &t->rows;
     bool complete = sum->outcomes[SCRUB_UNREADABLE] == 0;
-    bool found = sum->outcomes[SCRUB_REPAIRED] + sum->outcomes[SCRUB_REINDEXED] > 0;
 
     row_begin(r, NULL);
     print_findings(run);
@@ -368,14 +396,13 @@ static void print_results(struct run *run, const struct totals *sum)
     rows_end(r);
     row_int(r, "replicas", sum->partitions);
     rows_printf(r, "Scrubbed %lld replica%s: %s.\n", (long long)sum->partitions,
-                sum->partitions == 1 ? "" : "s",
-                count_damaged(sum) > 0 ? "damage remains"
-                : found                ? "all damage is repaired"
-                                       : "no damage was found");
+                sum->partitions == 1 ? "" : "s", outcome_summary(sum));
     row_end(r);
     t->exit = complete && count_damaged(sum) == 0 ? EXIT_OK : EXIT_FAILED;
 }
 
+/* Starts the scrub, and waits as long as the brokers read. The repairs that follow are awaited only for
+ * --timeout. */
 static void scrub_and_wait(struct run *run)
 {
     struct tool *t = run->t;
@@ -403,7 +430,7 @@ static bool confirm_skip(struct run *run, const char *what)
 {
     struct tool *t = run->t;
 
-    for (const struct polled_broker *b = run->brokers.v; b < run->brokers.v + run->brokers.n; b++)
+    each (b, run->brokers)
         if (b->failure)
             tool_warn(t, "broker %d may still have these records, and would repair the others, but %s", b->id,
                       b->failure);
@@ -412,19 +439,18 @@ static bool confirm_skip(struct run *run, const char *what)
         "The damaged records at %s will be given up for good. Consumers will pass over them.", what);
 }
 
-/* Returns true if the leader still has damage there. It forgets the request if it loses the leadership, so
- * the caller repeats it. */
+/* Asks the leader to give up the offsets. Returns true if the leader still has damage there; once it has
+ * none, it answers INVALID_REQUEST. A leader forgets the request if it loses the leadership, so the caller
+ * repeats the request until then. */
 static bool send_skip(struct run *run)
 {
     struct tool *t = run->t;
-    const struct ScrubResponse *out;
-    enum err err;
 
     run->selection.action = SCRUB_SKIP;
     session_forget_leaders(t);
-    out = session_send(t, client_leader(run->selection.topic, run->selection.partition), API_Scrub,
-                       &run->selection);
-    err = out ? err_of_wire(out->error_code) : E_OK;
+    const struct ScrubResponse *out = session_send(
+        t, client_leader(run->selection.topic, run->selection.partition), API_Scrub, &run->selection);
+    const enum err err = out ? err_of_wire(out->error_code) : E_OK;
     if (err && err != E_INVALID_REQUEST && err != E_OPERATION_NOT_ATTEMPTED &&
         err != E_NOT_LEADER_OR_FOLLOWER)
         tool_fail(t, "the leader refuses to skip the offsets: %s",
@@ -432,6 +458,7 @@ static bool send_skip(struct run *run)
     return err != E_INVALID_REQUEST;
 }
 
+/* Has the leader give up the damaged records, and waits until no replica reports damage at those offsets. */
 static void skip_and_wait(struct run *run)
 {
     const struct ScrubRequest *in = &run->selection;

@@ -34,8 +34,8 @@ static const char *cluster_summary_text(struct tool *t, const struct view *v)
     for (int i = 0; i < v->n_brokers; i++)
         up += !is_broker_down(v, &v->brokers[i]);
     for (int i = 0; i < v->n_partitions; i++)
-        each (partition, v->partitions[i])
-            bytes += max(partition->size, 0);
+        each (replica, v->partitions[i])
+            bytes += max(replica->size, 0);
     return arena_printf(session_arena(t), "%d of %d brokers run; %d topic%s, %d partition%s, %s on disk", up,
                         v->n_brokers, topics, topics == 1 ? "" : "s", v->n_partitions,
                         v->n_partitions == 1 ? "" : "s", text_of_bytes(session_arena(t), bytes));
@@ -68,7 +68,8 @@ static int largest_lag_first(const void *a, const void *b)
     return x->lag != y->lag ? (x->lag < y->lag) - (x->lag > y->lag) : slice_cmp(x->id, y->id);
 }
 
-/* Reorders the view's share groups. JSON has all of them. */
+/* Prints the share groups with the largest lag; JSON has all share groups. The function sorts the view's
+ * list. */
 static void share_groups_print(struct tool *t, struct view *v)
 {
     struct arena *a = session_arena(t);
@@ -141,8 +142,8 @@ static void programs_print(struct tool *t, const struct view *v)
         rows_printf(&t->rows, "only weir's brokers report on share groups:\n");
 }
 
-/* Names the user with the most of one kind of state on one broker. Without logins there is nobody to tell
- * apart. */
+/* Names the user who has the most of one kind of state on one broker. Nothing is printed for ANONYMOUS,
+ * because without logins there are no users to tell apart. */
 static void largest_user_print(struct tool *t, const struct view *v)
 {
     const struct NodeStatusResponse_StateUse *most = NULL;
@@ -202,6 +203,7 @@ static const char *move_text(struct arena *a, const struct BalancerStatus_Move *
                         text_of_bytes(a, m->bytes));
 }
 
+/* Prints the balancer's moves in progress, or with `proposals` those that it only proposes. */
 static void moves_print(struct tool *t, const struct BalancerStatus *s, const char *key, bool proposals)
 {
     struct rows *r = &t->rows;
@@ -255,8 +257,8 @@ static void balancer_print(struct tool *t, const struct view *v)
         rows_printf(r, "--json shows %d more\n", s->moves.n - MOVES_SHOWN);
 }
 
-/* The first line begins with the verdict and says the most important thing, because a monitoring system shows
- * only that line. */
+/* Prints the whole status. The first line begins with the verdict and says the most important thing, because
+ * a monitoring system shows only that line. */
 static void findings_print(struct tool *t, struct view *v, const struct diagnosis *d,
                            const struct sql_reports *queries)
 {
@@ -271,8 +273,8 @@ static void findings_print(struct tool *t, struct view *v, const struct diagnosi
     if (worst == VERDICT_OK)
         screen_print_wrapped(t, arena_printf(session_arena(t), "OK: %s", summary));
     rows_begin(r, "findings", NULL);
-    for (int i = 0; i < d->n; i++)
-        finding_print(t, &d->v[i]);
+    each (finding, *d)
+        finding_print(t, finding);
     rows_end(r);
     if (worst == VERDICT_WARNING || worst == VERDICT_CRITICAL)
         screen_print_wrapped(t, summary);
@@ -292,15 +294,15 @@ static void status_show(struct tool *t)
     if (!survey_cluster(t, &v))
         return;
     const struct sql_reports queries = sql_queries_survey(t, &v);
-    struct diagnosis f = diagnose(session_arena(t), &v, tool_connection_flags(t, session_arena(t)));
+    struct diagnosis diagnosis = diagnose(session_arena(t), &v, tool_connection_flags(t, session_arena(t)));
     if (flag_given(&t->flags, "overview")) {
-        status_overview_print(t, &v, &f);
+        status_overview_print(t, &v, &diagnosis);
         return;
     }
     if (flag_given(&t->flags, "watch"))
         screen_clear(t);
-    findings_print(t, &v, &f, &queries);
-    t->exit = (int)diagnosis_worst(&f);
+    findings_print(t, &v, &diagnosis, &queries);
+    t->exit = (int)diagnosis_worst(&diagnosis);
 }
 
 void cmd_status(struct tool *t)

@@ -33,10 +33,10 @@ static const char *const ORDERS[LOAD_ORDERS] = {
     [LOAD_BY_REQUESTS] = "requests", [LOAD_BY_ERRORS] = "errors", [LOAD_BY_THROTTLE] = "throttled"};
 
 struct top {
-    int view; /* -1: all */
+    int view; /* the one table to show, or -1 for all */
     enum load_order order;
     bool repeats;
-    int lines; /* of the terminal that is redrawn; 0: none is */
+    int lines; /* the height of the terminal that is redrawn; 0 if none is */
 };
 
 static void add_rate(struct rows *r, const char *key, double rate)
@@ -70,8 +70,10 @@ static void print_row(struct tool *t, struct rows *r, const load_row *row)
     add_rate(r, "errorsPerSecond", row->errors);
     row_str(r, "lastError", row->last_error ? err_wire_name(row->last_error) : NULL);
     if (is_client) {
-        const char *by = row->throttled == 0 ? NULL : row->is_over_quota ? "quota" : "disk";
+        const char *by = NULL;
 
+        if (row->throttled != 0)
+            by = row->is_over_quota ? "quota" : "disk";
         row_int(r, "throttledPercent", (int64_t)(100 * row->throttled + 0.5));
         row_str(r, "throttledBy", by);
         if (by)
@@ -82,7 +84,7 @@ static void print_row(struct tool *t, struct rows *r, const load_row *row)
     row_end(r);
 }
 
-/* "(others)" stands for the names that a broker had no room for. */
+/* Prints one table. "(others)" stands for the names that a broker had no room for. */
 static void print_view(struct tool *t, struct rows *r, enum load_view view, struct load_rows rows)
 {
     const bool is_client = view == LOAD_CLIENTS || view == LOAD_USERS;
@@ -108,7 +110,7 @@ static void print_view(struct tool *t, struct rows *r, enum load_view view, stru
     rows_end(r);
 }
 
-/* Only JSON has these. */
+/* Adds each broker's totals, which only JSON shows. */
 static void print_brokers(struct tool *t, struct rows *r, const struct cluster_load *load)
 {
     rows_begin(r, "brokerTotals", NULL);
@@ -124,16 +126,24 @@ static void print_brokers(struct tool *t, struct rows *r, const struct cluster_l
     rows_end(r);
 }
 
+/* Returns how many rows each table gets: --limit, or else an equal share of the terminal. */
 static int row_limit(const struct tool *t, const struct top *top)
 {
-    const int tables = top->view < 0 ? LOAD_VIEWS : 1, fit = (top->lines - 3) / tables - 2;
+    enum {
+        LINES_OUTSIDE_TABLES = 3,
+        LINES_ABOVE_ROWS = 2
+    }; /* a table begins with an empty line and its headings */
+    const int tables = top->view < 0 ? LOAD_VIEWS : 1;
 
     if (flag_given(&t->flags, "limit"))
         return (int)flag_number(&t->flags, "limit");
-    return top->lines == 0 ? ROWS_DEFAULT : fit > ROWS_MIN ? fit : ROWS_MIN;
+    if (top->lines == 0)
+        return ROWS_DEFAULT;
+    return max((top->lines - LINES_OUTSIDE_TABLES) / tables - LINES_ABOVE_ROWS, ROWS_MIN);
 }
 
-/* Beside users who have logged in, ANONYMOUS would look like a hole in the cluster's security. */
+/* Explains ANONYMOUS if it appears beside users who have logged in, where it would look like a hole in the
+ * cluster's security. */
 static void explain_anonymous(struct rows *r, const struct top *top, struct load_rows users)
 {
     if (users.n < 2 || top->view == LOAD_TOPICS || top->view == LOAD_PARTITIONS)
@@ -156,9 +166,9 @@ static void show(struct tool *t, const struct top *top)
                 load.n_brokers == 1 ? "" : "s", ORDERS[top->order]);
     explain_anonymous(r, top, load.views[LOAD_USERS]);
     rows_begin(r, "missingNodes", NULL);
-    for (int i = 0; i < load.missing.n; i++) {
+    each (node, load.missing) {
         row_begin(r, NULL);
-        screen_print_labeled(t, "", 0, missing_node_describe(t, &load.missing.v[i]));
+        screen_print_labeled(t, "", 0, missing_node_describe(t, node));
         row_end(r);
     }
     rows_end(r);
@@ -172,11 +182,13 @@ static void show(struct tool *t, const struct top *top)
         screen_redraw(t, top->lines);
 }
 
+/* Returns the index of the word in `words`, or -1. */
 static int find_word(const char *word, const char *const *words, int n)
 {
-    while (--n >= 0 && strcmp(word, words[n]) != 0)
-        ;
-    return n;
+    for (int i = 0; i < n; i++)
+        if (strcmp(word, words[i]) == 0)
+            return i;
+    return -1;
 }
 
 void cmd_top(struct tool *t)

@@ -8,17 +8,17 @@
 
 enum { PARTITIONS_AT_ONCE = 200, POLL_MS = 200 };
 
-/* A partition goes through these in order, and may leave for one of the last two at any time. */
+/* A partition goes through these stages in order, and may leave for one of the last two at any time. */
 enum stage {
     UNCHECKED,
-    DAMAGED,   /* somewhere in the leader's log */
-    MISSING,   /* its start, on all replicas */
-    CONFIRMED, /* by the operator */
-    DELETING,
-    SKIPPING,
+    DAMAGED,   /* the leader's log has damage somewhere */
+    MISSING,   /* no replica has the partition's oldest offsets */
+    CONFIRMED, /* the operator has agreed to give those offsets up */
+    DELETING,  /* the leader gets DeleteRecords */
+    SKIPPING,  /* the leader has refused DeleteRecords, and gets SCRUB_SKIP */
     GIVEN_UP,
     NOT_MISSING,
-    LEFT, /* for a `reason` */
+    LEFT, /* the command can't finish the partition; `reason` says why */
 };
 
 struct replica {
@@ -26,22 +26,24 @@ struct replica {
     struct client_call *damage, *start, *end, *tiered;
 };
 
+/* A selected partition. */
 struct target {
     struct slice topic;
     int32_t partition;
     int32_t leader;
-    VECTOR(struct replica) replicas;
+    VECTOR(struct replica) replicas; /* the leader first */
     enum stage stage;
-    int64_t first, end; /* the missing offsets */
+    int64_t first, end; /* the missing offsets; `end` is exclusive */
     const char *reason;
-    enum err check_err;       /* with which the leader has refused SCRUB_CHECK_STARTS */
-    struct client_call *call; /* to the leader */
+    enum err check_err;       /* the error with which the leader has refused SCRUB_CHECK_STARTS */
+    struct client_call *call; /* the latest request to the leader */
 };
 
 struct run {
     struct tool *t;
     VECTOR(struct target) targets;
-    VECTOR(int32_t) reachable; /* brokers; one that fails a request isn't awaited again */
+    VECTOR(int32_t)
+    reachable; /* the running brokers, except those that have failed to respond to a request */
 };
 
 typedef void (*step_fn)(struct run *run, struct target *p);
@@ -59,15 +61,17 @@ static void leave_for_error(struct run *run, struct target *p, enum err err)
 
 /* ---- requests ---- */
 
-/* Returns NULL if the broker is down. */
+/* Queues a request to the broker. Returns NULL if the broker isn't reachable. */
 static struct client_call *queue_call(struct run *run, int32_t broker, int16_t api_key, const void *in)
 {
-    for (int i = 0; i < run->reachable.n; i++)
-        if (run->reachable.v[i] == broker)
+    each_value (reachable, run->reachable)
+        if (reachable == broker)
             return session_queue_call(run->t, client_node(broker), api_key, in);
     return NULL;
 }
 
+/* Asks a broker for the partition's damage. In the stage SKIPPING, the request gives up the missing
+ * offsets. */
 static struct client_call *queue_scrub(struct run *run, const struct target *p, int32_t broker)
 {
     struct ScrubRequest *in = session_request(run->t, API_Scrub);
@@ -99,6 +103,8 @@ static struct client_call *queue_list_offset(struct run *run, const struct targe
     return queue_call(run, broker, API_ListOffsets, in);
 }
 
+/* Returns the error of a Scrub call; `call` is NULL for a broker that wasn't asked. A broker that hasn't
+ * responded counts as unreachable from now on, so that it costs only one timeout. */
 static enum err read_scrub_error(struct run *run, int32_t broker, const struct client_call *call)
 {
     if (!call)
@@ -123,7 +129,8 @@ static bool read_offset(const struct client_call *call, int64_t *offset)
 
 /* ---- finding the missing starts ---- */
 
-/* A running broker notices a removed file only when it opens that file. */
+/* Has all brokers check the starts of their logs now. Otherwise a running broker would notice a removed file
+ * only when it opens that file. */
 static void begin_checks(struct run *run, struct slice topic, int32_t partition)
 {
     struct ScrubRequest *in = session_request(run->t, API_Scrub);
@@ -132,18 +139,16 @@ static void begin_checks(struct run *run, struct slice topic, int32_t partition)
     in->action = SCRUB_CHECK_STARTS;
     in->topic = topic;
     in->partition = partition;
-    for (int i = 0; i < run->reachable.n; i++) {
-        const int32_t broker = run->reachable.v[i];
-
+    each_value (broker, run->reachable) {
         *vector_add(&run->t->arena, &asked) =
             (struct replica){.broker = broker, .damage = queue_call(run, broker, API_Scrub, in)};
     }
     session_wait(run->t);
-    for (int i = 0; i < asked.n; i++) {
-        const enum err err = read_scrub_error(run, asked.v[i].broker, asked.v[i].damage);
+    each (replica, asked) {
+        const enum err err = read_scrub_error(run, replica->broker, replica->damage);
 
         each (target, run->targets)
-            if (target->leader == asked.v[i].broker)
+            if (target->leader == replica->broker)
                 target->check_err = err;
     }
 }
@@ -158,7 +163,9 @@ static void send_scrub(struct run *run, struct target *p)
     p->call = queue_scrub(run, p, p->leader);
 }
 
-/* A leader that runs Kafka begins at its first segment by itself. */
+/* Decides from the leader's response whether the partition is damaged. The partition stays UNCHECKED while
+ * the leader still checks. A leader that runs Kafka misses no start, because its log begins at its first
+ * segment by itself. */
 static void read_leader_damage(struct run *run, struct target *p)
 {
     const enum err err = read_scrub_error(run, p->leader, p->call);
@@ -181,7 +188,7 @@ static void ask_replicas(struct run *run, struct target *p)
 {
     enum { LATEST = -1, EARLIEST = -2, LATEST_TIERED = -5 };
 
-    for (struct replica *r = p->replicas.v; r < p->replicas.v + p->replicas.n; r++) {
+    each (r, p->replicas) {
         r->damage = queue_scrub(run, p, r->broker);
         r->start = queue_list_offset(run, p, r->broker, EARLIEST);
         r->end = queue_list_offset(run, p, r->broker, LATEST);
@@ -192,27 +199,28 @@ static void ask_replicas(struct run *run, struct target *p)
 /* What a replica says about its log. */
 struct answer {
     int64_t start, end;
-    int64_t readable; /* its first such offset, of those that were asked for; `end` or more: it has none */
-    bool is_lost;     /* its repair of the offsets before that has failed */
+    int64_t readable; /* the first offset that the replica can read; `end` or more if there is none */
+    bool is_lost;     /* the replica's repair of the offsets before `readable` has failed */
 };
 
-/* Returns false if the replica hasn't answered. Records in the bucket count as readable. */
+/* Reads a replica's responses, and finds the first offset from `from` on that isn't damaged. Records in the
+ * bucket count as readable. Returns false if the replica hasn't answered. */
 static bool read_answer(struct run *run, const struct replica *r, int64_t from, struct answer *a)
 {
-    const struct ScrubResponse *out;
     int64_t last_tiered;
 
     *a = (struct answer){0};
     if (read_scrub_error(run, r->broker, r->damage) || !read_offset(r->start, &a->start) || a->start < 0 ||
         !read_offset(r->end, &a->end) || !read_offset(r->tiered, &last_tiered))
         return false;
-    out = r->damage->out;
+    const struct ScrubResponse *out = r->damage->out;
     a->readable = max(from, a->start);
-    for (int i = 0; i < out->findings.n && last_tiered < 0; i++) {
-        const struct ScrubResponse_Finding *f = &out->findings.v[i];
+    if (last_tiered >= 0)
+        return true;
+    each (f, out->findings) {
+        const bool covers_readable = f->first_offset <= a->readable && a->readable <= f->last_offset;
 
-        if (f->outcome != SCRUB_REPAIRED && f->first_offset <= a->readable && a->readable <= f->last_offset &&
-            f->last_offset < a->end) {
+        if (f->outcome != SCRUB_REPAIRED && covers_readable && f->last_offset < a->end) {
             a->readable = f->last_offset + 1;
             a->is_lost = f->outcome == SCRUB_LOST;
         }
@@ -220,8 +228,9 @@ static bool read_answer(struct run *run, const struct replica *r, int64_t from, 
     return true;
 }
 
-/* The partition stays in its stage while a replica still checks its start, or the leader still tries a
- * repair. */
+/* Works out which offsets at the partition's start no replica can read, and advances the stage. This runs
+ * before the confirmation and again after it; the second run can only shrink the range. The partition stays
+ * in its stage while a replica still checks its start, or the leader still tries a repair. */
 static void judge_answers(struct run *run, struct target *p)
 {
     int32_t silent = -1;
@@ -252,8 +261,8 @@ static void judge_answers(struct run *run, struct target *p)
 
 /* ---- giving them up ---- */
 
-/* The request doesn't wait for the followers, because that would hold up the requests for all other
- * partitions. */
+/* Queues DeleteRecords up to the end of the missing offsets. The request doesn't wait for the followers,
+ * because that would hold up the requests for all other partitions. */
 static void send_deletion(struct run *run, struct target *p)
 {
     struct DeleteRecordsRequest *in = session_request(run->t, API_DeleteRecords);
@@ -268,8 +277,9 @@ static void send_deletion(struct run *run, struct target *p)
     p->call = queue_call(run, p->leader, API_DeleteRecords, in);
 }
 
-/* After REQUEST_TIMED_OUT the next round asks again. OFFSET_OUT_OF_RANGE: the damage holds the high watermark
- * back. */
+/* Reads the result of DeleteRecords. After REQUEST_TIMED_OUT, the next attempt asks again. The offsets are
+ * skipped instead if the topic is compacted or internal, or if the damage holds the high watermark back,
+ * which gives OFFSET_OUT_OF_RANGE. */
 static void read_deletion(struct run *run, struct target *p)
 {
     enum err err = p->call ? p->call->err : E_BROKER_NOT_AVAILABLE;
@@ -287,7 +297,8 @@ static void read_deletion(struct run *run, struct target *p)
         leave_for_error(run, p, err);
 }
 
-/* The request is repeated until the leader finds no damage at those offsets. */
+/* Reads the result of SCRUB_SKIP. The request is repeated until the leader finds no damage at those offsets,
+ * which it reports as INVALID_REQUEST. */
 static void read_skip(struct run *run, struct target *p)
 {
     const enum err err = read_scrub_error(run, p->leader, p->call);
@@ -309,7 +320,8 @@ static int count_in_stage(const struct run *run, enum stage stage)
     return n;
 }
 
-static void run_round(struct run *run, enum stage stage, step_fn send, step_fn read)
+/* Calls `send` for each partition in this stage, waits for the responses, and calls `read`. */
+static void attempt_stage(struct run *run, enum stage stage, step_fn send, step_fn read)
 {
     for (int first = 0; first < run->targets.n; first += PARTITIONS_AT_ONCE) {
         struct target *end = run->targets.v + min(first + PARTITIONS_AT_ONCE, run->targets.n);
@@ -325,16 +337,17 @@ static void run_round(struct run *run, enum stage stage, step_fn send, step_fn r
     }
 }
 
-/* Repeats rounds until all partitions have left the stage, or --timeout is over. */
+/* Repeats attempts until all partitions have left the stage. After --timeout, the remaining partitions are
+ * LEFT. */
 static void run_stage(struct run *run, enum stage stage, step_fn send, step_fn read)
 {
     struct tool *t = run->t;
     const int64_t until = session_now(t) + flag_number(&t->flags, "timeout") * NS_PER_S;
 
-    run_round(run, stage, send, read);
+    attempt_stage(run, stage, send, read);
     while (count_in_stage(run, stage) > 0 && session_now(t) < until) {
         session_pause(t, POLL_MS);
-        run_round(run, stage, send, read);
+        attempt_stage(run, stage, send, read);
     }
     each (p, run->targets) {
         if (p->stage == stage && stage < DELETING)
@@ -345,7 +358,7 @@ static void run_stage(struct run *run, enum stage stage, step_fn send, step_fn r
     }
 }
 
-/* The leader becomes the first of the replicas. */
+/* Adds a partition to the targets, with its leader as the first replica. */
 static void add_target(struct run *run, const struct view_partition *from)
 {
     struct arena *a = &run->t->arena;
@@ -381,19 +394,17 @@ static void print_stage(struct run *run, enum stage stage, const char *key, cons
     rows_end(r);
 }
 
+/* Shows the missing offsets, and asks the user. Returns true if the command may go on. */
 static bool confirm(struct run *run)
 {
     struct tool *t = run->t;
     const int n = count_in_stage(run, MISSING);
     const bool shows_plan = !flag_given(&t->flags, "yes") || flag_given(&t->flags, "dry-run");
 
-    for (int i = 0; i < run->targets.n && shows_plan; i++) {
-        const struct target *p = &run->targets.v[i];
-
-        if (p->stage == MISSING)
+    each (p, run->targets)
+        if (shows_plan && p->stage == MISSING)
             rows_printf(&t->rows, "%.*s-%d: no replica has offsets %lld-%lld\n", STR(p->topic), p->partition,
                         (long long)p->first, (long long)p->end - 1);
-    }
     if (n > 0 &&
         !screen_confirm(t, CONFIRM_REQUIRED, "The missing start of %d partition%s will be given up for good.",
                         n, n == 1 ? "" : "s"))

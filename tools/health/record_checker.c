@@ -2,66 +2,72 @@
 #include "base/check.h"
 #include <inttypes.h>
 
-void checker_init(struct record_checker *j, struct heap *h, int32_t partition)
+#define UNKNOWN_OFFSET INT64_MAX /* in `acked`, for a record that was acknowledged without an offset */
+
+void checker_init(struct record_checker *checker, struct heap *h, int32_t partition)
 {
-    *j = (struct record_checker){.heap = h, .partition = partition, .last = -1};
+    *checker = (struct record_checker){.heap = h, .partition = partition, .last = -1};
 }
 
-void checker_drop(struct record_checker *j)
+void checker_drop(struct record_checker *checker)
 {
-    heap_free(j->heap, j->acked);
-    heap_free(j->heap, j->seen);
+    heap_free(checker->heap, checker->acked);
+    heap_free(checker->heap, checker->seen);
 }
 
-void checker_note_written(struct record_checker *j, int64_t n)
+void checker_note_written(struct record_checker *checker, int64_t n)
 {
-    if (j->n + n > j->capacity) {
-        j->capacity = (j->n + n) * 2;
-        j->acked = heap_resize(j->heap, j->acked, (size_t)j->capacity * sizeof(*j->acked));
-        j->seen = heap_resize(j->heap, j->seen, (size_t)j->capacity * sizeof(*j->seen));
+    if (checker->n + n > checker->capacity) {
+        checker->capacity = (checker->n + n) * 2;
+        checker->acked =
+            heap_resize(checker->heap, checker->acked, (size_t)checker->capacity * sizeof(*checker->acked));
+        checker->seen =
+            heap_resize(checker->heap, checker->seen, (size_t)checker->capacity * sizeof(*checker->seen));
     }
-    for (; n > 0; n--, j->n++)
-        j->acked[j->n] = j->seen[j->n] = -1;
+    for (; n > 0; n--, checker->n++)
+        checker->acked[checker->n] = checker->seen[checker->n] = -1;
 }
 
-static void fault_add(struct record_checker *j, enum record_fault kind, int64_t record, int64_t offset,
+static void fault_add(struct record_checker *checker, enum record_fault kind, int64_t record, int64_t offset,
                       int64_t other)
 {
-    if (j->counts[kind] < CHECKER_FAULTS_MAX)
-        j->faults[kind][j->counts[kind]] = (struct fault){kind, j->partition, record, offset, other};
-    j->counts[kind]++;
+    if (checker->counts[kind] < CHECKER_FAULTS_MAX)
+        checker->faults[kind][checker->counts[kind]] =
+            (struct fault){kind, checker->partition, record, offset, other};
+    checker->counts[kind]++;
 }
 
-void checker_note_acked(struct record_checker *j, int64_t record, int64_t offset)
+void checker_note_acked(struct record_checker *checker, int64_t record, int64_t offset)
 {
-    ASSERT(record >= 0 && record < j->n);
-    j->acked[record] = offset < 0 ? INT64_MAX : offset;
+    ASSERT(record >= 0 && record < checker->n);
+    checker->acked[record] = offset < 0 ? UNKNOWN_OFFSET : offset;
 }
 
-void checker_note_read(struct record_checker *j, int64_t record, int64_t offset)
+void checker_note_read(struct record_checker *checker, int64_t record, int64_t offset)
 {
-    if (record < 0 || record >= j->n) {
-        fault_add(j, RECORD_UNEXPECTED, record, offset, -1);
+    if (record < 0 || record >= checker->n) {
+        fault_add(checker, RECORD_UNEXPECTED, record, offset, -1);
         return;
     }
-    if (j->seen[record] >= 0) {
-        fault_add(j, RECORD_DUPLICATE, record, offset, j->seen[record]);
+    if (checker->seen[record] >= 0) {
+        fault_add(checker, RECORD_DUPLICATE, record, offset, checker->seen[record]);
         return;
     }
-    j->seen[record] = offset;
-    if (record < j->last)
-        fault_add(j, RECORD_REORDERED, record, offset, j->last);
-    j->last = max(record, j->last);
+    checker->seen[record] = offset;
+    if (record < checker->last)
+        fault_add(checker, RECORD_REORDERED, record, offset, checker->last);
+    checker->last = max(record, checker->last);
 }
 
-void checker_end_pass(struct record_checker *j, int64_t log_end)
+void checker_end_reading(struct record_checker *checker, int64_t log_end)
 {
-    for (int64_t i = 0; i < j->n; i++) {
-        if (j->acked[i] >= 0 && j->seen[i] < 0)
-            fault_add(j, RECORD_LOST, i, j->acked[i] == INT64_MAX ? -1 : j->acked[i], log_end);
-        j->seen[i] = -1;
+    for (int64_t i = 0; i < checker->n; i++) {
+        if (checker->acked[i] >= 0 && checker->seen[i] < 0)
+            fault_add(checker, RECORD_LOST, i, checker->acked[i] == UNKNOWN_OFFSET ? -1 : checker->acked[i],
+                      log_end);
+        checker->seen[i] = -1;
     }
-    j->last = -1;
+    checker->last = -1;
 }
 
 const char *fault_text(struct arena *a, const struct fault *f)

@@ -24,8 +24,8 @@ struct record_checker {
     struct heap *heap;
     int32_t partition;
     int64_t *acked; /* for each record, the offset with which it was acknowledged; -1 if there is none */
-    /* For each record, the offset at which the current reading of the log (a pass) has found it; -1 if not
-     * found yet. */
+    /* For each record, the offset at which the current reading of the log has found it; -1 if not found
+     * yet. */
     int64_t *seen;
     int64_t n, capacity;
     int64_t last; /* the number of the record that was read last; -1 if none was read */
@@ -33,15 +33,15 @@ struct record_checker {
     struct fault faults[RECORD_FAULTS][CHECKER_FAULTS_MAX];
 };
 
-void checker_init(struct record_checker *j, struct heap *h, int32_t partition);
-void checker_drop(struct record_checker *j);
-void checker_note_written(struct record_checker *j, int64_t n); /* n more records were sent */
+void checker_init(struct record_checker *checker, struct heap *h, int32_t partition);
+void checker_drop(struct record_checker *checker);
+void checker_note_written(struct record_checker *checker, int64_t n); /* n more records were sent */
 /* Notes that a record was acknowledged. `offset` is -1 if the acknowledgement had no offset. */
-void checker_note_acked(struct record_checker *j, int64_t record, int64_t offset);
+void checker_note_acked(struct record_checker *checker, int64_t record, int64_t offset);
 /* Notes a record that was read. `record` is -1 if its content matches no record that was written. */
-void checker_note_read(struct record_checker *j, int64_t record, int64_t offset);
-/* Ends one reading of the log (a pass), which has reached the offset `log_end`. Each acknowledged record that
- * this pass hasn't found counts as lost. Another pass may follow. */
-void checker_end_pass(struct record_checker *j, int64_t log_end);
+void checker_note_read(struct record_checker *checker, int64_t record, int64_t offset);
+/* Ends one reading of the log, which has reached the offset `log_end`. Each acknowledged record that this
+ * reading hasn't found counts as lost. Another reading may follow. */
+void checker_end_reading(struct record_checker *checker, int64_t log_end);
 /* Describes the fault, with its offsets. */
 const char *fault_text(struct arena *a, const struct fault *f);

@@ -26,7 +26,8 @@ static void add_partitions(struct tool *t, const struct view *v, struct slice to
             .topic = topic, .partition = i, .leader = is_readable(v, p) ? p->leader : NO_LEADER};
 }
 
-/* Returns the offset after the batches; -1: there are none. */
+/* Adds the reports in the batches to `latest`. Returns the offset after the batches, or -1 if there are
+ * none. */
 static int64_t add_batches(struct slice batches, struct map *latest)
 {
     struct codec_cache *codecs = codec_cache_new(latest->heap);
@@ -47,10 +48,12 @@ static int64_t add_batches(struct slice batches, struct map *latest)
     return next;
 }
 
-/* A part of the topic would give outdated reports, so it gives none. */
+/* Reads a status topic from its start to its end, and returns the latest report of each query. If the end
+ * isn't reached, the reports may be outdated, so the function returns none. */
 static struct sql_reports read_reports(struct tool *t, const struct position *start, int64_t now_ms)
 {
-    int64_t offset = start->offset, end = INT64_MAX;
+    int64_t offset = start->offset;
+    int64_t end = INT64_MAX;
     struct slice batches;
     struct map latest;
 
@@ -59,7 +62,10 @@ static struct sql_reports read_reports(struct tool *t, const struct position *st
         const struct client_call *call = record_log_fetch(t, start->topic, 0, offset, 0);
 
         session_wait(t);
-        offset = record_log_fetch_result(call, &batches, &end) == E_OK ? add_batches(batches, &latest) : -1;
+        if (record_log_fetch_result(call, &batches, &end) == E_OK)
+            offset = add_batches(batches, &latest);
+        else
+            offset = -1;
     }
 
     const struct sql_reports reports = sql_reports_finish(&latest, session_arena(t), now_ms);
@@ -77,6 +83,8 @@ static bool is_status_topic(struct slice name)
 
 /* ---- lag ---- */
 
+/* Returns a query's lag behind the end offsets `ends` of its input topics, or -1 if an end offset is
+ * unknown. */
 static int64_t find_lag(const struct sql_report *r, const struct positions *ends)
 {
     int64_t lag = r->inputs.n > 0 ? 0 : -1;
@@ -85,8 +93,10 @@ static int64_t find_lag(const struct sql_report *r, const struct positions *ends
         const struct position *p;
         int64_t end = 0;
 
-        for (int32_t k = 0; (p = positions_find(ends, SLICE(input->topic), k)) || k == 0; k++) {
-            if (!p || p->offset < 0)
+        if (!positions_find(ends, SLICE(input->topic), 0))
+            return -1;
+        for (int32_t k = 0; (p = positions_find(ends, SLICE(input->topic), k)); k++) {
+            if (p->offset < 0)
                 return -1;
             end += p->offset;
         }
@@ -95,20 +105,23 @@ static int64_t find_lag(const struct sql_report *r, const struct positions *ends
     return lag;
 }
 
-/* Only a running query knows its own lag. */
+/* Computes the lag of the queries that don't run. Only a running query reports its own lag. */
 static void measure_lags(struct tool *t, const struct view *v, struct sql_reports *reports)
 {
     struct positions inputs = {0};
 
-    for (int i = 0; i < reports->n; i++)
-        for (int k = 0; reports->v[i].state != SQL_QUERY_RUNNING && k < reports->v[i].inputs.n; k++) {
-            const struct slice topic = SLICE(reports->v[i].inputs.v[k].topic);
+    each (report, *reports) {
+        if (report->state == SQL_QUERY_RUNNING)
+            continue;
+        each (input, report->inputs) {
+            const struct slice topic = SLICE(input->topic);
 
             if (view_partition(v, topic, 0) && !positions_find(&inputs, topic, 0)) {
                 add_partitions(t, v, topic, &inputs);
                 positions_sort(&inputs);
             }
         }
+    }
 
     const struct positions ends = positions_try_offsets(t, &inputs, POSITION_LAST_STABLE);
 
@@ -130,16 +143,18 @@ struct sql_reports sql_queries_survey(struct tool *t, struct view *v)
     struct positions topics = {0};
     struct sql_reports all = {0};
 
+    /* A status topic has exactly one partition. */
     for (int i = 0; i < v->n_partitions; i++)
         if (v->partitions[i].id == 0 && is_status_topic(v->partitions[i].topic) &&
             !view_partition(v, v->partitions[i].topic, 1))
             add_partitions(t, v, v->partitions[i].topic, &topics);
     if (topics.n > 0)
         topics = positions_try_offsets(t, &topics, POSITION_EARLIEST);
-    for (int i = 0; i < topics.n; i++) {
-        const struct sql_reports reports = read_reports(t, &topics.v[i], v->now_ms);
+    each (start, topics) {
+        const struct sql_reports reports = read_reports(t, start, v->now_ms);
 
-        /* A query is gone with its state, unless a server still tries to run it. */
+        /* A query whose state topic is gone has been dropped, unless a server still tries to run that
+         * query. */
         each (report, reports)
             if (view_partition(v, SLICE(report->state_topic), 0) ||
                 (report->state == SQL_QUERY_ERROR && !report->is_headless))
@@ -149,7 +164,7 @@ struct sql_reports sql_queries_survey(struct tool *t, struct view *v)
         return all;
     measure_lags(t, v, &all);
     qsort(all.v, (size_t)all.n, sizeof(*all.v), largest_lag_first);
-    for (const struct sql_report *r = all.v; r < all.v + all.n; r++)
+    each (r, all)
         if (r->state == SQL_QUERY_WAITING && (!r->is_headless || r->lag != 0))
             *vector_add(a, &v->stopped_queries) = (struct view_stopped_query){SLICE(r->id), NULL};
         else if ((r->state == SQL_QUERY_ERROR || r->state == SQL_QUERY_PAUSED) && r->error)
@@ -161,12 +176,14 @@ struct sql_reports sql_queries_survey(struct tool *t, struct view *v)
 
 static const char *describe_query(struct arena *a, const struct sql_report *q)
 {
-    return arena_printf(
-        a, "SQL query %s: %s%s%s; lag %s; %lld skipped, %lld failed, %lld late%s", q->id,
-        sql_query_state_name(q->state), q->server ? " on " : "", q->server ?: "",
-        q->lag < 0 ? "unknown" : arena_printf(a, "%lld", (long long)q->lag), (long long)q->counts.skipped,
-        (long long)q->counts.failed, (long long)q->counts.late,
-        q->counts.incomplete ? arena_printf(a, ", %lld incomplete", (long long)q->counts.incomplete) : "");
+    const char *server = q->server ? arena_printf(a, " on %s", q->server) : "";
+    const char *lag = q->lag < 0 ? "unknown" : arena_printf(a, "%lld", (long long)q->lag);
+    const char *incomplete =
+        q->counts.incomplete ? arena_printf(a, ", %lld incomplete", (long long)q->counts.incomplete) : "";
+
+    return arena_printf(a, "SQL query %s: %s%s; lag %s; %lld skipped, %lld failed, %lld late%s", q->id,
+                        sql_query_state_name(q->state), server, lag, (long long)q->counts.skipped,
+                        (long long)q->counts.failed, (long long)q->counts.late, incomplete);
 }
 
 void sql_queries_print(struct tool *t, const struct sql_reports *reports)
@@ -192,8 +209,9 @@ void sql_queries_print(struct tool *t, const struct sql_reports *reports)
         row_int(r, "incomplete", q->counts.incomplete);
         row_str(r, "lastError", q->error);
         row_end(r);
-        if (i >= QUERIES_SHOWN && !q->counts.skipped && !q->counts.failed && !q->counts.late &&
-            !q->counts.incomplete)
+        const bool has_problems =
+            q->counts.skipped || q->counts.failed || q->counts.late || q->counts.incomplete;
+        if (i >= QUERIES_SHOWN && !has_problems)
             has_hidden_one = true;
         else
             screen_print_labeled(t, "", 0, describe_query(session_arena(t), q));

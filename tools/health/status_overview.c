@@ -35,8 +35,8 @@ static void brokers_write(struct json *j, const struct view *v)
 
 static bool has_name(struct view_names names, struct slice name)
 {
-    for (int i = 0; i < names.n; i++)
-        if (slice_eq(names.v[i], name))
+    each_value (known, names)
+        if (slice_eq(known, name))
             return true;
     return false;
 }
@@ -58,7 +58,9 @@ static void dirs_write(struct json *j, const struct view_broker *b)
 
 static void replicas_write(struct json *j, const struct view *v, int32_t broker)
 {
-    int64_t led = 0, replicas = 0, size = 0;
+    int64_t led = 0;
+    int64_t replicas = 0;
+    int64_t size = 0;
 
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++) {
         const struct view_replica *r = view_replica(p, broker);
@@ -87,7 +89,8 @@ static void broker_node_write(struct json *j, const struct view *v, const struct
     json_close(j, '}');
 }
 
-/* A client can't reach a controller that is no broker, and learns its state from the active controller. */
+/* Writes a controller that is no broker. A client can't reach such a node, so its state is what the active
+ * controller reports about it. */
 static void controller_node_write(struct json *j, const struct view *v, const struct view_voter *voter)
 {
     json_open(j, NULL, '{');

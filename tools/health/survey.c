@@ -10,7 +10,7 @@ enum {
     SILENT_TIMEOUT_MS = 1000, /* for a broker that has already let a request time out */
 };
 
-/* The requests to one broker. NULL: not sent. */
+/* The requests to one broker; a request that wasn't sent is NULL. */
 struct broker_calls {
     struct client_call *throttles, *status, *damage;
 };
@@ -32,15 +32,15 @@ static struct client_call *request_throttles(struct tool *t, int32_t broker)
     return session_queue_call(t, client_node(broker), API_DescribeConfigs, in);
 }
 
-/* A silent broker is asked too: a hanging disk may be why it hasn't described its log directories. */
+/* Queues NodeStatus. A silent broker is asked too, because a hanging disk may be why it hasn't described its
+ * log directories, and the status would say so. */
 static struct client_call *request_status(struct tool *t, const struct view_broker *b)
 {
     struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
-    struct client_call *call;
 
     in->node_id = b->id;
     in->brief = true;
-    call = session_queue_call(t, client_node(b->id), API_NodeStatus, in);
+    struct client_call *call = session_queue_call(t, client_node(b->id), API_NodeStatus, in);
     if (b->silent)
         call->timeout_ns = SILENT_TIMEOUT_MS * NS_PER_MS;
     return call;
@@ -56,21 +56,22 @@ static struct client_call *request_damage(struct tool *t, int32_t broker)
 
 /* ---- responses ---- */
 
+/* Returns the names of the throttles that are set for this broker alone, separated by commas, or NULL if
+ * there are none. */
 static const char *throttles_text(struct tool *t, const struct DescribeConfigsResponse *out)
 {
     const char *text = NULL;
 
-    for (int i = 0; out->results.n == 1 && i < out->results.v[0].configs.n; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c =
-            &out->results.v[0].configs.v[i];
-
+    if (out->results.n != 1)
+        return NULL;
+    each (c, out->results.v[0].configs)
         if (c->config_source == OF_BROKER)
-            text =
-                arena_printf(session_arena(t), "%s%s%.*s", text ? text : "", text ? "," : "", STR(c->name));
-    }
+            text = arena_printf(session_arena(t), "%s%s%.*s", text ?: "", text ? "," : "", STR(c->name));
     return text;
 }
 
+/* Adds a broker's damage to the view. Records count as lost only if the leader says so; any other damage that
+ * isn't repaired yet puts the replica in repair. */
 static void damage_fill(struct tool *t, struct view *v, struct view_broker *b,
                         const struct ScrubResponse *out)
 {
@@ -92,11 +93,9 @@ static void damage_fill(struct tool *t, struct view *v, struct view_broker *b,
 
 bool survey_cluster(struct tool *t, struct view *v)
 {
-    struct broker_calls *calls;
-
     if (!view_read_all(t, v))
         return false;
-    calls = arena_array(session_arena(t), *calls, v->n_brokers + 1);
+    struct broker_calls *calls = arena_array(session_arena(t), *calls, v->n_brokers + 1);
     for (int i = 0; i < v->n_brokers; i++) {
         const struct view_broker *b = &v->brokers[i];
 

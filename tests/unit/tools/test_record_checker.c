@@ -1,8 +1,8 @@
 #include "tests/check.h"
 #include "tools/health/record_checker.h"
 
-/* Five records were acknowledged at offsets 10 to 14. `read` lists what the consumer read, as pairs of record number and offset,
- * and ends with -1. */
+/* Five records were acknowledged at offsets 10 to 14. `read` lists what the consumer read, as pairs of record
+ * number and offset, and ends with -1. */
 static const struct {
     int64_t read[16];
     enum record_fault kind;
@@ -23,8 +23,8 @@ static const struct {
      "altered: partition 7 has a record at offset 13"},
 };
 
-/* `weir check` compares the records that it consumes with those that it produced. Each time it reads the partition, it reports a lost,
- * duplicated, reordered or altered record once, with its offsets. */
+/* `weir check` compares the records that it consumes with those that it produced. Each time it reads the
+ * partition, it reports a lost, duplicated, reordered or altered record once, with its offsets. */
 TEST_EACH(record_checker, reports_each_fault_with_offsets, CASES)
 {
     struct heap *h = heap_new(true);
@@ -39,7 +39,7 @@ TEST_EACH(record_checker, reports_each_fault_with_offsets, CASES)
     for (int pass = 1; pass <= 2; pass++) {
         for (int i = 0; row->read[i] >= 0; i += 2)
             checker_note_read(&j, row->read[i], row->read[i + 1]);
-        checker_end_pass(&j, 15);
+        checker_end_reading(&j, 15);
         for (int k = 0; k < RECORD_FAULTS; k++)
             CHECK_EQ(j.counts[k], row->proof && k == (int)row->kind ? pass : 0);
     }
@@ -58,7 +58,7 @@ TEST(record_checker, an_unacknowledged_record_may_be_missing)
     checker_note_written(&j, 2);
     checker_note_acked(&j, 0, 0);
     checker_note_read(&j, 0, 0);
-    checker_end_pass(&j, 1);
+    checker_end_reading(&j, 1);
     CHECK_EQ(j.counts[RECORD_LOST], 0);
     checker_drop(&j);
     heap_drop(h);

@@ -15,8 +15,8 @@ void screen_print_wrapped(struct tool *t, const char *text); /* wraps the text o
 /* Prints the label, padded to `width`, and the wrapped text beside it. Line breaks in the text are escaped,
  * so that a name with a line break can't look like a further line of the report. */
 void screen_print_labeled(struct tool *t, const char *label, int width, const char *text);
-/* Prints an item of a list: an indented mark such as "-", and the text beside it. */
-void screen_print_item(struct tool *t, int indent, const char *mark, const char *text);
+/* Prints an item of a list: an indented bullet such as "-", and the text beside it. */
+void screen_print_item(struct tool *t, int indent, const char *bullet, const char *text);
 
 /* What happens to an action that needs confirmation, when weir can't ask because no person is at a
  * terminal. */

@@ -121,9 +121,9 @@ void table_add(struct table *t, struct slice text, enum cell_kind kind)
     column->has_numbers |= kind == CELL_NUMBER;
 }
 
-void table_mark_row(struct table *t, const char *mark)
+void table_mark_row(struct table *t, const char *remark)
 {
-    t->mark = mark;
+    t->remark = remark;
     t->cells.v[t->cells.n - 1].ends_marked_row = true;
 }
 
@@ -223,7 +223,7 @@ static void print_side_by_side(struct printer *p, const struct table_cell *cells
         blanks = print_cell(p, blanks + indent, &cells[c], column->width - indent) + GAP;
     }
     if (cells[t->n_columns - 1].ends_marked_row)
-        bytes_printf(p->out, "%*s%s", blanks, "", t->mark);
+        bytes_printf(p->out, "%*s%s", blanks, "", t->remark);
     bytes_printf(p->out, "\n");
 }
 
@@ -233,7 +233,7 @@ static void print_as_block(struct printer *p, const struct table_cell *cells, in
     const struct table *t = p->table;
 
     if (cells[t->n_columns - 1].ends_marked_row)
-        bytes_printf(p->out, "%s\n", t->mark);
+        bytes_printf(p->out, "%s\n", t->remark);
     for (int c = 0; c < t->n_columns; c++) {
         const int blanks = print_cell(p, 0, &t->cells.v[c], heading_width) + GAP;
 
@@ -340,7 +340,7 @@ static int limited_width(const struct table_column *column, int limit)
  * be. */
 static bool fits_screen(const struct printer *p, int limit)
 {
-    int64_t width = p->table->mark ? (int)strlen(p->table->mark) : -GAP;
+    int64_t width = p->table->remark ? (int)strlen(p->table->remark) : -GAP;
 
     for (int c = 0; c < p->table->n_columns; c++)
         width += limited_width(&p->table->columns[c], limit) + GAP;

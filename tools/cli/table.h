@@ -46,7 +46,7 @@ struct table {
     } * columns;
     VECTOR(struct table_cell) cells; /* row by row */
     struct bytes text;               /* the text of all cells */
-    const char *mark;
+    const char *remark;
     bool has_printed, has_shortened;
 };
 void table_init(struct table *t, struct heap *h, int n_columns, enum padding padding);
@@ -59,7 +59,7 @@ static inline void table_cell(struct table *t, const char *text)
 }
 /* Puts a word such as "(deleted)" beside the last row. All marked rows of a table must have the same word.
  * The table keeps the pointer, and doesn't copy the word. */
-void table_mark_row(struct table *t, const char *mark);
+void table_mark_row(struct table *t, const char *remark);
 /* Returns the number of rows that wait for table_print(), without the headings. */
 int table_rows(const struct table *t);
 size_t table_memory(const struct table *t); /* Returns the memory that the waiting rows take. */

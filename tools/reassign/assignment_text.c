@@ -5,6 +5,8 @@
 
 /* ---- reading ---- */
 
+/* Reads the "replicas" and the optional "log_dirs" of one partition into `p`. The directory "any" becomes a
+ * null slice. Returns NULL, or what is wrong. */
 static const char *replicas_parse(struct arena *a, struct assignment *p, const struct doc *replicas,
                                   const struct doc *dirs)
 {
@@ -34,9 +36,11 @@ static const char *replicas_parse(struct arena *a, struct assignment *p, const s
     return NULL;
 }
 
+/* Reads all partitions of a reassignment file into `out`, sorted. Returns NULL, or what is wrong. */
 static const char *parse_partition_list(struct arena *a, const struct doc *root, struct assignments *out)
 {
-    const struct doc *list = doc_get(root, "partitions"), *version = doc_get(root, "version");
+    const struct doc *list = doc_get(root, "partitions");
+    const struct doc *version = doc_get(root, "version");
     const char *why = NULL;
 
     if (version && doc_int_or_zero(version) != 1)
@@ -86,7 +90,8 @@ bool assignments_parse(struct arena *a, struct slice json, struct assignments *o
 
 bool topics_parse(struct arena *a, struct slice json, struct slice **topics, int *n, const char **why)
 {
-    const struct doc *root = root_parse(a, json, why), *list = doc_get(root, "topics");
+    const struct doc *root = root_parse(a, json, why);
+    const struct doc *list = doc_get(root, "topics");
 
     *n = 0;
     if (!root)
@@ -117,17 +122,17 @@ void assignments_write_json(const struct assignments *s, struct bytes *out)
     json_open(&j, NULL, '{');
     json_int(&j, "version", 1);
     json_open(&j, "partitions", '[');
-    for (int i = 0; i < s->n; i++) {
+    each (p, *s) {
         json_open(&j, NULL, '{');
-        json_text(&j, "topic", s->v[i].topic);
-        json_int(&j, "partition", s->v[i].partition);
+        json_text(&j, "topic", p->topic);
+        json_int(&j, "partition", p->partition);
         json_open(&j, "replicas", '[');
-        for (int k = 0; k < s->v[i].n; k++)
-            json_int(&j, NULL, s->v[i].replicas[k]);
+        for (int k = 0; k < p->n; k++)
+            json_int(&j, NULL, p->replicas[k]);
         json_close(&j, ']');
         json_open(&j, "log_dirs", '[');
-        for (int k = 0; k < s->v[i].n; k++)
-            json_text(&j, NULL, s->v[i].dirs && s->v[i].dirs[k].p ? s->v[i].dirs[k] : SLICE("any"));
+        for (int k = 0; k < p->n; k++)
+            json_text(&j, NULL, p->dirs && p->dirs[k].p ? p->dirs[k] : SLICE("any"));
         json_close(&j, ']');
         json_close(&j, '}');
     }
@@ -145,22 +150,27 @@ static int text_order(const void *a, const void *b)
 const char *throttled_replicas_text(struct arena *a, const struct copy *v, int n, struct slice topic,
                                     bool followers)
 {
-    size_t capacity = 1, n_words = 0, len = 1;
+    size_t capacity = 1;
+    size_t n_words = 0;
+    size_t len = 1;
 
     for (int i = 0; i < n; i++)
         capacity += (size_t)(followers ? v[i].n_targets : v[i].n_sources);
     const char **words = arena_array(a, const char *, capacity);
     for (int i = 0; i < n; i++) {
         const int32_t *brokers = followers ? v[i].targets : v[i].sources;
+        const int n_brokers = followers ? v[i].n_targets : v[i].n_sources;
 
-        for (int k = 0; slice_eq(v[i].topic, topic) && k < (followers ? v[i].n_targets : v[i].n_sources);
-             k++) {
+        if (!slice_eq(v[i].topic, topic))
+            continue;
+        for (int k = 0; k < n_brokers; k++) {
             words[n_words] = arena_printf(a, "%d:%d", v[i].partition, brokers[k]);
             len += strlen(words[n_words++]) + 1;
         }
     }
     qsort(words, n_words, sizeof(*words), text_order);
-    char *text = arena_alloc(a, len), *end = text;
+    char *text = arena_alloc(a, len);
+    char *end = text;
     for (size_t i = 0; i < n_words; i++)
         end += sprintf(end, "%s%s", i ? "," : "", words[i]);
     return text;

@@ -24,7 +24,8 @@ const struct flag flags_apply[] = {
 };
 /* clang-format on */
 
-enum { OF_TOPIC = 2, TIMEOUT_MS = 30000, SET_FOR_TOPIC = 1 };
+enum { TIMEOUT_MS = 30000 };
+enum { OF_TOPIC = 2, SET_FOR_TOPIC = 1 }; /* DescribeConfigs' resource type, and its source of a value */
 
 struct apply {
     struct declared want;
@@ -57,16 +58,18 @@ static int replication_factor(const struct MetadataResponse_MetadataResponseTopi
     return 0;
 }
 
-/* Adds the topics that the request names and that exist. If it asks for all topics, leaves out the internal
- * ones. */
+/* Sends the request, and adds the topics that exist to s->have, unless they are there already. A request for
+ * all topics leaves out the internal ones, so that --prune never deletes those. Returns false after printing
+ * an error. */
 static bool topics_add(struct tool *t, struct apply *s, struct MetadataRequest *in)
 {
     const int known = s->have.n;
 
     in->allow_auto_topic_creation = false;
     const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
-    for (int i = 0; m && i < m->topics.n; i++) {
-        const struct MetadataResponse_MetadataResponseTopic *topic = &m->topics.v[i];
+    if (!m)
+        return false;
+    each (topic, m->topics) {
         const char *name = arena_str(&t->arena, topic->name);
 
         if (topic->error_code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) ||
@@ -82,7 +85,7 @@ static bool topics_add(struct tool *t, struct apply *s, struct MetadataRequest *
     }
     if (s->have.n)
         qsort(s->have.v, (size_t)s->have.n, sizeof(*s->have.v), topic_order);
-    return m != NULL;
+    return true;
 }
 
 /* Asks for the file's topics by name. A request for all topics would omit those that this user may not
@@ -105,25 +108,24 @@ static bool read_all_topics(struct tool *t, struct apply *s)
     return topics_add(t, s, in);
 }
 
-/* While a partition moves, it has its old and its new replicas; only the new ones count. A user who may not
- * list the moves sees both. */
+/* Corrects the replication factor of topics whose partition 0 is being moved. That partition has its old and
+ * its new replicas meanwhile, and only the new ones count. If the user may not list the moves, both stay
+ * counted. */
 static void discount_leaving_replicas(struct tool *t, struct apply *s)
 {
     struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
 
     in->topics.n = -1;
     struct client_call *call = session_try(t, client_any(), API_ListPartitionReassignments, in);
-    const struct ListPartitionReassignmentsResponse *out = call->err ? NULL : call->out;
-    for (int i = 0; out && i < out->topics.n; i++) {
-        struct present_topic *topic = find_topic(t, s, out->topics.v[i].name);
+    if (call->err)
+        return;
+    const struct ListPartitionReassignmentsResponse *out = call->out;
+    each (moving, out->topics) {
+        struct present_topic *topic = find_topic(t, s, moving->name);
 
-        for (int k = 0; topic && k < out->topics.v[i].partitions.n; k++) {
-            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *move =
-                &out->topics.v[i].partitions.v[k];
-
-            if (move->partition_index == 0)
+        each (move, moving->partitions)
+            if (topic && move->partition_index == 0)
                 topic->replicas = move->replicas.n - move->removing_replicas.n;
-        }
     }
 }
 
@@ -141,9 +143,9 @@ static bool settings_read(struct tool *t, struct apply *s)
         in->resources.v[i].configuration_keys.n = -1;
     }
     const struct DescribeConfigsResponse *out = session_send(t, client_any(), API_DescribeConfigs, in);
-    for (int i = 0; out && i < out->results.n; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
-
+    if (!out)
+        return false;
+    each (r, out->results) {
         if (r->error_code) {
             tool_fail(t, "the settings of %.*s can't be read: %s; nothing was changed", STR(r->resource_name),
                       tool_error_text(t, r->error_code, r->error_message));
@@ -161,10 +163,11 @@ static bool settings_read(struct tool *t, struct apply *s)
                 .own = config->config_source == SET_FOR_TOPIC};
         qsort(topic->settings, (size_t)topic->n_settings, sizeof(*topic->settings), setting_order);
     }
-    return out != NULL;
+    return true;
 }
 
-/* all: also read the topics that the file doesn't name. */
+/* Reads the file's topics and their settings into s->have. With `all`, the topics that the file doesn't name
+ * are read too. Returns false after printing an error. */
 static bool cluster_read(struct tool *t, struct apply *s, bool all)
 {
     if (!session_begin(t) || !read_declared_topics(t, s) || (all && !read_all_topics(t, s)))
@@ -217,8 +220,8 @@ static void differences_print(struct tool *t, const struct differences *d)
     static const struct layout layout = {.line = "\n", .empty = "The cluster is already as the file says.\n"};
 
     rows_begin(&t->rows, NULL, &layout);
-    for (int i = 0; i < d->n; i++)
-        difference_print(&t->rows, &d->v[i]);
+    each (difference, *d)
+        difference_print(&t->rows, difference);
     rows_end(&t->rows);
 }
 
@@ -228,8 +231,8 @@ static int count_differences(const struct differences *d, int kind)
 {
     int n = 0;
 
-    for (int i = 0; i < d->n; i++)
-        n += (int)d->v[i].kind == kind;
+    each (difference, *d)
+        n += (int)difference->kind == kind;
     return n;
 }
 
@@ -240,6 +243,7 @@ static void fail_if_topic_error(struct tool *t, struct slice topic, const char *
         tool_fail(t, "topic %.*s %s: %s", STR(topic), what, tool_error_text(t, code, message));
 }
 
+/* Creates the new topics. With `check`, here and in the next two functions, the cluster only validates. */
 static void create_topics(struct tool *t, const struct differences *d, bool check)
 {
     struct CreateTopicsRequest *in = session_request(t, API_CreateTopics);
@@ -249,13 +253,11 @@ static void create_topics(struct tool *t, const struct differences *d, bool chec
                     count_differences(d, TOPIC_CREATE));
     in->timeout_ms = TIMEOUT_MS;
     in->validate_only = check;
-    for (int i = 0; i < d->n; i++) {
-        const struct declared_topic *from = d->v[i].declared;
-        struct CreateTopicsRequest_CreatableTopic *topic = &in->topics.v[at];
-
-        if (d->v[i].kind != TOPIC_CREATE)
+    each (difference, *d) {
+        if (difference->kind != TOPIC_CREATE)
             continue;
-        at++;
+        const struct declared_topic *from = difference->declared;
+        struct CreateTopicsRequest_CreatableTopic *topic = &in->topics.v[at++];
         topic->name = SLICE(from->name);
         topic->num_partitions = from->partitions ? from->partitions : -1;
         topic->replication_factor = from->replicas ? (int16_t)from->replicas : -1;
@@ -266,10 +268,13 @@ static void create_topics(struct tool *t, const struct differences *d, bool chec
             topic->configs.v[k].value = SLICE(from->settings.v[k].value);
         }
     }
-    const struct CreateTopicsResponse *out = at ? session_send(t, client_any(), API_CreateTopics, in) : NULL;
-    for (int i = 0; out && i < out->topics.n; i++)
-        fail_if_topic_error(t, out->topics.v[i].name, "can't be created", out->topics.v[i].error_code,
-                            out->topics.v[i].error_message);
+    if (at == 0)
+        return;
+    const struct CreateTopicsResponse *out = session_send(t, client_any(), API_CreateTopics, in);
+    if (out)
+        each (result, out->topics)
+            fail_if_topic_error(t, result->name, "can't be created", result->error_code,
+                                result->error_message);
 }
 
 static void add_partitions(struct tool *t, const struct differences *d, bool check)
@@ -281,17 +286,19 @@ static void add_partitions(struct tool *t, const struct differences *d, bool che
                     count_differences(d, TOPIC_GROW));
     in->timeout_ms = TIMEOUT_MS;
     in->validate_only = check;
-    for (int i = 0; i < d->n; i++)
-        if (d->v[i].kind == TOPIC_GROW) {
-            in->topics.v[at].name = SLICE(d->v[i].topic);
-            in->topics.v[at].count = d->v[i].declared->partitions;
+    each (difference, *d)
+        if (difference->kind == TOPIC_GROW) {
+            in->topics.v[at].name = SLICE(difference->topic);
+            in->topics.v[at].count = difference->declared->partitions;
             in->topics.v[at++].assignments.n = -1;
         }
-    const struct CreatePartitionsResponse *out =
-        at ? session_send(t, client_any(), API_CreatePartitions, in) : NULL;
-    for (int i = 0; out && i < out->results.n; i++)
-        fail_if_topic_error(t, out->results.v[i].name, "can't get more partitions",
-                            out->results.v[i].error_code, out->results.v[i].error_message);
+    if (at == 0)
+        return;
+    const struct CreatePartitionsResponse *out = session_send(t, client_any(), API_CreatePartitions, in);
+    if (out)
+        each (result, out->results)
+            fail_if_topic_error(t, result->name, "can't get more partitions", result->error_code,
+                                result->error_message);
 }
 
 static void alter_topic_settings(struct tool *t, const struct differences *d, bool check)
@@ -299,10 +306,10 @@ static void alter_topic_settings(struct tool *t, const struct differences *d, bo
     struct setting_change *c = arena_array(&t->arena, struct setting_change, d->n + 1);
     int n = 0;
 
-    for (int i = 0; i < d->n; i++)
-        if (d->v[i].kind == SETTING_SET || d->v[i].kind == SETTING_UNSET)
-            c[n++] = (struct setting_change){SETTING_TOPIC, SLICE(d->v[i].topic), SLICE(d->v[i].name),
-                                             d->v[i].to ? SLICE(d->v[i].to) : SLICE_NULL};
+    each (difference, *d)
+        if (difference->kind == SETTING_SET || difference->kind == SETTING_UNSET)
+            c[n++] = (struct setting_change){SETTING_TOPIC, SLICE(difference->topic), SLICE(difference->name),
+                                             difference->to ? SLICE(difference->to) : SLICE_NULL};
     settings_change(t, c, n, check);
 }
 
@@ -314,22 +321,28 @@ static void delete_pruned_topics(struct tool *t, const struct differences *d)
     PROTO_ARRAY_NEW(session_arena(t), DeleteTopicsRequest_DeleteTopicState, in->topics,
                     count_differences(d, TOPIC_DELETE));
     in->timeout_ms = TIMEOUT_MS;
-    for (int i = 0; i < d->n; i++)
-        if (d->v[i].kind == TOPIC_DELETE)
-            in->topics.v[at++].name = SLICE(d->v[i].topic);
-    const struct DeleteTopicsResponse *out = at ? session_send(t, client_any(), API_DeleteTopics, in) : NULL;
-    for (int i = 0; out && i < out->responses.n; i++)
-        fail_if_topic_error(t, out->responses.v[i].name, "can't be deleted", out->responses.v[i].error_code,
-                            out->responses.v[i].error_message);
+    each (difference, *d)
+        if (difference->kind == TOPIC_DELETE)
+            in->topics.v[at++].name = SLICE(difference->topic);
+    if (at == 0)
+        return;
+    const struct DeleteTopicsResponse *out = session_send(t, client_any(), API_DeleteTopics, in);
+    if (out)
+        each (result, out->responses)
+            fail_if_topic_error(t, result->name, "can't be deleted", result->error_code,
+                                result->error_message);
 }
 
+/* Asks for confirmation if the changes delete topics, or may delete records. Returns true if they may be
+ * made. */
 static bool confirm_losses(struct tool *t, const struct differences *d)
 {
-    int topics = count_differences(d, TOPIC_DELETE), settings = 0;
+    const int topics = count_differences(d, TOPIC_DELETE);
+    int settings = 0;
     const char *text = "";
 
-    for (int i = 0; i < d->n; i++)
-        settings += d->v[i].may_delete_records;
+    each (difference, *d)
+        settings += difference->may_delete_records;
     if (topics)
         text = arena_printf(&t->arena, "%d topic%s will be deleted, with all records.", topics,
                             topics == 1 ? "" : "s");
@@ -339,7 +352,8 @@ static bool confirm_losses(struct tool *t, const struct differences *d)
     return !*text || screen_confirm(t, CONFIRM_REQUIRED, "%s", text);
 }
 
-/* The cluster validates all changes before it makes the first one. */
+/* Has the cluster validate all changes, and only then makes them, so that a mistake in the file changes
+ * nothing. Topics are deleted last. */
 static void differences_apply(struct tool *t, const struct differences *d)
 {
     create_topics(t, d, true);

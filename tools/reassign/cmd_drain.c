@@ -40,7 +40,7 @@ static const char *set_cordoned(struct tool *t, int32_t id, bool on)
     "To get the leaders back before balancer.hold.ms is over: "                                              \
     "`weir configs --alter --broker-defaults --add-config balancer.holds=none`"
 
-/* The moves in progress that remove a replica from the broker. */
+/* Returns the partitions whose move in progress removes a replica from the broker. */
 static struct assignments moves_off_broker(struct tool *t, const struct view *v, int32_t id)
 {
     struct assignments out = {.v = arena_array(&t->arena, *out.v, v->n_partitions + 1)};
@@ -55,7 +55,8 @@ static struct assignments moves_off_broker(struct tool *t, const struct view *v,
     return out;
 }
 
-/* The few moves that the balancer has begun go on. */
+/* Cancels the operator's moves off the broker, and lets the broker have new replicas again. The few moves
+ * that the balancer has begun go on. */
 static void cancel_drain(struct tool *t, struct view *v, const struct view_broker *b)
 {
     view_undo_balancer_moves(v);
@@ -71,8 +72,10 @@ static void cancel_drain(struct tool *t, struct view *v, const struct view_broke
     }
     if (v->balancer && !membership_set_leaving(t, (struct ids){&b->id, 1}, false))
         return;
-    const bool has_others = view_count_operator_moves(v) > moves.n;
-    if (moves.n && (!moves_cancel(t, &moves) || (!has_others && !moves_unthrottle(t, v, &moves))))
+    const bool has_others = view_count_operator_moves(v) > moves.n; /* those moves may need the throttles */
+    if (moves.n && !moves_cancel(t, &moves))
+        return;
+    if (moves.n && !has_others && !moves_unthrottle(t, v, &moves))
         return;
     const char *why = b->fenced ? NULL : set_cordoned(t, b->id, false);
     if (why) {
@@ -92,7 +95,8 @@ static void cancel_drain(struct tool *t, struct view *v, const struct view_broke
 
 enum { ELECTION_TIMEOUT_MS = 60000 };
 
-/* For the partitions that the broker leads. Whether it has worked shows in the next view. */
+/* Asks for a preferred election in the `n_led` partitions that the broker leads. The partitions' results are
+ * ignored, because the next view shows what has worked. Returns false after printing an error. */
 static bool elect_preferred_leaders(struct tool *t, const struct view *v, int32_t id, int n_led)
 {
     struct ElectLeadersRequest *in = session_request(t, API_ElectLeaders);
@@ -129,20 +133,29 @@ static int count_new_preferred_leaders(const struct view *v, const struct assign
 {
     int n = 0;
 
-    for (const struct assignment *m = moves->v; m < moves->v + moves->n; m++)
+    each (m, *moves)
         n += view_partition(v, m->topic, m->partition)->v[0].broker != m->replicas[0];
     return n;
 }
 
+/* Runs --leaders: reorders the replicas so that other brokers are the preferred leaders, and has those
+ * elected. */
 static void drain_leaders(struct tool *t, struct view *v, int32_t id)
 {
     const struct plan plan = plan_demotion(&t->arena, v, id, view_held_brokers(v));
-    const bool is_dry_run = flag_given(&t->flags, "dry-run"), has_balancer = view_balances_itself(v);
-    const int led = count_led(v, id), changed = count_new_preferred_leaders(v, &plan.moves);
+    const bool is_dry_run = flag_given(&t->flags, "dry-run");
+    const bool has_balancer = view_balances_itself(v);
+    const int led = count_led(v, id);
+    const int changed = count_new_preferred_leaders(v, &plan.moves);
 
-    if (!is_dry_run && ((plan.moves.n > 0 && !moves_start(t, &plan.moves, true)) ||
-                        (led > 0 && !elect_preferred_leaders(t, v, id, led)) || !view_read(t, v)))
-        return;
+    if (!is_dry_run) {
+        if (plan.moves.n > 0 && !moves_start(t, &plan.moves, true))
+            return;
+        if (led > 0 && !elect_preferred_leaders(t, v, id, led))
+            return;
+        if (!view_read(t, v))
+            return;
+    }
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "broker", id);
     row_int(&t->rows, "led", led);
@@ -171,9 +184,11 @@ static void drain_leaders(struct tool *t, struct view *v, int32_t id)
 static const struct DescribeQuorumResponse_ReplicaState *find_voter(
     const struct DescribeQuorumResponse_PartitionData *q, int32_t id)
 {
-    for (int i = 0; q && i < q->current_voters.n; i++)
-        if (q->current_voters.v[i].replica_id == id)
-            return &q->current_voters.v[i];
+    if (!q)
+        return NULL;
+    each (voter, q->current_voters)
+        if (voter->replica_id == id)
+            return voter;
     return NULL;
 }
 
@@ -217,6 +232,8 @@ static struct view_broker broker_copy(struct tool *t, const struct view_broker *
     return copy;
 }
 
+/* Marks the broker as leaving, or cordons it if the cluster has no balancer. Failing to cordon it is only a
+ * warning, so that a broker that is down can be drained too. Returns false after printing an error. */
 static bool forbid_new_replicas(struct tool *t, const struct view *v, const struct view_broker *b)
 {
     if (v->balancer)

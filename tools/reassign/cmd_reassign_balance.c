@@ -41,8 +41,8 @@ static void loads_print(struct tool *t, const char *key, const struct load *v, c
     rows_end(r);
 }
 
-/* The bytes that the busiest broker receives. All brokers copy at the same time, so this determines how long
- * it takes. */
+/* Returns the bytes that the busiest broker receives. All brokers copy at the same time, so that broker
+ * determines how long the moves take. */
 static int64_t max_bytes_per_broker(struct tool *t, const struct view *v, const struct plan *plan)
 {
     int64_t most = 0;
@@ -62,16 +62,16 @@ static int64_t max_bytes_per_broker(struct tool *t, const struct view *v, const 
 
 static void cost_print(struct tool *t, const struct view *v, const struct plan *plan)
 {
-    int64_t rate = flag_number(&t->flags, "throttle");
+    const int64_t throttle = flag_number(&t->flags, "throttle");
+    const int64_t rate = throttle > 0 ? throttle : GUESSED_RATE;
 
     rows_printf(&t->rows, "\n%d partition%s change%s. %d replica%s copied, %s in all", plan->moves.n,
                 plan->moves.n == 1 ? "" : "s", plan->moves.n == 1 ? "s" : "", plan->copies,
                 plan->copies == 1 ? " is" : "s are", text_of_bytes(&t->arena, plan->bytes));
     if (plan->bytes)
         rows_printf(&t->rows, ": about %s at %s a second for each broker",
-                    text_of_duration(&t->arena,
-                                     max_bytes_per_broker(t, v, plan) / (rate > 0 ? rate : GUESSED_RATE) + 1),
-                    text_of_bytes(&t->arena, rate > 0 ? rate : GUESSED_RATE));
+                    text_of_duration(&t->arena, max_bytes_per_broker(t, v, plan) / rate + 1),
+                    text_of_bytes(&t->arena, rate));
     rows_printf(&t->rows, ".\n");
 }
 
@@ -79,8 +79,8 @@ static void plan_print(struct tool *t, const struct view *v, const struct plan *
 {
     struct rows *r = &t->rows;
     int n;
-    const struct load *now = plan_loads(&t->arena, v, NULL, &n),
-                      *then = plan_loads(&t->arena, v, &plan->moves, &n);
+    const struct load *now = plan_loads(&t->arena, v, NULL, &n);
+    const struct load *then = plan_loads(&t->arena, v, &plan->moves, &n);
 
     row_begin(r, NULL);
     row_int(r, "partitions", plan->moves.n);
@@ -97,8 +97,8 @@ static void plan_print(struct tool *t, const struct view *v, const struct plan *
         rows_printf(r, "All partitions have that many replicas: nothing has to change.\n");
 }
 
-/* Writes the present assignment to --rollback-file. Never overwrites a file, because an earlier move may need
- * it. */
+/* Writes the present assignment to --rollback-file, or to a file that is named after the time. No file is
+ * overwritten, because an earlier move may need it. Returns the path, or NULL after printing an error. */
 static const char *rollback_write(struct tool *t, const struct assignments *before)
 {
     const char *path = flag_text(&t->flags, "rollback-file");

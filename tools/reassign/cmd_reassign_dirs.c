@@ -25,28 +25,30 @@ static int move_order(const void *a, const void *b)
     return by_topic ? by_topic : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
+/* Returns the *n replicas for which `target` names a directory, sorted by broker, topic and partition. */
 static struct dir_move *list_dir_moves(struct tool *t, const struct assignments *target, int *n)
 {
     size_t capacity = 1;
 
-    for (int i = 0; i < target->n; i++)
-        capacity += (size_t)target->v[i].n;
+    each (p, *target)
+        capacity += (size_t)p->n;
     struct dir_move *v = arena_array(&t->arena, struct dir_move, capacity);
     *n = 0;
-    for (int i = 0; i < target->n; i++)
-        for (int k = 0; k < target->v[i].n; k++)
-            if (target->v[i].dirs[k].p)
-                v[(*n)++] = (struct dir_move){.topic = target->v[i].topic,
-                                              .partition = target->v[i].partition,
-                                              .broker = target->v[i].replicas[k],
-                                              .dir = target->v[i].dirs[k]};
+    each (p, *target)
+        for (int k = 0; k < p->n; k++)
+            if (p->dirs[k].p)
+                v[(*n)++] = (struct dir_move){.topic = p->topic,
+                                              .partition = p->partition,
+                                              .broker = p->replicas[k],
+                                              .dir = p->dirs[k]};
     qsort(v, (size_t)*n, sizeof(*v), move_order);
     return v;
 }
 
 bool dirs_throttle_moves(struct tool *t, const struct assignments *target, int64_t rate)
 {
-    int n, n_changes = 0;
+    int n;
+    int n_changes = 0;
     const struct dir_move *v = list_dir_moves(t, target, &n);
     struct setting_change *c = arena_array(&t->arena, struct setting_change, n + 1);
 
@@ -82,11 +84,13 @@ static int try_start_moves(struct tool *t, struct dir_move *v, int n)
     int left = 0;
 
     for (int i = 0; i < n; i++)
-        calls[i] = v[i].started ? NULL : queue_dir_move(t, &v[i]);
+        if (!v[i].started)
+            calls[i] = queue_dir_move(t, &v[i]);
     session_wait(t);
     for (int i = 0; i < n && !t->ended; i++) {
-        const struct AlterReplicaLogDirsResponse *out = calls[i] ? tool_response_or_fail(t, calls[i]) : NULL;
-
+        if (!calls[i])
+            continue;
+        const struct AlterReplicaLogDirsResponse *out = tool_response_or_fail(t, calls[i]);
         if (!out || out->results.n != 1 || out->results.v[0].partitions.n != 1)
             continue;
         int16_t code = out->results.v[0].partitions.v[0].error_code;
@@ -113,8 +117,7 @@ static bool moves_start_all(struct tool *t, struct dir_move *v, int n)
         if (session_now(t) >= until) {
             tool_fail(t,
                       "%d moves between directories could not start in time, because their replicas aren't "
-                      "on these "
-                      "brokers yet; run --execute with --additional later",
+                      "on these brokers yet; run --execute with --additional later",
                       left);
             break;
         }
@@ -141,7 +144,8 @@ static const struct view_replica *find_moved_replica(const struct view *v, const
 
 bool dirs_cancel_moves(struct tool *t, const struct view *view, const struct assignments *target)
 {
-    int n, active = 0;
+    int n;
+    int active = 0;
     struct dir_move *v = list_dir_moves(t, target, &n);
 
     for (int i = 0; i < n; i++) {

@@ -42,7 +42,8 @@ const struct flag flags_reassign_partitions[] = {
 
 static bool read_target_assignment(struct tool *t, struct assignments *out)
 {
-    const char *path = flag_text(&t->flags, "reassignment-json-file"), *why;
+    const char *path = flag_text(&t->flags, "reassignment-json-file");
+    const char *why;
     struct slice text;
 
     if (!tool_read_file(t, path, &text))
@@ -66,7 +67,7 @@ const char *partitions_text(struct tool *t, const struct assignments *s)
     return out;
 }
 
-/* The present assignment of the partitions in `of`. If one of them doesn't exist, reports an error and
+/* Returns the present assignment of the partitions in `of`. If one of them doesn't exist, prints an error and
  * returns NULL. */
 static struct assignments *current_assignments(struct tool *t, const struct view *v,
                                                const struct assignments *of)
@@ -74,15 +75,15 @@ static struct assignments *current_assignments(struct tool *t, const struct view
     struct assignments *now = arena_alloc(&t->arena, sizeof(*now));
 
     now->v = arena_array(&t->arena, *now->v, of->n + 1);
-    for (int i = 0; i < of->n; i++) {
-        const struct view_partition *p = view_partition(v, of->v[i].topic, of->v[i].partition);
+    each (wanted, *of) {
+        const struct view_partition *p = view_partition(v, wanted->topic, wanted->partition);
         struct assignment *a = &now->v[now->n++];
 
         if (!p) {
-            tool_fail(t, "there is no partition %.*s-%d", STR(of->v[i].topic), of->v[i].partition);
+            tool_fail(t, "there is no partition %.*s-%d", STR(wanted->topic), wanted->partition);
             return NULL;
         }
-        *a = (struct assignment){.topic = of->v[i].topic, .partition = p->id, .n = p->n};
+        *a = (struct assignment){.topic = wanted->topic, .partition = p->id, .n = p->n};
         a->replicas = arena_array(&t->arena, *a->replicas, p->n + 1);
         a->dirs = arena_array(&t->arena, *a->dirs, p->n + 1);
         for (int k = 0; k < p->n; k++) {
@@ -135,11 +136,10 @@ static void list_reassignments(struct tool *t)
     int n = 0;
     rows_begin(r, NULL, &layout);
     each (topic, out->topics)
-        each (partition, topic->partitions) {
-            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *p = partition;
-            const char *replicas = ids_text(a, p->replicas.v, p->replicas.n),
-                       *adding = ids_text(a, p->adding_replicas.v, p->adding_replicas.n),
-                       *removing = ids_text(a, p->removing_replicas.v, p->removing_replicas.n);
+        each (p, topic->partitions) {
+            const char *replicas = ids_text(a, p->replicas.v, p->replicas.n);
+            const char *adding = ids_text(a, p->adding_replicas.v, p->adding_replicas.n);
+            const char *removing = ids_text(a, p->removing_replicas.v, p->removing_replicas.n);
 
             if (n++ == 0)
                 rows_printf(r, "Current partition reassignments:\n");
@@ -162,7 +162,8 @@ static void list_reassignments(struct tool *t)
 
 static bool check_racks_all_or_none(struct tool *t, const struct view *v, const int32_t *ids, int n)
 {
-    int with = 0, without = 0;
+    int with = 0;
+    int without = 0;
 
     for (int i = 0; i < n; i++) {
         const struct view_broker *b = view_broker(v, ids[i]);
@@ -176,52 +177,75 @@ static bool check_racks_all_or_none(struct tool *t, const struct view *v, const 
     return !t->ended;
 }
 
+/* Parses --broker-list. Returns false after printing an error. */
+static bool read_broker_list(struct tool *t, int32_t **ids, int32_t *n)
+{
+    if (!ids_parse(&t->arena, flag_text(&t->flags, "broker-list"), ',', ids, n)) {
+        tool_usage(t, "--broker-list must be ids of brokers, separated by commas");
+        return false;
+    }
+    for (int32_t i = 1; i < *n; i++)
+        if (replicas_contain(*ids, i, (*ids)[i])) {
+            tool_usage(t, "--broker-list names broker %d twice", (*ids)[i]);
+            return false;
+        }
+    return true;
+}
+
+/* Reads --topics-to-move-json-file. Returns false after printing an error. */
+static bool read_topics_to_move(struct tool *t, struct slice **topics, int *n)
+{
+    const char *path = flag_text(&t->flags, "topics-to-move-json-file");
+    struct slice text;
+    const char *why;
+
+    if (!tool_read_file(t, path, &text))
+        return false;
+    if (!topics_parse(&t->arena, text, topics, n, &why)) {
+        tool_fail(t, "%s: %s", path, why);
+        return false;
+    }
+    return true;
+}
+
+/* Prints the present assignment of the topics, and a proposal that spreads them over the brokers of
+ * --broker-list. */
 static void generate_reassignment(struct tool *t)
 {
-    const char *path = flag_text(&t->flags, "topics-to-move-json-file"), *why;
-    struct slice text, *topics;
-    bool racks = !flag_given(&t->flags, "disable-rack-aware");
+    const bool racks = !flag_given(&t->flags, "disable-rack-aware");
+    struct slice *topics;
+    int n_topics;
+    int32_t *ids;
+    int32_t n_ids;
     struct view v;
-    int32_t *ids, n_ids, n;
     uint32_t random;
 
-    if (!ids_parse(&t->arena, flag_text(&t->flags, "broker-list"), ',', &ids, &n_ids)) {
-        tool_usage(t, "--broker-list must be ids of brokers, separated by commas");
+    if (!read_broker_list(t, &ids, &n_ids) || !read_topics_to_move(t, &topics, &n_topics))
         return;
-    }
-    for (int32_t i = 1; i < n_ids; i++)
-        if (replicas_contain(ids, i, ids[i])) {
-            tool_usage(t, "--broker-list names broker %d twice", ids[i]);
-            return;
-        }
-    if (!tool_read_file(t, path, &text))
-        return;
-    if (!topics_parse(&t->arena, text, &topics, &n, &why)) {
-        tool_fail(t, "%s: %s", path, why);
-        return;
-    }
     if (!view_read(t, &v) || (racks && !check_racks_all_or_none(t, &v, ids, n_ids)))
         return;
     struct assignments of = {.v = arena_array(&t->arena, *of.v, v.n_partitions + 1)};
-    int replicas = 0;
-    for (int i = 0; i < n; i++)
+    int most_replicas = 0;
+    for (int i = 0; i < n_topics; i++)
         if (!view_partition(&v, topics[i], 0)) {
             tool_fail(t, "there is no topic %.*s", STR(topics[i]));
             return;
         }
     for (int i = 0; i < v.n_partitions; i++)
-        for (int k = 0; k < n; k++)
+        for (int k = 0; k < n_topics; k++)
             if (slice_eq(v.partitions[i].topic, topics[k])) {
                 of.v[of.n++] =
                     (struct assignment){.topic = v.partitions[i].topic, .partition = v.partitions[i].id};
-                replicas = max(v.partitions[i].n, replicas);
+                most_replicas = max(v.partitions[i].n, most_replicas);
             }
-    if (replicas > n_ids) {
-        tool_fail(t, "%d replicas need %d brokers, and --broker-list names %d", replicas, replicas, n_ids);
+    if (most_replicas > n_ids) {
+        tool_fail(t, "%d replicas need %d brokers, and --broker-list names %d", most_replicas, most_replicas,
+                  n_ids);
         return;
     }
     io_random(t->io, &random, sizeof(random));
-    struct assignments proposed = plan_generate(&t->arena, &v, topics, n, ids, n_ids, racks, random % 1000);
+    struct assignments proposed =
+        plan_generate(&t->arena, &v, topics, n_topics, ids, n_ids, racks, random % 1000);
     const struct assignments *now = current_assignments(t, &v, &of);
     if (!now)
         return;
@@ -237,13 +261,12 @@ static void generate_reassignment(struct tool *t)
 
 static bool check_target_brokers(struct tool *t, const struct view *v, const struct assignments *target)
 {
-    for (int i = 0; i < target->n; i++)
-        for (int k = 0; k < target->v[i].n; k++) {
-            const struct view_broker *b = view_broker(v, target->v[i].replicas[k]);
+    each (p, *target)
+        for (int k = 0; k < p->n; k++) {
+            const struct view_broker *b = view_broker(v, p->replicas[k]);
 
             if (!b || b->fenced) {
-                tool_fail(t, b ? "broker %d isn't running" : "there is no broker %d",
-                          target->v[i].replicas[k]);
+                tool_fail(t, b ? "broker %d isn't running" : "there is no broker %d", p->replicas[k]);
                 return false;
             }
         }
@@ -252,8 +275,8 @@ static bool check_target_brokers(struct tool *t, const struct view *v, const str
 
 static bool throttles_set(struct tool *t, const struct view *v, const struct assignments *target)
 {
-    int64_t rate = flag_number(&t->flags, "throttle"),
-            dir_rate = flag_number(&t->flags, "replica-alter-log-dirs-throttle");
+    const int64_t rate = flag_number(&t->flags, "throttle");
+    const int64_t dir_rate = flag_number(&t->flags, "replica-alter-log-dirs-throttle");
 
     if (rate < 0 && dir_rate < 0)
         return true;
@@ -275,7 +298,7 @@ static bool throttles_set(struct tool *t, const struct view *v, const struct ass
 
 static void execute_reassignment(struct tool *t)
 {
-    struct assignments target, *now;
+    struct assignments target;
     struct view v;
 
     if (!read_target_assignment(t, &target) || !view_read(t, &v))
@@ -292,7 +315,10 @@ static void execute_reassignment(struct tool *t)
                      "day), unless their topics have "
                      "balancer.enable=false.");
     view_undo_balancer_moves(&v);
-    if (!check_target_brokers(t, &v, &target) || !(now = current_assignments(t, &v, &target)))
+    if (!check_target_brokers(t, &v, &target))
+        return;
+    const struct assignments *now = current_assignments(t, &v, &target);
+    if (!now)
         return;
     rows_printf(&t->rows,
                 "Current partition replica assignment\n\n%s\n\nSave this to use as the "
@@ -323,7 +349,8 @@ static void execute_reassignment(struct tool *t)
 static bool throttles_clear(struct tool *t, const struct view *v, const struct assignments *target)
 {
     struct bytes brokers, topics;
-    int n_brokers = 0, n_topics = 0;
+    int n_brokers = 0;
+    int n_topics = 0;
 
     if (flag_given(&t->flags, "preserve-throttles"))
         return true;
@@ -344,7 +371,7 @@ static bool throttles_clear(struct tool *t, const struct view *v, const struct a
     return moves_unthrottle(t, v, target);
 }
 
-/* p: NULL if there is no such partition. */
+/* Prints whether the partition `p` has reached its target `to`. `p` is NULL if there is no such partition. */
 static void print_reassignment_state(struct tool *t, const struct view_partition *p,
                                      const struct assignment *to)
 {
@@ -376,31 +403,31 @@ static void verify_reassignment(struct tool *t)
     struct assignments target;
     struct view v;
     struct rows *r = &t->rows;
-    bool dirs_moving;
 
     if (!read_target_assignment(t, &target) || !view_read(t, &v))
         return;
     rows_printf(r, "Status of partition reassignment:\n");
     rows_begin(r, NULL, NULL);
-    for (const struct assignment *to = target.v; to < target.v + target.n; to++)
+    each (to, target)
         print_reassignment_state(t, view_partition(&v, to->topic, to->partition), to);
     rows_end(r);
-    dirs_moving = dirs_report_moves(t, &v, &target);
+    const bool dirs_moving = dirs_report_moves(t, &v, &target);
     if (view_count_operator_moves(&v) == 0 && !dirs_moving)
         throttles_clear(t, &v, &target);
 }
 
 static void cancel_reassignment(struct tool *t)
 {
-    struct assignments target, active = {0};
+    struct assignments target;
+    struct assignments active = {0};
     struct view v;
 
     if (!read_target_assignment(t, &target) || !view_read(t, &v))
         return;
     active.v = arena_array(&t->arena, *active.v, target.n + 1);
-    for (int i = 0; i < target.n; i++)
-        if (view_is_moving(view_partition(&v, target.v[i].topic, target.v[i].partition)))
-            active.v[active.n++] = target.v[i];
+    each (to, target)
+        if (view_is_moving(view_partition(&v, to->topic, to->partition)))
+            active.v[active.n++] = *to;
     if (active.n && !moves_cancel(t, &active))
         return;
     count_print(t, "cancelled", active.n);
@@ -415,11 +442,13 @@ static void cancel_reassignment(struct tool *t)
 
 /* ---- check the flags and run the action ---- */
 
+/* The bit 1 << i stands for actions[i] in cmd_reassign_partitions(). */
 enum { GENERATE = 1, EXECUTE = 2, VERIFY = 4, CANCEL = 8, LIST = 16, BALANCE = 32, FACTOR = 64 };
 
 static const struct {
     const char *name;
-    int with, needed;
+    int with;   /* the actions that accept the flag */
+    int needed; /* the actions that require it */
 } flag_actions[] = {
     {"reassignment-json-file", EXECUTE | VERIFY | CANCEL, EXECUTE | VERIFY | CANCEL},
     {"topics-to-move-json-file", GENERATE, GENERATE},
@@ -449,9 +478,10 @@ void cmd_reassign_partitions(struct tool *t)
                    {"list", list_reassignments},
                    {"balance", reassign_plan_and_execute},
                    {"replication-factor", reassign_plan_and_execute}};
-    int action = -1, n = 0;
+    int action = -1;
+    int n = 0;
 
-    for (int i = 0; i < 7; i++)
+    for (int i = 0; i < (int)(sizeof(actions) / sizeof(actions[0])); i++)
         if (flag_given(&t->flags, actions[i].name)) {
             action = i;
             n++;

@@ -30,12 +30,13 @@ enum { RETRY_MS = 2000, GROWN_REPLICAS = 3 };
 struct resize {
     struct tool *t;
     int32_t size;
-    bool finishes;
+    bool finishes; /* --finish is given */
     struct waiting waiting;
-    struct ids leaving;   /* the ids above `size` that are registered, have replicas, or are marked */
-    struct ids unmarked;  /* those of them that aren't marked yet */
-    struct ids returning; /* the ids up to `size` that are marked */
-    bool was_growing, is_growing;
+    /* A broker is "marked" if it is in the setting balancer.leaving.brokers. */
+    struct ids leaving;           /* the ids above `size` that are registered, have replicas, or are marked */
+    struct ids unmarked;          /* the leaving brokers that aren't marked yet */
+    struct ids returning;         /* the ids up to `size` that are marked */
+    bool was_growing, is_growing; /* the setting cluster.growing before this command, and after it */
 };
 
 static const char *brokers_text(struct tool *t, struct ids ids)
@@ -43,7 +44,7 @@ static const char *brokers_text(struct tool *t, struct ids ids)
     return arena_printf(&t->arena, "broker%s %s", ids.n == 1 ? "" : "s", ids_text(&t->arena, ids.v, ids.n));
 }
 
-/* Nodes restart around a resize, so a step that fails is repeated until the timeout. */
+/* Repeats a step until it succeeds, because nodes restart around a resize. Returns false after --timeout. */
 static bool persist(struct resize *r, bool (*step)(struct resize *r))
 {
     while (!step(r)) {
@@ -52,6 +53,12 @@ static bool persist(struct resize *r, bool (*step)(struct resize *r))
         session_restart(r->t, RETRY_MS);
     }
     return true;
+}
+
+/* Runs a step once, or with --finish until it succeeds, because then nodes are expected to start and stop. */
+static bool persist_if_finishing(struct resize *r, bool (*step)(struct resize *r))
+{
+    return r->finishes ? persist(r, step) : step(r);
 }
 
 /* ---- what has to change ---- */
@@ -64,7 +71,8 @@ static void add_if_leaving(struct resize *r, id_vector *ids, int32_t id)
         *vector_add(&r->t->arena, ids) = id;
 }
 
-/* It asks only one broker, so that a sick cluster holds up no upgrade that keeps its brokers. */
+/* Works out which brokers leave and which return, and whether the cluster grows from one node. Only one
+ * broker is asked, so that a sick cluster holds up no upgrade that keeps all its brokers. */
 static bool find_changes(struct resize *r)
 {
     id_vector leaving = {0};
@@ -78,8 +86,8 @@ static bool find_changes(struct resize *r)
     for (const struct view_partition *p = v.partitions; p < v.partitions + v.n_partitions; p++)
         for (int i = 0; i < p->n; i++)
             add_if_leaving(r, &leaving, p->v[i].broker);
-    for (int i = 0; i < now.leaving.n; i++)
-        add_if_leaving(r, &leaving, now.leaving.v[i]);
+    each_value (id, now.leaving)
+        add_if_leaving(r, &leaving, id);
     r->leaving = (struct ids){leaving.v, leaving.n};
     r->unmarked = ids_except(&r->t->arena, r->leaving, now.leaving);
     r->returning = ids_except(&r->t->arena, now.leaving, r->leaving);
@@ -88,21 +96,22 @@ static bool find_changes(struct resize *r)
     return true;
 }
 
-/* NULL: none. Controllers that are no brokers aren't affected. */
+/* Returns why the quorum forbids the shrink, or NULL: no leaving broker may be a voter. Controllers that are
+ * no brokers aren't affected. */
 static const char *quorum_objection(struct resize *r)
 {
     const char *why = NULL;
     const struct DescribeQuorumResponse *out = view_describe_quorum(r->t, &why);
-    const struct DescribeQuorumResponse_PartitionData *q = out ? &out->topics.v[0].partitions.v[0] : NULL;
 
-    for (int i = 0; q && i < q->current_voters.n; i++)
-        if (ids_has(r->leaving, q->current_voters.v[i].replica_id))
-            return arena_printf(&r->t->arena, "node %d is a controller that votes",
-                                q->current_voters.v[i].replica_id);
-    return why;
+    if (!out)
+        return why;
+    each (voter, out->topics.v[0].partitions.v[0].current_voters)
+        if (ids_has(r->leaving, voter->replica_id))
+            return arena_printf(&r->t->arena, "node %d is a controller that votes", voter->replica_id);
+    return NULL;
 }
 
-/* NULL: none. */
+/* Returns why the leaving brokers can't be emptied, or NULL if they can. */
 static const char *shrink_objection(struct resize *r, struct view *v)
 {
     const char *why = quorum_objection(r);
@@ -113,6 +122,7 @@ static const char *shrink_objection(struct resize *r, struct view *v)
         return "the active controller runs Kafka or an older weir; upgrade it first, or use `weir drain`";
     if (v->n_brokers == 0 || v->brokers[0].id > r->size)
         return "no broker would stay, because all ids are higher";
+    /* The view counts marked brokers as cordoned, but those that return may take replicas again. */
     for (struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
         for (int i = 0; i < b->n_dirs && ids_has(r->returning, b->id); i++)
             b->dirs[i].cordoned = false;
@@ -122,7 +132,8 @@ static const char *shrink_objection(struct resize *r, struct view *v)
     return plan.why;
 }
 
-/* What was accepted once isn't refused later, when a broker may be restarting. */
+/* Returns false, after printing why, if the shrink is impossible. A shrink that was accepted once isn't
+ * checked again, because a broker may be restarting by then. */
 static bool check_shrink(struct resize *r)
 {
     struct view v;
@@ -152,7 +163,7 @@ static bool confirm_changes(struct resize *r)
         text =
             arena_printf(&t->arena, "%s Topics with one replica will %s.", text,
                          r->is_growing ? "get three at --finish, once there are three brokers" : "stay so");
-    return !*text || screen_confirm(t, CONFIRM_REQUIRED, "%s", text + 1);
+    return !*text || screen_confirm(t, CONFIRM_REQUIRED, "%s", text + 1); /* skips the first blank */
 }
 
 static bool store_changes(struct resize *r)
@@ -176,7 +187,8 @@ static bool empty_brokers(struct resize *r)
     return v.unlisted_replicas == 0 && drain_count_replicas(&v, r->leaving) == 0;
 }
 
-/* NULL: none. A broker that stays need only be registered, so one that is down holds up nothing. */
+/* Says which broker has yet to start or to stop. Returns NULL if there is none. A broker that stays need only
+ * be registered, so one that is down holds up nothing. */
 static const char *awaited_broker(struct resize *r, const struct view *v)
 {
     for (int32_t id = 1; id <= r->size; id++)
@@ -218,7 +230,8 @@ static int count_running_brokers(const struct view *v)
     return n;
 }
 
-/* Starts the moves that are missing. *left: the partitions that still depend on a single replica. */
+/* Starts the moves that give three replicas to the topics that have one. Sets *left to the number of
+ * partitions that still depend on a single replica. Returns false after printing an error. */
 static bool add_replicas(struct tool *t, struct view *v, int *left)
 {
     struct arena *a = session_arena(t);
@@ -239,16 +252,21 @@ static bool add_replicas(struct tool *t, struct view *v, int *left)
     return !plan.why && moves_start(t, &plan.moves, false);
 }
 
+/* Sets min.insync.replicas of a topic or of the cluster to 2, unless it has another value than 1 already. */
 static bool raise_min_isr(struct tool *t, enum setting_owner type, const char *of)
 {
     const struct setting_change c = {type, SLICE(of), SLICE(SETTING_MIN_ISR), SLICE("2")};
     struct slice now;
 
-    return setting_read(t, type, c.of, SETTING_MIN_ISR, &now) &&
-           ((now.p && !slice_is(now, "1")) || settings_change(t, &c, 1, false));
+    if (!setting_read(t, type, c.of, SETTING_MIN_ISR, &now))
+        return false;
+    if (now.p && !slice_is(now, "1"))
+        return true;
+    return settings_change(t, &c, 1, false);
 }
 
-/* min.insync.replicas rises last. Otherwise writes would fail until the new replicas have caught up. */
+/* Waits until three brokers run, gives the topics three replicas, and raises min.insync.replicas. That
+ * setting rises last, because otherwise writes would fail until the new replicas have caught up. */
 static bool finish_growth(struct resize *r)
 {
     static const char *const with_own_min_isr[] = {"__transaction_state", "__share_group_state"};
@@ -256,7 +274,9 @@ static bool finish_growth(struct resize *r)
     struct view v;
 
     for (int left = -1; left != 0;) {
-        if (!view_read(t, &v) || (count_running_brokers(&v) >= GROWN_REPLICAS && !add_replicas(t, &v, &left)))
+        if (!view_read(t, &v))
+            return false;
+        if (count_running_brokers(&v) >= GROWN_REPLICAS && !add_replicas(t, &v, &left))
             return false;
         const char *what =
             left < 0 ? "fewer than three brokers run"
@@ -302,8 +322,9 @@ static void result_print(struct resize *r, bool has_grown)
 
 static void resize(struct resize *r)
 {
-    if (!(r->finishes ? persist(r, find_changes) : find_changes(r)) || !check_shrink(r) ||
-        !confirm_changes(r) || !(r->finishes ? persist(r, store_changes) : store_changes(r)))
+    if (!persist_if_finishing(r, find_changes) || !check_shrink(r))
+        return;
+    if (!confirm_changes(r) || !persist_if_finishing(r, store_changes))
         return;
     if (r->leaving.n > 0 && !persist(r, empty_brokers)) {
         tool_warn(r->t,
@@ -315,8 +336,11 @@ static void resize(struct resize *r)
         return;
     }
     const bool grows = r->finishes && r->is_growing && r->size >= GROWN_REPLICAS;
-    if ((!r->finishes || persist(r, await_and_unregister)) && (!grows || persist(r, finish_growth)))
-        result_print(r, grows);
+    if (r->finishes && !persist(r, await_and_unregister))
+        return;
+    if (grows && !persist(r, finish_growth))
+        return;
+    result_print(r, grows);
 }
 
 void cmd_cluster_resize(struct tool *t)

@@ -10,15 +10,19 @@ static int declared_order(const void *a, const void *b)
 
 /* ---- the file ---- */
 
-/* NULL: it is null, an array or an object. A number such as 1e3 or 5.0 becomes 1000 or 5, which a setting for
- * whole numbers accepts. */
+/* Returns a JSON value as the text of a setting, or NULL if it is null, an array or an object. A number such
+ * as 1e3 or 5.0 becomes 1000 or 5, which a setting for whole numbers accepts. */
 static const char *setting_text(struct arena *a, const struct doc *value)
 {
     const char *text = (const char *)value->text.p;
 
     if (value->kind == DOC_NUMBER && strpbrk(text, ".eE"))
         return arena_printf(a, "%.15g", strtod(text, NULL));
-    return value->kind == DOC_TRUE ? "true" : value->kind == DOC_FALSE ? "false" : text;
+    if (value->kind == DOC_TRUE)
+        return "true";
+    if (value->kind == DOC_FALSE)
+        return "false";
+    return text;
 }
 
 static const char *settings_parse(struct arena *a, struct declared_topic *topic, const struct doc *configs)
@@ -28,7 +32,8 @@ static const char *settings_parse(struct arena *a, struct declared_topic *topic,
     if (configs->kind != DOC_OBJECT)
         return arena_printf(a, "%s: \"configs\" must look like {\"retention.ms\": \"1000\"}", topic->name);
     each (config, *configs) {
-        const char *name = (const char *)config->name.p, *value = setting_text(a, config);
+        const char *name = (const char *)config->name.p;
+        const char *value = setting_text(a, config);
 
         if (!value)
             return arena_printf(a, "%s: the value of %s is neither text nor a number", topic->name, name);
@@ -37,7 +42,8 @@ static const char *settings_parse(struct arena *a, struct declared_topic *topic,
     return NULL;
 }
 
-/* A misspelled "configs" would reset all settings of the topic, so no key is ignored. */
+/* Returns the first unknown key of a topic's object, or NULL. No key may be ignored, because a misspelled
+ * "configs" would reset all settings of the topic. */
 static const char *find_unknown_key(const struct doc *row)
 {
     static const char *const known[] = {"topic", "topicId", "partitions", "replicationFactor", "configs"};
@@ -53,10 +59,14 @@ static const char *find_unknown_key(const struct doc *row)
     return NULL;
 }
 
+/* Reads one topic of the file. "partitions" is a number, or the list that `weir topics --describe --json`
+ * prints. Returns NULL, or what is wrong. */
 static const char *topic_parse(struct arena *a, struct declared_topic *topic, const struct doc *row)
 {
-    const char *name = doc_str(doc_get(row, "topic")), *unknown = find_unknown_key(row);
-    const struct doc *partitions = doc_get(row, "partitions"), *replicas = doc_get(row, "replicationFactor");
+    const char *name = doc_str(doc_get(row, "topic"));
+    const char *unknown = find_unknown_key(row);
+    const struct doc *partitions = doc_get(row, "partitions");
+    const struct doc *replicas = doc_get(row, "replicationFactor");
 
     if (!name)
         return "each topic must look like {\"topic\": \"name\", \"partitions\": 6, \"replicationFactor\": 3, "
@@ -167,6 +177,8 @@ static bool adds_policy(const struct difference *d, const char *policy)
     return strstr(d->to, policy) && !(d->from && strstr(d->from, policy));
 }
 
+/* Returns true if a changed setting may make the topic keep fewer records. A setting that is removed counts
+ * too, because its inherited value isn't known. */
 static bool may_delete_records(const struct difference *d)
 {
     static const char *const limits[] = {"retention.ms", "retention.bytes", "min.compaction.lag.ms",
@@ -200,8 +212,10 @@ static void settings_compare(const struct declared_topic *want, const struct pre
     each (p, want->settings) {
         const struct present_setting *now = find_present_setting(have, p->name);
 
-        /* An inherited value is set even if it is equal: else it would follow the broker's default. */
-        if (!now || (!now->own && !want->lists_inherited) || !now->value || strcmp(now->value, p->value) != 0)
+        /* An inherited value is set even if it is equal, because it would otherwise follow the broker's
+         * default. */
+        const bool is_in_place = now && (now->own || want->lists_inherited);
+        if (!is_in_place || !now->value || strcmp(now->value, p->value) != 0)
             add_difference(d, (struct difference){.kind = SETTING_SET,
                                                   .topic = want->name,
                                                   .name = p->name,
@@ -258,15 +272,15 @@ struct differences differences_find(struct arena *a, const struct declared *want
     struct differences d = {0};
     size_t capacity = (size_t)want->n + (size_t)n + 1;
 
-    for (int i = 0; i < want->n; i++)
-        capacity += (size_t)want->v[i].settings.n + 1;
+    each (topic, *want)
+        capacity += (size_t)topic->settings.n + 1;
     for (int i = 0; i < n; i++)
         capacity += (size_t)have[i].n_settings + 1;
     d.v = arena_array(a, *d.v, capacity);
-    for (int i = 0; i < want->n; i++)
-        if (!present_topic_find(have, n, want->v[i].name))
-            add_difference(&d, (struct difference){
-                                   .kind = TOPIC_CREATE, .topic = want->v[i].name, .declared = &want->v[i]});
+    each (topic, *want)
+        if (!present_topic_find(have, n, topic->name))
+            add_difference(
+                &d, (struct difference){.kind = TOPIC_CREATE, .topic = topic->name, .declared = topic});
     for (int i = 0; i < want->n && !d.why; i++) {
         const struct present_topic *there = present_topic_find(have, n, want->v[i].name);
 

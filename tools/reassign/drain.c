@@ -53,7 +53,9 @@ bool drain_until_empty(struct tool *t, struct ids brokers, bool costs_racks, str
             waiting_end(t, w);
             return true;
         }
-        if (!(watches ? watch_balancer(t, &v, left, w) : move_replicas(t, &v, brokers, w)))
+        if (watches && !watch_balancer(t, &v, left, w))
+            return false;
+        if (!watches && !move_replicas(t, &v, brokers, w))
             return false;
     }
     return false;

@@ -6,7 +6,7 @@
 #include "tools/cli/screen.h"
 #include <inttypes.h>
 
-enum { TIMEOUT_MS = 60000, POLL_MS = 500, LOG_SECONDS = 10 };
+enum { TIMEOUT_MS = 60000, POLL_MS = 500, LOG_SECONDS = 10, FAILURES_SHOWN = 20 };
 
 /* ---- waiting ---- */
 
@@ -78,10 +78,10 @@ static struct slice id_text(struct tool *t, int32_t id)
 
 bool moves_throttle(struct tool *t, const struct view *v, const struct assignments *target, int64_t rate)
 {
-    int n_copies, n = 0;
+    int n_copies;
+    int n = 0;
     struct copy *copies = moves_list_copies(t, v, target, &n_copies);
-    struct setting_change *c =
-        arena_alloc(&t->arena, (size_t)(target->n + v->n_brokers + 1) * 2 * sizeof(*c));
+    struct setting_change *c = arena_array(&t->arena, *c, (target->n + v->n_brokers + 1) * 2);
     struct slice text = SLICE(arena_printf(&t->arena, "%" PRId64, rate));
 
     for (int i = 0; i < target->n; i++) {
@@ -117,24 +117,31 @@ bool moves_unthrottle(struct tool *t, const struct view *v, const struct assignm
 {
     static const char *const of_topic[] = {"leader.replication.throttled.replicas",
                                            "follower.replication.throttled.replicas"};
-    struct setting_change *c =
-        arena_alloc(&t->arena, (size_t)(target->n + v->n_brokers + 1) * 3 * sizeof(*c));
+    struct setting_change *c = arena_array(&t->arena, *c, (target->n + v->n_brokers + 1) * THROTTLE_RATES);
     int n = 0;
 
     for (int i = 0; i < v->n_brokers; i++)
         for (int k = 0; k < THROTTLE_RATES && !v->brokers[i].fenced; k++)
             c[n++] = (struct setting_change){SETTING_BROKER, id_text(t, v->brokers[i].id),
                                              SLICE(throttle_rates[k]), SLICE_NULL};
-    for (int i = 0; i < target->n; i++)
-        for (int k = 0; k < 2 && (i == 0 || !slice_eq(target->v[i].topic, target->v[i - 1].topic)); k++)
-            if (t->to_controllers || view_partition(v, target->v[i].topic, 0))
-                c[n++] = (struct setting_change){SETTING_TOPIC, target->v[i].topic, SLICE(of_topic[k]),
-                                                 SLICE_NULL};
+    for (int i = 0; i < target->n; i++) {
+        const struct slice topic = target->v[i].topic;
+
+        if (i > 0 && slice_eq(topic, target->v[i - 1].topic))
+            continue;
+        /* A deleted topic has no settings. But a view from controllers lacks topics that do exist. */
+        if (!t->to_controllers && !view_partition(v, topic, 0))
+            continue;
+        for (size_t k = 0; k < sizeof(of_topic) / sizeof(of_topic[0]); k++)
+            c[n++] = (struct setting_change){SETTING_TOPIC, topic, SLICE(of_topic[k]), SLICE_NULL};
+    }
     return settings_change(t, c, n, false);
 }
 
 /* ---- moves ---- */
 
+/* Starts the moves in `target`, which is sorted by topic, or with `cancel` cancels them. Returns false after
+ * printing an error, even if only some partitions have failed. */
 static bool alter_reassignments(struct tool *t, const struct assignments *target, bool keep_factor,
                                 bool cancel)
 {
@@ -150,8 +157,9 @@ static bool alter_reassignments(struct tool *t, const struct assignments *target
     for (int i = 0, next; i < target->n; i = next) {
         struct AlterPartitionReassignmentsRequest_ReassignableTopic *topic = &in->topics.v[in->topics.n++];
 
-        for (next = i; next < target->n && slice_eq(target->v[next].topic, target->v[i].topic); next++)
-            ;
+        next = i + 1;
+        while (next < target->n && slice_eq(target->v[next].topic, target->v[i].topic))
+            next++;
         topic->name = target->v[i].topic;
         PROTO_ARRAY_NEW(session_arena(t), AlterPartitionReassignmentsRequest_ReassignablePartition,
                         topic->partitions, next - i);
@@ -171,13 +179,10 @@ static bool alter_reassignments(struct tool *t, const struct assignments *target
     }
     bytes_init(&failed, t->heap);
     each (response, out->responses)
-        each (partition, response->partitions) {
-            const struct AlterPartitionReassignmentsResponse_ReassignablePartitionResponse *p = partition;
-
-            if (p->error_code && failures++ < 20)
+        each (p, response->partitions)
+            if (p->error_code && failures++ < FAILURES_SHOWN)
                 bytes_printf(&failed, "\n%.*s-%d: %s", STR(response->name), p->partition_index,
                              tool_error_text(t, p->error_code, p->error_message));
-        }
     if (failures)
         tool_fail(t, "%d of %d partitions %s:%.*s", failures, target->n,
                   cancel ? "can't be cancelled" : "can't be moved", STR(failed));
@@ -223,11 +228,11 @@ int64_t moves_bytes_left(const struct view *v, const struct assignments *target)
 {
     int64_t bytes = 0;
 
-    for (int i = 0; i < target->n; i++) {
-        const struct view_partition *p = view_partition(v, target->v[i].topic, target->v[i].partition);
+    each (to, *target) {
+        const struct view_partition *p = view_partition(v, to->topic, to->partition);
 
-        for (int k = 0; p && k < target->v[i].n; k++) {
-            const struct view_replica *r = view_replica(p, target->v[i].replicas[k]);
+        for (int k = 0; p && k < to->n; k++) {
+            const struct view_replica *r = view_replica(p, to->replicas[k]);
 
             if (!r || r->adding)
                 bytes += view_partition_size(p) - (r && r->size > 0 ? r->size : 0);
@@ -236,8 +241,8 @@ int64_t moves_bytes_left(const struct view *v, const struct assignments *target)
     return bytes;
 }
 
-/* Counts the unfinished partitions in *left. If no move is in progress any more, returns one of them, which
- * has stalled; else NULL. */
+/* Sets *left to the number of partitions that haven't reached their target. If some are left although no move
+ * is in progress, their moves have stalled, and one of them is returned. Otherwise the result is NULL. */
 static const struct view_partition *progress_read(const struct view *v, const struct assignments *target,
                                                   int *left)
 {
@@ -245,12 +250,12 @@ static const struct view_partition *progress_read(const struct view *v, const st
     const bool have_ended = view_count_operator_moves(v) == 0;
 
     *left = 0;
-    for (int i = 0; i < target->n; i++) {
-        const struct view_partition *p = view_partition(v, target->v[i].topic, target->v[i].partition);
+    each (to, *target) {
+        const struct view_partition *p = view_partition(v, to->topic, to->partition);
 
-        if (!p || moves_are_done(p, &target->v[i]))
+        if (!p || moves_are_done(p, to))
             continue; /* a topic that was deleted meanwhile has nothing to move */
-        if (have_ended && view_balances_itself(v) && view_count_settled(p) == target->v[i].n)
+        if (have_ended && view_balances_itself(v) && view_count_settled(p) == to->n)
             continue; /* the balancer may have moved it again */
         ++*left;
         if (have_ended)
@@ -259,9 +264,24 @@ static const struct view_partition *progress_read(const struct view *v, const st
     return stalled;
 }
 
+/* Describes the progress, with the remaining time if that can be estimated: `first_bytes` were left to copy
+ * `seconds` ago, and `bytes` are left now. */
+static const char *progress_text(struct arena *a, int n_done, int n, int64_t bytes, int64_t first_bytes,
+                                 int64_t seconds)
+{
+    const char *time_left = "";
+
+    if (bytes > 0 && bytes < first_bytes && seconds > 0)
+        time_left =
+            arena_printf(a, ", about %s left", text_of_duration(a, bytes * seconds / (first_bytes - bytes)));
+    return arena_printf(a, "%d of %d partitions are in place; %s left to copy%s", n_done, n,
+                        text_of_bytes(a, bytes), time_left);
+}
+
 bool moves_wait_until_done(struct tool *t, const struct assignments *target, struct waiting *w)
 {
-    int64_t began = session_now(t), first = -1;
+    const int64_t began = session_now(t);
+    int64_t first_bytes = -1;
     int left = 1;
     bool was_stalled = false;
     struct view v;
@@ -286,17 +306,12 @@ bool moves_wait_until_done(struct tool *t, const struct assignments *target, str
             return false;
         }
         was_stalled = stalled != NULL;
-        int64_t bytes = moves_bytes_left(&v, target), seconds = (session_now(t) - began) / NS_PER_S;
-        if (first < 0)
-            first = bytes;
-        const char *rest =
-            bytes > 0 && bytes < first && seconds > 0
-                ? arena_printf(session_arena(t), ", about %s left",
-                               text_of_duration(session_arena(t), bytes * seconds / (first - bytes)))
-                : "";
+        const int64_t bytes = moves_bytes_left(&v, target);
+        const int64_t seconds = (session_now(t) - began) / NS_PER_S;
+        if (first_bytes < 0)
+            first_bytes = bytes;
         const char *what =
-            arena_printf(session_arena(t), "%d of %d partitions are in place; %s left to copy%s",
-                         target->n - left, target->n, text_of_bytes(session_arena(t), bytes), rest);
+            progress_text(session_arena(t), target->n - left, target->n, bytes, first_bytes, seconds);
         if (left == 0 && w->is_shown)
             screen_progress(t, "%s", what);
         if (left > 0 && !waiting_continue(t, w, what))

@@ -17,7 +17,7 @@ struct waiting {
     int64_t log_at;
     bool is_shown;
 };
-/* Does one round of a long wait: shows `what` is being waited for, sleeps, and resets the arena of the
+/* Does one step of a long wait: shows `what` is being waited for, sleeps, and resets the arena of the
  * session. Fails if the deadline has passed. */
 bool waiting_continue(struct tool *t, struct waiting *w, const char *what);
 /* Ends the display of progress. Call it before any other output. */

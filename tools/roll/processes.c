@@ -14,14 +14,14 @@ extern char **environ;
 
 enum { EXEC_MS = 10000 };
 
-/* Resets the signals, because io_uv_new() blocks some and ignores SIGPIPE, and the new process would inherit
- * that. */
+/* Starts argv[0], and returns 0 or an errno. With an `output` file, the process gets a session of its own and
+ * no stdin. The signals are reset, because io_uv_new() blocks some and ignores SIGPIPE, and the new process
+ * would inherit that. */
 static int spawn(char *const *argv, const char *output, pid_t *out)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t how;
     sigset_t none, all;
-    int err;
 
     sigemptyset(&none);
     sigfillset(&all);
@@ -37,15 +37,16 @@ static int spawn(char *const *argv, const char *output, pid_t *out)
                                          FILE_MODE);
         posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
     }
-    err = posix_spawnp(out, argv[0], &files, &how, argv, environ);
+    const int err = posix_spawnp(out, argv[0], &files, &how, argv, environ);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&how);
     return err;
 }
 
-int process_start(char *const *argv, const char *mark, const char *output, pid_t *out)
+int process_start(char *const *argv, const char *identity, const char *output, pid_t *out)
 {
-    int inherited, err = system_mark_process(mark, &inherited);
+    int inherited;
+    int err = system_mark_process(identity, &inherited);
 
     if (err)
         return err;
@@ -54,7 +55,7 @@ int process_start(char *const *argv, const char *mark, const char *output, pid_t
         close(inherited);
     /* posix_spawn() returns before the kernel shows the new arguments. Until then, process_get_state() would
      * return PROCESS_GONE. */
-    for (int ms = 0; !err && ms < EXEC_MS && process_get_state(*out, mark) == PROCESS_GONE; ms++) {
+    for (int ms = 0; !err && ms < EXEC_MS && process_get_state(*out, identity) == PROCESS_GONE; ms++) {
         if (!process_signal(*out, 0))
             break; /* it has ended */
         process_sleep(1);
@@ -71,6 +72,7 @@ int process_start_self(char *const *argv, const int fds[3], pid_t *out)
     *out = fork();
     if (*out != 0)
         return *out < 0 ? errno : 0;
+    /* The parent may have died before the child asked for that signal. */
     bool is_ready = system_die_with_parent() && getppid() == parent;
     for (int i = 0; i < 3; i++)
         is_ready = is_ready && dup2(fds[i], i) == i;
@@ -101,12 +103,12 @@ int process_run_shell(const char *command)
     return process_run((char *[]){"/bin/sh", "-c", (char *)command, NULL}, NULL);
 }
 
-enum process_state process_get_state(pid_t pid, const char *mark)
+enum process_state process_get_state(pid_t pid, const char *identity)
 {
     if (pid <= 0)
         return PROCESS_GONE;
     (void)waitpid(pid, NULL, WNOHANG); /* reaps the process if it is a child that has ended */
-    return system_process_state(pid, mark);
+    return system_process_state(pid, identity);
 }
 
 bool process_signal(pid_t pid, int signal)

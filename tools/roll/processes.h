@@ -6,10 +6,10 @@
 #include <sys/types.h>
 
 /* Starts argv[0] in a session of its own, so that the new process outlives this process. Its output is
- * appended to the file `output`. `mark` identifies the new process later: it must be one of the arguments,
- * and the path of a file that belongs to that process alone (base/system/system.h).
- * Returns 0 or an errno. After the return, process_get_state() finds the process unless it has ended. */
-int process_start(char *const *argv, const char *mark, const char *output, pid_t *out);
+ * appended to the file `output`. `identity` identifies the new process later: it must be one of the
+ * arguments, and the path of a file that belongs to that process alone (base/system/system.h). Returns 0 or
+ * an errno. After the return, process_get_state() finds the process unless it has ended. */
+int process_start(char *const *argv, const char *identity, const char *output, pid_t *out);
 /* process_run() runs argv[0], waits for it, and returns its exit code. The code is PROCESS_NOT_RUN if the
  * program can't be run, and 128 or more if a signal has ended it. The program's output is appended to the
  * file `output`, or goes to this terminal if `output` is NULL. */
@@ -23,7 +23,7 @@ int process_start_self(char *const *argv, const int fds[3], pid_t *out);
 int process_wait(pid_t pid); /* Waits for a child, and returns its exit code as process_run() does. */
 
 /* Returns the state of a process that process_start() has started. The kernel may have reused the pid, so a
- * process that wasn't started with the argument `mark` counts as PROCESS_GONE. */
-enum process_state process_get_state(pid_t pid, const char *mark);
+ * process that wasn't started with the argument `identity` counts as PROCESS_GONE. */
+enum process_state process_get_state(pid_t pid, const char *identity);
 bool process_signal(pid_t pid, int signal);
 void process_sleep(int ms);

@@ -17,16 +17,17 @@ struct run {
     struct tool *t;
     const struct roll_options *o;
     struct view view;
-    const char *why; /* why reading the last view failed; NULL: it succeeded */
+    const char *why; /* why reading the last view failed; NULL if it succeeded */
     VECTOR(struct source) sources;
-    int source; /* the index of the broker to query; -1: any bootstrap server */
+    int source; /* the index in `sources` of the broker to query; -1 for any bootstrap server */
     struct roll roll;
 };
 
 bool roll_parse_flags(struct tool *t, struct roll_options *out)
 {
     const char *nodes = flag_text(&t->flags, "nodes");
-    int32_t *ids = NULL, n = 0;
+    int32_t *ids = NULL;
+    int32_t n = 0;
 
     if (nodes && !ids_parse(&t->arena, nodes, ',', &ids, &n)) {
         tool_usage(t, "--nodes must be ids of nodes, separated by commas, not \"%s\"", nodes);
@@ -64,9 +65,11 @@ static void prefer_restarted_broker(struct run *r)
     const struct view_broker *b = view_broker(&r->view, r->roll.restarting);
 
     r->roll.from_new_process = false;
-    for (int i = 0; b && b->program && i < r->sources.n; i++)
-        if (r->sources.v[i].id == b->id &&
-            (r->o->program ? b->program == r->o->program : session_has_reconnected(r->t))) {
+    if (!b || !b->program)
+        return;
+    const bool is_new_process = r->o->program ? b->program == r->o->program : session_has_reconnected(r->t);
+    for (int i = 0; is_new_process && i < r->sources.n; i++)
+        if (r->sources.v[i].id == b->id) {
             r->source = i;
             r->roll.from_new_process = true;
         }
@@ -105,25 +108,31 @@ static struct slice node_host(const struct view *v, int32_t id)
     return voter && (!b || !b->host.len) ? voter->host : b->host;
 }
 
+/* Adds a node to those that are left to restart, unless it is among them already. */
+static void add_node(struct run *r, int32_t id)
+{
+    if (r->t->ended || id < 0 || ids_has((struct ids){r->roll.left, r->roll.n_left}, id))
+        return;
+    if (!has_node(&r->view, id))
+        tool_fail(r->t, "the cluster has no node %d", id);
+    else if (r->roll.n_left == ROLL_NODES_MAX)
+        tool_fail(r->t, "one command restarts at most %d nodes; choose them with --nodes", ROLL_NODES_MAX);
+    else
+        r->roll.left[r->roll.n_left++] = id;
+}
+
+/* Chooses the nodes of --nodes, or else all voters and brokers. Returns false after printing an error. */
 static bool nodes_choose(struct run *r)
 {
     const struct view *v = &r->view;
-    const struct ids only = r->o->nodes;
 
-    for (int i = 0; i < (only.n ? only.n : v->n_voters + v->n_brokers) && !r->t->ended; i++) {
-        const int32_t id = only.n            ? only.v[i]
-                           : i < v->n_voters ? v->voters[i].id
-                                             : v->brokers[i - v->n_voters].id;
-
-        if (id < 0 || ids_has((struct ids){r->roll.left, r->roll.n_left}, id))
-            continue;
-        if (!has_node(v, id))
-            tool_fail(r->t, "the cluster has no node %d", id);
-        else if (r->roll.n_left == ROLL_NODES_MAX)
-            tool_fail(r->t, "one command restarts at most %d nodes; choose them with --nodes",
-                      ROLL_NODES_MAX);
-        else
-            r->roll.left[r->roll.n_left++] = id;
+    each_value (id, r->o->nodes)
+        add_node(r, id);
+    if (r->o->nodes.n == 0) {
+        for (int i = 0; i < v->n_voters; i++)
+            add_node(r, v->voters[i].id);
+        for (int i = 0; i < v->n_brokers; i++)
+            add_node(r, v->brokers[i].id);
     }
     return !r->t->ended;
 }
@@ -144,7 +153,6 @@ static bool is_shell_safe(struct slice host)
 static const char *expand_restart_command(struct tool *t, const char *text, int32_t id, struct slice host)
 {
     struct bytes out;
-    char *command;
 
     bytes_init(&out, t->heap);
     while (*text) {
@@ -158,11 +166,12 @@ static const char *expand_restart_command(struct tool *t, const char *text, int3
             bytes_add(&out, text++, 1);
         }
     }
-    command = arena_str(&t->arena, bytes_slice(&out));
+    const char *command = arena_str(&t->arena, bytes_slice(&out));
     bytes_drop(&out);
     return command;
 }
 
+/* Runs --exec for the node. Returns NULL, or why the restart has failed. */
 static const char *run_restart_command(struct run *r, int32_t id, struct slice host)
 {
     struct arena *a = &r->t->arena;
@@ -175,7 +184,8 @@ static const char *run_restart_command(struct run *r, int32_t id, struct slice h
     return code ? arena_printf(a, "`%s` exited with code %d", command, code) : NULL;
 }
 
-/* With the same command for two nodes, one of them would restart after the checks for the other. */
+/* Returns false, after printing an error, if --exec would expand to the same command for two nodes on one
+ * host. One of those nodes would then restart after the safety checks for the other. */
 static bool check_commands_differ(struct run *r)
 {
     const int32_t *ids = r->roll.left;
@@ -200,7 +210,8 @@ static bool check_commands_differ(struct run *r)
 
 void roll_use_exec(struct tool *t, const char *command, struct roll_options *o)
 {
-    const char *exec = flag_text(&t->flags, "exec"), *config = flag_text(&t->flags, "command-config");
+    const char *exec = flag_text(&t->flags, "exec");
+    const char *config = flag_text(&t->flags, "command-config");
 
     o->exec = exec;
     if (exec)
@@ -228,7 +239,8 @@ static bool would_any_be_unavailable(const struct run *r)
     return false;
 }
 
-/* Prints each topic once. All partitions of a topic are next to each other in the view. */
+/* Prints each topic that would be unavailable, once. All partitions of a topic are next to each other in the
+ * view. */
 static void unavailable_print(struct run *r)
 {
     const struct view_partition *last = NULL;
@@ -257,7 +269,8 @@ static void unavailable_print(struct run *r)
     rows_end(rows);
 }
 
-/* Such a restart isn't refused, because the quorum has no other voter to wait for. */
+/* Warns if the only voter is to restart. That restart isn't refused, because there is no other voter to wait
+ * for. */
 static void warn_of_only_voter(struct run *r)
 {
     const struct view *v = &r->view;
@@ -280,11 +293,13 @@ static void plan_print(struct run *r)
     row_ids(rows, "order", order, n);
     for (int i = 0; i < n; i++) {
         struct slice host = node_host(&r->view, order[i]);
+        const char *remark = "";
 
-        rows_printf(rows, "%d. node %d%s%.*s%s\n", i + 1, order[i], host.len ? ", " : "", STR(host),
-                    order[i] == r->view.controller          ? ", the active controller"
-                    : roll_is_node_down(&r->view, order[i]) ? ", which is down"
-                                                            : "");
+        if (order[i] == r->view.controller)
+            remark = ", the active controller";
+        else if (roll_is_node_down(&r->view, order[i]))
+            remark = ", which is down";
+        rows_printf(rows, "%d. node %d%s%.*s%s\n", i + 1, order[i], host.len ? ", " : "", STR(host), remark);
     }
     if (r->view.n_voters == 2)
         rows_printf(rows, "The quorum has only two voters, and no majority while one of them restarts. "
@@ -349,8 +364,6 @@ static void print_node_is_back(struct tool *t, int32_t id, enum node_program pro
 
 static bool restart_node(struct run *r, int32_t id)
 {
-    const char *why;
-
     if (!has_node(&r->view, id)) {
         fail_with_resume_hint(r, arena_printf(&r->t->arena, "node %d ", id), "is no longer in the cluster");
         return false;
@@ -360,12 +373,18 @@ static bool restart_node(struct run *r, int32_t id)
                 r->o->program ? ", as " : "", r->o->program ? node_program_name(r->o->program) : "");
     session_watch_node(r->t, id);
     tool_flush(r->t);
-    why = r->o->exec ? run_restart_command(r, id, host) : r->o->restart(r->o->arg, id);
+    const char *why;
+    if (r->o->exec)
+        why = run_restart_command(r, id, host);
+    else
+        why = r->o->restart(r->o->arg, id);
     if (why)
         fail_with_resume_hint(r, arena_printf(&r->t->arena, "the restart of node %d has failed: ", id), why);
     return !why;
 }
 
+/* Polls the cluster, and does what roll_next() says: restart a node, wait, or finish. A wait that takes
+ * unusually long is explained once, and after --timeout it stops the roll. */
 static void restart_all_nodes(struct run *r)
 {
     struct tool *t = r->t;
@@ -373,21 +392,21 @@ static void restart_all_nodes(struct run *r)
     int64_t restart_began = 0;
     int64_t began = io_wall_ms(t->io); /* of this wait; the time that --exec takes doesn't count */
     int64_t explained = -1;            /* equals `began` once the reason for this wait has been printed */
-    int32_t restarting = -1;
+    int32_t restarting = -1;           /* the node whose return hasn't been reported yet */
 
     for (;;) {
-        bool seen = view_update(r);
+        bool has_view = view_update(r);
 
-        if (seen)
+        if (has_view)
             roll_next(&r->roll, &r->view, &step);
         if (restarting >= 0 && r->roll.restarting != restarting)
             print_node_is_back(t, restarting, r->o->program, io_wall_ms(t->io) - restart_began);
-        if (seen && step.action == ROLL_FINISHED) {
+        if (has_view && step.action == ROLL_FINISHED) {
             if (!r->o->program)
                 rows_printf(&t->rows, "The rolling restart is complete.\n");
             return;
         }
-        if (seen && step.action == ROLL_RESTART) {
+        if (has_view && step.action == ROLL_RESTART) {
             restarting = step.node;
             restart_began = io_wall_ms(t->io);
             if (!restart_node(r, restarting))
@@ -395,19 +414,19 @@ static void restart_all_nodes(struct run *r)
             began = io_wall_ms(t->io);
             continue;
         }
-        if (restarting !=
-            r->roll.restarting) { /* the previous node is back, but the next one can't restart yet */
+        /* The previous node is back, but the next one can't restart yet. That is a new wait. */
+        if (restarting != r->roll.restarting) {
             restarting = r->roll.restarting;
             began = io_wall_ms(t->io);
         }
         if (io_wall_ms(t->io) - began > r->o->timeout_ms) {
             fail_with_resume_hint(r, arena_printf(&t->arena, "after %d s, ", (int)(r->o->timeout_ms / 1000)),
-                                  seen ? step.why : r->why);
+                                  has_view ? step.why : r->why);
             return;
         }
         if (io_wall_ms(t->io) - began > roll_usual_wait_ms(&r->roll) && explained != began) {
             rows_printf(&t->rows, "Waiting, because %s. `weir status` shows what is down.\n",
-                        seen ? step.why : r->why);
+                        has_view ? step.why : r->why);
             tool_flush(t);
             explained = began;
         }
@@ -434,7 +453,7 @@ bool roll_connect(struct tool *t)
         tool_usage(t,
                    "--bootstrap-server takes host:port, or several of them separated by commas, not \"%s\"",
                    t->options.bootstrap);
-    /* Only a cluster that can be reached is waited for. */
+    /* A cluster that can't be reached at all is an error at once; later failures are waited out. */
     return !t->ended &&
            session_send(t, client_any(), API_DescribeCluster, session_request(t, API_DescribeCluster));
 }

@@ -5,8 +5,7 @@
 enum {
     PRODUCE_TIMEOUT_MS = 30000,
     FETCH_BYTES = 4 << 20,
-    LAST_VERSION_WITH_NAMES =
-        12 /* the last version of Produce and Fetch that names topics; later versions use ids */
+    LAST_VERSION_WITH_NAMES = 12, /* later versions of Produce and Fetch name topics by id */
 };
 
 struct client_call *record_log_produce(struct tool *t, struct slice topic, int32_t partition,

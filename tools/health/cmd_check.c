@@ -33,8 +33,8 @@ enum {
     BATCH_RECORDS = 100,
     RETRY_MS = 100,
     TOPIC_TIMEOUT_MS = 30000,
-    MISSING_MS =
-        3000, /* how long reading waits for acknowledged records that lie beyond the high watermark */
+    /* How long reading waits for acknowledged records that lie beyond the high watermark. */
+    MISSING_MS = 3000,
     RECORD_MAX = 1 << 20
 };
 
@@ -55,7 +55,7 @@ struct check {
     const char *run; /* a random id in each value, which distinguishes our records from all others */
     struct check_partition *partitions;
     int n;
-    int64_t records_each; /* records for each partition */
+    int64_t records_per_partition;
     int64_t producer_id;
     int16_t producer_epoch;
     struct codec_cache *codecs; /* a broker may compress what we write */
@@ -175,7 +175,7 @@ static int64_t record_number(const struct check *k, int partition, struct slice 
 static void queue_produce_and_fetch(struct check *k, int i, bool writing)
 {
     struct check_partition *p = &k->partitions[i];
-    const int n = (int)min(k->records_each - p->acked, BATCH_RECORDS);
+    const int n = (int)min(k->records_per_partition - p->acked, BATCH_RECORDS);
 
     p->produce = p->fetch = NULL;
     if (writing && n) {
@@ -276,7 +276,7 @@ static bool produce_and_fetch_once(struct check *k, bool writing)
 
 static void write_all_records(struct check *k)
 {
-    const int64_t all = k->records_each * k->n;
+    const int64_t all = k->records_per_partition * k->n;
     int64_t acked = 0;
 
     while (acked < all && !is_interrupted()) {
@@ -404,7 +404,7 @@ void cmd_check(struct tool *t)
     io_random(t->io, &seed, sizeof(seed));
     k.run = arena_printf(&t->arena, "%08x", seed);
     k.topic = SLICE(arena_printf(&t->arena, "weir-check-%s", k.run));
-    k.records_each = (flag_number(&t->flags, "num-records") + k.n - 1) / k.n;
+    k.records_per_partition = (flag_number(&t->flags, "num-records") + k.n - 1) / k.n;
     k.partitions = arena_array(&t->arena, *k.partitions, k.n);
     if (!session_begin(t))
         return;

@@ -131,8 +131,8 @@ static int row_limit(const struct tool *t, const struct top *top)
 {
     enum {
         LINES_OUTSIDE_TABLES = 3,
-        LINES_ABOVE_ROWS = 2
-    }; /* a table begins with an empty line and its headings */
+        LINES_ABOVE_ROWS = 2, /* a table begins with an empty line and its headings */
+    };
     const int tables = top->view < 0 ? LOAD_VIEWS : 1;
 
     if (flag_given(&t->flags, "limit"))

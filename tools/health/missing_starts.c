@@ -42,8 +42,7 @@ struct target {
 struct run {
     struct tool *t;
     VECTOR(struct target) targets;
-    VECTOR(int32_t)
-    reachable; /* the running brokers, except those that have failed to respond to a request */
+    VECTOR(int32_t) reachable; /* the running brokers, except those that have failed to respond */
 };
 
 typedef void (*step_fn)(struct run *run, struct target *p);

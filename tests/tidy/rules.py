@@ -28,6 +28,10 @@ ORDER = {
 }
 # What the order would allow, but these files may not include: why.
 WALLS = [(r"broker/(data|services)/.*", r"broker/control/.*", "the data plane includes nothing of the control plane"),
+         (r"broker/data/replica/(?!repair/|tier/|strays/).*", r"broker/data/replica/(repair|tier|strays)/.*",
+          "the replica's core reaches the parts above it only through hooks.h"),
+         (r"broker/data/replica/tier/.*", r"broker/data/replica/repair/(?!replica_reader\.h).*",
+          "tiered storage shares only the reader of other replicas with the repair"),
          (r"tools/(?!node/|lab/|migrate/).*", r"broker/.*", "only the commands that set up a node include the broker"),
          (r"tools/(node|lab|migrate)/.*", r"broker/(?!server/).*", "a command includes only broker/server"),
          (r"sql/.*", r"(log|quorum|config|cluster|bucket)/.*", "SQL is a client of the cluster, and knows nothing of a node's insides"),

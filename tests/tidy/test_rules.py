@@ -49,6 +49,10 @@ CASES = [
         "f(a ? 1 : 2, b ? 3 : 4);", "if (a ? b : c)\n return d ? 1 : 2;", "x = a ? \"why?\" : \"\"; /* a ? b ? c */", "x = a ? '?' : 0;"]),
     (rules.check_order, {"broker/a.c": "", "tools/new/a.c": ""}, ["broker/a.c lies in no folder", "tools/new/a.c lies in no folder"]),
     (rules.check_walls, including("broker/services/group/a.c", "broker/control/voters/a.h"), ["nothing of the control plane"]),
+    *((rules.check_walls, including(f"broker/data/replica/{path}", f"broker/data/replica/{header}"), found) for path, header, found in [
+        ("a.c", "repair/a.h", ["only through hooks.h"]), ("a.h", "tier/a.h", ["only through hooks.h"]),
+        ("sources/a.c", "strays/a.h", ["only through hooks.h"]), ("tier/a.c", "repair/repair.h", ["shares only the reader"]),
+        ("tier/a.c", "repair/replica_reader.h", []), ("tier/a.c", "hooks.h", []), ("repair/a.c", "tier/a.h", [])]),
     (rules.check_walls, including("tools/health/a.c", "broker/server/a.h"), ["only the commands that set up a node"]),
     (rules.check_walls, including("tools/node/a.c", "broker/node/a.h"), ["only broker/server"]),
     (rules.check_walls, including("tools/node/a.c", "broker/server/a.h"), []),

@@ -6,9 +6,9 @@
 #include "broker/data/replica/records.h"
 #include "broker/data/replica/restoring.h"
 #include "broker/data/replica/tier/local_tier.h"
+#include "metadata/kinds/tiers.h"
 
 #include "broker/data/replica/repair/repair.h"
-#include "broker/data/replica/tier/tier.h"
 #include "proto/schema/DeleteRecords.h"
 #include "proto/schema/ListOffsets.h"
 #include "proto/schema/OffsetForLeaderEpoch.h"

@@ -5,62 +5,10 @@
  *
  * The pool does the flush (storage/flush.h). replication.h decides how far the high watermark rises. */
 #include "broker/data/replica/partitions_internal.h"
-#include "broker/data/replica/repair/repair.h"
 #include "broker/data/storage/write_back.h"
 #include "log/manifest.h"
 
 /* ---- the append ---- */
-
-/* How long producers retry a batch by default: librdkafka's delivery.timeout.ms. Java's is shorter. */
-enum { PRODUCER_RETRY_MS = 300000 };
-
-/* Returns true if damage hides some of the producers' batches, and a repair may still bring them back. */
-static bool may_repair_bring_batches(const struct partition *p)
-{
-    return log_damage(p->log)->n > 0 && log_producers_incomplete(p->log) &&
-           partition_repair_state(p) != REPAIR_IMPOSSIBLE;
-}
-
-/* Returns true if the batch's sequence can't be checked yet. A log that was loaded with damage doesn't know
- * which batches the damage hides, and would miss a duplicate or a gap. So a producer waits for the repair, or
- * for a better leader, unless the log has a batch of that producer after the damage. A repair may take days
- * if a broker is down. So a producer's first batch waits only as long as it may be a retry. */
-static bool may_lack_sequence(const struct partitions *ps, const struct partition *p,
-                              const struct log_append *a)
-{
-    struct batch_view v;
-
-    if (!may_repair_bring_batches(p) || batch_head(a->bytes, &v) != E_OK)
-        return false;
-    if (v.producer_id < 0 || v.base_sequence < 0)
-        return false;
-    if (v.base_sequence == 0 && partition_damage_age_ms(ps, p) >= PRODUCER_RETRY_MS)
-        return false;
-
-    const struct ranges *damage = log_damage(p->log);
-    const struct producer *known = producers_get(log_producers(p->log), v.producer_id);
-
-    return !known || producer_last_offset(known) < damage->v[damage->n - 1].first;
-}
-
-/* Returns true if a batch that seems out of order may be the retry of a batch that the log can't see now. The
- * log may know a producer's last batch, while an earlier batch is damaged or only in the bucket. Such a retry
- * must wait too: after OUT_OF_ORDER_SEQUENCE_NUMBER, the producer would send the records again in a new
- * epoch. */
-static bool may_lack_original(const struct partition *p, const struct log_append *a)
-{
-    const bool may_learn_of_batches = may_repair_bring_batches(p) || local_tier_expects_past(p);
-    struct batch_view v;
-
-    if (!may_learn_of_batches || batch_head(a->bytes, &v) != E_OK)
-        return false;
-    const struct producer *known = producers_get(log_producers(p->log), v.producer_id);
-
-    if (!known || known->epoch != v.producer_epoch)
-        return false;
-    /* Sequences wrap around, so a batch is older if it lies less than half the range behind. */
-    return producer_sequence_sub(producer_last_sequence(known), v.base_sequence) < INT32_MAX / 2;
-}
 
 /* A broker that refuses a batch for now causes a gap before the producer's next batches, which are already on
  * their way. If one of those got OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would send all unacknowledged
@@ -156,7 +104,7 @@ static void keep_inherited_producer(struct partitions *ps, struct partition *p, 
 /* Returns an error that the producer retries if the leader must not append the batch now. */
 static enum err check_append(struct partitions *ps, struct partition *p, const struct log_append *a)
 {
-    if (may_lack_sequence(ps, p, a) || local_tier_may_hide_duplicate(p, a->bytes))
+    if (partition_may_hide_duplicate(p, a->bytes))
         return E_KAFKA_STORAGE_ERROR;
     /* Requests wait for file descriptors in scatter.c. But a transaction's first batch is appended later,
      * when the descriptors may be used up again. */
@@ -183,7 +131,7 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     a->leader_epoch = p->rep.leader_epoch;
     if (!err)
         err = log_append(p->log, a);
-    if (err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && may_lack_original(p, a))
+    if (err == E_OUT_OF_ORDER_SEQUENCE_NUMBER && partition_may_hide_original(p, a->bytes))
         err = E_KAFKA_STORAGE_ERROR;
     if (err == E_FULL && log_directory(p->log)->full)
         isr_resign(ps, p);
@@ -247,6 +195,16 @@ enum err partition_delete_local_records(struct partition *p, int64_t offset)
     /* A witness that is down would miss the deletion, and could bring the records back as a leader. */
     isr_release_witnesses(p->all, p);
     return err;
+}
+
+enum err partition_delete_records(struct partition *p, int64_t offset)
+{
+    if (offset > p->rep.hw)
+        return E_OFFSET_OUT_OF_RANGE;
+    if (!log_settings(p->log)->tiered)
+        return partition_delete_local_records(p, offset);
+    hooks_tell(p->all, delete_tiered_records, p, offset);
+    return E_OK;
 }
 
 void partition_flush(struct partitions *ps, struct partition *p, struct msg *call)

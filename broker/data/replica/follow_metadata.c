@@ -1,7 +1,6 @@
 /* Applies a new metadata image to the partitions of one serving loop: deleted topics, replicas that were
  * added or moved away, leaders, ISRs, and settings. */
 #include "broker/data/replica/partitions_internal.h"
-#include "broker/data/replica/tier/tier.h"
 #include "config/settings.h"
 #include "log/manifest.h"
 
@@ -11,13 +10,6 @@ static struct partition *find_loaded_partition(struct partitions *ps, const stru
     struct partition_id id = partition_id_of(topic, index);
 
     return partition_find_loaded(ps, &id);
-}
-
-const struct image_partition *partition_in_image(const struct partitions *ps, const struct partition *p)
-{
-    const struct image_topic *t = image_topic_by_id(ps->owner->image, p->id.topic_id);
-
-    return t ? image_partition(t, p->id.index) : NULL;
 }
 
 /* ---- before an elected replica leads ---- */
@@ -68,14 +60,6 @@ static int64_t min_isr_setting(const struct partitions *ps, struct slice topic)
     return setting_int(settings_of(ps->owner->config, ps->owner->image, topic), T_min_insync_replicas);
 }
 
-bool partitions_is_image_current(const struct partitions *ps)
-{
-    const struct node *n = ps->owner->node;
-    const struct image_broker *self = image_broker(ps->owner->image, n->id);
-
-    return self && uuid_eq(self->reg.incarnation, n->incarnation);
-}
-
 /* Returns true if the metadata makes a replica the leader that has had no role, as after a restart or an
  * election from an empty ISR. */
 static bool is_newly_elected(const struct partitions *ps, const struct partition *p,
@@ -94,7 +78,7 @@ static struct replication_state describe_state(struct partitions *ps, struct par
                                                struct replica others[REPLICAS_MAX])
 {
     const int32_t self = ps->owner->node->id;
-    const bool is_held_back = local_tier_holds_back(p);
+    const bool is_held_back = hooks_ask(ps, delays_role, p);
     const struct image_tier *tier = partition_tier(p);
     struct replication_state s = {.leader = is_held_back ? -1 : ip->leader,
                                   .leader_epoch = ip->leader_epoch,
@@ -156,7 +140,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
     move_apply_metadata(p, topic, ip);
     if (replication_apply_state(&p->rep, ps->heap, &state, partitions_now_ms(ps)))
         begin_new_role(ps, p, has_led);
-    repair_retry(ps, p);
+    hooks_tell(ps, on_changed, p);
     if (p->rep.hw != old_hw) /* a smaller ISR may have committed records */
         partition_hw_rose(ps, p);
     waits_isr_changed(p);
@@ -168,7 +152,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
     isr_check_witnesses(ps, p);
     p->was_in_sync |= state.in_isr;
     leaderless_check(ps, topic, ip);
-    local_tier_check(p);
+    hooks_tell(ps, on_settled, p);
 }
 
 /* Applies the metadata `ip` of a partition of which this broker has a replica. A partition without other

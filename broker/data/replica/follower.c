@@ -1,7 +1,6 @@
 #include "base/cover.h"
 #include "broker/data/replica/leader_batches.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "broker/data/replica/tier/tier.h"
 #include "broker/data/storage/write_back.h"
 #include "broker/peer/channel.h"
 #include "log/clean/purges.h"
@@ -18,6 +17,7 @@ void follower_begin_epoch(struct partition *p)
                                               .supplier = p->follower.supplier,
                                               .has_supplier = p->follower.has_supplier,
                                               .lags = true};
+    p->agrees = false;
 }
 
 /* Returns the offset of the next probe, or -1 if the next fetch is an ordinary one.
@@ -27,7 +27,7 @@ void follower_begin_epoch(struct partition *p)
  * and the two brokers compare their logs there. Such a fetch is a "probe". */
 static int64_t probe_offset(const struct partition *p)
 {
-    if (p->follower.agrees || p->rep.in_isr)
+    if (p->agrees || p->rep.in_isr)
         return -1;
     const int64_t first = followed_epoch_probe_end(p);
 
@@ -88,27 +88,19 @@ bool follower_must_flush(const struct partition *p)
  * learn of such a problem before the reassignment can end. */
 bool follower_must_report(const struct partition *p)
 {
-    return may_end_reassignment(p) && repair_has_pending_report(p);
-}
-
-bool follower_agrees_with_leader(const struct partition *p)
-{
-    return p->follower.agrees;
+    return may_end_reassignment(p) && partition_has_pending_report(p);
 }
 
 /* ---- responses ---- */
 
-/* Notes that the leader has found this log to be a part of its own. Repairs and tiered storage wait for
- * that. */
+/* Notes that the leader has found this log to be a part of its own. */
 static void note_agreement(struct partitions *ps, struct partition *p)
 {
-    const bool is_new = !p->follower.agrees;
+    const bool is_new = !p->agrees;
 
-    p->follower.agrees = true;
-    if (is_new) {
-        repair_retry(ps, p);
-        local_tier_check_soon(p);
-    }
+    p->agrees = true;
+    if (is_new)
+        hooks_tell(ps, on_agreed, p);
 }
 
 /* Translates the leader's response into the terms of log/follow.h. The response's error, if any, must be
@@ -226,7 +218,7 @@ static void note_purges(struct partitions *ps, struct partition *p,
         return;
     COVER(follower_may_have_missed_a_purge);
     log_note_missed_purges(p->log, gaps_end);
-    repair_check(ps, p, false);
+    hooks_tell(ps, on_health_changed, p, false);
 }
 
 /* Appends the batches of a response, up to the first batch that can't be right (leader_batches.h). Sets
@@ -254,7 +246,7 @@ static enum err append_records(struct partitions *ps, struct partition *p,
         store_appended(ps->store, p->open);
     }
     if (err == E_CORRUPT_MESSAGE)
-        repair_alert_leader(ps, p);
+        hooks_tell(ps, on_bad_batch, p);
     if (err)
         return err;
     if (a.flush_due) {
@@ -316,7 +308,7 @@ static enum err apply_records(struct partitions *ps, struct partition *p,
     if (is_old_format(in->records))
         return E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
     if (in->records.len > 0 && !may_append) {
-        repair_alert_leader(ps, p);
+        hooks_tell(ps, on_bad_batch, p);
         return E_CORRUPT_MESSAGE;
     }
     if (may_append && !partition_is_ready(ps, &p->id, FOR_APPENDING)) {
@@ -383,7 +375,7 @@ static void end_probe(struct partitions *ps, struct partition *p,
 static bool must_retry_later(struct partition *p, enum err err)
 {
     if (err == E_OFFSET_MOVED_TO_TIERED_STORAGE)
-        return local_tier_awaits_past(p);
+        return hooks_ask(p->all, delays_restart, p);
     return err && err != E_OFFSET_OUT_OF_RANGE;
 }
 
@@ -522,7 +514,7 @@ void follower_work_start(struct partitions *ps, struct partition *p, struct foll
     else if (work->kind == WORK_STORE_EPOCH)
         followed_epoch_store(ps, p, call);
     else if (work->kind == WORK_REPORT)
-        repair_await_report(ps, p, &work->err, call);
+        partition_await_report(ps, p, &work->err, call);
     else
         partition_truncate(ps, p, &work->step, &work->err, call);
 }
@@ -545,7 +537,7 @@ enum err follower_work_end(struct partitions *ps, struct partition *p, const str
     }
     if (work->kind == WORK_REPORT) {
         if (!work->err)
-            repair_on_report_delivered(p);
+            partition_on_report_delivered(p);
         return work->err;
     }
     if (work->kind == WORK_TRUNCATE && work->err) {

@@ -52,9 +52,6 @@ struct follow_replica follower_describe(const struct partitions *ps, const struc
 int64_t follower_copied_below(const struct partition *p);
 /* Returns false if the leader's last response showed that this replica has all committed records. */
 bool follower_lags(const struct partition *p);
-/* Returns true if the leader has found that this replica's log, as far as it reaches, equals the leader's
- * log. */
-bool follower_agrees_with_leader(const struct partition *p);
 
 /* Applies the leader's Fetch response `in` to the follower's log: appends or truncates, and updates the high
  * watermark. The Fetch must have asked for the offset follower_fetch_offset(). If a step has to wait, for

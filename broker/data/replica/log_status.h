@@ -40,9 +40,5 @@ void partition_delay_compaction(struct partition *p, int64_t ms);
 /* Notes that the backup has the records before `end`. Compaction then no longer waits for the backup before
  * it removes tombstones and markers among these records (purge_wait.c). */
 void partition_note_backup(struct partition *p, int64_t end);
-/* Has this replica soon check all the partition's objects in tiered storage whose records the replica still
- * has on disk, and upload the missing objects again. Call it when the bucket lacks such an object. Calls that
- * follow each other closely cause only one check. */
-void partition_recheck_tier(struct partition *p);
 /* Returns true if compaction may have removed a tombstone or a transaction marker at or after `offset`. */
 bool partition_may_have_purged_from(const struct partition *p, int64_t offset);

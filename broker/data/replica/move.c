@@ -84,7 +84,8 @@ bool move_is_joining(const struct partition *p)
  * records, the move would delete the leader's copy without a replacement. */
 void move_bar_new_replicas(struct partition *p)
 {
-    const bool is_delayed = p->move.is_leaving && p->rep.role == ROLE_LEADER && local_tier_delays_move(p);
+    const bool is_delayed =
+        p->move.is_leaving && p->rep.role == ROLE_LEADER && hooks_ask(p->all, delays_move, p);
     const struct image_topic *topic = image_topic_by_id(p->all->owner->image, p->id.topic_id);
     const struct image_partition *ip = is_delayed && topic ? image_partition(topic, p->id.index) : NULL;
     struct meta_record record = {0};

@@ -24,6 +24,7 @@
 #include "log/log.h"
 #include "log/read.h"
 
+struct image_tier;
 struct partitions;
 struct partition;
 
@@ -48,7 +49,7 @@ void partitions_close(struct partitions *ps, struct msg *call);
 /* Frees `ps`. Call it after the event loop that owns these partitions has ended. */
 void partitions_drop(struct partitions *ps);
 
-/* ---- finding a partition (partitions.c) ---- */
+/* ---- finding a partition (partition_table.c) ---- */
 
 /* partition_is_ready() returns true if the partition can be used without waiting for the disk. A partition
  * isn't ready until its log is loaded, and for appending, until its files are created. A partition is also
@@ -71,13 +72,25 @@ enum err partition_find_replica(struct partitions *ps, const struct partition_id
 /* Returns the partition, whatever its role, or NULL if it isn't loaded. */
 struct partition *partition_find_loaded(struct partitions *ps, const struct partition_id *id);
 
-/* ---- a partition's state (partitions.c) ---- */
+/* ---- a partition's state (partition_state.c, flaws.c) ---- */
 
 const struct partition_id *partition_id(const struct partition *p);
 /* Returns the first offset that clients can read, which may be in tiered storage. */
 int64_t partition_start(const struct partition *p);
 /* Returns the first offset on this broker's disk. */
 int64_t partition_local_start(const struct partition *p);
+/* Returns the metadata about the partition's "tier", the range of offsets whose records are in the bucket
+ * (KIP-405). The result is valid until the loop's current callback returns. Returns NULL if the topic isn't
+ * tiered, or if the leader hasn't told the controller the partition's start offset yet.
+ *
+ *     tier start          local start        tier end                 high watermark
+ *         ├──────── the bucket ─┼────────────────┤
+ *                               ├────────── this replica's log ─────────────┼───
+ *
+ * The tier's start is the partition's start. DeleteRecords and retention first raise the tier's start in the
+ * metadata, and the replicas then follow the metadata. So a replica of a tiered topic deletes nothing while
+ * the metadata has no tier, and nothing at or above the tier's end. */
+const struct image_tier *partition_tier(const struct partition *p);
 int64_t partition_end(const struct partition *p);
 /* Returns the offset below which all records are synced to the disk. */
 int64_t partition_synced(const struct partition *p);
@@ -95,6 +108,12 @@ const struct producers *partition_producers(const struct partition *p);
 const struct ranges *partition_damage(const struct partition *p);
 /* Returns true if a manifest proves the log to be complete (log/manifest.h). */
 bool partition_is_verified(const struct partition *p);
+/* Returns how often missing records were found in the log, or a copy from another replica has replaced the
+ * log. If the count rises, what was read from the log before may be wrong or incomplete. */
+uint32_t partition_corrections(const struct partition *p);
+/* Returns true for the leader, and for a follower whose log the leader has found to match its own, as far as
+ * the follower's log reaches. */
+bool partition_agrees_with_leader(const struct partition *p);
 int64_t partition_oldest_transaction_ms(const struct partition *p, int64_t now_ms);
 /* Returns the replica's log. Only broker/data and tests may call this function. */
 struct log *partition_log(const struct partition *p);

@@ -8,12 +8,17 @@
 #include "base/fairness/turns.h"
 #include "base/trace.h"
 #include "broker/data/replica/fetcher.h"
+#include "broker/data/replica/flaws.h"
 #include "broker/data/replica/follower.h"
+#include "broker/data/replica/hooks.h"
 #include "broker/data/replica/partitions.h"
-#include "broker/data/replica/repair/repair.h"
-#include "broker/data/replica/tier/local_tier.h"
 #include "broker/data/replica/watchers.h"
 #include "broker/data/storage/store.h"
+#include "metadata/kinds/tiers.h"
+
+/* How long producers retry a batch by default: librdkafka's delivery.timeout.ms. Java's is shorter. */
+enum { PRODUCER_RETRY_MS = 300000 };
+enum { HOOKS_MAX = 4 }; /* how many parts may attach (hooks.h) */
 
 struct partition_commit {
     /* ---- commit.c's own ---- */
@@ -131,7 +136,6 @@ struct partition_follower {
     int32_t supplier; /* the leader that has sent the last batches, in any epoch */
     bool has_supplier;
     bool lags;
-    bool agrees; /* true if the leader has found no divergence between the two logs in this leader epoch */
 };
 struct loop_follower {
     /* ---- follower.c's own ---- */
@@ -194,6 +198,9 @@ struct partition {
     bool has_tried_cut;
     /* True if this replica has been in the ISR since it was loaded; set by follow_metadata.c. */
     bool was_in_sync;
+    /* True if the leader has found no divergence between the two logs in this leader epoch; set by
+     * follower.c. */
+    bool agrees;
     struct partition_commit commit;
     struct partition_followed followed;
     struct partition_waits waits;
@@ -205,9 +212,11 @@ struct partition {
     struct partition_follower follower;
     struct partition_move move;
     struct partition_purge_wait purge_wait;
-    struct following following;      /* the state of fetching this partition from its leader (fetcher.c) */
-    struct damaged_replica *damaged; /* the state of a repair (repair.c); normally NULL */
-    struct local_tier *local_tier;   /* NULL unless the partition is tiered */
+    struct following following; /* the state of fetching this partition from its leader (fetcher.c) */
+
+    /* Published by the parts above the core (flaws.h). Each is embedded in that part's own state. */
+    struct repair_status *repair; /* normally NULL */
+    struct tier_status *tiering;  /* NULL unless the partition is tiered */
 };
 
 struct loop_scatter {
@@ -222,7 +231,7 @@ struct loop_scatter {
 };
 
 struct partitions {
-    /* Set by partitions.c. */
+    /* Set by partitions.c and partition_table.c. */
     struct serving_loop *owner;
     struct io *io;
     struct heap *heap;
@@ -243,8 +252,10 @@ struct partitions {
     struct loop_gate gate;
     struct loop_follower follower;
     struct fetchers *fetchers;
-    struct repairer *repairer;
-    struct local_tiers *local_tiers;
+    struct {
+        const struct replica_hooks *v[HOOKS_MAX];
+        int n;
+    } hooks;
 };
 
 static inline int64_t partitions_now_ms(const struct partitions *ps)
@@ -252,11 +263,31 @@ static inline int64_t partitions_now_ms(const struct partitions *ps)
     return loop_now(ps->owner->loop) / NS_PER_MS;
 }
 
-/* partitions.c */
+/* Returns true if the bucket has records of the partition. `tier` may be NULL. */
+static inline bool tier_has_records(const struct image_tier *tier)
+{
+    return tier && tier->start < tier->end;
+}
+
+/* partition_table.c */
+void partition_table_add(struct partitions *ps, struct partition *p);
+void partition_table_remove(struct partitions *ps, struct partition *p);
 /* Returns E_OK if an append to the log needn't wait for the disk. If the log's files aren't ready, because
  * their preparation has failed or was skipped, returns an error and has the thread pool try again to prepare
  * the files. */
 enum err partition_check_prepared(struct partitions *ps, struct partition *p);
+
+/* partition_state.c */
+/* Returns true if the current metadata shows this process as a registered broker. Until then, the leaderships
+ * in the metadata are those that this broker had before its restart. */
+bool partitions_is_image_current(const struct partitions *ps);
+/* Returns the partition's metadata, or NULL if the newest image no longer has the partition. */
+const struct image_partition *partition_in_image(const struct partitions *ps, const struct partition *p);
+/* Returns true if `replica` is in the ISR or the ELR. Such a replica lacks only uncommitted records, so it
+ * can take over from a leader whose damage keeps it from catching up. */
+bool partition_may_hand_over_to(const struct partitions *ps, const struct partition *p, int32_t replica);
+
+/* partitions.c */
 void partition_configure(struct partitions *ps, struct partition *p, struct slice topic);
 /* Ends the partition's waiting requests with `err`, and frees the partition. The caller has the store delete
  * the partition's log. */
@@ -269,11 +300,6 @@ void partition_truncate(struct partitions *ps, struct partition *p, const struct
                         enum err *result, struct msg *call);
 
 /* follow_metadata.c */
-/* Returns true if the current metadata shows this process as a registered broker. Until then, the leaderships
- * in the metadata are those that this broker had before its restart. */
-bool partitions_is_image_current(const struct partitions *ps);
-/* Returns the partition's metadata, or NULL if the newest image no longer has the partition. */
-const struct image_partition *partition_in_image(const struct partitions *ps, const struct partition *p);
 /* Applies the role, the epochs and the ISR from the newest metadata image to a loaded partition, if the image
  * still has the partition. */
 void partition_apply_metadata(struct partitions *ps, struct partition *p);
@@ -400,7 +426,7 @@ void move_note_leader_end(struct partition *p, int64_t end);
 /* Counts bytes that were appended just now towards the replica's traffic. */
 void move_count_traffic(struct partition *p, size_t bytes);
 /* Keeps a reassignment's new replicas out of the ISR while the reassignment must not finish, because this
- * leader may have the only copy of some tiered records (local_tier_delays_move()). Call it before the leader
+ * leader may have the only copy of some tiered records (replica_hooks.delays_move). Call it before the leader
  * proposes an ISR. */
 void move_bar_new_replicas(struct partition *p);
 /* Returns true if the partition is being reassigned, and this replica isn't in the ISR. */

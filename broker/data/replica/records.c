@@ -1,9 +1,7 @@
 #include "broker/data/replica/records.h"
 #include "base/call.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "broker/data/replica/repair/repair.h"
 #include "broker/data/replica/sources/source.h"
-#include "broker/data/replica/tier/tier.h"
 #include "log/damage/gaps.h"
 #include "log/retention.h"
 
@@ -24,25 +22,6 @@ static int source_of(const struct partition *p, int64_t offset)
         if (SOURCES[i]->start(p) <= offset)
             return i;
     return LOCAL;
-}
-
-int64_t partition_start(const struct partition *p)
-{
-    int64_t start = INT64_MAX;
-
-    for (int i = 0; i < N_SOURCES && start == INT64_MAX; i++)
-        start = SOURCES[i]->start(p);
-    return start;
-}
-
-enum err partition_delete_records(struct partition *p, int64_t offset)
-{
-    if (offset > p->rep.hw)
-        return E_OFFSET_OUT_OF_RANGE;
-    if (!log_settings(p->log)->tiered)
-        return partition_delete_local_records(p, offset);
-    tier_delete_before(p, offset);
-    return E_OK;
 }
 
 /* For a tiered topic the result is an estimate, because the ages of the tiered records are in the bucket.

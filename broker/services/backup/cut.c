@@ -2,6 +2,7 @@
 #include "base/text/text.h"
 #include "broker/data/replica/log_status.h"
 #include "broker/data/replica/scatter.h"
+#include "broker/data/replica/tier/local_tier.h"
 #include "broker/node/bucket_health.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/transaction/commit_hold.h"

@@ -1,6 +1,7 @@
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/repair/repair_attempt.h"
+#include "broker/data/replica/tier/local_tier.h"
 #include "broker/node/reports.h"
 #include "log/clean/clean.h"
 #include "log/clean/purges.h"
@@ -20,6 +21,7 @@ enum {
 
 /* A replica that is damaged or unverified, or that has to tell its leader of a bad batch. */
 struct damaged_replica {
+    struct repair_status status; /* what the core reads */
     struct repairer *repairer;
     struct partition *partition;
     struct list due;               /* in a queue, unless the replica waits for `backoff` or for its scan */
@@ -27,22 +29,15 @@ struct damaged_replica {
     bool is_due_again;             /* true if another attempt must follow the running attempt at once */
     struct backoff backoff;
     struct attempt_options next; /* for the next attempt */
-    int64_t found_ms;            /* when the damage was found */
     int64_t deposed_ms;          /* when this damage has last cost the replica its leadership; 0 if never */
-    enum repair_state state;
     bool has_stalled; /* a whole attempt has brought no progress, and nothing has changed since it began */
-    enum replica_damage reported;
-    enum { REPORT_NEW, REPORT_AWAITED, REPORT_DELIVERED } delivery;
     enum repair_obstacle logged; /* the obstacle that the operator was last told of */
 
     /* For an unverified log. */
     int64_t waiting_since_ms; /* for log.verification.timeout.ms */
     bool is_waiting;
     bool wants_copy;
-    bool may_be_followed; /* see partition_holds_back_followers() */
     int32_t leader_epoch;
-    int64_t epoch_began_ms;    /* readers have waited since then */
-    struct better_logs better; /* as the last attempt in that leader epoch has found them */
     /* True if this replica has handed its leadership to a better log. It does so only once: if it leads
      * again, the controller knows no better leader. */
     bool has_given_way;
@@ -69,6 +64,11 @@ struct repairer {
     bool is_stopping;
     uint64_t n_found; /* partitions_damage_found() */
 };
+
+static struct damaged_replica *damaged_of(const struct partition *p)
+{
+    return p->repair ? container_of(p->repair, struct damaged_replica, status) : NULL;
+}
 
 static bool is_damaged(const struct partition *p)
 {
@@ -209,14 +209,14 @@ static enum repair_state state_after(const struct damaged_replica *d, const stru
 {
     if (!is_damaged(d->partition))
         return REPAIR_NONE;
-    if (d->is_due_again && d->state == REPAIR_RUNNING) /* more damage was found meanwhile */
+    if (d->is_due_again && d->status.state == REPAIR_RUNNING) /* more damage was found meanwhile */
         return REPAIR_RUNNING;
     /* Another replica's repair may still uncover the records. But records that were reported as lost stay so
      * until they are repaired. */
-    if (result->has_repairing_source && d->state != REPAIR_IMPOSSIBLE)
+    if (result->has_repairing_source && d->status.state != REPAIR_IMPOSSIBLE)
         return REPAIR_WAITING;
-    return result->may_succeed_later || local_tier_may_repair(d->partition) ? REPAIR_WAITING
-                                                                            : REPAIR_IMPOSSIBLE;
+    return result->may_succeed_later || partition_bucket_may_repair(d->partition) ? REPAIR_WAITING
+                                                                                  : REPAIR_IMPOSSIBLE;
 }
 
 /* Updates the replica's state from the attempt that has just ended, and begins the back-off before the next
@@ -229,7 +229,7 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     const enum repair_state state = state_after(d, result);
 
     log_failure(d, state, result->obstacle);
-    d->state = state;
+    d->status.state = state;
     d->next.is_retry &= !result->was_interrupted;
     d->has_stalled = d->next.is_retry && !result->has_progressed;
     note_unverified_result(d, result);
@@ -248,7 +248,7 @@ static void log_failure(struct damaged_replica *d, enum repair_state state, enum
     const struct offset_range first = ranges_next(log_damage(log), 0);
     struct io *io = d->repairer->ps->io;
 
-    if (state == REPAIR_IMPOSSIBLE && d->state != state)
+    if (state == REPAIR_IMPOSSIBLE && d->status.state != state)
         TRACE(io, damage_unrepairable, log_name(log), (long long)first.first, (long long)first.end - 1);
     if (state == REPAIR_IMPOSSIBLE || !obstacle || obstacle == d->logged)
         return;
@@ -267,8 +267,8 @@ static void note_unverified_result(struct damaged_replica *d, const struct attem
     if (result->set_aside_below > 0)
         d->next.set_aside_below = result->set_aside_below;
     if (result->has_asked)
-        d->better = result->better;
-    d->may_be_followed |= result->may_be_followed;
+        d->status.better = result->better;
+    d->status.may_be_followed |= result->may_be_followed;
     d->wants_copy = result->wants_copy && !d->is_due_again;
 }
 
@@ -286,15 +286,17 @@ static void note_waiting(struct damaged_replica *d, const struct attempt_result 
 
 /* ---- replicas ---- */
 
-static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct partition *p)
+static struct damaged_replica *find_or_add_replica(struct partition *p)
 {
-    struct damaged_replica *d = p->damaged;
+    struct partitions *ps = p->all;
+    struct damaged_replica *d = damaged_of(p);
 
     if (d)
         return d;
-    d = p->damaged = heap_alloc(ps->heap, sizeof(*d));
+    d = heap_alloc(ps->heap, sizeof(*d));
+    p->repair = &d->status;
     *d = (struct damaged_replica){
-        .repairer = ps->repairer, .partition = p, .next.scanned_end = -1, .leader_epoch = -1};
+        .repairer = ps->owner->repairer, .partition = p, .next.scanned_end = -1, .leader_epoch = -1};
     list_init(&d->due);
     backoff_init(&d->backoff, on_backoff_ended);
     d->backoff.first_ms = RETRY_FIRST_MS;
@@ -304,35 +306,18 @@ static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct
 /* Tells the controller of the replica's state, if that has changed. */
 static void report(struct damaged_replica *d, enum replica_damage damage)
 {
-    if (d->reported == damage)
+    if (d->status.reported == damage)
         return;
     if (!d->repairer->is_stopping)
         report_replica_damage(d->repairer->ps->owner->node, d->partition->id, damage);
-    d->delivery = REPORT_NEW;
-    d->reported = damage;
+    d->status.delivery = REPORT_NEW;
+    d->status.reported = damage;
 }
 
-bool repair_has_pending_report(const struct partition *p)
+/* Ends any repair of the replica, and withdraws its report of damage from the controller. */
+static void repair_forget(struct partition *p)
 {
-    return p->damaged && p->damaged->reported != REPLICA_WHOLE && p->damaged->delivery != REPORT_DELIVERED;
-}
-
-void repair_await_report(struct partitions *ps, struct partition *p, enum err *result, struct msg *call)
-{
-    if (p->damaged)
-        p->damaged->delivery = REPORT_AWAITED;
-    report_await_health(ps->owner->node, result, call);
-}
-
-void repair_on_report_delivered(struct partition *p)
-{
-    if (p->damaged && p->damaged->delivery == REPORT_AWAITED)
-        p->damaged->delivery = REPORT_DELIVERED;
-}
-
-void repair_forget(struct partitions *ps, struct partition *p)
-{
-    struct damaged_replica *d = p->damaged;
+    struct damaged_replica *d = damaged_of(p);
 
     if (!d)
         return;
@@ -343,8 +328,8 @@ void repair_forget(struct partitions *ps, struct partition *p)
     report(d, REPLICA_WHOLE);
     list_remove(&d->due);
     backoff_reset(&d->backoff);
-    heap_free(ps->heap, d);
-    p->damaged = NULL;
+    heap_free(p->all->heap, d);
+    p->repair = NULL;
 }
 
 /* Returns true if the leader of an unverified log should hand over to a replica with a better log. The copy
@@ -355,7 +340,7 @@ static bool gives_way(const struct damaged_replica *d)
 
     const bool readers_would_wait =
         log_doubt(p->log) > DOUBT_FROM_KAFKA && log_settings(p->log)->cleanup_compact;
-    const bool has_successor = p->rep.role == ROLE_LEADER && d->better.may_take_over;
+    const bool has_successor = p->rep.role == ROLE_LEADER && d->status.better.may_take_over;
 
     return readers_would_wait && has_successor && !d->has_given_way;
 }
@@ -366,11 +351,11 @@ static void note_leader_epoch(struct damaged_replica *d)
 {
     if (d->leader_epoch == d->partition->rep.leader_epoch)
         return;
-    d->has_given_way |=
-        d->reported == REPLICA_DAMAGED && d->state == REPAIR_NONE && d->partition->rep.role == ROLE_FOLLOWER;
+    d->has_given_way |= d->status.reported == REPLICA_DAMAGED && d->status.state == REPAIR_NONE &&
+                        d->partition->rep.role == ROLE_FOLLOWER;
     d->leader_epoch = d->partition->rep.leader_epoch;
-    d->epoch_began_ms = partitions_now_ms(d->repairer->ps);
-    d->better = (struct better_logs){.end = INT64_MAX};
+    d->status.epoch_began_ms = partitions_now_ms(d->repairer->ps);
+    d->status.better = (struct better_logs){.end = INT64_MAX};
 }
 
 /* Reports a log without damage. A leader that gives way reports damage all the same, so that the controller
@@ -387,7 +372,7 @@ static void report_undamaged(struct damaged_replica *d)
  * longer leads. */
 static void report_damaged(struct damaged_replica *d)
 {
-    if (d->reported == REPLICA_BLOCKS_FOLLOWER) {
+    if (d->status.reported == REPLICA_BLOCKS_FOLLOWER) {
         if (d->partition->rep.role == ROLE_LEADER)
             return;
         d->deposed_ms = partitions_now_ms(d->repairer->ps);
@@ -401,7 +386,7 @@ static void update_replica(struct damaged_replica *d)
 {
     struct partition *p = d->partition;
 
-    ASSERT(p->damaged == d);
+    ASSERT(damaged_of(p) == d);
     ASSERT(!d->running || list_empty(&d->due));
     note_scanned_end(d);
     note_leader_epoch(d);
@@ -411,21 +396,22 @@ static void update_replica(struct damaged_replica *d)
     if (is_damaged(p)) {
         report_damaged(d);
     } else {
-        d->state = REPAIR_NONE;
+        d->status.state = REPAIR_NONE;
         d->deposed_ms = 0;
         report_undamaged(d);
     }
     if (d->running)
         return;
-    if (d->reported == REPLICA_WHOLE && !needs_attempt(d))
-        repair_forget(d->repairer->ps, p);
+    if (d->status.reported == REPLICA_WHOLE && !needs_attempt(d))
+        repair_forget(p);
     else if (list_empty(&d->due) && !backoff_is_waiting(&d->backoff)) /* the log's scan may have ended */
         schedule_attempt(d);
 }
 
-void repair_retry(struct partitions *ps, struct partition *p)
+/* Has the repair try again at once. */
+static void repair_retry(struct partition *p)
 {
-    struct damaged_replica *d = p->damaged;
+    struct damaged_replica *d = damaged_of(p);
 
     if (!d)
         return;
@@ -435,75 +421,64 @@ void repair_retry(struct partitions *ps, struct partition *p)
     update_replica(d);
 }
 
-void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
+void repair_check(struct partition *p, bool has_grown)
 {
-    struct damaged_replica *d = p->damaged;
+    struct partitions *ps = p->all;
+    struct damaged_replica *d = damaged_of(p);
 
     if (is_damaged(p) || !log_is_verified(p->log))
-        d = find_or_add_replica(ps, p);
+        d = find_or_add_replica(p);
     if (!d)
         return;
-    const bool is_damage_new = has_grown || d->state == REPAIR_NONE;
+    const bool is_damage_new = has_grown || d->status.state == REPAIR_NONE;
 
     if (!is_damaged(p) || !is_damage_new) {
         update_replica(d);
         return;
     }
-    if (d->state == REPAIR_NONE)
-        d->found_ms = partitions_now_ms(ps);
-    d->state = REPAIR_RUNNING;
-    d->may_be_followed = d->is_waiting = false;
+    if (d->status.state == REPAIR_NONE)
+        d->status.found_ms = partitions_now_ms(ps);
+    d->status.state = REPAIR_RUNNING;
+    d->status.may_be_followed = d->is_waiting = false;
     d->next.checked_below = 0;
-    ps->repairer->n_found++;
-    repair_retry(ps, p);
+    ps->owner->repairer->n_found++;
+    repair_retry(p);
 }
 
-void repair_alert_leader(struct partitions *ps, struct partition *p)
+/* Has this follower ask the leader to check a batch, so that the leader finds the damage on its own disk. */
+static void repair_alert_leader(struct partition *p)
 {
-    find_or_add_replica(ps, p)->next.alerts_leader = true;
-    schedule_attempt(p->damaged);
-}
-
-bool partition_may_hand_over_to(const struct partitions *ps, const struct partition *p, int32_t replica)
-{
-    const struct image_partition *ip = partition_in_image(ps, p);
-
-    return ip && (ids_has(partition_isr(ip), replica) || ids_has(partition_elr(ip), replica));
+    find_or_add_replica(p)->next.alerts_leader = true;
+    schedule_attempt(damaged_of(p));
 }
 
 void partition_blocks_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t offset)
 {
-    struct damaged_replica *d = p->damaged;
+    struct damaged_replica *d = damaged_of(p);
 
     if (!d)
         return;
     /* Giving way could lose committed records. Once no repair is possible, only records that are proven to be
      * committed count. */
-    const int64_t committed_end = d->state == REPAIR_IMPOSSIBLE ? partition_proven_hw(p) : p->rep.hw;
+    const int64_t committed_end = d->status.state == REPAIR_IMPOSSIBLE ? partition_proven_hw(p) : p->rep.hw;
     const bool was_just_reelected = is_reelected(d) && partitions_now_ms(ps) - d->deposed_ms < REELECTED_MS;
 
     if (offset < committed_end)
         return;
     if (was_just_reelected && !partition_may_hand_over_to(ps, p, follower))
         return;
-    if (d->reported == REPLICA_DAMAGED)
+    if (d->status.reported == REPLICA_DAMAGED)
         report(d, REPLICA_BLOCKS_FOLLOWER);
-    if (d->reported == REPLICA_BLOCKS_FOLLOWER)
+    if (d->status.reported == REPLICA_BLOCKS_FOLLOWER)
         isr_resign(ps, p);
-}
-
-enum repair_state partition_repair_state(const struct partition *p)
-{
-    if (!is_damaged(p))
-        return REPAIR_NONE;
-    if (p->rep.n == 0 && p->rep.role == ROLE_LEADER)
-        return local_tier_may_repair(p) ? REPAIR_WAITING : REPAIR_IMPOSSIBLE;
-    return p->damaged && p->damaged->state != REPAIR_NONE ? p->damaged->state : REPAIR_RUNNING;
 }
 
 bool partition_is_repairing(const struct partition *p)
 {
-    return is_damaged(p) && !(p->damaged && p->damaged->has_stalled);
+    const struct damaged_replica *d = damaged_of(p);
+    const bool has_stalled = d && d->has_stalled;
+
+    return is_damaged(p) && !has_stalled;
 }
 
 /* Damage among uncommitted records stops read_committed consumers too. But the next leader may truncate those
@@ -517,14 +492,9 @@ enum err partition_error_for_consumer(const struct partition *p, enum err err)
     return E_KAFKA_STORAGE_ERROR;
 }
 
-int64_t partition_damage_age_ms(const struct partitions *ps, const struct partition *p)
-{
-    return p->damaged ? partitions_now_ms(ps) - p->damaged->found_ms : 0;
-}
-
 uint64_t partitions_damage_found(const struct partitions *ps)
 {
-    return ps->repairer->n_found;
+    return ps->owner->repairer->n_found;
 }
 
 enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range)
@@ -533,48 +503,25 @@ enum err partition_skip_damage(struct partitions *ps, struct partition *p, struc
         return E_INVALID_REQUEST;
     if (partition_repair_state(p) == REPAIR_RUNNING)
         return E_BUSY;
-    find_or_add_replica(ps, p)->next.skip = range;
-    repair_retry(ps, p);
+    find_or_add_replica(p)->next.skip = range;
+    repair_retry(p);
     return E_OK;
 }
 
 /* ---- readers ---- */
 
-bool partition_holds_back_readers(const struct partition *p)
-{
-    const struct damaged_replica *d = p->damaged;
-
-    if (!d || log_doubt(p->log) <= DOUBT_FROM_KAFKA || p->rep.n == 0)
-        return false;
-    if (d->better.is_at_hand)
-        return !has_elapsed(d, d->epoch_began_ms, C_log_verification_timeout_ms);
-    return !d->better.is_known && !has_elapsed(d, d->epoch_began_ms, C_log_verification_max_wait_ms);
-}
-
 bool partition_may_be_corrected(const struct partition *p)
 {
-    return p->damaged != NULL;
-}
-
-uint32_t partition_corrections(const struct partition *p)
-{
-    return p->n_corrections;
+    return p->repair != NULL;
 }
 
 /* ---- a replica as the source ---- */
-
-/* A log with DOUBT_WRONG_RECORDS holds nobody back, because its offsets and leader epochs are right. */
-bool partition_holds_back_followers(const struct partition *p)
-{
-    return !log_is_verified(p->log) && log_doubt(p->log) != DOUBT_WRONG_RECORDS &&
-           !(p->damaged && p->damaged->may_be_followed);
-}
 
 bool partition_withholds_offset(const struct partition *p, int64_t offset)
 {
     const struct log *log = p->log;
 
-    const bool may_better_log_reach = !p->damaged || offset < p->damaged->better.end;
+    const bool may_better_log_reach = !p->repair || offset < p->repair->better.end;
 
     if (log_doubt(log) <= DOUBT_FROM_KAFKA || !may_better_log_reach)
         return false;
@@ -587,27 +534,6 @@ bool partition_withholds_offset(const struct partition *p, int64_t offset)
 int64_t partition_purged_below_for_followers(const struct partition *p)
 {
     return log_doubt(p->log) >= DOUBT_NO_MANIFEST ? 0 : partition_purged_below(p);
-}
-
-/* A leader outside the ISR doesn't count. It is a new process, whose metadata still shows what the broker led
- * before its restart. */
-bool partition_agrees_with_leader(const struct partition *p)
-{
-    if (p->rep.role == ROLE_LEADER)
-        return p->rep.in_isr;
-    return p->rep.role == ROLE_FOLLOWER && follower_agrees_with_leader(p);
-}
-
-/* An unverified log doesn't know whether it was compacted, so the topic's setting and the cleaner's
- * checkpoint must tell. */
-static bool partition_may_be_compacted(const struct partitions *ps, const struct partition *p)
-{
-    const bool has_compaction =
-        log_settings(p->log)->cleanup_compact || store_compacted_below(ps->store, p->open) > 0;
-
-    if (log_was_compacted(p->log))
-        return true;
-    return !log_is_verified(p->log) && has_compaction;
 }
 
 struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p)
@@ -631,8 +557,33 @@ void partition_hold_compaction(struct partitions *ps, struct partition *p)
 
 /* ---- start and stop ---- */
 
-struct repairer *repairer_new(struct partitions *ps)
+static void repairer_stop(struct partitions *ps, struct msg *call)
 {
+    struct repairer *rr = ps->owner->repairer;
+    struct call_group *g = call_group_new(ps->heap, ps->owner->loop, call);
+
+    rr->is_stopping = true;
+    list_each (it, &ps->loaded)
+        repair_forget(container_of(it, struct partition, link));
+    for (struct attempt_queue *q = rr->queues; q < rr->queues + QUEUES; q++) {
+        q->stopped = call_group_add(g, NULL);
+        if (!q->is_busy)
+            loop_return(q->stopped);
+        repair_attempt_stop(&q->attempt, call_group_add(g, NULL));
+    }
+    call_group_close(g);
+}
+
+static const struct replica_hooks REPAIR_HOOKS = {.on_health_changed = repair_check,
+                                                  .on_changed = repair_retry,
+                                                  .on_agreed = repair_retry,
+                                                  .on_bad_batch = repair_alert_leader,
+                                                  .on_unload = repair_forget,
+                                                  .on_stop = repairer_stop};
+
+struct repairer *repairer_new(struct serving_loop *owner)
+{
+    struct partitions *ps = owner->partitions;
     struct repairer *rr = heap_alloc(ps->heap, sizeof(*rr));
 
     rr->ps = ps;
@@ -641,23 +592,8 @@ struct repairer *repairer_new(struct partitions *ps)
         list_init(&q->due);
         repair_attempt_init(&q->attempt, ps, on_attempt_ended);
     }
+    partitions_attach(ps, &REPAIR_HOOKS);
     return rr;
-}
-
-void repairer_stop(struct repairer *rr, struct msg *call)
-{
-    struct call_group *g = call_group_new(rr->ps->heap, rr->ps->owner->loop, call);
-
-    rr->is_stopping = true;
-    list_each (it, &rr->ps->loaded)
-        repair_forget(rr->ps, container_of(it, struct partition, link));
-    for (struct attempt_queue *q = rr->queues; q < rr->queues + QUEUES; q++) {
-        q->stopped = call_group_add(g, NULL);
-        if (!q->is_busy)
-            loop_return(q->stopped);
-        repair_attempt_stop(&q->attempt, call_group_add(g, NULL));
-    }
-    call_group_close(g);
 }
 
 void repairer_drop(struct repairer *rr)

@@ -1,7 +1,7 @@
 #include "broker/data/replica/repair/repair_attempt.h"
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "broker/data/replica/tier/tier.h"
+#include "broker/data/replica/repair/repair.h"
 #include "broker/data/storage/throttle.h"
 #include "log/damage/scrub.h"
 #include "log/manifest.h"

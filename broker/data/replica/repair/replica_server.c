@@ -193,7 +193,7 @@ static void end_read(struct served_read *read, enum err err)
     /* The read itself may have found damage among the deleted records of the first segment. That makes the
      * log unverified, which the response must say. */
     if (p && log_doubt_first_segment(partition_log(p))) {
-        repair_check(ps, p, false);
+        repair_check(p, false);
         describe_replica(read, p);
     }
     read->out->is_repairing = p && partition_is_repairing(p);

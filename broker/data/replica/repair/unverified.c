@@ -1,7 +1,8 @@
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/repair/repair.h"
 #include "broker/data/replica/repair/repair_attempt.h"
-#include "broker/data/replica/tier/tier.h"
+#include "broker/data/replica/tier/local_tier.h"
 #include "log/clean/purges.h"
 #include "log/damage/scrub.h"
 

@@ -27,6 +27,7 @@
  * is the longest. Broker 2 has its manifest, and fetches the few records that it lacks. Then broker 1 copies
  * the whole log from broker 2. */
 #pragma once
+#include "broker/data/replica/flaws.h"
 #include "broker/data/replica/repair/repair_rules.h"
 
 struct unverified_case {
@@ -68,17 +69,5 @@ struct unverified_step {
 };
 struct unverified_step unverified_decide(const struct unverified_case *c);
 
-/* Says whether other replicas have more trustworthy ("better") logs than this unverified log, and what that
- * means for the consumers and followers that read this log meanwhile. */
-struct better_logs {
-    bool is_known; /* true if all running replicas have answered */
-    /* True if another replica's more trustworthy log has all committed records, so that consumers should wait
-     * until that log has replaced this log. */
-    bool is_at_hand;
-    bool may_take_over; /* true if a replica with a more trustworthy log could lead now */
-    /* No follower may copy past a gap that this log has before this offset, because another replica may have
-     * the missing records. Normally this is the end of the longest of the more trustworthy logs. It is
-     * INT64_MAX while a replica's answer is still awaited. */
-    int64_t end;
-};
+/* Says what the other replicas' logs mean for the readers of this log (flaws.h). */
 struct better_logs unverified_find_better_logs(const struct unverified_case *c);

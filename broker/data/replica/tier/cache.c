@@ -5,7 +5,7 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/cache_file.h"
 #include "broker/data/replica/tier/cache_items.h"
-#include "broker/data/replica/tier/tier.h"
+#include "broker/data/replica/tier/uploader.h"
 
 enum {
     FILES_PART = 32,          /* rule 1: the cache takes at most 1/32 of the file descriptors */

@@ -1,9 +1,8 @@
 #include "broker/data/replica/tier/local_tier.h"
 #include "base/cover.h"
-#include "broker/data/replica/log_status.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/copy_check.h"
-#include "broker/data/replica/tier/tier.h"
+#include "broker/data/replica/tier/uploader.h"
 #include "broker/node/bucket_health.h"
 #include "log/damage/gaps.h"
 #include "log/retention.h"
@@ -36,6 +35,7 @@ struct local_tiers {
 
 /* The state of one replica of a tiered partition. */
 struct local_tier {
+    struct tier_status status; /* what the core reads */
     struct partition *partition;
     struct catalog_job *job; /* or NULL */
     struct backoff backoff;  /* before the next job */
@@ -62,8 +62,7 @@ struct local_tier {
     bool has_lost_patience;
     /* True if a follower has been empty below the tier's end, or its leader has offloaded its next record. */
     bool skips_to_end;
-    bool lacks_objects; /* true if the last check has found an object missing in the bucket */
-    bool has_reported;  /* true if this replica has reported a problem to bucket_health.h */
+    bool has_reported; /* true if this replica has reported a problem to bucket_health.h */
 };
 
 /* A job first checks the bucket, and reads the past from the catalog. Unless the check was all that the
@@ -84,12 +83,12 @@ struct catalog_job {
     enum err err;
 };
 
-/* ---- what a replica needs ---- */
-
-static bool has_records(const struct image_tier *tier)
+static struct local_tier *local_tier_of(const struct partition *p)
 {
-    return tier && tier->start < tier->end;
+    return p->tiering ? container_of(p->tiering, struct local_tier, status) : NULL;
 }
+
+/* ---- what a replica needs ---- */
 
 /* Returns true if the log has other records than the bucket, as after an unclean election. One leader wrote
  * each epoch, so it suffices to compare the epochs of the tier's last record. But the log may have only
@@ -102,7 +101,7 @@ static bool has_forked(const struct partition *p, const struct image_tier *tier)
     const int32_t epoch = epochs_at(log_epochs(log), last);
     const bool are_epochs_known = epoch >= 0 && tier->last_epoch >= 0;
 
-    if (!has_records(tier) || !are_epochs_known || epoch == tier->last_epoch)
+    if (!tier_has_records(tier) || !are_epochs_known || epoch == tier->last_epoch)
         return false;
     if (!log_is_verified(log) && log_lacks_all(log, (struct offset_range){last, tier->end}))
         return false;
@@ -123,23 +122,15 @@ static bool must_restart(const struct partition *p, const struct image_tier *tie
         return false;
     if (ip->leader != p->rep.self) {
         const bool is_empty = log_start(p->log) == log_end(p->log);
-        const bool skips_to_end = p->local_tier && p->local_tier->skips_to_end;
+        const bool skips_to_end = p->tiering && local_tier_of(p)->skips_to_end;
 
-        if (!ends_before_tier || !has_records(tier))
+        if (!ends_before_tier || !tier_has_records(tier))
             return false;
         return is_empty || skips_to_end;
     }
     if (ends_before_tier)
         return true;
     return !leads_already && has_forked(p, tier);
-}
-
-/* Returns true if the log's records below the tier's end are known to be those in the bucket. */
-static bool may_offload(const struct partition *p, const struct image_tier *tier)
-{
-    if (!has_records(tier) || !partition_agrees_with_leader(p))
-        return false;
-    return log_start(p->log) <= tier->end && tier->end <= log_end(p->log);
 }
 
 static bool lacks_past(const struct partition *p, const struct image_tier *tier)
@@ -150,7 +141,7 @@ static bool lacks_past(const struct partition *p, const struct image_tier *tier)
 /* Returns true if the log has one of the flaws of rule 4. */
 static bool is_flawed(const struct partition *p, const struct image_tier *tier)
 {
-    const bool has_unverified_batches = log_start(p->log) < min(p->local_tier->unverified_end, tier->end);
+    const bool has_unverified_batches = log_start(p->log) < min(local_tier_of(p)->unverified_end, tier->end);
     const bool has_unrepaired_damage =
         ranges_next(log_damage(p->log), 0).first < tier->end && partition_repair_state(p) != REPAIR_RUNNING;
 
@@ -167,17 +158,17 @@ static struct offset_range local_copy(const struct partition *p, const struct im
 /* Returns true if the log has records that the bucket has lost. */
 static bool keeps_last_copy(const struct partition *p, const struct image_tier *tier)
 {
-    return !range_is_empty(range_intersection(p->local_tier->lost, local_copy(p, tier)));
+    return !range_is_empty(range_intersection(local_tier_of(p)->lost, local_copy(p, tier)));
 }
 
 /* Returns the replica's most urgent need. */
 static enum need find_need(const struct partition *p, const struct image_tier *tier)
 {
-    const struct local_tier *t = p->local_tier;
+    const struct local_tier *t = local_tier_of(p);
 
     if (must_restart(p, tier))
         return NEED_RESTART;
-    if (!may_offload(p, tier))
+    if (!partition_matches_tier(p, tier))
         return NEED_NOTHING;
     if (is_flawed(p, tier))
         return NEED_REPAIR;
@@ -200,6 +191,8 @@ static enum err repair_log(struct exclusive_job *repair, struct log *log);
 static void on_repaired(struct exclusive_job *repair, enum err err);
 static void end_job(struct catalog_job *job);
 static void cancel_job(struct local_tier *t);
+static void local_tier_check(struct partition *p);
+static bool local_tier_holds_back(struct partition *p);
 
 /* ---- a job, step 1: check the bucket ---- */
 
@@ -243,14 +236,14 @@ static void start_job(struct local_tier *t, const struct image_tier *tier, enum 
     const bool is_full_check = need != NEED_CHECK || t->wants_full_check;
 
     *job = (struct catalog_job){
-        .check = {.all = &ps->local_tiers->checks,
-                  .queue = &ps->local_tiers->queues[need],
+        .check = {.all = &ps->owner->local_tiers->checks,
+                  .queue = &ps->owner->local_tiers->queues[need],
                   .id = p->id,
                   .offsets = offsets_to_check(t, tier, need),
                   .reads_records = need == NEED_REPAIR,
                   .past = &job->past,
                   .done = on_checked},
-        .all = ps->local_tiers,
+        .all = ps->owner->local_tiers,
         .owner = t,
         .need = need,
         .is_full_check = is_full_check,
@@ -264,7 +257,7 @@ static void start_job(struct local_tier *t, const struct image_tier *tier, enum 
         job->check.catalog.id.kind = 0; /* the check then finds the catalog lost */
     log_past_init(&job->past, ps->heap, tier->end);
     job->all->n_jobs++;
-    if (has_records(tier))
+    if (tier_has_records(tier))
         copy_check_start(&job->check);
     else
         loop_post(ps->owner->loop, &job->call, skip_check);
@@ -313,7 +306,7 @@ static void note_check(struct local_tier *t, const struct catalog_job *job)
     const struct image_tier *now = partition_tier(p);
     const bool is_current = now && now->start == job->tier.start && now->end == job->tier.end;
 
-    t->lacks_objects = is_current && job->err == E_NOENT;
+    t->status.lacks_objects = is_current && job->err == E_NOENT;
     if (job->err && t->backoff.failures == 0)
         TRACE(p->all->io, tier_not_read, log_name(p->log), check->why);
     if (job->is_full_check) {
@@ -420,7 +413,7 @@ static void restart_log(struct catalog_job *job, struct partition *p)
 
     COVER(replica_restarts_at_the_tiered_end);
     TRACE(ps->io, tier_restarts_log, log_name(p->log), (long long)step.offset, (long long)log_end(p->log));
-    step.offloads = has_records(&job->tier);
+    step.offloads = tier_has_records(&job->tier);
     if (keeps_last_copy(p, &job->tier)) {
         step.sets_aside = true;
         step.saved_end = min(step.saved_end, job->check.lost.first);
@@ -470,7 +463,7 @@ static void on_repaired(struct exclusive_job *repair, enum err err)
         COVER(bucket_repairs_a_log);
         TRACE(p->all->io, tier_repairs_log, log_name(p->log), (long long)job->past.end);
         store_check_retention(p->open);
-        repair_retry(p->all, p);
+        hooks_tell(p->all, on_changed, p);
     }
     job->err = err;
     end_job(job);
@@ -522,7 +515,7 @@ static void begin_patience(struct local_tier *t)
     const struct partitions *ps = t->partition->all;
     struct loop *loop = ps->owner->loop;
 
-    t->answers_seen = ps->local_tiers->checks.n_answers;
+    t->answers_seen = ps->owner->local_tiers->checks.n_answers;
     timer_set(loop, &t->patience, loop_now(loop) + min(t->backoff.max_ms, PATIENCE_MAX_MS) * NS_PER_MS);
 }
 
@@ -544,14 +537,15 @@ static void on_patience_ended(struct timer *timer)
  * a past, or if the node stops. */
 static struct local_tier *find_or_add(struct partition *p)
 {
-    struct local_tier *t = p->local_tier;
+    struct local_tier *t = local_tier_of(p);
     const bool is_tiered = partition_tier(p) || log_past_state(p->log) != PAST_NONE;
 
     if (!is_tiered || p->all->stopping)
         return NULL;
     if (t)
         return t;
-    t = p->local_tier = heap_alloc(p->all->heap, sizeof(*t));
+    t = heap_alloc(p->all->heap, sizeof(*t));
+    p->tiering = &t->status;
     *t = (struct local_tier){.partition = p, .full_check_epoch = -1, .patience.fire = on_patience_ended};
     list_init(&t->patience.link);
     backoff_init(&t->backoff, on_backoff_ended);
@@ -560,9 +554,10 @@ static struct local_tier *find_or_add(struct partition *p)
     return t;
 }
 
-void local_tier_forget(struct partition *p)
+/* Cancels the replica's checks of tiered storage, and frees their state. */
+static void local_tier_forget(struct partition *p)
 {
-    struct local_tier *t = p->local_tier;
+    struct local_tier *t = local_tier_of(p);
 
     if (!t)
         return;
@@ -571,7 +566,7 @@ void local_tier_forget(struct partition *p)
     backoff_reset(&t->backoff);
     timer_stop(&t->patience);
     heap_free(p->all->heap, t);
-    p->local_tier = NULL;
+    p->tiering = NULL;
 }
 
 /* Returns true if the log's past describes records before `start`, which are deleted. If the partition has no
@@ -600,10 +595,13 @@ static void follow_start(struct partition *p, const struct image_tier *tier)
 
 static bool is_held_back(const struct partition *p)
 {
-    return p->local_tier && p->local_tier->is_held_back;
+    return p->tiering && local_tier_of(p)->is_held_back;
 }
 
-void local_tier_check(struct partition *p)
+/* Brings the replica's log in step with tiered storage, for example by deleting the records before the start
+ * of the tiered records. Call it when the metadata, the log or the log's damage may have changed, or when the
+ * leader has confirmed that this log matches the leader's log. */
+static void local_tier_check(struct partition *p)
 {
     const struct image_tier *tier = partition_tier(p);
     struct local_tier *t = find_or_add(p);
@@ -648,7 +646,10 @@ static int64_t checked_end(const struct local_tier *t, const struct image_tier *
     return is_fresh && is_same_tier ? t->checked_end : 0;
 }
 
-int64_t local_tier_retention_end(struct partition *p)
+/* Returns the offset up to which retention may remove local segments, because the bucket's copy was just
+ * checked (rule 2). If retention would remove more, starts another check of the bucket, after which retention
+ * runs again. */
+static int64_t local_tier_retention_end(struct partition *p)
 {
     const struct image_tier *tier = partition_tier(p);
     struct local_tier *t = find_or_add(p);
@@ -657,7 +658,7 @@ int64_t local_tier_retention_end(struct partition *p)
         return p->rep.hw; /* the partition has nothing to do with tiered storage */
     if (!tier)
         local_tier_check_soon(p); /* the log may have a past to forget */
-    if (!t || !may_offload(p, tier))
+    if (!t || !partition_matches_tier(p, tier))
         return log_start(p->log);
 
     int64_t end = checked_end(t, tier);
@@ -691,14 +692,16 @@ void partition_recheck_tier(struct partition *p)
     request_full_check(t);
 }
 
-/* Each partition epoch of the move needs one full check, which may also fail. So a bucket that is down delays
- * no move. The new replica then copies all that this log has. */
-bool local_tier_delays_move(struct partition *p)
+/* Returns true while a reassignment that will delete this leader's replica must not finish: the bucket isn't
+ * checked yet, or lacks tiered records that this log still has (rule 2). Starts the check of the bucket if
+ * needed. Each partition epoch of the move needs one full check, which may also fail. So a bucket that is
+ * down delays no move. The new replica then copies all that this log has. */
+static bool local_tier_delays_move(struct partition *p)
 {
     const struct image_tier *tier = partition_tier(p);
     struct local_tier *t = find_or_add(p);
 
-    if (!t || !may_offload(p, tier) || range_is_empty(local_copy(p, tier)))
+    if (!t || !partition_matches_tier(p, tier) || range_is_empty(local_copy(p, tier)))
         return false;
     if (t->full_check_epoch == p->rep.partition_epoch)
         return keeps_last_copy(p, tier);
@@ -709,10 +712,14 @@ bool local_tier_delays_move(struct partition *p)
 
 struct catalog_succession *local_tier_succession(struct partition *p)
 {
-    return find_or_add(p) ? &p->local_tier->succession : NULL;
+    return find_or_add(p) ? &local_tier_of(p)->succession : NULL;
 }
 
-bool local_tier_awaits_past(struct partition *p)
+/* For a follower whose next record the leader has only in tiered storage, so that the follower's log must
+ * begin anew at the end of the tiered records. That needs the leader epochs and the producers' state of the
+ * tiered records (their "past"), which this function asks for. Returns true if the follower should keep
+ * waiting, because newer metadata or the bucket may still supply that state. */
+static bool local_tier_awaits_past(struct partition *p)
 {
     struct local_tier *t = find_or_add(p);
 
@@ -726,7 +733,10 @@ bool local_tier_awaits_past(struct partition *p)
     return !t->has_lost_patience;
 }
 
-bool local_tier_holds_back(struct partition *p)
+/* Returns true if the replica must neither lead nor follow yet, because its log doesn't continue the tiered
+ * records, and must first be emptied and begin anew at their end (rule 3). When that wait ends,
+ * partition_apply_metadata() is called. */
+static bool local_tier_holds_back(struct partition *p)
 {
     const struct image_tier *tier = partition_tier(p);
     const struct local_tier *t = find_or_add(p);
@@ -737,62 +747,9 @@ bool local_tier_holds_back(struct partition *p)
      * patience. */
     if (!holds && tier && must_restart(p, tier))
         holds = partition_in_image(p->all, p)->leader == p->rep.self || local_tier_awaits_past(p);
-    if (p->local_tier)
-        p->local_tier->is_held_back = holds;
+    if (p->tiering)
+        local_tier_of(p)->is_held_back = holds;
     return holds;
-}
-
-void local_tier_describe_source(const struct partition *p, struct follow_source *source)
-{
-    const struct image_tier *tier = partition_tier(p);
-    const int64_t start = log_start(p->log);
-
-    if (!tier)
-        return;
-    source->offloaded = (struct offset_range){tier->start, start};
-    if (start < tier->end)
-        source->epoch_at_start = epochs_at(log_epochs(p->log), start);
-    else
-        source->epoch_at_start = start == tier->end ? tier->last_epoch : -1;
-}
-
-/* Returns false if the bucket has been found to lack objects of the partition. */
-static bool may_bucket_help(const struct partition *p)
-{
-    return p->local_tier && !p->local_tier->lacks_objects;
-}
-
-bool local_tier_may_repair(const struct partition *p)
-{
-    const struct image_tier *tier = partition_tier(p);
-
-    return has_records(tier) && ranges_next(log_damage(p->log), 0).first < tier->end && may_bucket_help(p);
-}
-
-bool local_tier_expects_past(const struct partition *p)
-{
-    return log_past_state(p->log) == PAST_MISSING && may_bucket_help(p) && may_offload(p, partition_tier(p));
-}
-
-/* Returns true if the batch is a producer's first, and is newer than all tiered records. It can't be the
- * retry of a tiered batch then, because a retry has the same timestamps. */
-static bool is_of_new_producer(const struct partition *p, const struct batch_view *v)
-{
-    const struct image_tier *tier = partition_tier(p);
-    const bool can_compare_timestamps = !log_settings(p->log)->append_time && tier->oldest_end > 0;
-
-    return v->base_sequence == 0 && can_compare_timestamps && v->max_timestamp > tier->max_timestamp;
-}
-
-bool local_tier_may_hide_duplicate(const struct partition *p, struct slice batch)
-{
-    struct batch_view v;
-
-    if (!local_tier_expects_past(p) || batch_head(batch, &v) != E_OK)
-        return false;
-    if (v.producer_id < 0 || v.base_sequence < 0)
-        return false;
-    return !producers_get(log_producers(p->log), v.producer_id) && !is_of_new_producer(p, &v);
 }
 
 bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch)
@@ -800,19 +757,40 @@ bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch)
     const struct epochs *known = log_epochs(p->log);
     const int32_t first_known = known->n > 0 ? known->v[0].epoch : p->rep.leader_epoch;
 
-    return local_tier_expects_past(p) && epoch < first_known && epoch < partition_tier(p)->last_epoch;
+    return partition_expects_past(p) && epoch < first_known && epoch < partition_tier(p)->last_epoch;
 }
 
 void local_tier_note_unverified(struct partition *p, int64_t end)
 {
-    if (find_or_add(p) && end > p->local_tier->unverified_end)
-        p->local_tier->unverified_end = end;
+    if (find_or_add(p) && end > local_tier_of(p)->unverified_end)
+        local_tier_of(p)->unverified_end = end;
 }
 
 /* ---- start and stop ---- */
 
-struct local_tiers *local_tiers_new(struct partitions *ps)
+static void local_tiers_stop(struct partitions *ps, struct msg *call)
 {
+    struct local_tiers *all = ps->owner->local_tiers;
+
+    list_each (it, &ps->loaded)
+        local_tier_forget(container_of(it, struct partition, link));
+    all->stopped = call;
+    if (all->n_jobs == 0)
+        loop_return(call);
+}
+
+static const struct replica_hooks TIER_HOOKS = {.on_settled = local_tier_check,
+                                                .on_agreed = local_tier_check_soon,
+                                                .on_unload = local_tier_forget,
+                                                .on_stop = local_tiers_stop,
+                                                .delays_role = local_tier_holds_back,
+                                                .delays_restart = local_tier_awaits_past,
+                                                .delays_move = local_tier_delays_move,
+                                                .retention_end = local_tier_retention_end};
+
+struct local_tiers *local_tiers_new(struct serving_loop *owner)
+{
+    struct partitions *ps = owner->partitions;
     struct local_tiers *all = heap_alloc(ps->heap, sizeof(*all));
 
     all->ps = ps;
@@ -820,16 +798,8 @@ struct local_tiers *local_tiers_new(struct partitions *ps)
     for (int need = 0; need < NEEDS; need++)
         pool_queue_init(&all->queues[need], ps->owner->node->pool,
                         need == NEED_RESTART ? RESTARTS_AT_ONCE : 1);
+    partitions_attach(ps, &TIER_HOOKS);
     return all;
-}
-
-void local_tiers_stop(struct local_tiers *all, struct msg *call)
-{
-    list_each (it, &all->ps->loaded)
-        local_tier_forget(container_of(it, struct partition, link));
-    all->stopped = call;
-    if (all->n_jobs == 0)
-        loop_return(call);
 }
 
 void local_tiers_drop(struct local_tiers *all)

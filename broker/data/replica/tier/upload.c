@@ -1,6 +1,6 @@
 #include "broker/data/replica/tier/upload.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "broker/data/replica/tier/tier.h"
+#include "broker/data/replica/tier/local_tier.h"
 #include "broker/data/storage/throttle.h"
 #include "bucket/sweep/hold.h"
 #include <stdio.h>

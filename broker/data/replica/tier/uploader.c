@@ -1,7 +1,6 @@
 #include "broker/data/replica/tier/uploader.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/starts.h"
-#include "broker/data/replica/tier/tier.h"
 #include "broker/data/replica/tier/upload.h"
 #include "broker/node/bucket_health.h"
 #include <stdio.h>
@@ -196,7 +195,10 @@ void tier_suspect_loss(const struct partition *p, int64_t offset)
     d->task.suspect = max(offset, 0);
 }
 
-void tier_delete_before(struct partition *p, int64_t offset)
+/* Carries out DeleteRecords on the leader of a tiered topic: asks the controller to raise the partition's
+ * start to `offset`. partition_start() rises when the controller has committed that. The bucket isn't needed
+ * for this. */
+static void tier_delete_before(struct partition *p, int64_t offset)
 {
     if (offset > partition_start(p))
         tier_starts_raise(&p->all->owner->uploader->starts, &p->id, offset, false);
@@ -359,6 +361,8 @@ void upload_turns_drop(struct upload_turns *turns)
     heap_free(turns->heap, turns);
 }
 
+static const struct replica_hooks UPLOADER_HOOKS = {.delete_tiered_records = tier_delete_before};
+
 struct uploader *uploader_new(struct serving_loop *owner)
 {
     struct uploader *up = heap_alloc(owner->node->heap, sizeof(*up));
@@ -370,6 +374,7 @@ struct uploader *uploader_new(struct serving_loop *owner)
     list_init(&up->postponed);
     list_init(&up->timer.link);
     up->timer.fire = look_at_partitions;
+    partitions_attach(owner->partitions, &UPLOADER_HOOKS);
     return up;
 }
 

@@ -19,6 +19,8 @@
 #pragma once
 #include "broker/node/node.h"
 
+struct partition;
+
 enum { UPLOADS_MAX = 2 };
 
 /* Creates the state that the uploaders of all serving loops of a node share. */
@@ -29,3 +31,8 @@ struct uploader *uploader_new(struct serving_loop *owner);
 void uploader_on_new_image(struct uploader *up, const struct published *old, const struct published *now);
 void uploader_stop(struct uploader *up, struct msg *call);
 void uploader_drop(struct uploader *up);
+
+/* Has a leader soon check whether the object with the tiered record `offset` is missing or damaged in the
+ * bucket. If it is, the leader uploads the records again under new names, provided that any replica still has
+ * them. Call it when that object seems to be missing or damaged. On a follower the function does nothing. */
+void tier_suspect_loss(const struct partition *p, int64_t offset);

@@ -1,6 +1,7 @@
 /* The balancer in three simulated nodes. Broker 1 leads the topic t. */
 #include "broker/data/replica/follower.h"
 #include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/repair/repair.h"
 #include "log/log_internal.h"
 #include "metadata/balancing.h"
 #include "proto/schema/IncrementalAlterConfigs.h"
@@ -142,7 +143,7 @@ static void unverify_copy(struct msg *msg)
 
     log_raise_doubt(p->log, DOUBT_NO_MANIFEST);
     log_active(p->log)->unscanned = true;
-    repair_check(ps, p, false);
+    repair_check(p, false);
 }
 
 static void post_unverify(struct loop *loop, void *arg)

@@ -1,10 +1,11 @@
 /* The logs of a tiered partition, on whole nodes. Node 0 leads at first. Each batch is the first of another
  * producer. */
-#include "broker/data/replica/log_status.h"
-#include "broker/data/replica/tier/tier.h"
+#include "broker/data/replica/partitions.h"
+#include "broker/data/replica/tier/local_tier.h"
 #include "broker/node/bucket_health.h"
 #include "bucket/format/object.h"
 #include "log/past.h"
+#include "metadata/kinds/tiers.h"
 #include "proto/schema/AlterReplicaLogDirs.h"
 #include "proto/schema/AlterTier.h"
 #include "proto/schema/Fetch.h"

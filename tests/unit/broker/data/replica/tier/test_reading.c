@@ -1,8 +1,8 @@
 /* Reads of tiered records, on a whole node. Each batch of the topic t has one record, and all its old batches are only in the bucket. */
 #include "broker/data/replica/records.h"
 #include "broker/data/replica/tier/cache.h"
-#include "broker/data/replica/tier/tier.h"
 #include "broker/node/bucket_health.h"
+#include "metadata/kinds/tiers.h"
 #include "proto/schema/Fetch.h"
 #include "proto/schema/InitProducerId.h"
 #include "proto/schema/ListOffsets.h"

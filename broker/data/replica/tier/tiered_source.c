@@ -4,7 +4,6 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/cache.h"
 #include "broker/data/replica/tier/cache_file.h"
-#include "broker/data/replica/tier/tier.h"
 
 static int64_t tier_start(const struct partition *p)
 {

@@ -83,7 +83,9 @@ static enum err limit_to_trusted(struct batch_export *e, const struct partition 
 {
     if (e->offset < log_start(p->log))
         return refuse(e, E_OFFSET_OUT_OF_RANGE, "its leader no longer has the records");
-    if (!e->has_own_checksum && (!log_is_verified(p->log) || records_may_be_lost(p, e->offset, true)))
+    const bool is_in_doubt = !log_is_verified(p->log) || records_may_be_lost(p, e->offset, true);
+
+    if (is_in_doubt && !e->has_own_checksum)
         return refuse(e, E_OFFSET_NOT_AVAILABLE, "its log isn't verified yet");
     *end = min(*end, e->has_own_checksum ? log_end(p->log) : p->rep.hw);
     if (*end <= e->offset)

@@ -153,5 +153,7 @@ bool partition_may_hand_over_to(const struct partitions *ps, const struct partit
 {
     const struct image_partition *ip = partition_in_image(ps, p);
 
-    return ip && (ids_has(partition_isr(ip), replica) || ids_has(partition_elr(ip), replica));
+    if (!ip)
+        return false;
+    return ids_has(partition_isr(ip), replica) || ids_has(partition_elr(ip), replica);
 }

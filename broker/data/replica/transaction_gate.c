@@ -44,7 +44,8 @@ static void entry_end(struct gate_entry *entry, enum err err)
 {
     struct list waits;
 
-    ASSERT(entry->ps->gate.count > 0 && (entry->check_id || list_empty(&entry->waits)));
+    ASSERT(entry->ps->gate.count > 0);
+    ASSERT(entry->check_id || list_empty(&entry->waits));
     list_init(&waits);
     list_take(&waits, &entry->waits);
     list_remove(&entry->link);

@@ -4,8 +4,8 @@
  * accepted as complete, or copied from another replica. Both states are reported to the controller, which
  * then prefers other replicas as leaders.
  *
- * An attempt to heal a replica that doesn't succeed is repeated after a back-off, or
- * at once when the partition's metadata changes or more damage is found.
+ * If an attempt to heal a replica doesn't succeed, it is repeated after a back-off, or at once when the
+ * partition's metadata changes or more damage is found. flaws.h says what the replica may do meanwhile.
  *
  *     repair.c           chooses the replica for the next attempt, and reports to the controller
  *     repair_attempt.h   runs one attempt

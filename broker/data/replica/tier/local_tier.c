@@ -294,7 +294,9 @@ static void on_checked(struct copy_check *check)
 
 static bool is_within(struct offset_range inner, struct offset_range outer)
 {
-    return range_is_empty(inner) || (outer.first <= inner.first && inner.end <= outer.end);
+    if (range_is_empty(inner))
+        return true;
+    return outer.first <= inner.first && inner.end <= outer.end;
 }
 
 /* Takes over the result of a check. The objects of an older catalog may have been removed for good reasons,

@@ -8,35 +8,37 @@
 
 struct shared_partition {
     const struct assigned *id;
-    VECTOR(int32_t) before; /* the members that had it; -1: that one has kept it */
-    int32_t members;
+    VECTOR(int32_t)
+    before;          /* the indices of the members that had the partition; -1 once a member has kept it */
+    int32_t members; /* how many members have got the partition so far */
 };
 
 struct shared_topic {
-    struct slice subscribers; /* a bit for each member */
-    struct shared_partition *partitions;
+    struct slice subscribers;            /* a bit for each member */
+    struct shared_partition *partitions; /* the topic's partitions that may be assigned */
     int32_t n;
-    int32_t index;
+    int32_t index; /* in assignor_task.topics */
 };
 
 struct sharing_member {
-    VECTOR(struct assigned) after;
-    int32_t count;                       /* of partitions in the current pool */
-    const struct shared_partition *last; /* the last that it got */
+    VECTOR(struct assigned) after;       /* the member's new assignment, from all pools */
+    int32_t count;                       /* how many partitions the member has in the current pool */
+    const struct shared_partition *last; /* the partition that the member got last */
 };
 
+/* The pool that is being assigned. One such struct serves all pools in turn. */
 struct assignor_pool {
     struct arena *arena;
-    struct sharing_member *all;
+    struct sharing_member *all; /* all members of the group, also those outside this pool */
     struct slice subscribers;
     VECTOR(struct sharing_member *) members;
     VECTOR(struct shared_partition *) partitions;
-    int32_t sharing; /* members for each partition */
+    int32_t sharing; /* how many members each partition gets */
 };
 
 static bool has_bit(struct slice bits, int32_t i)
 {
-    return bits.p[i / 8] & 1 << i % 8;
+    return bits.p[i / 8] & (1 << (i % 8));
 }
 
 /* ---- One pool ---- */
@@ -49,7 +51,8 @@ static void give(struct assignor_pool *pool, struct sharing_member *m, struct sh
     p->members++;
 }
 
-/* Lets each member keep up to `quota` of its partitions, but at most `budget` in all. */
+/* Gives members back the partitions that they had, until a member has `quota` partitions. At most `budget`
+ * partitions are given in all. */
 static void keep_partitions(struct assignor_pool *pool, int32_t quota, int32_t budget)
 {
     each_value (p, pool->partitions) {
@@ -66,10 +69,10 @@ static void keep_partitions(struct assignor_pool *pool, int32_t quota, int32_t b
 }
 
 /* Fills each member up to `quota` while partitions lack members. Where partitions are shared, the quota is at
- * most 2. So `last` is enough to keep a member from getting one twice. */
+ * most 2. So `last` is enough to keep a member from getting the same partition twice. */
 static void fill_members(struct assignor_pool *pool, int32_t quota)
 {
-    int32_t first_open = 0;
+    int32_t first_open = 0; /* the partitions before this one have all their members */
 
     each_value (m, pool->members) {
         for (int32_t j = first_open; j < pool->partitions.n && m->count < quota; j++) {
@@ -83,10 +86,11 @@ static void fill_members(struct assignor_pool *pool, int32_t quota)
     }
 }
 
+/* Assigns one pool. For example, 5 members and 3 partitions give 2 members for each partition, and so 6
+ * slots: each member gets 1 partition, and one member gets a second. Members keep their old partitions
+ * first. */
 static void assign_pool(struct assignor_pool *pool, int32_t all_n)
 {
-    int32_t slots, quota;
-
     pool->members.n = 0;
     for (int32_t i = 0; i < all_n; i++) {
         pool->all[i].count = 0;
@@ -96,8 +100,8 @@ static void assign_pool(struct assignor_pool *pool, int32_t all_n)
     if (pool->members.n == 0 || pool->partitions.n == 0)
         return;
     pool->sharing = (pool->members.n + pool->partitions.n - 1) / pool->partitions.n;
-    slots = pool->sharing * pool->partitions.n;
-    quota = slots / pool->members.n;
+    const int32_t slots = pool->sharing * pool->partitions.n;
+    const int32_t quota = slots / pool->members.n;
     keep_partitions(pool, quota, slots);
     keep_partitions(pool, quota + 1, slots % pool->members.n);
     fill_members(pool, quota);
@@ -106,6 +110,7 @@ static void assign_pool(struct assignor_pool *pool, int32_t all_n)
 
 /* ---- Finding the pools ---- */
 
+/* Returns an entry for each partition in `ready`, with the members that had that partition before. */
 static struct shared_partition *list_partitions(const struct assignor_task *t, struct assignment ready)
 {
     struct shared_partition *v = arena_array(t->arena, v[0], ready.n);
@@ -124,7 +129,8 @@ static struct shared_partition *list_partitions(const struct assignor_task *t, s
 
 static int pool_order(const void *a, const void *b)
 {
-    const struct shared_topic *x = a, *y = b;
+    const struct shared_topic *x = a;
+    const struct shared_topic *y = b;
     int c = slice_cmp(x->subscribers, y->subscribers);
 
     return c ? c : x->index - y->index;

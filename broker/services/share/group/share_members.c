@@ -10,7 +10,9 @@
 
 static struct refusal check_request(const struct ShareGroupHeartbeatRequest *in)
 {
-    if (in->group_id.len == 0 || in->member_id.len == 0 || (in->rack_id.p && in->rack_id.len == 0))
+    const bool has_empty_rack = in->rack_id.p && in->rack_id.len == 0;
+
+    if (in->group_id.len == 0 || in->member_id.len == 0 || has_empty_rack)
         return (struct refusal){E_INVALID_REQUEST, "GroupId, MemberId and RackId can't be empty."};
     if (in->member_epoch < CONSUMER_LEFT)
         return (struct refusal){E_INVALID_REQUEST, "MemberEpoch is invalid."};
@@ -19,7 +21,8 @@ static struct refusal check_request(const struct ShareGroupHeartbeatRequest *in)
     return NO_REFUSAL;
 }
 
-/* *m is NULL for a new member. */
+/* Finds the sender of a heartbeat, or sets *m to NULL for a new member that may join. Nobody joins while an
+ * admin's request changes the group's offsets, because that needs an empty group. */
 static struct refusal admit_member(const struct groups *gs, const struct group *g,
                                    const struct ShareGroupHeartbeatRequest *in, struct modern_member **m)
 {
@@ -66,20 +69,20 @@ static struct assignment compute_target_assignment(struct step *s, struct slice 
                                                    int32_t epoch)
 {
     VECTOR(struct modern_member *) members = {0};
-    struct assignor_task task;
 
     if (mg)
         map_each (struct modern_member, other, &mg->members)
             if (!slice_eq(other->id, m->id))
                 *vector_add(&s->fx->arena, &members) = other;
     *vector_add(&s->fx->arena, &members) = m;
-    task = membership_assignor_task(s, members.v, members.n);
+    struct assignor_task task = membership_assignor_task(s, members.v, members.n);
     assign_simple(&task, mg ? mg->share->progress.initialized : (struct assignment){0});
     membership_record_targets(s, &share_type, group, members.v, &task, epoch);
     return task.members[members.n - 1].after;
 }
 
-/* The target may be older than the member's subscription. */
+/* Returns the partitions of the member's target whose topics the member still subscribes to. The target may
+ * be older than the subscription. */
 static struct assignment subscribed_part_of_target(const struct step *s, const struct modern_member *m)
 {
     struct assignment part = assignment_alloc(&s->fx->arena, m->target.n);
@@ -95,7 +98,9 @@ static struct assignment subscribed_part_of_target(const struct step *s, const s
     return part;
 }
 
-/* *m begins as a copy of `old` (NULL: a new member), and gets the values that the step's records have. */
+/* Adds the records for one heartbeat: the member's metadata, a new epoch and target assignment if they are
+ * due, and the member's assignment. `old` is the member so far, or NULL for a new member. *m begins as a copy
+ * of `old`, and gets the values that the records have. */
 static void update_member(struct step *s, struct modern_group *mg, struct modern_member *old,
                           const struct step_request *r, struct modern_member *m)
 {
@@ -103,16 +108,15 @@ static void update_member(struct step *s, struct modern_group *mg, struct modern
     int32_t epoch = mg ? mg->epoch : CONSUMER_NEW_GROUP_EPOCH;
     int32_t target_epoch = mg ? mg->assignment_epoch : -1;
     int64_t hash;
-    bool changed;
 
     if (update_member_from_request(&s->fx->arena, r, m))
         share_type.membership->record_member(s, group, m);
-    changed = !old || !topic_names_same(&old->topics, &m->topics);
-    if (changed && !limits_allow_subscription(s, mg, old, &m->topics)) {
+    const bool has_new_topics = !old || !topic_names_same(&old->topics, &m->topics);
+    if (has_new_topics && !limits_allow_subscription(s, mg, old, &m->topics)) {
         s->too_many_topics = true;
         return;
     }
-    if (membership_needs_epoch(s, mg, old, m, changed, &hash)) {
+    if (membership_needs_epoch(s, mg, old, m, has_new_topics, &hash)) {
         epoch = group_next_epoch(epoch);
         share_record_group(s, group, epoch, hash);
     }
@@ -121,7 +125,7 @@ static void update_member(struct step *s, struct modern_group *mg, struct modern
         m->target = compute_target_assignment(s, group, mg, m, epoch);
         target_epoch = epoch;
     }
-    if (!changed && m->epoch == target_epoch)
+    if (!has_new_topics && m->epoch == target_epoch)
         return;
     if (m->epoch != target_epoch) {
         m->previous_epoch = m->epoch;
@@ -144,8 +148,8 @@ static void decide_heartbeat(struct step *s, struct group *g, struct modern_memb
     membership_start_session(s, in->group_id, m.id);
     out->member_epoch = m.epoch;
     out->heartbeat_interval_ms = group_timing(s->gs, PROTOCOL_SHARE, in->group_id).heartbeat_interval_ms;
-    /* A client repeats its subscription after any failure, so it gets an assignment again whose response was
-     * lost. */
+    /* A client repeats its subscription after any failure. It then gets its assignment again, in case the
+     * response with that assignment was lost. */
     if (!old || in->subscribed_topic_names.n >= 0 || !assignment_same(old->assigned, m.assigned)) {
         out->assignment = proto_new(&ShareGroupHeartbeatResponse_Assignment_type, r->arena, 1);
         ASSIGNMENT_TO_TOPICS(r->arena, m.assigned, ShareGroupHeartbeatResponse_TopicPartitions,

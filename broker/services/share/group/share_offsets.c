@@ -8,7 +8,8 @@
  * offsets, so a request that changes them waits for a task (share_progress.c). The group must be empty, and
  * admits no member meanwhile. */
 
-/* While another task runs, the request gets an error after which every admin client retries. */
+/* Checks that an admin may change the group's offsets now. While another task runs, the request gets an error
+ * after which every admin client retries. */
 static enum err check_group(const struct group *g)
 {
     const struct modern_group *mg = membership_of(g, &share_type);
@@ -26,7 +27,7 @@ static void refuse(struct step *s, struct step_request *r, enum err err)
     group_respond(s, r);
 }
 
-/* The partition must be one of the task's. */
+/* Returns a partition's index in the task's arrays. The partition must be one of the task's. */
 static ptrdiff_t index_in_task(const struct share_task *task, struct uuid topic_id, int32_t partition)
 {
     return assignment_find(task->partitions, topic_id, partition) - task->partitions.v;
@@ -79,7 +80,8 @@ static struct assignment partitions_to_alter(struct arena *a,
     return assignment_normalize((struct assignment){all.v, all.n});
 }
 
-/* The group's new epoch is the new state epoch. It fences a leader that still has the old state. */
+/* Begins a task that initializes the partitions' state anew, with the admin's start offsets. The group's new
+ * epoch becomes the state epoch, which fences a leader that still has the old state. */
 void share_alter_offsets(struct step *s, struct step_request *r)
 {
     const struct AlterShareGroupOffsetsRequest *in = r->in;
@@ -89,9 +91,9 @@ void share_alter_offsets(struct step *s, struct step_request *r)
     struct assignment partitions = partitions_to_alter(&s->fx->arena, out);
     int32_t epoch = mg ? group_next_epoch(mg->epoch) : CONSUMER_NEW_GROUP_EPOCH;
     enum err err = g ? check_group(g) : E_OK;
-    struct share_task *task;
 
-    if (!err && mg && mg->share->progress.deleting.n > 0) /* share_check() finishes that first */
+    const bool is_deleting = mg && mg->share->progress.deleting.n > 0;
+    if (!err && is_deleting) /* share_check() finishes that deletion first */
         err = E_COORDINATOR_LOAD_IN_PROGRESS;
     if (!err && !share_may_initialize(s, in->group_id, partitions))
         err = E_COORDINATOR_NOT_AVAILABLE;
@@ -105,7 +107,7 @@ void share_alter_offsets(struct step *s, struct step_request *r)
     }
     share_record_group(s, in->group_id, epoch, 0);
     membership_record_target_epoch(s, &share_type, in->group_id, epoch, 0);
-    task = share_begin_initializing(s, in->group_id, mg, partitions, epoch, r);
+    struct share_task *task = share_begin_initializing(s, in->group_id, mg, partitions, epoch, r);
     for (int32_t i = 0; i < out->responses.n; i++) {
         const altered_topic *t = &out->responses.v[i];
 
@@ -134,21 +136,22 @@ void share_delete_offsets(struct step *s, struct step_request *r)
     const struct DeleteShareGroupOffsetsRequest *in = r->in;
     struct DeleteShareGroupOffsetsResponse *out = r->out;
     const struct group *g = group_find(s->gs, in->group_id);
-    struct assignment known, topics = assignment_alloc(&s->fx->arena, out->responses.n);
+    struct assignment topics = assignment_alloc(&s->fx->arena, out->responses.n);
     enum err err = check_group(g);
 
     if (err) {
         refuse(s, r, err);
         return;
     }
-    known = share_topics_with_state(s, &g->modern->share->progress);
+    const struct assignment known = share_topics_with_state(s, &g->modern->share->progress);
     each (t, out->responses) {
         const struct image_topic *topic = group_topic_by_name(s->gs, t->topic_name);
 
         if (t->error_code)
             continue;
         if (topic && assignment_find(known, topic->id, 0)) {
-            t->topic_id = topics.v[topics.n++].topic_id = topic->id;
+            t->topic_id = topic->id;
+            topics.v[topics.n++].topic_id = topic->id;
         } else {
             t->error_code = err_wire(E_UNKNOWN_TOPIC_OR_PARTITION);
             t->error_message =
@@ -163,7 +166,9 @@ void share_delete_offsets(struct step *s, struct step_request *r)
 
 static void finish_delete_offsets(const struct share_task *task, struct DeleteShareGroupOffsetsResponse *out)
 {
-    for (int32_t i = 0; i < task->partitions.n; i++) /* partition 0 gets the result of its topic */
+    /* The response has one result for each topic. So collect any partition's error in the topic's partition
+     * 0. */
+    for (int32_t i = 0; i < task->partitions.n; i++)
         if (task->results[i])
             task->results[index_in_task(task, task->partitions.v[i].topic_id, 0)] = task->results[i];
     each (t, out->responses)
@@ -185,10 +190,11 @@ bool share_defer_deletion(struct step *s, const struct group *g, struct step_req
     return err || topics.n > 0;
 }
 
+/* Deletes the group if the state of all its partitions is gone. Otherwise the group stays, and the request, a
+ * DeleteGroups or a RemoveOwned, gets the first error. */
 static void finish_deletion(struct step *s, const struct group *g, const struct share_task *task,
                             struct step_request *r)
 {
-    struct DeleteGroupsResponse_DeletableGroupResult *out;
     enum err err = E_OK;
 
     for (int32_t i = 0; i < task->partitions.n && !err; i++)
@@ -201,7 +207,8 @@ static void finish_deletion(struct step *s, const struct group *g, const struct 
         group_refuse(r, err);
         return;
     }
-    out = ((struct DeleteGroupsResponse *)r->out)->results.v;
+    struct DeleteGroupsResponse_DeletableGroupResult *out =
+        ((struct DeleteGroupsResponse *)r->out)->results.v;
     out->error_message = SLICE(arena_printf(
         r->arena, "The state of the group's partitions couldn't be deleted: %s.", err_name(err)));
     if (err != E_COORDINATOR_NOT_AVAILABLE && err != E_NOT_COORDINATOR) /* clients retry after these */

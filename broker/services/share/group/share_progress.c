@@ -17,22 +17,28 @@
  * The share coordinator itself drops the state of a deleted topic. Here, such a topic is left out of the next
  * record. */
 
-enum { RETRY_MS = 1000, RETRY_MS_MAX = 30000, RESTORE_INTERVAL_MS = 300000 };
+enum {
+    RETRY_MS = 1000, /* the delay between two checks grows by this much while they find work */
+    RETRY_MS_MAX = 30000,
+    RESTORE_INTERVAL_MS = 300000, /* see restore_states_if_due() */
+};
 
 /* ---- Sets of partitions ---- */
 
-/* whole_topics: `gone` has the form of share_progress.deleting. */
+/* Returns the partitions of `all` that aren't in `gone`. With `whole_topics`, `gone` lists topics, each as
+ * its partition 0, and all their partitions are left out. */
 static struct assignment without(struct arena *a, struct assignment all, struct assignment gone,
                                  bool whole_topics)
 {
     struct assignment rest = assignment_alloc(a, all.n);
 
-    for (int32_t i = 0; i < all.n; i++)
-        if (!assignment_find(gone, all.v[i].topic_id, whole_topics ? 0 : all.v[i].partition))
-            rest.v[rest.n++] = all.v[i];
+    each_value (p, all)
+        if (!assignment_find(gone, p.topic_id, whole_topics ? 0 : p.partition))
+            rest.v[rest.n++] = p;
     return rest;
 }
 
+/* Returns the topics of these partitions, each as its partition 0. */
 static struct assignment topics_of(struct arena *a, struct assignment partitions)
 {
     struct assignment topics = assignment_alloc(a, assignment_count_topics(partitions));
@@ -42,6 +48,7 @@ static struct assignment topics_of(struct arena *a, struct assignment partitions
     return topics;
 }
 
+/* Returns all partitions that these topics have now. Deleted topics have none. */
 static struct assignment partitions_of(const struct step *s, struct assignment topics)
 {
     VECTOR(struct assigned) all = {0};
@@ -79,6 +86,8 @@ struct assignment share_topics_with_state(const struct step *s, const struct sha
 
 /* ---- Beginning a task ---- */
 
+/* Creates the step's task, which share_task_appended() starts or discards. `r` is the request that waits for
+ * the task, or NULL. */
 static struct share_task *task_new(struct step *s, struct slice group, struct assignment partitions,
                                    struct step_request *r)
 {
@@ -135,6 +144,8 @@ void share_begin_deleting(struct step *s, const struct group *g, struct assignme
     share_record_progress(s, g->id, progress);
 }
 
+/* Hands the step's task to the caller of the core, now that the record of its intent is appended. If the
+ * append has failed, the task is dropped, and its request refused. */
 void share_task_appended(struct step *s, enum err err)
 {
     struct share_task *task = s->gs->unfinished.share_task;
@@ -174,15 +185,16 @@ bool share_may_initialize(struct step *s, struct slice group, struct assignment 
     return false;
 }
 
-/* A partition that was added to a topic of the group starts at offset 0. With share.auto.offset.reset=latest,
- * its first records would be skipped otherwise. */
+/* Begins to initialize the subscribed partitions that have no state. A partition that was added to a topic of
+ * the group starts at offset 0. With share.auto.offset.reset=latest, its first records would be skipped
+ * otherwise. */
 static void initialize_missing(struct step *s, const struct group *g, struct assignment missing)
 {
     const struct modern_group *mg = g->modern;
     struct assignment known = topics_of(&s->fx->arena, mg->share->progress.initialized);
     struct share_task *task = share_begin_initializing(s, g->id, mg, missing, mg->epoch, NULL);
 
-    if (known.n == 0) /* all states are new */
+    if (known.n == 0) /* all states are new, so none needs restoring soon */
         mg->share->restore_due = s->now.ms + RESTORE_INTERVAL_MS;
     for (int32_t i = 0; i < missing.n; i++)
         if (assignment_find(known, missing.v[i].topic_id, 0))
@@ -210,13 +222,12 @@ void share_check(struct step *s, struct group *g)
     const struct modern_group *mg = g->modern;
     struct share_group *sg = mg->share;
     struct arena *a = &s->fx->arena;
-    struct assignment subscribed, missing;
 
     sg->check_due = NEVER;
-    if (sg->task) /* its end schedules the next check */
+    if (sg->task) /* the task's end schedules the next check */
         return;
-    subscribed = partitions_of(s, subscribed_topics(s, mg));
-    missing = without(a, subscribed, sg->progress.initialized, false);
+    const struct assignment subscribed = partitions_of(s, subscribed_topics(s, mg));
+    const struct assignment missing = without(a, subscribed, sg->progress.initialized, false);
     if (missing.n == 0 && sg->progress.deleting.n == 0) {
         sg->retry_ms = 0;
         restore_states_if_due(s, g, subscribed);
@@ -233,9 +244,9 @@ void share_check(struct step *s, struct group *g)
 
 /* ---- The end of a task ---- */
 
-/* Returns the partitions that the task has finished. If one has failed, its whole topic is tried again, or a
- * later initialize_missing() would take it for an added partition. Only the offsets of an admin count one by
- * one. */
+/* Returns the partitions that the task has finished. If a partition has failed, its whole topic is tried
+ * again, or a later initialize_missing() would take it for an added partition. Only when an admin sets
+ * offsets do the partitions count one by one. */
 static struct assignment finished_partitions(struct arena *a, const struct share_task *task)
 {
     struct assignment failed = assignment_alloc(a, task->partitions.n);
@@ -249,6 +260,7 @@ static struct assignment finished_partitions(struct arena *a, const struct share
     return without(a, task->partitions, whole_topics ? topics_of(a, failed) : failed, whole_topics);
 }
 
+/* Adds the record that moves the finished partitions on in the diagram at the top. */
 static void record_results(struct step *s, const struct group *g, const struct share_task *task)
 {
     const struct modern_group *mg = g->modern;

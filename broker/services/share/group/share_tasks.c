@@ -9,13 +9,15 @@
 
 enum { LOG_INTERVAL_S = 30, GROUP_SHOWN_MAX = 200 };
 
+/* A task first waits until its record has committed, and then calls the share coordinator for each
+ * partition. */
 struct running_task {
     struct list link;
     struct share_tasks *all;
-    struct coordinator *coordinator; /* NULL: cancelled */
+    struct coordinator *coordinator; /* NULL if the task was cancelled */
     const struct share_task *task;
     struct coordinator_wait wait;
-    bool waits; /* a wait can't be cancelled, so its end frees a cancelled task */
+    bool waits; /* `wait` is running. It can't be cancelled, so its end frees a cancelled task. */
     struct share_state_series series;
 };
 
@@ -42,7 +44,8 @@ static struct share_state_call prepare_call(struct share_state_series *s, int32_
                                      .start_offset = task->start_offsets[i]};
 }
 
-/* Members get no error, only no partitions. So the operator needs the reason. */
+/* Logs a failed call, at most once in LOG_INTERVAL_S. Members get no error, but only no partitions, so the
+ * operator needs the reason. */
 static void log_failure(const struct running_task *t, const struct share_state_call *call)
 {
     const struct serving_loop *owner = t->series.owner;
@@ -63,6 +66,8 @@ static void store_result(struct share_state_series *s, int32_t i, const struct s
     const struct running_task *t = container_of(s, struct running_task, series);
 
     t->task->results[i] = call->err;
+    /* These two errors are expected when states are restored: the state exists, or Kafka is the
+     * coordinator. */
     if (call->err && call->err != E_FENCED_STATE_EPOCH && call->err != E_UNSUPPORTED_VERSION)
         log_failure(t, call);
 }
@@ -78,8 +83,9 @@ static void on_calls_done(struct share_state_series *s)
     coordinator_finish_step(c, now);
 }
 
-/* This may run inside the step that began the task. So after an error, an empty series ends the task in a
- * step of its own. */
+/* Starts the calls, now that the task's record has committed. If it hasn't, all partitions get the error, and
+ * no call is made. This function may run inside the step that began the task, so it doesn't end the task
+ * itself: a fan-out without calls ends it in a step of its own. */
 static void on_intent_committed(struct coordinator_wait *w, enum err err)
 {
     struct running_task *t = container_of(w, struct running_task, wait);

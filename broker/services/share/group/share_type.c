@@ -81,7 +81,8 @@ static void record_end(struct step *s, const struct group *g)
 
 /* ---- Applying records ---- */
 
-/* A new epoch may have new subscriptions or partitions. */
+/* Applies a new epoch of the group. The epoch may have new subscriptions or partitions, whose state must be
+ * initialized, so a check follows at once. */
 static void apply_group(struct groups *gs, struct modern_group *mg, const struct ShareGroupMetadataValue *v)
 {
     mg->epoch = v->epoch;
@@ -120,11 +121,13 @@ static void apply_current(struct groups *gs, struct modern_group *mg, struct mod
     membership_set_current(mg, m, assigned, (struct assignment){0});
 }
 
-/* v == NULL: a tombstone. */
+/* Applies the record that says which partitions have state. `v` is NULL for a tombstone, which empties the
+ * lists. */
 static void apply_progress(struct groups *gs, struct modern_group *mg,
                            const struct ShareGroupStatePartitionMetadataValue *v)
 {
-    struct share_progress from = {0}, *to = &mg->share->progress;
+    struct share_progress from = {0};
+    struct share_progress *to = &mg->share->progress;
 
     if (v) {
         ASSIGNMENT_FROM_TOPICS(&gs->scratch, v->initializing_topics, &from.initializing);
@@ -179,7 +182,8 @@ static struct slice protocol_type(const struct group *g)
     return SLICE("share");
 }
 
-/* The check reads the subscriptions, so it waits for the next tick if this one removes members. */
+/* Handles the members' timeouts, and runs share_check() if it is due. That check reads the subscriptions, so
+ * it waits for the next tick if this tick removes members. */
 static void tick(struct step *s, struct group *g)
 {
     const struct share_group *sg = g->modern->share;

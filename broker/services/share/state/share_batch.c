@@ -13,23 +13,32 @@ bool share_batch_is_truncation(const struct share_batch *b)
 
 bool share_batch_is_valid(const struct share_batch *b)
 {
-    return b->first_offset >= 0 && b->first_offset <= b->last_offset && b->last_offset < INT64_MAX &&
-           b->delivery_state >= DELIVERY_AVAILABLE && b->delivery_state <= DELIVERY_ARCHIVED &&
-           b->delivery_state != DELIVERY_ACQUIRED && b->delivery_count >= 0;
+    const bool has_valid_offsets =
+        b->first_offset >= 0 && b->first_offset <= b->last_offset && b->last_offset < INT64_MAX;
+    const bool has_known_state =
+        b->delivery_state >= DELIVERY_AVAILABLE && b->delivery_state <= DELIVERY_ARCHIVED;
+    const bool has_storable_state = has_known_state && b->delivery_state != DELIVERY_ACQUIRED;
+
+    return has_valid_offsets && has_storable_state && b->delivery_count >= 0;
 }
 
-/* A number that only grows during a record's life. */
+/* A record is first available, then perhaps waits for the dead-letter topic, and at last is finished. */
+static int32_t stage_of(const struct share_batch *b)
+{
+    if (b->delivery_state == DELIVERY_AVAILABLE)
+        return 0;
+    return b->delivery_state == DELIVERY_ARCHIVING ? 1 : 2;
+}
+
+/* Returns a number that only grows during a record's life, so that the later of two states can be told. The
+ * stage counts most, then the delivery count, and the state breaks ties. */
 static int32_t batch_progress(const struct share_batch *b)
 {
-    int32_t stage = b->delivery_state == DELIVERY_AVAILABLE   ? 0
-                    : b->delivery_state == DELIVERY_ARCHIVING ? 1
-                                                              : 2;
-
-    return stage << 24 | b->delivery_count << 8 | b->delivery_state;
+    return stage_of(b) << 24 | b->delivery_count << 8 | b->delivery_state;
 }
 
-/* Drops the batches that end before `offset`, and returns the rest of the next one. It begins at INT64_MAX if
- * there is none. */
+/* Drops the batches that end before `offset`, and returns the part of the next batch from `offset` on. If no
+ * batch is left, the result begins at INT64_MAX. */
 static struct share_batch first_batch_from(struct share_batches *rest, int64_t offset)
 {
     struct share_batch b = {.first_offset = INT64_MAX};
@@ -38,11 +47,11 @@ static struct share_batch first_batch_from(struct share_batches *rest, int64_t o
         rest->v++;
     if (rest->n > 0)
         b = *rest->v;
-    if (b.first_offset < offset)
-        b.first_offset = offset;
+    b.first_offset = max(b.first_offset, offset);
     return b;
 }
 
+/* Appends a batch, or extends the last one if the two are adjacent and in the same state. */
 static void append_batch(struct share_batches *to, struct share_batch b)
 {
     struct share_batch *last = to->n > 0 ? &to->v[to->n - 1] : NULL;
@@ -53,31 +62,39 @@ static void append_batch(struct share_batches *to, struct share_batch b)
         to->v[to->n++] = b;
 }
 
+/* Merges two sorted lists, from `offset` on. Each turn of the loop takes the batch that begins first, or the
+ * more advanced one if both begin together. It takes that batch only up to where the other batch begins or
+ * ends, because the winner may change there. */
 static struct share_batches merge_sorted(struct share_batches a, struct share_batches b, int64_t offset,
                                          struct arena *arena)
 {
     struct share_batches out = {.v = arena_alloc(arena, 2 * (size_t)(a.n + b.n) * sizeof(*out.v))};
 
     for (;;) {
-        struct share_batch x = first_batch_from(&a, offset), y = first_batch_from(&b, offset);
-        bool together = x.first_offset == y.first_offset;
-        bool x_wins = together ? batch_progress(&x) > batch_progress(&y) : x.first_offset < y.first_offset;
-        struct share_batch next = x_wins ? x : y, other = x_wins ? y : x;
-        int64_t last_offset = together ? other.last_offset : other.first_offset - 1;
+        const struct share_batch x = first_batch_from(&a, offset);
+        const struct share_batch y = first_batch_from(&b, offset);
+        const bool together = x.first_offset == y.first_offset;
+        const bool x_wins =
+            together ? batch_progress(&x) > batch_progress(&y) : x.first_offset < y.first_offset;
+        const struct share_batch other = x_wins ? y : x;
+        const int64_t last_offset = together ? other.last_offset : other.first_offset - 1;
+        struct share_batch next = x_wins ? x : y;
 
         if (next.first_offset == INT64_MAX)
             return out;
-        if (next.last_offset > last_offset)
-            next.last_offset = last_offset;
+        next.last_offset = min(next.last_offset, last_offset);
         append_batch(&out, next);
         offset = next.last_offset + 1;
     }
 }
 
-/* A merge sort, which has nothing to do for the batches that leaders usually send. */
+/* Returns the valid batches, sorted and without overlaps. Leaders usually send them that way, and then
+ * nothing is copied. Otherwise this is a merge sort, which drops an invalid batch when that batch stands
+ * alone. */
 static struct share_batches sort_batches(struct share_batches s, struct arena *arena)
 {
-    int32_t sorted = 0, half = s.n / 2;
+    const int32_t half = s.n / 2;
+    int32_t sorted = 0;
 
     while (sorted < s.n && share_batch_is_valid(&s.v[sorted]) &&
            (sorted == 0 || s.v[sorted - 1].last_offset < s.v[sorted].first_offset))

@@ -4,11 +4,13 @@
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/share/state/share_states.h"
 
+/* Carries out a task of the core (enum share_states_task). Old records are deleted only once the checkpoint
+ * that replaces them is committed and synced. If there is nothing to delete, the log is flushed, so that a
+ * later task finds the checkpoint on disk. */
 static void run_log_task(struct coordinator *c, const void *task)
 {
     struct partitions *ps = c->owner->partitions;
     struct partition *p;
-    int64_t synced, offset;
     bool ends_checkpoint = *(const enum share_states_task *)task == SHARE_TASK_END_CHECKPOINT;
 
     if (ends_checkpoint)
@@ -16,10 +18,10 @@ static void run_log_task(struct coordinator *c, const void *task)
     if (partition_find(ps, &(struct partition_id){c->topic_id, c->partition}, &p) ||
         !records_are_ready(p, partition_start(p)))
         return;
-    synced = partition_synced(p);
-    offset = ends_checkpoint
-                 ? 0
-                 : share_states_prune(c->core, c->end, synced < partition_hw(p) ? synced : partition_hw(p));
+    const int64_t synced = partition_synced(p);
+    int64_t offset = 0;
+    if (!ends_checkpoint)
+        offset = share_states_prune(c->core, c->end, min(synced, partition_hw(p)));
     if (offset > partition_start(p))
         (void)partition_delete_records(p, offset); /* after an error, the next pruning deletes them */
     else if (synced < c->end)

@@ -18,6 +18,7 @@ _Static_assert(HAS_LAYOUT_OF_BATCH(WriteShareGroupStateRequest_StateBatch) &&
                    HAS_LAYOUT_OF_BATCH(ShareUpdateValue_StateBatch),
                "arrays of batches are shared with the generated structs");
 
+/* The name that each field of struct share_entry has in Kafka's messages and records. */
 static const struct entry_field {
     const char *name;
     size_t offset;
@@ -90,6 +91,7 @@ struct share_entries share_entries_read(const struct proto_type *type, const voi
 {
     struct children topics = children_of(type, message);
     struct share_entries entries = {0};
+    /* Collects the fields of the message, then of a topic, then of a partition. */
     struct share_entry e = {0};
 
     for (int32_t i = 0; i < topics.array->n; i++)
@@ -117,6 +119,7 @@ void share_entries_write(struct share_entries entries, const struct proto_type *
         return;
     share_entry_write(&entries.v[0], type, message);
     *topics.array = (struct proto_array){.v = proto_new(topics.type, a, entries.n)};
+    /* Each run of entries with the same topic id becomes one topic of the message. */
     for (int from = 0, to = 0; from < entries.n; from = to) {
         void *topic = child_at(topics, topics.array->n++);
         struct children partitions = children_of(topics.type, topic);
@@ -135,7 +138,8 @@ void share_entries_write(struct share_entries entries, const struct proto_type *
 struct slice share_key_text(struct slice group_id, struct uuid topic_id, int32_t partition,
                             struct bytes *buffer)
 {
-    char topic[UUID_TEXT_LEN + 1], suffix[UUID_TEXT_LEN + sizeof("::-2147483648")];
+    char topic[UUID_TEXT_LEN + 1];
+    char suffix[UUID_TEXT_LEN + sizeof("::-2147483648")];
 
     uuid_text(topic_id, topic);
     buffer->len = 0;

@@ -38,7 +38,7 @@ struct pending_state_call {
     struct send_item item;
     struct share_state_calls *all;
     struct share_state_call *call;
-    int index; /* among the calls of its turn, and then among those of its request */
+    int index; /* the call's position: first among those that send_calls() has taken, then in its request */
 };
 
 /* ---- one call ---- */
@@ -86,18 +86,19 @@ void share_state_call_cancel(struct share_state_call *c)
 
 /* ---- responses ---- */
 
+/* Returns true if a later attempt may succeed. An unknown partition is retried if this broker knows the
+ * partition, because then one of the two brokers has an old metadata image. */
 static bool is_retriable(const struct pending_state_call *p, enum err err)
 {
-    const struct image_topic *topic;
-
     if (err != E_UNKNOWN_TOPIC_OR_PARTITION)
         return err == E_NOT_COORDINATOR || err == E_COORDINATOR_NOT_AVAILABLE ||
                err == E_COORDINATOR_LOAD_IN_PROGRESS;
-    topic = image_topic_by_id(p->all->owner->image, p->call->topic_id);
-    return topic && image_partition(topic, p->call->partition); /* one of the two brokers has an old image */
+    const struct image_topic *topic = image_topic_by_id(p->all->owner->image, p->call->topic_id);
+    return topic && image_partition(topic, p->call->partition);
 }
 
-/* weir responds in the order of the request, but Kafka doesn't. */
+/* Finds a call's entry in a response, or returns NULL. weir responds in the order of the request, so the
+ * search begins at the call's position. Kafka doesn't, so the search goes on through all entries. */
 static const struct share_entry *find_result(struct share_entries results, const struct pending_state_call *p)
 {
     for (int i = 0; i < results.n; i++) {
@@ -109,6 +110,7 @@ static const struct share_entry *find_result(struct share_entries results, const
     return NULL;
 }
 
+/* Finishes a call with its entry of the response, or retries the call. */
 static void take_result(struct pending_state_call *p, const struct share_entry *e, struct arena *a)
 {
     struct share_state_call *c = p->call;
@@ -118,7 +120,8 @@ static void take_result(struct pending_state_call *p, const struct share_entry *
         retry_later(p);
         return;
     }
-    if (!err && (c->type == SHARE_STATE_READ || c->type == SHARE_STATE_SUMMARY)) {
+    const bool returns_state = c->type == SHARE_STATE_READ || c->type == SHARE_STATE_SUMMARY;
+    if (!err && returns_state) {
         struct share_batches batches =
             share_batches_merge(e->batches, (struct share_batches){0}, e->start_offset, a);
 
@@ -135,6 +138,7 @@ static void take_result(struct pending_state_call *p, const struct share_entry *
     finish_call(p, err);
 }
 
+/* Finishes or retries each call of a request. Either takes the call out of r->items. */
 static void on_state_response(struct send_request *r)
 {
     const struct node_call *call = &r->call;
@@ -167,14 +171,14 @@ static void on_topic_created(struct node_call *call)
     arena_drop(&all->creation_arena);
 }
 
-/* This broker's handler of FindCoordinator creates the topic, or logs why it can't. */
+/* Has __share_group_state created, by sending FindCoordinator to this broker itself. That handler creates the
+ * topic, or logs why it can't. */
 static void create_state_topic(struct share_state_calls *all, struct uuid topic_id)
 {
     struct arena *a = &all->creation_arena;
-    struct FindCoordinatorRequest *in;
 
     arena_init(a, all->owner->node->heap, SIZE_MAX);
-    in = proto_new(&FindCoordinatorRequest_type, a, 1);
+    struct FindCoordinatorRequest *in = proto_new(&FindCoordinatorRequest_type, a, 1);
     in->key_type = KEY_TYPE_SHARE;
     in->coordinator_keys.n = 1;
     in->coordinator_keys.v = arena_alloc(a, sizeof(struct slice));
@@ -199,6 +203,8 @@ static int32_t find_coordinator_id(struct send_item *item)
     return ip ? ip->leader : -1;
 }
 
+/* Handles a call that the sender couldn't deliver. If no coordinator is known, the call is retried, and the
+ * coordinators' topic is created if it is missing. For any other reason the call fails. */
 static void on_call_failed(struct send_item *item, enum err why)
 {
     struct pending_state_call *p = container_of(item, struct pending_state_call, item);
@@ -220,14 +226,16 @@ static void on_call_failed(struct send_item *item, enum err why)
 static int64_t call_weight(const struct share_state_call *c)
 {
     enum { PER_CALL = 10, PER_READ = 100 };
+    const int64_t weight = PER_CALL + (int64_t)(c->group_id.len / sizeof(struct share_batch));
 
-    return PER_CALL + (int64_t)(c->group_id.len / sizeof(struct share_batch)) +
-           (c->type == SHARE_STATE_WRITE  ? c->batches_n
-            : c->type == SHARE_STATE_READ ? PER_READ
-                                          : 0);
+    if (c->type == SHARE_STATE_WRITE)
+        return weight + c->batches_n;
+    if (c->type == SHARE_STATE_READ)
+        return weight + PER_READ;
+    return weight;
 }
 
-/* Returns 0 if the calls can share a request. */
+/* Orders calls by what a request has only once. Returns 0 if the calls can share a request. */
 static int compare_requests(const struct pending_state_call *a, const struct pending_state_call *b)
 {
     if (a->call->type != b->call->type)
@@ -239,13 +247,15 @@ static int compare_requests(const struct pending_state_call *a, const struct pen
 
 static int compare_calls(const void *left, const void *right)
 {
-    struct pending_state_call *const *a = left, *const *b = right;
+    struct pending_state_call *const *a = left;
+    struct pending_state_call *const *b = right;
     int order = compare_requests(*a, *b);
 
     return order ? order : (*a)->index - (*b)->index;
 }
 
-/* Copies the batches, because the call may be cancelled before the request has been encoded. */
+/* Returns a call's entry for a request. The batches are copied, because the call may be cancelled before the
+ * request has been encoded. */
 static struct share_entry make_entry(const struct share_state_call *c, struct slice group_id, struct arena *a)
 {
     int32_t n = c->type == SHARE_STATE_WRITE ? c->batches_n : 0;
@@ -288,6 +298,8 @@ static int send_request(struct send_queue *q, struct pending_state_call **calls,
     return entries.n;
 }
 
+/* Takes as many waiting calls as the broker's queue has room for, and sorts them, so that those that can
+ * share a request are adjacent. Then sends them in as few requests as the weights allow. */
 static void send_calls(struct send_queue *q)
 {
     VECTOR(struct pending_state_call *) calls = {0};

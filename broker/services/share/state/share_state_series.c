@@ -1,7 +1,11 @@
 #include "broker/services/share/state/share_state_series.h"
 
-enum { SLOTS_MAX = 500, TIMEOUT_MS = 10000 /* well below that of an admin's request */ };
+enum {
+    SLOTS_MAX = 500,    /* the calls that run at a time */
+    TIMEOUT_MS = 10000, /* of one call; well below the timeout of an admin's request */
+};
 
+/* The memory of one running call. When the call ends, the next call reuses the slot. */
 struct series_slot {
     struct share_state_call call;
     struct share_state_series *series;
@@ -36,6 +40,7 @@ static void on_call_done(struct share_state_call *call)
 
     s->running--;
     s->result(s, slot->index, call);
+    /* After a timeout, give up the calls that haven't begun, which would only time out one after another. */
     while (call->err == E_COORDINATOR_NOT_AVAILABLE && s->started < s->n)
         s->result(s, s->started++, call);
     if (s->started < s->n)
@@ -52,6 +57,7 @@ static void start_first_calls(struct timer *timer)
     finish_if_idle(s);
 }
 
+/* The first calls start from a timer, so that no callback runs inside this function. */
 void share_state_series_start(struct share_state_series *s)
 {
     s->slots_n = min(s->n, SLOTS_MAX);

@@ -1,5 +1,5 @@
-/* Makes a "series" of calls to share coordinators (share_state_calls.h), such as one call for each partition
- * of a topic. A series may have any number of calls, but only a limited number run at a time.
+/* Makes a "fan-out" of calls to share coordinators (share_state_calls.h), such as one call for each partition
+ * of a topic. A fan-out may have any number of calls, but only a limited number run at a time.
  *
  * Loop:   any serving loop. All callbacks run on that loop, never inside a function of this header.
  * Memory: the series must stay valid until `done` or share_state_series_cancel().

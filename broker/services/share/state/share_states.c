@@ -11,17 +11,18 @@ enum share_record_type { SHARE_SNAPSHOT, SHARE_UPDATE };
 
 enum {
     NO_LEADER = -1,          /* the leader epoch of a state that no leader has read yet */
-    SWEEP_BYTES = 256 << 10, /* of the states that one step visits */
+    SWEEP_BYTES = 256 << 10, /* one step of a sweep visits states of about this total size */
     RETRY_MS = 500           /* after records couldn't be appended */
 };
 
 static const int64_t NEVER = INT64_MAX;
 
+/* The state of one share partition, as the records so far give it. */
 struct stored_state {
     struct share_entry entry;
-    struct account *owner; /* has the bytes of entry.owner */
-    int64_t updates;       /* since its last snapshot */
-    int64_t checkpoint;    /* share_states.checkpoint_begin at its last snapshot */
+    struct account *owner; /* the account in which the state counts; entry.owner points to its name */
+    int64_t updates;       /* the number of update records since the last snapshot */
+    int64_t checkpoint;    /* share_states.checkpoint_begin at the time of the last snapshot */
     uint8_t key[];         /* the group id, the topic id and the partition */
 };
 
@@ -33,9 +34,9 @@ struct share_states {
     struct arena scratch;
     /* A sweep visits all states. It deletes those of deleted topics, and writes the snapshots that the
      * checkpoint still lacks. */
-    int64_t sweep_ms;
-    uint32_t sweep_at;
-    int64_t prune_ms;
+    int64_t sweep_ms;                         /* when the sweep's next step is due; NEVER if no sweep runs */
+    uint32_t sweep_at;                        /* the sweep's cursor in by_key */
+    int64_t prune_ms;                         /* when to ask for the next SHARE_TASK_PRUNE */
     int64_t checkpoint_begin, checkpoint_end; /* offsets; the end is NEVER while the checkpoint is written */
 };
 
@@ -126,7 +127,7 @@ union record_value {
     struct ShareUpdateValue update;
 };
 
-/* value == NULL: a tombstone. */
+/* Adds a record to the step. With value == NULL, the record is a tombstone. */
 static void add_record(struct step_effects *fx, enum share_record_type type, const struct share_entry *key,
                        const struct share_entry *value, struct step_time now)
 {
@@ -140,6 +141,7 @@ static void add_record(struct step_effects *fx, enum share_record_type type, con
     step_add_record(fx, row, &k, 0, value ? &v : NULL, now.wall_ms);
 }
 
+/* Adds a snapshot record with the whole state `e`, under the next snapshot epoch. */
 static void add_snapshot(struct step_effects *fx, struct share_entry e, struct step_time now)
 {
     e.snapshot_epoch = e.snapshot_epoch < INT32_MAX ? e.snapshot_epoch + 1 : 0;
@@ -148,7 +150,8 @@ static void add_snapshot(struct step_effects *fx, struct share_entry e, struct s
     step_name_owner(fx, e.owner);
 }
 
-/* Corrects values that this coordinator never writes, because a stored record may contain anything. */
+/* Applies a snapshot, which replaces the state's batches, or an update, which is merged into them. A stored
+ * record may contain anything, so values that this coordinator never writes are corrected. */
 static void apply_value(struct share_states *ss, struct stored_state *s, const struct proto_record *row,
                         const union record_value *value, struct slice owner)
 {
@@ -159,8 +162,7 @@ static void apply_value(struct share_states *ss, struct stored_state *s, const s
 
     release_owner(s);
     share_entry_read(e, row->value, value);
-    if (e->leader_epoch < old.leader_epoch)
-        e->leader_epoch = old.leader_epoch;
+    e->leader_epoch = max(e->leader_epoch, old.leader_epoch);
     if (e->start_offset < 0)
         e->start_offset = row->type == SHARE_UPDATE ? old.start_offset : -1;
     if (row->type == SHARE_UPDATE) {
@@ -171,7 +173,7 @@ static void apply_value(struct share_states *ss, struct stored_state *s, const s
         s->checkpoint = ss->checkpoint_begin;
     }
     merged = share_batches_merge(merged, e->batches, e->start_offset, &ss->scratch);
-    e->batches = (struct share_batches){.n = merged.n < SHARE_BATCHES_MAX ? merged.n : SHARE_BATCHES_MAX};
+    e->batches = (struct share_batches){.n = min(merged.n, SHARE_BATCHES_MAX)};
     if (merged.n > 0)
         e->batches.v =
             (void *)heap_copy(ss->heap, slice_of(merged.v, (size_t)e->batches.n * sizeof(*merged.v))).p;
@@ -181,16 +183,16 @@ static void apply_value(struct share_states *ss, struct stored_state *s, const s
     account_charge(s->owner, ACCOUNT_GROUPS, (int64_t)state_bytes(e));
 }
 
+/* Applies a decoded record. Only a snapshot creates a state. `value` is NULL for a tombstone, which deletes
+ * the state. */
 static void apply_record(struct share_states *ss, const struct proto_record *row, const union record_key *k,
                          const union record_value *value, struct slice owner)
 {
     struct share_entry e = {.leader_epoch = NO_LEADER};
-    struct stored_state *s;
-    struct slice key;
 
     share_entry_read(&e, row->key, k);
-    key = make_key(ss, &e);
-    s = map_get(&ss->by_key, key);
+    const struct slice key = make_key(ss, &e);
+    struct stored_state *s = map_get(&ss->by_key, key);
     if (!s && value && row->type == SHARE_SNAPSHOT) {
         s = heap_alloc(ss->heap, sizeof(*s) + key.len);
         s->entry = e;
@@ -198,7 +200,7 @@ static void apply_record(struct share_states *ss, const struct proto_record *row
         (void)map_put(&ss->by_key, slice_of(s->key, key.len), s);
     }
     if (!s)
-        return; /* its snapshot was pruned, so a later record replaces this one */
+        return; /* the state's snapshot was pruned, so a later snapshot replaces this record */
     if (value)
         apply_value(ss, s, row, value, owner);
     else
@@ -236,32 +238,34 @@ void share_states_appended(void *core, struct step_effects *fx, enum err err, st
 {
     struct share_states *ss = core;
 
-    if (err && ss->sweep_ms != NEVER)
-        begin_sweep(ss, now.ms + RETRY_MS);
-    if (err)
+    if (err) {
+        if (ss->sweep_ms != NEVER) /* the sweep's records may be among the lost ones, so it starts again */
+            begin_sweep(ss, now.ms + RETRY_MS);
         step_fail(fx, share_states_refuse, err);
-    for (int i = 0; i < fx->records.n; i++)
-        ASSERT(!share_states_replay(ss, fx->records.v[i].key, fx->records.v[i].value,
-                                    owner_of_step_record(&fx->records.v[i])));
+    }
+    each (record, fx->records)
+        ASSERT(!share_states_replay(ss, record->key, record->value, owner_of_step_record(record)));
 }
 
 /* ---- requests ---- */
 
+/* What the functions that decide one request need. */
 struct decision {
     struct share_states *ss;
     const struct share_entry *in;
     struct share_entry *out;
-    const struct stored_state *stored; /* NULL: the share partition has no state */
+    const struct stored_state *stored; /* NULL if the share partition has no state */
     struct step_time now;
     struct step_effects *fx;
 };
 
+/* Returns true if the limits on memory and on batches let the share partition's state become `next`. */
 static bool memory_allows(const struct decision *d, const struct share_entry *next)
 {
     struct account *owner =
         owner_after_record(d->ss->config.accounts, d->stored ? d->stored->owner : NULL, next->owner);
-    struct growth g = {.bytes =
-                           growth_between(d->stored ? state_bytes(&d->stored->entry) : 0, state_bytes(next)),
+    const size_t old_bytes = d->stored ? state_bytes(&d->stored->entry) : 0;
+    struct growth g = {.bytes = growth_between(old_bytes, state_bytes(next)),
                        .item_bytes = state_bytes(next),
                        .is_new = !d->stored,
                        .user = account_growth_user(owner, ACCOUNT_GROUPS)};
@@ -275,7 +279,9 @@ static bool memory_allows(const struct decision *d, const struct share_entry *ne
     return false;
 }
 
-/* Stores the numbers of `next`, and adds the request's batches to the stored ones. */
+/* Adds the record that stores the epochs and offsets of `next`, and that adds the request's batches to the
+ * stored ones. That is usually an update, with only the request's batches. After enough updates it is a
+ * snapshot, with all batches. */
 static enum err store_change(const struct decision *d, struct share_entry next)
 {
     next.batches = share_batches_merge(next.batches, d->in->batches, next.start_offset, &d->fx->arena);
@@ -292,20 +298,24 @@ static enum err store_change(const struct decision *d, struct share_entry next)
     return E_OK;
 }
 
-/* Kafka's group coordinator sets a group's offsets without raising the state epoch. Such a request looks like
- * a retry. */
+/* Returns true if an initialization with an unchanged state epoch may be an admin's reset, and not a retry.
+ * Kafka's group coordinator sets a group's offsets without raising that epoch. So this holds if the request
+ * has a start offset, and any broker runs Kafka. */
 static bool may_be_reset_by_kafka(const struct decision *d)
 {
     struct image_brokers all = image_brokers_all(d->ss->image);
 
-    for (const struct image_broker *b; d->in->start_offset >= 0 && (b = image_brokers_next(&all));)
+    if (d->in->start_offset < 0)
+        return false;
+    for (const struct image_broker *b; (b = image_brokers_next(&all));)
         if (program_of_features(b->reg.features, b->reg.n_features) == PROGRAM_KAFKA)
             return true;
     return false;
 }
 
-/* A group that has members regularly initializes its states with epoch 0, in case one was lost. So they learn
- * of a new owner. */
+/* Moves the state to the account of `owner`, if the group's owner has changed. A group that has members
+ * regularly initializes its states with epoch 0, in case one was lost. Such a request is fenced, but still
+ * tells the owner. */
 static void follow_group_owner(const struct decision *d, struct slice owner)
 {
     struct share_entry next = d->stored->entry;
@@ -315,6 +325,7 @@ static void follow_group_owner(const struct decision *d, struct slice owner)
         add_snapshot(d->fx, next, d->now);
 }
 
+/* Creates a state, or resets it to the request's start offset, without batches. */
 static enum err initialize_state(const struct decision *d)
 {
     const struct share_entry *old = d->stored ? &d->stored->entry : NULL;
@@ -338,6 +349,8 @@ static enum err initialize_state(const struct decision *d)
     return E_OK;
 }
 
+/* Returns the state to a partition's leader, and stores that leader's epoch, which fences all earlier
+ * leaders. */
 static enum err read_state(const struct decision *d, struct arena *response)
 {
     struct share_entry next = d->stored->entry;
@@ -352,7 +365,8 @@ static enum err read_state(const struct decision *d, struct arena *response)
     return store_change(d, next);
 }
 
-/* It takes a snapshot, because an update can only add to the batches. */
+/* Forgets the delivery states from offset `end` on, because the partition's log has lost those records. That
+ * needs a snapshot, since an update can only add to the batches. */
 static enum err truncate_state(const struct decision *d, int64_t end)
 {
     struct share_entry next = d->stored->entry;
@@ -369,6 +383,8 @@ static enum err truncate_state(const struct decision *d, int64_t end)
     return E_OK;
 }
 
+/* Merges a leader's changes into the state. A write may arrive late or twice, so the start offset and the
+ * count of completed deliveries are taken only if they are ahead of the stored ones. */
 static enum err write_state(const struct decision *d)
 {
     const struct share_entry *in = d->in;
@@ -383,8 +399,9 @@ static enum err write_state(const struct decision *d)
         return E_FENCED_STATE_EPOCH;
     if (in->batches.n == 1 && share_batch_is_truncation(in->batches.v))
         return truncate_state(d, in->batches.v->first_offset);
-    if (start_offset > next.start_offset ||
-        (start_offset == next.start_offset && in->delivery_complete_count > next.delivery_complete_count)) {
+    const bool has_completed_more =
+        start_offset == next.start_offset && in->delivery_complete_count > next.delivery_complete_count;
+    if (start_offset > next.start_offset || has_completed_more) {
         next.start_offset = start_offset;
         next.delivery_complete_count = in->delivery_complete_count;
     }
@@ -406,8 +423,9 @@ static void summarize_state(const struct decision *d)
 static const char *find_request_fault(const struct decision *d, int16_t api)
 {
     bool from_leader = api == API_ReadShareGroupState || api == API_WriteShareGroupState;
+    const bool lacks_leader_epoch = from_leader && d->in->leader_epoch < 0;
 
-    if (d->in->partition < 0 || d->in->state_epoch < 0 || (from_leader && d->in->leader_epoch < 0))
+    if (d->in->partition < 0 || d->in->state_epoch < 0 || lacks_leader_epoch)
         return "The partition and the epochs must not be negative.";
     if (from_leader && !d->stored)
         return "The share partition isn't initialized.";
@@ -444,11 +462,12 @@ void share_states_request(void *core, struct step_request *r, struct step_time n
     struct share_states *ss = core;
     struct decision d = {ss, r->in, r->out, map_get(&ss->by_key, make_key(ss, r->in)), now, fx};
     const char *fault = find_request_fault(&d, r->api);
-    enum err err;
 
     arena_reset(&ss->scratch);
     fx->allowance = r->arena->allowance;
-    err = fault ? E_INVALID_REQUEST : decide_request(&d, r);
+    enum err err = E_INVALID_REQUEST;
+    if (!fault)
+        err = decide_request(&d, r);
     if (err)
         share_states_refuse(r, err);
     if (fault)
@@ -473,7 +492,8 @@ static void add_task(struct step_effects *fx, enum share_states_task task)
     *vector_add(fx->arena.heap, &fx->tasks) = arena_copy(&fx->arena, slice_of(&task, sizeof(task))).p;
 }
 
-/* The last step of a sweep has no records, so all appends have succeeded by then. */
+/* Visits the next states of the sweep. The sweep ends with a step that finds no more states. That step has no
+ * records, so all the sweep's appends have succeeded by then, and a running checkpoint is complete. */
 static void continue_sweep(struct share_states *ss, struct step_time now, struct step_effects *fx)
 {
     const struct stored_state *s;
@@ -519,9 +539,10 @@ int64_t share_states_prune(struct share_states *ss, int64_t log_end, int64_t dur
     int64_t redundant_end = ss->checkpoint_begin;
 
     if (durable_end < ss->checkpoint_end)
-        return 0;
-    if (log_end - ss->checkpoint_end >
-        ss->by_key.count) { /* so checkpoints write fewer records than requests do */
+        return 0; /* the checkpoint is still being written, or isn't safe on disk yet */
+    /* Wait until the log has grown by more records than a checkpoint has, so that checkpoints write fewer
+     * records than requests do. */
+    if (log_end - ss->checkpoint_end > ss->by_key.count) {
         ss->checkpoint_begin = log_end;
         ss->checkpoint_end = NEVER;
         begin_sweep(ss, 0);

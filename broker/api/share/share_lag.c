@@ -11,7 +11,7 @@
 #include "broker/peer/end_offsets.h"
 #include "broker/security/quotas.h"
 #include "broker/services/coordinator/calls.h"
-#include "broker/services/share/state/share_state_series.h"
+#include "broker/services/share/state/share_state_fanout.h"
 #include "proto/schema/DescribeShareGroupOffsets.h"
 
 typedef struct DescribeShareGroupOffsetsRequest_DescribeShareGroupOffsetsRequestTopic requested_topic;
@@ -34,14 +34,14 @@ struct lagging_partition {
 struct share_lag {
     struct request *request;
     VECTOR(struct lagging_partition) partitions;
-    struct share_state_series summaries;
+    struct share_state_fanout summaries;
     struct end_offsets ends;
 };
 
 static void request_summaries(struct request *r);
-static struct share_state_call prepare_summary(struct share_state_series *s, int32_t i);
-static void store_summary(struct share_state_series *s, int32_t i, const struct share_state_call *call);
-static void request_end_offsets(struct share_state_series *s);
+static struct share_state_call prepare_summary(struct share_state_fanout *s, int32_t i);
+static void store_summary(struct share_state_fanout *s, int32_t i, const struct share_state_call *call);
+static void request_end_offsets(struct share_state_fanout *s);
 static void respond_with_lags(struct end_offsets *ends);
 
 /* ---- 1. the partitions ---- */
@@ -133,17 +133,17 @@ static void request_summaries(struct request *r)
         request_respond(r);
         return;
     }
-    l->summaries = (struct share_state_series){.owner = r->net->serving,
+    l->summaries = (struct share_state_fanout){.owner = r->net->serving,
                                                .n = l->partitions.n,
                                                .user = request_user_hash(r),
                                                .prepare = prepare_summary,
                                                .result = store_summary,
                                                .done = request_end_offsets};
     request_use_quota(r, QUOTA_REQUESTS, l->partitions.n * QUOTA_CALL_NS);
-    share_state_series_start(&l->summaries);
+    share_state_fanout_start(&l->summaries);
 }
 
-static struct share_state_call prepare_summary(struct share_state_series *s, int32_t i)
+static struct share_state_call prepare_summary(struct share_state_fanout *s, int32_t i)
 {
     const struct lagging_partition *p = &container_of(s, struct share_lag, summaries)->partitions.v[i];
 
@@ -153,7 +153,7 @@ static struct share_state_call prepare_summary(struct share_state_series *s, int
                                      .partition = p->out->partition_index};
 }
 
-static void store_summary(struct share_state_series *s, int32_t i, const struct share_state_call *call)
+static void store_summary(struct share_state_fanout *s, int32_t i, const struct share_state_call *call)
 {
     struct share_lag *l = container_of(s, struct share_lag, summaries);
     struct lagging_partition *p = &l->partitions.v[i];
@@ -171,7 +171,7 @@ static void store_summary(struct share_state_series *s, int32_t i, const struct 
 
 /* ---- 3. the lags ---- */
 
-static void request_end_offsets(struct share_state_series *s)
+static void request_end_offsets(struct share_state_fanout *s)
 {
     struct share_lag *l = container_of(s, struct share_lag, summaries);
     struct net_loop *net = l->request->net;

@@ -5,7 +5,7 @@
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/group/share_hooks.h"
 #include "broker/services/share/group/share_task.h"
-#include "broker/services/share/state/share_state_series.h"
+#include "broker/services/share/state/share_state_fanout.h"
 
 enum { LOG_INTERVAL_S = 30, GROUP_SHOWN_MAX = 200 };
 
@@ -18,21 +18,21 @@ struct running_task {
     const struct share_task *task;
     struct coordinator_wait wait;
     bool waits; /* `wait` is running. It can't be cancelled, so its end frees a cancelled task. */
-    struct share_state_series series;
+    struct share_state_fanout fanout;
 };
 
 static void running_task_drop(struct running_task *t)
 {
     list_remove(&t->link);
     t->coordinator = NULL;
-    share_state_series_cancel(&t->series);
+    share_state_fanout_cancel(&t->fanout);
     if (!t->waits)
-        heap_free(t->series.owner->node->heap, t);
+        heap_free(t->fanout.owner->node->heap, t);
 }
 
-static struct share_state_call prepare_call(struct share_state_series *s, int32_t i)
+static struct share_state_call prepare_call(struct share_state_fanout *s, int32_t i)
 {
-    const struct share_task *task = container_of(s, struct running_task, series)->task;
+    const struct share_task *task = container_of(s, struct running_task, fanout)->task;
 
     return (struct share_state_call){.type = task->deletes ? SHARE_STATE_DELETE : SHARE_STATE_INITIALIZE,
                                      .group_id = task->group_id,
@@ -48,7 +48,7 @@ static struct share_state_call prepare_call(struct share_state_series *s, int32_
  * operator needs the reason. */
 static void log_failure(const struct running_task *t, const struct share_state_call *call)
 {
-    const struct serving_loop *owner = t->series.owner;
+    const struct serving_loop *owner = t->fanout.owner;
     const struct image_topic *topic = image_topic_by_id(owner->image, call->topic_id);
     struct slice group = slice_head(call->group_id, GROUP_SHOWN_MAX);
 
@@ -61,9 +61,9 @@ static void log_failure(const struct running_task *t, const struct share_state_c
                                                    : err_text(call->err));
 }
 
-static void store_result(struct share_state_series *s, int32_t i, const struct share_state_call *call)
+static void store_result(struct share_state_fanout *s, int32_t i, const struct share_state_call *call)
 {
-    const struct running_task *t = container_of(s, struct running_task, series);
+    const struct running_task *t = container_of(s, struct running_task, fanout);
 
     t->task->results[i] = call->err;
     /* These two errors are expected when states are restored: the state exists, or Kafka is the
@@ -72,9 +72,9 @@ static void store_result(struct share_state_series *s, int32_t i, const struct s
         log_failure(t, call);
 }
 
-static void on_calls_done(struct share_state_series *s)
+static void on_calls_done(struct share_state_fanout *s)
 {
-    struct running_task *t = container_of(s, struct running_task, series);
+    struct running_task *t = container_of(s, struct running_task, fanout);
     struct coordinator *c = t->coordinator;
     struct step_time now = coordinator_now(c);
 
@@ -97,8 +97,8 @@ static void on_intent_committed(struct coordinator_wait *w, enum err err)
     }
     for (int32_t i = 0; i < t->task->partitions.n; i++)
         t->task->results[i] = err;
-    t->series.n = err ? 0 : t->task->partitions.n;
-    share_state_series_start(&t->series);
+    t->fanout.n = err ? 0 : t->task->partitions.n;
+    share_state_fanout_start(&t->fanout);
 }
 
 void share_task_start(struct share_tasks *all, struct coordinator *c, const struct share_task *task)
@@ -110,7 +110,7 @@ void share_task_start(struct share_tasks *all, struct coordinator *c, const stru
                                .task = task,
                                .wait.done = on_intent_committed,
                                .waits = true,
-                               .series = {.owner = c->owner,
+                               .fanout = {.owner = c->owner,
                                           .user = map_hash(0, task->owner),
                                           .prepare = prepare_call,
                                           .result = store_result,

@@ -1,4 +1,4 @@
-#include "broker/services/share/state/share_state_series.h"
+#include "broker/services/share/state/share_state_fanout.h"
 
 enum {
     SLOTS_MAX = 500,    /* the calls that run at a time */
@@ -6,17 +6,17 @@ enum {
 };
 
 /* The memory of one running call. When the call ends, the next call reuses the slot. */
-struct series_slot {
+struct fanout_slot {
     struct share_state_call call;
-    struct share_state_series *series;
+    struct share_state_fanout *fanout;
     int32_t index;
 };
 
 static void on_call_done(struct share_state_call *call);
 
-static void start_next_call(struct share_state_series *s, struct series_slot *slot)
+static void start_next_call(struct share_state_fanout *s, struct fanout_slot *slot)
 {
-    *slot = (struct series_slot){.call = s->prepare(s, s->started), .series = s, .index = s->started};
+    *slot = (struct fanout_slot){.call = s->prepare(s, s->started), .fanout = s, .index = s->started};
     slot->call.user = s->user;
     slot->call.timeout_ms = TIMEOUT_MS;
     slot->call.done = on_call_done;
@@ -25,18 +25,18 @@ static void start_next_call(struct share_state_series *s, struct series_slot *sl
     share_state_call_start(s->owner, &slot->call);
 }
 
-static void finish_if_idle(struct share_state_series *s)
+static void finish_if_idle(struct share_state_fanout *s)
 {
     if (s->running > 0)
         return;
-    share_state_series_cancel(s);
+    share_state_fanout_cancel(s);
     s->done(s);
 }
 
 static void on_call_done(struct share_state_call *call)
 {
-    struct series_slot *slot = container_of(call, struct series_slot, call);
-    struct share_state_series *s = slot->series;
+    struct fanout_slot *slot = container_of(call, struct fanout_slot, call);
+    struct share_state_fanout *s = slot->fanout;
 
     s->running--;
     s->result(s, slot->index, call);
@@ -50,7 +50,7 @@ static void on_call_done(struct share_state_call *call)
 
 static void start_first_calls(struct timer *timer)
 {
-    struct share_state_series *s = container_of(timer, struct share_state_series, begin);
+    struct share_state_fanout *s = container_of(timer, struct share_state_fanout, begin);
 
     for (int32_t i = 0; i < s->slots_n; i++)
         start_next_call(s, &s->slots[i]);
@@ -58,7 +58,7 @@ static void start_first_calls(struct timer *timer)
 }
 
 /* The first calls start from a timer, so that no callback runs inside this function. */
-void share_state_series_start(struct share_state_series *s)
+void share_state_fanout_start(struct share_state_fanout *s)
 {
     s->slots_n = min(s->n, SLOTS_MAX);
     s->slots = heap_array(s->owner->node->heap, s->slots[0], s->slots_n);
@@ -67,7 +67,7 @@ void share_state_series_start(struct share_state_series *s)
     timer_set(s->owner->loop, &s->begin, loop_now(s->owner->loop));
 }
 
-void share_state_series_cancel(struct share_state_series *s)
+void share_state_fanout_cancel(struct share_state_fanout *s)
 {
     if (!s->begin.fire)
         return;

@@ -14,7 +14,7 @@
 enum {
     VERSION = 1,
     HISTOGRAM_ENTRIES_MAX = 1000,
-    ONE_TIME_STATE_BYTES_MAX = 128 << 20, /* such a state needn't fit into a record */
+    ONE_TIME_STATE_BYTES_MAX = 128 << 20, /* A one-time query's state needn't fit into a Kafka record. */
 };
 
 struct __attribute__((packed, may_alias)) state_head {
@@ -27,10 +27,11 @@ struct __attribute__((packed, may_alias)) entry_head {
     uint32_t len;
 };
 
+/* A decoded entry, which also serves as the cursor of next_entry(). */
 struct entry {
     int64_t tag;
     struct slice value;
-    size_t start, end; /* in its state */
+    size_t start, end; /* the entry's offsets in its state */
 };
 #define BEFORE_FIRST_ENTRY ((struct entry){.end = sizeof(struct state_head)})
 
@@ -51,18 +52,21 @@ static uint32_t count_entries(struct sql_computation *c, struct slice state)
     return 0;
 }
 
-/* Moves on to the entry at `entry->end`. After the last one it returns false, and leaves an entry without
- * bytes there. */
+/* Reads the entry that begins at entry->end into *entry. Returns false after the last entry, and then sets
+ * entry->start to the end of the state, where a new entry would go. Also returns false once the call has
+ * failed. */
 static bool next_entry(struct sql_computation *c, struct slice state, struct entry *entry)
 {
-    const size_t start = entry->start = entry->end, value = start + sizeof(struct entry_head);
-    const struct entry_head *head;
+    const size_t start = entry->end;
+    const size_t value = start + sizeof(struct entry_head);
 
+    entry->start = start;
     if (c->failed || count_entries(c, state) == 0 || start == state.len)
         return false;
     if (value > state.len)
         return fail_damaged(c);
-    head = (const void *)(state.p + start);
+    const struct entry_head *head = (const void *)(state.p + start);
+
     if (le32toh(head->len) > state.len - value)
         return fail_damaged(c);
     entry->tag = (int64_t)le64toh(head->tag);
@@ -85,13 +89,14 @@ static void remove_entry(struct bytes *state, struct entry entry)
     head->count = htole32(le32toh(head->count) - 1);
 }
 
-/* Inserts `entry` at the offset `at`. `evicted` is NULL, or an entry from there on that makes room. */
+/* Inserts `entry` at the offset `at`, or fails if the state would get too large. `evicted` is NULL, or an
+ * entry at or after that offset, which is removed to make room. */
 static void insert_entry(struct sql_computation *c, struct bytes *state, size_t at, struct entry entry,
                          const struct entry *evicted)
 {
     const size_t max = c->call->context->runs_once ? ONE_TIME_STATE_BYTES_MAX : SQL_STATE_BYTES_MAX;
-    const size_t size = sizeof(struct entry_head) + entry.value.len,
-                 len = state->len ?: sizeof(struct state_head);
+    const size_t size = sizeof(struct entry_head) + entry.value.len;
+    const size_t len = state->len ?: sizeof(struct state_head); /* An empty state gets its head now. */
     const uint32_t count = count_entries(c, bytes_slice(state)) + !evicted;
 
     if (len + size - (evicted ? evicted->end - evicted->start : 0) > max)
@@ -113,12 +118,15 @@ static void append_entry(struct sql_computation *c, struct bytes *state, struct 
     insert_entry(c, state, state->len ?: sizeof(struct state_head), entry, NULL);
 }
 
+/* Makes an entry of the row's first argument. The entry's value lies in c->text. */
 static struct entry entry_of_row(struct sql_computation *c, int64_t tag)
 {
     sql_value_pack(c->text, &c->v[0]);
     return (struct entry){.tag = tag, .value = bytes_slice(c->text)};
 }
 
+/* Adds each entry of `later` to `state` with `put`. The work is done on a copy, so that a failure leaves
+ * `state` unchanged. */
 static void merge_entries(struct sql_computation *c, struct bytes *state, struct slice later,
                           void (*put)(struct sql_computation *c, struct bytes *state, struct entry entry))
 {
@@ -131,7 +139,7 @@ static void merge_entries(struct sql_computation *c, struct bytes *state, struct
     bytes_add(state, c->text->p, c->text->len);
 }
 
-/* Reads the values of the first `n` arguments. Several make a STRUCT. */
+/* Decodes an entry that has the values of the call's first `n` arguments. Several values make a STRUCT. */
 static struct sql_value unpack_entry(struct sql_computation *c, struct entry entry, int n)
 {
     struct sql_value *values = arena_array(c->arena, struct sql_value, n);
@@ -157,6 +165,7 @@ static void collect_add(struct sql_computation *c, struct bytes *state, int64_t 
     append_entry(c, state, entry_of_row(c, 0));
 }
 
+/* Removes the last entry that equals the row's value. */
 static void collect_retract(struct sql_computation *c, struct bytes *state)
 {
     struct entry row = entry_of_row(c, 0), last = {0};
@@ -186,6 +195,7 @@ const struct sql_aggregator sql_aggregator_list = {collect_add, collect_retract,
  * value's hash choose the way down. So the tree needs no balancing, and the entries stay in the order of
  * their arrival. */
 
+/* Appends the entry, and links it into the tree, unless the set already has its value. */
 static void set_put(struct sql_computation *c, struct bytes *state, struct entry entry)
 {
     uint64_t way = siphash_64((const uint64_t[2]){0}, entry.value);
@@ -205,11 +215,11 @@ static void set_put(struct sql_computation *c, struct bytes *state, struct entry
                 set_tag(state, parent, (uint64_t)parent.tag | offset << shift);
             return;
         }
-        if (child < parent.end || child >= state->len)
+        if (child < parent.end || child >= state->len) /* A child follows its parent, so the walk ends. */
             fail_damaged(c);
-        parent.end = child;
+        parent.end = child; /* next_entry() goes on from there. */
     }
-    append_entry(c, state, entry);
+    append_entry(c, state, entry); /* The set was empty, so this is the root. */
 }
 
 static void set_add(struct sql_computation *c, struct bytes *state, int64_t sequence)
@@ -231,6 +241,7 @@ const struct sql_aggregator sql_aggregator_set = {set_add, NULL, set_merge, coll
 
 /* ---- counts: a tag says how often its value occurs ---- */
 
+/* Adds change.tag, which may be negative, to the count of change.value. A count of 0 removes the entry. */
 static void counts_put(struct sql_computation *c, struct bytes *state, struct entry change)
 {
     const bool is_limited = c->bound->builtin->aggregator == &sql_aggregator_histogram;
@@ -277,6 +288,7 @@ static struct sql_value histogram_result(struct sql_computation *c, struct slice
     return sql_give_items(c);
 }
 
+/* Returns the value if the state has exactly one entry, and otherwise NULL. */
 static struct sql_value only_value(struct sql_computation *c, struct slice state)
 {
     struct entry entry = BEFORE_FIRST_ENTRY;
@@ -290,10 +302,11 @@ const struct sql_aggregator sql_aggregator_histogram = {counts_add, counts_retra
 const struct sql_aggregator sql_aggregator_attr = {counts_add, counts_retract, counts_merge, only_value};
 
 /* ---- rankings ----
- * The best entry comes first. By offset, a tag is the row's sequence. Otherwise it is the length of the value
- * that is compared; TOPK's other columns follow that value. */
+ * The best entry comes first. For EARLIEST_BY_OFFSET and LATEST_BY_OFFSET, a tag is the row's sequence.
+ * Otherwise a tag is the length of the packed value that is compared; TOPK's other columns follow that
+ * value. */
 
-/* Positive if the new entry is better. */
+/* Returns a positive number if the new entry ranks before the old one, and 0 if both are equal. */
 static int compare_rank(const struct sql_computation *c, struct entry new, struct entry old)
 {
     if (c->bound->builtin->aggregator == &sql_aggregator_by_offset)
@@ -302,10 +315,11 @@ static int compare_rank(const struct sql_computation *c, struct entry new, struc
            slice_cmp(slice_head(new.value, (size_t) new.tag), slice_head(old.value, (size_t)old.tag));
 }
 
+/* Inserts the entry before the first worse one. In a full ranking, the last entry drops out. */
 static void ranking_put(struct sql_computation *c, struct bytes *state, struct entry new)
 {
     const bool is_full = count_entries(c, bytes_slice(state)) >= (uint32_t)(c->bound->limit ?: 1);
-    struct entry worse = BEFORE_FIRST_ENTRY, last;
+    struct entry worse = BEFORE_FIRST_ENTRY;
     int order = 0;
 
     while (order <= 0 && next_entry(c, bytes_slice(state), &worse)) {
@@ -315,7 +329,8 @@ static void ranking_put(struct sql_computation *c, struct bytes *state, struct e
     }
     if (is_full && order <= 0)
         return;
-    last = worse;
+    struct entry last = worse;
+
     for (struct entry entry = worse; is_full && next_entry(c, bytes_slice(state), &entry);)
         last = entry;
     insert_entry(c, state, worse.start, new, is_full ? &last : NULL);
@@ -337,6 +352,8 @@ static bool read_limit(struct sql_call *call, const struct sql_argument *argumen
     return true;
 }
 
+/* Prepares TOPK(value, other columns…, k). With other columns, each result is a STRUCT with ksqlDB's
+ * names. */
 bool sql_prepare_top(struct sql_call *call, struct sql_error *e)
 {
     struct arena *a = call->context->arena;
@@ -361,9 +378,13 @@ static void top_add(struct sql_computation *c, struct bytes *state, int64_t sequ
 
 static struct sql_value top_result(struct sql_computation *c, struct slice state)
 {
-    return c->bound->limit ? unpack_entries(c, state, c->n - 1) : only_value(c, state);
+    if (c->bound->limit)
+        return unpack_entries(c, state, c->n - 1);
+    return only_value(c, state);
 }
 
+/* Prepares a call with the arguments (value, [how many], [whether to ignore NULLs]). By default, NULLs are
+ * ignored. */
 bool sql_prepare_by_offset(struct sql_call *call, struct sql_error *e)
 {
     const struct sql_argument *last = &call->arguments[call->n_arguments - 1];
@@ -379,7 +400,8 @@ static void by_offset_add(struct sql_computation *c, struct bytes *state, int64_
     ranking_put(c, state, entry_of_row(c, sequence));
 }
 
-/* The oldest value comes first. */
+/* The result lists the oldest value first. LATEST_BY_OFFSET ranks the newest first, so its items, to which
+ * `result` points, are reversed. */
 static struct sql_value by_offset_result(struct sql_computation *c, struct slice state)
 {
     struct sql_value result = c->bound->limit ? collect_result(c, state) : only_value(c, state);

@@ -13,7 +13,7 @@ static void add_items(struct sql_computation *c, const struct sql_value *collect
         sql_add_item(c, collection->items.v[i]);
 }
 
-/* From 1 on. 0: the array lacks it. */
+/* Returns the position of x in the array, counted from 1, or 0 if the array lacks x. */
 static int position_of(const struct sql_value *x, struct sql_value array)
 {
     for (int i = 0; i < count_items(&array); i++)
@@ -22,7 +22,8 @@ static int position_of(const struct sql_value *x, struct sql_value array)
     return 0;
 }
 
-/* `direction` is 1 or -1. NULL comes last in both. */
+/* Compares for an ascending order if `direction` is 1, and a descending one if it is -1. NULL comes last in
+ * both. */
 static int compare_in_direction(const struct sql_value *x, const struct sql_value *y, int direction)
 {
     if (x->kind == SQL_NULL || y->kind == SQL_NULL)
@@ -30,6 +31,7 @@ static int compare_in_direction(const struct sql_value *x, const struct sql_valu
     return direction * sql_value_compare(x, y);
 }
 
+/* Returns the SQL_SMALLEST or SQL_LARGEST value that isn't NULL, or NULL if there is none. */
 static struct sql_value find_extreme(const struct sql_value *values, int n, int which)
 {
     struct sql_value best = SQL_NULL_VALUE;
@@ -80,6 +82,7 @@ struct sql_value sql_scalar_field(struct sql_computation *c)
 
 /* ---- arrays ---- */
 
+/* A NULL counts as an empty array, unless both arguments are NULL. */
 struct sql_value sql_scalar_array_concat(struct sql_computation *c)
 {
     add_items(c, &c->v[0]);
@@ -92,6 +95,7 @@ struct sql_value sql_scalar_array_contains(struct sql_computation *c)
     return sql_give_exact(c, position_of(&c->v[1], c->v[0]) > 0);
 }
 
+/* Returns bytes that are equal for equal values, as a key for a hash map. */
 static struct slice key_of(struct sql_computation *c, const struct sql_value *value)
 {
     sql_value_pack(c->text, value);
@@ -111,7 +115,8 @@ struct sql_value sql_scalar_array_union(struct sql_computation *c)
     return sql_give_items(c);
 }
 
-/* An element that is taken changes sides in the set, so it isn't taken again. */
+/* ARRAY_INTERSECT (SQL_KEEP) and ARRAY_EXCEPT: the first array's elements that the second has, or lacks. An
+ * element that is taken leaves or joins the set `other`, so that it isn't taken twice. */
 struct sql_value sql_scalar_array_select(struct sql_computation *c)
 {
     struct map other;
@@ -119,11 +124,16 @@ struct sql_value sql_scalar_array_select(struct sql_computation *c)
     map_init(&other, c->arena->heap, c->call->context->seed);
     each (item, c->v[1].items)
         map_put(&other, key_of(c, item), c);
-    for (int i = 0; i < c->v[0].items.n; i++) {
-        const struct slice key = key_of(c, &c->v[0].items.v[i]);
+    each (item, c->v[0].items) {
+        const struct slice key = key_of(c, item);
+        bool is_taken;
 
-        if (c->variant == SQL_KEEP ? map_remove(&other, key) != NULL : map_put(&other, key, c) == NULL)
-            sql_add_item(c, c->v[0].items.v[i]);
+        if (c->variant == SQL_KEEP)
+            is_taken = map_remove(&other, key) != NULL;
+        else
+            is_taken = map_put(&other, key, c) == NULL;
+        if (is_taken)
+            sql_add_item(c, *item);
     }
     map_drop(&other);
     return sql_give_items(c);
@@ -131,10 +141,10 @@ struct sql_value sql_scalar_array_select(struct sql_computation *c)
 
 struct sql_value sql_scalar_array_join(struct sql_computation *c)
 {
-    const struct slice separator = c->n == 1                  ? SLICE(",")
-                                   : c->v[1].kind == SQL_NULL ? SLICE("")
-                                                              : c->v[1].bytes;
+    struct slice separator = SLICE(",");
 
+    if (c->n > 1)
+        separator = c->v[1].kind == SQL_NULL ? SLICE("") : c->v[1].bytes;
     sql_check_size(c, sql_value_text_size(c->v, c->call->arguments[0].type));
     for (int i = 0; i < c->v->items.n && !c->failed; i++) {
         if (i > 0)
@@ -156,9 +166,9 @@ struct sql_value sql_scalar_array_extreme(struct sql_computation *c)
 
 struct sql_value sql_scalar_array_remove(struct sql_computation *c)
 {
-    for (int i = 0; i < c->v->items.n; i++)
-        if (sql_value_compare(&c->v->items.v[i], &c->v[1]) != 0)
-            sql_add_item(c, c->v->items.v[i]);
+    each (item, c->v->items)
+        if (sql_value_compare(item, &c->v[1]) != 0)
+            sql_add_item(c, *item);
     return sql_give_items(c);
 }
 
@@ -174,6 +184,7 @@ static int compare_descending(const void *x, const void *y)
 
 static void sort_items(struct sql_computation *c, int direction)
 {
+    /* Sorting costs about n * log2(n) comparisons. */
     for (int n = c->items.n; n > 1; n /= 2)
         c->cache->work += (size_t)c->items.n * SQL_STEP_WORK;
     if (c->items.n > 1)
@@ -195,7 +206,8 @@ struct sql_value sql_scalar_array_sort(struct sql_computation *c)
 struct sql_value sql_scalar_slice(struct sql_computation *c)
 {
     const int64_t first = c->v[1].kind == SQL_NULL ? 1 : c->v[1].integer;
-    const int64_t last = c->v[2].kind == SQL_NULL ? c->v->items.n : c->v[2].integer, n = last - first + 1;
+    const int64_t last = c->v[2].kind == SQL_NULL ? c->v->items.n : c->v[2].integer;
+    const int64_t n = last - first + 1;
 
     if (first < 1 || last > c->v->items.n || n < 0)
         return SQL_NULL_VALUE;
@@ -204,8 +216,10 @@ struct sql_value sql_scalar_slice(struct sql_computation *c)
 
 struct sql_value sql_scalar_generate_series(struct sql_computation *c)
 {
-    const __int128 first = c->v[0].integer, distance = c->v[1].integer - first;
-    const __int128 step = c->n == 3 ? c->v[2].integer : distance < 0 ? -1 : 1;
+    const __int128 first = c->v[0].integer;
+    const __int128 distance = c->v[1].integer - first;
+    const int default_step = distance < 0 ? -1 : 1;
+    const __int128 step = c->n == 3 ? c->v[2].integer : default_step;
 
     if (step == 0 || distance * step < 0)
         return sql_give_error(c, "the step doesn't lead from the first number to the last");
@@ -216,7 +230,9 @@ struct sql_value sql_scalar_generate_series(struct sql_computation *c)
     return sql_give_items(c);
 }
 
-/* It counts in binary. Each element that isn't NULL is a digit, and the last one changes fastest. */
+/* CUBE_EXPLODE: all arrays in which each element is either kept or NULL. The loop counts in binary: each
+ * element that isn't NULL is a digit, and the last one changes fastest. It ends when the number has a digit
+ * too many. */
 struct sql_value sql_scalar_cube(struct sql_computation *c)
 {
     const int n = c->v->items.n;
@@ -267,6 +283,7 @@ struct sql_value sql_scalar_entries(struct sql_computation *c)
     return sql_give_items(c);
 }
 
+/* MAP_KEYS, or with SQL_RIGHT, MAP_VALUES. */
 struct sql_value sql_scalar_map_side(struct sql_computation *c)
 {
     for (int i = c->variant == SQL_RIGHT; i < c->v->items.n; i += 2)
@@ -274,6 +291,8 @@ struct sql_value sql_scalar_map_side(struct sql_computation *c)
     return sql_give_items(c);
 }
 
+/* Appends the entries of both maps, as for arrays. For a key that both have, the second map's value
+ * counts. */
 struct sql_value sql_scalar_map_union(struct sql_computation *c)
 {
     return sql_scalar_array_concat(c).kind == SQL_NULL ? SQL_NULL_VALUE : sql_give_map(c);

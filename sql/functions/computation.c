@@ -86,29 +86,31 @@ struct sql_value sql_give_exact(struct sql_computation *c, __int128 number)
     const struct sql_type *type = c->call->type;
 
     if (type->kind == SQL_DECIMAL) {
-        const __int128 ten_to_19 = UINT64_C(10000000000000000000), limit = ten_to_19 * ten_to_19;
+        const __int128 ten_to_19 = UINT64_C(10000000000000000000);
+        const __int128 limit = ten_to_19 * ten_to_19; /* the first number with more than SQL_DECIMAL_DIGITS */
         const struct sql_value decimal = SQL_DECIMAL_VALUE(number, type->scale);
 
-        return number > -limit && number < limit && sql_decimal_digits(&decimal) <= type->precision
-                   ? decimal
-                   : sql_give_overflow(c);
+        if (number <= -limit || number >= limit || sql_decimal_digits(&decimal) > type->precision)
+            return sql_give_overflow(c);
+        return decimal;
     }
     if (number != (type->kind == SQL_INTEGER || type->kind == SQL_DATE ? (int32_t)number : (int64_t)number))
         return sql_give_overflow(c);
     return SQL_INTEGER_VALUE(type->kind, (int64_t)number);
 }
 
+/* RANDOM() and UUID() differ at each call. UUID(bytes) only formats its argument. */
 bool sql_prepare_random(struct sql_call *call, struct sql_error *e)
 {
     call->is_volatile = call->n_arguments == 0;
     return true;
 }
 
-/* The numbers don't give away the seed, which also keys hash maps. */
+/* Hashes a counter, so that the numbers don't give away the seed, which is also the key of hash maps. */
 uint64_t sql_next_random(struct sql_computation *c)
 {
-    const uint64_t key[2] = {c->call->context->seed, (uint64_t)c->call->context->now_ms},
-                   n = c->cache->n_random++;
+    const uint64_t key[2] = {c->call->context->seed, (uint64_t)c->call->context->now_ms};
+    const uint64_t n = c->cache->n_random++;
 
     return siphash_64(key, slice_of(&n, sizeof(n)));
 }

@@ -1,8 +1,9 @@
-/* COUNT_DISTINCT. A continuous query stores a group after each change, so its state must stay small. That is
- * empty, or a byte for its form and then:
+/* COUNT_DISTINCT. A continuous query stores a group after each change, so the state must stay small. A state
+ * is empty, or has one byte for its form, and then:
  *
  *     2:  the sorted hashes of up to 2,000 values, of 8 bytes each, big-endian
- *     3:  a HyperLogLog sketch. The first 14 bits of a hash choose a byte, which has the latest place at which such a hash had its next 1
+ *     3:  a HyperLogLog sketch. The first 14 bits of a hash choose a register of one byte. The register has
+ *         the latest place at which the rest of such a hash had its first 1
  *
  * A one-time query keeps the values themselves, as COLLECT_SET does. */
 #include "base/crypto/siphash.h"
@@ -40,6 +41,7 @@ static void sketch_put(uint8_t *sketch, uint64_t hash)
     *latest = (uint8_t)max(*latest, 1 + __builtin_clzll(hash << INDEX_BITS | 1));
 }
 
+/* Replaces a list of hashes by the sketch of those hashes. */
 static void become_sketch(struct bytes *state)
 {
     if (is_sketch(bytes_slice(state)))
@@ -52,6 +54,7 @@ static void become_sketch(struct bytes *state)
     bytes_add(state, sketch, sizeof(sketch));
 }
 
+/* Adds a hash to the state. A list stays sorted, and becomes a sketch when it exceeds HASHES_MAX. */
 static void put_hash(struct bytes *state, uint64_t hash)
 {
     const size_t n = state->len / HASH_BYTES;
@@ -107,6 +110,7 @@ static void distinct_add(struct sql_computation *c, struct bytes *state, int64_t
         sql_aggregator_set.add(c, state, sequence);
     } else if (check_state(c, bytes_slice(state))) {
         sql_value_pack(c->text, c->v);
+        /* The hash has a fixed key, because states are stored, and merged by other processes. */
         put_hash(state, siphash_64((const uint64_t[2]){0}, bytes_slice(c->text)));
     }
 }
@@ -132,6 +136,7 @@ static struct sql_value distinct_result(struct sql_computation *c, struct slice 
         return sql_set_size(c, state);
     if (!check_state(c, state) || !is_sketch(state))
         return sql_give_exact(c, state.len / HASH_BYTES);
+    /* A sketch has seen more than HASHES_MAX values, so the count never falls when the form changes. */
     return sql_give_exact(c, llround(fmin(fmax(estimate(state.p + 1), HASHES_MAX + 1), 0x1p62)));
 }
 

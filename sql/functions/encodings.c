@@ -31,17 +31,17 @@ static void add_encoded(struct sql_computation *c, struct slice bytes, enum enco
             sql_add_bytes(c, slice_of((char[]){digits[bytes.p[i] >> 4], digits[bytes.p[i] & 15]}, 2));
 }
 
-/* It also takes 0x1F and X'1F'. After 0x, the first digit may be missing. Null: the text is something
- * else. */
+/* Decodes hexadecimal digits, also in the forms 0x1F and X'1F'. After 0x, their number may be odd, as if a 0
+ * led. Returns a null slice for any other text. */
 static struct slice read_hex(struct arena *a, struct slice text)
 {
     const bool may_be_odd = sql_slice_take(&text, "0x");
-    struct slice bytes;
 
     if (text.len > 2 && text.p[text.len - 1] == '\'' &&
         (sql_slice_take(&text, "x'") || sql_slice_take(&text, "X'")))
         text.len--;
-    bytes = slice_of(arena_alloc(a, text.len / 2 + 1), (text.len + 1) / 2);
+    const struct slice bytes = slice_of(arena_alloc(a, text.len / 2 + 1), (text.len + 1) / 2);
+
     for (size_t i = 0; i < text.len; i++) {
         uint8_t *byte = &bytes.p[(i + text.len % 2) / 2];
 
@@ -102,8 +102,8 @@ struct sql_value sql_scalar_number_from_bytes(struct sql_computation *c)
         return sql_give_error(c, "it needs exactly %zu bytes", size);
     for (size_t i = 0; i < size; i++)
         bits = bits << 8 | c->v->bytes.p[order == 0 ? i : size - 1 - i];
-    return SQL_INTEGER_VALUE(kind,
-                             size == 4 ? (int32_t)bits : (int64_t)bits); /* a DOUBLE shares these bits */
+    /* In a value, `real` shares its bits with `integer`, so this also makes a DOUBLE. */
+    return SQL_INTEGER_VALUE(kind, size == 4 ? (int32_t)bits : (int64_t)bits);
 }
 
 struct sql_value sql_scalar_md5(struct sql_computation *c)
@@ -116,6 +116,7 @@ struct sql_value sql_scalar_md5(struct sql_computation *c)
     return sql_give_text(c);
 }
 
+/* Formats 16 bytes as a UUID: the argument, or else random ones. */
 struct sql_value sql_scalar_uuid(struct sql_computation *c)
 {
     const uint64_t numbers[2] = {sql_next_random(c), sql_next_random(c)};

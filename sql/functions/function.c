@@ -4,7 +4,8 @@
 #include "sql/functions/builtin.h"
 #include <math.h>
 
-enum { PATTERNS_MAX = 2000 }; /* each call keeps its own compiled one */
+/* The most regular expressions and time patterns in a query. Each call keeps its compiled one in memory. */
+enum { PATTERNS_MAX = 2000 };
 
 #define ROW(of_kind, of_category, of_name, of_signature, text, ...)                                          \
     {.function.name = of_name,                                                                               \
@@ -57,10 +58,10 @@ void sql_context_drop(struct sql_context *c)
 
     if (!cache)
         return;
-    each (call, cache->calls) {
-        regex_drop((*call)->regex);
-        arena_drop(&(*call)->compiled);
-        heap_free(c->heap, *call);
+    each_value (bound, cache->calls) {
+        regex_drop(bound->regex);
+        arena_drop(&bound->compiled);
+        heap_free(c->heap, bound);
     }
     if (cache->matcher)
         regex_matcher_drop(cache->matcher);
@@ -91,7 +92,9 @@ static struct sql_computation begin_computation(const struct sql_call *call,
                                     .error = e};
 }
 
-/* The name of a parameter says which syntax its argument has. */
+/* Parses argument `i` now if it is a constant string, so that a mistake fails the statement, and not each
+ * row. The parameter's name in the signature, such as `regex` or `zone`, says which syntax the argument
+ * has. */
 static bool check_constant(const struct sql_call *call, int i, struct sql_error *e)
 {
     struct sql_computation c = begin_computation(call, NULL, e);
@@ -122,11 +125,12 @@ bool sql_call_bind(struct sql_call *call, struct sql_error *e)
 {
     const struct sql_builtin *builtin = (const struct sql_builtin *)call->function;
     struct sql_context *context = call->context;
-    struct sql_bound *bound;
 
     if (!builtin->scalar && call->function->kind != SQL_FUNCTION_AGGREGATE)
         return sql_fail_at(e, call->place, "%s can't be used here", call->function->name);
-    call->bound = bound = heap_alloc(context->heap, sizeof(*bound));
+    struct sql_bound *bound = heap_alloc(context->heap, sizeof(*bound));
+
+    call->bound = bound;
     *vector_add(context->heap, &context->cache->calls) = bound;
     bound->builtin = builtin;
     arena_init(&bound->compiled, context->heap, SIZE_MAX);
@@ -141,6 +145,8 @@ bool sql_call_bind(struct sql_call *call, struct sql_error *e)
     return !builtin->prepare || builtin->prepare(call, e);
 }
 
+/* Returns false if an argument is NULL where the signature allows none. A scalar function then gives NULL,
+ * and an aggregate skips the row. */
 static bool takes_arguments(const struct sql_computation *c)
 {
     for (int i = 0; i < c->n; i++)

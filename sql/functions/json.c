@@ -5,7 +5,8 @@
 
 enum { PATH_STEPS_MAX = 50 }; /* each step may read the whole text again */
 
-/* Null: the text is empty, or no JSON. As in ksqlDB, anything may follow an object or an array. */
+/* Returns the JSON in the text, without white space around it. Returns a null slice for a blank text, and
+ * also fails the call for invalid JSON. As in ksqlDB, anything may follow an object or an array. */
 static struct slice read_json(struct sql_computation *c, struct slice text)
 {
     const struct slice first = json_first(text);
@@ -41,13 +42,18 @@ struct sql_value sql_scalar_is_json(struct sql_computation *c)
     return sql_give_exact(c, c->v->kind != SQL_NULL && json_check(c->v->bytes).p);
 }
 
-/* Takes .name, [0] or ["any name"]. */
+/* Takes one step from the front of a JSON path: .name, [0] or ["any name"]. A backslash escapes the next
+ * character. Returns false if the step is malformed. */
 static bool take_step(struct sql_computation *c, struct slice *path, struct slice *step)
 {
-    const char *closer = sql_slice_take(path, "[\"") ? "\"]" : sql_slice_take(path, "[") ? "]" : "";
-    const bool is_quoted = *closer == '"';
+    const bool is_quoted = sql_slice_take(path, "[\"");
+    const char *closer = "";
 
-    if (!*closer && !sql_slice_take(path, "."))
+    if (is_quoted)
+        closer = "\"]";
+    else if (sql_slice_take(path, "["))
+        closer = "]";
+    else if (!sql_slice_take(path, "."))
         return false;
     while (path->len && !strchr(is_quoted ? "\"" : ".[]*?(),'\" ", path->p[0])) {
         if (path->len > 1)
@@ -59,7 +65,8 @@ static bool take_step(struct sql_computation *c, struct slice *path, struct slic
     return (is_quoted || step->len) && sql_slice_take(path, closer);
 }
 
-/* Of members with the same name, the last one counts. */
+/* Returns the element or member of `json` that a step names, or a null slice. Of members with the same name,
+ * the last one counts. */
 static struct slice follow_step(struct sql_computation *c, struct slice json, struct slice step)
 {
     struct slice found = SLICE_NULL, rest = json, name, value;
@@ -77,7 +84,9 @@ static struct slice follow_step(struct sql_computation *c, struct slice json, st
 
 struct sql_value sql_scalar_json_extract(struct sql_computation *c)
 {
-    struct slice json = read_json(c, c->v[0].bytes), path = c->v[1].bytes, step;
+    struct slice json = read_json(c, c->v[0].bytes);
+    struct slice path = c->v[1].bytes;
+    struct slice step;
 
     if (!sql_slice_take(&path, "$"))
         return sql_give_error(c, "a path begins with $");
@@ -91,7 +100,7 @@ struct sql_value sql_scalar_json_extract(struct sql_computation *c)
     return json.p ? as_text(c, json) : SQL_NULL_VALUE;
 }
 
-/* As in ksqlDB, 1 and 1.0 differ. */
+/* Returns true if a JSON scalar equals the SQL value. As in ksqlDB, 1 and 1.0 differ. */
 static bool json_equals(struct sql_computation *c, struct slice json, const struct sql_value *x)
 {
     int64_t integer;
@@ -160,15 +169,17 @@ struct sql_value sql_scalar_json_items(struct sql_computation *c)
     return sql_give_items(c);
 }
 
+/* JSON_RECORDS, which gives an object's members as a MAP, and JSON_KEYS, which gives only their names. Both
+ * build the MAP, because that removes repeated names. */
 struct sql_value sql_scalar_json_members(struct sql_computation *c)
 {
     const struct slice json = read_json(c, c->v->bytes);
-    struct sql_value members;
 
     if (!is_object(json))
         return SQL_NULL_VALUE;
     add_contents(c, json, as_text);
-    members = sql_give_map(c);
+    const struct sql_value members = sql_give_map(c);
+
     if (c->failed || c->call->type->kind == SQL_MAP)
         return members;
     for (c->items.n = 0; c->items.n < members.items.n / 2; c->items.n++)
@@ -176,9 +187,10 @@ struct sql_value sql_scalar_json_members(struct sql_computation *c)
     return sql_give_items(c);
 }
 
+/* If all arguments are objects, merges their members, and the last of a name counts. Otherwise makes one
+ * array of the arrays' elements and of the other arguments. */
 struct sql_value sql_scalar_json_concat(struct sql_computation *c)
 {
-    struct sql_value all;
     bool are_objects = true;
 
     for (int i = 0; i < c->n; i++)
@@ -193,7 +205,9 @@ struct sql_value sql_scalar_json_concat(struct sql_computation *c)
         else
             sql_add_item(c, as_json(c, json));
     }
-    all = are_objects ? sql_give_map(c) : SQL_ITEMS_VALUE(SQL_ARRAY, c->items.v, c->items.n);
+    const struct sql_value all =
+        are_objects ? sql_give_map(c) : SQL_ITEMS_VALUE(SQL_ARRAY, c->items.v, c->items.n);
+
     sql_add_character(c, are_objects ? '{' : '[');
     for (int i = 0; !c->failed && i < all.items.n; i++) {
         if (i > 0)
@@ -212,7 +226,7 @@ struct sql_value sql_scalar_json_concat(struct sql_computation *c)
 
 struct member {
     struct slice name;
-    int item;
+    int item; /* the index of the member's value among the items of the STRUCT, MAP or ARRAY */
 };
 
 static int compare_members(const void *x, const void *y)
@@ -220,18 +234,20 @@ static int compare_members(const void *x, const void *y)
     return slice_cmp(((const struct member *)x)->name, ((const struct member *)y)->name);
 }
 
+/* Returns a MAP's key as text. The end of c->text serves as a buffer, and is given back. */
 static struct slice name_of_key(struct sql_computation *c, const struct sql_value *key,
                                 const struct sql_type *type)
 {
     const size_t start = c->text->len;
-    struct slice name;
 
     sql_value_print(c->text, key, type);
-    name = arena_copy(c->arena, sql_slice_from(bytes_slice(c->text), start));
+    const struct slice name = arena_copy(c->arena, sql_slice_from(bytes_slice(c->text), start));
+
     c->text->len = start;
     return name;
 }
 
+/* Appends a value as JSON, with the members of each object sorted by name. */
 static void add_sorted_json(struct sql_computation *c, const struct sql_value *value,
                             const struct sql_type *type)
 {
@@ -246,9 +262,10 @@ static void add_sorted_json(struct sql_computation *c, const struct sql_value *v
     for (int i = 0; i < value->items.n; i++) {
         struct member *member = vector_add(c->arena->heap, &members);
 
-        if (has_names)
-            member->name = value->kind == SQL_MAP ? name_of_key(c, &value->items.v[i++], type->key)
-                                                  : SLICE(type->fields.v[i].name);
+        if (value->kind == SQL_MAP)
+            member->name = name_of_key(c, &value->items.v[i++], type->key);
+        else if (has_names)
+            member->name = SLICE(type->fields.v[i].name);
         member->item = i;
     }
     if (has_names && members.n > 1)

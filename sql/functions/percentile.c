@@ -1,23 +1,26 @@
-/* Which of the sorted values a percentile is. once/aggregate.c keeps and sorts them.
+/* Computes which of a group's sorted values a percentile is. once/aggregate.c keeps and sorts the values.
  *
- * An exact percentile needs all values of its group, and the stored state of a group is bounded. So
- * continuous queries have none. */
+ * An exact percentile needs all values of its group, but the stored state of a group is bounded. So
+ * continuous queries have no percentiles. */
 #include "base/check.h"
 #include "sql/functions/builtin.h"
 
-enum { FRACTION_DIGITS = 18 }; /* times a count, it still fits a DECIMAL */
+/* A fraction is an integer in units of 10^-18, so that its product with any count fits 128 bits. */
+enum { FRACTION_DIGITS = 18 };
 #define WHOLE INT64_C(1000000000000000000)
 
-/* The fraction counts as it is written: 0.07 of 100 values is 7, although the product of the DOUBLEs is
- * more. */
+/* Reads the fraction exactly as it is written, and returns false unless it is from 0 to 1. So 0.07 of 100
+ * values is 7, although the product of the two DOUBLEs is a little more. */
 static bool read_fraction(const struct sql_value *given, int64_t *out)
 {
     struct sql_value exact;
 
-    if (given->kind == SQL_DOUBLE
-            ? !sql_decimal_from_double(given->real, FRACTION_DIGITS, SQL_ROUND_HALF_UP, &exact)
-            : !sql_decimal_rescale(given, FRACTION_DIGITS, SQL_ROUND_HALF_UP, &exact))
+    if (given->kind == SQL_DOUBLE) {
+        if (!sql_decimal_from_double(given->real, FRACTION_DIGITS, SQL_ROUND_HALF_UP, &exact))
+            return false;
+    } else if (!sql_decimal_rescale(given, FRACTION_DIGITS, SQL_ROUND_HALF_UP, &exact)) {
         return false;
+    }
     *out = (int64_t)exact.unscaled;
     return exact.unscaled >= 0 && exact.unscaled <= WHOLE;
 }
@@ -32,7 +35,7 @@ bool sql_prepare_percentile(struct sql_call *call, struct sql_error *e)
             "%s needs all values of a group, which a push or persistent query can't keep; use it in a "
             "one-time query, which may have a WINDOW too",
             call->function->name);
-    bound->fraction = WHOLE / 2;
+    bound->fraction = WHOLE / 2; /* MEDIAN has no argument for it. */
     return call->n_arguments == 1 || read_fraction(call->arguments[1].constant, &bound->fraction) ||
            sql_fail_at(e, call->arguments[1].place, "the fraction of %s must be from 0 to 1, such as 0.95",
                        call->function->name);

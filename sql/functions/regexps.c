@@ -4,12 +4,14 @@
 #include "sql/functions/builtin.h"
 #include <ctype.h>
 
-enum { COMPILING_WORK = 256 /* for each byte */ };
+enum { COMPILING_WORK = 256 }; /* what compiling costs for each byte of a regular expression */
 
+/* The search for all matches in a text. `before` is the text between the previous match and this one, and
+ * `after` is all the rest. */
 struct scan {
     struct slice text;
-    struct slice before, match, after; /* `before` begins where the previous match has ended */
-    size_t from;
+    struct slice before, match, after;
+    size_t from; /* where the search for the next match begins */
 };
 
 bool sql_read_regex(struct sql_computation *c, struct slice text)
@@ -51,6 +53,7 @@ static bool next_match(struct sql_computation *c, struct scan *s)
     s->match = regex_group(c->cache->matcher, 0);
     s->before = slice_head(s->after, (size_t)(s->match.p - s->after.p));
     s->after = sql_slice_from(s->after, s->before.len + s->match.len);
+    /* After an empty match, the search moves on by one whole character, or it would find that match again. */
     s->from = s->text.len - s->after.len + (s->match.len == 0);
     while (s->from < s->text.len && (s->text.p[s->from] & 0xc0) == 0x80)
         s->from++;
@@ -81,18 +84,19 @@ struct sql_value sql_scalar_regexp_extract(struct sql_computation *c)
     return sql_give_items(c);
 }
 
-/* As in Java, further digits belong to the number of a group as long as there is such a group. */
+/* Appends the replacement for the current match: $1 stands for a group, and a backslash escapes the next
+ * character. As in Java, further digits belong to a group's number as long as there is such a group. */
 static void add_replacement(struct sql_computation *c, struct slice new)
 {
     for (size_t i = 0; i < new.len && !c->failed; i++) {
         if (new.p[i] == '$' && i + 1 < new.len && isdigit(new.p[i + 1])) {
             unsigned group = new.p[++i] - '0';
-            struct sql_value text;
 
             while (i + 1 < new.len && isdigit(new.p[i + 1]) &&
                    group * 10 + new.p[i + 1] - '0' <= regex_group_count(c->bound->regex))
                 group = group * 10 + new.p[++i] - '0';
-            text = read_group(c, group);
+            const struct sql_value text = read_group(c, group);
+
             sql_add_bytes(c, text.kind == SQL_NULL ? SLICE("") : text.bytes);
         } else if (new.p[i] == '$' || (new.p[i] == '\\' && ++i == new.len)) {
             sql_give_error(
@@ -107,7 +111,8 @@ struct sql_value sql_scalar_regexp_replace(struct sql_computation *c)
 {
     struct scan s = begin_scan(c, c->v[1].bytes, c->v[0].bytes);
 
-    /* References to empty groups take time without adding to the result. */
+    /* References to empty groups take time without adding to the result, so the replacement's own length is
+     * limited too, summed over all matches. */
     for (size_t work = 0; sql_check_size(c, work) && next_match(c, &s); work += c->v[2].bytes.len) {
         sql_add_bytes(c, s.before);
         add_replacement(c, c->v[2].bytes);

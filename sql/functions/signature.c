@@ -25,8 +25,8 @@ static const struct {
 };
 enum { VARIABLES = sizeof(variables) / sizeof(variables[0]), PARAMETERS_MAX = 6 };
 
-/* What is cast to a kind without being asked for. Sampled numbers are BIGINT, so that must serve as an
- * INTEGER. */
+/* For each kind of parameter, the other kinds that are cast to it implicitly. Whole numbers in sample records
+ * become BIGINTs, so a BIGINT must serve as an INTEGER. */
 static const unsigned also_accepted[SQL_KINDS] = {
     [SQL_INTEGER] = KIND(BIGINT),
     [SQL_BIGINT] = KIND(INTEGER),
@@ -36,6 +36,7 @@ static const unsigned also_accepted[SQL_KINDS] = {
     [SQL_TIMESTAMP] = KIND(STRING) | KIND(DATE),
 };
 
+/* One alternative of a signature, while a call is matched with it. Types point into the signature's text. */
 struct form {
     struct arena *arena;
     struct parameter {
@@ -44,9 +45,9 @@ struct form {
         bool is_constant;
     } parameters[PARAMETERS_MAX];
     int n, n_required;
-    int repeated; /* the index of that parameter; -1: none */
+    int repeated; /* the index of the parameter that may be repeated, or -1 */
     const char *result;
-    const struct sql_type *variables[VARIABLES];
+    const struct sql_type *variables[VARIABLES]; /* the common type so far; NULL if no argument has set it */
 };
 
 static bool take(const char **at, const char *text)
@@ -65,6 +66,7 @@ static struct slice take_word(const char **at)
     return word;
 }
 
+/* Parses the form that begins at `at`. Signatures come only from functions.def, so nothing is checked. */
 static struct form read_form(struct arena *a, const char *at)
 {
     struct form form = {.arena = a, .repeated = -1};
@@ -90,13 +92,14 @@ static struct form read_form(struct arena *a, const char *at)
     return form;
 }
 
+/* Returns the parameter for an argument. The repeated parameter takes the arguments that the others leave. */
 static const struct parameter *parameter_of(const struct form *form, int argument, int n_arguments)
 {
-    int without_repeats = argument - (n_arguments - form->n);
+    const int without_repeats = argument - (n_arguments - form->n);
 
     if (form->repeated < 0 || argument <= form->repeated)
         return &form->parameters[argument];
-    return &form->parameters[without_repeats > form->repeated ? without_repeats : form->repeated];
+    return &form->parameters[max(without_repeats, form->repeated)];
 }
 
 static int find_variable(struct slice word)
@@ -107,6 +110,8 @@ static int find_variable(struct slice word)
     return -1;
 }
 
+/* Returns the kind that a word of a signature asks for, given the argument's type. A MOMENT is a BIGINT of
+ * milliseconds or a TIMESTAMP, whichever is nearer to the argument. */
 static enum sql_kind wanted_kind(struct slice word, const struct sql_type *given)
 {
     if (slice_is(word, "UNIT"))
@@ -121,6 +126,8 @@ static enum sql_kind wanted_kind(struct slice word, const struct sql_type *given
     return given->kind;
 }
 
+/* Returns true if an argument of the type `given` fits the type at `at` in the signature, and widens the
+ * form's variables to include the argument. */
 static bool type_fits(struct form *form, const char *at, const struct sql_type *given, bool is_constant)
 {
     struct slice word = take_word(&at);
@@ -132,6 +139,7 @@ static bool type_fits(struct form *form, const char *at, const struct sql_type *
     if (variable >= 0) {
         const struct sql_type **common = &form->variables[variable];
 
+        /* A constant string adapts to a date or time, as in GREATEST(day, '2024-01-01'). */
         if (*common && is_constant && given->kind == SQL_STRING &&
             also_accepted[(*common)->kind] & KIND(STRING))
             return true;
@@ -146,7 +154,8 @@ static bool type_fits(struct form *form, const char *at, const struct sql_type *
     return kind != SQL_ARRAY || type_fits(form, at + 1, given->element, false);
 }
 
-/* The fields of a STRUCT are left to the function's `prepare`. */
+/* Returns the type that the text at `at` stands for, now that the variables are known. The fields of a STRUCT
+ * are left to the function's `prepare`. */
 static const struct sql_type *make_type(const struct form *form, const char *at, const struct sql_type *given)
 {
     struct slice word = take_word(&at);
@@ -164,7 +173,8 @@ static const struct sql_type *make_type(const struct form *form, const char *at,
     return sql_type_of(wanted_kind(word, given));
 }
 
-/* How many arguments fit, from the first on. -1: there are too few or too many. */
+/* Returns how many of the call's arguments fit the form, up to the first that doesn't. Returns -1 if there
+ * are too few or too many arguments. */
 static int count_fitting(struct form *form, const struct sql_call *call)
 {
     if (call->n_arguments < form->n_required || (call->n_arguments > form->n && form->repeated < 0))
@@ -198,7 +208,7 @@ bool sql_signature_match(const char *signature, struct sql_call *call, struct sq
 {
     struct arena *a = call->context->arena;
     const struct sql_function *f = call->function;
-    int best = -1;
+    int best = -1; /* The error blames the argument at which the most promising form has failed. */
 
     for (const char *at = signature; at; at = strchr(at + 1, '(')) {
         struct form form = read_form(a, at);

@@ -34,8 +34,8 @@ static struct sql_value take_characters(struct sql_value *rest, int64_t n)
     return head;
 }
 
-/* Moves the text before the separator, which isn't empty, to `head`. False: there was none, and `head` has
- * all the text. */
+/* Moves the text before the first separator from `rest` to `head`, and drops the separator, which isn't
+ * empty. Returns false if there is no separator; `head` then has all the text. */
 static bool cut_at(struct slice *rest, struct slice separator, struct slice *head)
 {
     const uint8_t *found = rest->len ? memmem(rest->p, rest->len, separator.p, separator.len) : NULL;
@@ -88,8 +88,10 @@ struct sql_value sql_scalar_concat_ws(struct sql_computation *c)
 
 struct sql_value sql_scalar_pad(struct sql_computation *c)
 {
-    const int64_t length = c->v[1].integer, filler_length = count_characters(&c->v[2]);
-    struct sql_value rest = c->v[0], text = take_characters(&rest, length);
+    const int64_t length = c->v[1].integer;
+    const int64_t filler_length = count_characters(&c->v[2]);
+    struct sql_value rest = c->v[0];
+    const struct sql_value text = take_characters(&rest, length);
 
     if (length < 0 || filler_length == 0 || !sql_check_size(c, (size_t)length))
         return SQL_NULL_VALUE;
@@ -113,9 +115,13 @@ struct sql_value sql_scalar_replace(struct sql_computation *c)
     struct sql_value rest = c->v[0];
     struct slice head = SLICE("");
 
-    if (old.len == 0) /* that occurs before and after each character */
-        for (sql_add_bytes(c, new); rest.bytes.len; sql_add_bytes(c, new))
+    if (old.len == 0) { /* The empty text occurs before and after each character. */
+        sql_add_bytes(c, new);
+        while (rest.bytes.len) {
             sql_add_bytes(c, take_characters(&rest, 1).bytes);
+            sql_add_bytes(c, new);
+        }
+    }
     while (cut_at(&rest.bytes, old, &head)) {
         sql_add_bytes(c, head);
         sql_add_bytes(c, new);
@@ -124,17 +130,19 @@ struct sql_value sql_scalar_replace(struct sql_computation *c)
     return sql_give_text(c);
 }
 
+/* An empty separator splits the text into its characters. */
 struct sql_value sql_scalar_split(struct sql_computation *c)
 {
     struct sql_value rest = c->v[0], part = rest;
 
-    for (bool more = true; more && !c->failed; sql_add_item(c, part)) {
+    for (bool more = true; more && !c->failed;) {
         if (c->v[1].bytes.len) {
             more = cut_at(&rest.bytes, c->v[1].bytes, &part.bytes);
         } else {
             part = take_characters(&rest, 1);
             more = rest.bytes.len > 0;
         }
+        sql_add_item(c, part);
     }
     return sql_give_items(c);
 }
@@ -156,16 +164,17 @@ struct sql_value sql_scalar_split_to_map(struct sql_computation *c)
     return sql_give_map(c);
 }
 
+/* Searches without regard to the case of ASCII letters, in copies of both texts in lower case. */
 struct sql_value sql_scalar_contains_text(struct sql_computation *c)
 {
     const size_t text_len = c->v[0].bytes.len, part_len = c->v[1].bytes.len;
-    uint8_t *both;
 
     if (part_len == 0 || part_len > text_len)
         return sql_give_exact(c, part_len == 0);
     bytes_add(c->text, c->v[0].bytes.p, text_len);
     bytes_add(c->text, c->v[1].bytes.p, part_len);
-    both = c->text->p;
+    uint8_t *both = c->text->p;
+
     for (size_t i = 0; i < text_len + part_len; i++)
         both[i] += both[i] >= 'A' && both[i] <= 'Z' ? 'a' - 'A' : 0;
     return sql_give_exact(c, memmem(both, text_len, both + text_len, part_len) != NULL);
@@ -180,8 +189,8 @@ static struct slice reverse(struct arena *a, struct slice text)
     return slice_of(reversed, text.len);
 }
 
-/* The offset of the n-th occurrence, or -1. Occurrences may overlap, so each can cost the whole length of the
- * part. */
+/* Returns the offset of the n-th occurrence of `part`, or -1. Occurrences may overlap, so each can cost the
+ * whole length of `part`, and the work is limited. */
 static int64_t find_occurrence(struct sql_computation *c, struct slice text, struct slice part, int64_t n)
 {
     int64_t offset = -1;
@@ -201,9 +210,12 @@ static int64_t find_occurrence(struct sql_computation *c, struct slice text, str
     return offset;
 }
 
+/* INSTR(text, part, from, n): the position of the n-th occurrence, or 0. A negative `from` searches backwards
+ * from the end, which is done on the reversed bytes. `before` ends up as the text before the occurrence. */
 struct sql_value sql_scalar_instr(struct sql_computation *c)
 {
-    const int64_t from = c->n > 2 ? c->v[2].integer : 1, n = c->n > 3 ? c->v[3].integer : 1;
+    const int64_t from = c->n > 2 ? c->v[2].integer : 1;
+    const int64_t n = c->n > 3 ? c->v[3].integer : 1;
     const struct slice part = c->v[1].bytes;
     struct sql_value rest = c->v[0], before;
     int64_t offset;
@@ -225,11 +237,11 @@ struct sql_value sql_scalar_instr(struct sql_computation *c)
 
 /* ---- characters ---- */
 
-/* Java's escapes are those of JSON. */
+/* Returns the character for a code point, or for an escape of Java such as \u00e9. JSON has the same escapes,
+ * so the text is decoded as a JSON string. */
 struct sql_value sql_scalar_chr(struct sql_computation *c)
 {
     const int64_t code = c->v->integer;
-    struct slice quoted;
 
     if (c->v->kind == SQL_INTEGER) {
         if (code < 0 || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
@@ -240,12 +252,13 @@ struct sql_value sql_scalar_chr(struct sql_computation *c)
     sql_add_character(c, '"');
     sql_add_bytes(c, c->v->bytes);
     sql_add_character(c, '"');
-    quoted = json_check(sql_finish_text(c));
+    const struct slice quoted = json_check(sql_finish_text(c));
+
     return slice_starts_with(quoted, "\"\\u") ? SQL_BYTES_VALUE(SQL_STRING, json_unquote(c->arena, quoted))
                                               : SQL_NULL_VALUE;
 }
 
-/* The process's own locale must not change a result. */
+/* Returns a UTF-8 locale, which is loaded at first use. The process's own locale must not change a result. */
 static locale_t unicode_locale(struct sql_computation *c)
 {
     if (!c->cache->unicode && !c->failed)
@@ -259,11 +272,19 @@ enum character_class { UPPER, LOWER, DIGIT, OTHER, CLASSES };
 
 static enum character_class classify(struct sql_computation *c, uint32_t x)
 {
-    if (x < 0x80 || !unicode_locale(c))
-        return x - 'A' < 26 ? UPPER : x - 'a' < 26 ? LOWER : x - '0' < 10 ? DIGIT : OTHER;
-    return iswupper_l(x, c->cache->unicode) ? UPPER : iswlower_l(x, c->cache->unicode) ? LOWER : OTHER;
+    if (x >= 0x80 && unicode_locale(c)) {
+        if (iswupper_l(x, c->cache->unicode))
+            return UPPER;
+        return iswlower_l(x, c->cache->unicode) ? LOWER : OTHER;
+    }
+    if (x >= 'A' && x <= 'Z')
+        return UPPER;
+    if (x >= 'a' && x <= 'z')
+        return LOWER;
+    return x >= '0' && x <= '9' ? DIGIT : OTHER;
 }
 
+/* UCASE, LCASE and INITCAP. As in Java, ß becomes SS, and a Greek sigma has its own form at a word's end. */
 struct sql_value sql_scalar_change_case(struct sql_computation *c)
 {
     uint32_t previous = ' ';
@@ -282,7 +303,7 @@ struct sql_value sql_scalar_change_case(struct sql_computation *c)
             sql_add_bytes(c, SLICE("SS"));
         else if (x == U'Σ' && classify(c, previous) <= LOWER &&
                  (!ahead.len || classify(c, utf8_next(&ahead)) > LOWER))
-            sql_add_character(c, U'ς'); /* its form at the end of a word */
+            sql_add_character(c, U'ς');
         else
             sql_add_character(c, upper ? towupper_l(x, c->cache->unicode) : towlower_l(x, c->cache->unicode));
         previous = x;
@@ -290,10 +311,14 @@ struct sql_value sql_scalar_change_case(struct sql_computation *c)
     return sql_give_text(c);
 }
 
+/* MASK and its variants replace each character by the mask for its class; a NULL mask keeps the character.
+ * MASK_LEFT and MASK_RIGHT mask only n characters at that end, and with SQL_KEEP all but those. */
 struct sql_value sql_scalar_mask(struct sql_computation *c)
 {
-    struct slice masks[CLASSES] = {SLICE("X"), SLICE("x"), SLICE("n"), SLICE("-")}, rest = c->v->bytes;
-    const int64_t length = count_characters(c->v), n = c->variant ? c->v[1].integer : length;
+    struct slice masks[CLASSES] = {SLICE("X"), SLICE("x"), SLICE("n"), SLICE("-")};
+    struct slice rest = c->v->bytes;
+    const int64_t length = count_characters(c->v);
+    const int64_t n = c->variant ? c->v[1].integer : length;
     const bool keeps = c->variant & SQL_KEEP;
 
     if (n < 0)

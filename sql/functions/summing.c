@@ -1,15 +1,16 @@
-/* The aggregates that keep a few numbers: counts, sums, and moments. A row is a small state that is merged
- * in; to retract it, it gets the weight -1.
+/* The aggregates that keep a few numbers: counts, sums, and moments. A row is treated as a small state that
+ * is merged in. To retract a row, it is merged in with the weight -1.
  *
  * A state is empty, or has the version 1 (1 byte) and then the fields of its struct below, each as 8
- * little-endian bytes. Exact sums have 128 bits whatever their type. So only a result overflows, and it is
- * right again once the sum fits. */
+ * little-endian bytes. An exact sum has 128 bits whatever its type. So it is the result that overflows, not
+ * the state, and the result is right again once the sum fits. */
 #include "base/libc.h"
 #include "sql/functions/builtin.h"
 #include <math.h>
 
 enum { VERSION = 1 };
 
+/* The state of SUM and AVG. A sum of DOUBLEs is in `real`; an exact sum has the halves `low` and `high`. */
 struct sum {
     uint64_t count;
     union {
@@ -33,6 +34,7 @@ static void copy_little_endian(uint8_t *to, const uint8_t *from, size_t size)
     }
 }
 
+/* Reads a state into the struct `fields`. An empty or damaged state gives zeros. */
 static void load(struct sql_computation *c, struct slice state, void *fields, size_t size)
 {
     memset(fields, 0, size);
@@ -51,6 +53,7 @@ static void store(struct sql_computation *c, struct bytes *state, const void *fi
     copy_little_endian(state->p + 1, fields, size);
 }
 
+/* Returns a DOUBLE that notes which of ksqlDB's deviations from standard SQL has led to it. */
 static struct sql_value by_rule(double real, enum sql_ksql_rule rule)
 {
     return (struct sql_value){.kind = SQL_DOUBLE, .rule = rule, .real = real};
@@ -140,6 +143,7 @@ static double add_real(struct sql_computation *c, double sum, double term)
     return sum + term;
 }
 
+/* Adds a row to the sum, or retracts it if `weight` is -1. An ARRAY contributes all of its elements. */
 static void sum_change(struct sql_computation *c, struct bytes *state, int weight)
 {
     const struct sql_value terms = c->v->kind == SQL_ARRAY ? *c->v : SQL_ITEMS_VALUE(SQL_ARRAY, c->v, 1);
@@ -154,7 +158,8 @@ static void sum_change(struct sql_computation *c, struct bytes *state, int weigh
         else if (term->kind != SQL_NULL)
             add_exact(c, &sum, weight * (term->kind == SQL_DECIMAL ? term->unscaled : term->integer));
     }
-    if (term_type(c)->kind == SQL_DOUBLE) /* the last row takes the rounding errors with it */
+    /* Once the last row is retracted, the sum is exactly 0, whatever rounding errors have built up. */
+    if (term_type(c)->kind == SQL_DOUBLE)
         sum.real = sum.count ? add_real(c, sum.real, weight * real) : 0;
     store(c, state, &sum, sizeof(sum));
 }
@@ -188,8 +193,9 @@ static struct sql_value sum_result(struct sql_computation *c, struct slice state
     struct sum sum;
 
     load(c, state, &sum, sizeof(sum));
-    return term_type(c)->kind == SQL_DOUBLE ? SQL_DOUBLE_VALUE(sum.real)
-                                            : sql_give_exact(c, exact_total(sum));
+    if (term_type(c)->kind == SQL_DOUBLE)
+        return SQL_DOUBLE_VALUE(sum.real);
+    return sql_give_exact(c, exact_total(sum));
 }
 
 static struct sql_value average_result(struct sql_computation *c, struct slice state)
@@ -223,13 +229,15 @@ static bool is_finite(struct moments m)
     return isfinite(m.x) && isfinite(m.y) && isfinite(m.xx) && isfinite(m.yy) && isfinite(m.xy);
 }
 
-/* The pairwise update of Chan, Golub and LeVeque. Plain sums of squares would lose all digits of a small
- * spread around a large mean. */
+/* Merges `b` into the state, by the pairwise update of Chan, Golub and LeVeque. Plain sums of squares would
+ * lose all digits of a small spread around a large mean. */
 static void moments_change(struct sql_computation *c, struct bytes *state, struct moments b)
 {
     const struct moments a = moments_load(c, bytes_slice(state));
-    const double count = a.count + b.count, divisor = a.count * b.count * count ?: 1;
-    const double dx = b.x * count - (a.x + b.x) * b.count, dy = b.y * count - (a.y + b.y) * b.count;
+    const double count = a.count + b.count;
+    const double divisor = a.count * b.count * count ?: 1;
+    const double dx = b.x * count - (a.x + b.x) * b.count;
+    const double dy = b.y * count - (a.y + b.y) * b.count;
     struct moments both = {0};
 
     if (count > 0)
@@ -275,7 +283,8 @@ static struct sql_value deviation_result(struct sql_computation *c, struct slice
     return variance.rule == SQL_KSQL_EMPTY_IS_ZERO ? variance : SQL_DOUBLE_VALUE(sqrt(variance.real));
 }
 
-/* On a Mac with arm64, a long double is no wider than a double, so the product may leave its range. */
+/* Returns sqrt(x * y). On a Mac with arm64, a long double is no wider than a double, so the product may
+ * overflow or underflow; the two roots are then taken separately. */
 static double root_of_product(double x, double y)
 {
     const long double product = (long double)x * y;

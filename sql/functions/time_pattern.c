@@ -16,7 +16,8 @@ enum {
     HOUR_MS = 3600000
 };
 
-/* Those of a date come first, and then those of a time. */
+/* The fields of a date come first, and those of a time from HALF_DAY on. An hour is named for its largest
+ * value. */
 enum field {
     ERA,
     YEAR,
@@ -46,8 +47,9 @@ enum field {
 
 enum style { LITERAL, OPENING, CLOSING, NUMBER, SHORT_YEAR, FRACTION, NAME, ISO_OFFSET, GMT_OFFSET, ZONE };
 
-static const char *const eras[] = {"BC", "AD"}, *const half_days[] = {"AM", "PM"},
-                         *const quarters[] = {"Q1", "Q2", "Q3", "Q4"};
+static const char *const eras[] = {"BC", "AD"};
+static const char *const half_days[] = {"AM", "PM"};
+static const char *const quarters[] = {"Q1", "Q2", "Q3", "Q4"};
 static const char *const weekdays[] = {"Sunday",   "Monday", "Tuesday", "Wednesday",
                                        "Thursday", "Friday", "Saturday"};
 static const char *const months[] = {"January", "February", "March",     "April",   "May",      "June",
@@ -88,7 +90,7 @@ static const struct meaning {
     int least, most;
     enum field field;
     enum style style;
-    int digits_max; /* 0: as many as letters, or any number for one letter */
+    int digits_max; /* 0 means as many digits as letters, or any number of digits for a single letter */
 } meanings[] = {
     {"G", 1, 3, ERA, NAME, 0},
     {"u", 2, 2, YEAR, SHORT_YEAR, 0},
@@ -130,18 +132,20 @@ struct item {
     enum style style;
     enum field field;
     uint8_t letter; /* or the literal byte */
-    int count;      /* of letters */
-    int digits_max; /* 0: it is no number */
+    int count;      /* how often the letter is repeated */
+    int digits_max; /* 0 if the item is no number */
 };
 
 struct sql_time_pattern {
     VECTOR(struct item);
 };
 
+/* What the last digit of a fraction of a second is worth, by the number of digits. */
 static const int nanos_per_digit[] = {0, 100000000, 10000000, 1000000, 100000, 10000, 1000, 100, 10, 1};
 
 /* ---- compiling ---- */
 
+/* Completes an item from its letter and count, or fails if `meanings` has no row for them. */
 static bool find_meaning(struct item *item, struct sql_error *e)
 {
     for (const struct meaning *m = meanings; m < meanings + sizeof(meanings) / sizeof(*m); m++) {
@@ -149,10 +153,11 @@ static bool find_meaning(struct item *item, struct sql_error *e)
             continue;
         item->style = m->style;
         item->field = m->field;
-        if (m->style <= FRACTION)
-            item->digits_max = m->digits_max
-                                   ?: item->count == 1 && m->style == NUMBER ? DIGITS_MAX
-                                                                             : item->count;
+        if (m->style <= FRACTION) {
+            const int by_count = item->count == 1 && m->style == NUMBER ? DIGITS_MAX : item->count;
+
+            item->digits_max = m->digits_max ?: by_count;
+        }
         return true;
     }
     return sql_fail(e,
@@ -161,6 +166,8 @@ static bool find_meaning(struct item *item, struct sql_error *e)
                     item->count, item->letter);
 }
 
+/* Splits a pattern into items. Text in single quotes is literal, '' is one quote, and [ ] enclose an optional
+ * part. */
 static bool read_items(struct arena *a, struct slice text, struct sql_time_pattern *pattern,
                        struct sql_error *e)
 {
@@ -188,7 +195,7 @@ static bool read_items(struct arena *a, struct slice text, struct sql_time_patte
             if (!find_meaning(&item, e))
                 return false;
         }
-        if (item.style == ZONE && ++n_zones > ZONES_MAX) /* each may look for a file */
+        if (item.style == ZONE && ++n_zones > ZONES_MAX) /* Parsing a zone may open a file for each row. */
             return sql_fail(e, "a time pattern has at most %d zones", ZONES_MAX);
         *vector_add(a, pattern) = item;
     }
@@ -213,10 +220,13 @@ static int64_t day_of_year(int64_t days)
     return days - first + 1;
 }
 
+/* Fills `v`, which is indexed by enum field, for a day since 1970 and the milliseconds since its midnight. A
+ * week belongs to the year of its Saturday. */
 static void split_into_fields(int64_t days, int64_t ms, int64_t *v)
 {
     const struct date date = date_of_days(days);
-    const int64_t saturday = days + 6 - sql_weekday(days), hour = ms / HOUR_MS;
+    const int64_t saturday = days + 6 - sql_weekday(days);
+    const int64_t hour = ms / HOUR_MS;
 
     v[ERA] = date.year > 0;
     v[YEAR] = date.year;
@@ -242,19 +252,22 @@ static void split_into_fields(int64_t days, int64_t ms, int64_t *v)
     v[NANO_OF_DAY] = ms * NANOS_PER_MS;
 }
 
+/* Prints an offset in seconds as Java does. For one hour, the pattern x gives +01, xx and Z give +0100, xxx
+ * gives +01:00, O gives GMT+1, and OOOO gives GMT+01:00. */
 static void print_offset(struct bytes *out, const struct item *item, int offset)
 {
     const bool is_gmt = item->style == GMT_OFFSET;
-    const int count = item->letter == 'Z' && item->count < 4 ? 2 : item->count,
-              minutes = abs(offset) / 60 % 60;
+    const int count = item->letter == 'Z' && item->count < 4 ? 2 : item->count;
+    const int minutes = abs(offset) / 60 % 60;
     const char *colon = is_gmt || count == 3 || count == 5 ? ":" : "";
+    const char sign = offset < 0 ? '-' : '+';
+    const int hour_digits = is_gmt && count == 1 ? 1 : 2;
 
     if (offset == 0 && (is_gmt || item->letter == 'X' || (item->letter == 'Z' && count == 5))) {
         bytes_printf(out, is_gmt ? "GMT" : "Z");
         return;
     }
-    bytes_printf(out, "%s%c%0*d", is_gmt ? "GMT" : "", offset < 0 ? '-' : '+', is_gmt && count == 1 ? 1 : 2,
-                 abs(offset) / 3600);
+    bytes_printf(out, "%s%c%0*d", is_gmt ? "GMT" : "", sign, hour_digits, abs(offset) / 3600);
     if (count > 1 || minutes)
         bytes_printf(out, "%s%02d", colon, minutes);
     if ((is_gmt || count > 3) && offset % 60)
@@ -265,8 +278,10 @@ static void print_field(struct bytes *out, const struct item *item, long long va
 {
     if (item->style == NAME) {
         const char *name = fields[item->field].names[value - fields[item->field].min];
+        /* Four letters give the whole name, five its initial, and fewer its first three letters. */
+        const size_t short_len = item->count == 5 ? 1 : 3;
 
-        bytes_add(out, name, item->count == 4 ? strlen(name) : strnlen(name, item->count == 5 ? 1 : 3));
+        bytes_add(out, name, item->count == 4 ? strlen(name) : strnlen(name, short_len));
     } else if (item->style == NUMBER) {
         const bool is_long_year = item->field <= YEAR_OF_WEEK && item->count == 4 && value > 9999;
 
@@ -310,10 +325,11 @@ bool sql_time_pattern_format(const struct sql_time_pattern *pattern, enum sql_ki
 
 /* ---- parsing ---- */
 
+/* The state while one text is parsed. It is copied to try an optional part. */
 struct parser {
     const struct sql_time_pattern *pattern;
     struct slice rest;
-    bool is_lenient;
+    bool is_lenient; /* A DATE is parsed by the looser rules that time_pattern.h describes. */
     struct sql_time_zones *zones;
     const struct sql_time_zone *zone;
     struct slice zone_text;
@@ -329,6 +345,7 @@ static bool take_caseless(struct parser *p, struct slice text)
     return true;
 }
 
+/* Returns false if the value is out of range, or if the text has already given the field another value. */
 static bool set_field(struct parser *p, enum field field, int64_t value)
 {
     if (value < fields[field].min || value > fields[field].max ||
@@ -339,13 +356,13 @@ static bool set_field(struct parser *p, enum field field, int64_t value)
     return true;
 }
 
-/* A number leaves digits for those that follow it without a separator, as in yyyyMMdd. A year needs a sign to
- * be longer than yyyy. */
+/* Parses a numeric field. It leaves enough digits for the numbers that follow without a separator, as in
+ * yyyyMMdd. A year needs a sign to be longer than yyyy. */
 static bool parse_number(struct parser *p, const struct item *item)
 {
     const bool is_year = item->field <= YEAR_OF_WEEK && item->style == NUMBER;
-    const bool is_negative = is_year && sql_slice_take(&p->rest, "-"),
-               has_sign = is_negative || (is_year && sql_slice_take(&p->rest, "+"));
+    const bool is_negative = is_year && sql_slice_take(&p->rest, "-");
+    const bool has_sign = is_negative || (is_year && sql_slice_take(&p->rest, "+"));
     const int most = is_year && item->count >= 4 && !has_sign ? item->count : item->digits_max;
     int n = 0, reserved = 0;
     int64_t value;
@@ -401,7 +418,8 @@ static bool parse_zone(struct parser *p)
         n++;
     p->zone_text = slice_head(p->rest, n);
     p->rest = sql_slice_from(p->rest, n);
-    return (p->zone = sql_time_zone_find(p->zones, p->zone_text, &unused));
+    p->zone = sql_time_zone_find(p->zones, p->zone_text, &unused);
+    return p->zone != NULL;
 }
 
 static bool parse_item(struct parser *p, const struct item *item)
@@ -410,12 +428,15 @@ static bool parse_item(struct parser *p, const struct item *item)
         return take_caseless(p, slice_of(&item->letter, 1));
     if (item->digits_max)
         return parse_number(p, item);
-    return item->style == NAME   ? parse_name(p, item->field)
-           : item->style == ZONE ? parse_zone(p)
-                                 : parse_offset(p);
+    if (item->style == NAME)
+        return parse_name(p, item->field);
+    if (item->style == ZONE)
+        return parse_zone(p);
+    return parse_offset(p);
 }
 
-/* Moves *at to the end of the pattern or of its optional part, also after a mismatch. */
+/* Parses the items from index *at to the end of the pattern, or of the optional part that they are in. *at
+ * moves to that end even after a mismatch, so that the caller can go on behind an optional part. */
 static bool parse_part(struct parser *p, int *at)
 {
     bool fits = true;
@@ -442,8 +463,8 @@ static int64_t field_or(const struct parser *p, enum field field, int64_t otherw
     return p->has[field] ? p->values[field] : otherwise;
 }
 
-/* As in Java, the 31st of a shorter month is its last day. Y serves as the year, since many people write YYYY
- * for yyyy. */
+/* Sets *days to the day that the parsed fields give. As in Java, the 31st of a shorter month is that month's
+ * last day, except for a DATE. Y serves as the year, since many people write YYYY for yyyy. */
 static bool resolve_date(struct parser *p, int64_t *days)
 {
     const int64_t of_era = field_or(p, YEAR_OF_ERA, field_or(p, YEAR_OF_WEEK, 1970));
@@ -471,7 +492,8 @@ static int64_t resolve_time(const struct parser *p)
     return field_or(p, MS_OF_DAY, field_or(p, NANO_OF_DAY, nanos) / NANOS_PER_MS);
 }
 
-/* Such as a weekday with its date, or PM with the hour. */
+/* Returns false if a parsed field contradicts the result, such as a wrong weekday, or PM with the hour 9. A
+ * TIME may have no field of a date. */
 static bool fields_agree(const struct parser *p, enum sql_kind kind, int64_t days, int64_t time)
 {
     int64_t values[FIELDS];
@@ -483,7 +505,8 @@ static bool fields_agree(const struct parser *p, enum sql_kind kind, int64_t day
     return time <= SQL_DAY_MS;
 }
 
-/* In the hour that the clocks repeat, an abbreviation in the text says which of the two is meant. */
+/* Returns the offset in the text, or else the zone's offset at that local time. In the hour that the clocks
+ * repeat, the first occurrence counts, unless the text has the abbreviation of the second. */
 static int64_t resolve_offset(const struct parser *p, int64_t local_seconds)
 {
     const int earlier = sql_time_zone_local_offset(p->zone, local_seconds);
@@ -501,12 +524,13 @@ bool sql_time_pattern_parse(const struct sql_time_pattern *pattern, enum sql_kin
 {
     struct parser p = {
         .pattern = pattern, .rest = text, .is_lenient = kind == SQL_DATE, .zones = zones, .zone = zone};
-    int64_t days, time;
+    int64_t days;
 
     if (!parse_part(&p, &(int){0}) || (p.rest.len && (!p.is_lenient || isdigit(p.rest.p[0]))))
         return sql_fail(e, "the text doesn't fit the time pattern near its byte %zu",
                         text.len - p.rest.len + 1);
-    time = resolve_time(&p);
+    const int64_t time = resolve_time(&p);
+
     if (!resolve_date(&p, &days) || !fields_agree(&p, kind, days, time))
         return sql_fail(e, "the fields of the text don't make a %s", sql_kind_name(kind));
     if (kind == SQL_TIME)

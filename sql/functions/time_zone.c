@@ -20,20 +20,22 @@ enum {
     TYPE_BYTES = 6
 };
 
-/* The week 5 is the last one, and the weekday 0 is Sunday. */
+/* When summer time begins or ends: on the `week`th such weekday of the month, at `seconds` after midnight.
+ * The week 5 is the last one, and the weekday 0 is Sunday. */
 struct yearly_change {
     int month, week, weekday, seconds;
 };
 
 struct sql_time_zone {
-    const char *asked_as, *name;
-    struct sql_time_offset first;
+    const char *asked_as, *name;  /* such as PST, and America/Los_Angeles */
+    struct sql_time_offset first; /* the offset before the first change */
     VECTOR(struct change {
         int64_t at;
         struct sql_time_offset to;
     })
     changes;
-    /* After the last change. Without summer time, that has no abbreviation. */
+    /* The rule for the times after the last change. summer.abbreviation is NULL if there is no summer
+     * time. */
     struct sql_time_offset standard, summer;
     struct yearly_change summer_start, summer_end;
 };
@@ -69,7 +71,7 @@ static bool take_number(struct slice *rest, size_t digits_max, int *number)
     return n > 0;
 }
 
-/* Hours with or without a sign, and perhaps minutes and seconds. */
+/* Takes hours with an optional sign, and then perhaps minutes and seconds, as in -8, 0530 or 2:30:15. */
 static bool take_clock(struct slice *rest, size_t hour_digits, int *seconds)
 {
     const int sign = !sql_slice_take(rest, "+") && sql_slice_take(rest, "-") ? -1 : 1;
@@ -97,7 +99,8 @@ bool sql_time_offset_take(struct slice *rest, int *seconds)
 
 /* ---- reading a file ---- */
 
-/* `rest` ends with a NUL. POSIX counts offsets westwards. */
+/* Takes an abbreviation and its offset from a POSIX rule, as in CET-1 or <+03>-3. POSIX counts offsets
+ * westwards. A missing offset is `by_default`. A NUL must follow `rest`. */
 static struct sql_time_offset take_rule_offset(struct arena *a, struct slice *rest, int by_default)
 {
     const char *alphabet = sql_slice_take(rest, "<") ? LETTERS "+-0123456789" : LETTERS;
@@ -110,6 +113,7 @@ static struct sql_time_offset take_rule_offset(struct arena *a, struct slice *re
                                     arena_str(a, abbreviation)};
 }
 
+/* Takes a change such as ,M10.5.0/3, which means the last Sunday of October at 03:00. */
 static bool take_yearly_change(struct slice *rest, struct yearly_change *out)
 {
     out->seconds = 2 * HOUR;
@@ -138,22 +142,27 @@ static uint64_t big_endian(const uint8_t *p, int n)
     return n ? big_endian(p, n - 1) << 8 | p[n - 1] : 0;
 }
 
+/* The arrays of a data block in a TZif file. A "type" is an offset with the index of its abbreviation in
+ * `letters`. */
 struct block {
     uint64_t n_changes, n_types, n_letters;
     const uint8_t *times, *type_indexes, *types, *letters;
 };
 
+/* Takes a header and its data block, whose times have `time_bytes` each. Files with leap seconds are
+ * refused. */
 static bool take_block(struct slice *rest, size_t time_bytes, struct block *b)
 {
     enum { UT_FLAGS, STANDARD_FLAGS, LEAP_SECONDS, CHANGES, TYPES, CHARACTERS, COUNTS };
-    uint64_t n[COUNTS], size;
+    uint64_t n[COUNTS];
 
     if (rest->len < HEADER_BYTES || !slice_starts_with(*rest, "TZif"))
         return false;
     for (int i = 0; i < COUNTS; i++)
         n[i] = big_endian(rest->p + HEADER_BYTES - 4 * (COUNTS - i), 4);
-    size = HEADER_BYTES + n[CHANGES] * (time_bytes + 1) + n[TYPES] * TYPE_BYTES + n[CHARACTERS] +
-           n[STANDARD_FLAGS] + n[UT_FLAGS];
+    const uint64_t size = HEADER_BYTES + n[CHANGES] * (time_bytes + 1) + n[TYPES] * TYPE_BYTES +
+                          n[CHARACTERS] + n[STANDARD_FLAGS] + n[UT_FLAGS];
+
     if (size > rest->len || n[LEAP_SECONDS] > 0)
         return false;
     *b = (struct block){n[CHANGES], n[TYPES], n[CHARACTERS], .times = rest->p + HEADER_BYTES};
@@ -173,25 +182,35 @@ static bool read_type(const struct block *b, const char *letters, size_t index, 
     return out->seconds > -DAY && out->seconds < DAY;
 }
 
-/* A name has no dots, so it can't leave the directory. */
+/* Returns true if the name can be that of a zone's file. It has no dots, so it can't leave the directory. */
+static bool is_zone_name(const char *name)
+{
+    return name[0] >= 'A' && name[0] <= 'Z' && !name[strspn(name, LETTERS "0123456789/_+-")] &&
+           !strstr(name, "//");
+}
+
+/* Fills `zone` from the file that zone->name names. */
 static bool read_file(struct arena *a, struct sql_time_zone *zone)
 {
-    const char *name = zone->name, *letters;
     char path[sizeof(ZONE_DIRECTORY) + NAME_SIZE];
     uint8_t content[FILE_BYTES_MAX];
-    struct slice rest = slice_of(content, 0);
     struct block b;
-    FILE *file;
 
-    snprintf(path, sizeof(path), ZONE_DIRECTORY "%s", name);
-    if (name[0] < 'A' || name[0] > 'Z' || name[strspn(name, LETTERS "0123456789/_+-")] ||
-        strstr(name, "//") || !(file = fopen(path, "re")))
+    if (!is_zone_name(zone->name))
         return false;
-    rest.len = fread(content, 1, sizeof(content), file);
+    snprintf(path, sizeof(path), ZONE_DIRECTORY "%s", zone->name);
+    FILE *file = fopen(path, "re");
+
+    if (!file)
+        return false;
+    struct slice rest = slice_of(content, fread(content, 1, sizeof(content), file));
+
     fclose(file);
-    if (!take_block(&rest, 4, &b) || !take_block(&rest, 8, &b)) /* the first one is for old readers */
+    /* The first block has times of 32 bits for old readers, and is skipped. */
+    if (!take_block(&rest, 4, &b) || !take_block(&rest, 8, &b))
         return false;
-    letters = arena_str(a, slice_of(b.letters, b.n_letters));
+    const char *letters = arena_str(a, slice_of(b.letters, b.n_letters));
+
     for (size_t i = 0; i < b.n_changes; i++) {
         struct change *change = vector_add(a, &zone->changes);
 
@@ -204,6 +223,7 @@ static bool read_file(struct arena *a, struct sql_time_zone *zone)
 
 /* ---- finding a zone ---- */
 
+/* Fills `zone` if the name is a fixed offset, such as UTC, Z, +02:00 or GMT-5. */
 static bool read_fixed_zone(struct arena *a, struct slice name, struct sql_time_zone *zone)
 {
     const bool has_prefix =
@@ -216,12 +236,12 @@ static bool read_fixed_zone(struct arena *a, struct slice name, struct sql_time_
     return true;
 }
 
+/* Loads a zone into the cache, and returns it. Returns NULL if there is no such zone. */
 static const struct sql_time_zone *add_zone(struct sql_time_zones *zones, struct slice name)
 {
     char text[NAME_SIZE] = "";
     struct sql_time_zone zone = {.name = text};
     struct arena a;
-    bool found;
 
     if (name.len == 0 || name.len >= NAME_SIZE || memchr(name.p, 0, name.len))
         return NULL;
@@ -229,9 +249,11 @@ static const struct sql_time_zone *add_zone(struct sql_time_zones *zones, struct
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
         if (sql_word_index(name, places[i].abbreviations) >= 0)
             zone.name = places[i].name;
-    arena_init(&a, zones->arena->heap,
-               SIZE_MAX); /* a failure, which may come for each row, must leave nothing behind */
-    found = read_fixed_zone(&a, name, &zone) || read_file(&a, &zone);
+    /* The zone is built in an arena of its own, because a failure may repeat for each row, and must leave no
+     * memory behind. */
+    arena_init(&a, zones->arena->heap, SIZE_MAX);
+    const bool found = read_fixed_zone(&a, name, &zone) || read_file(&a, &zone);
+
     if (found) {
         zone.asked_as = arena_str(&a, name);
         zone.name = arena_str(&a, SLICE(zone.name));
@@ -245,14 +267,16 @@ static const struct sql_time_zone *add_zone(struct sql_time_zones *zones, struct
 const struct sql_time_zone *sql_time_zone_find(struct sql_time_zones *zones, struct slice name,
                                                struct sql_error *e)
 {
-    const struct sql_time_zone *zone = NULL;
-
-    for (int i = 0; i < zones->n; i++)
-        if (slice_is(name, zones->v[i]->asked_as))
-            return zones->v[i];
-    if (zones->n == ZONES_MAX)
+    each_value (known, *zones)
+        if (slice_is(name, known->asked_as))
+            return known;
+    if (zones->n == ZONES_MAX) {
         sql_fail(e, "a query can use at most %d time zones", ZONES_MAX);
-    else if (!(zone = add_zone(zones, name)))
+        return NULL;
+    }
+    const struct sql_time_zone *zone = add_zone(zones, name);
+
+    if (!zone)
         sql_fail(e, "the time zone is unknown. Use one like 'UTC', '+02:00' or 'Europe/London'; names need "
                     "the package tzdata");
     return zone;
@@ -265,13 +289,17 @@ const char *sql_time_zone_name(const struct sql_time_zone *zone)
 
 /* ---- offsets ---- */
 
+/* Returns the seconds since 1970 that the local clocks show when the change happens in this year. */
 static int64_t local_time_of_change(struct yearly_change change, int year)
 {
-    int64_t first = 0, day;
+    int64_t first = 0;
 
     date_to_days((struct date){year, change.month, 1}, &first);
-    day = first + (change.weekday - sql_weekday(first) + 7) % 7 + 7 * (change.week - 1);
-    return (date_of_days(day).month == change.month ? day : day - 7) * DAY + change.seconds;
+    int64_t day = first + (change.weekday - sql_weekday(first) + 7) % 7 + 7 * (change.week - 1);
+
+    if (date_of_days(day).month != change.month) /* The month has no fifth such weekday. */
+        day -= 7;
+    return day * DAY + change.seconds;
 }
 
 static bool is_summer(const struct sql_time_zone *zone, int64_t at)
@@ -280,12 +308,14 @@ static bool is_summer(const struct sql_time_zone *zone, int64_t at)
     const int64_t start = local_time_of_change(zone->summer_start, year) - zone->standard.seconds;
     const int64_t end = local_time_of_change(zone->summer_end, year) - zone->summer.seconds;
 
-    return start < end ? at >= start && at < end : at >= start || at < end;
+    if (start < end)
+        return at >= start && at < end;
+    return at >= start || at < end; /* In the southern hemisphere, summer spans the new year. */
 }
 
 struct sql_time_offset sql_time_zone_offset(const struct sql_time_zone *zone, int64_t utc_seconds)
 {
-    int passed = 0;
+    int passed = 0; /* how many changes have happened by then */
 
     if (!zone)
         return (struct sql_time_offset){0, "UTC"};
@@ -302,6 +332,8 @@ struct sql_time_offset sql_time_zone_offset(const struct sql_time_zone *zone, in
     return zone->summer.abbreviation && is_summer(zone, utc_seconds) ? zone->summer : zone->standard;
 }
 
+/* Tries the offset of a day earlier, and then the offset to which that leads. The second counts only if it is
+ * consistent with itself, which it isn't for a time that the clocks skip. */
 int sql_time_zone_local_offset(const struct sql_time_zone *zone, int64_t local_seconds)
 {
     const int before = sql_time_zone_offset(zone, local_seconds - DAY).seconds;

@@ -21,6 +21,8 @@ static __int128 round_down(__int128 ms, int64_t step)
     return ms - (ms % step + step) % step;
 }
 
+/* Returns milliseconds as the call's result type: as days for a DATE or an INTEGER, and as the time of day
+ * for a TIME. */
 static struct sql_value give_time(struct sql_computation *c, __int128 ms)
 {
     const enum sql_kind kind = c->call->type->kind;
@@ -30,7 +32,8 @@ static struct sql_value give_time(struct sql_computation *c, __int128 ms)
     return sql_give_exact(c, kind == SQL_TIME ? ms - round_down(ms, SQL_DAY_MS) : ms);
 }
 
-/* UNIX_DATE and UNIX_TIMESTAMP don't look at the clock if they have an argument. */
+/* A call that reads the clock can't be folded into a constant, except in a one-time query, whose clock stands
+ * still. UNIX_DATE and UNIX_TIMESTAMP read the clock only if they have no argument. */
 bool sql_prepare_clock(struct sql_call *call, struct sql_error *e)
 {
     call->is_volatile =
@@ -80,6 +83,7 @@ static struct slice take_word(const char **rest, size_t len)
     return word;
 }
 
+/* Parses an interval such as 'P7D', or a list of counts and units such as '1 hour 30 min'. */
 static bool parse_interval(const char *text, int64_t *ms)
 {
     if (duration_parse(text, ms))
@@ -87,7 +91,8 @@ static bool parse_interval(const char *text, int64_t *ms)
     *ms = 0;
     do {
         struct slice digits = take_word(&text, strspn(text, "0123456789"));
-        int64_t unit = unit_ms(take_word(&text, strcspn(text, " 0123456789"))), count;
+        const int64_t unit = unit_ms(take_word(&text, strcspn(text, " 0123456789")));
+        int64_t count;
 
         if (unit == 0 || !slice_int(digits, 0, (INTERVAL_MS_MAX - *ms) / unit, &count))
             return false;
@@ -119,8 +124,9 @@ struct sql_value sql_scalar_tumble(struct sql_computation *c)
 
     if (c->v[0].kind == SQL_STRING && !sql_timestamp_parse(slice_trim(c->v[0].bytes), &ms))
         return sql_give_error(c, "the STRING is no valid TIMESTAMP");
-    return step ? give_time(c, round_down(ms, step))
-                : sql_give_error(c, "the interval must be longer than 0");
+    if (step == 0)
+        return sql_give_error(c, "the interval must be longer than 0");
+    return give_time(c, round_down(ms, step));
 }
 
 /* ---- patterns and zones ---- */
@@ -150,7 +156,8 @@ const struct sql_time_zone *sql_read_zone(struct sql_computation *c, struct slic
     return zone;
 }
 
-/* ksqlDB's default zone prints as GMT. */
+/* Compiles the second argument as the pattern, and returns the zone in the third. The default zone is called
+ * GMT, because ksqlDB prints it so. */
 static const struct sql_time_zone *read_pattern_and_zone(struct sql_computation *c)
 {
     c->cache->work += c->v[1].bytes.len * SQL_STEP_WORK;
@@ -179,7 +186,8 @@ struct sql_value sql_scalar_time_parse(struct sql_computation *c)
     return give_time(c, ms);
 }
 
-/* As in ksqlDB, both offsets are those at the time read as UTC. */
+/* Shifts a time by the difference of two zones. As in ksqlDB, both offsets are looked up as if the time were
+ * in UTC. */
 struct sql_value sql_scalar_convert_tz(struct sql_computation *c)
 {
     const int64_t seconds = (int64_t)(round_down(c->v->integer, 1000) / 1000);
@@ -193,8 +201,8 @@ struct sql_value sql_scalar_convert_tz(struct sql_computation *c)
 
 static const struct sql_period {
     const char *names;
-    int64_t ms;      /* 0: it has `months` */
-    int64_t from_ms; /* when one of them begins */
+    int64_t ms;      /* the period's length; 0 if `months` gives it */
+    int64_t from_ms; /* a time at which one such period begins */
     int months;
 } periods[] = {
     {"millisecond milliseconds", .ms = 1},
@@ -202,7 +210,7 @@ static const struct sql_period {
     {"minute minutes", .ms = 60000},
     {"hour hours", .ms = 3600000},
     {"day days", .ms = SQL_DAY_MS},
-    {"week weeks", .ms = 7 * SQL_DAY_MS, .from_ms = 4 * SQL_DAY_MS}, /* 1970 began on a Thursday */
+    {"week weeks", .ms = 7 * SQL_DAY_MS, .from_ms = 4 * SQL_DAY_MS}, /* Monday, 1970-01-05 */
     {"month months", .months = 1},
     {"quarter quarters", .months = 3},
     {"year years", .months = 12},

@@ -22,6 +22,8 @@ static bool has_escape_at(struct slice text, size_t i)
     return text.p[i] == '%' && i + 2 < text.len && isxdigit(text.p[i + 1]) && isxdigit(text.p[i + 2]);
 }
 
+/* Decodes the %XX escapes, and replaces + by `for_plus`. Bytes that aren't UTF-8 become replacement
+ * characters. */
 static struct sql_value unescape(struct sql_computation *c, struct slice text, uint8_t for_plus)
 {
     for (size_t i = 0; i < text.len; i++) {
@@ -67,14 +69,18 @@ static struct slice take_until(struct slice *rest, const char *stops)
     return head;
 }
 
-/* An authority that isn't a host and a port is allowed, but has neither. */
+/* Sets the host and the port in `parts` from user@host:port. An authority of another form is allowed, but
+ * gives neither. */
 static void split_authority(struct slice rest, struct slice *parts)
 {
-    struct slice host, after_user = rest;
-    bool is_host;
+    struct slice after_user = rest;
 
     take_until(&after_user, "@");
-    host = rest = sql_slice_take(&after_user, "@") ? after_user : rest;
+    if (sql_slice_take(&after_user, "@"))
+        rest = after_user;
+    struct slice host = rest;
+    bool is_host;
+
     if (sql_slice_take(&rest, "["))
         is_host = consists_of(take_until(&rest, "]"), ":.") && sql_slice_take(&rest, "]");
     else
@@ -87,9 +93,11 @@ static void split_authority(struct slice rest, struct slice *parts)
     }
 }
 
+/* Fills `parts`, which is indexed by SQL_URL_SCHEME and so on. Returns false if the text is no URL. */
 static bool split_url(struct slice rest, struct slice *parts)
 {
-    struct slice after_scheme = rest, scheme = take_until(&after_scheme, ":/?#");
+    struct slice after_scheme = rest;
+    const struct slice scheme = take_until(&after_scheme, ":/?#");
 
     for (size_t i = 0; i < rest.len; i++)
         if (rest.p[i] < 0x80 && !is_alphanumeric_or(rest.p[i], "-_.!~*'();/?:@&=+$,[]#") &&
@@ -115,7 +123,7 @@ static bool split_url(struct slice rest, struct slice *parts)
     return rest.len == 0;
 }
 
-/* Null: the URL lacks it. */
+/* Returns a part of the URL in the first argument, or a null slice if the URL lacks that part. */
 static struct slice find_part(struct sql_computation *c, int which)
 {
     struct slice parts[SQL_URL_PARTS] = {0};

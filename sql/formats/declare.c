@@ -150,21 +150,12 @@ static bool read_choice(struct declaration *d, const struct sql_property *p, con
     return refuse(d, p, arena_printf(d->arena, "must be one of %s", choices));
 }
 
-/* Returns the cleanup.policy that the source's topic needs. Old windows expire, so their table also
- * deletes. */
-static const char *cleanup_policy_of(const struct sql_source *s)
-{
-    if (!s->is_table)
-        return "delete";
-    return s->window.kind ? "compact,delete" : "compact";
-}
-
 /* Reads the source's name, and the name and settings of its topic. */
 static bool read_topic(struct declaration *d)
 {
     struct sql_source *s = &d->source;
     const char *prefix = s->is_derived ? get_setting(d, "ksql.output.topic.name.prefix") : NULL;
-    const char *policy = cleanup_policy_of(s);
+    const char *policy = sql_source_cleanup_policy(s);
     int64_t partitions, replicas;
 
     s->name = d->statement->name.text;

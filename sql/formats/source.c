@@ -155,6 +155,13 @@ int sql_source_find(const struct sql_source *source, const char *name)
     return -1;
 }
 
+const char *sql_source_cleanup_policy(const struct sql_source *source)
+{
+    if (!source->is_table)
+        return "delete";
+    return source->window.kind ? "compact,delete" : "compact"; /* Old windows must expire. */
+}
+
 /* ---- checks ---- */
 
 struct type_check {

@@ -137,6 +137,9 @@ bool sql_source_check(struct arena *a, const struct sql_source *source, struct s
 bool sql_source_register(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                          struct sql_error *e);
 
+/* Returns the cleanup.policy that the topic of a stream or table needs. */
+const char *sql_source_cleanup_policy(const struct sql_source *source);
+
 static inline int sql_source_slots(const struct sql_source *source)
 {
     return source->columns.n + SQL_PSEUDO_COLUMNS;

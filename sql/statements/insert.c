@@ -1,6 +1,6 @@
-/* INSERT that runs once. It makes all its records before it writes the first, so a wrong row writes nothing.
- * Only rows in JSON are written up to the wrong one, because they are part of a stream whose earlier rows are
- * written already. */
+/* The INSERT statements that run once. Such an INSERT makes all its records before it writes the first, so a
+ * wrong row writes nothing. Rows in JSON are the exception: they are written up to the wrong one, because
+ * they are part of a client's stream whose earlier rows are written already. */
 #include "base/containers/list.h"
 #include "sql/formats/codec.h"
 #include "sql/statements/json_row.h"
@@ -14,12 +14,13 @@ struct insert {
     struct sql_context context;
     const char *topic;
     int32_t partitions;
-    struct sql_fields fields; /* of a row for an undeclared topic */
+    struct sql_fields fields; /* the columns of the rows, if the topic is undeclared */
     VECTOR(struct sql_record) records;
-    struct sql_error failure;
+    struct sql_error failure; /* kept here, because the callbacks of `output` can't return an error */
     bool has_failed;
 };
 
+/* Keeps a copy of the record for write_records(), and frees the values of its row. */
 static bool add_record(struct insert *in, struct sql_record record, struct sql_error *e)
 {
     struct arena *a = in->run->arena;
@@ -36,11 +37,14 @@ static bool add_record(struct insert *in, struct sql_record record, struct sql_e
     return !sql_cluster_is_interrupted(in->run->cluster) || sql_fail_interrupted(e);
 }
 
+/* Writes all records. There is no transaction, so after a failure some of them may be in the topic. */
 static bool write_records(struct insert *in)
 {
     struct sql_run *r = in->run;
-    struct sql_writer *writer =
-        sql_cluster_await_quota(r->cluster, r->e) ? sql_writer_open(r->cluster, NULL, r->e) : NULL;
+
+    if (!sql_cluster_await_quota(r->cluster, r->e))
+        return false;
+    struct sql_writer *writer = sql_writer_open(r->cluster, NULL, r->e);
     bool ok = true;
 
     if (!writer)
@@ -54,22 +58,26 @@ static bool write_records(struct insert *in)
     sql_writer_close(writer);
     if (!ok && !r->e->interrupted && !r->e->is_denied && (in->records.n > 1 || r->e->retriable))
         return sql_fail(r->e, "%s. Records may have been written nevertheless", r->e->message);
-    r->outcome->message = in->records.n == 1
-                              ? arena_printf(r->arena, "wrote 1 record to %s, partition %d, offset %lld",
-                                             in->topic, last.partition, (long long)last.offset)
-                              : arena_printf(r->arena, "wrote %d records to %s", in->records.n, in->topic);
+    if (in->records.n == 1)
+        r->outcome->message = arena_printf(r->arena, "wrote 1 record to %s, partition %d, offset %lld",
+                                           in->topic, last.partition, (long long)last.offset);
+    else
+        r->outcome->message = arena_printf(r->arena, "wrote %d records to %s", in->records.n, in->topic);
     return ok;
 }
 
-/* If *type is NULL, the expression decides it. */
+/* Computes one value of VALUES as a *type. If *type is NULL, it is set to the expression's own type. */
 static bool evaluate(struct insert *in, const struct sql_node *node, const struct sql_type **type,
                      struct sql_value *out)
 {
     struct sql_scope scope = {.context = &in->context};
     struct sql_error *e = in->run->e;
-    const struct sql_expression *x =
-        *type ? sql_compile_as(&scope, node, *type, e) : sql_compile(&scope, node, e);
+    const struct sql_expression *x;
 
+    if (*type)
+        x = sql_compile_as(&scope, node, *type, e);
+    else
+        x = sql_compile(&scope, node, e);
     if (!x || !sql_evaluate(x, NULL, out, e))
         return false;
     *type = sql_expression_type(x);
@@ -84,14 +92,16 @@ static bool check_count(struct sql_run *r, const struct sql_nodes *row, int n_co
                        "the number of values is %d, but the number of columns is %d", row->n, n_columns);
 }
 
+/* Sets *out to the value of ROWTIME, unless that is NULL. */
 static bool take_timestamp(const struct sql_value *value, int64_t *out, struct sql_error *e)
 {
     if (value->kind == SQL_NULL)
         return true;
+    const bool counts_ms =
+        value->kind == SQL_INTEGER || value->kind == SQL_BIGINT || value->kind == SQL_TIMESTAMP;
+
     *out = value->integer;
-    return ((value->kind == SQL_INTEGER || value->kind == SQL_BIGINT || value->kind == SQL_TIMESTAMP) &&
-            *out >= 0) ||
-           sql_fail(e, "ROWTIME takes the milliseconds since 1970");
+    return (counts_ms && *out >= 0) || sql_fail(e, "ROWTIME takes the milliseconds since 1970");
 }
 
 /* ---- into a stream or a table ---- */
@@ -110,13 +120,14 @@ struct slots {
 
 static bool has_slot(const struct slots *slots, int slot)
 {
-    for (int i = 0; i < slots->n; i++)
-        if (slots->v[i] == slot)
+    each_value (taken, *slots)
+        if (taken == slot)
             return true;
     return false;
 }
 
-/* -1: the key and the value have no such column. */
+/* Returns the slot of ROWTIME, or of the key's or value's column that fits the name best. Returns -1 if none
+ * fits. */
 static int find_slot(const struct sql_source *target, struct sql_name name)
 {
     int slot = strcmp(name.text, "ROWTIME") == 0 ? target->columns.n : -1;
@@ -156,7 +167,8 @@ static bool check_key_is_named(struct sql_run *r, const struct sql_source *targe
     return true;
 }
 
-/* Without names, the key's columns come first. */
+/* Fills `slots` from the statement's list of columns. Without a list, the values are those of the key's
+ * columns, and then of the value's. */
 static bool find_slots(struct sql_run *r, const struct sql_source *target, struct slots *slots)
 {
     const struct sql_names *names = &r->statement->names;
@@ -173,7 +185,7 @@ static bool find_slots(struct sql_run *r, const struct sql_source *target, struc
     return check_key_is_named(r, target, slots);
 }
 
-/* `values` has one for each column, and then ROWTIME. */
+/* Encodes a row, and adds its record. `values` has a value for each column, and then ROWTIME. */
 static bool encode_values(struct insert *in, const struct sql_source *target, struct sql_encoder *encoder,
                           const struct sql_value *values)
 {
@@ -204,8 +216,8 @@ static bool encode_row(struct insert *in, const struct sql_source *target, struc
     return encode_values(in, target, encoder, values);
 }
 
-/* ksqlDB leaves out a member that names no column. That would acknowledge a row whose misspelled column is
- * lost. */
+/* Encodes a row that a client has sent as a JSON object. A member that names no column is an error. ksqlDB
+ * ignores such a member, and so acknowledges a row whose misspelled column is lost. */
 static bool encode_json_row(struct insert *in, const struct sql_source *target, struct sql_encoder *encoder,
                             struct slice text)
 {
@@ -247,7 +259,8 @@ static bool encode_declared(struct insert *in, struct sql_source target)
     if (target.window.kind)
         return sql_fail_at_name(r, "the keys of %s have windows, which INSERT … VALUES can't write",
                                 target.name);
-    target.timestamp_column = target.timestamp_format = NULL; /* only readers apply it, as in ksqlDB */
+    /* As in ksqlDB, only readers apply the TIMESTAMP column. The record's own timestamp is ROWTIME. */
+    target.timestamp_column = target.timestamp_format = NULL;
 
     struct sql_encoder *encoder = sql_encoder_new(r->session->heap, r->cluster, &target);
     bool ok = find_slots(r, &target, &slots);
@@ -285,6 +298,8 @@ static bool take_partition(const struct insert *in, const struct sql_value *valu
     return true;
 }
 
+/* Sets the record's headers from ROWHEADERS, which is a MAP, or an ARRAY of STRUCTs with a name and a
+ * value. */
 static bool take_headers(struct arena *a, const struct sql_value *given, struct sql_record *record,
                          struct sql_error *e)
 {
@@ -317,6 +332,8 @@ static bool has_bytes_in(const struct insert *in, const struct sql_value *values
     return false;
 }
 
+/* Adds a record for an undeclared topic. ROWKEY, ROWVAL, ROWTIME, ROWPARTITION and ROWHEADERS set those parts
+ * of the record. All other columns become the members of a JSON object, which is then the value. */
 static bool add_plain_row(struct insert *in, const struct sql_value *values, struct sql_error *e)
 {
     struct sql_record record = {.partition = -1, .timestamp = -1};
@@ -342,13 +359,17 @@ static bool add_plain_row(struct insert *in, const struct sql_value *values, str
             sql_value_print_json(&j, name, &values[i], in->fields.v[i].type);
     }
     json_close(&j, '}');
-    if (ok && has_value == (object.len > strlen("{}")))
+    const bool has_members = object.len > strlen("{}");
+
+    if (ok && has_value == has_members)
         ok = sql_fail(
             e,
             "name either ROWVAL, which is the whole value and NULL for a tombstone, or fields of the value");
     if (!has_value)
         record.value = bytes_slice(&object);
-    if (in->run->statement->query) /* VALUES has only the headers that the user has spelled out */
+    /* A SELECT may pass on a header that names the schema of data that the query has changed. VALUES has only
+     * the headers that the user has spelled out, so those stay. */
+    if (in->run->statement->query)
         sql_drop_stale_headers(in->run->arena, &record, has_bytes_in(in, values, "ROWKEY"),
                                has_bytes_in(in, values, "ROWVAL"));
     ok = ok && add_record(in, record, e);
@@ -365,6 +386,7 @@ static bool add_field(struct insert *in, const char *name, const struct sql_type
     return in->fields.n <= COLUMNS_MAX || sql_fail(e, "an INSERT may have at most %d columns", COLUMNS_MAX);
 }
 
+/* Makes the records of INSERT … VALUES for an undeclared topic. Each row may give a column another type. */
 static bool encode_plain(struct insert *in)
 {
     struct sql_run *r = in->run;
@@ -374,7 +396,7 @@ static bool encode_plain(struct insert *in)
         sql_fail_at_name(r, "name the columns, as in INSERT INTO topic (ROWKEY, ROWVAL) VALUES ('a', 'b')");
 
     for (int i = 0; ok && i < s->names.n; i++)
-        ok = add_field(in, s->names.v[i].written ? s->names.v[i].written : s->names.v[i].text, NULL, r->e);
+        ok = add_field(in, s->names.v[i].written ?: s->names.v[i].text, NULL, r->e);
     for (int i = 0; ok && i < s->rows.n; i++) {
         struct sql_value *values = arena_array(&in->context.scratch, struct sql_value, s->names.n);
 
@@ -419,6 +441,7 @@ static void on_notice(struct sql_output *o, const char *text)
     sql_notice(container_of(o, struct insert, output)->run, "%s", text);
 }
 
+/* Makes the records of INSERT … SELECT for an undeclared topic, by running the SELECT as a one-time query. */
 static bool encode_selected(struct insert *in)
 {
     struct sql_run *r = in->run;
@@ -441,26 +464,35 @@ static bool encode_selected(struct insert *in)
 
 /* ---- the statements ---- */
 
-/* target NULL: the statement names an undeclared topic. */
+/* Runs an INSERT into `target`, or into an undeclared topic if `target` is NULL. */
 static bool insert(struct sql_run *r, const struct sql_source *target)
 {
     struct insert in = {.run = r, .topic = target ? target->topic : sql_find_topic(r, r->statement->name)};
 
-    if (!in.topic ||
-        !(target ? sql_check_insertable(r, target) : sql_check_right(r, SQL_RIGHT_WRITE, in.topic)) ||
-        !sql_cluster_count_needed_partitions(r->cluster, in.topic, &in.partitions, r->e))
+    if (!in.topic)
+        return false;
+    if (target && !sql_check_insertable(r, target))
+        return false;
+    if (!target && !sql_check_right(r, SQL_RIGHT_WRITE, in.topic))
+        return false;
+    if (!sql_cluster_count_needed_partitions(r->cluster, in.topic, &in.partitions, r->e))
         return false;
     if (in.partitions == 0)
         return sql_fail_at_name(r, "the topic %s no longer exists", in.topic);
     sql_open_context(r, &in.context);
 
-    const bool ok = target                ? encode_declared(&in, *target)
-                    : r->statement->query ? encode_selected(&in)
-                                          : encode_plain(&in);
+    bool ok;
 
+    if (target)
+        ok = encode_declared(&in, *target);
+    else if (r->statement->query)
+        ok = encode_selected(&in);
+    else
+        ok = encode_plain(&in);
     sql_context_drop(&in.context);
     if (!r->json_rows)
         return ok && write_records(&in);
+    /* The JSON rows before a wrong one are written, and the wrong row's error is reported afterwards. */
     const struct sql_error wrong_row = *r->e;
 
     if (in.records.n > 0 && !write_records(&in))

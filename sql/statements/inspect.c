@@ -8,8 +8,8 @@ static bool is_creator(const struct sql_run *r, const char *creator)
     return creator && sql_principal(r) && strcmp(creator, sql_principal(r)) == 0;
 }
 
-/* The text of a query names its sources and its sink, so only its creator and those who may describe them all
- * see it. */
+/* Adds the query to the list if the caller may see it. A query's text names its sources and its sink, so it
+ * is visible only to its creator, and to users who may describe all of those. */
 static bool add_query(struct sql_run *r, struct sql_stored_queries *list,
                       const struct sql_stored_query *query)
 {
@@ -34,6 +34,7 @@ static bool has_creating_query(const struct sql_source_info *info)
     return false;
 }
 
+/* Adds a source to the outcome; with `has_details`, also its topic and the visible queries that use it. */
 static bool add_source(struct sql_run *r, const struct sql_stored_source *stored, bool has_details)
 {
     const struct sql_stored_queries *queries = &sql_catalog_image(r->session->catalog)->queries;
@@ -43,21 +44,22 @@ static bool add_source(struct sql_run *r, const struct sql_stored_source *stored
     for (int i = 0; has_details && i < queries->n; i++) {
         const struct sql_stored_query *query = &queries->v[i];
 
-        if ((sql_query_reads(query->definition, stored->source->name) &&
-             !add_query(r, &info->readers, query)) ||
-            (sql_query_writes(query->definition, stored->source->name) &&
-             !add_query(r, &info->writers, query)))
+        if (sql_query_reads(query->definition, stored->source->name) && !add_query(r, &info->readers, query))
+            return false;
+        if (sql_query_writes(query->definition, stored->source->name) && !add_query(r, &info->writers, query))
             return false;
     }
+    /* A derived source's text is that of its query, so it is hidden unless that query is listed too. */
     if (stored->source->is_derived && r->session->caller && !has_creating_query(info) &&
         !is_creator(r, stored->creator))
-        info->stored.text = NULL; /* it is the text of that query */
+        info->stored.text = NULL;
     return !has_details || sql_describe_topic(r, stored->source->topic, &info->topic);
 }
 
 /* ---- SHOW ---- */
 
-/* It is listed once a query has created its topic. */
+/* Lists the built-in stream of the processing log, once a query has created its topic, and unless a declared
+ * source has its name. */
 static bool add_processing_log(struct sql_run *r)
 {
     struct sql_stored_source log;
@@ -102,9 +104,9 @@ bool sql_run_show(struct sql_run *r)
     case SQL_LIST_ALL_TOPICS:
         if (!sql_list_topics(r))
             return false;
-        for (int i = 0; i < r->topics.n; i++)
-            if (list == SQL_LIST_ALL_TOPICS || !sql_is_internal_topic(r->topics.v[i].name))
-                *vector_add(r->arena, &r->outcome->topics) = r->topics.v[i];
+        each_value (topic, r->topics)
+            if (list == SQL_LIST_ALL_TOPICS || !sql_is_internal_topic(topic.name))
+                *vector_add(r->arena, &r->outcome->topics) = topic;
         return true;
     case SQL_LIST_PROPERTIES:
         r->outcome->properties = sql_settings_with_defaults(r->arena, &r->settings);
@@ -150,12 +152,15 @@ bool sql_explain_plan(struct sql_run *r, const struct sql_plan *plan, const stru
 
     *x = (struct sql_explanation){
         .steps = sql_plan_explain(r->arena, plan), .columns = plan->result.columns, .sink = sink};
-    for (int i = 0; i < plan->inputs.n; i++)
-        *vector_add(r->arena, &x->inputs) = plan->inputs.v[i].source;
+    each (input, plan->inputs)
+        *vector_add(r->arena, &x->inputs) = input->source;
 
     const struct sql_flink_query query = {plan, r->session->options.flink_brokers, sink ? sink->topic : NULL};
 
-    return !query.brokers || (x->steps = sql_flink_print(r->cluster, &query, r->e));
+    if (!query.brokers)
+        return true;
+    x->steps = sql_flink_print(r->cluster, &query, r->e);
+    return x->steps != NULL;
 }
 
 static bool explain_once(struct sql_run *r, const struct sql_select *select)
@@ -164,27 +169,29 @@ static bool explain_once(struct sql_run *r, const struct sql_select *select)
     const struct sql_once once = sql_once_of(r);
     struct sql_result result;
 
-    if (!(x->steps = sql_once_explain(&once, r->arena, select, &result, r->e)))
+    x->steps = sql_once_explain(&once, r->arena, select, &result, r->e);
+    if (!x->steps)
         return false;
     for (int i = 0; i < result.n_columns; i++)
         *vector_add(r->arena, &x->columns) =
             (struct sql_column){.field = {.name = result.columns[i].name, .type = result.columns[i].type},
                                 .part = result.columns[i].is_key ? SQL_IN_KEY : SQL_IN_VALUE};
-    for (int i = 0; i < r->resolved.n; i++)
-        *vector_add(r->arena, &x->inputs) = r->resolved.v[i].source;
+    each (resolved, r->resolved)
+        *vector_add(r->arena, &x->inputs) = resolved->source;
     return true;
 }
 
-/* d NULL: the statement has a push query. */
+/* Explains the persistent query `d`, or the statement's push query if `d` is NULL. */
 static bool explain_continuous(struct sql_run *r, const struct sql_definition *d)
 {
     struct sql_context context;
+    const struct sql_plan *plan;
 
     sql_open_context(r, &context);
-
-    const struct sql_plan *plan =
-        d ? sql_definition_plan(d, &context, r->e)
-          : sql_plan_query(&context, r->statement->explained->query, &r->resolver, SQL_FOR_CLIENT, r->e);
+    if (d)
+        plan = sql_definition_plan(d, &context, r->e);
+    else
+        plan = sql_plan_query(&context, r->statement->explained->query, &r->resolver, SQL_FOR_CLIENT, r->e);
     const bool ok = plan && sql_explain_plan(r, plan, d ? d->sink : NULL);
 
     sql_context_drop(&context);
@@ -195,7 +202,7 @@ bool sql_run_explain(struct sql_run *r)
 {
     const struct sql_statement *s = r->statement->explained;
 
-    if (!s) {
+    if (!s) { /* The statement names a query's id. A query that the caller may not see fails with the denial. */
         const struct sql_stored_query *query = sql_find_query(r);
 
         return query && add_query(r, &r->outcome->queries, query) && r->outcome->queries.n > 0 &&
@@ -203,9 +210,11 @@ bool sql_run_explain(struct sql_run *r)
     }
     if (!s->query)
         return sql_fail_at(r->e, s->text, "EXPLAIN takes a statement with a SELECT, or the id of a query");
-    if (s->kind == SQL_STATEMENT_QUERY)
-        return s->query->emit || r->session->options.flink_brokers ? explain_continuous(r, NULL)
-                                                                   : explain_once(r, s->query);
+    if (s->kind == SQL_STATEMENT_QUERY) {
+        if (s->query->emit || r->session->options.flink_brokers)
+            return explain_continuous(r, NULL);
+        return explain_once(r, s->query);
+    }
 
     struct sql_run inner = *r;
 

@@ -31,7 +31,8 @@ static bool cast_text(struct arena *a, struct slice text, const struct sql_type 
                           &(struct sql_error){0});
 }
 
-/* CAST would drop the parts of a millisecond, and a DATE's time of day. */
+/* Returns false if a CAST of the text would lose something: parts of a millisecond, or a DATE's time of
+ * day. */
 static bool is_exact_time(struct slice text, enum sql_kind kind)
 {
     struct slice fraction = text, seconds;
@@ -44,8 +45,9 @@ static bool is_exact_time(struct slice text, enum sql_kind kind)
     return kind != SQL_DATE || (sql_timestamp_parse(slice_trim(text), &ms) && sql_timestamp_time(ms) == 0);
 }
 
-/* A fraction such as 0.1 has no exact DOUBLE. An integer must have one, or be the text of one, as JavaScript
- * prints large doubles. */
+/* Returns false if the text is an integer that the double `real` has rounded. The digits with which that
+ * double prints count as exact, because JavaScript sends large doubles so. A fraction such as 0.1 has no
+ * exact DOUBLE, and is always accepted. */
 static bool is_exact_double(struct slice text, double real)
 {
     struct sql_value given, printed;
@@ -57,7 +59,7 @@ static bool is_exact_double(struct slice text, double real)
                                                 printed.unscaled == given.unscaled);
 }
 
-/* Java's client sends a DECIMAL as a string. */
+/* Converts a JSON string. A DECIMAL may be a string too, because ksqlDB's Java client sends it so. */
 static bool read_string(struct arena *a, struct slice text, const struct sql_type *type,
                         struct sql_value *out)
 {
@@ -114,7 +116,7 @@ static bool read_array(struct arena *a, const struct doc *given, const struct sq
 static bool read_map(struct arena *a, const struct doc *given, const struct sql_type *type,
                      struct sql_value *out)
 {
-    struct sql_value *items = arena_alloc(a, 2 * (size_t)given->n * sizeof(*items));
+    struct sql_value *items = arena_array(a, struct sql_value, 2 * (size_t)given->n);
 
     for (int i = 0; i < given->n; i++)
         if (!sql_can_cast(sql_type_of(SQL_STRING), type->key) ||
@@ -125,7 +127,7 @@ static bool read_map(struct arena *a, const struct doc *given, const struct sql_
     return true;
 }
 
-/* Each member must name a field. */
+/* Converts an object, each of whose members must name a field. The other fields are NULL. */
 static bool read_struct(struct arena *a, const struct doc *given, const struct sql_type *type,
                         struct sql_value *out)
 {
@@ -136,9 +138,14 @@ static bool read_struct(struct arena *a, const struct doc *given, const struct s
         enum sql_fit best = SQL_FIT_NONE;
         int at = -1;
 
-        for (int k = 0; k < type->fields.n; k++)
-            if (sql_name_fit(name, &type->fields.v[k]) > best)
-                best = sql_name_fit(name, &type->fields.v[at = k]);
+        for (int k = 0; k < type->fields.n; k++) {
+            const enum sql_fit fit = sql_name_fit(name, &type->fields.v[k]);
+
+            if (fit > best) {
+                best = fit;
+                at = k;
+            }
+        }
         if (at < 0 || !sql_json_value(a, &given->v[i], type->fields.v[at].type, &fields[at]))
             return false;
     }
@@ -146,11 +153,11 @@ static bool read_struct(struct arena *a, const struct doc *given, const struct s
     return true;
 }
 
-/* The limit on the arena is for many empty objects in an array of a wide STRUCT. */
 bool sql_json_value(struct arena *a, const struct doc *given, const struct sql_type *type,
                     struct sql_value *out)
 {
     *out = SQL_NULL_VALUE;
+    /* Short JSON can take much memory: each {} in an array of a wide STRUCT gets all of its fields. */
     if (a->used > 4 * SQL_VALUE_BYTES_MAX)
         return false;
     switch (given->kind) {
@@ -167,8 +174,9 @@ bool sql_json_value(struct arena *a, const struct doc *given, const struct sql_t
     case DOC_ARRAY:
         return type->kind == SQL_ARRAY && read_array(a, given, type, out);
     case DOC_OBJECT:
-        return type->kind == SQL_MAP ? read_map(a, given, type, out)
-                                     : type->kind == SQL_STRUCT && read_struct(a, given, type, out);
+        if (type->kind == SQL_MAP)
+            return read_map(a, given, type, out);
+        return type->kind == SQL_STRUCT && read_struct(a, given, type, out);
     }
     return false;
 }

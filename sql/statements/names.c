@@ -7,7 +7,10 @@
 #include "sql/statements/session.h"
 #include "sql/syntax/parse.h"
 
-enum { CATALOG_WAIT_MS = 2000, SOURCES_MAX = 100 }; /* each may cost a sample */
+enum {
+    CATALOG_WAIT_MS = 2000, /* how long a pull query waits for the catalog, if it can do without */
+    SOURCES_MAX = 100,      /* in one statement; each source may cost a sample of its topic */
+};
 
 /* ---- topics ---- */
 
@@ -18,11 +21,11 @@ bool sql_list_topics(struct sql_run *r)
 
     if (r->topics.n == 0 && !sql_cluster_list_topics(r->cluster, r->arena, &all, r->e))
         return false;
-    for (int i = 0; i < all.n; i++) {
-        if (!sql_ask_right(r, SQL_RIGHT_DESCRIBE, all.v[i].name, &is_visible))
+    each_value (topic, all) {
+        if (!sql_ask_right(r, SQL_RIGHT_DESCRIBE, topic.name, &is_visible))
             return false;
         if (is_visible)
-            *vector_add(r->arena, &r->topics) = all.v[i];
+            *vector_add(r->arena, &r->topics) = topic;
     }
     return true;
 }
@@ -40,20 +43,21 @@ bool sql_describe_topic(struct sql_run *r, const char *name, struct sql_topic *o
 
 static const char *as_written(struct sql_name name)
 {
-    return name.written ? name.written : name.text;
+    return name.written ?: name.text;
 }
 
+/* Fails for an unknown name, and suggests a similar source or topic that the caller may describe. */
 static void fail_unknown(struct sql_run *r, struct sql_name name)
 {
     const struct sql_catalog_image *image = sql_catalog_image(r->session->catalog);
     VECTOR(const char *) topics = {0}, sources = {0};
 
-    for (int i = 0; i < r->topics.n; i++)
-        *vector_add(r->arena, &topics) = r->topics.v[i].name;
-    for (int i = 0; i < image->sources.n; i++)
-        if (strcmp(image->sources.v[i].source->name, name.text) != 0 &&
-            sql_check_right(r, SQL_RIGHT_DESCRIBE, image->sources.v[i].source->topic))
-            *vector_add(r->arena, &sources) = image->sources.v[i].source->name;
+    each (topic, r->topics)
+        *vector_add(r->arena, &topics) = topic->name;
+    each (stored, image->sources)
+        if (strcmp(stored->source->name, name.text) != 0 &&
+            sql_check_right(r, SQL_RIGHT_DESCRIBE, stored->source->topic))
+            *vector_add(r->arena, &sources) = stored->source->name;
 
     const char *source = closest_spelling(name.text, sources.v, sources.n);
     const char *similar =
@@ -70,11 +74,13 @@ static void fail_unknown(struct sql_run *r, struct sql_name name)
 
 const char *sql_find_topic(struct sql_run *r, struct sql_name name)
 {
-    const char *written = as_written(name), *found = NULL;
+    const char *written = as_written(name);
+    const char *found = NULL;
     struct sql_error refusal = {0};
     int32_t partitions = 0;
     int matches = 0;
 
+    /* A denial for the exact spelling is kept for later, because the caller may mean another spelling. */
     if (!sql_check_right(r, SQL_RIGHT_DESCRIBE, written) ||
         !sql_cluster_count_partitions(r->cluster, written, &partitions, r->e)) {
         if (!r->e->is_denied)
@@ -88,6 +94,7 @@ const char *sql_find_topic(struct sql_run *r, struct sql_name name)
     for (int i = 0; name.written && i < r->topics.n; i++)
         if (strcasecmp(r->topics.v[i].name, written) == 0 && matches++ == 0)
             found = r->topics.v[i].name;
+    /* Before giving up, allow for a topic so new that not every broker knows it. */
     if (!found && !refusal.is_denied &&
         !sql_cluster_count_needed_partitions(r->cluster, written, &partitions, r->e))
         return NULL;
@@ -112,8 +119,9 @@ static bool is_once_on_server(const struct sql_run *r)
            r->statement->query->emit == SQL_EMIT_NONE;
 }
 
-/* A pull query doesn't wait for a catalog that is unavailable: it gets the table that the server knows, and
- * its copy decides on the rest. *recalled stays NULL if the session's catalog is new enough. */
+/* Reads the newest declarations, unless the session's are recent enough. A server's pull query doesn't wait
+ * long for an unavailable catalog: *recalled is then set to the table for which the server has a local copy,
+ * and that copy decides whether it may answer. Otherwise *recalled stays NULL. */
 static bool refresh_or_recall(struct sql_run *r, const char *name, const struct sql_source **recalled)
 {
     bool is_late;
@@ -148,7 +156,10 @@ static bool declare_processing_log(struct sql_run *r, struct sql_stored_source *
 
     const struct sql_statement *s = sql_parse(r->arena, SLICE(out->text), NULL, r->e);
 
-    return s && (out->source = sql_source_declare(r->cluster, r->arena, s, &(struct properties){0}, r->e));
+    if (!s)
+        return false;
+    out->source = sql_source_declare(r->cluster, r->arena, s, &(struct properties){0}, r->e);
+    return out->source != NULL;
 }
 
 bool sql_find_declared(struct sql_run *r, const char *name, struct sql_stored_source *out)
@@ -168,6 +179,8 @@ bool sql_find_declared(struct sql_run *r, const char *name, struct sql_stored_so
     return true;
 }
 
+/* Decides whether an undeclared topic is read as a stream or as a table. LATEST() and RECORDS() say so; for a
+ * plain name, a compacted topic is a table. */
 static bool choose_kind(struct sql_run *r, const struct sql_from *from, struct sql_source *source)
 {
     struct properties settings = {0};
@@ -187,7 +200,8 @@ static bool choose_kind(struct sql_run *r, const struct sql_from *from, struct s
 
     const char *policy = properties_get(&settings, "cleanup.policy");
 
-    if ((source->is_table = policy && strstr(policy, "compact")))
+    source->is_table = policy && strstr(policy, "compact");
+    if (source->is_table)
         sql_notice(r, "%s is compacted, so it is read as a table; RECORDS('%s') has all its records",
                    source->topic, source->topic);
     return true;
@@ -203,6 +217,8 @@ static struct sql_source *source_without_columns(struct arena *a, const char *to
     return source;
 }
 
+/* Returns the source for an undeclared topic. A query that has run before keeps the columns that were
+ * inferred then, because a new sample could give other columns, which its state wouldn't fit. */
 static const struct sql_source *resolve_topic(struct sql_run *r, const struct sql_from *from)
 {
     const char *topic = sql_find_topic(r, from->name);
@@ -218,13 +234,16 @@ static const struct sql_source *resolve_topic(struct sql_run *r, const struct sq
             return old;
     }
 
-    struct sql_source *source = r->resolver.needs_no_sample
-                                    ? source_without_columns(r->arena, topic)
-                                    : sql_source_infer(r->cluster, r->arena, topic, r->e);
+    struct sql_source *source;
 
+    if (r->resolver.needs_no_sample)
+        source = source_without_columns(r->arena, topic);
+    else
+        source = sql_source_infer(r->cluster, r->arena, topic, r->e);
     return source && choose_kind(r, from, source) ? source : NULL;
 }
 
+/* Returns true if the source has more columns than its CREATE statement declares. */
 static bool has_inferred_columns(struct sql_run *r, const struct sql_stored_source *stored)
 {
     const struct sql_statement *s = sql_parse(r->arena, SLICE(stored->text), NULL, r->e);
@@ -232,6 +251,8 @@ static bool has_inferred_columns(struct sql_run *r, const struct sql_stored_sour
     return s && s->kind == SQL_STATEMENT_CREATE && s->columns.n < stored->source->columns.n;
 }
 
+/* Returns the declared source or the topic that FROM names, if the caller may read it. As in resolve_topic(),
+ * inferred columns stay those of the query's first run. */
 static const struct sql_source *resolve(struct sql_run *r, const struct sql_from *from)
 {
     struct sql_stored_source stored = {0};
@@ -252,25 +273,29 @@ static const struct sql_source *resolve(struct sql_run *r, const struct sql_from
     return stored.source;
 }
 
-/* A name that comes twice means the same both times. */
+/* A name that occurs twice in a statement gets the same source both times, unless the first had no columns
+ * and the second needs them. */
 const struct sql_source *sql_resolve(struct sql_resolver *resolver, const struct sql_from *from,
                                      struct sql_error *e)
 {
     struct sql_run *r = container_of(resolver, struct sql_run, resolver);
-    const struct sql_source *source = NULL;
 
-    for (int i = 0; i < r->resolved.n; i++) {
-        const struct sql_from *seen = &r->resolved.v[i].from;
+    each (resolved, r->resolved) {
+        const struct sql_from *seen = &resolved->from;
 
         if (seen->kind == from->kind && strcmp(seen->name.text, from->name.text) == 0 &&
             strcmp(as_written(seen->name), as_written(from->name)) == 0 &&
-            (resolver->needs_no_sample || r->resolved.v[i].source->columns.n > 0))
-            return r->resolved.v[i].source;
+            (resolver->needs_no_sample || resolved->source->columns.n > 0))
+            return resolved->source;
     }
-    if (r->resolved.n == SOURCES_MAX)
+    if (r->resolved.n == SOURCES_MAX) {
         sql_fail_at(e, from->name.place, "a statement may read at most %d streams, tables and topics",
                     SOURCES_MAX);
-    else if ((source = resolve(r, from)))
+        return NULL;
+    }
+    const struct sql_source *source = resolve(r, from);
+
+    if (source)
         *vector_add(r->arena, &r->resolved) = (struct sql_resolved){*from, source};
     else
         *e = *r->e;

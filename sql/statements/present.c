@@ -16,8 +16,9 @@ static struct sql_value count(int64_t value)
     return value >= 0 ? SQL_INTEGER_VALUE(SQL_BIGINT, value) : SQL_NULL_VALUE;
 }
 
-/* The names have blanks between them, and a # before that of a number. Rows may have more values than there
- * are names. */
+/* Begins a table. `names` has the columns' names with blanks between them, and a # before each numeric
+ * column. EXTENDED adds `extended_names`. A row may have more values than there are columns; the others
+ * aren't shown. */
 static void begin(struct sql_run *r, const char *names, const char *extended_names)
 {
     struct slice rest =
@@ -82,7 +83,9 @@ static const char *describe_part(struct sql_run *r, const struct sql_column *col
 {
     if (column->part == SQL_IN_HEADERS)
         return column->header ? arena_printf(r->arena, "header '%s'", column->header) : "headers";
-    return column->part == SQL_IN_VALUE ? "value" : is_table ? "primary key" : "key";
+    if (column->part == SQL_IN_VALUE)
+        return "value";
+    return is_table ? "primary key" : "key";
 }
 
 static bool present_columns(struct sql_run *r, const struct sql_source *source)
@@ -117,15 +120,15 @@ static bool present_queries(struct sql_run *r)
         const struct sql_definition *d = query->definition;
         const struct sql_report *report = sql_status_find(&reports, d->state_topic);
         const struct sql_counts *n = &report->counts;
+        const enum sql_query_state state = query->is_paused ? SQL_QUERY_PAUSED : report->state;
         const char *inputs = "";
 
         each_value (input, d->inputs)
             inputs = join(r, inputs, input->name);
-        ROW(r, text(d->id),
-            text(is_known ? sql_query_state_name(query->is_paused ? SQL_QUERY_PAUSED : report->state) : NULL),
-            text(d->sink->name), text(report->server), count(report->lag), text(report->error), text(inputs),
-            count(n->read), count(n->written), count(n->skipped), count(n->failed), count(n->late),
-            count(n->incomplete), text(d->creator), text(d->text), text(report->accepted_gaps));
+        ROW(r, text(d->id), text(is_known ? sql_query_state_name(state) : NULL), text(d->sink->name),
+            text(report->server), count(report->lag), text(report->error), text(inputs), count(n->read),
+            count(n->written), count(n->skipped), count(n->failed), count(n->late), count(n->incomplete),
+            text(d->creator), text(d->text), text(report->accepted_gaps));
     }
     return end(r);
 }
@@ -146,7 +149,7 @@ static bool present_explanation(struct sql_run *r)
 
 /* ---- lists ---- */
 
-/* only NULL: all functions. */
+/* Prints the function `only`, or all functions if `only` is NULL. */
 static bool present_functions(struct sql_run *r, const struct sql_function *only)
 {
     const struct sql_function *f;
@@ -205,8 +208,8 @@ bool sql_present(struct sql_run *r)
     case SQL_STATEMENT_EXPLAIN:
         return present_explanation(r);
     default:
-        if (o->message &&
-            !(r->session->options.is_headless && r->edits.n > 0)) /* a file declares the same at each start */
+        /* A file makes the same declarations at each start, so their messages would be noise. */
+        if (o->message && !(r->session->options.is_headless && r->edits.n > 0))
             r->output->notice(r->output, o->message);
         return true;
     }

@@ -23,6 +23,7 @@ static struct sql_value text_or_hex(struct arena *a, struct sql_value text, stru
     return SQL_BYTES_VALUE(SQL_STRING, SLICE(hex));
 }
 
+/* A record that can't be decoded is printed too, in hexadecimal digits. Only an interruption fails. */
 static bool print_record(struct printer *p, const struct sql_record *record)
 {
     struct sql_run *r = p->run;
@@ -45,6 +46,7 @@ static bool print_record(struct printer *p, const struct sql_record *record)
     return true;
 }
 
+/* Prints every INTERVALth record, until the LIMIT is reached or the user interrupts. */
 static bool print_records(struct printer *p, struct sql_reader *reader)
 {
     struct sql_run *r = p->run;
@@ -102,9 +104,12 @@ bool sql_run_print(struct sql_run *r)
     const char *topic = sql_find_topic(r, r->statement->name);
     const struct sql_source source = {
         .name = topic, .topic = topic, .is_undeclared = true, .shows_tombstones = true};
-    struct sql_reader *reader;
 
-    if (!topic || !sql_check_right(r, SQL_RIGHT_READ, topic) || !(reader = open_reader(r, topic)))
+    if (!topic || !sql_check_right(r, SQL_RIGHT_READ, topic))
+        return false;
+    struct sql_reader *reader = open_reader(r, topic);
+
+    if (!reader)
         return false;
 
     struct printer p = {.run = r, .decoder = sql_decoder_new(r->session->heap, r->cluster, &source, is_used)};

@@ -1,5 +1,5 @@
-/* Creates, replaces, pauses and ends persistent queries. They only enter the catalog here; service/ and
- * running/ run them. */
+/* Creates, replaces, pauses and ends persistent queries. This file only changes the catalog; service/ and
+ * running/ run the queries. */
 #include "base/containers/map.h"
 #include "base/text/text.h"
 #include "metadata/topic_name.h"
@@ -24,7 +24,7 @@ static bool is_id_of_create(const char *id)
     return slice_starts_with(SLICE(id), "CSAS_") || slice_starts_with(SLICE(id), "CTAS_");
 }
 
-/* An id needs no quotes, and can be part of a topic's name. */
+/* Turns text into a query's id, which needs no quotes, and can be part of a topic's name. */
 static const char *make_id(struct arena *a, const char *text)
 {
     char *id = arena_str(a, slice_head(SLICE(text), ID_LENGTH_MAX));
@@ -34,22 +34,33 @@ static const char *make_id(struct arena *a, const char *text)
     return id;
 }
 
+/* Returns the number at the end of a new query's id. The number rises with each change of the
+ * declarations. */
 static long long next_number(const struct sql_run *r)
 {
     return r->session->is_private ? r->session->private_changes
                                   : sql_catalog_image(r->session->catalog)->version;
 }
 
+/* Returns true if the id begins like the ids that weir or ksqlDB generate. */
+static bool is_reserved_id(const char *id)
+{
+    return is_id_of_create(id) || slice_starts_with(SLICE(id), "INSERTQUERY_") ||
+           slice_starts_with(SLICE(id), "CST_");
+}
+
+/* Sets the id of an INSERT INTO … SELECT: its QUERY_ID, or else a generated one. */
 static bool name_insert(struct sql_run *r, struct sql_definition *d)
 {
     const struct sql_property *given = sql_find_property(r->statement, "QUERY_ID");
 
     if (r->statement->properties.n > (given != NULL))
         return sql_fail_at_name(r, "the only property of INSERT INTO is QUERY_ID");
-    d->id =
-        given ? make_id(r->arena, given->value) : arena_printf(r->arena, "INSERTQUERY_%lld", next_number(r));
-    if (given && (!d->id[0] || strcasecmp(d->id, given->value) != 0 || is_id_of_create(d->id) ||
-                  slice_starts_with(SLICE(d->id), "INSERTQUERY_") || slice_starts_with(SLICE(d->id), "CST_")))
+    if (given)
+        d->id = make_id(r->arena, given->value);
+    else
+        d->id = arena_printf(r->arena, "INSERTQUERY_%lld", next_number(r));
+    if (given && (!d->id[0] || strcasecmp(d->id, given->value) != 0 || is_reserved_id(d->id)))
         return sql_fail_at(r->e, given->value_place,
                            "a QUERY_ID has up to %d letters, digits and '_', and doesn't begin with CSAS_, "
                            "CTAS_, CST_ or INSERTQUERY_",
@@ -61,8 +72,9 @@ static bool name_insert(struct sql_run *r, struct sql_definition *d)
            sql_fail_at_name(r, "the query %s already exists", d->id);
 }
 
-/* The name must stay the same when other statements of the file change. So it has the sink's topic, and for
- * an INSERT its id or source. */
+/* Returns the name of the state topic for a query of a file. That name must stay the same when the file's
+ * other statements change, so it can't have a generated id. It has the sink's topic instead, and for an
+ * INSERT also the QUERY_ID or the first input. */
 static const char *name_headless_state(struct sql_run *r, const struct sql_definition *d,
                                        const char *sink_topic)
 {
@@ -76,6 +88,8 @@ static const char *name_headless_state(struct sql_run *r, const struct sql_defin
                         make_id(r->arena, from->v[0].name.text));
 }
 
+/* Names the state topic of a file's query, and sets r->first_run to the definition that an earlier run of the
+ * file has stored there, if any. */
 static bool recall_first_run(struct sql_run *r, struct sql_definition *d, const char *sink_topic)
 {
     const struct sql_stored_queries *queries = all_queries(r);
@@ -99,6 +113,8 @@ static bool recall_first_run(struct sql_run *r, struct sql_definition *d, const 
     return sql_task_recall(r->cluster, r->arena, d->state_topic, sink_topic, &r->first_run, r->e);
 }
 
+/* Does recall_first_run() for a CREATE … AS, whose sink isn't derived yet, so its topic is worked out
+ * here. */
 static bool recall_create(struct sql_run *r, struct sql_definition *d)
 {
     const struct sql_property *topic = sql_find_property(r->statement, "KAFKA_TOPIC");
@@ -108,9 +124,10 @@ static bool recall_create(struct sql_run *r, struct sql_definition *d)
 
     if (topic)
         return recall_first_run(r, d, topic->value);
-    if (!recall_first_run(r, d, arena_printf(r->arena, "%s%s", prefix ? prefix : "", name.text)))
+    if (!recall_first_run(r, d, arena_printf(r->arena, "%s%s", prefix ?: "", name.text)))
         return false;
-    /* weir 0.2.0 named the topic as it is written. Its query must not silently go on in another one. */
+    /* weir 0.2.0 named the topic in the case in which the statement has it. A query of that release must not
+     * silently go on in another topic, so its state is looked for, only to fail on it. */
     return r->first_run || !name.written ||
            sql_task_recall(r->cluster, r->arena, name_headless_state(r, d, name.written), name.written,
                            &unused, r->e) ||
@@ -139,7 +156,8 @@ static const char *list_columns(struct arena *a, const struct sql_columns *colum
     return list;
 }
 
-/* As in ksqlDB, any DECIMAL takes an integer. One that is too large goes to the processing log. */
+/* Returns true if a result of the type `given` may go into a column of the type `wanted`. As in ksqlDB, any
+ * DECIMAL takes an integer; a row whose integer is too large goes to the processing log. */
 static bool type_fits(struct arena *a, const struct sql_type *given, const struct sql_type *wanted)
 {
     const struct sql_type *common = sql_type_common(a, given, wanted);
@@ -151,13 +169,15 @@ static bool type_fits(struct arena *a, const struct sql_type *given, const struc
 static bool column_fits(struct arena *a, const struct sql_column *given, const struct sql_column *wanted)
 {
     const bool ignores_case = given->field.keeps_case || wanted->field.keeps_case;
+    const bool has_same_name = ignores_case ? strcasecmp(given->field.name, wanted->field.name) == 0
+                                            : strcmp(given->field.name, wanted->field.name) == 0;
 
-    return given->part == wanted->part &&
-           (ignores_case ? strcasecmp : strcmp)(given->field.name, wanted->field.name) == 0 &&
+    return given->part == wanted->part && has_same_name &&
            type_fits(a, given->field.type, wanted->field.type);
 }
 
-/* Gives the target of an INSERT the order of the result, which has the key first. */
+/* Checks that a query's result fits `sink`, a copy of the target of an INSERT. The copy's columns get the
+ * order that the result has, with the key first. */
 static bool fit_sink(struct sql_run *r, const struct sql_source *result, struct sql_source *sink)
 {
     const struct sql_columns values = sql_columns_in(r->arena, sink, SQL_IN_VALUE);
@@ -183,7 +203,8 @@ static bool fit_sink(struct sql_run *r, const struct sql_source *result, struct 
                                     list_columns(r->arena, &sink->columns));
 }
 
-/* Sets the inputs and the sink. target NULL: the statement creates its sink. */
+/* Plans the query, and sets the inputs and the sink of `d`. `target` is the stream of an INSERT, or NULL if
+ * the statement creates its sink. */
 static bool plan_definition(struct sql_run *r, const struct sql_source *target, struct sql_definition *d)
 {
     struct sql_source *sink = target ? sql_source_copy(r->arena, target) : NULL;
@@ -196,15 +217,19 @@ static bool plan_definition(struct sql_run *r, const struct sql_source *target, 
 
     const struct sql_plan *plan =
         sql_plan_query(&context, r->statement->query, &r->resolver, SQL_FOR_TOPIC, r->e);
-    const bool ok = plan && (d->sink = sink ? sink : derive_sink(r, &plan->result)) &&
-                    (!sink || fit_sink(r, &plan->result, sink)) && sql_explain_plan(r, plan, d->sink);
+
+    if (plan)
+        d->sink = sink ?: derive_sink(r, &plan->result);
+    const bool ok =
+        plan && d->sink && (!sink || fit_sink(r, &plan->result, sink)) && sql_explain_plan(r, plan, d->sink);
 
     for (int i = 0; ok && i < plan->inputs.n; i++)
         *vector_add(r->arena, &d->inputs) = plan->inputs.v[i].source;
     sql_context_drop(&context);
     if (ok || !r->first_run || r->e->retriable || r->e->interrupted)
         return ok;
-    r->first_run = NULL; /* an edited file may use a field that the first sample lacked */
+    /* The edited query may use a field that the first run's sample lacked, so try again with a new sample. */
+    r->first_run = NULL;
     return plan_definition(r, target, d);
 }
 
@@ -231,7 +256,8 @@ static const char *find_input_among(const struct sql_definition *d, const struct
     return NULL;
 }
 
-/* Collects all topics that its results reach. It must read none of them. */
+/* Refuses a query that would read its own results, directly or through other queries. `reached` collects the
+ * topics that the results flow into, until no query adds another. */
 static bool check_no_cycle(struct sql_run *r, const struct sql_definition *d)
 {
     const struct sql_stored_queries *queries = all_queries(r);
@@ -262,6 +288,8 @@ static bool check_no_cycle(struct sql_run *r, const struct sql_definition *d)
 
 /* ---- creating ---- */
 
+/* Fills in the parts of a definition that don't depend on the plan, and checks that the session may create
+ * queries. */
 static bool begin_definition(struct sql_run *r, struct sql_definition *d)
 {
     const struct sql_session *session = r->session;
@@ -269,7 +297,8 @@ static bool begin_definition(struct sql_run *r, struct sql_definition *d)
     d->text = arena_str(r->arena, r->statement->text);
     d->creator = sql_principal(r);
     d->creator_host = session->caller ? session->caller->host : NULL;
-    if (!sql_parse(r->arena, r->statement->text, NULL, r->e)) /* it needs them */
+    /* A statement that doesn't parse by itself uses types from CREATE TYPE, so the definition gets copies. */
+    if (!sql_parse(r->arena, r->statement->text, NULL, r->e))
         d->types = sql_types_in(session, r->arena, r->statement->text);
     d->settings = r->settings;
     d->state_topic = arena_printf(r->arena, SQL_INTERNAL_PREFIX "%s-%s-%08x", session->options.service_id,
@@ -282,6 +311,8 @@ static bool begin_definition(struct sql_run *r, struct sql_definition *d)
                                "--server URL`, or run it with `weir sql --file`");
 }
 
+/* Writes the query to the catalog. For a new shared query, first fixes its start offsets, and prepares its
+ * state. */
 static bool commit_query(struct sql_run *r, struct sql_definition *d, bool is_new)
 {
     struct sql_session *session = r->session;
@@ -290,28 +321,32 @@ static bool commit_query(struct sql_run *r, struct sql_definition *d, bool is_ne
     const bool needs_starts = needs_state || (is_new && sql_starts_at_end(&d->settings));
     struct sql_error ignored;
 
-    if ((needs_starts && !sql_definition_find_starts(r->cluster, r->arena, d, r->e)) ||
-        (needs_state &&
-         !sql_service_prepare_query(session->heap, r->cluster, session->options.service_id, d, r->e)))
+    if (needs_starts && !sql_definition_find_starts(r->cluster, r->arena, d, r->e))
+        return false;
+    if (needs_state &&
+        !sql_service_prepare_query(session->heap, r->cluster, session->options.service_id, d, r->e))
         return false;
     sql_add_edit(r, (struct sql_edit){SQL_EDIT_QUERY, d->id, .definition = d});
     if (sql_commit(r, arena_printf(r->arena, "Created query with ID %s", d->id)))
         return true;
-    if (needs_state &&
-        (r->must_retry || !(r->e->retriable || r->e->interrupted))) /* or else it may be in the catalog */
+    /* The state is removed only if the commit has surely failed. After a timeout, the query may exist. */
+    const bool is_surely_absent = r->must_retry || !(r->e->retriable || r->e->interrupted);
+
+    if (needs_state && is_surely_absent)
         sql_service_remove_query(session->heap, r->cluster, session->options.service_id, d, &ignored);
     return false;
 }
 
-/* *out NULL: no query writes to the source. */
+/* Sets *out to the query that has created the source `name`, and leaves *out alone if there is none. Fails if
+ * an INSERT writes to the source. */
 static bool find_replaced_query(struct sql_run *r, const char *name, const struct sql_definition **out)
 {
     const struct sql_stored_queries *queries = all_queries(r);
 
-    for (int i = 0; i < queries->n; i++) {
-        const struct sql_definition *d = queries->v[i].definition;
+    each (query, *queries) {
+        const struct sql_definition *d = query->definition;
 
-        if (queries->v[i].is_private != r->session->is_private || !sql_query_writes(d, name))
+        if (query->is_private != r->session->is_private || !sql_query_writes(d, name))
             continue;
         if (sql_is_insert_query(d))
             return sql_fail_at_name(r, "%s can't be replaced while the query %s inserts into it", name,
@@ -321,7 +356,8 @@ static bool find_replaced_query(struct sql_run *r, const char *name, const struc
     return true;
 }
 
-/* For a new query. The topic of its results may exist already. */
+/* The topic for a new query's results may exist already. Fails if that topic's retention is too short for the
+ * query's windows, and tells the user if it has old records. */
 static bool check_old_topic(struct sql_run *r, const struct sql_source *sink)
 {
     struct properties settings = {0};
@@ -332,8 +368,9 @@ static bool check_old_topic(struct sql_run *r, const struct sql_source *sink)
         return false;
     if (found.partitions == 0)
         return true;
-    if (!sql_cluster_list_offsets(r->cluster, r->arena, sink->topic, SQL_LAST_STABLE, &ends, r->e) ||
-        (sink->window.kind && !sql_read_topic_settings(r, sink->topic, &settings) && !r->e->is_denied))
+    if (!sql_cluster_list_offsets(r->cluster, r->arena, sink->topic, SQL_LAST_STABLE, &ends, r->e))
+        return false;
+    if (sink->window.kind && !sql_read_topic_settings(r, sink->topic, &settings) && !r->e->is_denied)
         return false;
 
     const char *warning = sql_sink_check_retention(r->arena, sink, r->statement->query, &settings);
@@ -358,9 +395,11 @@ bool sql_run_create_as(struct sql_run *r)
         return true;
     if (old && !find_replaced_query(r, old->name, &replaced))
         return false;
-    d.id = replaced ? replaced->id
-                    : arena_printf(r->arena, "%s_%s_%lld", s->is_table ? "CTAS" : "CSAS",
-                                   make_id(r->arena, s->name.text), next_number(r));
+    if (replaced)
+        d.id = replaced->id;
+    else
+        d.id = arena_printf(r->arena, "%s_%s_%lld", s->is_table ? "CTAS" : "CSAS",
+                            make_id(r->arena, s->name.text), next_number(r));
     if (!begin_definition(r, &d) || (r->session->is_private && !recall_create(r, &d)))
         return false;
     if (replaced) {
@@ -372,12 +411,17 @@ bool sql_run_create_as(struct sql_run *r)
 
     const bool has_run = r->first_run;
 
-    return plan_definition(r, NULL, &d) && sql_check_right(r, SQL_RIGHT_WRITE, d.sink->topic) &&
-           sql_check_share(r, replaced ? 0 : d.inputs.n) && check_no_cycle(r, &d) &&
-           (!old || sql_check_upgrade(r, old, d.sink)) &&
-           (!replaced || sql_definition_may_replace(r->session->heap, replaced, &d, r->e)) &&
-           (has_run || check_old_topic(r, d.sink)) && sql_add_source(r, d.sink, d.inputs.v[0]) &&
-           commit_query(r, &d, !replaced);
+    if (!plan_definition(r, NULL, &d) || !sql_check_right(r, SQL_RIGHT_WRITE, d.sink->topic))
+        return false;
+    if (!sql_check_share(r, replaced ? 0 : d.inputs.n) || !check_no_cycle(r, &d))
+        return false;
+    if (old && !sql_check_upgrade(r, old, d.sink))
+        return false;
+    if (replaced && !sql_definition_may_replace(r->session->heap, replaced, &d, r->e))
+        return false;
+    if (!has_run && !check_old_topic(r, d.sink))
+        return false;
+    return sql_add_source(r, d.sink, d.inputs.v[0]) && commit_query(r, &d, !replaced);
 }
 
 bool sql_run_insert_query(struct sql_run *r)
@@ -389,9 +433,11 @@ bool sql_run_insert_query(struct sql_run *r)
         return false;
     if (!target.source)
         return sql_copy_to_topic(r);
-    return sql_check_insertable(r, target.source) && name_insert(r, &d) && begin_definition(r, &d) &&
-           (!r->session->is_private || recall_first_run(r, &d, target.source->topic)) &&
-           plan_definition(r, target.source, &d) && check_no_cycle(r, &d) && sql_check_share(r, d.inputs.n) &&
+    if (!sql_check_insertable(r, target.source) || !name_insert(r, &d) || !begin_definition(r, &d))
+        return false;
+    if (r->session->is_private && !recall_first_run(r, &d, target.source->topic))
+        return false;
+    return plan_definition(r, target.source, &d) && check_no_cycle(r, &d) && sql_check_share(r, d.inputs.n) &&
            commit_query(r, &d, true);
 }
 
@@ -400,9 +446,12 @@ bool sql_run_insert_query(struct sql_run *r)
 const struct sql_stored_query *sql_find_query(struct sql_run *r)
 {
     const char *id = r->statement->name.text;
-    const struct sql_stored_query *query = NULL;
 
-    if (sql_refresh(r) && !(query = sql_catalog_find_query(r->session->catalog, id)))
+    if (!sql_refresh(r))
+        return NULL;
+    const struct sql_stored_query *query = sql_catalog_find_query(r->session->catalog, id);
+
+    if (!query)
         sql_fail_at_name(r, "there is no query %s; SHOW QUERIES lists them", id);
     return query;
 }
@@ -412,22 +461,23 @@ bool sql_commit_removals(struct sql_run *r, const char *message)
     struct sql_session *session = r->session;
     VECTOR(const struct sql_definition *) removed = {0};
 
+    /* The definitions are copied first, because the commit frees them. */
     for (int i = 0; i < r->edits.n && !session->is_private; i++)
         if (r->edits.v[i].kind == SQL_EDIT_QUERY)
             *vector_add(r->arena, &removed) = sql_definition_copy(
                 r->arena, sql_catalog_find_query(session->catalog, r->edits.v[i].name)->definition);
     if (!sql_commit(r, message))
         return false;
-    for (int i = 0; i < removed.n; i++)
-        if (!sql_service_remove_query(session->heap, r->cluster, session->options.service_id, removed.v[i],
-                                      r->e))
-            sql_notice(r, "%s has ended, but its state may be left in the topic %s: %s", removed.v[i]->id,
-                       removed.v[i]->state_topic, r->e->message);
+    each_value (d, removed)
+        if (!sql_service_remove_query(session->heap, r->cluster, session->options.service_id, d, r->e))
+            sql_notice(r, "%s has ended, but its state may be left in the topic %s: %s", d->id,
+                       d->state_topic, r->e->message);
     return true;
 }
 
-/* Only the query knows at which gap it stands, so this goes by its last error. A file's query has none before
- * it starts. */
+/* Checks that the query has stopped at the gap in its input that `name` names. Only the running query knows
+ * its gap, so this looks for the name in the query's last reported error. A file's query has no report before
+ * it starts, and isn't checked here. */
 static bool check_gap_name(struct sql_run *r, const struct sql_definition *d, const char *name)
 {
     struct sql_reports reports;
@@ -444,7 +494,8 @@ static bool check_gap_name(struct sql_run *r, const struct sql_definition *d, co
                        d->id, name);
 }
 
-/* The query starts again, because its definition changes, and checks the name once more. */
+/* Runs RESUME … ACCEPT GAP, which stores the gap's name in the definition. The change makes the query start
+ * again, and the query then checks the name once more. */
 static bool accept_gap(struct sql_run *r)
 {
     const char *name = r->statement->value;
@@ -469,13 +520,26 @@ static bool accept_gap(struct sql_run *r)
                                       name));
 }
 
+/* What PAUSE, RESUME or TERMINATE does to a query, and the word for that in the statement's message. */
+struct control {
+    enum sql_edit_kind edit;
+    const char *verb;
+};
+
+static struct control control_of(const struct sql_statement *s)
+{
+    if (s->kind == SQL_STATEMENT_PAUSE)
+        return (struct control){SQL_EDIT_PAUSE, "paused"};
+    if (s->kind == SQL_STATEMENT_RESUME)
+        return (struct control){SQL_EDIT_RESUME, "resumed"};
+    return (struct control){SQL_EDIT_QUERY,
+                            "terminated"}; /* An edit without a definition removes the query. */
+}
+
 bool sql_run_control(struct sql_run *r)
 {
     const struct sql_statement *s = r->statement;
-    const enum sql_edit_kind kind = s->kind == SQL_STATEMENT_PAUSE    ? SQL_EDIT_PAUSE
-                                    : s->kind == SQL_STATEMENT_RESUME ? SQL_EDIT_RESUME
-                                                                      : SQL_EDIT_QUERY;
-    const char *verb = kind == SQL_EDIT_PAUSE ? "paused" : kind == SQL_EDIT_RESUME ? "resumed" : "terminated";
+    const struct control control = control_of(s);
     const struct sql_stored_queries *queries = all_queries(r);
     const struct sql_stored_query *named = NULL;
 
@@ -485,8 +549,13 @@ bool sql_run_control(struct sql_run *r)
         return sql_fail_at(
             r->e, s->text,
             "the queries of --file run as long as its process; this statement is for those of the catalog");
-    if (!sql_refresh(r) || (s->name.text && !(named = sql_find_query(r))))
+    if (!sql_refresh(r))
         return false;
+    if (s->name.text) { /* Without a name, the statement is for ALL queries. */
+        named = sql_find_query(r);
+        if (!named)
+            return false;
+    }
     each (query, *queries) {
         const struct sql_definition *d = query->definition;
 
@@ -494,9 +563,9 @@ bool sql_run_control(struct sql_run *r)
             continue;
         if (!sql_check_owner(r, named ? d->id : "each query", d->creator, false))
             return false;
-        sql_add_edit(r, (struct sql_edit){.kind = kind, .name = d->id});
+        sql_add_edit(r, (struct sql_edit){.kind = control.edit, .name = d->id});
     }
-    return sql_commit_removals(r, r->edits.n == 1
-                                      ? arena_printf(r->arena, "Query %s.", verb)
-                                      : arena_printf(r->arena, "%d queries %s.", r->edits.n, verb));
+    if (r->edits.n == 1)
+        return sql_commit_removals(r, arena_printf(r->arena, "Query %s.", control.verb));
+    return sql_commit_removals(r, arena_printf(r->arena, "%d queries %s.", r->edits.n, control.verb));
 }

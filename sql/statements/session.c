@@ -6,7 +6,11 @@
 #include "sql/syntax/token.h"
 #include <ctype.h>
 
-enum { FRESH_MS = 200, SHARE_MIB = 4, SHARE_INPUTS = 100 };
+enum {
+    FRESH_MS = 200, /* how long a server's one-time queries may use the catalog without reading it again */
+    SHARE_MIB = 4,  /* the memory that one user's declarations may take */
+    SHARE_INPUTS = 100, /* the inputs that one user's persistent queries may have together */
+};
 
 const struct sql_property *sql_find_property(const struct sql_statement *s, const char *name)
 {
@@ -65,7 +69,8 @@ bool sql_check_right(struct sql_run *r, enum sql_right right, const char *topic)
 
 bool sql_ask_right(struct sql_run *r, enum sql_right right, const char *topic, bool *is_allowed)
 {
-    return (*is_allowed = sql_check_right(r, right, topic)) || r->e->is_denied;
+    *is_allowed = sql_check_right(r, right, topic);
+    return *is_allowed || r->e->is_denied;
 }
 
 bool sql_read_topic_settings(struct sql_run *r, const char *topic, struct properties *out)
@@ -74,12 +79,14 @@ bool sql_read_topic_settings(struct sql_run *r, const char *topic, struct proper
            sql_cluster_topic_settings(r->cluster, topic, r->arena, out, r->e);
 }
 
+/* Returns why the session's changes can't go to the shared catalog. */
 static const char *why_private(const struct sql_session *session)
 {
-    return session->options.read_only ? "--read-only forbids changes of the catalog"
-           : session->options.is_headless
-               ? "the statements of --file don't change the catalog"
-               : "this user may not write the catalog; `weir sql --server URL` lets a server do that";
+    if (session->options.read_only)
+        return "--read-only forbids changes of the catalog";
+    if (session->options.is_headless)
+        return "the statements of --file don't change the catalog";
+    return "this user may not write the catalog; `weir sql --server URL` lets a server do that";
 }
 
 bool sql_check_owner(struct sql_run *r, const char *name, const char *creator, bool is_private)
@@ -115,6 +122,8 @@ bool sql_check_share(struct sql_run *r, int new_inputs)
 
 /* ---- the catalog ---- */
 
+/* A user who may not read the catalog can still work, with declarations that last for the session. For a
+ * server that isn't headless, that is an error. */
 bool sql_session_refresh(struct sql_session *session, struct sql_error *e)
 {
     const int64_t began_ms = sql_cluster_monotonic_ms(session->cluster);
@@ -130,7 +139,9 @@ bool sql_session_refresh(struct sql_session *session, struct sql_error *e)
 
 bool sql_refresh(struct sql_run *r)
 {
-    return r->is_fresh = r->is_fresh || sql_session_refresh(r->session, r->e);
+    if (!r->is_fresh)
+        r->is_fresh = sql_session_refresh(r->session, r->e);
+    return r->is_fresh;
 }
 
 struct sql_fields sql_types_in(const struct sql_session *session, struct arena *a, struct slice text)
@@ -170,7 +181,8 @@ bool sql_commit(struct sql_run *r, const char *message)
     if (r->edits.n == 0)
         return true;
     if (session->is_private) {
-        if (session->options.is_server && !session->options.is_headless) /* its session serves many callers */
+        /* A server's session serves many callers, who would all see the private declaration. */
+        if (session->options.is_server && !session->options.is_headless)
             return deny(r, "%s", why_private(session));
         if (session->private_changes++ == 0 && !session->options.is_headless)
             sql_notice(r, "declarations last only for this session, because %s", why_private(session));
@@ -183,6 +195,7 @@ bool sql_commit(struct sql_run *r, const char *message)
         sql_fail(r->e, "others are changing the catalog all the time; try again");
         r->e->retriable = r->must_retry = true;
     } else if (result == SQL_COMMIT_FAILED && r->e->is_denied && !session->options.is_server) {
+        /* The user may not write the catalog, so the statement runs again as a private one. */
         session->is_private = r->must_retry = true;
     }
     return result == SQL_COMMIT_DONE;

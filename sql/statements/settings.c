@@ -27,7 +27,8 @@ static const struct setting {
     {0},
 };
 
-/* Each is a pattern, and the only value that weir has for it. NULL: no value changes a result. */
+/* The properties that SET accepts and forgets. Each row has a pattern for the name, and the only value that
+ * weir has for that property. Without a value, any is accepted, because none changes a result. */
 static const char *const without_effect[][2] = {
     {"ksql.cast.strings.preserve.nulls", "true"},
     {"ksql.create.or.replace.enabled", "true"},
@@ -75,6 +76,7 @@ static void remove_at(struct heap *heap, struct properties *list, int index)
     vector_remove(list, index, 1);
 }
 
+/* Sets a name's value in the list, or removes the name if `value` is null. */
 static void put(struct heap *heap, struct properties *list, const char *name, struct slice value)
 {
     for (int i = list->n - 1; i >= 0; i--)
@@ -92,7 +94,7 @@ void sql_list_clear(struct heap *heap, struct properties *list)
     vector_drop(heap, list);
 }
 
-/* Also gives a choice its usual spelling. */
+/* Checks a setting's value. A choice is also replaced by its usual spelling. */
 static bool check_value(const struct setting *s, struct slice *value, struct sql_error *e)
 {
     int64_t number;
@@ -162,10 +164,13 @@ bool sql_variables_put(struct heap *heap, struct properties *variables, const ch
 bool sql_run_assignment(struct heap *heap, struct properties *settings, struct properties *variables,
                         const struct sql_statement *s, struct sql_error *e)
 {
-    const char *name = s->name.written ? s->name.written : s->name.text;
-    const bool ok = s->kind == SQL_STATEMENT_SET ? sql_settings_put(heap, settings, name, s->value, e)
-                                                 : sql_variables_put(heap, variables, name, s->value, e);
+    const char *name = s->name.written ?: s->name.text;
+    bool ok;
 
+    if (s->kind == SQL_STATEMENT_SET)
+        ok = sql_settings_put(heap, settings, name, s->value, e);
+    else
+        ok = sql_variables_put(heap, variables, name, s->value, e);
     if (!ok)
         e->place = s->name.place;
     return ok;
@@ -190,7 +195,7 @@ struct properties sql_settings_with_defaults(struct arena *a, const struct prope
     for (const struct setting *s = known; s->name; s++) {
         const char *value = properties_get(settings, s->name);
 
-        *vector_add(a, &all) = (struct property){.name = s->name, .value = value ? value : s->initial};
+        *vector_add(a, &all) = (struct property){.name = s->name, .value = value ?: s->initial};
     }
     return all;
 }

@@ -6,7 +6,7 @@
 #include "sql/syntax/parse.h"
 #include <stdlib.h>
 
-enum { DEFAULT_RETENTION_MS = 7 * 24 * 3600 * 1000 }; /* Kafka's */
+enum { DEFAULT_RETENTION_MS = 7 * 24 * 3600 * 1000 }; /* Kafka's default for retention.ms */
 
 /* ---- upgrades ---- */
 
@@ -14,9 +14,9 @@ struct sql_columns sql_columns_in(struct arena *a, const struct sql_source *sour
 {
     struct sql_columns columns = {0};
 
-    for (int i = 0; i < source->columns.n; i++)
-        if (source->columns.v[i].part == part)
-            *vector_add(a, &columns) = source->columns.v[i];
+    each_value (column, source->columns)
+        if (column.part == part)
+            *vector_add(a, &columns) = column;
     return columns;
 }
 
@@ -31,6 +31,7 @@ static bool serdes_differ(const struct sql_serde *x, const struct sql_serde *y)
            (x->is_unwrapped != y->is_unwrapped && x->kind != SQL_SERDE_DELIMITED);
 }
 
+/* Returns the name of the first thing that `source` changes and that may not change, or NULL. */
 static const char *find_change(struct arena *a, const struct sql_source *old, const struct sql_source *source)
 {
     if (old->is_table != source->is_table)
@@ -45,8 +46,8 @@ static const char *find_change(struct arena *a, const struct sql_source *old, co
         texts_differ(old->timestamp_format, source->timestamp_format))
         return "timestamp";
     for (enum sql_column_part part = SQL_IN_VALUE; part <= SQL_IN_HEADERS; part++) {
-        const struct sql_columns before = sql_columns_in(a, old, part),
-                                 after = sql_columns_in(a, source, part);
+        const struct sql_columns before = sql_columns_in(a, old, part);
+        const struct sql_columns after = sql_columns_in(a, source, part);
 
         if (part == SQL_IN_KEY && before.n != after.n)
             return "key";
@@ -70,8 +71,9 @@ bool sql_check_upgrade(struct sql_run *r, const struct sql_source *old, const st
 
 /* ---- topics ---- */
 
-/* Results are kept as long as their input, and windows at least while they are open, and for their RETENTION.
- * *out 0: the cluster's default; -1: for ever. */
+/* Sets *out to the retention.ms of a new topic; 0 means the cluster's default, and -1 for ever. Without
+ * RETENTION_MS, a query's results are kept as long as its input. Windows are kept at least while they are
+ * open, and for their RETENTION. */
 static bool choose_retention(struct sql_run *r, const struct sql_source *source,
                              const struct sql_source *input, int64_t *out)
 {
@@ -104,20 +106,23 @@ static bool choose_retention(struct sql_run *r, const struct sql_source *source,
     return true;
 }
 
-/* For a topic without which the statement fails. */
+/* Describes a topic without which the statement fails. A topic that seems missing may have been created a
+ * moment ago, so this waits for the brokers, and asks once more. */
 static bool describe_needed_topic(struct sql_run *r, const char *name, struct sql_topic *out)
 {
     if (!sql_describe_topic(r, name, out))
         return false;
     if (out->partitions > 0)
         return true;
-    r->topics.n = 0;
+    r->topics.n = 0; /* makes sql_list_topics() ask again */
     return sql_cluster_await_brokers(r->cluster, name, r->e) && sql_describe_topic(r, name, out);
 }
 
+/* Creates the source's topic. By default, a query's result gets the partitions and replicas of its
+ * `input`. */
 static bool create_topic(struct sql_run *r, const struct sql_source *source, const struct sql_source *input)
 {
-    const char *policy = !source->is_table ? "delete" : source->window.kind ? "compact,delete" : "compact";
+    const char *policy = sql_source_cleanup_policy(source);
     struct sql_topic model = {.replicas = -1};
     struct properties settings = {0};
     int64_t retention_ms;
@@ -138,13 +143,14 @@ static bool create_topic(struct sql_run *r, const struct sql_source *source, con
         *vector_add(r->arena, &settings) = (struct property){
             .name = "retention.ms", .value = arena_printf(r->arena, "%lld", (long long)retention_ms)};
 
-    const struct sql_topic topic = {source->topic, source->partitions ? source->partitions : model.partitions,
-                                    .replicas = source->replicas ? source->replicas : model.replicas};
+    const struct sql_topic topic = {source->topic, source->partitions ?: model.partitions,
+                                    .replicas = source->replicas ?: model.replicas};
 
     return sql_cluster_create_topic(r->cluster, &topic, &settings, r->e) &&
            sql_cluster_await_brokers(r->cluster, topic.name, r->e);
 }
 
+/* Creates the source's topic if it is missing, and otherwise checks it against PARTITIONS and REPLICAS. */
 static bool ensure_topic(struct sql_run *r, const struct sql_source *source, const struct sql_source *input)
 {
     struct sql_topic topic;
@@ -154,8 +160,11 @@ static bool ensure_topic(struct sql_run *r, const struct sql_source *source, con
                                 "'%.250s' can't be the name of a topic; give KAFKA_TOPIC up to %d letters, "
                                 "digits, '.', '_' and '-'",
                                 source->topic, TOPIC_NAME_MAX);
-    if (!(input || source->partitions > 0 ? sql_describe_topic(r, source->topic, &topic)
-                                          : describe_needed_topic(r, source->topic, &topic)))
+    const bool may_create = input || source->partitions > 0;
+
+    if (may_create && !sql_describe_topic(r, source->topic, &topic))
+        return false;
+    if (!may_create && !describe_needed_topic(r, source->topic, &topic))
         return false;
     if (topic.partitions == 0)
         return create_topic(r, source, input);
@@ -168,26 +177,30 @@ static bool ensure_topic(struct sql_run *r, const struct sql_source *source, con
 
 /* ---- CREATE and ALTER ---- */
 
-/* One who may only read a topic can declare it, but leaves its schemas alone. */
+/* Registers the source's schemas. A user who may not write the topic or its subjects can still declare the
+ * topic, and leaves the schemas alone. A query needs its schemas, so a denial by the registry fails it. */
 static bool register_schemas(struct sql_run *r, const struct sql_source *source)
 {
     bool may_write;
 
-    return sql_ask_right(r, SQL_RIGHT_WRITE, source->topic, &may_write) &&
-           (!may_write || sql_source_register(r->cluster, r->arena, source, r->e) ||
-            (r->e->is_denied && !r->statement->query));
+    if (!sql_ask_right(r, SQL_RIGHT_WRITE, source->topic, &may_write))
+        return false;
+    if (!may_write || sql_source_register(r->cluster, r->arena, source, r->e))
+        return true;
+    return r->e->is_denied && !r->statement->query;
 }
 
-/* A name hides the topic of that name from everybody's statements. Its creator could forge what they read and
- * see what they insert, so it needs both rights anyway. */
+/* A source's name hides any other topic of that name from everybody's statements. The source's creator could
+ * then forge what others read, and see what they insert. So the creator needs the rights to write and to read
+ * each hidden topic. */
 static bool check_hidden_topics(struct sql_run *r, const struct sql_source *source)
 {
     struct sql_topics all = {0};
 
     if (!sql_cluster_list_topics(r->cluster, r->arena, &all, r->e))
         return false;
-    for (int i = 0; i < all.n; i++) {
-        const char *topic = all.v[i].name;
+    each (listed, all) {
+        const char *topic = listed->name;
 
         if (strcasecmp(topic, source->name) != 0 || strcmp(topic, source->topic) == 0)
             continue;
@@ -208,7 +221,8 @@ bool sql_add_source(struct sql_run *r, const struct sql_source *source, const st
     return check_hidden_topics(r, source) && ensure_topic(r, source, input) && register_schemas(r, source);
 }
 
-/* To its own CREATE and DROP, a file sees only what it has declared. */
+/* Returns the source that the statement names, or NULL. The CREATE and DROP statements of a file see only
+ * what that file has declared. */
 static const struct sql_stored_source *find_named_source(const struct sql_run *r)
 {
     const struct sql_stored_source *stored =
@@ -231,20 +245,22 @@ bool sql_begin_create(struct sql_run *r, const struct sql_source **old)
     if (stored && (!s->replaces || s->is_conditional))
         return sql_leave_unchanged(
             r, arena_printf(r->arena, "the %s %s already exists", sql_source_noun(*old), s->name.text));
+    /* A new source of this name would hide the built-in stream, so only an administrator may create it. */
     if (!stored && strcmp(s->name.text, SQL_PROCESSING_LOG_STREAM) == 0)
         return sql_check_owner(r, s->name.text, NULL, r->session->is_private);
     return !stored || sql_check_owner(r, s->name.text, stored->creator, stored->is_private);
 }
 
+/* Fails if a CREATE … AS has made the source that the statement names. */
 static bool check_not_a_result(struct sql_run *r)
 {
     const struct sql_stored_queries *queries = &sql_catalog_image(r->session->catalog)->queries;
 
-    for (int i = 0; i < queries->n; i++) {
-        const struct sql_definition *d = queries->v[i].definition;
+    each (query, *queries) {
+        const struct sql_definition *d = query->definition;
 
-        if (queries->v[i].is_private == r->session->is_private &&
-            sql_query_writes(d, r->statement->name.text) && !sql_is_insert_query(d))
+        if (query->is_private == r->session->is_private && sql_query_writes(d, r->statement->name.text) &&
+            !sql_is_insert_query(d))
             return sql_fail_at_name(
                 r, "%s is the result of a query; change it with CREATE OR REPLACE … AS SELECT",
                 d->sink->name);
@@ -252,7 +268,8 @@ static bool check_not_a_result(struct sql_run *r)
     return true;
 }
 
-/* Gives the statement a KAFKA_TOPIC, so that the topic whose right is checked is the one that is sampled. */
+/* Returns the topic of a CREATE, and adds it to `s` as KAFKA_TOPIC if that is missing. So the topic whose
+ * right is checked is surely the one that is sampled. */
 static const char *name_topic(struct sql_run *r, struct sql_statement *s)
 {
     const struct sql_property *given = sql_find_property(s, "KAFKA_TOPIC");
@@ -262,7 +279,7 @@ static const char *name_topic(struct sql_run *r, struct sql_statement *s)
 
     const char *topic = sql_find_property(s, "PARTITIONS") ? s->name.text : sql_find_topic(r, s->name);
 
-    s->properties.capacity = s->properties.n; /* so that adding copies them */
+    s->properties.capacity = s->properties.n; /* Adding then copies the list, which r->statement shares. */
     *vector_add(r->arena, &s->properties) =
         (struct sql_property){{.text = "KAFKA_TOPIC"}, topic, s->name.place};
     return topic;
@@ -271,15 +288,19 @@ static const char *name_topic(struct sql_run *r, struct sql_statement *s)
 bool sql_run_create(struct sql_run *r)
 {
     struct sql_statement s = *r->statement;
-    const struct sql_source *old, *source;
-    const char *topic;
+    const struct sql_source *old;
 
     if (!sql_begin_create(r, &old))
         return false;
     if (r->outcome->is_warning)
         return true;
-    if (!(topic = name_topic(r, &s)) || !sql_check_right(r, SQL_RIGHT_READ, topic) ||
-        !(source = sql_source_declare(r->cluster, r->arena, &s, &r->settings, r->e)))
+    const char *topic = name_topic(r, &s);
+
+    if (!topic || !sql_check_right(r, SQL_RIGHT_READ, topic))
+        return false;
+    const struct sql_source *source = sql_source_declare(r->cluster, r->arena, &s, &r->settings, r->e);
+
+    if (!source)
         return false;
     if (old && (!check_not_a_result(r) || !sql_check_upgrade(r, old, source)))
         return false;
@@ -287,14 +308,16 @@ bool sql_run_create(struct sql_run *r)
            sql_commit(r, s.is_table ? "Table created" : "Stream created");
 }
 
-/* For ALTER and DROP. *out is NULL if the statement is done. */
+/* Begins an ALTER or a DROP: sets *out to the source, and checks that the caller may change it. *out is NULL
+ * if IF EXISTS has applied, and the statement is done. */
 static bool begin_change(struct sql_run *r, const struct sql_stored_source **out)
 {
     const struct sql_statement *s = r->statement;
 
     if (!sql_refresh(r))
         return false;
-    if (!(*out = find_named_source(r)))
+    *out = find_named_source(r);
+    if (!*out)
         return sql_leave_unchanged(r, arena_printf(r->arena, "the %s %s does not exist%s",
                                                    s->is_table ? "table" : "stream", s->name.text,
                                                    r->session->options.is_headless ? " in this file" : ""));
@@ -333,16 +356,17 @@ bool sql_run_alter(struct sql_run *r)
 
 /* ---- DROP ---- */
 
-/* Ends the query that has created the source. Any other query that uses it is in the way. */
+/* Adds the edit that ends the query which has created the source. Fails if any other query uses the
+ * source. */
 static bool end_its_query(struct sql_run *r, const char *name)
 {
     const struct sql_stored_queries *queries = &sql_catalog_image(r->session->catalog)->queries;
 
-    for (int i = 0; i < queries->n; i++) {
-        const struct sql_definition *d = queries->v[i].definition;
+    each (query, *queries) {
+        const struct sql_definition *d = query->definition;
         const bool writes = sql_query_writes(d, name);
 
-        if (queries->v[i].is_private != r->session->is_private)
+        if (query->is_private != r->session->is_private)
             continue;
         if (writes && !sql_is_insert_query(d))
             sql_add_edit(r, (struct sql_edit){.kind = SQL_EDIT_QUERY, .name = d->id});
@@ -354,6 +378,7 @@ static bool end_its_query(struct sql_run *r, const char *name)
     return true;
 }
 
+/* Checks that DROP … DELETE TOPIC may delete the source's topic: no other source or query may use it. */
 static bool check_deletion(struct sql_run *r, const struct sql_source *source)
 {
     const struct sql_catalog_image *image = sql_catalog_image(r->session->catalog);
@@ -361,15 +386,15 @@ static bool check_deletion(struct sql_run *r, const struct sql_source *source)
 
     if (source->is_read_only)
         return sql_fail_at_name(r, "the topic of a SOURCE %s can't be deleted", sql_source_noun(source));
-    for (int i = 0; i < image->sources.n; i++)
-        if (image->sources.v[i].source != source &&
-            strcmp(image->sources.v[i].source->topic, source->topic) == 0)
-            user = image->sources.v[i].source->name;
+    each (other, image->sources)
+        if (other->source != source && strcmp(other->source->topic, source->topic) == 0)
+            user = other->source->name;
     each (query, image->queries) {
         const struct sql_definition *d = query->definition;
 
+        /* A private name may hide the sink of a shared query, so the loop above may have missed that sink. */
         if (query->is_private != r->session->is_private && strcmp(d->sink->topic, source->topic) == 0)
-            user = d->id; /* a private name may hide its sink */
+            user = d->id;
         each_value (input, d->inputs)
             if (strcmp(input->topic, source->topic) == 0)
                 user = d->id;
@@ -442,11 +467,12 @@ bool sql_run_create_type(struct sql_run *r)
 bool sql_run_drop_type(struct sql_run *r)
 {
     const char *name = r->statement->name.text;
-    const struct sql_stored_type *stored;
 
     if (!sql_refresh(r))
         return false;
-    if (!(stored = find_named_type(r)))
+    const struct sql_stored_type *stored = find_named_type(r);
+
+    if (!stored)
         return sql_leave_unchanged(r, arena_printf(r->arena, "the type %s does not exist", name));
     sql_add_edit(r, (struct sql_edit){.kind = SQL_EDIT_TYPE, .name = name});
     return sql_check_owner(r, name, stored->creator, stored->is_private) && sql_commit(r, "Type dropped");

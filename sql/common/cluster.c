@@ -3,7 +3,12 @@
 #include "base/text/text.h"
 #include "metadata/topic_name.h"
 
-enum { WAIT_MS = 100, NEW_TOPIC_MS = 10000, BROKERS_WAIT_MS = 3000, SHARED_REPLICAS_MAX = 3 };
+enum {
+    WAIT_MS = 100,           /* between two tries, or two checks for an interruption */
+    NEW_TOPIC_MS = 10000,    /* how long a new topic may take to show in the list of topics */
+    BROKERS_WAIT_MS = 3000,  /* how long the brokers get to agree on a topic */
+    SHARED_REPLICAS_MAX = 3, /* of an own topic that isn't modelled on another topic */
+};
 
 bool sql_cluster_await_brokers(struct sql_cluster *c, const char *topic, struct sql_error *e)
 {
@@ -30,9 +35,9 @@ bool sql_cluster_count_needed_partitions(struct sql_cluster *c, const char *topi
                                 sql_cluster_count_partitions(c, topic, partitions, e)));
 }
 
-/* Finds the replicas of the topic `like`, or the most of any topic if that is NULL. Each request may go to
- * another broker, which may not know a new topic yet. So this waits for `like`: the cluster's default may be
- * a single replica. */
+/* Sets *replicas to the replicas of the topic `like`, or to the most of any topic if `like` is NULL. Each
+ * request may go to another broker, which may not know a new topic yet. So this waits for `like`, instead of
+ * falling back to the cluster's default, which may be a single replica. */
 static bool find_replicas(struct sql_cluster *c, struct heap *heap, const char *like, int32_t *replicas,
                           struct sql_error *e)
 {
@@ -82,8 +87,9 @@ bool sql_cluster_may_expire_tombstones(struct sql_cluster *c, struct arena *a, c
                                        int64_t age_ms, bool *may_expire, struct sql_error *e)
 {
     struct properties settings = {0};
-    int64_t kept_ms = 24 * 3600 * 1000;
+    int64_t kept_ms = 24 * 3600 * 1000; /* Kafka's default for delete.retention.ms */
 
+    /* If the settings may not be read, the topic is assumed to be compacted, with the default. */
     if (!sql_cluster_topic_settings(c, topic, a, &settings, e) && !e->is_denied)
         return false;
     (void)slice_int(SLICE(properties_get(&settings, "delete.retention.ms") ?: ""), 0, INT64_MAX, &kept_ms);
@@ -128,7 +134,7 @@ bool sql_cluster_sleep_until(struct sql_cluster *c, int64_t monotonic_ms)
 
         if (left_ms <= 0)
             return true;
-        sql_cluster_wait(c, left_ms < WAIT_MS ? (int)left_ms : WAIT_MS);
+        sql_cluster_wait(c, (int)min(left_ms, WAIT_MS));
     }
     return false;
 }
@@ -148,8 +154,8 @@ struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactio
     return sql_writer_open_limited(c, transactional_id, SQL_BATCH_BYTES, e);
 }
 
-/* It waits only once, or a persistent query that keeps its creator at the quota would stop all statements of
- * that user. */
+/* This waits only once, and doesn't check the quota again. Otherwise a persistent query that keeps its
+ * creator at the quota would stop all statements of that user. */
 bool sql_cluster_await_quota(struct sql_cluster *c, struct sql_error *e)
 {
     enum { WAIT_MAX_MS = 30000 };

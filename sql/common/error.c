@@ -1,6 +1,7 @@
 #include "sql/common/error.h"
 #include "base/reason.h"
 
+/* The new error is built aside, because an argument may be e->message. */
 bool sql_fail(struct sql_error *e, const char *fmt, ...)
 {
     struct sql_error error = {.place = SLICE_NULL};

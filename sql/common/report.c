@@ -9,7 +9,9 @@
 #include "sql/common/report.h"
 #include "base/text/json_doc.h"
 
-enum { VERSION = 1, BYTES_MAX = 16 * 1024, QUERIES_MAX = 10000 };
+enum { VERSION = 1 };
+/* These bound the memory of a reader, whatever the topic holds: the size of a report, and their number. */
+enum { BYTES_MAX = 16 * 1024, QUERIES_MAX = 10000 };
 
 const char *sql_query_state_name(enum sql_query_state state)
 {
@@ -68,6 +70,7 @@ static const char *get_text(struct arena *a, const struct doc *object, const cha
     return text ? arena_str(a, SLICE(text)) : NULL;
 }
 
+/* Fills *out from a record of the status topic. Returns false if the record is no report of this version. */
 static bool load_report(struct arena *a, struct slice key, const struct doc *saved, int64_t now_ms,
                         struct sql_report *out)
 {
@@ -93,6 +96,7 @@ static bool load_report(struct arena *a, struct slice key, const struct doc *sav
             (struct sql_report_input){get_text(a, input, "topic") ?: "", get_number(input, "position")};
     while (out->state < SQL_QUERY_STATES && strcmp(state, sql_query_state_name(out->state)) != 0)
         out->state++;
+    /* A running query reports regularly, so an old report means that its process is gone. */
     if (out->state == SQL_QUERY_RUNNING && out->time_ms < now_ms - SQL_REPORT_STALE_MS)
         out->state = SQL_QUERY_WAITING;
     if (out->state == SQL_QUERY_WAITING)

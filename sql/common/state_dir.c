@@ -1,4 +1,4 @@
-/* Like `mkdir -p`. */
+/* Creates the state directory and its parents, like `mkdir -p`. */
 #include "sql/common/state_dir.h"
 #include <errno.h>
 #include <limits.h>

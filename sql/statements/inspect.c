@@ -202,7 +202,8 @@ bool sql_run_explain(struct sql_run *r)
 {
     const struct sql_statement *s = r->statement->explained;
 
-    if (!s) { /* The statement names a query's id. A query that the caller may not see fails with the denial. */
+    /* EXPLAIN may name a query's id. A query that the caller may not see fails with that denial. */
+    if (!s) {
         const struct sql_stored_query *query = sql_find_query(r);
 
         return query && add_query(r, &r->outcome->queries, query) && r->outcome->queries.n > 0 &&

@@ -532,8 +532,8 @@ static struct control control_of(const struct sql_statement *s)
         return (struct control){SQL_EDIT_PAUSE, "paused"};
     if (s->kind == SQL_STATEMENT_RESUME)
         return (struct control){SQL_EDIT_RESUME, "resumed"};
-    return (struct control){SQL_EDIT_QUERY,
-                            "terminated"}; /* An edit without a definition removes the query. */
+    /* An edit without a definition removes the query. */
+    return (struct control){SQL_EDIT_QUERY, "terminated"};
 }
 
 bool sql_run_control(struct sql_run *r)

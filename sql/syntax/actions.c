@@ -3,7 +3,7 @@
 #include "sql/syntax/parser.h"
 #include <ctype.h>
 
-/* Later passes compare the members of a list with each other, so lists are bounded. */
+/* Lists are bounded, because later steps compare all members of a list with each other. */
 enum { NAME_BYTES_MAX = 1000, LIST_MAX = 2000, SOURCES_MAX = 60 };
 #define DURATION_MS_MAX (INT64_C(1) << 53)
 
@@ -17,6 +17,8 @@ struct slice parser_since(const struct parser *p, struct slice first)
     return sql_span(first, p->previous.text);
 }
 
+/* Makes *depth larger than a child's depth. The tree's depth is limited, because other code recurses over the
+ * tree. */
 static void rise_above(struct parser *p, int *depth, int child)
 {
     if (*depth <= child)
@@ -98,8 +100,8 @@ struct sql_node *parser_add(struct parser *p, struct sql_node *node, const struc
 
 struct sql_node *parser_add_all(struct parser *p, struct sql_node *node, struct sql_nodes operands)
 {
-    for (int i = 0; i < operands.n; i++)
-        parser_add(p, node, operands.v[i]);
+    each_value (operand, operands)
+        parser_add(p, node, operand);
     return node;
 }
 
@@ -115,8 +117,8 @@ static void rise_above_terms(struct parser *p, int *depth, struct sql_nodes term
     check_length(p, terms.n + order.n, LIST_MAX, "terms");
     each_value (term, terms)
         rise_above(p, depth, term->depth);
-    for (int i = 0; i < order.n; i++)
-        rise_above(p, depth, order.v[i].value->depth);
+    each (term, order)
+        rise_above(p, depth, term->value->depth);
 }
 
 struct sql_node *parser_add_over(struct parser *p, struct sql_node *call, const struct sql_over *over)
@@ -152,9 +154,14 @@ struct sql_node *parser_add_ordered(struct parser *p, struct sql_node *call, con
 struct sql_node *parser_operator(struct parser *p, enum sql_node_kind kind, struct sql_node *left,
                                  const struct sql_node *right)
 {
-    bool is_chain = left->kind == kind && (kind == SQL_NODE_AND || kind == SQL_NODE_OR);
+    const bool is_chain = left->kind == kind && (kind == SQL_NODE_AND || kind == SQL_NODE_OR);
 
-    return parser_add(p, is_chain ? left : parser_add(p, parser_node(p, kind, left->place), left), right);
+    if (is_chain)
+        return parser_add(p, left, right);
+    struct sql_node *node = parser_node(p, kind, left->place);
+
+    parser_add(p, node, left);
+    return parser_add(p, node, right);
 }
 
 struct sql_node *parser_not_if(struct parser *p, bool is_negated, struct sql_node *node)
@@ -162,7 +169,8 @@ struct sql_node *parser_not_if(struct parser *p, bool is_negated, struct sql_nod
     return is_negated ? parser_operator(p, SQL_NODE_NOT, node, NULL) : node;
 }
 
-/* The sign belongs to a number, because the lowest BIGINT has no positive counterpart. */
+/* A minus before a number becomes part of that literal, because the lowest BIGINT has no positive
+ * counterpart. */
 struct sql_node *parser_negate(struct parser *p, struct slice minus, struct sql_node *operand)
 {
     if (operand->kind != SQL_NODE_NUMBER || operand->literal.p[0] == '-')
@@ -281,13 +289,13 @@ struct sql_select *parser_select(struct parser *p, struct slice first, struct sq
     s->place = parser_since(p, first);
     check_length(p, s->items.n, LIST_MAX, "columns");
     check_length(p, s->from.n + s->with.n, SOURCES_MAX, "sources");
-    for (int i = 0; i < s->with.n; i++)
-        rise_above(p, &s->depth, s->with.v[i].query->depth);
+    each (named, s->with)
+        rise_above(p, &s->depth, named->query->depth);
     each (item, s->items)
         rise_above(p, &s->depth, item->value->depth);
-    for (int i = 0; i < s->from.n; i++) {
-        rise_above(p, &s->depth, DEPTH_OF(s->from.v[i].query));
-        rise_above(p, &s->depth, DEPTH_OF(s->from.v[i].on));
+    each (from, s->from) {
+        rise_above(p, &s->depth, DEPTH_OF(from->query));
+        rise_above(p, &s->depth, DEPTH_OF(from->on));
     }
     rise_above(p, &s->depth, DEPTH_OF(s->left));
     rise_above(p, &s->depth, DEPTH_OF(s->right));

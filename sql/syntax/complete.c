@@ -37,14 +37,15 @@ struct named_table {
 struct scanner {
     struct arena *arena;
     struct sql_token last[2]; /* the newest first; SQL_TOKEN_END before the statement's beginning */
-    bool in_from;
+    bool in_from;             /* in a FROM clause, where a table follows a comma */
     VECTOR(struct named_table) tables;
 };
 
+/* The search for the words that begin with what the user has typed. */
 struct search {
     struct arena *arena;
     struct slice prefix; /* without its quote */
-    char quote;          /* 0: none */
+    char quote;          /* the quote that the user has opened, or 0 */
     struct sql_words words;
 };
 
@@ -75,6 +76,7 @@ static struct sql_token take_token(const struct scanner *s, struct slice *rest)
     return expects_table(s) ? sql_token_next_topic(rest) : sql_token_next(rest);
 }
 
+/* Moves the scanner past the token `t`. If that names a table, its alias is looked for in `rest`. */
 static void note_token(struct scanner *s, struct sql_token t, struct slice rest)
 {
     if (expects_table(s) && (sql_token_is_name(t) || t.kind == SQL_TOKEN_STRING) &&
@@ -93,7 +95,7 @@ static void note_token(struct scanner *s, struct sql_token t, struct slice rest)
     s->last[0] = t;
 }
 
-/* Returns the word that the text ends with. It is empty if there is none. */
+/* Scans the text before the cursor, and returns the word that the text ends with, which may be empty. */
 static struct sql_token scan_to_cursor(struct scanner *s, struct slice rest)
 {
     for (;;) {
@@ -143,6 +145,8 @@ static void offer_names(struct search *s, struct sql_words names, bool in_topic_
     }
 }
 
+/* Offers what may stand in an expression: the columns of the statement's tables, keywords, and functions. The
+ * text after the cursor is scanned too, because FROM comes after the SELECT list. */
 static void offer_operands(struct sql_completer *c, struct search *search, struct scanner *s,
                            struct slice after_cursor)
 {
@@ -159,12 +163,13 @@ static void offer_operands(struct sql_completer *c, struct search *search, struc
         return;
     const int n_names = search->words.n;
     offer_keywords(search, KEYWORDS);
-    if (search->words.n > n_names) /* FROM_DAYS must not be in the way of FROM */
+    if (search->words.n > n_names) /* A function such as FROM_DAYS must not be in the way of FROM. */
         return;
     each_value (function, c->functions)
         offer_keywords(search, arena_printf(c->arena, "%s(", function));
 }
 
+/* Returns the keywords of which one must come next, or NULL if other words may come too. */
 static const char *required_keywords(const struct scanner *s)
 {
     for (size_t i = 0; i < sizeof(phrases) / sizeof(phrases[0]); i++)

@@ -25,6 +25,8 @@ static const struct {
     SYMBOL(">", GT),      SYMBOL(">=", GE),
 };
 
+/* Returns the grammar's token for a word. A keyword is only a name after . or ->, and so are ARRAY, MAP and
+ * STRUCT unless their bracket follows. */
 static int word_token(const struct parser *p)
 {
     if (sql_token_is(p->previous, ". ->") ||
@@ -36,6 +38,7 @@ static int word_token(const struct parser *p)
 
 int parser_advance(struct parser *p)
 {
+    /* A topic's name may have dots and dashes. No topic follows in IS DISTINCT FROM, or in x->from. */
     bool expects_topic = sql_token_is(p->token, "FROM JOIN INTO DESCRIBE PRINT") &&
                          !sql_token_is(p->previous, "DISTINCT . ->");
 
@@ -82,7 +85,8 @@ static const struct {
     {"RECURSIVE", "recursive queries aren't supported"},
 };
 
-/* The first of these tokens that is expected stands for all others. */
+/* If one of these tokens is expected, the message has its noun in place of a long list. The first row that
+ * fits counts. */
 static const struct {
     const char *token, *noun;
 } nouns[] = {
@@ -93,6 +97,7 @@ static const struct {
     {" NUMBER ", "a number"},
 };
 
+/* Turns the names of the tokens that the grammar expects into words, such as "')', ',' or FROM". */
 static const char *describe_expected(struct arena *a, const char *expected)
 {
     const char *list = "";
@@ -107,7 +112,10 @@ static const char *describe_expected(struct arena *a, const char *expected)
         for (size_t i = 0; i < COUNT(symbols); i++)
             if (slice_is(name, symbols[i].name))
                 text = arena_printf(a, "'%s'", symbols[i].text);
-        list = arena_printf(a, "%s%s%s", list, !list[0] ? "" : rest.len > 0 ? ", " : " or ", text);
+        if (list[0])
+            list = arena_printf(a, "%s%s%s", list, rest.len > 0 ? ", " : " or ", text);
+        else
+            list = arena_printf(a, "%s", text);
     }
     return list[0] ? list : "a later clause, or the end of the statement";
 }
@@ -117,6 +125,7 @@ void parser_fail_syntax(struct parser *p, const char *expected)
     struct slice place = p->token.text;
     bool is_reserved = p->token.kind == SQL_TOKEN_WORD && strstr(expected, " KEYWORD_AS_NAME ");
 
+    /* Only the first failure is kept, so the most specific message comes first. */
     if (p->token.kind == SQL_TOKEN_UNCLOSED)
         PARSER_FAIL(p, slice_head(place, 1), "syntax error: this quote or comment is never closed");
     for (size_t i = 0; i < COUNT(advice); i++)
@@ -141,7 +150,7 @@ struct slice sql_take_statement(struct slice *rest)
     return statement;
 }
 
-/* The variable whose ${name} the text begins with. */
+/* Returns the variable whose ${name} the text begins with, or NULL. */
 static const struct property *variable_at(struct slice text, const struct properties *variables)
 {
     size_t end = strlen("${");
@@ -159,7 +168,7 @@ static const struct property *variable_at(struct slice text, const struct proper
 struct slice sql_substitute(struct arena *a, struct slice text, const struct properties *variables)
 {
     struct bytes out;
-    size_t copied = 0;
+    size_t copied = 0; /* how much of `text` is dealt with; 0 as long as nothing is replaced */
 
     bytes_init(&out, a->heap);
     for (size_t i = 0; i < text.len && out.len <= SUBSTITUTED_BYTES_MAX; i++) {
@@ -186,6 +195,7 @@ struct slice sql_substitute(struct arena *a, struct slice text, const struct pro
     return text;
 }
 
+/* `goal` is the first token that the grammar gets, and selects between a statement and a type. */
 static const struct sql_statement *parse(struct parser *p, struct slice text, int goal)
 {
     p->statement = arena_alloc(p->arena, sizeof(*p->statement));
@@ -237,17 +247,19 @@ enum sql_fit sql_name_fit(struct sql_name name, const struct sql_field *field)
     return name.written && strcasecmp(name.text, field->name) == 0 ? SQL_FIT_OTHER_CASE : SQL_FIT_NONE;
 }
 
-static const char *quote(struct arena *a, struct slice text, char mark)
+/* Returns the text between two quotes, with each such quote within it doubled. */
+static const char *quote(struct arena *a, struct slice text, char delimiter)
 {
-    char *quoted = arena_alloc(a, 2 * text.len + 3), *end = quoted;
+    char *quoted = arena_alloc(a, 2 * text.len + 3);
+    char *end = quoted;
 
-    *end++ = mark;
+    *end++ = delimiter;
     for (size_t i = 0; i < text.len; i++) {
-        if (text.p[i] == mark)
-            *end++ = mark;
+        if (text.p[i] == delimiter)
+            *end++ = delimiter;
         *end++ = (char)text.p[i];
     }
-    *end = mark;
+    *end = delimiter;
     return quoted;
 }
 

@@ -34,7 +34,8 @@ static size_t skip_while(struct slice s, size_t i, int (*matches)(int))
     return i;
 }
 
-/* The length of the blanks, comment or byte order mark that `s` begins with. */
+/* Returns the length of the blanks, comment or byte order mark that `s` begins with. A comment that is never
+ * closed gives 0, and becomes a token. */
 static size_t blank_length(struct slice s)
 {
     if (is_one_of(byte_at(s, 0), " \t\n\f\r"))
@@ -66,7 +67,8 @@ static struct sql_token take_quoted(struct slice *rest)
     return take_token(rest, SQL_TOKEN_UNCLOSED, rest->len);
 }
 
-/* 0x10 and 1_000 are words. Otherwise they would be a number with an alias. */
+/* Takes a number. If letters follow directly, as in 0x10 or 1_000, all of it is one word. Otherwise 0x10
+ * would silently be the number 0 with the alias x10. */
 static struct sql_token take_number(struct slice *rest)
 {
     struct slice s = *rest;

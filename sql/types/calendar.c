@@ -42,6 +42,7 @@ void sql_date_print(struct bytes *out, int64_t days)
 {
     const struct date date = date_of_days(days);
 
+    /* ISO 8601 wants a sign before a year that doesn't have exactly four digits. */
     if (date.year < 0 || date.year > 9999)
         bytes_add(out, date.year < 0 ? "-" : "+", 1);
     bytes_printf(out, "%04lld-%02d-%02d", llabs(date.year), date.month, date.day);

@@ -48,6 +48,7 @@ bool sql_boolean_parse(struct slice text, bool *out)
     return *out || abbreviates(text, "false") || abbreviates(text, "no");
 }
 
+/* Parses a string as a `to`; out->kind is set already. As in ksqlDB, any text that isn't true is FALSE. */
 static bool cast_string(struct arena *a, struct slice text, const struct sql_type *to, struct sql_value *out)
 {
     bool is_true;
@@ -83,7 +84,7 @@ static bool cast_to_integer(struct sql_value value, int64_t *out)
 {
     switch (value.kind) {
     case SQL_DOUBLE:
-        if (!(value.real >= -0x1p63 && value.real < 0x1p63))
+        if (!(value.real >= -0x1p63 && value.real < 0x1p63)) /* NaN fails this too. */
             return false;
         *out = (int64_t)value.real;
         return true;
@@ -134,6 +135,8 @@ static bool cast_to_string(struct arena *a, const struct sql_value *value, const
     return true;
 }
 
+/* Casts an ARRAY, MAP or STRUCT item by item. Fields are matched by name, and a field that `from` lacks is
+ * NULL. */
 static bool cast_items(struct arena *a, struct sql_value value, const struct sql_type *from,
                        const struct sql_type *to, struct sql_value *out, struct sql_error *e)
 {
@@ -150,7 +153,10 @@ static bool cast_items(struct arena *a, struct sql_value value, const struct sql
         if (a->used - used_before > SQL_VALUE_BYTES_MAX)
             return sql_fail(e, "the result of a CAST has more than %d MiB", SQL_VALUE_BYTES_MAX >> 20);
     }
-    *out = to->kind == SQL_MAP ? sql_value_map(a->heap, items, n) : SQL_ITEMS_VALUE(to->kind, items, n);
+    if (to->kind == SQL_MAP) /* The cast may have made two keys equal. */
+        *out = sql_value_map(a->heap, items, n);
+    else
+        *out = SQL_ITEMS_VALUE(to->kind, items, n);
     return true;
 }
 
@@ -172,8 +178,9 @@ bool sql_value_cast(struct arena *a, const struct sql_value *value, const struct
         result.integer = sql_time_in_ms(value->integer, from->units_per_ms);
     else
         fits = cast_number_or_time(*value, to, &result);
-    if (!fits || ((result.kind == SQL_INTEGER || result.kind == SQL_DATE) &&
-                  result.integer != (int32_t)result.integer))
+    if (result.kind == SQL_INTEGER || result.kind == SQL_DATE)
+        fits = fits && result.integer == (int32_t)result.integer;
+    if (!fits)
         return sql_fail(e, "the %s %s %s", sql_kind_name(value->kind),
                         value->kind == SQL_STRING ? "is no valid" : "doesn't fit into", sql_type_text(a, to));
     *out = result;

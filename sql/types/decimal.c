@@ -14,7 +14,8 @@ enum {
     TEXT_SIZE = 64,
 };
 
-/* The exponent is 0 to SQL_DECIMAL_DIGITS. */
+/* The exponent is from 0 to SQL_DECIMAL_DIGITS. C has no literals of 128 bits, so two halves are
+ * multiplied. */
 static uint128 power_of_ten(int exponent)
 {
     static const uint64_t powers[] = {1,    1e1,  1e2,  1e3,  1e4,  1e5,  1e6,  1e7,  1e8,  1e9,
@@ -54,7 +55,7 @@ static bool append_digit(uint128 *number, int digit)
     return true;
 }
 
-/* Rounds the number `whole` + `rest` / `unit`. */
+/* Rounds the magnitude `whole` + `rest` / `unit` to an integer, which becomes the unscaled value of *out. */
 static bool make_rounded(bool is_negative, uint128 whole, uint128 rest, uint128 unit, int scale,
                          enum sql_rounding rounding, struct sql_value *out)
 {
@@ -94,6 +95,7 @@ bool sql_decimal_rescale(const struct sql_value *x, int scale, enum sql_rounding
                !__builtin_mul_overflow(number, (__int128)power_of_ten((int)more), &number) &&
                make_decimal(number, scale, out);
 
+    /* If more digits are dropped than a number has, any huge unit rounds the same. */
     const uint128 unit = -more <= SQL_DECIMAL_DIGITS ? power_of_ten((int)-more) : ~(uint128)0;
 
     return make_rounded(number < 0, magnitude_of(number) / unit, magnitude_of(number) % unit, unit, scale,
@@ -112,7 +114,7 @@ bool sql_decimal_fit(const struct sql_value *x, const struct sql_type *type, enu
 
 static bool align_scales(const struct sql_value *x, const struct sql_value *y, struct sql_value aligned[2])
 {
-    const int scale = scale_of(x) > scale_of(y) ? scale_of(x) : scale_of(y);
+    const int scale = max(scale_of(x), scale_of(y));
 
     return sql_decimal_rescale(x, scale, SQL_ROUND_EXACT, &aligned[0]) &&
            sql_decimal_rescale(y, scale, SQL_ROUND_EXACT, &aligned[1]);
@@ -124,8 +126,10 @@ int sql_decimal_compare(const struct sql_value *x, const struct sql_value *y)
 
     if (align_scales(x, y, v))
         return (v[0].unscaled > v[1].unscaled) - (v[0].unscaled < v[1].unscaled);
-    /* The number that overflowed is farther from zero. */
-    return (scale_of(x) < scale_of(y) ? unscaled_of(x) > 0 : unscaled_of(y) < 0) ? 1 : -1;
+    /* The number with the smaller scale has overflowed, so it is farther from zero, and its sign decides. */
+    if (scale_of(x) < scale_of(y))
+        return unscaled_of(x) > 0 ? 1 : -1;
+    return unscaled_of(y) < 0 ? 1 : -1;
 }
 
 bool sql_decimal_add(const struct sql_value *x, const struct sql_value *y, struct sql_value *out)
@@ -158,7 +162,8 @@ bool sql_decimal_modulo(const struct sql_value *x, const struct sql_value *y, st
            make_decimal(v[0].unscaled % v[1].unscaled, v[0].scale, out);
 }
 
-/* One step of long division. It adds ten times, because ten times the rest may not fit into 128 bits. */
+/* Does one step of long division: returns 10 * rest / divisor, and leaves the remainder in *rest. It adds ten
+ * times, because the product may not fit into 128 bits. */
 static int next_quotient_digit(uint128 *rest, uint128 divisor)
 {
     uint128 sum = 0;
@@ -180,14 +185,16 @@ bool sql_decimal_divide(const struct sql_value *x, const struct sql_value *y, in
 {
     const uint128 divisor = magnitude_of(unscaled_of(y));
     uint128 dividend = magnitude_of(unscaled_of(x));
-    int missing = dividend ? scale + scale_of(y) - scale_of(x) : 0;
+    int missing = dividend ? scale + scale_of(y) - scale_of(x) : 0; /* zeros to append to the dividend */
 
     if (divisor == 0)
         return false;
+    /* The dividend takes as many zeros as fit, and long division does the others. */
     while (missing > 0 && append_digit(&dividend, 0))
         missing--;
 
-    uint128 quotient = dividend / divisor, rest = dividend % divisor;
+    uint128 quotient = dividend / divisor;
+    uint128 rest = dividend % divisor;
 
     for (; missing > 0; missing--)
         if (!append_digit(&quotient, next_quotient_digit(&rest, divisor)))
@@ -210,9 +217,12 @@ static int digit_at(const struct numeral *n, int64_t index)
     return n->digits[index + (index >= n->n_before_point)] - '0';
 }
 
+/* Skips a + or a -, and returns true for a -. */
 static bool skip_sign(const uint8_t **p, const uint8_t *end)
 {
-    return *p < end && (**p == '-' || **p == '+') && *(*p)++ == '-';
+    if (*p == end || (**p != '-' && **p != '+'))
+        return false;
+    return *(*p)++ == '-';
 }
 
 static bool read_numeral(struct slice text, struct numeral *n)
@@ -220,7 +230,8 @@ static bool read_numeral(struct slice text, struct numeral *n)
     if (text.len == 0)
         return false;
 
-    const uint8_t *p = text.p, *end = p + text.len;
+    const uint8_t *p = text.p;
+    const uint8_t *end = p + text.len;
     int64_t exponent = 0;
 
     *n = (struct numeral){.is_negative = skip_sign(&p, end)};
@@ -248,7 +259,9 @@ bool sql_decimal_parse(struct slice text, int scale, enum sql_rounding rounding,
 {
     struct numeral n;
     uint128 whole = 0;
-    unsigned hundredths = 0; /* the first lost digit, and then 1 if any further one is lost */
+    /* What rounding needs to know of the dropped digits: ten times the first, plus 1 if any later one isn't
+     * 0. */
+    unsigned hundredths = 0;
 
     if (!read_numeral(text, &n) || (scale == SQL_SCALE_AS_WRITTEN && n.scale > SQL_PRECISION_MAX))
         return false;
@@ -257,6 +270,8 @@ bool sql_decimal_parse(struct slice text, int scale, enum sql_rounding rounding,
 
     const int64_t n_kept = n.n_digits - n.scale + scale;
 
+    /* If more digits are kept than the text has, zeros follow. Zero itself needs none, whatever its
+     * exponent. */
     for (int64_t i = 0; i < n.n_digits || (i < n_kept && whole); i++) {
         const int digit = i < n.n_digits ? digit_at(&n, i) : 0;
 
@@ -268,9 +283,11 @@ bool sql_decimal_parse(struct slice text, int scale, enum sql_rounding rounding,
     return make_rounded(n.is_negative, whole, hundredths, 100, scale, rounding, out);
 }
 
+/* A short number is converted exactly by one division. Any other goes to strtod(), as digits and an exponent
+ * of bounded length. One more digit there, 1 or 0, says whether anything was cut off. */
 bool sql_double_parse(struct slice text, double *out)
 {
-    enum { DECIDING_DIGITS = 800 }; /* of further ones it only matters whether they are all 0 */
+    enum { DECIDING_DIGITS = 800 }; /* Of further digits, it only matters whether they are all 0. */
     char digits[DECIDING_DIGITS + TEXT_SIZE];
     struct numeral n;
     int64_t whole = 0, i = 0;
@@ -317,7 +334,9 @@ void sql_decimal_print(struct bytes *out, const struct sql_value *x)
 {
     char text[TEXT_SIZE];
     const char *digits = format_digits(text, magnitude_of(unscaled_of(x)));
-    const int len = (int)strlen(digits), scale = scale_of(x), width = len > scale ? len : scale + 1;
+    const int len = (int)strlen(digits);
+    const int scale = scale_of(x);
+    const int width = max(len, scale + 1); /* with the leading zeros of 0.05 */
     uint8_t *p = bytes_more(out, (size_t)((unscaled_of(x) < 0) + width + (scale > 0)));
 
     if (unscaled_of(x) < 0)
@@ -342,7 +361,8 @@ double sql_decimal_to_double(const struct sql_value *x)
     return strtod(text, NULL);
 }
 
-/* The decimal with the fewest digits that reads as this finite double. Its scale may be negative. */
+/* Returns the decimal with the fewest digits that reads back as this finite double. Its scale may be
+ * negative. */
 static struct sql_value shortest_decimal(double real)
 {
     const double millionths = rint(real * 1e6);
@@ -354,6 +374,8 @@ static struct sql_value shortest_decimal(double real)
     } else {
         char text[TEXT_SIZE], *p;
 
+        /* More and more digits are tried, up to the 17 that always suffice. A normal double starts at 15,
+         * because fewer would only drop trailing zeros, which the last loop does anyway. */
         scale = isnormal(real) ? DOUBLE_DIGITS - 2 : 0;
         do
             snprintf(text, sizeof(text), "%.*e", ++scale, real);
@@ -391,7 +413,9 @@ void sql_double_print(struct bytes *out, double real)
     }
 
     struct sql_value x = shortest_decimal(real);
-    const int exponent = real == 0 || (real >= 1e-3 && real < 1e7) ? 0 : sql_decimal_digits(&x) - 1 - x.scale;
+    /* Java prints an exponent only outside of this range, and always a digit after the point. */
+    const bool is_plain = real == 0 || (real >= 1e-3 && real < 1e7);
+    const int exponent = is_plain ? 0 : sql_decimal_digits(&x) - 1 - x.scale;
 
     for (x.scale += exponent; x.scale < 1; x.scale++)
         x.unscaled *= 10;

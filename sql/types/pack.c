@@ -1,4 +1,4 @@
-/* The stored form of values. It is part of the state of queries, and has the version of that.
+/* The stored form of values. This form is part of a query's state, whose version covers it.
  *
  * A value begins with one byte: its kind + 1. Then follows:
  *   NULL            nothing
@@ -36,7 +36,10 @@ static void pack_double(struct bytes *out, double real)
 {
     uint64_t bits;
 
-    real = isnan(real) ? NAN : real == 0 ? 0 : real;
+    if (isnan(real)) /* Equal values need equal bytes, so all NaNs become one, and -0 becomes 0. */
+        real = NAN;
+    else if (real == 0)
+        real = 0;
     memcpy(&bits, &real, sizeof(bits));
     bits = htobe64(bits & SIGN_BIT ? ~bits : bits ^ SIGN_BIT);
     bytes_add(out, &bits, sizeof(bits));
@@ -58,6 +61,8 @@ static int compare_slices(const void *x, const void *y)
     return slice_cmp(*(const struct slice *)x, *(const struct slice *)y);
 }
 
+/* Packs a MAP's entries in the order of their keys. The entries get their pointers only at the end, because
+ * `packed` moves as it grows. */
 static void pack_sorted_entries(struct bytes *out, const struct sql_value *items, size_t n_entries)
 {
     struct slice *entries = heap_array(out->heap, struct slice, n_entries);
@@ -163,6 +168,7 @@ static bool unpack_double(struct slice *rest, double *out)
     return true;
 }
 
+/* The result points into the packed bytes, unless those have escaped zeros, which need a copy. */
 static bool unpack_bytes(struct arena *a, struct slice *rest, struct slice *out)
 {
     const uint8_t *from = rest->p;
@@ -181,6 +187,8 @@ static bool unpack_bytes(struct arena *a, struct slice *rest, struct slice *out)
     return true;
 }
 
+/* Refuses what sql_value_pack() can't have written: a STRUCT with the wrong number of fields, or a MAP whose
+ * keys don't ascend. */
 static bool unpack_items(struct arena *a, struct slice *rest, const struct sql_type *type,
                          struct sql_value *out)
 {
@@ -213,5 +221,7 @@ bool sql_value_unpack(struct arena *a, struct slice *rest, const struct sql_type
         return unpack_double(rest, &out->real);
     if (type->kind == SQL_STRING || type->kind == SQL_BYTES)
         return unpack_bytes(a, rest, &out->bytes) && (type->kind == SQL_BYTES || utf8_ok(out->bytes));
-    return type->kind >= SQL_ARRAY ? unpack_items(a, rest, type, out) : unpack_number(rest, type, out);
+    if (type->kind >= SQL_ARRAY)
+        return unpack_items(a, rest, type, out);
+    return unpack_number(rest, type, out);
 }

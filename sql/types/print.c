@@ -9,7 +9,7 @@ static void print_text(struct bytes *out, const char *text)
     bytes_add(out, text, strlen(text));
 }
 
-/* [1, 2] or {a=1, b=2} */
+/* Prints an ARRAY as [1, 2], and a MAP as {a=1, b=2}. */
 static void print_collection(struct bytes *out, const struct sql_value *value, const struct sql_type *type)
 {
     const bool is_map = value->kind == SQL_MAP;
@@ -23,7 +23,7 @@ static void print_collection(struct bytes *out, const struct sql_value *value, c
     print_text(out, is_map ? "}" : "]");
 }
 
-/* Struct{A=1,B=2}, without the fields that are NULL. */
+/* Prints a STRUCT as Kafka Connect does: Struct{A=1,B=2}, without the fields that are NULL. */
 static void print_struct(struct bytes *out, const struct sql_value *value, const struct sql_type *type)
 {
     print_text(out, "Struct{");
@@ -91,6 +91,8 @@ static void print_json_string(struct bytes *out, const struct sql_value *value, 
     bytes_drop(&text);
 }
 
+/* NULL, booleans and finite numbers are the same in JSON as in text. Other scalars become strings, as do a
+ * MAP's keys. */
 static void print_json(struct bytes *out, const struct sql_value *value, const struct sql_type *type)
 {
     if (value->kind < SQL_DOUBLE || (value->kind == SQL_DOUBLE && isfinite(value->real))) {
@@ -119,6 +121,6 @@ static void print_json(struct bytes *out, const struct sql_value *value, const s
 void sql_value_print_json(struct json *j, const char *name, const struct sql_value *value,
                           const struct sql_type *type)
 {
-    json_raw(j, name, SLICE(""));
+    json_raw(j, name, SLICE("")); /* writes only the comma and the name */
     print_json(j->out, value, type);
 }

@@ -1,4 +1,4 @@
-/* The sizes are roughly those of the text. */
+/* The sizes here are estimates of the text that a client gets. */
 #include "sql/types/result_size.h"
 
 enum { HEADER_BYTES_MAX = 16 << 20, TYPE_BYTES = 32, ROW_BYTES_MAX = 128 << 20 };
@@ -24,6 +24,7 @@ bool sql_row_size_add(size_t *total, const struct sql_value *value, const struct
     if (value->kind < SQL_STRING)
         return true;
     const size_t size = sql_value_text_size(value, type);
+    /* sql_value_text_size() stops counting a huge collection, whose real size may be far larger. */
     const bool is_measured = value->kind < SQL_ARRAY || size <= SQL_VALUE_BYTES_MAX;
 
     *total += size;

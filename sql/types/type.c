@@ -2,7 +2,7 @@
 #include "sql/types/type.h"
 #include <strings.h>
 
-enum { PARTS_MAX = 10 * 1000 };
+enum { PARTS_MAX = 10 * 1000 }; /* the most types within one type, at any depth */
 
 #define KIND(name) [SQL_##name] = {#name, {.kind = SQL_##name}}
 static const struct {
@@ -88,7 +88,9 @@ const struct sql_type *sql_type_as_decimal(const struct sql_type *type)
     static const struct sql_type integer = {.kind = SQL_DECIMAL, .precision = 10};
     static const struct sql_type bigint = {.kind = SQL_DECIMAL, .precision = 19};
 
-    return type->kind == SQL_DECIMAL ? type : type->kind == SQL_BIGINT ? &bigint : &integer;
+    if (type->kind == SQL_DECIMAL)
+        return type;
+    return type->kind == SQL_BIGINT ? &bigint : &integer;
 }
 
 static bool count_parts(const struct sql_type *type, int depth, int *parts)
@@ -124,8 +126,11 @@ static void print_type(struct bytes *out, const struct sql_type *type)
         print_type(out, type->element);
     for (int i = 0; i < type->fields.n; i++) {
         bytes_printf(out, i ? ", `" : "`");
-        for (const char *c = type->fields.v[i].name; *c; c++)
-            bytes_add(out, *c == '`' ? "``" : c, *c == '`' ? 2 : 1);
+        for (const char *c = type->fields.v[i].name; *c; c++) {
+            if (*c == '`') /* A backtick in a name is doubled. */
+                bytes_add(out, c, 1);
+            bytes_add(out, c, 1);
+        }
         bytes_printf(out, "` ");
         print_type(out, type->fields.v[i].type);
     }
@@ -175,6 +180,7 @@ int sql_fields_match(const struct sql_fields *fields, const struct sql_field *fi
     return similar;
 }
 
+/* Returns the wider of two numeric types. A DECIMAL gets enough digits on both sides of the point. */
 static const struct sql_type *common_number(struct arena *a, const struct sql_type *x,
                                             const struct sql_type *y)
 {
@@ -183,12 +189,14 @@ static const struct sql_type *common_number(struct arena *a, const struct sql_ty
     x = sql_type_as_decimal(x);
     y = sql_type_as_decimal(y);
 
-    const int scale = max(x->scale, y->scale), whole = max(x->precision - x->scale, y->precision - y->scale);
+    const int scale = max(x->scale, y->scale);
+    const int whole = max(x->precision - x->scale, y->precision - y->scale);
 
     return sql_type_decimal(a, min(whole + scale, SQL_PRECISION_MAX), scale);
 }
 
-/* It has the fields of x, and then those that only y has. */
+/* Returns a STRUCT with the fields of x, and then those that only y has. Returns NULL if a shared field has
+ * no common type. */
 static const struct sql_type *common_struct(struct arena *a, const struct sql_type *x,
                                             const struct sql_type *y)
 {
@@ -198,8 +206,11 @@ static const struct sql_type *common_struct(struct arena *a, const struct sql_ty
         struct sql_field field = x->fields.v[i];
         const int at = sql_fields_match(&y->fields, &field, i);
 
-        if (at >= 0 && !(field.type = sql_type_common(a, field.type, y->fields.v[at].type)))
-            return NULL;
+        if (at >= 0) {
+            field.type = sql_type_common(a, field.type, y->fields.v[at].type);
+            if (!field.type)
+                return NULL;
+        }
         *vector_add(a, &fields) = field;
     }
     for (int i = 0; i < y->fields.n; i++)
@@ -225,8 +236,11 @@ const struct sql_type *sql_type_common(struct arena *a, const struct sql_type *x
 
     struct sql_type common = {.kind = x->kind, .element = sql_type_common(a, x->element, y->element)};
 
-    if (x->key && !(common.key = sql_type_common(a, x->key, y->key)))
-        return NULL;
+    if (x->key) {
+        common.key = sql_type_common(a, x->key, y->key);
+        if (!common.key)
+            return NULL;
+    }
     return common.element ? new_type(a, common) : NULL;
 }
 

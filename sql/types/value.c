@@ -20,7 +20,8 @@ struct sql_value sql_value_copy(struct arena *a, const struct sql_value *value)
     return SQL_ITEMS_VALUE(value->kind, items, value->items.n);
 }
 
-/* With a type, it also counts the names of fields and the zeros of decimals. */
+/* Returns `size` plus the value's size. With a `type`, it also counts what only the text has: the names of
+ * fields, and the zeros of decimals. */
 static size_t add_size(size_t size, const struct sql_value *value, const struct sql_type *type)
 {
     if (value->kind == SQL_STRING || value->kind == SQL_BYTES)
@@ -45,7 +46,7 @@ size_t sql_value_text_size(const struct sql_value *value, const struct sql_type 
     return add_size(0, value, type);
 }
 
-/* Packing sorts the entries. */
+/* Compares the packed forms, in which the entries are sorted, so that their order doesn't matter. */
 static int compare_maps(const struct sql_value *x, const struct sql_value *y)
 {
     struct heap *heap = heap_new(false);
@@ -73,7 +74,9 @@ int sql_value_compare(const struct sql_value *x, const struct sql_value *y)
     case SQL_DECIMAL:
         return sql_decimal_compare(x, y);
     case SQL_DOUBLE:
-        return isunordered(x->real, y->real) ? !isnan(y->real) - !isnan(x->real) : COMPARE(x->real, y->real);
+        if (isunordered(x->real, y->real)) /* NaN comes last, and equals itself. */
+            return !isnan(y->real) - !isnan(x->real);
+        return COMPARE(x->real, y->real);
     case SQL_STRING:
     case SQL_BYTES:
         return slice_cmp(x->bytes, y->bytes);
@@ -114,6 +117,8 @@ struct sql_value sql_value_map(struct heap *heap, struct sql_value *items, int n
     for (size_t i = 0; i < n_entries; i++)
         entries[i] = &items[2 * i];
     qsort(entries, n_entries, sizeof(*entries), compare_keys_and_places);
+    /* Equal keys are now adjacent, in their original order. Going backwards hands the last value on to the
+     * first key. */
     for (size_t i = n_entries - 1; i > 0; i--) {
         if (sql_value_compare(entries[i - 1], entries[i]) == 0) {
             entries[i - 1][1] = entries[i][1];

@@ -53,6 +53,10 @@ $(addprefix $(B)/,$(MEASURED)): $(B)/tests/coverage/counters.o
 $(addprefix $(B)/,$(MEASURED)): private ALL_LDFLAGS += --coverage -fuse-ld=bfd -Wl,-T,tests/coverage/counters.ld -Wl,--wrap=__gcov_exit
 endif
 
+mutants: test-build ## takes terms out of conditions, by chance, and reports those that no quick test notices (COUNT=20, SEED=n, ONLY=folder)
+	@$(INSTALL) $(TEST_PACKAGES)
+	cd tests && V=$(V) /usr/bin/python3 -m mutants.run $(or $(COUNT),20) $(or $(SEED),$$(date +%s)) $(ONLY)
+
 # The other steps of .ci/run.
 
 QUICK = $(if $(LONG),,-q)
@@ -177,5 +181,5 @@ $(B)/fuzz_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 $(B)/canary_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 	$(CC) $(ALL_CFLAGS) -DFUZZ_CANARY $(ALL_LDFLAGS) -fsanitize=fuzzer,address,undefined -fno-sanitize=pointer-overflow $< $(FUZZ_WITH) -o $@ $(LIBS)
 
-.PHONY: test soak coverage unit long-unit sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test dist-test \
+.PHONY: test soak coverage mutants unit long-unit sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test dist-test \
 	portable-test packages fmt posix-test posix-build test-build integration-build asan-build deploy-build tsan-build fuzz-build

@@ -26,18 +26,27 @@ def command_of_make(variant, target, changed):
     return shlex.split(before + after)
 
 
-def build_with_bug(canary, variant, program, directory):
-    """Links a copy of build/VARIANT/PROGRAM in the directory. It only reads the build and the sources."""
-    lines = (ROOT / canary.file).read_text().split("\n")
-    lines[lines.index(canary.line)] = canary.replacement
-    source, bug, library = directory / "canary.c", directory / "canary.o", f"build/{variant}/libweir.a"
-    source.write_text("\n".join(lines))
+def compile_in_place_of(file, text, variant, directory):
+    """Compiles the text as make would compile the product's file, and returns the object, which lies in the directory."""
+    source, changed = directory / "changed.c", directory / "changed.o"
+    source.write_text(text)
+    compiler = command_of_make(variant, f"build/{variant}/{file.removesuffix('.c')}.o", file)
+    compiler[compiler.index(file)] = source
+    run(*compiler, "-iquote", Path(file).parent, "-o", changed, cwd=ROOT, timeout=None)
+    return changed
 
-    compiler = command_of_make(variant, f"build/{variant}/{canary.file.removesuffix('.c')}.o", canary.file)
-    compiler[compiler.index(canary.file)] = source
-    run(*compiler, "-iquote", Path(canary.file).parent, "-o", bug, cwd=ROOT, timeout=None)
 
+def link_with(changed, variant, program, directory):
+    """Links a copy of build/VARIANT/PROGRAM in the directory, with the changed object. It only reads the build."""
+    library = f"build/{variant}/libweir.a"
     linker = command_of_make(variant, f"build/{variant}/{program}", library)
-    linker.insert(linker.index(library), bug)  # what this object defines isn't taken from the library
+    linker.insert(linker.index(library), changed)  # what this object defines isn't taken from the library
     run(*linker, "-o", directory / program, cwd=ROOT, timeout=None)
     return directory / program
+
+
+def build_with_bug(canary, variant, program, directory):
+    """Returns a copy of build/VARIANT/PROGRAM that has the canary's bug."""
+    lines = (ROOT / canary.file).read_text().split("\n")
+    lines[lines.index(canary.line)] = canary.replacement
+    return link_with(compile_in_place_of(canary.file, "\n".join(lines), variant, directory), variant, program, directory)

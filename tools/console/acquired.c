@@ -2,16 +2,19 @@
 
 enum { RECORD_MAX = 256 << 20 }; /* after decompression */
 
+/* The progress through one partition's acquired offsets, which get their acknowledgements in order. */
 struct walk {
     const struct acquired_reader *reader;
     int32_t partition;
     /* The ranges that aren't fully acknowledged. */
     const struct ShareFetchResponse_AcquiredRecords *range, *end;
-    int64_t next; /* the first such offset in *range */
+    int64_t next; /* the first offset in *range that has no acknowledgement yet */
     struct arena *arena;
     struct acknowledgements *out;
 };
 
+/* Acknowledges the offsets from w->next to `last`. They extend the previous acknowledgement if that one is
+ * adjacent and has the same type, which keeps the request small. */
 static void acknowledgement_add(struct walk *w, int64_t last, enum acknowledge_type type)
 {
     struct ShareAcknowledgeRequest_AcknowledgementBatch *b = w->out->n ? &w->out->v[w->out->n - 1] : NULL;
@@ -40,7 +43,8 @@ static void acknowledge_through(struct walk *w, int64_t last, enum acknowledge_t
     }
 }
 
-/* E_CANCELED: deliver() has refused a record. */
+/* Delivers the acquired records of the batch, and skips those that belong to other members. Returns
+ * E_CANCELED if deliver() has refused a record. */
 static enum err read_batch(struct walk *w, const struct batch_view *batch)
 {
     struct acquired_record r = {.partition = w->partition, .batch = batch};
@@ -52,8 +56,11 @@ static enum err read_batch(struct walk *w, const struct batch_view *batch)
     if (batch->attributes & BATCH_CONTROL)
         return E_OK;
     record_iter_open(&it, w->arena->heap, w->reader->codecs, batch, RECORD_MAX);
-    while (!err && w->range < w->end && !(err = record_next(&it, &r.record))) {
-        if (r.record.offset > w->next)
+    while (!err && w->range < w->end) {
+        err = record_next(&it, &r.record);
+        if (err)
+            break;
+        if (r.record.offset > w->next) /* compaction has removed the offsets in between */
             acknowledge_through(w, r.record.offset - 1, ACKNOWLEDGE_GAP);
         if (w->range == w->end || r.record.offset != w->next)
             continue;
@@ -67,6 +74,7 @@ static enum err read_batch(struct walk *w, const struct batch_view *batch)
     return err == E_EOF ? E_OK : err;
 }
 
+/* Reports `err` to the caller of acquired_read() if it means that a batch is damaged. Returns `err`. */
 static enum err note_damage(struct walk *w, enum err err)
 {
     if (err && err != E_CANCELED && err != E_EOF) {
@@ -98,7 +106,10 @@ bool acquired_read(const struct acquired_reader *reader, const struct ShareFetch
                      .next = ranges->first_offset,
                      .arena = a,
                      .out = out};
-    while (!err && w.range < w.end && !(err = note_damage(&w, batch_next(&rest, &batch)))) {
+    while (!err && w.range < w.end) {
+        err = note_damage(&w, batch_next(&rest, &batch));
+        if (err)
+            break;
         if (batch.last_offset < w.next)
             continue;
         err = note_damage(&w, read_batch(&w, &batch));
@@ -109,6 +120,8 @@ bool acquired_read(const struct acquired_reader *reader, const struct ShareFetch
             err = E_OK;
         }
     }
+    /* Offsets after the response's last batch have no records. But if we stopped early, the remaining offsets
+     * may have records, which the group must deliver again. */
     acknowledge_through(&w, INT64_MAX, err == E_EOF ? ACKNOWLEDGE_GAP : ACKNOWLEDGE_RELEASE);
     return true;
 }

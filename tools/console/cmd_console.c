@@ -2,7 +2,8 @@
  * them replaces this process by weir-console. */
 #include "tools/cli/commands.h"
 
-/* Kafka's scripts know no schemas, and weir-console doesn't know by which name it was called. */
+/* Adds --raw if weir was called by the name of one of Kafka's scripts, because those scripts know no schemas.
+ * weir-console can't decide that itself: it doesn't learn by which name weir was called. */
 static void add_raw_flag_for_script(struct tool *t)
 {
     char **argv = arena_array(&t->arena, char *, t->argc + 1);

@@ -62,8 +62,8 @@ static bool wants_records(const struct printer *p)
     return p->printed < p->max && !interrupted && !p->pipe_closed && !p->t->ended;
 }
 
-/* Empties t->out, and returns true if all of it was written. Even with nothing to write, it notices a closed
- * pipe. */
+/* Writes and empties t->out. Returns true if all bytes were written. The function calls try_write() even if
+ * t->out is empty, in order to notice a closed pipe. */
 static bool write_output(struct printer *p)
 {
     struct tool *t = p->t;
@@ -92,6 +92,7 @@ static bool next_header(void *headers, struct slice *key, struct slice *value)
     return record_header_next(headers, key, value, &bad);
 }
 
+/* Returns true once the whole record is written to stdout. Only then may the record be acknowledged. */
 static bool print_record(void *arg, const struct acquired_record *r)
 {
     struct printer *p = arg;
@@ -117,13 +118,16 @@ static bool print_record(void *arg, const struct acquired_record *r)
     return true;
 }
 
-/* As in Kafka's tool, a negative number means no limit. */
+/* Returns the limit that a flag sets, or INT64_MAX. As in Kafka's tool, a negative number means no limit. */
 static int64_t limit_of(const struct tool *t, const char *flag)
 {
-    return flag_given(&t->flags, flag) && flag_number(&t->flags, flag) >= 0 ? flag_number(&t->flags, flag)
-                                                                            : INT64_MAX;
+    if (!flag_given(&t->flags, flag) || flag_number(&t->flags, flag) < 0)
+        return INT64_MAX;
+    return flag_number(&t->flags, flag);
 }
 
+/* Polls until a limit is reached or the user interrupts. The time that the member needs to join the group
+ * doesn't count against --timeout-ms. */
 static void print_until_done(struct printer *p, struct share_member *m)
 {
     int64_t last_record_at = session_now(p->t);
@@ -176,10 +180,19 @@ static int32_t setting_number(struct tool *t, const char *name, const char *othe
     return (int32_t)number;
 }
 
+static enum acknowledge_type acknowledge_type_of(const struct flags *flags)
+{
+    if (flag_given(flags, "reject"))
+        return ACKNOWLEDGE_REJECT;
+    return flag_given(flags, "release") ? ACKNOWLEDGE_RELEASE : ACKNOWLEDGE_ACCEPT;
+}
+
+/* Fills the member's options from the flags and the consumer's settings. Returns false after tool_usage(). */
 static bool options_read(struct printer *p, struct share_member_options *o)
 {
     struct tool *t = p->t;
-    const char *group = flag_text(&t->flags, "group"), *rack = setting_text(t, "client.rack", NULL);
+    const char *group = flag_text(&t->flags, "group");
+    const char *rack = setting_text(t, "client.rack", NULL);
     const struct slice mode = SLICE(setting_text(t, "share.acquire.mode", "batch_optimized"));
 
     *o = (struct share_member_options){
@@ -191,9 +204,7 @@ static bool options_read(struct printer *p, struct share_member_options *o)
         .limits_strictly = p->max < INT64_MAX || slice_is_caseless(mode, "record_limit"),
         .max_records = setting_number(t, "max.poll.records", "500"),
         .max_bytes = setting_number(t, "fetch.max.bytes", "52428800"),
-        .reader = {.type = flag_given(&t->flags, "reject")    ? ACKNOWLEDGE_REJECT
-                           : flag_given(&t->flags, "release") ? ACKNOWLEDGE_RELEASE
-                                                              : ACKNOWLEDGE_ACCEPT,
+        .reader = {.type = acknowledge_type_of(&t->flags),
                    .rejects_damaged = flag_given(&t->flags, "reject-message-on-error"),
                    .deliver = print_record,
                    .arg = p}};
@@ -213,7 +224,6 @@ void cmd_share_consume(struct tool *t)
     struct printer p = {.t = t, .topic = flag_text(&t->flags, "topic"), .max = limit_of(t, "max-messages")};
     struct share_member_options options;
     struct properties format;
-    const char *why;
 
     flag_apply_alias(&t->flags, "property", "formatter-property");
     flag_apply_alias(&t->flags, "consumer-property", "command-property");
@@ -223,9 +233,12 @@ void cmd_share_consume(struct tool *t)
         tool_usage(t, "share-consume needs --topic NAME");
     else if (flag_given(&t->flags, "reject") && flag_given(&t->flags, "release"))
         tool_usage(t, "--reject can't be combined with --release");
-    else if (tool_read_flag_properties(t, "formatter-config", "formatter-property", &format) &&
-             (why = record_format_init(&p.format, &format, &t->flags, &t->arena)))
-        tool_usage(t, "%s", why);
+    else if (tool_read_flag_properties(t, "formatter-config", "formatter-property", &format)) {
+        const char *why = record_format_init(&p.format, &format, &t->flags, &t->arena);
+
+        if (why)
+            tool_usage(t, "%s", why);
+    }
     if (t->ended || !session_begin(t) || !options_read(&p, &options))
         return;
     if (short_form_has_name(&t->flags) && !topic_check_exists(t, p.topic))

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The first row whose words are in the text counts. The words are those that librdkafka's versions have in
- * common. */
+/* The errors that librdkafka's log lines stand for. The first row whose words occur in a line applies. The
+ * rows have only words that all versions of librdkafka use. */
 static const struct {
     const char *words;
     enum err err;
@@ -43,35 +43,39 @@ static const char *text_after(const char *text, const char *words)
  * line, or NULL. */
 static const char *parse_broker_name(const char *line, struct connect_error *out)
 {
-    const char *rest = text_after(line, ": "), *host = text_after(line, "://"), *slash;
+    const char *rest = text_after(line, ": ");
+    const char *host = text_after(line, "://");
     int64_t id;
 
     if (!rest)
         return NULL;
     host = host && host < rest ? host : line;
-    slash = memchr(host, '/', (size_t)(rest - host));
+    const char *slash = memchr(host, '/', (size_t)(rest - host));
+    /* A connection to a coordinator has no "/ID". Its broker's own connection reports the same failure. */
     if (!slash)
-        return NULL; /* a coordinator's connection; the broker's own reports the same */
+        return NULL;
     (void)snprintf(out->address, sizeof(out->address), "%.*s", (int)(slash - host), host);
-    out->node =
-        slice_int(slice_of(slash + 1, (size_t)(rest - slash - 3)), 0, INT32_MAX, &id) ? (int32_t)id : -1;
+    const struct slice id_text = slice_of(slash + 1, (size_t)(rest - slash - 3)); /* between "/" and ": " */
+    out->node = slice_int(id_text, 0, INT32_MAX, &id) ? (int32_t)id : -1;
     return rest;
 }
 
 /* Copies the reason without librdkafka's words before and after it. */
 static void set_detail(struct connect_error *out, const char *text)
 {
-    const char *from = text_after(text, "SASL authentication error: "), *end;
+    const char *from = text_after(text, "SASL authentication error: ");
 
     if (!from)
         from = text_after(text, "Unsupported SASL mechanism: ");
     if (!from)
         from = text;
-    end = strstr(from, " (after ");
+    const char *end = strstr(from, " (after ");
     (void)snprintf(out->detail, sizeof(out->detail), "%.*s", (int)(end ? (size_t)(end - from) : strlen(from)),
                    from);
 }
 
+/* Collects what connect_problem_of() needs to know about the failure. `text` is the part of `line` after the
+ * broker's name. */
 static struct connect_facts read_facts(const char *line, const char *text, bool first_contact)
 {
     const enum err err = find_cause(text);
@@ -96,20 +100,18 @@ static struct connect_facts read_facts(const char *line, const char *text, bool 
 
 bool connect_log_parse(const char *facility, const char *line, bool first_contact, struct connect_error *out)
 {
-    const char *text, *verdict;
-
     *out = (struct connect_error){.err = E_TLS};
-    text = parse_broker_name(line, out);
+    const char *text = parse_broker_name(line, out);
     if (!text)
         return false;
-    verdict = strcmp(facility, "SSLCERTVRFY") == 0 ? text_after(text, CONNECT_LOG_VERDICT) : NULL;
+    const char *verdict = strcmp(facility, "SSLCERTVRFY") == 0 ? text_after(text, CONNECT_LOG_VERDICT) : NULL;
     if (verdict) {
         out->problem = connect_problem_of_tls(
             tls_fault_of_verdict(strtol(verdict, NULL, 10), out->detail, sizeof(out->detail)));
         return true;
     }
-    if (strcmp(facility, "FAIL") != 0 ||
-        strstr(text, "certificate verify failed")) /* its verdict came first */
+    /* A refused certificate was already reported by the line with OpenSSL's verdict, which says more. */
+    if (strcmp(facility, "FAIL") != 0 || strstr(text, "certificate verify failed"))
         return false;
     const struct connect_facts facts = read_facts(line, text, first_contact);
     out->err = facts.err;

@@ -20,14 +20,13 @@ static void window_add(struct latency_window *w, int64_t us, int64_t bytes)
     w->n++;
     w->bytes += bytes;
     w->sum_us += us;
-    if (us > w->max_us)
-        w->max_us = us;
+    w->max_us = max(w->max_us, us);
 }
 
 void latency_add(struct latency *l, int64_t us, int64_t bytes)
 {
     if (l->all.n % l->every == 0 && l->n_samples < LATENCY_SAMPLES)
-        l->samples_us[l->n_samples++] = us > INT32_MAX ? INT32_MAX : (int32_t)us;
+        l->samples_us[l->n_samples++] = (int32_t)min(us, INT32_MAX);
     window_add(&l->all, us, bytes);
     window_add(&l->window, us, bytes);
 }
@@ -57,5 +56,5 @@ int64_t latency_percentile_us(struct latency *l, double part)
         return 0;
     qsort(l->samples_us, (size_t)l->n_samples, sizeof(*l->samples_us), compare_samples);
     int64_t at = (int64_t)(part * (double)l->n_samples);
-    return l->samples_us[at < l->n_samples ? at : l->n_samples - 1];
+    return l->samples_us[min(at, l->n_samples - 1)];
 }

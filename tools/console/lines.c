@@ -56,11 +56,12 @@ const char *line_rules_check(const struct line_rules *r)
     return NULL;
 }
 
-/* Moves the text before `mark` from `rest` to `out`, and drops the mark. false: there is no mark. */
-static bool split_at(struct slice *rest, const char *mark, struct slice *out)
+/* Moves the text before the first `separator` from `rest` to `out`, and drops the separator. Returns false,
+ * and changes nothing, if `rest` has no separator. */
+static bool split_at(struct slice *rest, const char *separator, struct slice *out)
 {
-    size_t len = strlen(mark);
-    uint8_t *at = rest->len ? memmem(rest->p, rest->len, mark, len) : NULL;
+    size_t len = strlen(separator);
+    uint8_t *at = rest->len ? memmem(rest->p, rest->len, separator, len) : NULL;
 
     if (!at)
         return false;
@@ -74,6 +75,7 @@ static struct slice null_if_marker(const struct line_rules *r, struct slice s)
     return r->null_marker && slice_eq(s, SLICE(r->null_marker)) ? SLICE_NULL : s;
 }
 
+/* Splits text such as "a:1,b:2" into out->headers. Returns NULL, or an error message. */
 static const char *headers_split(const struct line_rules *r, struct slice text, struct arena *a,
                                  struct line_parts *out)
 {
@@ -105,9 +107,8 @@ const char *line_split(const struct line_rules *r, struct slice line, struct are
     *out = (struct line_parts){0};
     if (r->parse_headers) {
         if (split_at(&line, r->headers_delimiter, &headers)) {
-            const char *why = r->null_marker && slice_eq(headers, SLICE(r->null_marker))
-                                  ? NULL
-                                  : headers_split(r, headers, a, out);
+            const bool is_null = r->null_marker && slice_eq(headers, SLICE(r->null_marker));
+            const char *why = is_null ? NULL : headers_split(r, headers, a, out);
 
             if (why)
                 return why;

@@ -1,7 +1,7 @@
 #include "tools/console/newest.h"
 #include <stdlib.h>
 
-enum { WIDENING = 4 };
+enum { WIDENING = 4 }; /* Each window is this many times as wide as the one before. */
 
 void newest_init(struct newest *n, struct heap *heap, int wanted)
 {
@@ -32,14 +32,15 @@ void newest_add_partition(struct newest *n, int64_t begin, int64_t end)
         .from = end, .to = end, .first = end, .begin = min(begin, end), .oldest_ms = INT64_MAX};
 }
 
-/* Remembers the record, and returns the greatest timestamp of it and those shortly before it. */
+/* Returns the greatest timestamp of this record and of those in the NEWEST_LOOK_BACK offsets before it.
+ * Remembers the record for the next call. */
 static int64_t look_back(struct newest *n, struct newest_part *p, int64_t offset, int64_t time_ms)
 {
     *vector_add(n->heap, &p->recent) = (struct newest_record){.offset = offset, .time_ms = time_ms};
     while (p->recent.v[0].offset < offset - NEWEST_LOOK_BACK)
         vector_remove(&p->recent, 0, 1);
-    for (int i = 0; i < p->recent.n; i++)
-        time_ms = max(time_ms, p->recent.v[i].time_ms);
+    each (recent, p->recent)
+        time_ms = max(time_ms, recent->time_ms);
     return time_ms;
 }
 
@@ -50,8 +51,8 @@ void newest_add(struct newest *n, struct newest_record record)
     record.time_ms = look_back(n, p, record.offset, record.time_ms);
     if (record.offset < p->first)
         return;
-    if (p->window.n ==
-        2 * n->wanted) { /* a wide window may be full of records, and only its last ones matter */
+    /* A wide window may be full of records, but only its last `wanted` ones can be among the newest. */
+    if (p->window.n == 2 * n->wanted) {
         free_texts(n, p->window.v, n->wanted);
         vector_remove(&p->window, 0, n->wanted);
     }
@@ -70,20 +71,21 @@ static int record_order(const void *left, const void *right)
     return (a->offset > b->offset) - (a->offset < b->offset);
 }
 
+/* Moves the window's records to the candidates, the last record first. A record counts as no newer than those
+ * after it, so that sorting by time keeps the order of the partition's offsets. */
 static void merge_window(struct newest *n, struct newest_part *p)
 {
     while (p->window.n > 0) {
         struct newest_record record = p->window.v[--p->window.n];
 
-        if (record.time_ms < p->oldest_ms)
-            p->oldest_ms = record.time_ms;
+        p->oldest_ms = min(p->oldest_ms, record.time_ms);
         record.time_ms = p->oldest_ms;
         *vector_add(n->heap, &n->records) = record;
     }
 }
 
-/* A partition is finished if one of its records is dropped or is the oldest that stays, because its unread
- * ones are older still. */
+/* Drops all candidates but the newest n->wanted. A partition needs no more reading if one of its records is
+ * dropped or is the oldest that stays, because its unread records are older still. */
 static void keep_newest(struct newest *n)
 {
     const int excess = n->records.n - n->wanted;

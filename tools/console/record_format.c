@@ -2,6 +2,7 @@
 #include "base/text/text.h"
 #include "base/text/utf8.h"
 
+/* Sets one of Kafka's formatter properties. Returns NULL, or a message that says what is wrong. */
 static const char *set_format_property(struct record_format *f, const char *name, const char *value)
 {
     const struct {
@@ -30,28 +31,29 @@ static const char *set_format_property(struct record_format *f, const char *name
             *rows[i].text = value;
         return NULL;
     }
-    if (strstr(name, "deserializer"))
-        return strstr(value, "StringDeserializer") || strstr(value, "ByteArrayDeserializer")
-                   ? NULL
-                   : "only StringDeserializer and ByteArrayDeserializer are built in: bytes are printed as "
-                     "they are";
-    return "there is no such property; --help lists them";
+    if (!strstr(name, "deserializer"))
+        return "there is no such property; --help lists them";
+    if (strstr(value, "StringDeserializer") || strstr(value, "ByteArrayDeserializer"))
+        return NULL;
+    return "only StringDeserializer and ByteArrayDeserializer are built in: bytes are printed as they are";
 }
 
 const char *record_format_init(struct record_format *f, const struct properties *p, const struct flags *flags,
                                struct arena *a)
 {
-    const char *why = NULL,
-               *java[] = {flag_text(flags, "key-deserializer"), flag_text(flags, "value-deserializer")};
+    const char *java[] = {flag_text(flags, "key-deserializer"), flag_text(flags, "value-deserializer")};
+    const char *why = NULL;
 
     *f = (struct record_format){.value = true,
                                 .key_separator = "\t",
                                 .line_separator = "\n",
                                 .headers_separator = ",",
                                 .null_literal = "null"};
-    for (int i = 0; i < p->n; i++)
-        if ((why = set_format_property(f, p->v[i].name, p->v[i].value)))
-            return arena_printf(a, "%s: %s", p->v[i].name, why);
+    each (property, *p) {
+        why = set_format_property(f, property->name, property->value);
+        if (why)
+            return arena_printf(a, "%s: %s", property->name, why);
+    }
     for (int i = 0; i < 2 && !why; i++)
         if (java[i])
             why = set_format_property(f, "deserializer", java[i]);
@@ -71,6 +73,8 @@ static void print_bytes_or_null(struct bytes *out, const struct record_format *f
         bytes_printf(out, "%s", f->null_literal);
 }
 
+/* Prints the decoded JSON if there is any, and otherwise the bytes. Bytes that couldn't be decoded are
+ * printed in hex, with the reason. */
 static void print_key_or_value(struct bytes *out, const struct record_format *f, struct slice bytes,
                                const struct decoded *d)
 {
@@ -130,7 +134,7 @@ static void print_text(struct bytes *out, const struct record_format *f, const s
         bytes_printf(begin_part(&line), "Delivery:NOT_PRESENT");
     else if (f->delivery)
         bytes_printf(begin_part(&line), "Delivery:%d", record->delivery_count);
-    if (f->epoch) /* neither librdkafka 2.0 nor Kafka's console share consumer reports it */
+    if (f->epoch) /* neither librdkafka 2.0 nor Kafka's console share consumer reports the leader epoch */
         bytes_printf(begin_part(&line), "Epoch:NOT_PRESENT");
     if (f->headers)
         headers_print(begin_part(&line), f, record);

@@ -24,11 +24,13 @@ struct assigned_partition {
     int32_t index;
 };
 
+/* A broker that leads some of the member's partitions. The member has one share session with each. */
 struct leader {
     int32_t node;
     int32_t epoch; /* of the next request in its share session */
     VECTOR(struct ShareFetchRequest_FetchPartition) partitions;
-    struct client_call *call; /* of the present step; NULL: none */
+    /* This poll's ShareFetch, and then its ShareAcknowledge; NULL if there is none. */
+    struct client_call *call;
 };
 
 struct share_member {
@@ -54,7 +56,7 @@ struct share_member {
     uint32_t polls;
     bool busy; /* the last poll got records, so the next doesn't wait at idle leaders */
 
-    /* The last error that may pass. */
+    /* The last temporary error. A poll without trouble clears it. */
     enum err error;
     int64_t error_since;
     bool warned;
@@ -76,7 +78,8 @@ static void fail(struct share_member *m, const char *why)
         tool_fail(m->t, "share group %s can't read topic %s: %s", m->o.group, m->o.topic, why);
 }
 
-/* Returns true if there is no error. */
+/* Returns true if `err` is E_OK. A permanent error ends the command. Any other error is remembered, and makes
+ * the member request the metadata again. */
 static bool error_check(struct share_member *m, enum err err, struct slice message)
 {
     if (is_permanent(err)) {
@@ -100,7 +103,7 @@ bool share_member_is_joining(const struct share_member *m)
     return !m->error && m->assigned.n == 0 && session_now(m->t) - m->opened_at < JOIN_MS * NS_PER_MS;
 }
 
-/* NULL: the member can fetch, or is still joining. */
+/* Returns why the member can't fetch, or NULL if it can, or is still joining. */
 static const char *why_stalled(const struct share_member *m)
 {
     if (m->error)
@@ -147,7 +150,8 @@ static const void *response_of(struct share_member *m, const struct client_call 
     return call && error_check(m, call->err, SLICE_NULL) ? call->out : NULL;
 }
 
-/* Asks the bootstrap servers. If they fail, later requests go to each broker of the cluster in turn. */
+/* Sends a request that any broker can answer, and returns the response or NULL. The bootstrap servers are
+ * asked first. After each failure, the next request goes to the next broker of the cluster. */
 static const void *ask_any_broker(struct share_member *m, int16_t api_key, const void *in)
 {
     const uint32_t i = m->contact % ((uint32_t)m->brokers.n + 1);
@@ -165,10 +169,13 @@ static int assigned_order(const void *a, const void *b)
 {
     const struct assigned_partition *x = a, *y = b;
 
-    return x->index != y->index ? (x->index > y->index) - (x->index < y->index)
-                                : memcmp(&x->topic_id, &y->topic_id, sizeof(x->topic_id));
+    if (x->index != y->index)
+        return x->index < y->index ? -1 : 1;
+    return memcmp(&x->topic_id, &y->topic_id, sizeof(x->topic_id));
 }
 
+/* If the group has assigned the partition to this member, adds the partition to its leader's entry in
+ * m->leaders. There are never more leaders than brokers, whatever the response says. */
 static void add_if_assigned(struct share_member *m,
                             const struct MetadataResponse_MetadataResponsePartition *p)
 {
@@ -199,8 +206,8 @@ static const struct MetadataRequest *metadata_request(struct share_member *m)
     return in;
 }
 
-/* Replaces all leaders. Their next fetches open new sessions, which replace the old ones. `out` may be
- * NULL. */
+/* Rebuilds the brokers and leaders from a Metadata response, which is NULL if the request has failed. The
+ * leaders' next fetches open new share sessions, which replace the old ones. */
 static void apply_metadata(struct share_member *m, const struct MetadataResponse *out)
 {
     m->refresh_due = session_now(m->t) + RETRY_MS * NS_PER_MS;
@@ -214,13 +221,13 @@ static void apply_metadata(struct share_member *m, const struct MetadataResponse
         session_set_node_address(m->t, b->node_id, b->host, (uint16_t)b->port);
         *vector_add(&m->arena, &m->brokers) = b->node_id;
     }
-    if (!error_check(
-            m, out->topics.n > 0 ? err_of_wire(out->topics.v[0].error_code) : E_UNKNOWN_TOPIC_OR_PARTITION,
-            SLICE_NULL))
+    const enum err err =
+        out->topics.n > 0 ? err_of_wire(out->topics.v[0].error_code) : E_UNKNOWN_TOPIC_OR_PARTITION;
+    if (!error_check(m, err, SLICE_NULL))
         return;
     m->topic_id = out->topics.v[0].topic_id;
-    for (int i = 0; i < out->topics.v[0].partitions.n; i++)
-        add_if_assigned(m, &out->topics.v[0].partitions.v[i]);
+    each (partition, out->topics.v[0].partitions)
+        add_if_assigned(m, partition);
     if (m->assigned.n > 0 && m->leaders.n == 0) /* the coordinator knows another topic of this name */
         m->stale = true;
 }
@@ -275,13 +282,14 @@ static void apply_assignment(struct share_member *m, const struct ShareGroupHear
     m->refresh_due = 0;
 }
 
-/* After any error the member joins again, because the response that it has missed may have had an
- * assignment. */
+/* Sends a heartbeat, and applies the response. After any error the member joins again, because a response
+ * that it has missed may have had an assignment. */
 static void heartbeat(struct share_member *m, int64_t now)
 {
-    const struct ShareGroupHeartbeatResponse *out =
-        m->coordinator >= 0 || find_coordinator(m) ? response_of(m, call_heartbeat(m)) : NULL;
+    const struct ShareGroupHeartbeatResponse *out = NULL;
 
+    if (m->coordinator >= 0 || find_coordinator(m))
+        out = response_of(m, call_heartbeat(m));
     if (!out || !code_check(m, out->error_code, out->error_message)) {
         m->coordinator = -1;
         m->epoch = EPOCH_OPEN;
@@ -292,8 +300,9 @@ static void heartbeat(struct share_member *m, int64_t now)
     if (out->assignment)
         apply_assignment(m, out->assignment);
     /* A new group gets its partitions a moment after the first heartbeat, so a new member asks again soon. */
-    const int64_t interval = out->heartbeat_interval_ms * NS_PER_MS, soon = (now - m->opened_at) / 4;
-    m->heartbeat_due = now + (m->assigned.n == 0 && soon < interval ? soon : interval);
+    const int64_t interval = out->heartbeat_interval_ms * NS_PER_MS;
+    const int64_t soon = (now - m->opened_at) / 4;
+    m->heartbeat_due = now + (m->assigned.n == 0 ? min(soon, interval) : interval);
 }
 
 /* ---- Records ---- */
@@ -316,7 +325,7 @@ static struct client_call *queue_fetch(struct share_member *m, struct leader *l,
     in->max_wait_ms = m->busy ? 0 : FETCH_WAIT_MS;
     in->min_bytes = 1;
     in->max_bytes = m->o.max_bytes;
-    in->max_records = in->batch_size = wanted < m->o.max_records ? (int32_t)wanted : m->o.max_records;
+    in->max_records = in->batch_size = (int32_t)min(wanted, m->o.max_records);
     in->share_acquire_mode = m->o.limits_strictly ? ACQUIRE_RECORD_LIMIT : ACQUIRE_BATCHES;
     if (in->share_session_epoch == EPOCH_OPEN) {
         PROTO_ARRAY_NEW(session_arena(m->t), ShareFetchRequest_FetchTopic, in->topics, 1);
@@ -346,6 +355,7 @@ static struct client_call *queue_acknowledge(struct share_member *m, int32_t nod
     return queue_call(m, client_node(node), API_ShareAcknowledge, in);
 }
 
+/* Delivers one partition's acquired records, and adds their acknowledgements to `done`. */
 static void deliver_partition(struct share_member *m, const struct client_call *call,
                               const struct ShareFetchResponse_PartitionData *p, acknowledged_partitions *done)
 {
@@ -378,11 +388,14 @@ static struct client_call *deliver_response(struct share_member *m, struct leade
         return NULL;
     }
     each (response, out->responses)
-        for (int k = 0; uuid_eq(response->topic_id, m->topic_id) && k < response->partitions.n; k++)
-            deliver_partition(m, l->call, &response->partitions.v[k], &done);
+        if (uuid_eq(response->topic_id, m->topic_id))
+            each (partition, response->partitions)
+                deliver_partition(m, l->call, partition, &done);
     return done.n > 0 ? queue_acknowledge(m, l->node, take_session_epoch(l), done) : NULL;
 }
 
+/* Warns if the leader didn't confirm the acknowledgements. They aren't repeated; the next fetch opens a new
+ * share session. */
 static void check_acknowledged(struct share_member *m, struct leader *l)
 {
     const struct ShareAcknowledgeResponse *out = l->call->out;
@@ -403,8 +416,8 @@ static void check_acknowledged(struct share_member *m, struct leader *l)
     l->epoch = EPOCH_OPEN;
 }
 
-/* `wanted` is divided among the leaders, because a record that is acquired in vain uses up one of its
- * deliveries. */
+/* Fetches from all leaders at once, delivers the records, and acknowledges them. The `wanted` records are
+ * divided among the leaders, because a record that is acquired in vain uses up one of its deliveries. */
 static void fetch_and_acknowledge(struct share_member *m, int64_t wanted)
 {
     struct leader *leaders = m->leaders.v;
@@ -412,7 +425,9 @@ static void fetch_and_acknowledge(struct share_member *m, int64_t wanted)
 
     m->polls++;
     for (int i = 0; i < n; i++) {
-        const int64_t part = wanted / n + ((m->polls + (uint32_t)i) % (uint32_t)n < wanted % n);
+        /* The leaders take turns in getting the remainder, so that each is asked even if `wanted` is 1. */
+        const bool gets_one_more = (m->polls + (uint32_t)i) % (uint32_t)n < wanted % n;
+        const int64_t part = wanted / n + gets_one_more;
 
         leaders[i].call = part > 0 ? queue_fetch(m, &leaders[i], part) : NULL;
     }
@@ -461,6 +476,7 @@ void share_member_poll(struct share_member *m, int64_t wanted)
     if (!m->stale && m->epoch > 0)
         m->error = E_OK;
     warn_once_if_stalled(m, began);
+    /* Don't spin if nothing has made this poll wait, as when there is no leader to fetch from. */
     if (!was_busy && !m->busy && session_now(t) - began < RETRY_MS * NS_PER_MS)
         session_pause(t, RETRY_MS);
 }
@@ -473,8 +489,9 @@ void share_member_close(struct share_member *m)
         if (leader->epoch != EPOCH_OPEN)
             (void)queue_acknowledge(m, leader->node, EPOCH_CLOSE, (acknowledged_partitions){0});
     session_wait(m->t);
-    /* The coordinator may have moved since the last heartbeat. */
-    if (m->t->ended ? m->coordinator >= 0 : find_coordinator(m) || m->coordinator >= 0)
+    /* The coordinator may have moved since the last heartbeat. If the lookup fails, the old one is tried. */
+    const bool has_found = !m->t->ended && find_coordinator(m);
+    if (has_found || m->coordinator >= 0)
         (void)call_heartbeat(m);
     vector_drop(m->t->heap, &m->assigned);
     arena_drop(&m->arena);

@@ -49,6 +49,7 @@ static void print_table(struct sql_formatter *f)
     table_print(&f->table, f->screen_width > 0 ? f->screen_width : INT_MAX, f->out);
 }
 
+/* Adds a value to the table. Numbers and times are marked as such, so that the table doesn't shorten them. */
 static void add_table_cell(struct sql_formatter *f, const struct sql_value *value,
                            const struct sql_result_column *column)
 {
@@ -63,10 +64,10 @@ static void add_table_cell(struct sql_formatter *f, const struct sql_value *valu
     } else {
         f->field.len = 0;
         sql_print_cell(&f->field, value, column->type);
-        table_add(&f->table, bytes_slice(&f->field),
-                  sql_kind_is_number(value->kind) ? CELL_NUMBER
-                  : is_time                       ? CELL_WHOLE
-                                                  : CELL_TEXT);
+        if (sql_kind_is_number(value->kind))
+            table_add(&f->table, bytes_slice(&f->field), CELL_NUMBER);
+        else
+            table_add(&f->table, bytes_slice(&f->field), is_time ? CELL_WHOLE : CELL_TEXT);
     }
 }
 
@@ -90,7 +91,8 @@ static bool is_name_taken(const struct sql_formatter *f, int column)
     return f->result.is_continuous && strcmp(f->json_names[column], DELETED_COLUMN) == 0;
 }
 
-/* Most readers of JSON would silently drop one of two fields with the same name. */
+/* Gives each column a unique name, because most readers of JSON would silently drop one of two fields with
+ * the same name. */
 static void choose_json_names(struct sql_formatter *f)
 {
     f->json_names = arena_array(&f->arena, *f->json_names, f->result.n_columns);
@@ -141,7 +143,8 @@ static void print_json_row(struct sql_formatter *f, const struct sql_row *row)
     end_line(f);
 }
 
-/* An empty string has quotes, and NULL has none. */
+/* Appends a field to the line, with quotes if it needs them. An empty string has quotes, so that it differs
+ * from NULL, which has none. */
 static void add_csv_field(struct sql_formatter *f, int column, struct sql_value value,
                           const struct sql_type *type)
 {
@@ -223,6 +226,7 @@ bool sql_formatter_end(struct sql_formatter *f)
 
 /* ---- errors ---- */
 
+/* Returns the first position from `at` on that isn't in the middle of a UTF-8 character. */
 static size_t character_start(struct slice text, size_t at)
 {
     while (at < text.len && (text.p[at] & 0xc0) == 0x80)
@@ -230,7 +234,8 @@ static size_t character_start(struct slice text, size_t at)
     return min(at, text.len);
 }
 
-/* Returns the width of what it has printed. */
+/* Prints the bytes of `line` from `from` to before `to`, with a blank for each tab. Returns their width on
+ * the screen. */
 static int print_part(struct bytes *out, struct slice line, size_t from, size_t to)
 {
     size_t start = out->len;
@@ -243,25 +248,30 @@ static int print_part(struct bytes *out, struct slice line, size_t from, size_t 
     return text_screen_width(slice_of(out->p + start, out->len - start));
 }
 
+/* Prints the line, and below it carets under the `len` bytes from `at` on. Of a long line, only the part
+ * around that place is printed. */
 static void print_excerpt(struct bytes *out, struct slice line, size_t at, size_t len)
 {
     size_t first =
         line.len > EXCERPT_MAX && at > EXCERPT_BEFORE ? character_start(line, at - EXCERPT_BEFORE) : 0;
-    size_t last = character_start(line, first + EXCERPT_MAX), end = min(at + len, last);
+    const size_t last = character_start(line, first + EXCERPT_MAX);
+    const size_t end = min(at + len, last);
 
     bytes_printf(out, " %s", first > 0 ? "…" : " ");
     int indent = print_part(out, line, first, at);
-    int marks = print_part(out, line, at, end);
+    int carets = print_part(out, line, at, end);
     print_part(out, line, end, last);
     bytes_printf(out, "%s\n  %*s^", last < line.len ? "…" : "", indent, "");
-    for (int i = 1; i < marks; i++)
+    for (int i = 1; i < carets; i++)
         bytes_add(out, "^", 1);
     bytes_add(out, "\n", 1);
 }
 
 void sql_format_error(struct bytes *out, const struct sql_error *e, struct slice text, const char *path)
 {
-    size_t at = (uintptr_t)e->place.p - (uintptr_t)text.p, start = 0;
+    size_t at =
+        (uintptr_t)e->place.p - (uintptr_t)text.p; /* beyond text.len if the place is in another text */
+    size_t start = 0;                              /* of the line with the error */
     bool has_place = e->place.p && at <= text.len;
     int line = 1;
 

@@ -1,4 +1,5 @@
-/* Starts and stops the parts of a server, and reads the cluster's ACLs for them. */
+/* Starts and stops the parts of a SQL server, and reads the cluster's ACLs, by which those parts decide what
+ * each caller may do. */
 #include "tools/console/sql_serving.h"
 #include "base/call.h"
 #include "base/check.h"
@@ -63,17 +64,20 @@ static bool fail_to_read_rules(struct sql_error *e, int code)
         code);
 }
 
-/* A setting without a value isn't set, unless the broker hides it. */
+/* Copies one of the two broker settings that affect access into `rules`. A setting without a value isn't set,
+ * unless the broker hides it as sensitive; then its value is unknown. */
 static void apply_setting(struct arena *a,
                           const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c,
                           struct sql_access_rules *rules)
 {
     if (slice_is(c->name, "super.users"))
         rules->super_users = arena_str(a, c->value);
-    else if (slice_is(c->name, "allow.everyone.if.no.acl.found"))
-        rules->without_acl = c->is_sensitive           ? SQL_NO_ACL_UNKNOWN
-                             : slice_is_true(c->value) ? SQL_NO_ACL_ALLOWS
-                                                       : SQL_NO_ACL_DENIES;
+    if (!slice_is(c->name, "allow.everyone.if.no.acl.found"))
+        return;
+    if (c->is_sensitive)
+        rules->without_acl = SQL_NO_ACL_UNKNOWN;
+    else
+        rules->without_acl = slice_is_true(c->value) ? SQL_NO_ACL_ALLOWS : SQL_NO_ACL_DENIES;
 }
 
 static bool read_settings(struct tool *t, int32_t broker, struct sql_access_rules *rules, struct sql_error *e)
@@ -95,7 +99,9 @@ static bool read_settings(struct tool *t, int32_t broker, struct sql_access_rule
     return true;
 }
 
-/* It asks the broker that the cluster names for admin requests, which is alive and has current metadata. */
+/* Reads the cluster's ACLs and the settings that go with them. rules->acls is NULL if the cluster has no
+ * authorizer. The requests go to the broker that the cluster names for admin requests, which is alive and has
+ * current metadata. */
 static bool read_rules(struct server *s, struct sql_access_rules *rules, struct sql_error *e)
 {
     struct tool *t = s->tool;
@@ -107,8 +113,10 @@ static bool read_rules(struct server *s, struct sql_access_rules *rules, struct 
         send_request(t, client_any(), API_Metadata, &(struct MetadataRequest){0}, e);
 
     s->routes.reaches_cluster = cluster != NULL;
-    if (!cluster ||
-        !(rules->acls = send_request(t, client_node(cluster->controller_id), API_DescribeAcls, &all, e)))
+    if (!cluster)
+        return false;
+    rules->acls = send_request(t, client_node(cluster->controller_id), API_DescribeAcls, &all, e);
+    if (!rules->acls)
         return false;
     if (!s->routes.cluster_id)
         s->routes.cluster_id = arena_str(&t->arena, cluster->cluster_id);
@@ -116,8 +124,9 @@ static bool read_rules(struct server *s, struct sql_access_rules *rules, struct 
         rules->acls = NULL;
         return true;
     }
-    return rules->acls->error_code ? fail_to_read_rules(e, rules->acls->error_code)
-                                   : read_settings(t, cluster->controller_id, rules, e);
+    if (rules->acls->error_code)
+        return fail_to_read_rules(e, rules->acls->error_code);
+    return read_settings(t, cluster->controller_id, rules, e);
 }
 
 static bool update_rights(struct server *s, struct sql_error *e)
@@ -131,23 +140,29 @@ static bool update_rights(struct server *s, struct sql_error *e)
     return ok;
 }
 
-/* A query without a creator was stored by someone who may write the catalog itself. Unknown rights pause a
- * query, like missing ones. */
+/* Returns true if the query's creator may still write its sink and read its inputs. A query without a creator
+ * needs no rights, because it was stored by someone who may write the catalog itself. If the ACLs are
+ * unknown, any query pauses, as if a right were missing. */
 static bool check_creator(void *server, const struct sql_definition *d, struct sql_error *e)
 {
     const struct server *s = server;
     struct sql_rights *rights = s->routes.shared.rights;
     const struct sql_identity who = {d->creator, d->creator_host};
-    bool ok = d->creator ? sql_rights_check(rights, who, SQL_RIGHT_WRITE, d->sink->topic, now_ms(s), e)
-                         : sql_rights_are_known(rights, now_ms(s), e);
+    bool ok;
 
+    if (d->creator)
+        ok = sql_rights_check(rights, who, SQL_RIGHT_WRITE, d->sink->topic, now_ms(s), e);
+    else
+        ok = sql_rights_are_known(rights, now_ms(s), e);
     for (int i = 0; ok && d->creator && i < d->inputs.n; i++)
         ok = sql_rights_check(rights, who, SQL_RIGHT_READ, d->inputs.v[i]->topic, now_ms(s), e);
     e->retriable = false;
     return ok;
 }
 
-/* Very many ACLs are read less often, so that this takes at most a tenth of the time. */
+/* The main thread's work until the server stops: keeps the ACLs up to date, and frees idle producers and
+ * memory. If reading the ACLs takes long, they are read less often, so that this takes about a tenth of the
+ * time. */
 static void watch_cluster(struct server *s, const struct sql_service *service)
 {
     struct sql_error logged = {0};
@@ -214,8 +229,9 @@ static void print_url(struct server *s)
 {
     struct tool *t = s->tool;
     const char *host = flag_text(&t->flags, "host");
-    const char *url = arena_printf(&t->arena, strchr(host, ':') ? "%s://[%s]:%d" : "%s://%s:%d",
-                                   s->tls ? "https" : "http", host, s->at.port);
+    const char *scheme = s->tls ? "https" : "http";
+    const char *url =
+        arena_printf(&t->arena, strchr(host, ':') ? "%s://[%s]:%d" : "%s://%s:%d", scheme, host, s->at.port);
 
     row_begin(&t->rows, NULL);
     row_text(&t->rows, "url", SLICE(url));
@@ -254,6 +270,8 @@ static void run_service(struct server *s)
     sql_service_stop(service);
 }
 
+/* Creates the server's parts, listens, and runs until the server is interrupted. Then stops and frees the
+ * parts. */
 static void serve(struct server *s)
 {
     struct tool *t = s->tool;
@@ -314,11 +332,14 @@ static bool read_listener_flags(struct server *s)
     return !t->ended;
 }
 
+/* Refuses to listen beyond loopback without logins, or with logins but without TLS, unless a flag allows
+ * it. */
 static bool check_exposure(struct server *s)
 {
     struct tool *t = s->tool;
-    const bool has_logins = s->routes.shared.has_logins = client_security_login(t->options.security) != NULL;
+    const bool has_logins = client_security_login(t->options.security) != NULL;
 
+    s->routes.shared.has_logins = has_logins;
     if (s->routes.is_on_loopback)
         return true;
     if (!has_logins && !flag_given(&t->flags, "allow-anonymous"))
@@ -331,6 +352,8 @@ static bool check_exposure(struct server *s)
     return !t->ended;
 }
 
+/* Returns the users that SQL servers log in as, separated by semicolons: this server's own, and those of
+ * --server-principal. */
 static const char *list_server_principals(struct tool *t)
 {
     const struct sasl_login *login = client_security_login(t->options.security);

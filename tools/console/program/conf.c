@@ -58,8 +58,8 @@ bool console_conf_set(struct console *c, const char *name, const char *value)
         value = "none";
     if (strcmp(name, "group.id") == 0)
         c->group = arena_str(&c->arena, SLICE(value));
-    c->transactional = c->transactional || strcmp(name, "transactional.id") == 0;
-    c->idempotence = c->idempotence || strcmp(name, "enable.idempotence") == 0;
+    c->transactional |= strcmp(name, "transactional.id") == 0;
+    c->idempotence |= strcmp(name, "enable.idempotence") == 0;
     if (rd_kafka_conf_set(c->conf, name, value, why, sizeof(why)) != RD_KAFKA_CONF_OK) {
         console_usage(c, "%s=%s: %s", name, value, why);
         return false;
@@ -97,23 +97,23 @@ bool console_read_file(struct console *c, const char *path, struct slice *out)
 static bool properties_read(struct console *c, const char *path, struct properties *out)
 {
     struct slice text;
-    const char *fault;
 
     if (!console_read_file(c, path, &text))
         return false;
-    fault = properties_parse(&c->arena, text, out);
+    const char *fault = properties_parse(&c->arena, text, out);
     if (fault)
         console_usage(c, "%s: %s", path, fault);
     return !fault;
 }
 
+/* Adds the NAME=VALUE arguments of a flag to `out`. The values aren't trimmed, because a blank may be the
+ * whole value, as in key.separator=' '. */
 static bool properties_add(struct console *c, const char *flag, struct properties *out)
 {
     const struct flag_value *list = flag_list(&c->flags, flag);
 
     for (int i = 0; i < list->n; i++)
-        if (!property_split(&c->arena, list->list[i],
-                            vector_add(&c->arena, out))) { /* don't trim: key.separator=' ' */
+        if (!property_split(&c->arena, list->list[i], vector_add(&c->arena, out))) {
             console_usage(c, "--%s takes name=value, not \"%s\"", flag, list->list[i]);
             return false;
         }
@@ -146,6 +146,7 @@ static enum err read_for_provider(void *arg, const char *path, struct bytes *to)
     return E_OK;
 }
 
+/* Replaces references to config providers, such as ${env:PASSWORD}, in c->settings. */
 static bool expand_settings(struct console *c)
 {
     const struct config_world world = {.env = get_variable, .read = read_for_provider, .arg = c};
@@ -159,28 +160,29 @@ static bool expand_settings(struct console *c)
 bool console_conf_end(struct console *c, const char *file_flag, const char *older_file_flag,
                       const char *list_flag, const char *older_list_flag)
 {
-    struct properties *all = &c->settings, p;
+    struct properties *all = &c->settings;
+    struct properties later;
     const char *path = older_file_flag ? flag_text(&c->flags, older_file_flag) : NULL;
 
     if (path && !properties_read(c, path, all))
         return false;
-    if (!console_read_properties(c, file_flag, list_flag, older_list_flag, &p))
+    if (!console_read_properties(c, file_flag, list_flag, older_list_flag, &later))
         return false;
-    for (int i = 0; i < p.n; i++)
-        *vector_add(&c->arena, all) = p.v[i];
+    each_value (setting, later)
+        *vector_add(&c->arena, all) = setting;
     if (!expand_settings(c))
         return false;
-    for (int i = 0; i < all->n; i++)
-        if (!registry_is_client_setting(all->v[i].name) &&
-            !console_conf_set(c, all->v[i].name, all->v[i].value))
+    each (setting, *all)
+        if (!registry_is_client_setting(setting->name) && !console_conf_set(c, setting->name, setting->value))
             return false;
     return console_security_apply(c);
 }
 
 bool console_conf_prefer_idempotence(struct console *c)
 {
+    /* The values of settings that rule idempotence out. */
     static const struct {
-        const char *name, *without;
+        const char *name, *value;
     } rules[] = {{"acks", "0"}, {"acks", "1"}, {"retries", "0"}};
     char value[32];
 
@@ -189,7 +191,7 @@ bool console_conf_prefer_idempotence(struct console *c)
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
         size_t len = sizeof(value);
 
-        if (!rd_kafka_conf_get(c->conf, rules[i].name, value, &len) && strcmp(value, rules[i].without) == 0)
+        if (!rd_kafka_conf_get(c->conf, rules[i].name, value, &len) && strcmp(value, rules[i].value) == 0)
             return true;
     }
     return console_conf_set(c, "enable.idempotence", "true");

@@ -13,7 +13,13 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-enum { SLICE_MS = 250, METADATA_MS = 30000, QUIET_MS = 3000, DESTROY_MS = 300, LOG_CRITICAL = 2 };
+enum {
+    SLICE_MS = 250,      /* One request for metadata is short, because Ctrl-C can't interrupt it. */
+    METADATA_MS = 30000, /* how long the command waits for metadata in all */
+    QUIET_MS = 3000,     /* how long it waits for a new topic without saying so */
+    DESTROY_MS = 300,    /* how long librdkafka may take to shut down */
+    LOG_CRITICAL = 2,    /* syslog's level */
+};
 
 /* ---- failures ---- */
 
@@ -42,7 +48,9 @@ const char *console_error_text(struct console *c, rd_kafka_resp_err_t err)
     const rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(c->rk, why, sizeof(why));
     const char *advice = console_acl_advice(fatal ? fatal : err);
 
-    return advice ? advice : fatal ? arena_printf(&c->arena, "%s", why) : rd_kafka_err2str(err);
+    if (advice)
+        return advice;
+    return fatal ? arena_printf(&c->arena, "%s", why) : rd_kafka_err2str(err);
 }
 
 static bool was_reported(struct console *c, const struct connect_error *e)
@@ -53,13 +61,15 @@ static bool was_reported(struct console *c, const struct connect_error *e)
     return false;
 }
 
-/* The problems before CONNECT_TLS_FAILED may only mean that a broker restarts. */
+/* Returns true if a failed connection to a broker points to a wrong address or setting. The other problems,
+ * which come before CONNECT_TLS_FAILED in the enum, may only mean that the broker restarts. */
 static bool deserves_warning(const struct connect_error *e)
 {
     return e->node >= 0 && (e->problem == CONNECT_NO_HOST || e->problem >= CONNECT_TLS_FAILED);
 }
 
-/* Runs in rd_kafka_poll(). */
+/* Collects each distinct failure to connect. After the first response, a failure may cause a warning; before
+ * it, a lasting failure sets the time to give up. Runs in rd_kafka_poll(). */
 static void on_log_line(const rd_kafka_t *rk, int level, const char *facility, const char *text)
 {
     struct console *c = rd_kafka_opaque(rk);
@@ -86,7 +96,8 @@ static void on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
         c->give_up_us = console_now_us();
 }
 
-/* Keeps OpenSSL's verdict. It is here only to put the reason into the log. Any thread. */
+/* Accepts a certificate if OpenSSL has. The callback exists only to put OpenSSL's reason into librdkafka's
+ * log, where connect_log_parse() finds it. Runs on any thread. */
 static int on_certificate(rd_kafka_t *rk, const char *broker, int32_t id, int *verdict, int depth,
                           const char *der, size_t der_size, char *why, size_t why_size, void *opaque)
 {
@@ -111,6 +122,7 @@ const char *console_connect_failure(struct console *c)
 
     (void)rd_kafka_conf_get(rd_kafka_conf(c->rk), "bootstrap.servers", best.address, &size);
     const bool is_list = strchr(best.address, ',') != NULL;
+    /* Report the failure whose problem comes last in the enum. */
     for (int i = 0; i < c->connect_errors.n; i++)
         if (i == 0 || c->connect_errors.v[i].problem > best.problem)
             best = c->connect_errors.v[i];
@@ -225,13 +237,16 @@ const struct rd_kafka_metadata *console_fetch_metadata(struct console *c, const 
 {
     rd_kafka_topic_t *topic = name ? rd_kafka_topic_new(c->rk, name, NULL) : NULL;
     const struct rd_kafka_metadata *m = NULL;
-    int64_t end = console_now_us() + METADATA_MS * 1000ll;
+    const int64_t end = console_now_us() + METADATA_MS * 1000ll;
     int64_t warn_at = console_now_us() + QUIET_MS * 1000ll;
     const char *at = flag_text(&c->flags, "bootstrap-server");
 
     if (name && !topic)
         console_fail(c, "%s isn't a valid topic name", name);
-    while (!c->failed && !console_is_interrupted() && !(m = try_fetch_metadata(c, topic))) {
+    while (!c->failed && !console_is_interrupted()) {
+        m = try_fetch_metadata(c, topic);
+        if (m)
+            break;
         rd_kafka_poll(c->rk, 10);
         const int64_t now = console_now_us();
         if (c->failed)

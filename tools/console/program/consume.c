@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 enum { TURN_MS = 100, BATCH = 500, FLUSH_BYTES = 1 << 16 };
-/* For --last. It holds its records in memory, and doesn't wait for new ones. */
+/* The limits of --last, which holds its records in memory, and doesn't wait for new records. */
 enum { LAST_MAX = 1000000, LAST_TURN_MS = 5, LAST_TIMEOUT_MS = 60000 };
 
 static struct slice slice_or_null(const void *p, size_t len)
@@ -47,6 +47,8 @@ static struct slice last_header(const rd_kafka_message_t *m, const char *name)
     return slice_or_null(bytes, len);
 }
 
+/* Appends the record to c->out. A key or value is decoded only if it is printed, because decoding may ask the
+ * schema registry. */
 static void record_print(struct console *c, const struct record_format *format, const rd_kafka_message_t *m)
 {
     const bool prints_all = !rows_are_text(&c->rows);
@@ -86,14 +88,15 @@ static int64_t number_or(const struct console *c, const char *flag, int64_t othe
 
 /* ---- partitions that are read up to an end ---- */
 
+/* The state of a read that stops at a fixed offset in each partition, for --to-end and --last. */
 struct bounded {
     struct feed *feed;
     int64_t *ends; /* for each partition */
-    int part;      /* that of the previous message, where the search for the next one's begins */
+    int part;      /* the index of the previous message's partition; find_part() begins its search there */
     int reading;   /* how many partitions haven't reached their ends */
 };
 
-/* Sets b->part. Returns false if the message belongs to no partition that is being read. */
+/* Sets b->part to the index of the message's partition. Returns false if that partition isn't being read. */
 static bool find_part(struct bounded *b, const rd_kafka_message_t *m)
 {
     const struct feed *f = b->feed;
@@ -104,8 +107,9 @@ static bool find_part(struct bounded *b, const rd_kafka_message_t *m)
     return false;
 }
 
-/* True for a record before its partition's end. The last offset needn't have a record. Then a later record,
- * or the end of the log, shows that the partition is complete. */
+/* Returns true if the message is a record before its partition's end. Stops reading a partition that is
+ * complete. The last offset needn't have a record; then a later record, or the end of the log, shows that the
+ * partition is complete. */
 static bool bounded_accept(struct console *c, struct bounded *b, const rd_kafka_message_t *m)
 {
     const bool is_record = feed_is_record(c, m);
@@ -121,24 +125,28 @@ static bool bounded_accept(struct console *c, struct bounded *b, const rd_kafka_
 
 /* ---- from a start on ---- */
 
-/* Prints records until --max-messages, --timeout-ms, Ctrl-C or, unless `bounded` is NULL, its ends. Returns
- * their number. */
+/* Prints records until --max-messages, --timeout-ms or Ctrl-C stops it. If `bounded` isn't NULL, printing
+ * also stops when all partitions have reached their ends. Returns the number of printed records. */
 static int64_t consume_and_print(struct console *c, struct feed *f, const struct record_format *format,
                                  struct bounded *bounded)
 {
-    int64_t max = number_or(c, "max-messages", INT64_MAX), timeout_ms = number_or(c, "timeout-ms", INT64_MAX);
-    int64_t n = 0, last = console_now_us();
+    const int64_t max = number_or(c, "max-messages", INT64_MAX);
+    const int64_t timeout_ms = number_or(c, "timeout-ms", INT64_MAX);
+    int64_t last_record_us = console_now_us();
+    int64_t n = 0;
     rd_kafka_message_t *v[BATCH];
 
     while (n < max && (!bounded || bounded->reading > 0) && !console_is_interrupted() && !c->failed &&
-           (console_now_us() - last) / 1000 < timeout_ms) {
+           (console_now_us() - last_record_us) / 1000 < timeout_ms) {
         ssize_t got = feed_read(c, f, TURN_MS, v, (size_t)min(max - n, BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
-            if (bounded ? bounded_accept(c, bounded, v[i]) : feed_is_record(c, v[i])) {
+            const bool is_wanted = bounded ? bounded_accept(c, bounded, v[i]) : feed_is_record(c, v[i]);
+
+            if (is_wanted) {
                 record_print(c, format, v[i]);
                 n++;
-                last = console_now_us();
+                last_record_us = console_now_us();
             }
             rd_kafka_message_destroy(v[i]);
             if (c->out.len > FLUSH_BYTES)
@@ -151,17 +159,20 @@ static int64_t consume_and_print(struct console *c, struct feed *f, const struct
     return n;
 }
 
-/* The offsets of the partitions that matter: from the first record of a time to before the present end. */
+/* For each partition, the offsets to read: from the first record of some time to before the present end. */
 struct range {
     int64_t *begins, *ends;
 };
 
-/* The ends are read first. A partition without a record of that time begins there, so it misses none that
- * arrives meanwhile. */
+/* Asks the brokers for the range that begins at `since_ms`. A partition without a record of that time begins
+ * at its end. The ends are read first, so that such a partition misses no record that arrives meanwhile. */
 static bool range_find(struct console *c, const struct feed *f, int64_t since_ms, struct range *r)
 {
-    if (!(r->ends = feed_find_offsets(c, f, RD_KAFKA_OFFSET_END)) ||
-        !(r->begins = feed_find_offsets(c, f, since_ms)))
+    r->ends = feed_find_offsets(c, f, RD_KAFKA_OFFSET_END);
+    if (!r->ends)
+        return false;
+    r->begins = feed_find_offsets(c, f, since_ms);
+    if (!r->begins)
         return false;
     for (int i = 0; i < f->n_parts; i++) {
         if (r->ends[i] < 0) {
@@ -175,6 +186,8 @@ static bool range_find(struct console *c, const struct feed *f, int64_t since_ms
     return true;
 }
 
+/* Prints each partition from the beginning of its range, or from `offset` if that is later. With --to-end,
+ * printing stops at the range's end. Returns the number of printed records. */
 static int64_t print_since(struct console *c, struct feed *f, const struct record_format *format,
                            const struct range *r, int64_t offset)
 {
@@ -199,6 +212,8 @@ struct last {
     struct bounded windows;
 };
 
+/* Offers the record's text to the search for the newest records. c->out serves only to format the text;
+ * nothing is printed yet. */
 static void add_to_window(struct last *l, const rd_kafka_message_t *m)
 {
     struct console *c = l->c;
@@ -211,11 +226,13 @@ static void add_to_window(struct last *l, const rd_kafka_message_t *m)
     c->out.len = 0;
 }
 
+/* Reads the offsets that newest_next_round() has chosen in each partition. Returns true if all were read. */
 static bool read_windows(struct last *l)
 {
     struct console *c = l->c;
     struct bounded *w = &l->windows;
-    int64_t timeout_ms = number_or(c, "timeout-ms", LAST_TIMEOUT_MS), heard = console_now_us();
+    const int64_t timeout_ms = number_or(c, "timeout-ms", LAST_TIMEOUT_MS);
+    int64_t heard = console_now_us();
     rd_kafka_message_t *v[BATCH];
 
     for (int i = 0; i < w->feed->n_parts && !c->failed; i++) {
@@ -246,7 +263,8 @@ static int64_t print_last(struct console *c, struct feed *f, const struct record
     struct last l = {.c = c,
                      .format = format,
                      .windows = {.feed = f, .ends = arena_array(&c->arena, int64_t, f->n_parts)}};
-    int64_t max = number_or(c, "max-messages", INT64_MAX), n = 0;
+    const int64_t max = number_or(c, "max-messages", INT64_MAX);
+    int64_t n = 0;
     bool ok = true;
 
     newest_init(&l.newest, c->heap, (int)flag_number(&c->flags, "last"));
@@ -269,10 +287,11 @@ static int64_t print_last(struct console *c, struct feed *f, const struct record
 /* Returns "last", "since" or "to-end" if that flag was given, and otherwise NULL. */
 static const char *search_flag(const struct console *c)
 {
-    return flag_given(&c->flags, "last")     ? "last"
-           : flag_given(&c->flags, "since")  ? "since"
-           : flag_given(&c->flags, "to-end") ? "to-end"
-                                             : NULL;
+    if (flag_given(&c->flags, "last"))
+        return "last";
+    if (flag_given(&c->flags, "since"))
+        return "since";
+    return flag_given(&c->flags, "to-end") ? "to-end" : NULL;
 }
 
 /* Checks --last, --since and --to-end, once the group is known. Without --since, *since_ms is
@@ -304,13 +323,14 @@ static bool search_prepare(struct console *c, int64_t *since_ms)
     if (*since_ms < 0) /* no --since, or a date whose zone puts it before 1970 */
         *since_ms = RD_KAFKA_OFFSET_BEGINNING;
     c->topic_must_exist = true;
-    /* Retention may delete the first record at any time. A fetch that waits for new records would delay the
-     * next round of --last. */
+    /* Retention may delete the first record at any time; the consumer then continues at the earliest one.
+     * Fetches are short, because one that waits for new records would delay the next window of --last. */
     return console_conf_set(c, "auto.offset.reset", "earliest") &&
            (!stops || (console_conf_set(c, "enable.partition.eof", "true") &&
                        console_conf_set(c, "fetch.max.wait.ms", "5")));
 }
 
+/* Sets *out to the offset at which --offset or --from-beginning says to start, or else to the end. */
 static bool offset_parse(struct console *c, int64_t *out)
 {
     const char *text = flag_text(&c->flags, "offset");
@@ -381,11 +401,15 @@ int console_consume(struct console *c)
         return c->exit;
     if (flag_given(&c->flags, "decode") || (isatty(STDOUT_FILENO) && !flag_given(&c->flags, "raw")))
         console_start_decoding(c);
-    if (!search_flag(c))
-        n = feed_open(c, &f, topic, include, partition, offset) ? consume_and_print(c, &f, &format, NULL) : 0;
-    else if (feed_select(c, &f, topic, include, partition) && range_find(c, &f, since_ms, &range))
-        n = flag_given(&c->flags, "last") ? print_last(c, &f, &format, &range)
-                                          : print_since(c, &f, &format, &range, offset);
+    if (!search_flag(c)) {
+        if (feed_open(c, &f, topic, include, partition, offset))
+            n = consume_and_print(c, &f, &format, NULL);
+    } else if (feed_select(c, &f, topic, include, partition) && range_find(c, &f, since_ms, &range)) {
+        if (flag_given(&c->flags, "last"))
+            n = print_last(c, &f, &format, &range);
+        else
+            n = print_since(c, &f, &format, &range, offset);
+    }
     feed_close(c, &f);
     if (rows_are_text(&c->rows) && !c->failed && !c->pipe_closed)
         fprintf(stderr, "Processed a total of %lld messages\n", (long long)n);

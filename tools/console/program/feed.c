@@ -7,6 +7,7 @@
 
 enum { REFRESH_US = 30000000, REFRESH_WAIT_MS = 1000, OFFSETS_WAIT_MS = 30000 };
 
+/* Adds one partition of the topic to the feed, or all partitions if `partition` is negative. */
 static void select_partitions(struct console *c, struct feed *f, const struct rd_kafka_metadata_topic *t,
                               int32_t partition)
 {
@@ -44,21 +45,28 @@ static bool is_included(struct console *c, const struct feed *f, const char *top
     return included;
 }
 
-/* Subscribes to the matching topics by name, because librdkafka's regular expressions differ from Java's. */
+/* Subscribes to the matching topics by name, because librdkafka's regular expressions differ from Java's. The
+ * subscription is left alone if the topics are the same as before, to avoid a rebalance. */
 static void feed_subscribe(struct console *c, struct feed *f, const struct rd_kafka_metadata *m)
 {
-    rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1), *before = NULL;
+    rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1);
+    rd_kafka_topic_partition_list_t *before = NULL;
     rd_kafka_resp_err_t err = rd_kafka_subscription(c->rk, &before);
-    bool more = false;
+    bool has_new_topic = false;
 
     for (int i = 0; i < m->topic_cnt && !c->failed && !err; i++) {
         if (!is_included(c, f, m->topics[i].topic))
             continue;
         rd_kafka_topic_partition_list_add(topics, m->topics[i].topic, RD_KAFKA_PARTITION_UA);
-        more |= !rd_kafka_topic_partition_list_find(before, m->topics[i].topic, RD_KAFKA_PARTITION_UA);
+        has_new_topic |=
+            !rd_kafka_topic_partition_list_find(before, m->topics[i].topic, RD_KAFKA_PARTITION_UA);
     }
-    if (!err && !c->failed && (more || topics->cnt != before->cnt))
-        err = topics->cnt ? rd_kafka_subscribe(c->rk, topics) : rd_kafka_unsubscribe(c->rk);
+    if (!err && !c->failed && (has_new_topic || topics->cnt != before->cnt)) {
+        if (topics->cnt)
+            err = rd_kafka_subscribe(c->rk, topics);
+        else
+            err = rd_kafka_unsubscribe(c->rk);
+    }
     if (err)
         console_fail(c, "group %s can't subscribe: %s", c->group, console_error_text(c, err));
     if (before)
@@ -69,21 +77,20 @@ static void feed_subscribe(struct console *c, struct feed *f, const struct rd_ka
 
 bool feed_select(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition)
 {
-    const struct rd_kafka_metadata *m;
-
     *f = (struct feed){0};
     if (include && regex_new(c->heap, SLICE(include), REGEX_JAVA, &f->include)) {
         console_usage(c, "\"%s\" is an invalid or unsupported regular expression", include);
         return false;
     }
-    m = console_fetch_metadata(c, include ? NULL : topic);
+    const struct rd_kafka_metadata *m = console_fetch_metadata(c, include ? NULL : topic);
     if (!m)
         return false;
     f->member = c->group && partition < 0;
-    f->queue = f->member ? rd_kafka_queue_get_consumer(c->rk) : rd_kafka_queue_new(c->rk);
     if (f->member) {
+        f->queue = rd_kafka_queue_get_consumer(c->rk);
         feed_subscribe(c, f, m);
     } else {
+        f->queue = rd_kafka_queue_new(c->rk);
         feed_allocate(c, f, m);
         for (int i = 0; i < m->topic_cnt && !c->failed; i++)
             if (is_included(c, f, m->topics[i].topic))
@@ -163,7 +170,7 @@ bool feed_is_record(struct console *c, const rd_kafka_message_t *m)
 {
     if (!m->err || m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF)
         return !m->err;
-    const char *advice = console_acl_advice(m->err), *text = advice ? advice : rd_kafka_message_errstr(m);
+    const char *text = console_acl_advice(m->err) ?: rd_kafka_message_errstr(m);
     if (m->err == RD_KAFKA_RESP_ERR_INCONSISTENT_GROUP_PROTOCOL)
         text = "INCONSISTENT_GROUP_PROTOCOL: the group is no consumer group, or its members use other "
                "assignors; `weir groups --list` shows its type";

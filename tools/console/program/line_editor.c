@@ -51,7 +51,8 @@ static void set_paste_mode(struct line_editor *e, const char *sequence)
     fflush(e->screen);
 }
 
-/* After Ctrl-Z and `fg`, the terminal is as the shell has left it. */
+/* Puts the terminal back into the mode for editing, if necessary. After Ctrl-Z and `fg`, the terminal is in
+ * the mode in which the shell has left it. */
 static void restore_terminal(struct line_editor *e)
 {
     struct termios now;
@@ -63,7 +64,8 @@ static void restore_terminal(struct line_editor *e)
     el_set(e->el, EL_REFRESH);
 }
 
-/* libedit's own read() would miss a signal that comes just before it. */
+/* Waits for a byte of input. Returns false at the end of the input, or after an interruption. The function
+ * polls, because libedit's own read() would miss a signal that comes just before that call. */
 static bool read_byte(struct line_editor *e, char *byte)
 {
     struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
@@ -76,6 +78,8 @@ static bool read_byte(struct line_editor *e, char *byte)
     return false;
 }
 
+/* libedit's source of input. Returns 1 after a whole UTF-8 character, and 0 if the input ends. Invalid bytes
+ * are skipped. */
 static int read_character(EditLine *el, wchar_t *character)
 {
     mbstate_t state = {0};
@@ -91,6 +95,7 @@ static int read_character(EditLine *el, wchar_t *character)
     return 0;
 }
 
+/* Inserts pasted text in one piece, so that its line ends run no statement, and its tabs complete no word. */
 static unsigned char on_paste(EditLine *el, int key)
 {
     const size_t end_len = strlen(PASTE_END);
@@ -134,9 +139,12 @@ static void sort_unique_words(struct line_editor *e)
     e->words.n = n;
 }
 
+/* Prints the completions in as many columns as fit on the screen. */
 static void list_words(struct line_editor *e)
 {
-    int n = min(e->words.n, LISTED_MAX), screen_width = console_terminal_width(fileno(e->screen)), width = 1;
+    const int n = min(e->words.n, LISTED_MAX);
+    const int screen_width = console_terminal_width(fileno(e->screen));
+    int width = 1; /* of a column */
 
     for (int i = 0; i < n; i++)
         width = max(width, text_screen_width(SLICE(e->words.v[i])) + 2);
@@ -155,7 +163,9 @@ static void list_words(struct line_editor *e)
 /* Replaces the typed text by what all words begin with. If that adds nothing, lists the words. */
 static unsigned char complete_word(struct line_editor *e, struct slice typed, bool at_line_end)
 {
-    const char *first = e->words.v[0], *last = e->words.v[e->words.n - 1];
+    /* The words are sorted, so what the first and the last have in common is common to all. */
+    const char *first = e->words.v[0];
+    const char *last = e->words.v[e->words.n - 1];
     size_t common = 0;
 
     while (first[common] && first[common] == last[common])
@@ -204,8 +214,8 @@ static History *load_history(const char *path)
     return h;
 }
 
-/* Reads the file again under a lock, because other prompts add to it too. The prompt works without the file,
- * so errors are ignored. */
+/* Adds an entry to the history file, and creates the file's directories. The file is read again under a lock,
+ * because other prompts add to it too. The prompt works without the file, so errors are ignored. */
 static void save_history_entry(struct arena *a, const char *path, const char *entry)
 {
     HistEvent event;

@@ -155,6 +155,7 @@ static const struct {
     {"sql-server", flags_sql_server, console_sql_server, 0},
 };
 
+/* Parses the flags of the command that argv[1] names, and runs that command. Returns the exit code. */
 static int command_run(struct console *c, int argc, char **argv)
 {
     struct bytes why;

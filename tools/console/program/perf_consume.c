@@ -16,10 +16,9 @@ static void time_text(int64_t ms, char text[64])
 {
     time_t seconds = ms / 1000;
     struct tm local;
-    size_t len;
 
     localtime_r(&seconds, &local);
-    len = strftime(text, 48, "%Y-%m-%d %H:%M:%S", &local);
+    const size_t len = strftime(text, 48, "%Y-%m-%d %H:%M:%S", &local);
     snprintf(text + len, 8, ":%03d", (int)(ms % 1000));
 }
 
@@ -54,9 +53,11 @@ static void report_if_interval_over(struct perf *p)
     p->last_bytes = p->bytes;
 }
 
+/* Counts records and their bytes, until there are `max` records, or none has arrived for --timeout. */
 static void consume_and_count(struct perf *p, struct feed *f, int64_t max)
 {
-    int64_t timeout = flag_number(&p->c->flags, "timeout"), last = console_now_us();
+    const int64_t timeout = flag_number(&p->c->flags, "timeout");
+    int64_t last_record_us = console_now_us();
     rd_kafka_message_t *v[BATCH];
 
     while (p->n < max && !console_is_interrupted() && !p->c->failed) {
@@ -70,9 +71,9 @@ static void consume_and_count(struct perf *p, struct feed *f, int64_t max)
             rd_kafka_message_destroy(v[i]);
         }
         if (got > 0)
-            last = console_now_us();
+            last_record_us = console_now_us();
         report_if_interval_over(p);
-        if (console_now_us() - last > timeout * 1000) {
+        if (console_now_us() - last_record_us > timeout * 1000) {
             fprintf(stderr, "weir: gave up after %lld ms without a record; raise --timeout to wait longer\n",
                     (long long)timeout);
             break;
@@ -83,7 +84,8 @@ static void consume_and_count(struct perf *p, struct feed *f, int64_t max)
 static void total_print(struct perf *p)
 {
     int64_t end_us = console_now_us();
-    double seconds = (double)(end_us - p->start_us) / 1e6, fetch = (double)(end_us - p->joined_us) / 1e6;
+    const double seconds = (double)(end_us - p->start_us) / 1e6;
+    const double fetch = (double)(end_us - p->joined_us) / 1e6; /* the seconds without the first rebalance */
     struct rows *r = &p->c->rows;
     char from[64], to[64];
 
@@ -128,11 +130,12 @@ static void on_rebalance(rd_kafka_t *rk, rd_kafka_resp_err_t err, rd_kafka_topic
 
     if (assigned && p->joined_us == 0)
         p->joined_us = console_now_us();
-    if (protocol && strcmp(protocol, "COOPERATIVE") == 0)
-        rd_kafka_error_destroy(assigned ? rd_kafka_incremental_assign(rk, v)
-                                        : rd_kafka_incremental_unassign(rk, v));
-    else
+    if (!protocol || strcmp(protocol, "COOPERATIVE") != 0)
         (void)rd_kafka_assign(rk, assigned ? v : NULL);
+    else if (assigned)
+        rd_kafka_error_destroy(rd_kafka_incremental_assign(rk, v));
+    else
+        rd_kafka_error_destroy(rd_kafka_incremental_unassign(rk, v));
 }
 
 int console_perf_consume(struct console *c)

@@ -5,13 +5,14 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { LETTERS_MORE = 4096 };
+enum { LETTERS_MORE = 4096 }; /* A random value begins at one of this many places in `payloads.letters`. */
 
 struct payloads {
     struct slice *v;
     int n;
     int64_t size; /* the size of random values, without --payload-file; -1: values are increasing numbers */
-    /* Random letters; each record is a part of them, because new ones for each would take too long. */
+    /* Random letters. Each value is a part of this text, because drawing new letters for each record would
+     * take too long. */
     uint8_t *letters;
 };
 
@@ -30,6 +31,7 @@ struct perf {
     int64_t failed;
 };
 
+/* Records a latency. The message's opaque pointer holds the time at which the record was sent. */
 static void on_delivery_report(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
 {
     struct perf *p = ((struct console *)opaque)->user;
@@ -75,22 +77,26 @@ static struct slice number_text(int64_t n, char text[32])
 
 static struct slice next_key(const struct keys *k, int64_t i, char number[32])
 {
-    return k->range ? number_text((k->random ? lrand48() : i) % k->range, number) : SLICE_NULL;
+    if (!k->range)
+        return SLICE_NULL;
+    const int64_t key = k->random ? lrand48() : i;
+    return number_text(key % k->range, number);
 }
 
+/* Reads the file of --payload-file, and splits it into values at each --payload-delimiter. */
 static bool payloads_read(struct console *c, struct payloads *p, const char *path)
 {
-    const char *mark = flag_text(&c->flags, "payload-delimiter");
+    const char *delimiter = flag_text(&c->flags, "payload-delimiter");
     FILE *f = fopen(path, "r");
     struct slice rest;
     long size = 0;
 
-    if (!*mark) {
+    if (!*delimiter) {
         console_usage(c, "--payload-delimiter is empty");
         return false;
     }
-    if (strcmp(mark, "\\n") == 0)
-        mark = "\n";
+    if (strcmp(delimiter, "\\n") == 0)
+        delimiter = "\n";
     if (f && fseek(f, 0, SEEK_END) == 0)
         size = ftell(f);
     if (size <= 0) {
@@ -105,11 +111,11 @@ static bool payloads_read(struct console *c, struct payloads *p, const char *pat
     fclose(f);
     p->v = arena_array(&c->arena, *p->v, rest.len + 1);
     while (rest.len) {
-        uint8_t *at = memmem(rest.p, rest.len, mark, strlen(mark));
+        uint8_t *at = memmem(rest.p, rest.len, delimiter, strlen(delimiter));
         size_t len = at ? (size_t)(at - rest.p) : rest.len;
 
         p->v[p->n++] = slice_of(rest.p, len);
-        len += at ? strlen(mark) : 0;
+        len += at ? strlen(delimiter) : 0;
         rest = slice_of(rest.p + len, rest.len - len);
     }
     return true;
@@ -161,7 +167,8 @@ static void print_progress_if_due(struct perf *p)
     console_flush(p->c);
 }
 
-/* Waits until record i is due, so that the rate doesn't exceed --throughput. */
+/* Waits until record i is due, so that the rate doesn't exceed --throughput. rd_kafka_poll() waits only for
+ * whole milliseconds, so nanosleep() takes over for the last two. */
 static void wait_until_record_due(struct perf *p, int64_t i, double per_second)
 {
     int64_t due = p->all.all.start_us + (int64_t)((double)i / per_second * 1e6), now;
@@ -197,7 +204,7 @@ static bool transaction_begin(struct perf *p)
     return check_transaction_result(p, rd_kafka_begin_transaction(p->c->rk));
 }
 
-/* Commits the transaction if its time is over. last: the last record was sent. */
+/* Commits the open transaction if its time is over, or if the `last` record was sent. */
 static void transaction_commit(struct perf *p, bool last)
 {
     if (!p->begun_us || p->c->failed || (!last && console_now_us() - p->begun_us < p->transaction_us))
@@ -206,13 +213,16 @@ static void transaction_commit(struct perf *p, bool last)
     (void)check_transaction_result(p, rd_kafka_commit_transaction(p->c->rk, -1));
 }
 
+/* Sends `n` records, and waits until the brokers have answered all. `per_second` limits the rate if it is
+ * above 0. */
 static void records_send(struct perf *p, rd_kafka_topic_t *topic, struct payloads *payloads, int64_t n,
                          double per_second)
 {
     char number[32], key_number[32];
 
     for (int64_t i = 0; i < n && !console_is_interrupted() && !p->c->failed; i++) {
-        struct slice value = next_payload(payloads, i, number), key = next_key(&p->keys, i, key_number);
+        const struct slice value = next_payload(payloads, i, number);
+        const struct slice key = next_key(&p->keys, i, key_number);
 
         if (per_second > 0)
             wait_until_record_due(p, i, per_second);
@@ -228,6 +238,7 @@ static void records_send(struct perf *p, rd_kafka_topic_t *topic, struct payload
             rd_kafka_poll(p->c->rk, 10);
             print_progress_if_due(p);
         }
+        /* Collect the delivery reports now and then; a poll for each record would slow the test down. */
         if (i % 64 == 0) {
             rd_kafka_poll(p->c->rk, 0);
             print_progress_if_due(p);
@@ -241,6 +252,8 @@ static void records_send(struct perf *p, rd_kafka_topic_t *topic, struct payload
     }
 }
 
+/* Prints the result as Kafka's summary line, or as JSON. `which` is "" for all records, or " steady state"
+ * for those after the warmup. */
 static void total_print(struct perf *p, struct latency *l, const char *which, int64_t now)
 {
     static const double parts[] = {0.5, 0.95, 0.99, 0.999};
@@ -309,7 +322,6 @@ int console_perf_produce(struct console *c)
                      .interval_us = flag_number(&c->flags, "reporting-interval") * 1000};
     const char *name = flag_text(&c->flags, "topic");
     int64_t n = flag_number(&c->flags, "num-records");
-    const struct rd_kafka_metadata *m;
     struct payloads payloads;
     double per_second;
 
@@ -321,7 +333,7 @@ int console_perf_produce(struct console *c)
         return c->exit;
     if (c->transactional)
         p.transaction_us = flag_number(&c->flags, "transaction-duration-ms") * 1000;
-    m = console_fetch_metadata(c, name);
+    const struct rd_kafka_metadata *m = console_fetch_metadata(c, name);
     if (m && (!c->transactional || check_transaction_result(&p, rd_kafka_init_transactions(c->rk, -1)))) {
         rd_kafka_topic_t *topic = rd_kafka_topic_new(c->rk, name, NULL);
 

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+/* How the keys, or the values, are encoded. The schema is looked up when the first one that isn't null is
+ * sent. */
 struct encoder {
     const char *part; /* "key" or "value" */
     bool is_ready;
@@ -42,6 +44,7 @@ static void on_delivery_report(rd_kafka_t *rk, const rd_kafka_message_t *m, void
         console_fail(p->c, "a record was not stored: %s", console_error_text(p->c, m->err));
 }
 
+/* Returns the headers of --header, followed by those of the line, or NULL if there are none. */
 static rd_kafka_headers_t *build_headers(const struct produce *p, const struct line_parts *parts)
 {
     const int n = p->headers.n + parts->n_headers;
@@ -57,7 +60,8 @@ static rd_kafka_headers_t *build_headers(const struct produce *p, const struct l
     return headers;
 }
 
-/* If the queue is full, waits until the broker has taken some records. */
+/* Gives the record to librdkafka. If librdkafka's queue is full, waits until the broker has taken some
+ * records. */
 static bool record_send(struct produce *p, const struct line_parts *parts)
 {
     rd_kafka_headers_t *headers = build_headers(p, parts);
@@ -81,13 +85,14 @@ static bool record_send(struct produce *p, const struct line_parts *parts)
     return !err;
 }
 
-/* Text among a topic's encoded records would stop its consumers. So a registry that doesn't respond is an
- * error. */
+/* Sets e->schema to the subject's schema, or leaves it NULL if the lines are to be sent as they are. A
+ * registry that doesn't respond is an error, because plain text among a topic's encoded records would stop
+ * its consumers. */
 static bool find_schema(struct console *c, struct encoder *e)
 {
     struct arena *a = &c->arena;
-    const char *given = flag_text(&c->flags, arena_printf(a, "%s-subject", e->part)),
-               *message = flag_text(&c->flags, arena_printf(a, "%s-message", e->part));
+    const char *given = flag_text(&c->flags, arena_printf(a, "%s-subject", e->part));
+    const char *message = flag_text(&c->flags, arena_printf(a, "%s-message", e->part));
     const char *subject = given ?: arena_printf(a, "%s-%s", flag_text(&c->flags, "topic"), e->part);
     const bool is_optional = !given && !message;
 
@@ -118,7 +123,7 @@ static bool find_schema(struct console *c, struct encoder *e)
     return e->schema;
 }
 
-/* Replaces the JSON of a key or value. Null stays null. */
+/* Replaces the JSON in *data by its encoding, if the key or value has a schema. Null stays null. */
 static bool encode(struct produce *p, struct encoder *e, struct arena *a, struct slice *data)
 {
     if (data->p && !e->is_ready && !find_schema(p->c, e))
@@ -144,16 +149,15 @@ static void produce_lines_from_stdin(struct produce *p)
     size_t capacity = 0;
     bool prompt = isatty(0) && isatty(1);
     struct arena arena;
-    ssize_t len;
 
     arena_init(&arena, p->c->heap, SIZE_MAX);
     while (!console_is_interrupted()) {
         struct line_parts parts;
-        const char *why;
 
         if (prompt && write(1, ">", 1) != 1)
             break;
-        if ((len = getline(&line, &capacity, stdin)) < 0)
+        ssize_t len = getline(&line, &capacity, stdin);
+        if (len < 0)
             break;
         p->line++;
         if (len && line[len - 1] == '\n')
@@ -161,7 +165,7 @@ static void produce_lines_from_stdin(struct produce *p)
         if (len && line[len - 1] == '\r')
             len--;
         arena_reset(&arena);
-        why = line_split(&p->rules, slice_of(line, (size_t)len), &arena, &parts);
+        const char *why = line_split(&p->rules, slice_of(line, (size_t)len), &arena, &parts);
         if (why) {
             console_fail(p->c, "line %lld: %s: \"%.*s\"", (long long)p->line, why, (int)len, line);
             break;
@@ -202,15 +206,20 @@ static bool configure_producer(struct console *c)
 static bool rules_read(struct console *c, struct line_rules *rules)
 {
     struct properties p;
-    const char *why = NULL;
 
     line_rules_init(rules);
     if (!console_read_properties(c, "reader-config", "reader-property", "property", &p))
         return false;
-    for (int i = 0; i < p.n && !why; i++)
-        if ((why = line_rules_set(rules, p.v[i].name, p.v[i].value)))
-            console_usage(c, "%s: %s", p.v[i].name, why);
-    if (!why && (why = line_rules_check(rules)))
+    each (property, p) {
+        const char *why = line_rules_set(rules, property->name, property->value);
+
+        if (why) {
+            console_usage(c, "%s: %s", property->name, why);
+            return false;
+        }
+    }
+    const char *why = line_rules_check(rules);
+    if (why)
         console_usage(c, "%s", why);
     return !why;
 }
@@ -220,7 +229,8 @@ static bool read_key_and_headers(struct produce *p)
     struct console *c = p->c;
     const struct flag_value *headers = flag_list(&c->flags, "header");
 
-    if ((p->key = flag_text(&c->flags, "key")) && p->rules.parse_key)
+    p->key = flag_text(&c->flags, "key");
+    if (p->key && p->rules.parse_key)
         console_usage(c, "--key can't be combined with parse.key=true, which takes a key from each line");
     for (int i = 0; i < headers->n && !c->failed; i++)
         if (!property_split(&c->arena, headers->list[i], vector_add(&c->arena, &p->headers)))
@@ -228,6 +238,8 @@ static bool read_key_and_headers(struct produce *p)
     return !c->failed;
 }
 
+/* Waits up to two minutes for the records that are under way, and prints the counts for --json. Returns the
+ * exit code. */
 static int flush_and_report(struct produce *p, const char *name)
 {
     struct console *c = p->c;
@@ -247,8 +259,6 @@ int console_produce(struct console *c)
     struct produce p = {
         .c = c, .keys.part = "key", .values.part = "value", .sync = flag_given(&c->flags, "sync")};
     const char *name = flag_text(&c->flags, "topic");
-    const struct rd_kafka_metadata *m = NULL;
-    int code;
 
     if (!name) {
         console_usage(c, "--topic NAME is missing");
@@ -263,14 +273,13 @@ int console_produce(struct console *c)
     rd_kafka_conf_set_dr_msg_cb(c->conf, on_delivery_report);
     if (!console_create_client(c, RD_KAFKA_PRODUCER))
         return c->exit;
-    if ((m = console_fetch_metadata(c, name))) {
-        p.topic = rd_kafka_topic_new(c->rk, name, NULL);
-        produce_lines_from_stdin(&p);
-        code = flush_and_report(&p, name);
-        rd_kafka_topic_destroy(p.topic);
-        rd_kafka_metadata_destroy(m);
-    } else {
-        code = c->exit;
-    }
+    const struct rd_kafka_metadata *m = console_fetch_metadata(c, name);
+    if (!m)
+        return c->exit;
+    p.topic = rd_kafka_topic_new(c->rk, name, NULL);
+    produce_lines_from_stdin(&p);
+    const int code = flush_and_report(&p, name);
+    rd_kafka_topic_destroy(p.topic);
+    rd_kafka_metadata_destroy(m);
     return code;
 }

@@ -1,5 +1,5 @@
-/* The console's schema registry. librdkafka can't ask a broker where that is, so weir's own client does, in a
- * `struct tool`. */
+/* The console's client for the schema registry. librdkafka can't ask a broker where the registry is, so the
+ * console uses weir's own Kafka client, a `struct tool`, for that. */
 #include "tools/console/program/tool.h"
 
 struct console_registry {

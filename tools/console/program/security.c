@@ -29,11 +29,10 @@ static const char *const kept[] = {"sasl.jaas.config",
 
 bool console_security_save_setting(struct console *c, const char *name, const char *value)
 {
-    struct console_setting *s;
-
     for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
         if (strcmp(name, kept[i]) == 0) {
-            s = arena_alloc(&c->arena, sizeof(*s));
+            struct console_setting *s = arena_alloc(&c->arena, sizeof(*s));
+
             *s = (struct console_setting){.name = arena_str(&c->arena, SLICE(name)),
                                           .value = arena_str(&c->arena, SLICE(value)),
                                           .older = c->security};
@@ -51,7 +50,9 @@ static const char *find_security_setting(const struct console *c, const char *na
     return NULL;
 }
 
-/* Reads a key store or trust store and sets its certificates and its key as PEM text. */
+/* Reads the store of the given `kind`, "keystore" or "truststore", if the user has named one. Its
+ * certificates and its key go as PEM text into the librdkafka settings `certificates_to` and `key_to`.
+ * `key_to` may be NULL. */
 static bool set_pem_from_store(struct console *c, const char *kind, const char *certificates_to,
                                const char *key_to)
 {
@@ -59,7 +60,6 @@ static bool set_pem_from_store(struct console *c, const char *kind, const char *
     const char *password = arena_printf(&c->arena, "ssl.%s.password", kind);
     struct bytes certificates, key;
     struct slice store;
-    bool ok;
     char why[300];
 
     if (!find_security_setting(c, location))
@@ -68,9 +68,9 @@ static bool set_pem_from_store(struct console *c, const char *kind, const char *
         return false;
     bytes_init(&certificates, c->heap);
     bytes_init(&key, c->heap);
-    ok = tls_store_as_pem(store, find_security_setting(c, password),
-                          find_security_setting(c, "ssl.key.password"), &certificates, key_to ? &key : NULL,
-                          why, sizeof(why));
+    bool ok = tls_store_as_pem(store, find_security_setting(c, password),
+                               find_security_setting(c, "ssl.key.password"), &certificates,
+                               key_to ? &key : NULL, why, sizeof(why));
     if (!ok)
         console_usage(c, "%s: %s", location, why);
     bytes_add(&certificates, "", 1);
@@ -99,9 +99,11 @@ static bool librdkafka_has_kerberos(const struct console *c)
  * cache is used. */
 static bool kerberos_set(struct console *c, const struct jaas *module)
 {
-    const char *keytab = jaas_option(module, "keyTab"), *principal = jaas_option(module, "principal"),
-               *use_tickets = jaas_option(module, "useTicketCache"),
-               *tickets = jaas_option(module, "ticketCache"), *service = jaas_option(module, "serviceName");
+    const char *keytab = jaas_option(module, "keyTab");
+    const char *principal = jaas_option(module, "principal");
+    const char *use_tickets = jaas_option(module, "useTicketCache");
+    const char *tickets = jaas_option(module, "ticketCache");
+    const char *service = jaas_option(module, "serviceName");
 
     if (service && !console_conf_set(c, "sasl.kerberos.service.name", service))
         return false;
@@ -119,7 +121,8 @@ static const char *get_security_setting(const void *console, const char *name)
     return find_security_setting(console, name);
 }
 
-/* The mechanism with which the client logs in. False: it doesn't, or only librdkafka knows the mechanism. */
+/* Sets *out to the SASL mechanism with which the client logs in. Returns false if the client doesn't log in,
+ * or if only librdkafka knows the mechanism. */
 static bool find_mechanism(const struct console *c, enum sasl_mechanism *out)
 {
     char protocol[32] = "", name[32] = "";
@@ -134,7 +137,6 @@ static bool apply_login_module(struct console *c)
 {
     struct security_settings settings = {
         .get = get_security_setting, .arg = c, .jaas.java_options = getenv("KAFKA_OPTS")};
-    const char *user, *password;
     enum sasl_mechanism mechanism;
     struct jaas module;
     struct slice text;
@@ -165,8 +167,8 @@ static bool apply_login_module(struct console *c)
             c, "this command uses librdkafka, which can't log in with a delegation token; use a password");
         return false;
     }
-    user = jaas_option(&module, "username");
-    password = jaas_option(&module, "password");
+    const char *user = jaas_option(&module, "username");
+    const char *password = jaas_option(&module, "password");
     return (!user || console_conf_set(c, "sasl.username", user)) &&
            (!password || console_conf_set(c, "sasl.password", password));
 }

@@ -1,5 +1,5 @@
-/* `weir metadata shell`, the input: at a terminal, lines can be edited and have history and completion
- * (libedit). If the input isn't a terminal, plain lines are read. */
+/* Reads the commands of `weir metadata shell`. At a terminal, lines can be edited and have history and
+ * completion (libedit). If the input isn't a terminal, plain lines are read. */
 #include "tools/console/program/shell.h"
 #include "base/system/io_uv.h"
 #include "tools/console/program/line_editor.h"

@@ -12,7 +12,7 @@ struct command {
     struct sql_shell shell;
     struct sql_cluster *cluster;
     struct sql_options options;
-    bool has_advised;
+    bool has_advised; /* the user has been told that no server is running */
 };
 
 bool sql_choose_format(struct console *c, enum sql_format *format)
@@ -33,7 +33,9 @@ bool sql_choose_format(struct console *c, enum sql_format *format)
 
 const char *sql_state_path(struct arena *a, const char *name)
 {
-    const char *service = getenv("STATE_DIRECTORY"), *user = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
+    const char *service = getenv("STATE_DIRECTORY"); /* systemd's list, separated by colons */
+    const char *user = getenv("XDG_STATE_HOME");
+    const char *home = getenv("HOME");
 
     if (service && service[0] == '/')
         return arena_printf(a, "%.*s/%s", (int)strcspn(service, ":"), service, name);
@@ -46,8 +48,9 @@ const char *sql_state_path(struct arena *a, const char *name)
 
 /* ---- queries without a server ---- */
 
-/* False also if that is unknown. In a new cluster, the first request about a group only begins to set up its
- * coordinator. */
+/* Returns true if no SQL server is running, and false if one is, or if that can't be found out. The request
+ * is repeated for a while, because in a new cluster the first request about a group only begins to set up the
+ * group's coordinator. */
 static bool lacks_server(struct command *command)
 {
     struct sql_cluster *cluster = command->cluster;
@@ -67,6 +70,7 @@ static bool lacks_server(struct command *command)
     return true;
 }
 
+/* Tells the user, once, that a persistent query will stop with the prompt because no server is running. */
 static void advise_server(void *user, struct sql_output *output)
 {
     struct command *command = user;
@@ -82,7 +86,7 @@ static void advise_server(void *user, struct sql_output *output)
                                         is_default ? "" : " --service-id ", is_default ? "" : id));
 }
 
-/* Behind the prompt, a service runs the catalog's queries whenever no server does. */
+/* Runs the prompt. In the background, a service runs the catalog's queries whenever no server does. */
 static void run_prompt(struct command *command)
 {
     struct console *c = command->shell.console;
@@ -93,14 +97,23 @@ static void run_prompt(struct command *command)
     struct sql_service *service = NULL;
     struct sql_error e;
 
-    if (command->cluster && !command->options.read_only && !command->options.is_headless &&
-        !(service = sql_service_start(c->heap, command->cluster, &options, &e)))
-        console_warn("weir", e.message);
+    if (command->cluster && !command->options.read_only && !command->options.is_headless) {
+        service = sql_service_start(c->heap, command->cluster, &options, &e);
+        if (!service)
+            console_warn("weir", e.message);
+    }
     sql_prompt_run(&command->shell, sql_state_path(&c->arena, "sql-history"));
     sql_service_stop(service);
 }
 
 /* ---- the command ---- */
+
+static bool define_variable(struct sql_shell *shell, const struct property *variable, struct sql_error *e)
+{
+    if (shell->client)
+        return sql_client_define(shell->client, variable->name, variable->value, e);
+    return sql_engine_define(shell->engine, variable->name, variable->value, e);
+}
 
 static bool define_variables(struct sql_shell *shell)
 {
@@ -110,9 +123,7 @@ static bool define_variables(struct sql_shell *shell)
     struct property variable;
 
     for (int i = 0; i < list->n; i++) {
-        if (!property_split(&c->arena, list->list[i], &variable) ||
-            !(shell->client ? sql_client_define(shell->client, variable.name, variable.value, &e)
-                            : sql_engine_define(shell->engine, variable.name, variable.value, &e))) {
+        if (!property_split(&c->arena, list->list[i], &variable) || !define_variable(shell, &variable, &e)) {
             console_usage(c, "%s", e.message);
             return false;
         }
@@ -120,14 +131,20 @@ static bool define_variables(struct sql_shell *shell)
     return true;
 }
 
+/* Runs the statements of --file, then those of the argument, and then those of stdin or the prompt. Stdin is
+ * read only if there is neither a file nor an argument, or with --interactive. Returns the exit code. */
 static int run_statements(struct sql_shell *shell)
 {
     struct console *c = shell->console;
-    const char *path = flag_text(&c->flags, "file"),
-               *argument = c->flags.n_rest > 0 ? c->flags.rest[0] : NULL;
-    bool reads_stdin = (!path && !argument) || flag_given(&c->flags, "interactive");
-    int code = !define_variables(shell) ? c->exit : path ? sql_shell_run_file(shell, path) : EXIT_OK;
+    const char *path = flag_text(&c->flags, "file");
+    const char *argument = c->flags.n_rest > 0 ? c->flags.rest[0] : NULL;
+    const bool reads_stdin = (!path && !argument) || flag_given(&c->flags, "interactive");
+    int code = EXIT_OK;
 
+    if (!define_variables(shell))
+        code = c->exit;
+    else if (path)
+        code = sql_shell_run_file(shell, path);
     if (code == EXIT_OK && argument)
         code = sql_shell_run(shell, SLICE(argument));
     if (code != EXIT_OK || !reads_stdin)
@@ -150,8 +167,8 @@ int console_sql(struct console *c)
         .flink_brokers = command.shell.is_for_flink ? flag_text(&c->flags, "bootstrap-server") : NULL,
         .is_headless = flag_given(&c->flags, "file"),
         .state_dir = state_dir ? state_dir : sql_state_path(&c->arena, "sql"),
-        .read_script =
-            flag_given(&c->flags, "events") ? NULL : sql_read_script, /* the page may name no file */
+        /* With --events the statements come from a web page, which must not read this machine's files. */
+        .read_script = flag_given(&c->flags, "events") ? NULL : sql_read_script,
         .on_query = advise_server,
         .user = &command,
     };
@@ -168,7 +185,8 @@ int console_sql(struct console *c)
         return c->exit;
     if (flag_given(&c->flags, "server"))
         return sql_shell_use_server(&command.shell, run_statements);
-    if (!(command.cluster = sql_cluster_open(c)))
+    command.cluster = sql_cluster_open(c);
+    if (!command.cluster)
         return c->exit;
     command.shell.engine = sql_engine_new(c->heap, command.cluster, &command.options);
     int code = run_statements(&command.shell);

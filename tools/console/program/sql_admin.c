@@ -11,15 +11,16 @@ enum {
     QUOTA_BACK_OFF_MS = 500
 };
 
+/* One admin request. librdkafka puts the response into the request's own queue. */
 struct call {
     struct sql_cluster *cluster;
     const char *action, *name; /* for errors */
     rd_kafka_queue_t *queue;
     rd_kafka_event_t *response;
-    rd_kafka_resp_err_t err; /* of the topic that it creates or deletes */
+    rd_kafka_resp_err_t err; /* the error for the topic that the request creates or deletes */
 };
 
-/* Takes `conf`. */
+/* Creates a client that owns `conf`. If that fails, frees `conf` and returns NULL. */
 static rd_kafka_t *create_consumer(rd_kafka_conf_t *conf, struct sql_error *e)
 {
     char why[512];
@@ -43,17 +44,20 @@ static bool check_code(const struct call *call, rd_kafka_resp_err_t err, const c
     return !err || sql_fail_request(call->cluster, e, call->action, call->name, err, text);
 }
 
-/* This needs no deadline: librdkafka also sends an event if the request times out. */
+/* Waits for the response or an interruption. No deadline is needed, because librdkafka also sends an event if
+ * the request times out. */
 static bool await_response(struct call *call, struct sql_error *e)
 {
-    while (!call->response && !(call->response = rd_kafka_queue_poll(call->queue, SLICE_MS)))
-        if (sql_cluster_is_interrupted(call->cluster))
+    while (!call->response) {
+        call->response = rd_kafka_queue_poll(call->queue, SLICE_MS);
+        if (!call->response && sql_cluster_is_interrupted(call->cluster))
             return sql_fail_interrupted(e);
+    }
     return check_code(call, rd_kafka_event_error(call->response), NULL, e);
 }
 
-/* A client that is about to be destroyed must be idle, so its call has a short timeout, and isn't
- * interrupted. */
+/* Waits for the response even after an interruption, because a client that is about to be destroyed must be
+ * idle. The caller gives such a request a short timeout. */
 static void await_response_regardless(struct call *call)
 {
     while (!call->response)
@@ -68,7 +72,8 @@ static void end_call(struct call *call)
 
 /* ---- topics ---- */
 
-/* Ends a call that creates or deletes a topic. */
+/* Waits for the result of a call that creates or deletes a topic, and ends the call. The error `harmless`
+ * says that the topic is already as wanted, and counts as success. */
 static bool finish_change(struct call *call,
                           const rd_kafka_topic_result_t **(*get_results)(const rd_kafka_event_t *, size_t *),
                           rd_kafka_resp_err_t harmless, struct sql_error *e)
@@ -84,7 +89,9 @@ static bool finish_change(struct call *call,
     return ok;
 }
 
-/* `client` is the console's, or one for this payer. */
+/* Sends CreateTopics through `client`, which is the console's client, or one whose requests are charged to
+ * the payer. A payer's request is repeated while the payer's quota delays it, until the statement's
+ * timeout. */
 static bool request_topic(struct sql_cluster *c, rd_kafka_t *client, rd_kafka_NewTopic_t *request,
                           const char *name, struct sql_error *e)
 {
@@ -124,6 +131,8 @@ static bool create_topic(struct sql_cluster *c, const struct sql_topic *topic,
     each (setting, *settings)
         rd_kafka_NewTopic_set_config(request, setting->name, setting->value);
 
+    /* A topic that is created for a user counts against that user's quota, so the request needs a client
+     * whose id names the user. */
     const bool has_payer = c->payer && !topic->is_shared;
     rd_kafka_t *own = has_payer ? create_consumer(sql_cluster_copy_payers_conf(c), e) : NULL;
     const bool ok = (own || !has_payer) && request_topic(c, own ?: c->console->rk, request, topic->name, e);
@@ -134,7 +143,7 @@ static bool create_topic(struct sql_cluster *c, const struct sql_topic *topic,
     return ok;
 }
 
-/* It looks first, so that a user whose topics exist needs no right to create them. */
+/* Looks for the topic first, so that a user whose topics exist needs no right to create them. */
 bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *topic,
                               const struct properties *settings, struct sql_error *e)
 {
@@ -163,7 +172,8 @@ bool sql_cluster_delete_topic(struct sql_cluster *c, const char *topic, struct s
     bool ok =
         finish_change(&call, rd_kafka_DeleteTopics_result_topics, RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART, e);
 
-    /* The next statement shouldn't find the topic. But another client may create it again at once. */
+    /* Wait until the metadata lacks the topic, so that the next statement doesn't find it. The wait is
+     * limited, because another client may create the topic again at once. */
     for (int i = 0; ok && partitions > 0 && i < DELETION_CHECKS; i++) {
         sql_cluster_wait(c, i > 0 ? BACK_OFF_MS : 0);
         ok = sql_cluster_count_partitions(c, topic, &partitions, e);
@@ -184,8 +194,8 @@ static bool copy_settings(const struct call *call, struct arena *a, struct prope
     const rd_kafka_ConfigEntry_t **entries = rd_kafka_ConfigResource_configs(topics[0], &n);
 
     for (size_t i = 0; i < n; i++) {
-        const char *name = rd_kafka_ConfigEntry_name(entries[i]),
-                   *value = rd_kafka_ConfigEntry_value(entries[i]);
+        const char *name = rd_kafka_ConfigEntry_name(entries[i]);
+        const char *value = rd_kafka_ConfigEntry_value(entries[i]);
 
         if (value)
             *vector_add(a, out) =
@@ -250,7 +260,9 @@ void sql_close_group_client(struct sql_cluster *c)
 static bool describe_group(struct sql_cluster *c, const char *group, struct arena *a, struct sql_members *out,
                            struct sql_error *e)
 {
-    if (!c->group_client && !(c->group_client = create_consumer(sql_cluster_copy_conf(c), e)))
+    if (!c->group_client)
+        c->group_client = create_consumer(sql_cluster_copy_conf(c), e);
+    if (!c->group_client)
         return false;
 
     rd_kafka_AdminOptions_t *options =
@@ -274,6 +286,7 @@ static bool describe_group(struct sql_cluster *c, const char *group, struct aren
 bool sql_group_list_members(struct sql_cluster *c, const char *group, struct arena *a,
                             struct sql_members *out, struct sql_error *e)
 {
+    /* A client from an earlier call may know an old coordinator, so a new client gets a second try. */
     const bool may_be_stale = c->group_client != NULL;
 
     *out = (struct sql_members){0};
@@ -287,7 +300,7 @@ struct sql_membership {
     rd_kafka_t *consumer;
 };
 
-/* A member reads nothing. */
+/* Accepts no partitions. The member joins the group only so that others can see it, and reads nothing. */
 static void on_rebalance(rd_kafka_t *consumer, rd_kafka_resp_err_t err,
                          rd_kafka_topic_partition_list_t *partitions, void *opaque)
 {
@@ -333,8 +346,8 @@ bool sql_group_stay(struct sql_membership *m, struct sql_error *e)
 
     for (rd_kafka_message_t *event; (event = rd_kafka_consumer_poll(m->consumer, 0));
          rd_kafka_message_destroy(event))
-        if (event->err > 0 ||
-            event->err == RD_KAFKA_RESP_ERR__FATAL) /* librdkafka recovers from its own errors */
+        /* Negative codes are librdkafka's own errors, from which it recovers unless they are fatal. */
+        if (event->err > 0 || event->err == RD_KAFKA_RESP_ERR__FATAL)
             ok = sql_fail_request(m->cluster, e, "join the group", m->group, event->err, NULL);
     return ok;
 }

@@ -41,7 +41,8 @@ struct sql_cluster *sql_cluster_open(struct console *console)
         return NULL;
     }
     c->waits = sql_waits_new(console->heap, sql_cluster_random(c));
-    /* The user's file may be that of an application, with its group and its transactional id. */
+    /* The user's config file may be that of an application. SQL must not use that application's group or
+     * transactional id. */
     sql_conf_set(console->conf, "group.id", NULL);
     sql_conf_set(console->conf, "transactional.id", NULL);
     sql_conf_set(console->conf, "isolation.level", "read_committed"); /* also for ListOffsets */
@@ -82,7 +83,7 @@ struct sql_cluster *sql_cluster_fork(struct sql_cluster *c)
                                  .waits = c->waits,
                                  .idle_writers = c->idle_writers};
     bytes_init(&fork->brokers, c->console->heap);
-    (void)system_wakeup_open(&fork->arrivals); /* without it, each wait takes its whole time */
+    (void)system_wakeup_open(&fork->arrivals); /* if this fails, sql_cluster_wait() just never ends early */
     return fork;
 }
 
@@ -128,7 +129,7 @@ void sql_cluster_limit_waiting(struct sql_cluster *c, int limit_ms)
 {
     const int64_t usual_ms = c->console->api_timeout_ms ?: TIMEOUT_MS;
 
-    c->timeout_us = (limit_ms > 0 && limit_ms < usual_ms ? limit_ms : usual_ms) * 1000;
+    c->timeout_us = (limit_ms > 0 ? min(limit_ms, usual_ms) : usual_ms) * 1000;
 }
 
 uint64_t sql_cluster_random(struct sql_cluster *c)
@@ -191,15 +192,15 @@ bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fm
     char text[sizeof(e->message)];
 
     FORMAT_ARGUMENTS(text, fmt);
-    sql_fail(e, "%s: %s%s", text, advice ? advice : rd_kafka_err2str(err),
-             is_retriable(err) ? "; `weir status` shows what is down" : "");
+    const char *hint = is_retriable(err) ? "; `weir status` shows what is down" : "";
+    sql_fail(e, "%s: %s%s", text, advice ?: rd_kafka_err2str(err), hint);
     e->retriable = is_retriable(err);
     e->is_denied = sql_is_denial(err);
     return false;
 }
 
-/* Ctrl-C can't end a request of librdkafka, so attempts are short. They grow, so that a slow broker gets
- * enough time. */
+/* Ctrl-C can't end a request of librdkafka, so attempts are short. They grow by an eighth of the time that
+ * has passed, so that a slow broker gets enough time. */
 int sql_attempt_ms(int64_t began_us)
 {
     return FIRST_ATTEMPT_MS + (int)((console_now_us() - began_us) / 1000 / 8);
@@ -220,6 +221,7 @@ bool sql_should_retry(struct sql_cluster *c, int64_t began_us, struct sql_error 
 
 /* ---- topics ---- */
 
+/* Stores the brokers' addresses in c->brokers, for readers and for weir's own client. */
 static void note_brokers(struct sql_cluster *c, const struct rd_kafka_metadata *m)
 {
     c->brokers.len = 0;
@@ -233,8 +235,8 @@ static void note_brokers(struct sql_cluster *c, const struct rd_kafka_metadata *
         c->brokers.p[c->brokers.len - 1] = 0;
 }
 
-/* name NULL: all topics. Else the result has one topic, without partitions if it doesn't exist. The caller
- * destroys the result. */
+/* Returns the metadata of the topic `name`, or of all topics if `name` is NULL. A topic that doesn't exist is
+ * in the result too, without partitions. The caller destroys the result. Returns NULL if all retries fail. */
 static const struct rd_kafka_metadata *fetch_metadata(struct sql_cluster *c, const char *name,
                                                       int64_t began_us, struct sql_error *e)
 {
@@ -292,8 +294,9 @@ bool sql_cluster_list_topics(struct sql_cluster *c, struct arena *a, struct sql_
     return true;
 }
 
-/* librdkafka keeps about 2.5 KB for each topic that it was ever asked about by name. A server runs for a
- * year, so it asks through weir's own client, and through librdkafka only if that fails. */
+/* Counts the topic's partitions through weir's own client, because librdkafka keeps about 2.5 KB for each
+ * topic that it was ever asked about by name, and a server may run for a year. If this returns false, the
+ * caller asks librdkafka after all. */
 static bool count_for_server(struct sql_cluster *c, const char *topic, int32_t *partitions)
 {
     const struct rd_kafka_metadata *m;
@@ -325,6 +328,7 @@ bool sql_cluster_count_partitions(struct sql_cluster *c, const char *topic, int3
 
 /* ---- offsets ---- */
 
+/* Makes one attempt to fill `offsets`. A partition without a record of `time_ms` or later gets -1. */
 static rd_kafka_resp_err_t list_offsets(struct sql_cluster *c, const char *topic, int32_t partitions,
                                         int64_t time_ms, int wait_ms, int64_t *offsets)
 {
@@ -337,13 +341,17 @@ static rd_kafka_resp_err_t list_offsets(struct sql_cluster *c, const char *topic
         const rd_kafka_topic_partition_t *p = &list->elems[i];
 
         offsets[p->partition] = p->offset < 0 ? -1 : p->offset;
-        err = !p->err && p->offset < 0 && time_ms < 0 ? RD_KAFKA_RESP_ERR_OFFSET_NOT_AVAILABLE : p->err;
+        err = p->err;
+        /* A negative time asks for the log's start or end, which every available partition has. */
+        if (!err && p->offset < 0 && time_ms < 0)
+            err = RD_KAFKA_RESP_ERR_OFFSET_NOT_AVAILABLE;
     }
     rd_kafka_topic_partition_list_destroy(list);
     return err;
 }
 
-/* Looks for the cause in fresh metadata, which also gives the next attempt the new leaders. */
+/* Fills `e` after list_offsets() has failed with `err`, and names the first partition without a leader, if
+ * there is one. The fresh metadata also gives the next attempt the new leaders. */
 static void explain_missing_offsets(struct sql_cluster *c, const char *topic, rd_kafka_resp_err_t err,
                                     int64_t began_us, struct sql_error *e)
 {
@@ -367,10 +375,13 @@ bool sql_cluster_find_offsets(struct sql_cluster *c, const char *topic, int32_t 
 {
     const int64_t began_us = console_now_us();
     struct sql_error failure;
-    rd_kafka_resp_err_t err;
 
-    while (partitions > 0 &&
-           (err = list_offsets(c, topic, partitions, time_ms, sql_attempt_ms(began_us), offsets))) {
+    while (partitions > 0) {
+        const rd_kafka_resp_err_t err =
+            list_offsets(c, topic, partitions, time_ms, sql_attempt_ms(began_us), offsets);
+
+        if (!err)
+            break;
         if (sql_cluster_is_interrupted(c))
             return sql_fail_interrupted(e);
         explain_missing_offsets(c, topic, err, began_us, &failure);

@@ -72,8 +72,9 @@ static void print_hex(struct json *j, const char *name, struct slice bytes)
     bytes_add(j->out, "\"", 1);
 }
 
-/* A nested value becomes a string, so that its numbers stay exact and it can't be mistaken for {"hex":…} or
- * {"integer":…}. */
+/* Prints a value so that JavaScript reads it exactly: bytes as {"hex":…}, and a very large integer as
+ * {"integer":…}. A decimal or a nested value becomes a string, so that its numbers stay exact and it can't be
+ * mistaken for one of those two objects. */
 static void print_value(struct events *events, struct sql_value value, const struct sql_type *type)
 {
     struct json *j = &events->line;

@@ -24,6 +24,7 @@ enum {
 };
 
 static pthread_mutex_t open_lock = PTHREAD_MUTEX_INITIALIZER;
+/* After a broker has refused weir's client, no request is sent until this time. */
 static _Atomic int64_t refused_until_ms;
 
 struct request {
@@ -34,12 +35,13 @@ struct request {
     struct system_semaphore done;
 };
 
-/* NULL: weir's client doesn't accept the user's settings. */
+/* Returns the shared client, which the first call opens. Returns NULL if weir's client doesn't accept the
+ * user's settings. */
 static struct tool *get_client(struct console *c)
 {
     (void)pthread_mutex_lock(&open_lock);
     if (!c->id_client) {
-        sigset_t blocked; /* the client changes this for its thread */
+        sigset_t blocked; /* opening the client changes this thread's signal mask, which is restored below */
 
         (void)pthread_sigmask(SIG_SETMASK, NULL, &blocked);
         c->id_client = heap_alloc(c->heap, sizeof(*c->id_client));
@@ -79,8 +81,8 @@ static void send_on_loop(struct msg *msg)
 
 /* ---- the thread of a handle ---- */
 
-/* Waits for the response to r->call. False: weir's client can't be used, although librdkafka may still be
- * able to log in. */
+/* Sends r->call to `address`, and waits for the response or an error. Returns false if weir's client can't be
+ * used, although librdkafka may still be able to log in. */
 static bool send_request(struct sql_cluster *c, struct request *r, struct slice address, int64_t began_us)
 {
     struct tool *t = get_client(c->console);
@@ -134,7 +136,8 @@ bool sql_own_client_count_partitions(struct sql_cluster *c, const char *topic, i
     if (addresses.n > 0 && send_request(c, &r, addresses.v[c->id_failures % addresses.n], console_now_us())) {
         const struct MetadataResponse *m = r.call.out;
 
-        if (m && m->topics.n == 1 && m->brokers.n == addresses.n) { /* otherwise `brokers` needs an update */
+        /* If the number of brokers has changed, fail, so that librdkafka's metadata updates c->brokers. */
+        if (m && m->topics.n == 1 && m->brokers.n == addresses.n) {
             const enum err err = err_of_wire(m->topics.v->error_code);
 
             ok = !err || err == E_UNKNOWN_TOPIC_OR_PARTITION;
@@ -157,8 +160,8 @@ static struct sql_topic_id read_id(const struct MetadataResponse_MetadataRespons
     return id;
 }
 
-/* Returns false if the broker doesn't respond. If it refuses our login, the id is zero (unknown) and the
- * query continues. */
+/* Asks one broker for the topic's id. Returns false if the broker doesn't respond. If the broker refuses our
+ * login, the id is zero, which means unknown, and the query continues. */
 static bool ask_broker(struct sql_cluster *c, struct arena *a, struct slice address, const char *topic,
                        int64_t began_us, struct sql_topic_id *id)
 {
@@ -178,7 +181,8 @@ static bool ask_broker(struct sql_cluster *c, struct arena *a, struct slice addr
     return m;
 }
 
-/* Returns false if a broker doesn't respond, or if two brokers report different ids. */
+/* Asks one broker or all brokers for the topic's id. Returns false if a broker doesn't respond, or if two
+ * brokers report different ids. */
 static bool ask_brokers(struct sql_cluster *c, const char *topic, enum sql_brokers asked, int64_t began_us,
                         struct sql_topic_id *id)
 {
@@ -224,13 +228,13 @@ bool sql_cluster_find_topic_id(struct sql_cluster *c, const char *topic, enum sq
 
 /* ---- offsets ---- */
 
-/* Moves range->start past the batches that one fetch returns, or clears *has_all. False: this broker has
- * returned none. */
-static bool pass_batches(struct sql_cluster *c, struct arena *a, struct slice address, const char *topic,
-                         struct sql_range *range, int64_t began_us, bool *has_all)
+/* Fetches once from range->start, and moves range->start past the returned batches. Clears *has_all if an
+ * offset has no record, or if weir's client can't be used to find that out. Returns false if the fetch has
+ * told nothing, as when this broker isn't the leader. */
+static bool check_next_batches(struct sql_cluster *c, struct arena *a, struct slice address,
+                               const char *topic, struct sql_range *range, int64_t began_us, bool *has_all)
 {
     struct FetchRequest *in = proto_new(&FetchRequest_type, a, 1);
-    struct FetchRequest_FetchPartition *wanted;
     const int64_t start = range->start;
     struct request r = {0};
     struct batch_view batch;
@@ -240,14 +244,15 @@ static bool pass_batches(struct sql_cluster *c, struct arena *a, struct slice ad
     PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
     PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v->partitions, 1);
     in->topics.v->topic = SLICE(topic);
-    wanted = in->topics.v->partitions.v;
+    struct FetchRequest_FetchPartition *wanted = in->topics.v->partitions.v;
     wanted->partition = range->partition;
     wanted->fetch_offset = start;
     wanted->partition_max_bytes = FETCH_BYTES;
     client_call_init(&r.call, API_Fetch, client_any(), in, a);
     r.call.version_max = LEADER_ONLY_VERSION;
     r.call.records_max = BATCH_BYTES_MAX;
-    if (!(*has_all = send_request(c, &r, address, began_us)))
+    *has_all = send_request(c, &r, address, began_us);
+    if (!*has_all)
         return true;
 
     const struct FetchResponse *out = r.call.out;
@@ -265,7 +270,8 @@ static bool pass_batches(struct sql_cluster *c, struct arena *a, struct slice ad
     return !*has_all || range->start > start;
 }
 
-/* It tries one broker after the other, until the leader answers. */
+/* Tries one broker after the other, until the leader answers. When all brokers have failed in turn, backs off
+ * and updates the list of brokers. */
 bool sql_cluster_has_all_offsets(struct sql_cluster *c, const char *topic, struct sql_range range,
                                  bool *has_all, struct sql_error *e)
 {
@@ -280,7 +286,7 @@ bool sql_cluster_has_all_offsets(struct sql_cluster *c, const char *topic, struc
         const struct addresses addresses = list_addresses(c, &a);
 
         if (addresses.n > 0 &&
-            pass_batches(c, &a, addresses.v[misses % addresses.n], topic, &range, began_us, has_all)) {
+            check_next_batches(c, &a, addresses.v[misses % addresses.n], topic, &range, began_us, has_all)) {
             began_us = console_now_us();
             ok = !sql_cluster_is_interrupted(c) || sql_fail_interrupted(e);
         } else if (++misses % (addresses.n ?: 1) == 0) {

@@ -1,5 +1,5 @@
-/* For whom a handle of sql/common/cluster.h works, and how long each such user must wait before it writes
- * again (metadata/payer.h).
+/* Keeps track of the user for whom a handle of sql/common/cluster.h works, the "payer" (metadata/payer.h),
+ * and of how long each payer's quota makes it wait before it writes again.
  *
  * Memory: a user is remembered only while it must wait. */
 #include "base/containers/map.h"
@@ -28,7 +28,7 @@ void sql_cluster_work_for(struct sql_cluster *c, struct sql_identity who)
     if (who.principal)
         bytes_printf(&header, PAYER_HEADER ":%s;%s", who.principal, who.host ?: "");
     if (!slice_eq(bytes_slice(&header), SLICE(c->payer_header ?: ""))) {
-        sql_cluster_drop_schemas(c); /* the next user may not see the same ones */
+        sql_cluster_drop_schemas(c); /* the next user may not be allowed to read the cached schemas */
         heap_free(heap, c->payer_header);
         heap_free(heap, c->payer);
         c->payer_header = who.principal ? heap_str(heap, bytes_slice(&header)) : NULL;

@@ -68,15 +68,18 @@ static void ignore_notice(struct sql_output *o, const char *text)
 {
 }
 
-/* A name gets quotes only if it needs them, so that `orders` finds the stream ORDERS. */
+/* Returns the name as a statement must spell it. A name gets quotes only if it needs them, because quotes
+ * make it case-sensitive, and `orders` should find the stream ORDERS. */
 static const char *quote_table(struct arena *a, const char *name)
 {
     struct slice rest = SLICE(name);
 
-    return sql_token_next_topic(&rest).kind == SQL_TOKEN_WORD && rest.len == 0 ? name
-                                                                               : sql_quote_name(a, name);
+    const bool is_one_word = sql_token_next_topic(&rest).kind == SQL_TOKEN_WORD && rest.len == 0;
+
+    return is_one_word ? name : sql_quote_name(a, name);
 }
 
+/* Returns the columns of `table`, or all streams, tables and topics if `table` is NULL. */
 static struct sql_words list_names(struct sql_completer *c, const char *table)
 {
     struct name_lister *l = container_of(c, struct name_lister, completer);
@@ -89,6 +92,8 @@ static struct sql_words list_names(struct sql_completer *c, const char *table)
     return l->names;
 }
 
+/* Handles the Tab key. The completer sees the statement's earlier lines too, but only text in the current
+ * line can be replaced. */
 static size_t complete_sql(void *arg, struct slice line, size_t cursor)
 {
     struct prompt *p = arg;
@@ -102,7 +107,8 @@ static size_t complete_sql(void *arg, struct slice line, size_t cursor)
                    .notice = ignore_notice},
         .shell = p->shell,
     };
-    size_t line_start = p->statement.len, start;
+    const size_t line_start = p->statement.len;
+    size_t start;
 
     if (slice_trim(slice_head(line, cursor)).len == 0) { /* a tab that indents */
         line_editor_offer(p->editor, " ");
@@ -133,13 +139,14 @@ static void set_mode(struct sql_shell *shell, struct slice name)
     console_warn("weir", ".mode takes table, vertical, json or csv");
 }
 
-/* Returns false if the line is SQL. Users of other shells write a backslash for the point, or nothing. */
+/* Runs a command of the prompt, such as .help. Returns false if the line is SQL instead. The point may be a
+ * backslash, or be missing, because users of other shells are used to that. */
 static bool run_command(struct prompt *p, struct slice line)
 {
     struct slice rest = slice_trim(line);
-    bool is_marked = rest.len > 0 && (rest.p[0] == '.' || rest.p[0] == '\\');
+    bool has_prefix = rest.len > 0 && (rest.p[0] == '.' || rest.p[0] == '\\');
 
-    if (is_marked)
+    if (has_prefix)
         rest = slice_of(rest.p + 1, rest.len - 1);
     if (rest.len > 0 && rest.p[rest.len - 1] == ';')
         rest.len--;
@@ -153,13 +160,15 @@ static bool run_command(struct prompt *p, struct slice line)
         set_mode(p->shell, argument);
     else if (sql_token_is(name, "read") && argument.len > 0)
         sql_shell_run_file(p->shell, arena_str(&p->shell->console->arena, argument));
-    else if (is_marked)
+    else if (has_prefix)
         console_warn("weir", "the commands are .help, .mode FORMAT, .read FILE and .quit");
     else
         return false;
     return true;
 }
 
+/* Adds the line to the statement, and runs the statement if it is complete. A command is recognized only in
+ * the first line. */
 static void handle_line(struct prompt *p, struct slice line)
 {
     if (p->statement.len == 0 && run_command(p, line)) {

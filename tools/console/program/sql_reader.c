@@ -29,9 +29,9 @@ struct sql_reader {
     VECTOR(struct cursor) cursors; /* by partition */
     int n_started;
     bool is_endless;
-    int64_t waiting_since_us; /* 0: the queue wasn't empty the last time */
+    int64_t waiting_since_us; /* since when the queue has been empty; 0 if it wasn't at the last read */
 
-    const char *username, *password;
+    const char *username, *password;   /* for resume_fetching() */
     size_t taken_records, taken_bytes; /* since resume_fetching() */
 
     rd_kafka_message_t *message; /* of the record that was returned last */
@@ -50,15 +50,16 @@ static const char *get_setting(struct sql_reader *r, const char *name)
     return value;
 }
 
-/* A thread of librdkafka that finds the queue full sleeps for a second, and a scan would spend nearly all its
- * time waiting for it. fetch.queue.backoff.ms exists only since 2.2. Setting the same credentials again wakes
- * all threads, and has no other effect. */
+/* Wakes librdkafka's threads, by setting the same credentials again, which has no other effect. A thread that
+ * finds the queue full sleeps for a second, and a scan would spend nearly all its time waiting for that
+ * thread. The setting fetch.queue.backoff.ms exists only since librdkafka 2.2. */
 static void resume_fetching(struct sql_reader *r)
 {
     rd_kafka_error_destroy(rd_kafka_sasl_set_credentials(r->consumer, r->username, r->password));
     r->taken_records = r->taken_bytes = 0;
 }
 
+/* Creates the reader's consumer. Reading is charged to the payer, unless the topic is one of SQL's own. */
 static bool create_consumer(struct sql_reader *r, struct sql_error *e)
 {
     rd_kafka_conf_t *conf = slice_starts_with(SLICE(r->name), SQL_INTERNAL_PREFIX)
@@ -68,8 +69,8 @@ static bool create_consumer(struct sql_reader *r, struct sql_error *e)
     const uint64_t one = 1;
     char why[512];
 
-    /* A dead bootstrap server shouldn't delay every scan. An endless reader keeps them, because it may
-     * outlive all present brokers. */
+    /* A scan starts from the live brokers, so that a dead bootstrap server doesn't delay it. An endless
+     * reader keeps the user's bootstrap servers, because it may outlive all present brokers. */
     if (!r->is_endless && r->cluster->brokers.len > 0)
         sql_conf_set(conf, "bootstrap.servers", (const char *)r->cluster->brokers.p);
     sql_conf_set(conf, "check.crcs", "true");
@@ -80,10 +81,12 @@ static bool create_consumer(struct sql_reader *r, struct sql_error *e)
     sql_conf_set(conf, "queued.max.messages.kbytes", arena_printf(&r->arena, "%d", QUEUE_KIB));
     sql_conf_set(conf, "fetch.max.bytes", fetch_bytes);   /* a larger batch still arrives, alone */
     sql_conf_set(conf, "message.max.bytes", fetch_bytes); /* librdkafka refuses a higher value */
-    /* It also limits the buffer for zstd, which grows by tripling. Produce lets a batch unpack to 128 MiB. */
+    /* This setting also limits librdkafka's buffer for zstd, which grows by tripling. A broker accepts
+     * batches that decompress to 128 MiB. */
     sql_conf_set(conf, "receive.message.max.bytes", arena_printf(&r->arena, "%d", 3 * (128 << 20)));
     sql_conf_set(conf, "fetch.min.bytes", "1");
-    /* Only an empty response shows that a range ends in a marker. */
+    /* A scan's fetches are short, because only an empty response shows that a range ends in a transaction
+     * marker. */
     sql_conf_set(conf, "fetch.wait.max.ms", r->is_endless ? "100" : "5");
     sql_conf_set(conf, "fetch.error.backoff.ms", "100");
     (void)rd_kafka_conf_set(conf, "fetch.queue.backoff.ms", "2", why, sizeof(why));
@@ -177,7 +180,8 @@ void sql_reader_close(struct sql_reader *r)
 
 /* ---- reading ---- */
 
-/* False: the message is an error after which records would be missing, or would never come. */
+/* Returns false, and fills `e`, if the message is an error after which records would be missing, or would
+ * never come. */
 static bool check_message(const struct sql_reader *r, const rd_kafka_message_t *m, struct sql_error *e)
 {
     struct sql_error failure;
@@ -228,6 +232,8 @@ static enum sql_read return_record(struct sql_reader *r, struct sql_record *out)
     return SQL_READ_RECORD;
 }
 
+/* Handles an empty queue. The caller should wait, unless the reader has an end and has got nothing for the
+ * statement's timeout. */
 static enum sql_read wait_or_time_out(struct sql_reader *r, struct sql_error *e)
 {
     int32_t partition = 0;
@@ -258,12 +264,13 @@ enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, stru
             continue;
         r->waiting_since_us = 0;
         r->taken_bytes += m->len;
+        /* Let librdkafka fetch again each time a quarter of the queue has been taken. */
         if (++r->taken_records > QUEUE_RECORDS / 4 || r->taken_bytes > QUEUE_KIB * 1024 / 4)
             resume_fetching(r);
 
         struct cursor *p = &r->cursors.v[m->partition];
         const bool is_in_range = !is_eof && m->offset < p->end;
-        p->next = m->offset + is_in_range;
+        p->next = is_in_range ? m->offset + 1 : m->offset;
         if (p->next >= p->end)
             stop_cursor(r, m->partition);
         if (is_in_range)

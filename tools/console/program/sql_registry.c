@@ -1,5 +1,6 @@
-/* sql/common/registry.h on the console's client for the registry. All handles share that client, and take
- * turns with it. Each has a cache of its own, so records with known schemas need no lock.
+/* Implements sql/common/registry.h with the console's client for the schema registry. All handles share that
+ * client, and take turns with it. Each handle has a cache of its own, so records with known schemas need no
+ * lock.
  *
  * Memory: a cache is emptied when it has grown beyond 32 MiB.
  * Always: 1. after a failure, requests for schemas by their ids take at most half of a handle's time
@@ -24,7 +25,7 @@ struct cached_schema {
     struct schema_id key;
     struct sql_schema schema;
     bool is_denied;
-    int64_t retry_ms; /* if it isn't parsed */
+    int64_t retry_ms; /* when to ask again for a schema that was missing, invalid or denied */
 };
 
 struct sql_schema_cache {
@@ -40,7 +41,7 @@ struct sql_schema_cache {
 struct turn {
     struct registry_client *client;
     struct arena *arena;
-    sigset_t blocked; /* the client changes this for its thread */
+    sigset_t blocked; /* the thread's signal mask, which the client changes and end_turn() restores */
     pthread_mutex_t *payer_lock;
 };
 static pthread_mutex_t turn_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -63,6 +64,8 @@ void sql_cluster_drop_schemas(struct sql_cluster *c)
     c->schemas = NULL;
 }
 
+/* Waits until this handle may use the shared client. First creates the handle's cache, or empties it if it is
+ * too large. Returns false after an interruption; otherwise end_turn() must follow. */
 static bool begin_turn(struct sql_cluster *c, struct turn *t, struct sql_error *e)
 {
     struct heap *heap = c->console->heap;
@@ -95,7 +98,8 @@ static bool begin_turn(struct sql_cluster *c, struct turn *t, struct sql_error *
     return true;
 }
 
-/* Returns `ok`. */
+/* Gives the client to the next handle, and returns `ok`. Unless `ok`, fills `e` with `what` and the client's
+ * reason. */
 static bool end_turn(struct turn *t, bool ok, const char *what, struct sql_error *e)
 {
     struct registry_client *r = t->client;
@@ -111,7 +115,8 @@ static bool end_turn(struct turn *t, bool ok, const char *what, struct sql_error
     return ok;
 }
 
-/* Tries again if the broker that has served the registry may have stopped since. */
+/* Evaluates `request`, and does so once more if the registry was unreachable at addresses that were found
+ * earlier. The broker that served the registry then may have stopped since. */
 #define WITH_FAILOVER(r, request)                                                                            \
     ({                                                                                                       \
         const bool may_have_moved_ = !(r)->urls && (r)->addresses.n > 0;                                     \
@@ -133,7 +138,8 @@ static bool fetch_version(struct turn *t, struct schema_id key, struct schema_ve
            version_fetch_by_id(t->client, t->arena, id, v);
 }
 
-/* An invalid schema counts as a missing one. */
+/* Asks the registry for a schema, and caches the answer, also if the schema is missing or denied. An invalid
+ * schema counts as a missing one. Returns NULL if the registry is unavailable. */
 static const struct cached_schema *fetch_by_id(struct sql_cluster *c, struct schema_id key,
                                                struct sql_error *e)
 {
@@ -158,6 +164,7 @@ static const struct cached_schema *fetch_by_id(struct sql_cluster *c, struct sch
     if (!end_turn(&t, is_found || !registry_is_unavailable(t.client),
                   arena_printf(t.arena, "can't fetch schema %s", schema_id_text(key, text)), e)) {
         c->schemas->failure = *e;
+        /* Pause for as long as the failed request has taken, and a little more (invariant 1). */
         c->schemas->paused_until_ms = 2 * sql_cluster_monotonic_ms(c) - began_ms + PAUSE_MIN_MS;
         return NULL;
     }
@@ -205,18 +212,22 @@ bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_
     *out = (struct sql_schema){0};
     if (!begin_turn(c, &t, e))
         return false;
-    const bool ok = WITH_FAILOVER(t.client, version_fetch(t.client, t.arena, name, &v))
-                        ? parse_version(&t, &v, out)
-                        : t.client->status == 404;
+    bool ok;
+    if (WITH_FAILOVER(t.client, version_fetch(t.client, t.arena, name, &v)))
+        ok = parse_version(&t, &v, out);
+    else
+        ok = t.client->status == 404;
 
-    /* Once the subject is allowed, old refusals would make its schemas look like those of somebody else. */
+    /* The user may be given access to the subject later. Cached refusals would then still hide the subject's
+     * schemas, so let those refusals expire now. */
     if (!out->parsed)
         map_each (struct cached_schema, cached, &c->schemas->by_id)
             cached->retry_ms = 0;
     return end_turn(&t, ok, arena_printf(t.arena, "can't fetch the schema of %s", subject), e);
 }
 
-/* `v` has a text, or else the id of a schema. It gets the id that it has in the subject. */
+/* Registers a schema in the subject. `v` has the schema's text, or else the id of an existing schema.
+ * Afterwards, v->id is the id that the schema has in the subject. */
 static bool add_version(struct sql_cluster *c, const char *subject, struct schema_version *v,
                         struct sql_error *e)
 {
@@ -243,8 +254,8 @@ bool sql_registry_add(struct sql_cluster *c, const char *subject, enum schema_ty
 
     if (!add_version(c, subject, &v, e))
         return false;
-    const struct cached_schema *cached =
-        fetch_by_id(c, (struct schema_id){.number = (int32_t)v.id}, e); /* the cache may know it as missing */
+    /* Bypass the cache, which may remember this id as missing. */
+    const struct cached_schema *cached = fetch_by_id(c, (struct schema_id){.number = (int32_t)v.id}, e);
 
     if (cached)
         *out = cached->schema;

@@ -27,6 +27,8 @@ static int serve(struct console *c, const struct sql_server_options *options)
     return code;
 }
 
+/* Runs the file's statements in a private catalog, and then serves only the persistent queries that they have
+ * defined. Returns the exit code. */
 static int serve_file(struct console *c, struct sql_server_options options, const char *path)
 {
     const struct sql_options headless = {.service_id = options.service_id,
@@ -68,8 +70,10 @@ int console_sql_server(struct console *c)
         console_usage(c, "%s", e.message);
         return c->exit;
     }
-    if (!console_conf_begin(c) || !console_conf_end(c, "command-config", NULL, "command-property", NULL) ||
-        !(options.cluster = sql_cluster_open(c)))
+    if (!console_conf_begin(c) || !console_conf_end(c, "command-config", NULL, "command-property", NULL))
+        return c->exit;
+    options.cluster = sql_cluster_open(c);
+    if (!options.cluster)
         return c->exit;
     const int code = path ? serve_file(c, options, path) : serve(c, &options);
 
@@ -79,6 +83,7 @@ int console_sql_server(struct console *c)
 
 /* ---- its client ---- */
 
+/* Returns true if a password that is sent to `url` is encrypted, or doesn't leave this machine. */
 static bool keeps_secrets(const char *url)
 {
     const char *at = strstr(url, "://") + 3;
@@ -90,6 +95,8 @@ static bool keeps_secrets(const char *url)
            (ip_parse(host, ip) && ip_is_loopback(ip));
 }
 
+/* Fills `access` with the URL of --server, and with the TLS settings and the login that the user has for the
+ * cluster. */
 static bool read_access(struct tool *t, struct http_call *access)
 {
     const char *url = flag_text(&t->flags, "server");

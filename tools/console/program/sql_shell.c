@@ -12,6 +12,7 @@ enum {
     REDRAW_US = 100 * 1000,
 };
 
+/* Prints what the engine reports while it runs one text of statements. */
 struct printer {
     struct sql_output output;
     struct sql_shell *shell;
@@ -35,6 +36,8 @@ static void erase_progress(struct printer *p)
     p->progress_len = 0;
 }
 
+/* Overwrites the line of progress on stderr. The line leaves room for the "^C" that the terminal may echo, so
+ * that it never wraps. */
 static void draw_progress(struct printer *p, const struct sql_progress *progress)
 {
     int room = console_terminal_width(STDERR_FILENO) - (int)sizeof("^C");
@@ -45,10 +48,12 @@ static void draw_progress(struct printer *p, const struct sql_progress *progress
     else if (progress->total > 0)
         snprintf(state, sizeof(state), " (%d%%)",
                  (int)min(100, 100.0 * (double)progress->records / (double)progress->total));
-    int len = progress->records < 0
-                  ? snprintf(line, sizeof(line), "waiting for the server; Ctrl-C ends the query")
-                  : snprintf(line, sizeof(line), "%" PRId64 " record%s read%s; Ctrl-C ends the query",
-                             progress->records, progress->records == 1 ? "" : "s", state);
+    int len;
+    if (progress->records < 0)
+        len = snprintf(line, sizeof(line), "waiting for the server; Ctrl-C ends the query");
+    else
+        len = snprintf(line, sizeof(line), "%" PRId64 " record%s read%s; Ctrl-C ends the query",
+                       progress->records, progress->records == 1 ? "" : "s", state);
     p->progress_len = min(max(p->progress_len, len), max(room, 1));
     fprintf(stderr, "\r%-*.*s", p->progress_len, p->progress_len, line);
 }
@@ -60,7 +65,9 @@ static void write_rows(struct printer *p)
     if (p->shell->console->out.len == 0)
         return;
     erase_progress(p);
-    if (p->screen_width == 0) /* the program that reads our rows may print them on the same terminal */
+    /* If stdout is a pipe (lseek() fails), its reader may print our rows on the same terminal, where a line
+     * of progress would garble them. */
+    if (p->screen_width == 0)
         p->may_show_progress &= lseek(STDOUT_FILENO, 0, SEEK_CUR) >= 0;
     console_flush(p->shell->console);
 }
@@ -129,8 +136,11 @@ static void on_progress(struct sql_output *o, const struct sql_progress *progres
     int64_t now_us = console_now_us();
     bool is_slow = now_us - p->began_us >= SLOW_US;
 
-    /* The layout of a one-time result in a file must not depend on timing. */
-    if (p->formatter && (p->is_continuous ? is_slow || progress->total < 0 : is_slow && p->screen_width > 0))
+    /* Show the rows that a table holds back, if the query is slow or waits for new records. But not for a
+     * one-time result that goes to a file, whose layout must not depend on timing. */
+    const bool shows_rows =
+        p->is_continuous ? is_slow || progress->total < 0 : is_slow && p->screen_width > 0;
+    if (p->formatter && shows_rows)
         sql_formatter_flush(p->formatter);
     write_rows(p);
     if (now_us - p->drawn_us < REDRAW_US)
@@ -179,10 +189,13 @@ bool sql_shell_execute(struct sql_shell *shell, struct slice text, struct sql_ou
 {
     if (shell->is_for_flink)
         return print_for_flink(shell, text, output, e);
-    return shell->client ? sql_client_run(shell->client, text, output, e)
-                         : sql_engine_run(shell->engine, text, output, e);
+    if (shell->client)
+        return sql_client_run(shell->client, text, output, e);
+    return sql_engine_run(shell->engine, text, output, e);
 }
 
+/* Runs the statements, prints their results or their error, and returns the exit code. `path` is the file
+ * that `text` came from, or NULL. */
 static int run_text(struct sql_shell *shell, struct slice text, const char *path)
 {
     struct sql_error e = {0};
@@ -216,7 +229,7 @@ int sql_shell_run(struct sql_shell *shell, struct slice text)
     return run_text(shell, text, NULL);
 }
 
-/* Returns 0 or an errno. */
+/* Appends the rest of the file to `text`. Returns 0, or an errno. */
 static int read_to_end(FILE *file, struct bytes *text)
 {
     while (!feof(file)) {

@@ -36,14 +36,15 @@ struct sql_writer {
     bool has_failed;
     struct sql_error failure; /* the first lasting error, or else the first error */
     bool is_reusable;
-    char *payer;      /* whom its client id names; "": nobody */
+    char *payer;      /* the user who is charged for the producer's requests; "" if there is none */
     struct list link; /* while it is idle */
     int64_t idle_since_us;
 };
 
 /* ---- errors ---- */
 
-/* Returns what to tell the user about an error that another attempt would get, too. NULL: any other error. */
+/* Returns what to tell the user about a lasting error, which another attempt would get too. Returns NULL for
+ * any other error. */
 static const char *describe_lasting_error(rd_kafka_resp_err_t err, const char *text)
 {
     switch (err) {
@@ -76,7 +77,8 @@ static const char *describe_lasting_error(rd_kafka_resp_err_t err, const char *t
 bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *action, const char *name,
                       rd_kafka_resp_err_t err, const char *text)
 {
-    const char *reason = text ?: rd_kafka_err2str(err), *lasting = describe_lasting_error(err, reason);
+    const char *reason = text ?: rd_kafka_err2str(err);
+    const char *lasting = describe_lasting_error(err, reason);
 
     if (sql_cluster_is_interrupted(c))
         return sql_fail_interrupted(e);
@@ -86,8 +88,8 @@ bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *ac
     return false;
 }
 
-/* librdkafka doesn't pass the broker's reason on, and fails the whole batch. So this names the topic's rules
- * that a record can have broken. */
+/* Explains INVALID_RECORD by naming those rules of the topic that a record can have broken. librdkafka
+ * doesn't pass the broker's reason on, and fails the whole batch. */
 static const char *explain_refusal(struct sql_writer *w, struct arena *a, const char *topic)
 {
     struct properties settings;
@@ -99,8 +101,8 @@ static const char *explain_refusal(struct sql_writer *w, struct arena *a, const 
     if (w->has_sent_null_key && strstr(properties_get(&settings, "cleanup.policy") ?: "", "compact"))
         text = arena_printf(a, "%s; a compacted topic needs a key in each record", text);
     for (int i = 0; i < 2; i++) {
-        const char *part = i ? "value" : "key",
-                   *name = arena_printf(a, "confluent.%s.schema.validation", part);
+        const char *part = i ? "value" : "key";
+        const char *name = arena_printf(a, "confluent.%s.schema.validation", part);
 
         if (slice_is_true(SLICE(properties_get(&settings, name) ?: "")))
             text = arena_printf(a, "%s; with %s=true, each %s needs the id of a schema of the subject %s-%s",
@@ -109,6 +111,8 @@ static const char *explain_refusal(struct sql_writer *w, struct arena *a, const 
     return text;
 }
 
+/* Keeps an error in w->failure, unless that has an earlier one that is as important. A fatal error of the
+ * producer replaces `err`, which is then only its effect. */
 static void record_failure(struct sql_writer *w, const char *action, const char *name,
                            rd_kafka_resp_err_t err, const char *text)
 {
@@ -130,7 +134,8 @@ static bool check_writer(const struct sql_writer *w, struct sql_error *e)
 
 /* ---- transactions ---- */
 
-/* Takes the result of one of librdkafka's calls for transactions. */
+/* Records and frees the result of one of librdkafka's calls for transactions. Returns false if the writer has
+ * failed. */
 static bool check_transaction(struct sql_writer *w, rd_kafka_error_t *error, struct sql_error *e)
 {
     if (error) {
@@ -147,7 +152,8 @@ static bool should_wait(const struct sql_writer *w, int64_t began_us)
            console_now_us() - began_us < TIMEOUT_MS * 1000ll;
 }
 
-/* The call goes on in the background after its timeout, and the next one resumes it. */
+/* Repeats one of librdkafka's calls for transactions with a short timeout, so that an interruption is
+ * noticed. The call goes on in the background after its timeout, and the next call resumes it. */
 static bool finish_call(struct sql_writer *w, rd_kafka_error_t *(*call)(rd_kafka_t *, int),
                         struct sql_error *e)
 {
@@ -193,7 +199,7 @@ static struct sql_writer *remove_idle_writer(struct sql_idle_writers *idle, stru
     return w;
 }
 
-/* NULL: there is none. */
+/* Takes an idle writer that has the handle's payer. Returns NULL if there is none. */
 static struct sql_writer *take_idle_writer(struct sql_cluster *c)
 {
     struct sql_idle_writers *idle = c->idle_writers;
@@ -231,7 +237,8 @@ void sql_cluster_expire_producer(struct sql_cluster *c)
     free_surplus_writer(c->idle_writers);
 }
 
-/* The next user looks its topics up again, because a topic may have more partitions by then. */
+/* Puts the writer on the idle list. It forgets its topics, because a topic may have more partitions when the
+ * writer is next used. */
 static void keep_idle_writer(struct sql_writer *w)
 {
     struct sql_idle_writers *idle = w->cluster->idle_writers;
@@ -270,7 +277,8 @@ int32_t sql_partition_of_key(struct slice key, int32_t partitions)
     return rd_kafka_msg_partitioner_murmur2(NULL, key.p, key.len, partitions, NULL, NULL);
 }
 
-/* Only the first lasting error is shown, so only that one is explained. */
+/* Records that a record wasn't stored. Only the first lasting error is shown, so only that error is worth the
+ * request that explains it. */
 static void record_undelivered(struct sql_writer *w, const char *topic, rd_kafka_resp_err_t err)
 {
     const bool needs_reason =
@@ -345,7 +353,8 @@ struct sql_writer *sql_writer_open_limited(struct sql_cluster *c, const char *tr
     return NULL;
 }
 
-/* By itself, librdkafka would ask for the leaders of a topic up to a second after its first record. */
+/* Asks for a topic's leaders before the writer's first record for that topic. By itself, librdkafka would ask
+ * up to a second after that record. */
 static void look_up_topic(struct sql_writer *w, const char *name)
 {
     const struct rd_kafka_metadata *metadata;
@@ -373,10 +382,12 @@ static rd_kafka_resp_err_t produce(struct sql_writer *w, const char *topic, cons
         rd_kafka_header_add(headers, (const char *)h->name.p, h->name.len, h->value.p, h->value.len);
     }
 
-    /* To librdkafka, the timestamp 0 means now. The nearest one that it can write is 1. */
+    /* To librdkafka, the timestamp 0 means now, which suits a record without a timestamp. A record whose
+     * timestamp really is 0 gets the nearest one that librdkafka can write. */
+    const int64_t timestamp = r->timestamp < 0 ? 0 : max(r->timestamp, 1);
     const rd_kafka_resp_err_t err = rd_kafka_producev(
         w->producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(r->partition),
-        RD_KAFKA_V_TIMESTAMP((r->timestamp < 0 ? 0 : r->timestamp ?: 1)), RD_KAFKA_V_KEY(r->key.p, r->key.len),
+        RD_KAFKA_V_TIMESTAMP(timestamp), RD_KAFKA_V_KEY(r->key.p, r->key.len),
         RD_KAFKA_V_VALUE(r->value.p, r->value.len), RD_KAFKA_V_HEADERS(headers),
         RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_OPAQUE((void *)w->n_sent), RD_KAFKA_V_END);
 

@@ -43,7 +43,8 @@ static void add_file(struct tool *t, const char *name, const char *path)
         add_setting(t, name, arena_str(&t->arena, text));
 }
 
-/* The console also accepts librdkafka's names. Those of Java come later, and so win. */
+/* Gives the console's settings to weir's own client, which knows only Java's names. The console also accepts
+ * librdkafka's names, so those are translated. The settings with Java's names are added later, and so win. */
 static void copy_settings(struct tool *t, const struct properties *p)
 {
     const char *user = properties_get(p, "sasl.username"), *password = properties_get(p, "sasl.password");
@@ -65,9 +66,9 @@ static void copy_settings(struct tool *t, const struct properties *p)
     add_setting(t, "ssl.truststore.certificates", properties_get(p, "ssl.ca.pem"));
     add_file(t, "ssl.keystore.certificate.chain", properties_get(p, "ssl.certificate.location"));
     add_file(t, "ssl.keystore.key", properties_get(p, "ssl.key.location"));
-    for (int i = 0; i < p->n; i++)
-        add_setting(t, p->v[i].name, p->v[i].value);
-    if (properties_get(p, "bootstrap.servers")) /* for the console, it wins over the flag */
+    each (setting, *p)
+        add_setting(t, setting->name, setting->value);
+    if (properties_get(p, "bootstrap.servers")) /* in the console, this setting wins over the flag */
         (void)flag_set(&t->flags, "bootstrap-server", properties_get(p, "bootstrap.servers"), NULL);
     if (host_check && strcmp(host_check, "none") == 0)
         add_setting(t, "ssl.endpoint.identification.algorithm", "");

@@ -103,7 +103,7 @@ static void keep_newest(struct newest *n)
     }
 }
 
-bool newest_next_round(struct newest *n)
+bool newest_next_windows(struct newest *n)
 {
     bool more = false;
 

@@ -269,9 +269,9 @@ static void print_excerpt(struct bytes *out, struct slice line, size_t at, size_
 
 void sql_format_error(struct bytes *out, const struct sql_error *e, struct slice text, const char *path)
 {
-    size_t at =
-        (uintptr_t)e->place.p - (uintptr_t)text.p; /* beyond text.len if the place is in another text */
-    size_t start = 0;                              /* of the line with the error */
+    /* `at` is beyond text.len if the error's place is in another text. */
+    size_t at = (uintptr_t)e->place.p - (uintptr_t)text.p;
+    size_t start = 0; /* of the line with the error */
     bool has_place = e->place.p && at <= text.len;
     int line = 1;
 

@@ -27,6 +27,6 @@ bool sql_formatter_end(struct sql_formatter *f);
 /* Appends a value as CAST(… AS STRING) gives it, but an ARRAY, MAP or STRUCT as JSON, and NULL as nothing. */
 void sql_print_cell(struct bytes *out, const struct sql_value *value, const struct sql_type *type);
 
-/* Appends the error's message, and the line of `text` that has the error, with marks below the wrong part.
+/* Appends the error's message, and the line of `text` that has the error, with carets below the wrong part.
  * `path` is the file that `text` came from, or NULL. */
 void sql_format_error(struct bytes *out, const struct sql_error *e, struct slice text, const char *path);

@@ -17,7 +17,7 @@ static int search(struct newest *n, const struct partition *parts, int n_parts)
 
     for (int p = 0; p < n_parts; p++)
         newest_add_partition(n, 0, parts[p].end);
-    while (newest_next_round(n))
+    while (newest_next_windows(n))
         for (int p = 0; p < n_parts; p++)
             for (const struct newest_record *r = parts[p].v; r < parts[p].v + parts[p].n; r++)
                 if (r->offset >= n->parts.v[p].from && r->offset < n->parts.v[p].to) {
@@ -109,7 +109,8 @@ TEST(newest, reads_little_more_than_is_wanted)
     heap_drop(h);
 }
 
-/* Partition 1 is the newer one, although its last record is late, and an early record of partition 0 is from the future. */
+/* Partition 1 is the newer one, although its last record is late, and an early record of partition 0 is from
+ * the future. */
 TEST(newest, one_wrong_timestamp_hides_no_partition)
 {
     struct heap *h = heap_new(false);

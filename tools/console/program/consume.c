@@ -226,7 +226,8 @@ static void add_to_window(struct last *l, const rd_kafka_message_t *m)
     c->out.len = 0;
 }
 
-/* Reads the offsets that newest_next_round() has chosen in each partition. Returns true if all were read. */
+/* Reads the offsets that newest_next_windows() has chosen in each partition. Returns true if all were
+ * read. */
 static bool read_windows(struct last *l)
 {
     struct console *c = l->c;
@@ -270,7 +271,7 @@ static int64_t print_last(struct console *c, struct feed *f, const struct record
     newest_init(&l.newest, c->heap, (int)flag_number(&c->flags, "last"));
     for (int i = 0; i < f->n_parts; i++)
         newest_add_partition(&l.newest, r->begins[i], r->ends[i]);
-    while (ok && newest_next_round(&l.newest))
+    while (ok && newest_next_windows(&l.newest))
         ok = read_windows(&l);
     for (; ok && n < l.newest.records.n && n < max; n++) {
         bytes_add(&c->out, l.newest.records.v[n].text.p, l.newest.records.v[n].text.len);

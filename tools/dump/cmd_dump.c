@@ -53,8 +53,7 @@ enum err dump_open(struct dump *d, struct dump_reader *r, const char *path, int6
         r->file = NULL;
         return err;
     }
-    if (r->size > end)
-        r->size = end;
+    r->size = min(r->size, end);
     return E_OK;
 }
 
@@ -127,11 +126,15 @@ static void file_dump(struct dump *d, const char *path)
 
 static enum dump_decoder decoder_from_flags(const struct flags *f)
 {
-    return flag_given(f, "cluster-metadata-decoder")    ? DUMP_METADATA
-           : flag_given(f, "offsets-decoder")           ? DUMP_OFFSETS
-           : flag_given(f, "transaction-log-decoder")   ? DUMP_TRANSACTIONS
-           : flag_given(f, "share-group-state-decoder") ? DUMP_SHARE
-                                                        : DUMP_STRINGS;
+    if (flag_given(f, "cluster-metadata-decoder"))
+        return DUMP_METADATA;
+    if (flag_given(f, "offsets-decoder"))
+        return DUMP_OFFSETS;
+    if (flag_given(f, "transaction-log-decoder"))
+        return DUMP_TRANSACTIONS;
+    if (flag_given(f, "share-group-state-decoder"))
+        return DUMP_SHARE;
+    return DUMP_STRINGS;
 }
 
 void cmd_dump(struct tool *t)
@@ -144,7 +147,6 @@ void cmd_dump(struct tool *t)
                      .max_record = (size_t)flag_number(&t->flags, "max-message-size"),
                      .decoder = decoder_from_flags(&t->flags)};
     const char *files = flag_text(&t->flags, "files");
-    char *rest, *path;
 
     t->raw = screen_is_redirected(t) && flag_given(&t->flags, "print-data-log");
     if (!files) {
@@ -157,8 +159,8 @@ void cmd_dump(struct tool *t)
     arena_init(&d.arena, t->heap, SIZE_MAX);
     bytes_init(&d.text, t->heap);
     t->world->interruptible(t->world->arg);
-    rest = arena_str(&t->arena, SLICE(files));
-    while ((path = strsep(&rest, ",")))
+    char *rest = arena_str(&t->arena, SLICE(files));
+    for (char *path; (path = strsep(&rest, ","));)
         file_dump(&d, path + strspn(path, " "));
     bytes_drop(&d.text);
     arena_drop(&d.arena);

@@ -19,6 +19,8 @@ enum {
     CONTROL_KRAFT_VOTERS
 };
 
+/* Decodes a control record's value as the message type `name`, and prints it as JSON. The value begins with
+ * its version. */
 static void print_message_json(const char *name, struct slice value, struct arena *a, struct bytes *out)
 {
     const struct proto_type *type = proto_type_find(SLICE(name));
@@ -42,7 +44,8 @@ void dump_control(struct slice key, struct slice value, struct arena *a, struct 
         [CONTROL_KRAFT_VERSION] = {" KRaftVersion ", "KRaftVersionRecord"},
         [CONTROL_KRAFT_VOTERS] = {" KRaftVoters ", "VotersRecord"},
     };
-    int kind = key.len == 4 ? get_be16(key.p + 2) : -1;
+    /* The key is a version and the record's type, of 16 bits each. */
+    const int kind = key.len == 4 ? get_be16(key.p + 2) : -1;
 
     if ((kind == CONTROL_ABORT || kind == CONTROL_COMMIT) && value.len >= 6) {
         bytes_printf(out, " endTxnMarker: %s coordinatorEpoch: %d",
@@ -75,7 +78,8 @@ static void dump_metadata(struct arena *a, struct slice value, struct bytes *out
 
 /* ---- Records of coordinators ---- */
 
-/* As in Kafka's tool, the state of a transaction is printed as its name. */
+/* Prints a record's value as JSON. As in Kafka's tool, the state of a transaction is printed as its name,
+ * which replaces the single digit that proto_json() writes. */
 static void print_coordinator_value(const struct proto_type *type, int16_t version, const void *value,
                                     struct bytes *out)
 {
@@ -102,14 +106,13 @@ static void print_coordinator_record(struct dump *d, const char *topic, const st
 {
     const struct proto_record *kind;
     struct arena *a = &d->arena;
-    void *key, *value;
 
     if (proto_record_type(SLICE(topic), r->key, &kind)) {
         bytes_printf(out, " key: (a type that isn't known)");
         return;
     }
-    key = proto_new(kind->key, a, 1);
-    value = proto_new(kind->value, a, 1);
+    void *key = proto_new(kind->key, a, 1);
+    void *value = proto_new(kind->value, a, 1);
     if (proto_record_key_read(kind, r->key, a, key)) {
         bytes_printf(out, " key: (not readable)");
         return;

@@ -9,13 +9,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { FILE_MAX = 1 << 30, TXN_ROW = 34 };
+enum { FILE_MAX = 1 << 30, TXN_ROW = 34 /* the bytes of an entry of .txnindex */ };
 
 /* An index file, and its log. */
 struct index_file {
     struct dump *d;
     const char *path;
-    int64_t base;
+    int64_t base; /* the segment's base offset, from the file's name */
     struct bytes rows;
     struct dump_reader log;
     bool has_log;
@@ -28,7 +28,8 @@ static const char *sibling_path(struct dump *d, const char *path, const char *su
     return arena_printf(&d->t->arena, "%.*s%s", (int)(dot - path), path, suffix);
 }
 
-/* false: the file is empty, or damaged. */
+/* Reads a whole index whose entries have `row` bytes each. Returns false, after a message, if the file is
+ * empty or damaged. The caller closes `x` in either case. */
 static bool index_file_open(struct index_file *x, struct dump *d, const char *path, size_t row)
 {
     const char *slash = strrchr(path, '/');
@@ -80,6 +81,7 @@ static void report_sanity_check(struct index_file *x, bool rising)
 
 /* ---- .index ---- */
 
+/* Checks that the batch at `position` ends with `offset`, as the index entry claims, and prints the entry. */
 static void check_and_print_index_entry(struct index_file *x, int64_t offset, uint32_t position)
 {
     struct rows *r = &x->d->t->rows;
@@ -113,7 +115,7 @@ void dump_index(struct dump *d, const char *path)
     for (size_t at = 0; at < x.rows.len; at += INDEX_ROW) {
         uint32_t relative = get_be32(x.rows.p + at);
 
-        if (at && relative == 0)
+        if (at && relative == 0) /* the rest of the file is preallocated, and unused */
             break;
         rising = rising && (at == 0 || relative > last);
         last = relative;
@@ -127,7 +129,8 @@ void dump_index(struct dump *d, const char *path)
 
 /* ---- .timeindex ---- */
 
-/* The position in the log at which to begin searching for the offset, from .index. */
+/* Returns the position in the log from which to search for `offset`: that of the last entry of .index that
+ * isn't after the offset. */
 static int64_t search_start_position(const struct bytes *index, int64_t base, int64_t offset)
 {
     int64_t position = 0;
@@ -142,21 +145,25 @@ static int64_t search_start_position(const struct bytes *index, int64_t base, in
     return position;
 }
 
+/* Returns the greatest timestamp of the batch's records. As in Kafka's tool, the records are read, and the
+ * batch's header isn't trusted. */
 static int64_t batch_max_timestamp(struct dump *d, const struct batch_view *v)
 {
     struct record_iter it;
     struct record r;
-    int64_t max = -1;
+    int64_t greatest = -1;
 
     if (v->attributes & BATCH_APPEND_TIME)
         return v->max_timestamp;
     record_iter_open(&it, d->t->heap, d->codecs, v, d->max_record);
     while (!record_next(&it, &r))
-        max = max(r.timestamp, max);
+        greatest = max(r.timestamp, greatest);
     record_iter_close(&it);
-    return max;
+    return greatest;
 }
 
+/* Checks an entry of the time index against the batch that has `offset`, and against the timestamp `before`
+ * of the previous entry. Then prints the entry. */
 static void check_and_print_time_entry(struct index_file *x, const struct bytes *index, int64_t timestamp,
                                        int64_t offset, int64_t before)
 {
@@ -201,7 +208,7 @@ void dump_timeindex(struct dump *d, const char *path)
         int64_t timestamp = (int64_t)get_be64(x.rows.p + at);
         uint32_t relative = get_be32(x.rows.p + at + 8);
 
-        if (at && relative == 0)
+        if (at && relative == 0) /* the rest of the file is preallocated, and unused */
             break;
         rising = rising && (at == 0 || relative > last);
         last = relative;

@@ -9,7 +9,7 @@ struct walk {
     struct dump *d;
     const char *path;
     int64_t at;          /* the file position of the batch */
-    int64_t last_offset; /* of the previous record; -1: none */
+    int64_t last_offset; /* of the previous record; -1 before the first record */
 };
 
 static const char *timestamp_type_name(const struct batch_view *v)
@@ -55,7 +55,7 @@ static void print_batch_header(struct walk *w, const struct batch_view *v, bool 
               "size: {size} magic: 2 compresscodec: {codec} crc: {crc} isvalid: {valid}\n");
 }
 
-/* -1: the slice is null. */
+/* Returns the slice's length, or -1 for null. */
 static int64_t size_or_minus_one(struct slice s)
 {
     return s.p ? (int64_t)s.len : -1;
@@ -73,7 +73,8 @@ static void print_header_keys(const struct record *r, struct bytes *out)
     }
 }
 
-/* Adds what the record contains, and prints it after a blank. */
+/* Adds the record's key and value to the output row, decoded as the flags say. The text form begins with a
+ * blank, which the JSON fields leave out. */
 static void print_record_content(struct dump *d, const struct record *record, bool control)
 {
     struct rows *r = &d->t->rows;
@@ -139,8 +140,8 @@ static void check_and_print_records(struct walk *w, const struct batch_view *v)
                               r.offset);
         w->last_offset = r.offset;
         print_record(w->d, v, &r);
-        reset_arena_and_flush_if_full(
-            w->d); /* flush, because a small compressed batch may have millions of records */
+        /* Flush after each record, because a small compressed batch may have millions of records. */
+        reset_arena_and_flush_if_full(w->d);
     }
     record_iter_close(&it);
     rows_end(&w->d->t->rows);
@@ -168,7 +169,9 @@ static void check_and_print_batch(struct walk *w, const struct batch_view *v)
 static void start_offset_print(struct dump *d, const char *path)
 {
     struct set_aside_file aside;
-    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path, *dash = strchr(name, '-');
+    const char *slash = strrchr(path, '/');
+    const char *name = slash ? slash + 1 : path;
+    const char *dash = strchr(name, '-'); /* a snapshot's name is OFFSET-EPOCH.checkpoint */
 
     if (strcmp(name, "bootstrap.checkpoint") == 0 || strcmp(name, "weir-bootstrap.checkpoint") == 0)
         rows_printf(&d->t->rows, "KRaft bootstrap snapshot\n");
@@ -193,6 +196,8 @@ void dump_log(struct dump *d, const char *path)
         check_and_print_batch(&w, &v);
         w.at += (int64_t)v.len;
     }
+    /* If --max-bytes differs from its default, the last batch may be cut off, which is no fault of the
+     * file. */
     if (r.file && err != E_EOF && d->max_bytes == INT32_MAX) {
         rows_printf(&d->t->rows, "Found %" PRId64 " invalid bytes at the end of %s\n", r.size - w.at,
                     strrchr(path, '/') ? strrchr(path, '/') + 1 : path);

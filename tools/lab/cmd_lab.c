@@ -36,8 +36,9 @@ const struct flag flags_lab_log[] = {
 /* clang-format on */
 
 enum {
-    PAGE_PORT_DISTANCE =
-        9404 - 9092,  /* as for `weir server`; labs with distant --port values don't share pages */
+    /* A node's status page is this far from its port, as for `weir server`. So labs with distant --port
+     * values don't compete for the ports of their pages. */
+    PAGE_PORT_DISTANCE = 9404 - 9092,
     PORT_MAX = 65000, /* leaves room for the ports of all nodes */
 };
 
@@ -55,7 +56,7 @@ static void status_print(const struct lab *lab)
     struct rows *r = &lab->t->rows;
 
     rows_begin(r, NULL, &layout);
-    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++) {
+    each (n, *lab) {
         row_begin(r, NULL);
         row_int(r, "node", n->id);
         row_str(r, "state", states[n->state]);
@@ -76,12 +77,14 @@ static void status_print(const struct lab *lab)
 
 /* ---- start, stop ---- */
 
+/* Checks the flags of `weir lab start`, chooses the ports, and creates the nodes' directories. */
 static bool create_lab_from_flags(struct lab *lab)
 {
     struct tool *t = lab->t;
-    int64_t n = flag_number(&t->flags, "nodes"), port = flag_number(&t->flags, "port");
-    int64_t page_port = flag_number(&t->flags, "status-port"),
-            controllers = flag_number(&t->flags, "controllers");
+    const int64_t n = flag_number(&t->flags, "nodes");
+    const int64_t controllers = flag_number(&t->flags, "controllers");
+    int64_t port = flag_number(&t->flags, "port");
+    int64_t page_port = flag_number(&t->flags, "status-port");
     const char *copy = flag_text(&t->flags, "metadata");
 
     if (copy && flag_given(&t->flags, "nodes"))
@@ -100,11 +103,14 @@ static bool create_lab_from_flags(struct lab *lab)
         tool_usage(t, "--status-port must be from 1 to %d", PORT_MAX);
     else if (t->flags.n_rest > 0)
         tool_usage(t, "%s has no cluster yet: `weir lab start --nodes 3` creates one", lab->dir);
-    if (!t->ended && port == 0) {
+    if (t->ended)
+        return false;
+    if (port == 0) {
         port = lab_take_free_ports(lab);
-        page_port = page_port ? page_port : lab->first_page_port;
-    } else if (
-        !t->ended) { /* a lab with other ports leaves 8081 to the usual one, which may be stopped now */
+        page_port = page_port ?: lab->first_page_port;
+    } else {
+        /* Only the lab on the default port takes the registry's usual port 8081. Other labs leave that port
+         * alone even if it is free, because the default lab may just be stopped now. */
         const bool is_usual = port == NODE_PORT &&
                               are_ports_free(REGISTRY_PORT, REGISTRY_PORT + (copy ? LAB_NODES_MAX : (int)n));
 
@@ -115,21 +121,24 @@ static bool create_lab_from_flags(struct lab *lab)
     lab->first_page_port = (uint16_t)(page_port ? page_port : port + PAGE_PORT_DISTANCE);
     if (flag_given(&t->flags, "secure"))
         return lab_create_secure(lab, (int)n, (uint16_t)port, flag_list(&t->flags, "set"));
-    return copy ? lab_create_from(lab, copy, (uint16_t)port, flag_list(&t->flags, "set"))
-                : lab_create(lab, (int)n, (int)controllers, (uint16_t)port, flag_list(&t->flags, "set"));
+    if (copy)
+        return lab_create_from(lab, copy, (uint16_t)port, flag_list(&t->flags, "set"));
+    return lab_create(lab, (int)n, (int)controllers, (uint16_t)port, flag_list(&t->flags, "set"));
 }
 
 static void print_getting_started(const struct lab *lab)
 {
-    const char *at = lab_bootstrap(lab), *dir = flag_text(&lab->t->flags, "dir");
+    const char *at = lab_bootstrap(lab);
+    const char *dir = flag_text(&lab->t->flags, "dir");
     const char *where =
         flag_given(&lab->t->flags, "dir") ? arena_printf(&lab->t->arena, " --dir %s", dir) : "";
-    const char *page = lab_status_page(lab, &lab->v[0]), *registry = lab_registry(lab, &lab->v[0]);
-    int last = 0; /* of the brokers */
+    const char *page = lab_status_page(lab, &lab->v[0]);
+    const char *registry = lab_registry(lab, &lab->v[0]);
+    int last = 0; /* the id of the last broker, which the examples name */
 
-    for (int i = 0; i < lab->n; i++)
-        if (!lab->v[i].controller_only)
-            last = lab->v[i].id;
+    each (n, *lab)
+        if (!n->controller_only)
+            last = n->id;
     rows_printf(&lab->t->rows, "\nClients connect to %s\n", at);
     if (page)
         rows_printf(&lab->t->rows, "The status page is at %s\n", page);
@@ -161,13 +170,14 @@ struct selection {
     int n;
 };
 
-/* The nodes that the command's argument names: an id, `brokers` or `controllers`. Without one, all. */
+/* Selects the nodes that the command's argument names: an id, `brokers` or `controllers`. Without an
+ * argument, selects all nodes. */
 static bool select_nodes(struct lab *lab, struct selection *s)
 {
     const char *word = lab->t->flags.n_rest > 0 ? lab->t->flags.rest[0] : NULL;
 
     s->n = 0;
-    for (struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
+    each (n, *lab)
         if (!word || (n->votes && strcmp(word, "controllers") == 0) ||
             (!n->controller_only && strcmp(word, "brokers") == 0))
             s->v[s->n++] = n;
@@ -176,7 +186,7 @@ static bool select_nodes(struct lab *lab, struct selection *s)
     return !lab->t->ended;
 }
 
-/* What the flags ask the nodes to run. NULL or PROGRAM_UNKNOWN: as before. */
+/* What the flags ask the nodes to run. NULL or PROGRAM_UNKNOWN means that a node runs the same as before. */
 struct programs {
     const char *weir, *kafka;
     enum node_program as;
@@ -185,15 +195,18 @@ struct programs {
 
 static bool read_programs(struct tool *t, struct programs *p)
 {
-    const char *binary = flag_text(&t->flags, "binary"), *kafka = flag_text(&t->flags, "kafka");
+    const char *binary = flag_text(&t->flags, "binary");
+    const char *kafka = flag_text(&t->flags, "kafka");
     const char *as = flag_text(&t->flags, "as");
 
     *p = (struct programs){.as = PROGRAM_UNKNOWN};
-    if (as ? strcasecmp(as, "kafka") == 0 : kafka != NULL)
+    if (!as)
+        p->as = kafka ? PROGRAM_KAFKA : PROGRAM_UNKNOWN; /* --kafka implies --as kafka */
+    else if (strcasecmp(as, "kafka") == 0)
         p->as = PROGRAM_KAFKA;
-    else if (as && strcasecmp(as, "weir") == 0)
+    else if (strcasecmp(as, "weir") == 0)
         p->as = PROGRAM_WEIR;
-    else if (as)
+    else
         tool_usage(t, "--as must be weir or kafka");
     if (binary && !t->ended)
         p->weir = lab_resolve_program(t, binary);
@@ -212,7 +225,7 @@ static bool would_split_quorum(const struct lab *lab, const struct selection *s,
 {
     if (s->n > 1 || !s->v[0]->votes) /* a selection of several nodes has all voters or none */
         return false;
-    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
+    each (n, *lab)
         if (n != s->v[0] && n->votes && n->state != PROCESS_GONE && has_other_program(n, p))
             return true;
     return false;
@@ -240,19 +253,21 @@ static bool assign_programs(struct lab *lab, const struct selection *s, const st
     }
     if (lab->t->ended || !lab_stop(lab, changing.v, changing.n))
         return false;
-    for (int i = 0; i < changing.n; i++)
-        changing.v[i]->runs = p->as;
-    for (int i = 0; i < s->n; i++)
-        if (s->v[i]->state == PROCESS_GONE) {
-            s->v[i]->program = p->weir ? p->weir : s->v[i]->program;
-            s->v[i]->kafka = p->kafka ? p->kafka : s->v[i]->kafka;
-            if (flag_given(&lab->t->flags, "exit-with"))
-                s->v[i]->exit_with = p->exit_with;
-        }
+    each_value (n, changing)
+        n->runs = p->as;
+    each_value (n, *s) {
+        if (n->state != PROCESS_GONE)
+            continue;
+        n->program = p->weir ?: n->program;
+        n->kafka = p->kafka ?: n->kafka;
+        if (flag_given(&lab->t->flags, "exit-with"))
+            n->exit_with = p->exit_with;
+    }
     return true;
 }
 
-/* Starts those that don't run. If that fails, it stops them again. */
+/* Starts the selected nodes that don't run, and waits until they serve. If that fails, stops the started
+ * nodes again. */
 static bool start_nodes(struct lab *lab, const struct selection *s)
 {
     struct tool *t = lab->t;
@@ -274,8 +289,8 @@ static bool start_nodes(struct lab *lab, const struct selection *s)
 
 static bool is_any_node_running(const struct lab *lab)
 {
-    for (int i = 0; i < lab->n; i++)
-        if (lab->v[i].state != PROCESS_GONE)
+    each (n, *lab)
+        if (n->state != PROCESS_GONE)
             return true;
     return false;
 }
@@ -293,6 +308,8 @@ void cmd_lab_start(struct tool *t)
     if (!read_programs(t, &programs) || !lab_open(&lab, t))
         return;
     lab.kafka = programs.kafka;
+    /* A cluster whose first start has failed has no data, so the user may replace it by one with other
+     * flags. */
     if ((wants_new || programs.kafka) && lab.never_ran && !is_any_node_running(&lab) && !lab_discard(&lab))
         return;
     if (wants_new && lab.n > 0) {
@@ -307,7 +324,8 @@ void cmd_lab_start(struct tool *t)
         return;
     if (!select_nodes(&lab, &nodes) || !assign_programs(&lab, &nodes, &programs))
         return;
-    /* The mark is absent while nodes start: after Ctrl-C they keep running, and may get data. */
+    /* The file never-ran is absent while nodes start, because after Ctrl-C they keep running, and may get
+     * data. */
     if (!lab_set_never_ran(&lab, false))
         return;
     if (!start_nodes(&lab, &nodes)) {
@@ -365,6 +383,7 @@ struct lab_roll {
     const char *program; /* NULL: the program that the node runs already */
 };
 
+/* Restarts one node for roll_run(). Returns NULL, or why that has failed. */
 static const char *restart_lab_node(void *arg, int32_t id)
 {
     struct lab_roll *r = arg;
@@ -392,9 +411,9 @@ void cmd_lab_roll(struct tool *t)
         return;
     o.restart = restart_lab_node;
     o.arg = &r;
-    o.again =
-        arena_printf(&t->arena, "weir lab roll --dir %s%s%s%s", r.lab.dir, r.program ? " --binary " : "",
-                     r.program ? r.program : "", o.allow_unavailable ? " --allow-unavailable" : "");
+    const char *binary = r.program ? arena_printf(&t->arena, " --binary %s", r.program) : "";
+    o.again = arena_printf(&t->arena, "weir lab roll --dir %s%s%s", r.lab.dir, binary,
+                           o.allow_unavailable ? " --allow-unavailable" : "");
     if (lab_init_client_options(&r.lab))
         roll_run(t, &o);
 }
@@ -404,7 +423,6 @@ void cmd_lab_roll(struct tool *t)
 /* Sends a signal to the node in the arguments, and waits until it has taken effect. */
 static void node_signal(struct tool *t, int signal, enum process_state until)
 {
-    struct lab_node *n;
     struct lab lab;
 
     if (!lab_open(&lab, t))
@@ -413,7 +431,7 @@ static void node_signal(struct tool *t, int signal, enum process_state until)
         tool_usage(t, "a node is missing: `weir lab %s N`", t->command->second);
         return;
     }
-    n = lab_node_named(&lab, t->flags.rest[0]);
+    struct lab_node *n = lab_node_named(&lab, t->flags.rest[0]);
     if (!n)
         return;
     if (n->state == PROCESS_GONE) {
@@ -422,8 +440,12 @@ static void node_signal(struct tool *t, int signal, enum process_state until)
     }
     process_signal(n->pid, signal);
     system_note_pause(n->settings, until == PROCESS_PAUSED);
-    while ((n->state = process_get_state(n->pid, n->settings)) != until && n->state != PROCESS_GONE)
+    for (;;) {
+        n->state = process_get_state(n->pid, n->settings);
+        if (n->state == until || n->state == PROCESS_GONE)
+            break;
         process_sleep(1);
+    }
     status_print(&lab);
 }
 

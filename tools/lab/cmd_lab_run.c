@@ -27,23 +27,29 @@ enum { REMOVE_TRIES = 20, REMOVE_PAUSE_MS = 50 };
 
 static void wait_for_line_or_end(int fd)
 {
-    char c = 0;
-    ssize_t n;
+    for (;;) {
+        char c = 0;
+        const ssize_t n = read(fd, &c, 1);
 
-    do
-        n = read(fd, &c, 1);
-    while (n < 0 ? errno == EINTR : n > 0 && c != '\n');
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n <= 0 || c == '\n')
+            return;
+    }
 }
 
+/* The cleaner's work: kills the nodes, and deletes their directory. */
 static void remove_lab(struct tool *t, const char *dir)
 {
     struct lab lab = {.n = 0};
 
-    (void)lab_open_dir(&lab, t, dir); /* fails at a node that is half created, and so has never run */
-    for (struct lab_node *n = lab.v; n < lab.v + lab.n; n++)
+    /* This may fail at a node that is only half created. Such a node has never run, so it needn't be
+     * killed. */
+    (void)lab_open_dir(&lab, t, dir);
+    each (n, lab)
         if (n->state != PROCESS_GONE)
             process_signal(n->pid, SIGKILL);
-    for (struct lab_node *n = lab.v; n < lab.v + lab.n; n++)
+    each (n, lab)
         while (process_get_state(n->pid, n->settings) != PROCESS_GONE)
             process_sleep(1);
     /* If the command was killed before it had noted a node's pid, that node may create files until it notices
@@ -57,12 +63,16 @@ struct cleaner {
     int pipe; /* the cleaner begins its work when this end is closed */
 };
 
-/* Call it before any thread starts, because it forks. Returns 0 or an errno. */
+/* Starts the cleaner's process. Call this before any thread starts, because it forks. Returns 0, or an
+ * errno. */
 static int cleaner_start(struct tool *t, const char *dir, struct cleaner *out)
 {
     int ends[2];
 
-    if (pipe(ends) != 0 || fcntl(ends[1], F_SETFD, FD_CLOEXEC) != 0 || (out->pid = fork()) < 0)
+    if (pipe(ends) != 0 || fcntl(ends[1], F_SETFD, FD_CLOEXEC) != 0)
+        return errno;
+    out->pid = fork();
+    if (out->pid < 0)
         return errno;
     if (out->pid > 0) {
         close(ends[0]);
@@ -80,14 +90,14 @@ static int cleaner_start(struct tool *t, const char *dir, struct cleaner *out)
     _exit(EXIT_OK);
 }
 
-/* The values of --set, after those that suit a test. */
+/* Returns the settings that suit a test, followed by the values of --set, which override them. */
 static struct flag_value test_settings(struct tool *t)
 {
     const struct flag_value *given = flag_list(&t->flags, "set");
     const char **all = arena_array(&t->arena, const char *, given->n + 1);
 
-    all[0] =
-        "telemetry.max.bytes=0"; /* or else each client of librdkafka prints a line about its instance id */
+    /* With telemetry, each client of librdkafka would print a line about its instance id. */
+    all[0] = "telemetry.max.bytes=0";
     for (int i = 0; i < given->n; i++)
         all[i + 1] = given->list[i];
     return (struct flag_value){.list = all, .n = given->n + 1};
@@ -101,7 +111,7 @@ static bool start_lab(struct lab *lab, int nodes)
     lab->is_strict = true; /* nobody reads the warnings of a test that passes */
     if (!port || !lab_create(lab, nodes, 0, port, &sets))
         return false;
-    for (struct lab_node *n = lab->v; n < lab->v + lab->n; n++) {
+    each (n, *lab) {
         n->exit_with = getpid();
         if (!lab_node_start(lab, n))
             return false;
@@ -114,7 +124,7 @@ static void print_addresses(const struct lab *lab)
     struct tool *t = lab->t;
     const char *registries = "";
 
-    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++) {
+    each (n, *lab) {
         const char *url = lab_registry(lab, n);
 
         if (url)
@@ -165,9 +175,8 @@ void cmd_lab_run(struct tool *t)
         print_addresses(&lab);
         wait_for_line_or_end(STDIN_FILENO);
     } else {
-        for (int i = 0; i < lab.n; i++)
-            tool_warn(t, "The log of node %d:\n%s", lab.v[i].id,
-                      lab_log_tail(&lab, &lab.v[i], LAB_LOG_LINES));
+        each (node, lab)
+            tool_warn(t, "The log of node %d:\n%s", node->id, lab_log_tail(&lab, node, LAB_LOG_LINES));
     }
     close(cleaner.pipe);
     (void)process_wait(cleaner.pid);

@@ -25,6 +25,8 @@ enum {
 
 /* ---- read an existing cluster ---- */
 
+/* Appends the node `id` to the lab, as its lab.properties describes it, and looks whether its process
+ * runs. */
 static bool read_node_state_file(struct lab *lab, int32_t id)
 {
     struct tool *t = lab->t;
@@ -38,8 +40,9 @@ static bool read_node_state_file(struct lab *lab, int32_t id)
     lab_node_init(lab, n, id, 0, false);
     if (!tool_read_properties(t, arena_printf(&t->arena, "%s/" STATE, n->dir), &p))
         return false;
-    for (int i = 0; i < p.n; i++) {
-        const char *name = p.v[i].name, *value = p.v[i].value;
+    each (property, p) {
+        const char *name = property->name;
+        const char *value = property->value;
 
         if (strcmp(name, "port") == 0)
             n->port = (uint16_t)atoi(value);
@@ -66,12 +69,14 @@ static bool read_node_state_file(struct lab *lab, int32_t id)
 static bool write_node_state_file(struct lab *lab, const struct lab_node *n)
 {
     struct tool *t = lab->t;
+    const char *votes = n->votes ? "true" : "false";
+    const char *controller_only = n->controller_only ? "true" : "false";
+    const char *runs = n->runs == PROGRAM_KAFKA ? "kafka" : "weir";
     const char *text = arena_printf(
         &t->arena,
         "port=%u\nvotes=%s\ncontroller.only=%s\nruns=%s\nkafka=%s\nprogram=%s\npid=%d\nexit.with=%d\n",
-        n->port, n->votes ? "true" : "false", n->controller_only ? "true" : "false",
-        n->runs == PROGRAM_KAFKA ? "kafka" : "weir", n->kafka ? n->kafka : "", n->program ? n->program : "",
-        (int)n->pid, (int)n->exit_with);
+        n->port, votes, controller_only, runs, n->kafka ?: "", n->program ?: "", (int)n->pid,
+        (int)n->exit_with);
     enum err err = whole_file_swap(t->io, n->dir, STATE, SLICE(text));
 
     if (err)
@@ -80,7 +85,7 @@ static bool write_node_state_file(struct lab *lab, const struct lab_node *n)
 }
 
 struct ids_found {
-    int32_t v[LAB_NODES_MAX + 1];
+    int32_t v[LAB_NODES_MAX + 1]; /* one more, so that a lab with too many nodes is noticed */
     int n;
 };
 
@@ -104,7 +109,6 @@ bool lab_open(struct lab *lab, struct tool *t)
 
 bool lab_open_dir(struct lab *lab, struct tool *t, const char *dir)
 {
-    char *whole;
     struct ids_found found = {.n = 0};
     enum err err = dir_make(t->io, dir);
 
@@ -115,7 +119,7 @@ bool lab_open_dir(struct lab *lab, struct tool *t, const char *dir)
                                  : err_text(err));
         return false;
     }
-    whole = realpath(dir, NULL);
+    char *whole = realpath(dir, NULL);
     *lab = (struct lab){.t = t, .dir = arena_str(&t->arena, SLICE(whole ? whole : dir))};
     free(whole);
     err = dir_list(t->io, lab->dir, collect_node_id, &found);
@@ -124,8 +128,8 @@ bool lab_open_dir(struct lab *lab, struct tool *t, const char *dir)
         return false;
     }
     qsort(found.v, (size_t)found.n, sizeof(found.v[0]), compare_ids);
-    for (int i = 0; i < found.n; i++)
-        if (!read_node_state_file(lab, found.v[i]))
+    each_value (id, found)
+        if (!read_node_state_file(lab, id))
             return false;
     const char *client = arena_printf(&t->arena, "%s/" SECURED_CLIENT_FILE, lab->dir);
     lab->client = lab->n > 0 && access(client, F_OK) == 0 ? client : NULL;
@@ -135,25 +139,27 @@ bool lab_open_dir(struct lab *lab, struct tool *t, const char *dir)
 
 struct lab_node *lab_node_named(struct lab *lab, const char *word)
 {
-    for (int i = 0; i < lab->n; i++)
-        if (strcmp(arena_printf(&lab->t->arena, "%d", lab->v[i].id), word) == 0)
-            return &lab->v[i];
+    each (n, *lab)
+        if (strcmp(arena_printf(&lab->t->arena, "%d", n->id), word) == 0)
+            return n;
     tool_usage(lab->t, "%s has no node %s; `weir lab status` lists them", lab->dir, word);
     return NULL;
 }
 
 const char *lab_node_roles(const struct lab_node *n)
 {
-    return n->controller_only ? "controller" : n->votes ? "broker,controller" : "broker";
+    if (n->controller_only)
+        return "controller";
+    return n->votes ? "broker,controller" : "broker";
 }
 
 const char *lab_bootstrap(const struct lab *lab)
 {
     const char *text = "";
 
-    for (int i = 0; i < lab->n; i++)
-        if (!lab->v[i].controller_only)
-            text = arena_printf(&lab->t->arena, "%s%s127.0.0.1:%u", text, *text ? "," : "", lab->v[i].port);
+    each (n, *lab)
+        if (!n->controller_only)
+            text = arena_printf(&lab->t->arena, "%s%s127.0.0.1:%u", text, *text ? "," : "", n->port);
     return text;
 }
 
@@ -163,7 +169,8 @@ bool lab_init_client_options(const struct lab *lab)
     return !lab->client || tool_read_client_file(lab->t, lab->client);
 }
 
-/* has_tls: unless the settings name a protocol. */
+/* Returns the URL of one of the node's HTTP listeners, according to `setting` in its server.properties, or
+ * NULL if the node has no such listener. `has_tls` applies unless the settings name a protocol. */
 static const char *read_url(const struct lab *lab, const struct lab_node *n, const char *setting,
                             enum http_listener which, bool has_tls)
 {
@@ -186,9 +193,9 @@ const char *lab_status_page(const struct lab *lab, const struct lab_node *n)
 
 const char *lab_registry(const struct lab *lab, const struct lab_node *n)
 {
-    return n->controller_only
-               ? NULL
-               : read_url(lab, n, "schema.registry.listener", HTTP_REGISTRY, lab->client != NULL);
+    if (n->controller_only)
+        return NULL;
+    return read_url(lab, n, "schema.registry.listener", HTTP_REGISTRY, lab->client != NULL);
 }
 
 const char *lab_resolve_program(struct tool *t, const char *path)
@@ -222,19 +229,20 @@ const char *lab_log_tail(const struct lab *lab, const struct lab_node *n, int64_
     return tail;
 }
 
-/* Returns the last error that the node has logged since its start. Java has the reason in the lines that
- * follow an error. */
+/* Returns the last error that the node has logged since its start, or else says where the log is. For Kafka,
+ * the lines of a Java exception count too, because they follow the error and have its reason. */
 static const char *last_error(struct lab *lab, const struct lab_node *n)
 {
     struct bytes text;
-    const char *path = log_path(lab, n), *why = NULL;
+    const char *path = log_path(lab, n);
+    const char *why = NULL;
 
     bytes_init(&text, lab->t->heap);
     if (!whole_file_read(lab->t->io, path, LOG_BYTES_MAX, &text) && text.len > n->log_start) {
         bytes_add(&text, "", 1);
         for (char *line = strtok((char *)text.p + n->log_start, "\n"); line; line = strtok(NULL, "\n"))
             if (strstr(line, " ERROR "))
-                why = strstr(line, " ERROR ") + 7;
+                why = strstr(line, " ERROR ") + strlen(" ERROR ");
             else if (n->runs == PROGRAM_KAFKA && (strstr(line, "Exception: ") || strstr(line, "Error: ")))
                 why = line;
         why = why ? arena_str(&lab->t->arena, SLICE(why)) : NULL;
@@ -264,17 +272,15 @@ bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan 
         .cluster_id = plan->cluster_id, .features = initial_features_of(METADATA_VERSION), .again = true};
     struct properties p;
     struct node_presets presets;
-    const char **sets;
-    struct config *c;
 
     properties_parse(&t->arena, SLICE(plan->settings), &p);
-    sets = arena_array(&t->arena, *sets, p.n);
+    const char **sets = arena_array(&t->arena, *sets, p.n);
     for (int i = 0; i < p.n; i++)
         sets[i] = arena_printf(&t->arena, "%s=%s", p.v[i].name, p.v[i].value);
     const struct node_source from = {
         .sets = sets, .n_sets = p.n, .port = NODE_PORT, .strict = lab->is_strict};
 
-    c = storage_load_node_config(t, &from, &presets);
+    struct config *c = storage_load_node_config(t, &from, &presets);
     if (!c)
         return false;
     size_t printed = t->out.len;
@@ -297,15 +303,18 @@ const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nod
     struct arena *a = &lab->t->arena;
     int copies = min(nodes, 3);
     int min_isr = copies > 2 ? 2 : 1;
-    const char *broker = n->controller_only ? ""
-                                            : arena_printf(a, "%s://127.0.0.1:%u",
-                                                           lab->client ? "SASL_SSL" : "PLAINTEXT", n->port);
-    const char *controller =
-        n->votes ? arena_printf(a, "%sCONTROLLER://127.0.0.1:%u", *broker ? "," : "", n->port + 1) : "";
-    const char *more = n->controller_only ? ""
-                                          : arena_printf(a, "schema.registry.listener=127.0.0.1:%d\n",
-                                                         lab->first_registry_port + (int)(n - lab->v));
+    const char *protocol = lab->client ? "SASL_SSL" : "PLAINTEXT";
+    const char *broker = "";     /* the listener for clients */
+    const char *controller = ""; /* the controller's listener, which follows it */
+    const char *more = "";
 
+    if (!n->controller_only) {
+        broker = arena_printf(a, "%s://127.0.0.1:%u", protocol, n->port);
+        more = arena_printf(a, "schema.registry.listener=127.0.0.1:%d\n",
+                            lab->first_registry_port + (int)(n - lab->v));
+    }
+    if (n->votes)
+        controller = arena_printf(a, "%sCONTROLLER://127.0.0.1:%u", *broker ? "," : "", n->port + 1);
     for (int i = 0; i < sets->n; i++)
         more = arena_printf(a, "%s%s\n", more, sets->list[i]);
     return arena_printf(
@@ -323,19 +332,22 @@ const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nod
         more);
 }
 
-/* Kafka formats its nodes itself, so that they have its files and its feature levels. */
+/* Creates a node that runs Kafka. Kafka's own tool formats it, so that the node has Kafka's files and feature
+ * levels. */
 static bool create_kafka_node(struct lab *lab, struct lab_node *n, const struct lab_plan *plan)
 {
     const char *format[] = {
         "kafka.tools.StorageTool", "format", "--cluster-id", plan->cluster_id, "--config", n->settings, NULL};
     enum err err = log_dir_make(lab->t->io, n->dir);
-    char *const *argv;
 
     n->kafka = lab->kafka;
     n->runs = PROGRAM_KAFKA;
     if (err)
         tool_fail(lab->t, "%s: %s", n->dir, err_text(err));
-    if (err || !write_node_files(lab, n, plan->settings) || !(argv = lab_kafka_command(lab, n, format)))
+    if (err || !write_node_files(lab, n, plan->settings))
+        return false;
+    char *const *argv = lab_kafka_command(lab, n, format);
+    if (!argv)
         return false;
     int code = process_run(argv, log_path(lab, n));
     if (code == PROCESS_NOT_RUN)
@@ -351,7 +363,8 @@ bool lab_create(struct lab *lab, int brokers, int controllers, uint16_t port, co
     char cluster_id[UUID_TEXT_LEN + 1];
     const char *quorum = "controller.quorum.voters=";
     const int n = brokers + controllers;
-    const int first_voter = controllers ? brokers : 0, voters_end = controllers ? n : LAB_VOTERS;
+    const int first_voter = controllers ? brokers : 0;
+    const int voters_end = controllers ? n : LAB_VOTERS;
 
     for (int i = first_voter; i < n && i < voters_end; i++)
         quorum = arena_printf(&t->arena, "%s%s%d@127.0.0.1:%d", quorum, i > first_voter ? "," : "", i + 1,
@@ -364,7 +377,9 @@ bool lab_create(struct lab *lab, int brokers, int controllers, uint16_t port, co
         v->controller_only = i >= brokers;
         const struct lab_plan plan = {.cluster_id = cluster_id,
                                       .settings = lab_settings_text(lab, v, brokers, quorum, sets)};
-        if (!(lab->kafka ? create_kafka_node(lab, v, &plan) : lab_node_create(lab, v, &plan)))
+        if (lab->kafka && !create_kafka_node(lab, v, &plan))
+            return false;
+        if (!lab->kafka && !lab_node_create(lab, v, &plan))
             return false;
         lab->n = i + 1;
     }
@@ -470,8 +485,11 @@ bool lab_node_start(struct lab *lab, struct lab_node *n)
     struct tool *t = lab->t;
     struct stat log;
 
-    if (n->runs == PROGRAM_WEIR && !n->program && !(n->program = lab_resolve_program(t, NULL)))
-        return false;
+    if (n->runs == PROGRAM_WEIR && !n->program) {
+        n->program = lab_resolve_program(t, NULL);
+        if (!n->program)
+            return false;
+    }
     if (n->runs == PROGRAM_KAFKA && n->exit_with) {
         tool_usage(t, "node %d would run Kafka, which can't end with another process: pass --exit-with 0",
                    n->id);
@@ -502,14 +520,15 @@ static struct voter_counts count_voters(const struct lab *lab)
 {
     struct voter_counts c = {0};
 
-    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++) {
+    each (n, *lab) {
         c.all += n->votes;
         c.running += n->votes && n->state == PROCESS_RUNS;
     }
     return c;
 }
 
-/* Without a quorum, a broker of Kafka's waits five minutes for the permission to shut down. */
+/* Kills the brokers of Kafka that still run. Without a quorum, such a broker would wait five minutes for the
+ * permission to shut down. */
 static void kill_waiting_kafka_brokers(struct lab *lab, struct lab_node *const *nodes, int n)
 {
     for (int i = 0; i < n; i++)
@@ -521,9 +540,11 @@ static void kill_waiting_kafka_brokers(struct lab *lab, struct lab_node *const *
         }
 }
 
+/* Asks all these nodes at once to shut down, and waits until their processes have ended. */
 static bool stop_together(struct lab *lab, struct lab_node *const *nodes, int n)
 {
-    int left = n, alone_ms = 0;
+    int left = n;
+    int alone_ms = 0; /* how long the quorum has been gone */
 
     for (int i = 0; i < n; i++) {
         if (nodes[i]->state == PROCESS_GONE)
@@ -538,8 +559,11 @@ static bool stop_together(struct lab *lab, struct lab_node *const *nodes, int n)
             left += nodes[i]->state != PROCESS_GONE;
         }
         const struct voter_counts voters = count_voters(lab);
-        if (voters.running <= voters.all / 2 && (alone_ms += POLL_MS) == KAFKA_ALONE_MS)
-            kill_waiting_kafka_brokers(lab, nodes, n);
+        if (voters.running <= voters.all / 2) {
+            alone_ms += POLL_MS;
+            if (alone_ms == KAFKA_ALONE_MS)
+                kill_waiting_kafka_brokers(lab, nodes, n);
+        }
         if (left)
             process_sleep(POLL_MS);
     }
@@ -563,10 +587,10 @@ bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n)
 
 /* ---- wait until the nodes serve clients ---- */
 
-/* Checks that no awaited node has ended. Returns false if it has reported an error. */
+/* Returns false, after printing the reason from its log, if a node that should be running has ended. */
 static bool nodes_check_alive(struct lab *lab)
 {
-    for (struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
+    each (n, *lab)
         if (n->state == PROCESS_RUNS && process_get_state(n->pid, n->settings) == PROCESS_GONE) {
             const char *why = last_error(lab, n);
 
@@ -579,13 +603,14 @@ static bool nodes_check_alive(struct lab *lab)
     return true;
 }
 
+/* Returns how many of the lab's running nodes are among the brokers that the response lists. */
 static int serving_count(const struct lab *lab, const struct DescribeClusterResponse *c)
 {
     int serve = 0;
 
     each (broker, c->brokers)
-        for (int k = 0; k < lab->n; k++)
-            serve += lab->v[k].id == broker->broker_id && lab->v[k].state == PROCESS_RUNS;
+        each (n, *lab)
+            serve += n->id == broker->broker_id && n->state == PROCESS_RUNS;
     return serve;
 }
 
@@ -597,7 +622,7 @@ static bool are_all_nodes_serving(struct lab *lab, int brokers)
     struct client_call *calls[LAB_NODES_MAX] = {0};
 
     session_reset_arena(t);
-    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
+    each (n, *lab)
         if (n->state == PROCESS_RUNS) {
             struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
 
@@ -610,9 +635,12 @@ static bool are_all_nodes_serving(struct lab *lab, int brokers)
     for (int i = 0; i < lab->n; i++) {
         if (!calls[i])
             continue;
+        if (calls[i]->err)
+            return false;
         const struct DescribeClusterResponse *out = calls[i]->out;
-        if (calls[i]->err ||
-            (lab->v[i].controller_only ? out->controller_id < 0 : serving_count(lab, out) != brokers))
+        const bool serves =
+            lab->v[i].controller_only ? out->controller_id >= 0 : serving_count(lab, out) == brokers;
+        if (!serves)
             return false;
     }
     return true;
@@ -622,9 +650,10 @@ bool lab_wait_until_ready(struct lab *lab)
 {
     struct tool *t = lab->t;
     const struct voter_counts voters = count_voters(lab);
-    int brokers = 0, ready_ms = READY_MS;
+    int brokers = 0;
+    int ready_ms = READY_MS;
 
-    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++) {
+    each (n, *lab) {
         brokers += n->state == PROCESS_RUNS && !n->controller_only;
         if (n->runs == PROGRAM_KAFKA)
             ready_ms = KAFKA_READY_MS;

@@ -12,6 +12,7 @@ struct server_jars {
     int n, major, minor;
 };
 
+/* Looks for a name such as kafka_2.13-4.1.0.jar, which has the version of Scala and then that of Kafka. */
 static void count_server_jar(void *arg, const char *name, bool is_dir)
 {
     struct server_jars *found = arg;
@@ -42,7 +43,7 @@ const char *lab_find_kafka(struct tool *t, const char *path)
     return t->ended ? NULL : dir;
 }
 
-/* The options keep the JVM small and its start short: a lab has several on one machine. */
+/* The options keep the JVM small and its start short, because a lab has several JVMs on one machine. */
 char *const *lab_kafka_command(struct lab *lab, const struct lab_node *n, const char *const *words)
 {
     struct arena *a = &lab->t->arena;

@@ -16,11 +16,13 @@
 
 /* ---- the nodes ---- */
 
+/* Adds a node to the lab. A node that is both broker and controller is added only once. Nodes beyond
+ * LAB_NODES_MAX are only counted, for the error message. */
 static void add_or_update_node(struct lab *lab, int32_t id, uint16_t port, bool votes)
 {
-    for (int i = 0; i < lab->n; i++)
-        if (lab->v[i].id == id) {
-            lab->v[i].votes |= votes;
+    each (n, *lab)
+        if (n->id == id) {
+            n->votes |= votes;
             return;
         }
     if (lab->n < LAB_NODES_MAX)
@@ -28,7 +30,8 @@ static void add_or_update_node(struct lab *lab, int32_t id, uint16_t port, bool 
     lab->n++;
 }
 
-/* Controllers register from metadata.version 3.7-IV0 on. If the metadata has none, the first brokers become
+/* Adds the controllers and brokers of the copy to the lab, and checks that weir can run them. Controllers
+ * register only from metadata.version 3.7-IV0 on. If the copy has no controllers, the first brokers become
  * the voters. */
 static bool nodes_find(struct lab *lab, const struct image *image, uint16_t port)
 {
@@ -42,6 +45,7 @@ static bool nodes_find(struct lab *lab, const struct image *image, uint16_t port
         add_or_update_node(lab, c->reg.id, port, true);
     for (struct image_brokers w = image_brokers_all(image); (b = image_brokers_next(&w));)
         add_or_update_node(lab, b->reg.id, port, !registered && lab->n < LAB_VOTERS);
+    /* Find the first feature that weir doesn't know. */
     while ((f = image_features_next(&features)) && feature_find(f->name))
         continue;
     if (f)
@@ -63,6 +67,8 @@ static struct endpoint *local_endpoint(struct lab *lab, const char *name, int po
     return e;
 }
 
+/* Returns the copy's metadata with addresses on 127.0.0.1 for all nodes, so that the lab can't reach the
+ * original cluster. */
 static struct image *image_with_local_endpoints(struct lab *lab, const struct image *copy,
                                                 struct free_list *g)
 {
@@ -93,6 +99,7 @@ static struct image *image_with_local_endpoints(struct lab *lab, const struct im
     return draft;
 }
 
+/* Writes the image as a snapshot into the node's metadata directory, with that node as the only voter. */
 static bool snapshot_write(struct lab *lab, const struct lab_node *n, const struct image *image)
 {
     struct tool *t = lab->t;
@@ -133,7 +140,8 @@ static bool node_make(struct lab *lab, struct lab_node *n, const char *cluster_i
                       struct uuids dirs, const struct flag_value *sets)
 {
     struct tool *t = lab->t;
-    const char *settings = lab_settings_text(lab, n, lab->n, quorum, sets), *all = "log.dirs=";
+    const char *settings = lab_settings_text(lab, n, lab->n, quorum, sets);
+    const char *all = "log.dirs=";
 
     for (int i = 0; i < dirs.n; i++)
         all = arena_printf(&t->arena, "%s%s%s", all, i ? "," : "", log_dir(lab, n, i));
@@ -167,18 +175,16 @@ static bool create_nodes_from_image(struct lab *lab, const struct image *copy, s
                                       "controller.quorum.bootstrap.servers=127.0.0.1:%d\n"
                                       "controller.quorum.auto.join.enable=true",
                                       first->port + 1);
-    struct image *image;
-    bool done;
 
     storage_random_uuid(t, cluster_id);
-    for (int i = 0; i < lab->n; i++) {
-        const struct image_broker *b = image_broker(copy, lab->v[i].id);
+    each (n, *lab) {
+        const struct image_broker *b = image_broker(copy, n->id);
 
-        if (!node_make(lab, &lab->v[i], cluster_id, quorum, b ? b->reg.dirs : (struct uuids){0}, sets))
+        if (!node_make(lab, n, cluster_id, quorum, b ? b->reg.dirs : (struct uuids){0}, sets))
             return false;
     }
-    image = image_with_local_endpoints(lab, copy, g);
-    done = snapshot_write(lab, first, image);
+    struct image *image = image_with_local_endpoints(lab, copy, g);
+    const bool done = snapshot_write(lab, first, image);
     image_unref(image, g);
     return done;
 }
@@ -187,12 +193,11 @@ bool lab_create_from(struct lab *lab, const char *copy, uint16_t port, const str
 {
     struct meta_location place;
     struct meta_walk w;
-    struct image *image;
     bool done = false;
 
     if (!meta_location_find(lab->t, copy, &place) || !meta_walk_open(&w, lab->t, &place, META_END, false))
         return false;
-    image = meta_walk_to(&w, META_END);
+    struct image *image = meta_walk_to(&w, META_END);
     if (image) {
         done = nodes_find(lab, image, port) && create_nodes_from_image(lab, image, &w.state.free_list, sets);
         image_unref(image, &w.state.free_list);

@@ -16,7 +16,8 @@ uint16_t lab_reserve_ports(struct tool *t)
     for (int i = 0; i < BLOCKS; i++) {
         /* Labs begin at different blocks, so that the clients of a finished test rarely reach the next one's
          * cluster. */
-        const int first = FIRST_PORT + (getpid() + i) % BLOCKS * BLOCK_PORTS, last = first + BLOCK_PORTS - 1;
+        const int first = FIRST_PORT + (getpid() + i) % BLOCKS * BLOCK_PORTS;
+        const int last = first + BLOCK_PORTS - 1;
         const int reservation = bind_port(last);
 
         if (reservation < 0)

@@ -4,18 +4,24 @@
 #include "proto/records/DelegationTokenRecord.h"
 #include <stdlib.h>
 
+/* Returns true if the text has 1 to 9 digits and nothing else, so that its number fits into an int32_t. */
+static bool is_small_number(const char *text)
+{
+    const size_t len = strlen(text);
+
+    return len > 0 && len < 10 && strspn(text, "0123456789") == len;
+}
+
 struct meta_target meta_target(const char *word)
 {
     struct meta_target t = {.name = SLICE(word), .partition = -1, .broker = -1};
     const char *dash = strrchr(word, '-');
-    char *end;
 
-    if (*word && strspn(word, "0123456789") == strlen(word) && strlen(word) < 10)
-        t.broker = (int32_t)strtol(word, &end, 10);
-    if (dash && dash != word && dash[1] && strspn(dash + 1, "0123456789") == strlen(dash + 1) &&
-        strlen(dash) < 11) {
+    if (is_small_number(word))
+        t.broker = (int32_t)strtol(word, NULL, 10);
+    if (dash && dash != word && is_small_number(dash + 1)) {
         t.topic = slice_of(word, (size_t)(dash - word));
-        t.partition = (int32_t)strtol(dash + 1, &end, 10);
+        t.partition = (int32_t)strtol(dash + 1, NULL, 10);
     }
     return t;
 }

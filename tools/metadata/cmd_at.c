@@ -42,7 +42,7 @@ static void print_image_json(struct tool *t, const struct image *i, const char *
     const struct image_feature *f;
     const struct image_broker *b;
     const struct image_controller *r;
-    const struct image_topic *each;
+    const struct image_topic *listed;
     const struct image_config *c;
 
     json_open(&j, NULL, '{');
@@ -63,9 +63,9 @@ static void print_image_json(struct tool *t, const struct image *i, const char *
         meta_json_controller(&j, NULL, r);
     json_close(&j, ']');
     json_open(&j, "topics", '[');
-    while ((each = image_topics_next(&topics)))
-        if (!topic || slice_eq(each->name, SLICE(topic)))
-            print_topic_json(t, &j, i, each);
+    while ((listed = image_topics_next(&topics)))
+        if (!topic || slice_eq(listed->name, SLICE(topic)))
+            print_topic_json(t, &j, i, listed);
     json_close(&j, ']');
     json_open(&j, "configs", '[');
     for (; (c = image_configs_next(&configs)); tool_flush_if_full(t))
@@ -100,7 +100,8 @@ static void print_features_and_nodes(struct tool *t, const struct image *i)
                      meta_endpoints_text(r->reg.endpoints, r->reg.n_endpoints, &t->arena));
 }
 
-/* Ends a line. It names the owner, unless that is `implied`. */
+/* Ends a line, and names the owner on it. The owner is left out if it equals `implied`, which is the owner of
+ * the enclosing topic. */
 static void print_owner(struct tool *t, struct slice owner, struct slice implied)
 {
     struct slice name = owner.len ? owner : SLICE("unknown");
@@ -150,14 +151,14 @@ static void print_image_text(struct tool *t, const struct image *i, const char *
 {
     struct image_topics topics = image_topics_from(i, SLICE_NULL);
     struct image_configs configs = image_configs_all(i);
-    const struct image_topic *each;
+    const struct image_topic *listed;
     const struct image_config *c;
 
     if (!topic)
         print_features_and_nodes(t, i);
-    while ((each = image_topics_next(&topics)))
-        if (!topic || slice_eq(each->name, SLICE(topic)))
-            print_topic_text(t, i, each);
+    while ((listed = image_topics_next(&topics)))
+        if (!topic || slice_eq(listed->name, SLICE(topic)))
+            print_topic_text(t, i, listed);
     for (; !topic && (c = image_configs_next(&configs)); tool_flush_if_full(t))
         if (c->type != CONFIG_TOPIC) {
             bytes_printf(&t->out, "config of %s: %.*s=%.*s",
@@ -176,12 +177,11 @@ void cmd_metadata_at(struct tool *t)
     int words = meta_index_after_path(t);
     struct meta_location p;
     struct meta_walk w;
-    struct image *i;
 
     if (!meta_open(t, &p) || (t->flags.n_rest > words && !meta_point(t, t->flags.rest[words], &point)) ||
         !meta_walk_open(&w, t, &p, point, false))
         return;
-    i = meta_walk_to(&w, point);
+    struct image *i = meta_walk_to(&w, point);
     if (i) {
         if (topic && !image_topic_by_name(i, SLICE(topic)))
             tool_fail(t, "there was no topic %s (%s)", topic, meta_image_position(i, &t->arena));

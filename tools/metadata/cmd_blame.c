@@ -9,7 +9,8 @@ const struct flag flags_metadata_blame[] = {FLAGS_METADATA, {0}};
 struct blame {
     struct tool *t;
     struct meta_target target;
-    const struct meta_item *item; /* the record whose changes are printed; NULL: those of a snapshot */
+    /* The record whose changes are printed. It is NULL while those of a snapshot, `image`, are printed. */
+    const struct meta_item *item;
     const struct image *image;
     int printed;
 };
@@ -46,17 +47,16 @@ static bool affects_target(struct blame *b, struct meta_walk *w, const struct me
     return meta_item_record(i, &w->reader.arena, &r) && meta_record_affects(&b->target, w->state.draft, &r);
 }
 
-/* Applies one record, and prints what has changed. */
+/* Applies the next record, and prints how the images before and after it differ. */
 static bool apply_and_print(struct blame *b, struct meta_walk *w)
 {
     struct meta_state *s = &w->state;
     struct meta_item item = *b->item;
     struct image *before = s->draft;
-    bool ok;
 
     image_seal(before);
     s->draft = image_draft(before, &s->free_list);
-    ok = meta_walk_apply(w);
+    const bool ok = meta_walk_apply(w);
     b->item = &item;
     if (ok)
         meta_report_changes(before, s->draft, b->t->heap, print_change, b);
@@ -65,7 +65,8 @@ static bool apply_and_print(struct blame *b, struct meta_walk *w)
     return ok;
 }
 
-/* Prints the target's state in the oldest snapshot, because the log before that snapshot has been deleted. */
+/* Prints the target's state in the oldest snapshot, because the log before that snapshot has been deleted.
+ * The snapshot is rebuilt record by record, and each record that concerns the target is shown as a change. */
 static void snapshot_print(struct blame *b, const struct image *i)
 {
     struct image_records all = image_records(i);
@@ -110,9 +111,16 @@ void cmd_metadata_blame(struct tool *t)
         return;
     if (w.state.header)
         snapshot_print(&b, w.state.draft);
-    while ((b.item = meta_walk_peek(&w, META_END)))
-        if (!(affects_target(&b, &w, b.item) ? apply_and_print(&b, &w) : meta_walk_apply(&w)))
+    while ((b.item = meta_walk_peek(&w, META_END))) {
+        bool ok;
+
+        if (affects_target(&b, &w, b.item))
+            ok = apply_and_print(&b, &w);
+        else
+            ok = meta_walk_apply(&w);
+        if (!ok)
             break;
+    }
     if (!t->ended && b.printed == 0)
         tool_fail(t, "nothing here concerns %s: no topic, partition, broker or setting of that name",
                   t->flags.rest[words]);

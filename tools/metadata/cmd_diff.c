@@ -58,11 +58,9 @@ static bool is_earlier_in_same_log(const struct side *a, const struct side *b)
 
 static void diff_within_one_log(struct tool *t, struct side *a, const struct side *b)
 {
-    struct image *after;
-
     if (!side_load(t, a))
         return;
-    after = meta_walk_to(&a->walk, b->point);
+    struct image *after = meta_walk_to(&a->walk, b->point);
     if (after) {
         print_differences(t, a->image, after);
         image_unref(after, &a->walk.state.free_list);
@@ -70,26 +68,38 @@ static void diff_within_one_log(struct tool *t, struct side *a, const struct sid
     side_close(a);
 }
 
-/* Lists the positional arguments in order. A --bootstrap flag replaces a path, so it is listed too, as NULL.
- * So is WEIR_BOOTSTRAP_SERVERS, if the first argument is no path. */
+/* Lists the positional arguments in their order, and returns their number. A --bootstrap flag stands for a
+ * path, so it is listed too, as NULL, at its place on the command line. If the first argument is no path, a
+ * NULL for WEIR_BOOTSTRAP_SERVERS comes first. */
 static int list_positional_arguments(const struct tool *t, const char **out)
 {
     const char *flag =
         flag_given(&t->flags, "bootstrap-server") ? "bootstrap-server" : "bootstrap-controller";
     const char *live = flag_text(&t->flags, flag);
-    int n = 0, rest = 0;
+    int n = 0;
+    int rest = 0;
 
     if (!live && meta_index_after_path(t) == 0)
         out[n++] = NULL;
     for (int i = 0; i < t->argc; i++) {
         const char *word = t->argv[i];
 
+        /* The parsed flags point into argv. So the flag's word is the one that ends where its value ends,
+         * both in `--flag value` and in `--flag=value`. */
         if (rest < t->flags.n_rest && word == t->flags.rest[rest])
             out[n++] = t->flags.rest[rest++];
-        else if (live && word + strlen(word) == live + strlen(live)) /* its value, or --flag=value */
+        else if (live && word + strlen(word) == live + strlen(live))
             out[n++] = NULL;
     }
     return n;
+}
+
+/* Finds the metadata at `path`, or in the running cluster if `path` is NULL. */
+static bool locate(struct tool *t, const char *path, struct meta_location *out)
+{
+    if (path)
+        return meta_location_find(t, path, out);
+    return meta_live_open(t, out);
 }
 
 /* Parses one of these forms, where A and B are offsets or times: PATH A B; PATH A (B is the end); PATH PATH;
@@ -97,7 +107,9 @@ static int list_positional_arguments(const struct tool *t, const char **out)
 static bool parse_sides(struct tool *t, struct side side[2])
 {
     const char **word = arena_array(&t->arena, const char *, t->argc + 2);
-    int n = list_positional_arguments(t, word), paths = 0, points = 0;
+    const int n = list_positional_arguments(t, word);
+    int paths = 0;
+    int points = 0;
 
     side[0].point = side[1].point = META_END;
     for (int i = 0; i < n; i++) {
@@ -109,8 +121,7 @@ static bool parse_sides(struct tool *t, struct side side[2])
         } else if (paths == 2) {
             tool_usage(t, "\"%s\" is one argument too many: PATH A B, or PATH [A] PATH [B]",
                        word[i] ? word[i] : "--bootstrap-controller");
-        } else if (!(word[i] ? meta_location_find(t, word[i], &side[paths].place)
-                             : meta_live_open(t, &side[paths].place))) {
+        } else if (!locate(t, word[i], &side[paths].place)) {
             return false;
         } else {
             paths++;

@@ -22,7 +22,7 @@ static bool is_type_selected(const char *wanted, const char *name)
            (strncasecmp(wanted, name, len) == 0 && (!name[len] || strcmp(name + len, "_RECORD") == 0));
 }
 
-/* data: a buffer for the record's fields. */
+/* Prints one record. `data` is a scratch buffer for the JSON of the record's fields. */
 static void print_record(struct rows *r, const struct meta_item *i, const char *name, struct arena *a,
                          struct bytes *data)
 {
@@ -46,18 +46,20 @@ static void print_record(struct rows *r, const struct meta_item *i, const char *
 static void print_batch(struct tool *t, const struct meta_item *i)
 {
     const struct batch_view *v = &i->batch.view;
+    const char *control = v->attributes & BATCH_CONTROL ? ", control" : "";
+    const char *codec = batch_codec(v) ? codec_name(batch_codec(v)) : "";
 
     rows_printf(&t->rows,
                 "batch %" PRId64 "-%" PRId64 "  epoch %d  %d records, %zu bytes%s%s%s, position %" PRId64
                 " of %s\n",
-                v->base_offset, v->last_offset, v->leader_epoch, v->count, v->len,
-                v->attributes & BATCH_CONTROL ? ", control" : "", batch_codec(v) ? ", " : "",
-                batch_codec(v) ? codec_name(batch_codec(v)) : "", i->batch.position, i->batch.where);
+                v->base_offset, v->last_offset, v->leader_epoch, v->count, v->len, control,
+                batch_codec(v) ? ", " : "", codec, i->batch.position, i->batch.where);
 }
 
 static void dump_records(struct tool *t, const struct meta_file *v, int n)
 {
-    int64_t from = flag_number(&t->flags, "from"), to = flag_number(&t->flags, "to");
+    const int64_t from = flag_number(&t->flags, "from");
+    const int64_t to = flag_number(&t->flags, "to");
     const char *type = flag_text(&t->flags, "type");
     bool batches = flag_given(&t->flags, "batches");
     struct meta_reader r;
@@ -88,9 +90,11 @@ void cmd_metadata_dump(struct tool *t)
 
     if (!meta_open(t, &p))
         return;
-    if (p.n_logs && p.n_checkpoints && p.logs[0].live && p.logs[0].offset == p.checkpoints[0].offset &&
-        flag_number(&t->flags, "from") == 0)
-        dump_records(t, p.checkpoints, 1); /* the cluster's log begins after this snapshot */
+    /* If a running cluster's log begins after a snapshot, a dump from offset 0 shows that snapshot first. */
+    const bool follows_snapshot =
+        p.n_logs && p.n_checkpoints && p.logs[0].live && p.logs[0].offset == p.checkpoints[0].offset;
+    if (follows_snapshot && flag_number(&t->flags, "from") == 0)
+        dump_records(t, p.checkpoints, 1);
     if (t->ended)
         return;
     if (p.n_logs)

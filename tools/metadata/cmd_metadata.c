@@ -5,6 +5,8 @@
 #include "tools/metadata/live.h"
 #include <inttypes.h>
 
+/* Returns true if the word has a slash, or names a file that exists. path_space() serves only to test
+ * that. */
 static bool is_path(const struct tool *t, const char *word)
 {
     int64_t bytes_free, bytes;
@@ -16,13 +18,17 @@ int meta_index_after_path(const struct tool *t)
 {
     if (flag_given(&t->flags, "bootstrap-controller") || flag_given(&t->flags, "bootstrap-server"))
         return 0;
-    return !flag_text(&t->flags, "bootstrap-server") || (t->flags.n_rest > 0 && is_path(t, t->flags.rest[0]));
+    if (!flag_text(&t->flags, "bootstrap-server")) /* WEIR_BOOTSTRAP_SERVERS isn't set either */
+        return 1;
+    return t->flags.n_rest > 0 && is_path(t, t->flags.rest[0]);
 }
 
 bool meta_open(struct tool *t, struct meta_location *out)
 {
     bool live = meta_index_after_path(t) == 0;
 
+    /* A command takes a limited number of arguments, of which the path is one. If all are there, the first
+     * was meant as a path. */
     if (live && t->command && t->flags.n_rest == t->command->words) {
         const bool has_controller = flag_given(&t->flags, "bootstrap-controller");
 
@@ -67,7 +73,8 @@ const char *meta_image_position(const struct image *i, struct arena *a)
 {
     char time[MOMENT_TEXT_LEN + 1];
 
-    return i->offset < 0 ? "before the first record"
-                         : arena_printf(a, "offset %" PRId64 ", epoch %d, %s", i->offset, i->epoch,
-                                        moment_format(i->append_ms, time));
+    if (i->offset < 0)
+        return "before the first record";
+    return arena_printf(a, "offset %" PRId64 ", epoch %d, %s", i->offset, i->epoch,
+                        moment_format(i->append_ms, time));
 }

@@ -29,7 +29,6 @@ const struct flag flags_quorum_recover[] = {
 static const char *voters_text(struct tool *t, const struct voters *v)
 {
     struct bytes text;
-    const char *out;
     char id[UUID_TEXT_LEN + 1];
 
     bytes_init(&text, t->heap);
@@ -38,7 +37,7 @@ static const char *voters_text(struct tool *t, const struct voters *v)
         bytes_printf(&text, "%snode %d (%s)", i ? ", " : "", v->v[i].node,
                      uuid_is_zero(v->v[i].directory_id) ? "directory not known" : id);
     }
-    out = arena_str(&t->arena, bytes_slice(&text));
+    const char *out = arena_str(&t->arena, bytes_slice(&text));
     bytes_drop(&text);
     return out;
 }
@@ -124,6 +123,7 @@ static void print_next_steps(struct tool *t, const struct config *c, const struc
 
 /* ---- a log that has lost its last records ---- */
 
+/* The partitions on this node's disks that the shortened metadata doesn't know. */
 struct unknown {
     const struct image *image;
     struct bytes names; /* "a-0, b-1" */
@@ -177,12 +177,12 @@ static void report_lost_end(struct tool *t, const struct config *c, const struct
     struct unknown u = {0};
     struct meta_location place;
     struct meta_walk w;
-    struct image *image;
 
     if (!meta_location_find(t, config_metadata_dir(c), &place) ||
         !meta_walk_open(&w, t, &place, META_END, false))
         return;
-    u.image = image = meta_walk_to(&w, META_END);
+    struct image *image = meta_walk_to(&w, META_END);
+    u.image = image;
     bytes_init(&u.names, t->heap);
     for (int i = 0; i < dirs.n && image; i++)
         if (log_dir_list(t->io, dirs.v[i], note_partition_if_unknown, &u))
@@ -195,16 +195,20 @@ static void report_lost_end(struct tool *t, const struct config *c, const struct
     meta_walk_close(&w);
 }
 
-/* The metadata directory must be locked. */
+/* Recovers as far as the flags confirm it, and prints the result, or what a recovery would lose. The caller
+ * has locked the metadata directory. */
 static void recover_locked(struct tool *t, const struct config *c, const struct quorum_settings *settings)
 {
-    bool write = flag_given(&t->flags, CONFIRM), ends = flag_given(&t->flags, CONFIRM_END);
+    bool write = flag_given(&t->flags, CONFIRM);
+    const bool ends = flag_given(&t->flags, CONFIRM_END);
+    const int confirmed = (write ? RECOVER_VOTERS : 0) | (ends ? RECOVER_END : 0);
     struct recovery r;
-    enum err err = recover(t->io, settings, (write ? RECOVER_VOTERS : 0) | (ends ? RECOVER_END : 0), &r);
+    enum err err = recover(t->io, settings, confirmed, &r);
 
     if (err == E_OFFSET_OUT_OF_RANGE && !ends) {
         report_lost_end(t, c, &r);
-        t->exit = write ? EXIT_FAILED : t->exit;
+        if (write)
+            t->exit = EXIT_FAILED;
         return;
     }
     if (err == E_INVALID_REQUEST)
@@ -253,11 +257,10 @@ void cmd_quorum_recover(struct tool *t)
     struct config *c =
         data ? storage_load_node_config(t, &alone, &presets) : storage_load_config_from_flags(t);
     struct quorum_settings settings;
-    struct file *lock;
 
     if (!c)
         return;
-    lock = storage_lock_controller(t, c, &settings);
+    struct file *lock = storage_lock_controller(t, c, &settings);
     if (lock) {
         recover_locked(t, c, &settings);
         file_unref(lock);

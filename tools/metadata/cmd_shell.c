@@ -20,7 +20,8 @@ static const char *path_from_flags(struct tool *t)
 
 bool metadata_shell_open(struct tool *t, struct metadata_shell *m)
 {
-    const char *at = flag_text(&t->flags, "at"), *path = path_from_flags(t);
+    const char *at = flag_text(&t->flags, "at");
+    const char *path = path_from_flags(t);
     struct meta_point point = META_END;
     const bool has_controller = flag_given(&t->flags, "bootstrap-controller");
 
@@ -30,8 +31,13 @@ bool metadata_shell_open(struct tool *t, struct metadata_shell *m)
         return false;
     }
     m->words = path ? 0 : meta_index_after_path(t);
-    if (!(path ? meta_location_find(t, path, &m->place) : meta_open(t, &m->place)) ||
-        (at && !meta_point(t, at, &point)) || !meta_walk_open(&m->walk, t, &m->place, point, false))
+    if (path && !meta_location_find(t, path, &m->place))
+        return false;
+    if (!path && !meta_open(t, &m->place))
+        return false;
+    if (at && !meta_point(t, at, &point))
+        return false;
+    if (!meta_walk_open(&m->walk, t, &m->place, point, false))
         return false;
     m->image = meta_walk_to(&m->walk, point);
     if (!m->image) {
@@ -52,11 +58,11 @@ void metadata_shell_close(struct metadata_shell *m)
 static void run_script(struct tool *t, struct meta_shell *s, const char *path)
 {
     struct slice text;
-    char *rest, *line;
+    char *line;
 
     if (!tool_read_file(t, path, &text))
         return;
-    rest = arena_str(&t->arena, text);
+    char *rest = arena_str(&t->arena, text);
     while (!s->ended && (line = strsep(&rest, "\n")))
         meta_shell_run(s, line);
 }
@@ -70,7 +76,8 @@ static const char *join_arguments(struct tool *t, int from)
     return line;
 }
 
-/* weir-console doesn't read WEIR_BOOTSTRAP_SERVERS for this command. */
+/* If only WEIR_BOOTSTRAP_SERVERS says which metadata to read, adds its value as a flag, because weir-console
+ * doesn't read that variable for this command. */
 static void pass_on_default_broker(struct tool *t)
 {
     char **argv = arena_array(&t->arena, char *, t->argc + 1);
@@ -86,9 +93,11 @@ static void pass_on_default_broker(struct tool *t)
 void cmd_metadata_shell(struct tool *t)
 {
     const char *script = flag_text(&t->flags, "script");
+    const int first_word = path_from_flags(t) ? 0 : meta_index_after_path(t);
+    const bool has_command = t->flags.n_rest != first_word;
     struct metadata_shell m;
 
-    if (t->flags.n_rest == (path_from_flags(t) ? 0 : meta_index_after_path(t)) && !script) {
+    if (!has_command && !script) {
         pass_on_default_broker(t);
         tool_exec(t, "weir-console", "metadata-shell");
         return;

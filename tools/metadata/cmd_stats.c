@@ -45,8 +45,7 @@ static void count_item(struct stats *s, const struct meta_item *i, struct arena 
     if (i->first) {
         s->batches++;
         s->bytes += (int64_t)i->batch.view.len;
-        if ((int64_t)i->batch.view.len > s->largest)
-            s->largest = (int64_t)i->batch.view.len;
+        s->largest = max(s->largest, (int64_t)i->batch.view.len);
     }
     if (s->records++ == 0) {
         s->first = i->offset;
@@ -59,7 +58,7 @@ static void count_item(struct stats *s, const struct meta_item *i, struct arena 
     count_type(s, name, i->value.len);
 }
 
-/* False: the log couldn't be read to its end. */
+/* Counts the records of the files. Returns false, after a warning, if they can't be read to their end. */
 static bool count_log(struct stats *s, const struct meta_file *v, int n)
 {
     struct meta_reader r;
@@ -165,11 +164,12 @@ void cmd_metadata_stats(struct tool *t)
     struct image *i = NULL;
     struct meta_location p;
     struct meta_walk w;
-    bool ok;
 
     if (!meta_open(t, &p))
         return;
-    ok = p.n_logs ? count_log(&s, p.logs, p.n_logs) : count_log(&s, &p.checkpoints[p.n_checkpoints - 1], 1);
+    const struct meta_file *files = p.n_logs ? p.logs : &p.checkpoints[p.n_checkpoints - 1];
+    const bool ok = count_log(&s, files, p.n_logs ?: 1);
+    /* An image can be built only from a snapshot, or from a log that begins at offset 0. */
     if (ok && (p.n_checkpoints || p.logs[0].offset == 0) && meta_walk_open(&w, t, &p, META_END, false)) {
         i = meta_walk_to(&w, META_END);
         if (i) {

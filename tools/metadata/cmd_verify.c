@@ -25,18 +25,20 @@ struct verify {
     struct tool *t;
     struct meta_location place;
     const char *cluster_id; /* NULL: not known */
-    int64_t reported_below; /* a run of wrong stamps is reported once */
+    /* The offset after the last wrong stamp, so that a run of wrong stamps is reported once. */
+    int64_t reported_below;
     struct meta_state state;
     bool has_state; /* the image has all records so far */
     int64_t from;   /* lower offsets are covered by the checkpoint that was loaded */
     int checked;    /* how many checkpoints have been checked */
     int64_t next;   /* the expected base offset of the next batch; -1: any */
-    int32_t epoch;
-    int file;
+    int32_t epoch;  /* of the previous batch */
+    int file;       /* the index of the previous batch's file */
     int64_t batches, records, faults, notes;
     const char *where; /* the file to name in faults from image_report_faults() */
 };
 
+/* Counts and prints a finding. A `note` is a finding that doesn't make the command fail. */
 static void report_fault(struct verify *v, const char *where, const char *what, bool note)
 {
     struct rows *r = &v->t->rows;
@@ -63,6 +65,7 @@ static void on_image_fault(void *arg, const char *sentence, bool note)
 
 /* ---- stamps ---- */
 
+/* Returns the cluster id in the meta.properties one directory above the files, or NULL if there is none. */
 static const char *find_cluster_id(struct tool *t, const struct meta_location *place)
 {
     struct log_meta meta;
@@ -101,6 +104,8 @@ static void check_snapshot_stamps(struct verify *v, const struct meta_file *f)
         report_stamp(v, f->path, f->offset);
 }
 
+/* Reports the first batch of each run of wrong stamps. A run is reported again where it passes the newest
+ * snapshot, because from there on it is a fault and not just a note. */
 static void check_log_stamp(struct verify *v, const struct batch_view *b, const char *where)
 {
     if (stamps_fit_log(slice_of(b->p, b->len), v->cluster_id))
@@ -120,7 +125,8 @@ static void check_image(struct verify *v, const char *where, struct image *i)
     image_report_faults(image_settled(i), v->t->heap, on_image_fault, v);
 }
 
-/* A node that has fetched a snapshot from the leader keeps its own older one, but not the log between the
+/* Returns true if the log continues from this snapshot, and not from the older one that is loaded. A node
+ * that has fetched a snapshot from the leader keeps its own older snapshot, but not the log between the
  * two. */
 static bool is_newer_start_of_log(const struct verify *v, const struct meta_file *f)
 {
@@ -133,20 +139,23 @@ static bool is_newer_start_of_log(const struct verify *v, const struct meta_file
 static void check_checkpoint(struct verify *v, const struct meta_file *f)
 {
     struct meta_state s;
-    const char *why;
 
     meta_state_init(&s, v->t->heap);
-    why = meta_load_checkpoint(v->t, f, &s);
-    if (why)
+    const char *why = meta_load_checkpoint(v->t, f, &s);
+    if (why) {
         report_fault(v, f->path, why, false);
-    else
-        check_image(v, f->path, s.draft);
-    if (!why && f->offset > 0 && v->cluster_id)
+        meta_state_drop(&s);
+        return;
+    }
+    check_image(v, f->path, s.draft);
+    if (f->offset > 0 && v->cluster_id)
         check_snapshot_stamps(v, f);
-    if (!why && f->offset > 0 && v->has_state && v->state.draft->offset == f->offset - 1 &&
-        !v->state.draft->before && !image_equal(v->state.draft, s.draft, v->t->heap))
+    const bool log_is_at_same_offset =
+        f->offset > 0 && v->has_state && v->state.draft->offset == f->offset - 1;
+    if (log_is_at_same_offset && !v->state.draft->before && !image_equal(v->state.draft, s.draft, v->t->heap))
         report_fault(v, f->path, "it differs from the state that the log has at its offset", false);
-    if (!why && (!v->has_state || is_newer_start_of_log(v, f))) {
+    /* If the log's state isn't known, check the following records against this checkpoint. */
+    if (!v->has_state || is_newer_start_of_log(v, f)) {
         struct meta_state old = v->state;
 
         v->state = s;
@@ -167,6 +176,15 @@ static void check_checkpoints_before(struct verify *v, int64_t offset)
 
 /* ---- the log ---- */
 
+/* Returns true if the file's name begins with an offset of 20 digits, as a segment's name does. */
+static bool has_offset_in_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return strspn(slash ? slash + 1 : path, "0123456789") == 20;
+}
+
+/* Checks how the batch of the record `i` follows the previous batch, and checks its stamp. */
 static void check_batch(struct verify *v, const struct meta_item *i, struct arena *a)
 {
     const struct batch_view *b = &i->batch.view;
@@ -177,9 +195,8 @@ static void check_batch(struct verify *v, const struct meta_item *i, struct aren
                      arena_printf(a, "found offset %" PRId64 " where %" PRId64 " was expected",
                                   b->base_offset, v->next),
                      false);
-    if (v->file != i->batch.file &&
-        strspn(strrchr(i->batch.where, '/') ? strrchr(i->batch.where, '/') + 1 : i->batch.where,
-               "0123456789") == 20 &&
+    const bool begins_file = v->file != i->batch.file;
+    if (begins_file && has_offset_in_name(i->batch.where) &&
         v->place.logs[i->batch.file].offset != b->base_offset)
         report_fault(v, where, "the segment's first offset differs from the offset in its name", false);
     if (b->leader_epoch < v->epoch)
@@ -201,10 +218,10 @@ static void check_nothing_goes_backwards(struct verify *v, const struct meta_ite
         report_fault(v, meta_item_where(i, a), why, false);
 }
 
+/* Checks that the record fits the state so far, and applies it. A faulty record is skipped, so that later
+ * faults are found too. */
 static void check_record(struct verify *v, const struct meta_item *i, struct arena *a)
 {
-    const char *why;
-
     v->records++;
     check_checkpoints_before(v, i->offset);
     if (!v->has_state || i->offset < v->from)
@@ -219,7 +236,7 @@ static void check_record(struct verify *v, const struct meta_item *i, struct are
         return;
     }
     check_nothing_goes_backwards(v, i, a);
-    why = meta_state_apply(&v->state, i, a);
+    const char *why = meta_state_apply(&v->state, i, a);
     if (why)
         report_fault(v, meta_item_where(i, a), why, false);
     v->state.draft->offset = i->offset;

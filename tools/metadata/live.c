@@ -58,7 +58,8 @@ static const char *error_explain(const struct meta_live *l, enum err err)
     }
 }
 
-/* Reads the leader from a response. true: it has changed. */
+/* Notes the leader and the epoch that a response names. Later requests go to that leader, if the response has
+ * its address. Returns true if the leader or the epoch has changed. */
 static bool update_leader(struct meta_live *l, int32_t leader, int32_t epoch, const struct FetchResponse *out)
 {
     bool changed = epoch >= 0 && epoch != l->leader_epoch;
@@ -92,24 +93,23 @@ static bool is_temporary(enum err err)
            err == E_REFUSED || err == E_RESET || err == E_EOF;
 }
 
-/* Retries Fetch until a leader responds. If the leader can't be reached, falls back to the controllers of
+/* Repeats a Fetch until a leader responds. If the leader can't be reached, falls back to the controllers of
  * --bootstrap-controller. On failure, returns NULL and sets l->why. */
 static const struct FetchResponse_PartitionData *fetch_from_leader(struct meta_live *l, int64_t offset,
                                                                    int32_t epoch, int32_t max,
                                                                    struct arena *a)
 {
-    const struct FetchResponse_PartitionData *p = NULL;
-    enum err err = E_OK, refusal = E_OK;
+    enum err refusal = E_OK; /* the error in the latest response */
 
     for (int i = 0; i < LIVE_TRIES; i++) {
+        const struct FetchResponse_PartitionData *p = NULL;
         const void *out = NULL;
         bool changed = false;
 
         arena_reset(a);
-        err = controller_call(l, API_Fetch, build_fetch_request(l, offset, epoch, max, a), a, &out);
+        enum err err = controller_call(l, API_Fetch, build_fetch_request(l, offset, epoch, max, a), a, &out);
         if (err && (l->node < 0 || !is_temporary(err)))
             return NULL;
-        p = NULL;
         if (err)
             l->node = -1;
         else
@@ -117,12 +117,14 @@ static const struct FetchResponse_PartitionData *fetch_from_leader(struct meta_l
         ASSERT(p || err);
         if (p)
             changed = update_leader(l, p->current_leader.leader_id, p->current_leader.leader_epoch, out);
+        /* The first response sets the end of what is read, so it must know a leader and a high watermark. */
         if (!err && (l->end >= 0 || (p->current_leader.leader_id >= 0 && p->high_watermark >= 0)))
             return p;
         if (err && !is_temporary(err))
             break;
         if (!err)
             refusal = E_NOT_LEADER_OR_FOLLOWER;
+        /* A new leader is asked at once, unless the controllers keep naming other leaders. */
         if (!changed || i > 3)
             session_pause(l->t, LIVE_PAUSE_MS);
     }
@@ -138,15 +140,13 @@ static bool redirects_to_snapshot(const struct FetchResponse_PartitionData *p)
     return p->snapshot_id.end_offset >= 0;
 }
 
-/* Begins at the start of the log, even if there is a later snapshot, provided that the node still has these
- * records. */
+/* Moves l->start from the snapshot's end back to the start of the log, if the node still serves the records
+ * from there, because they show more history. Returns false if the request fails. */
 static bool find_start_offset(struct meta_live *l, int64_t log_start, struct arena *a)
 {
-    const struct FetchResponse_PartitionData *p;
-
     if (log_start < 0 || log_start >= l->start)
         return true;
-    p = fetch_from_leader(l, log_start, 0, 1, a);
+    const struct FetchResponse_PartitionData *p = fetch_from_leader(l, log_start, 0, 1, a);
     if (!p)
         return false;
     if (!redirects_to_snapshot(p) && p->diverging_epoch.end_offset < 0 && p->records.len > 0) {
@@ -158,14 +158,13 @@ static bool find_start_offset(struct meta_live *l, int64_t log_start, struct are
 
 bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct meta_location *out)
 {
-    const struct FetchResponse_PartitionData *p;
-    struct meta_file *f = arena_array(&t->arena, struct meta_file, 2);
+    struct meta_file *f = arena_array(&t->arena, struct meta_file, 2); /* the log, and the snapshot */
     struct arena a;
 
     *l = (struct meta_live){.t = t, .at = at, .node = -1, .end = -1};
     *out = (struct meta_location){.path = at, .logs = &f[0], .n_logs = 1};
     arena_init(&a, t->heap, SIZE_MAX);
-    p = fetch_from_leader(l, 0, 0, LIVE_FETCH_BYTES, &a);
+    const struct FetchResponse_PartitionData *p = fetch_from_leader(l, 0, 0, LIVE_FETCH_BYTES, &a);
     if (p)
         l->end = p->high_watermark;
     if (p && redirects_to_snapshot(p)) {
@@ -180,14 +179,16 @@ bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct
                                   .live = l};
         out->checkpoints = &f[1];
         out->n_checkpoints = 1;
-        p = find_start_offset(l, log_start, &a) ? p : NULL;
+        if (!find_start_offset(l, log_start, &a))
+            p = NULL;
     }
     f[0] = (struct meta_file){.path = at, .offset = l->start, .epoch = -1, .live = l};
     arena_drop(&a);
     return p != NULL;
 }
 
-/* The command may have --bootstrap-server too, for other requests. */
+/* Opens the session at the addresses of --bootstrap-controller, even if the command also has
+ * --bootstrap-server for other requests. */
 static bool open_at_controllers(struct tool *t)
 {
     if (tool_read_client_options(t, "bootstrap-controller") && !session_open(t))
@@ -196,10 +197,12 @@ static bool open_at_controllers(struct tool *t)
     return !t->ended;
 }
 
-/* Brokers don't serve the metadata log, but they know the voters' addresses. */
+/* Moves the session from a broker to the controllers. Brokers don't serve the metadata log, but they know the
+ * voters' addresses. */
 static bool move_to_controllers(struct tool *t)
 {
-    const char *why = "it lists none", *list = NULL;
+    const char *why = "it lists none";
+    const char *list = NULL;
     const struct DescribeQuorumResponse *q = view_describe_quorum(t, &why);
 
     for (int i = 0; q && i < q->nodes.n; i++) {
@@ -208,8 +211,9 @@ static bool move_to_controllers(struct tool *t)
         if (q->nodes.v[i].listeners.n == 0)
             continue;
         const bool is_ipv6 = l->host.len > 0 && memchr(l->host.p, ':', l->host.len);
-        list = arena_printf(&t->arena, "%s%s%s%.*s%s:%d", list ?: "", list ? "," : "", is_ipv6 ? "[" : "",
-                            STR(l->host), is_ipv6 ? "]" : "", l->port);
+        const char *address =
+            arena_printf(&t->arena, is_ipv6 ? "[%.*s]:%d" : "%.*s:%d", STR(l->host), l->port);
+        list = list ? arena_printf(&t->arena, "%s,%s", list, address) : address;
     }
     if (!list)
         tool_fail(t,
@@ -223,9 +227,12 @@ bool meta_live_open(struct tool *t, struct meta_location *out)
 {
     struct meta_live *l = arena_alloc(&t->arena, sizeof(*l));
 
-    if (flag_text(&t->flags, "bootstrap-controller") ? !open_at_controllers(t)
-                                                     : !session_begin(t) || !move_to_controllers(t))
+    if (flag_text(&t->flags, "bootstrap-controller")) {
+        if (!open_at_controllers(t))
+            return false;
+    } else if (!session_begin(t) || !move_to_controllers(t)) {
         return false;
+    }
     if (!meta_live_begin(l, t, t->options.bootstrap, out))
         tool_fail(t, "%s", l->why);
     return !t->ended;
@@ -241,13 +248,14 @@ struct live {
     int64_t position;   /* the number of bytes returned so far */
     /* Used when reading the log. */
     struct slice rest; /* the unread part of the response */
-    int64_t from, next;
-    int32_t epoch;
-    int32_t max;
+    int64_t from;      /* batches before this offset are skipped */
+    int64_t next;      /* the offset of the next Fetch */
+    int32_t epoch;     /* of the batch before `next` */
+    int32_t max;       /* the bytes to ask for */
     /* Used when reading a snapshot. */
     struct bytes have;
-    size_t used; /* bytes of `have` that were returned already */
-    int64_t size;
+    size_t used;  /* bytes of `have` that were returned already */
+    int64_t size; /* of the whole snapshot; -1 before the first response */
 };
 
 static enum err live_fail(struct live *s, const char *why)
@@ -256,6 +264,7 @@ static enum err live_fail(struct live *s, const char *why)
     return E_IO;
 }
 
+/* Fetches the records from s->next on into s->rest. Fails if they don't continue the records read so far. */
 static enum err log_fetch(struct live *s)
 {
     struct meta_live *l = s->l;
@@ -305,12 +314,10 @@ static enum err next_log_batch(struct meta_source *source, struct meta_batch *ou
     struct live *s = container_of(source, struct live, source);
 
     while (s->next < s->l->end) {
-        enum err err;
-
         out->where = s->file->path;
         out->position = s->position;
         out->file = 0;
-        err = read_log_batch(s, &out->view);
+        const enum err err = read_log_batch(s, &out->view);
         if (err)
             return err;
         if (out->view.last_offset >= s->l->end)
@@ -378,14 +385,15 @@ static enum err fetch_snapshot_piece(struct live *s)
     }
     if (!err)
         return E_OK;
-    return live_fail(s,
-                     err == E_SNAPSHOT_NOT_FOUND
-                         ? arena_printf(&l->t->arena,
-                                        "%s: a newer snapshot has replaced this one; run the command again",
-                                        s->file->path)
-                         : error_explain(l, err));
+    if (err != E_SNAPSHOT_NOT_FOUND)
+        return live_fail(s, error_explain(l, err));
+    return live_fail(s, arena_printf(&l->t->arena,
+                                     "%s: a newer snapshot has replaced this one; run the command again",
+                                     s->file->path));
 }
 
+/* Returns the snapshot's next batch. Pieces end anywhere, so further pieces are fetched until the batch is
+ * complete. */
 static enum err next_snapshot_batch(struct meta_source *source, struct meta_batch *out)
 {
     struct live *s = container_of(source, struct live, source);
@@ -396,10 +404,11 @@ static enum err next_snapshot_batch(struct meta_source *source, struct meta_batc
     out->file = 0;
     for (;;) {
         struct slice rest = slice_of(s->have.p + s->used, s->have.len - s->used);
-        bool all = s->size >= 0 && s->position + (int64_t)rest.len >= s->size;
+        const bool has_all = s->size >= 0 && s->position + (int64_t)rest.len >= s->size;
 
         err = batch_next(&rest, &out->view);
-        if ((err != E_EOF && err != E_TRUNCATED) || all || rest.len > META_BATCH_MAX)
+        const bool needs_more = err == E_EOF || err == E_TRUNCATED;
+        if (!needs_more || has_all || rest.len > META_BATCH_MAX)
             break;
         err = fetch_snapshot_piece(s);
         if (err)

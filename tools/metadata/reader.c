@@ -33,9 +33,10 @@ static bool set_read_error(struct meta_reader *r, const char *what, enum err err
         return false;
     }
     r->torn = err == E_TRUNCATED && !r->in_batch;
-    r->why =
-        arena_printf(a, "%s, position %" PRId64 ": %s%s%s", r->batch.where ? r->batch.where : "the source",
-                     r->batch.position, what, err ? ": " : "", err ? err_text(err) : "");
+    r->why = arena_printf(a, "%s, position %" PRId64 ": %s", r->batch.where ?: "the source",
+                          r->batch.position, what);
+    if (err)
+        r->why = arena_printf(a, "%s: %s", r->why, err_text(err));
     return false;
 }
 
@@ -162,7 +163,6 @@ const char *meta_item_where(const struct meta_item *i, struct arena *a)
 const char *meta_item_name(const struct meta_item *i, struct arena *a)
 {
     struct bytes name;
-    char *out;
 
     if (i->is_control) {
         switch (meta_control_type(i)) {
@@ -181,20 +181,19 @@ const char *meta_item_name(const struct meta_item *i, struct arena *a)
     }
     bytes_init(&name, a->heap);
     record_message_name(&i->message, &name);
-    out = arena_str(a, bytes_slice(&name));
+    const char *out = arena_str(a, bytes_slice(&name));
     bytes_drop(&name);
     return out;
 }
 
-/* The JSON of a control record, without the name that `weir dump` prints before it. */
+/* Appends the JSON of a control record, without the name that `weir dump` prints before it. */
 static void print_control_json(const struct meta_item *i, struct arena *a, struct bytes *out)
 {
     struct bytes text;
-    uint8_t *brace;
 
     bytes_init(&text, a->heap);
     dump_control(i->key, i->value, a, &text);
-    brace = memchr(text.p, '{', text.len);
+    const uint8_t *brace = memchr(text.p, '{', text.len);
     if (brace)
         bytes_add(out, brace, text.len - (size_t)(brace - text.p));
     else

@@ -58,7 +58,8 @@ static bool match_child(void *arg, const char *name, const struct tree_node *n)
     return true;
 }
 
-/* Calls `visit` for all matching paths, and returns their number. rest: "" or "/part/part…". */
+/* Calls `visit` for all paths that match the pattern `rest` below `dir`, whose own path is `base`. `rest` is
+ * "" or "/part/part…". Returns the number of matches. */
 static int visit_matches_below(struct meta_shell *s, const char *base, const struct tree_node *dir,
                                const char *rest, path_fn visit, void *arg)
 {
@@ -75,6 +76,7 @@ static int visit_matches_below(struct meta_shell *s, const char *base, const str
     bytes_add(&part, rest + 1, len);
     bytes_add(&part, "", 1);
     m.pattern = (char *)part.p;
+    /* A part without wildcards is looked up directly, because a directory may have a million entries. */
     if (strpbrk(m.pattern, "*?[")) {
         if (dir->directory)
             tree_visit_children(&s->tree, dir, match_child, &m);
@@ -113,7 +115,7 @@ static bool print_child_name(void *arg, const char *name, const struct tree_node
 
 static void ls_path(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
 {
-    const int *many = arg;
+    const int *many = arg; /* the number of the command's arguments; with several, each gets a heading */
 
     if (!n->directory) {
         bytes_printf(s->out, "%s\n", path);
@@ -226,27 +228,33 @@ static void run_without_paths(struct meta_shell *s, const char *name)
 
 static void run_command(struct meta_shell *s, char **words, int n)
 {
-    for (int i = 0; i < COMMANDS_N; i++) {
-        const char *home = strcmp(words[0], "cd") == 0 ? "/" : "";
+    int i = 0;
 
-        if (strcmp(commands[i].name, words[0]) != 0)
-            continue;
-        if (!commands[i].visit)
-            run_without_paths(s, words[0]);
-        else if (n == 1 && commands[i].needs)
-            error_print(s, words[0], "a path is missing", "help shows the usage");
-        else if (n == 1)
-            visit_matching_paths(s, words[0], home, commands[i].visit, &(int){1});
-        for (int k = 1; k < n && commands[i].visit; k++)
+    while (i < COMMANDS_N && strcmp(commands[i].name, words[0]) != 0)
+        i++;
+    if (i == COMMANDS_N) {
+        error_print(s, words[0], "no such command", "help lists them");
+    } else if (!commands[i].visit) {
+        run_without_paths(s, words[0]);
+    } else if (n > 1) {
+        for (int k = 1; k < n; k++)
             visit_matching_paths(s, words[0], words[k], commands[i].visit, &(int){n - 1});
-        return;
+    } else if (commands[i].needs) {
+        error_print(s, words[0], "a path is missing", "help shows the usage");
+    } else {
+        /* Without a path, cd goes to the root, and the other commands take the current directory. */
+        const char *path = strcmp(words[0], "cd") == 0 ? "/" : "";
+
+        visit_matching_paths(s, words[0], path, commands[i].visit, &(int){1});
     }
-    error_print(s, words[0], "no such command", "help lists them");
 }
 
 void meta_shell_run(struct meta_shell *s, const char *line)
 {
-    char *copy = heap_str(s->tree.heap, SLICE(line)), *rest = copy, *word, *words[WORDS_MAX];
+    char *copy = heap_str(s->tree.heap, SLICE(line));
+    char *rest = copy;
+    char *words[WORDS_MAX];
+    char *word;
     int n = 0;
 
     while (n < WORDS_MAX && (word = strsep(&rest, " \t\r\n")))
@@ -287,11 +295,10 @@ void meta_shell_complete(struct meta_shell *s, const char *line, size_t *from,
     struct completion c = {.visit = visit, .arg = arg};
     struct bytes path, full;
     struct tree_node dir;
-    const char *slash;
 
     for (*from = strlen(line); *from > 0 && !strchr(" \t", line[*from - 1]);)
         --*from;
-    if (strspn(line, " \t") == *from) {
+    if (strspn(line, " \t") == *from) { /* the line's first word is a command */
         for (int i = 0; i < COMMANDS_N; i++)
             if (strncmp(commands[i].name, line + *from, strlen(line + *from)) == 0)
                 visit(arg, commands[i].name);
@@ -300,7 +307,8 @@ void meta_shell_complete(struct meta_shell *s, const char *line, size_t *from,
     bytes_init(&c.word, s->tree.heap);
     bytes_init(&path, s->tree.heap);
     bytes_init(&full, s->tree.heap);
-    slash = strrchr(line + *from, '/');
+    /* Any other word is a path. Offer those children of its directory that begin with its last part. */
+    const char *slash = strrchr(line + *from, '/');
     c.begin = slash ? slash + 1 : line + *from;
     bytes_add(&c.word, line + *from, (size_t)(c.begin - (line + *from)));
     c.head = c.word.len;

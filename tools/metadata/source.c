@@ -22,16 +22,14 @@ struct listing {
     const char *dir;
     struct meta_location *place;
     int logs_capacity, checkpoints_capacity;
-    bool nested;
+    bool nested; /* the directory contains __cluster_metadata-0 */
 };
 
 static void append_file(struct tool *t, struct meta_file **v, int *n, int *capacity, struct meta_file f)
 {
     if (*n == *capacity) {
-        struct meta_file *more;
-
         *capacity = *capacity ? *capacity * 2 : 16;
-        more = arena_alloc(&t->arena, (size_t)*capacity * sizeof(*more));
+        struct meta_file *more = arena_array(&t->arena, *more, *capacity);
         if (*n)
             memcpy(more, *v, (size_t)*n * sizeof(*more));
         *v = more;
@@ -39,7 +37,8 @@ static void append_file(struct tool *t, struct meta_file **v, int *n, int *capac
     (*v)[(*n)++] = f;
 }
 
-/* Files are listed by name, so their offsets are in order, too. */
+/* Adds a segment or a snapshot to the listing. Files are listed by name, so their offsets are in order,
+ * too. */
 static void on_directory_entry(void *arg, const char *name, bool is_dir)
 {
     struct listing *l = arg;
@@ -61,6 +60,7 @@ static void on_directory_entry(void *arg, const char *name, bool is_dir)
     }
 }
 
+/* Lists the segments and snapshots in `dir`, or else those in its subdirectory __cluster_metadata-0. */
 static bool list_metadata_files(struct tool *t, const char *dir, struct meta_location *out)
 {
     struct listing l = {.t = t, .dir = dir, .place = out};
@@ -100,6 +100,7 @@ static void locate_segment_and_checkpoints(struct tool *t, const char *path, str
         if (dir_list(t->io, l.dir, on_directory_entry, &l))
             out->n_checkpoints = 0;
     }
+    /* The listing has found the directory's other segments too, but the user has asked only for this one. */
     out->logs = NULL;
     out->n_logs = l.logs_capacity = 0;
     append_file(t, &out->logs, &out->n_logs, &l.logs_capacity, f);
@@ -189,11 +190,10 @@ static void files_close(struct meta_source *s)
 
 struct meta_source *meta_open_files(struct tool *t, const struct meta_file *v, int n, int64_t from)
 {
-    struct files *f;
-
     if (n > 0 && v[0].live)
         return meta_live_source(v, from);
-    f = heap_alloc(t->heap, sizeof(*f));
+    struct files *f = heap_alloc(t->heap, sizeof(*f));
+    /* Skip the files that end before `from`. */
     while (n > 1 && v[1].offset <= from) {
         v++;
         n--;

@@ -36,17 +36,17 @@ struct image *meta_state_image(struct meta_state *s)
 static const char *apply_data(struct meta_state *s, const struct meta_item *i, struct arena *a)
 {
     struct meta_record r;
-    const char *why;
 
     if (!meta_item_record(i, a, &r))
         return NULL;
-    why = image_check_record(s->draft, &r, a);
+    const char *why = image_check_record(s->draft, &r, a);
     if (!why)
         image_replay(s->draft, &s->free_list, &r);
     return why;
 }
 
-/* The header of a checkpoint has the time of its last record. */
+/* Notes a snapshot's header and footer. The header has the time of the last record that the snapshot
+ * includes. */
 static const char *apply_control(struct meta_state *s, const struct meta_item *i, struct arena *a)
 {
     struct SnapshotHeaderRecord head;

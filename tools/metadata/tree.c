@@ -79,6 +79,7 @@ struct tree_node tree_root(void)
 
 /* ---- names ---- */
 
+/* Returns the name as a file's name, in the buffer `to`. '/', '%' and control characters become %XX. */
 static const char *percent_encode(struct slice name, struct bytes *to)
 {
     to->len = 0;
@@ -93,14 +94,28 @@ static const char *percent_encode(struct slice name, struct bytes *to)
     return (char *)to->p;
 }
 
+static const char *resource_type_name(enum config_resource type)
+{
+    switch (type) {
+    case CONFIG_TOPIC:
+        return "TOPIC";
+    case CONFIG_BROKER:
+        return "BROKER";
+    case CONFIG_BROKER_LOGGER:
+        return "BROKER_LOGGER";
+    case CONFIG_CLIENT_METRICS:
+        return "CLIENT_METRICS";
+    case CONFIG_GROUP:
+        return "GROUP";
+    default:
+        return "UNKNOWN";
+    }
+}
+
+/* Returns the name of the directory of a setting's resource, such as "TOPIC:orders", in the buffer `to`. */
 static const char *resource_name(const struct image_config *c, struct bytes *to)
 {
-    const char *type = c->type == CONFIG_TOPIC            ? "TOPIC"
-                       : c->type == CONFIG_BROKER         ? "BROKER"
-                       : c->type == CONFIG_BROKER_LOGGER  ? "BROKER_LOGGER"
-                       : c->type == CONFIG_CLIENT_METRICS ? "CLIENT_METRICS"
-                       : c->type == CONFIG_GROUP          ? "GROUP"
-                                                          : "UNKNOWN";
+    const char *type = resource_type_name((enum config_resource)c->type);
     struct bytes text;
 
     if (c->resource.len == 0)
@@ -195,6 +210,7 @@ static bool same_resource(const struct image_config *a, const struct image_confi
     return a->type == b->type && slice_eq(a->resource, b->resource);
 }
 
+/* Lists each resource that has settings once. The settings of one resource are adjacent in the image. */
 static void list_resources(struct listing *l)
 {
     struct image_configs w = image_configs_all(l->image);
@@ -233,21 +249,21 @@ static void list_acls(struct listing *l)
     }
 }
 
-/* Lists the entities that have quotas, or the quotas of one entity. */
+/* Lists the quotas of the entity that `of` belongs to. If `of` is NULL, lists each entity that has quotas. */
 static void list_quotas(struct listing *l, const struct image_quota *of)
 {
     struct image_quotas w = image_quotas_all(l->image);
     const struct image_quota *last = NULL;
     struct tree_node n = make_node(of ? QUOTA : QUOTA_ENTITY);
     struct arena a;
-    bool go = true;
+    bool wants_more = true;
 
     arena_init(&a, l->name.heap, SIZE_MAX);
-    while (go && (n.quota = image_quotas_next(&w))) {
+    while (wants_more && (n.quota = image_quotas_next(&w))) {
         if (of && image_quota_same_entity(of, n.quota))
-            go = emit_child(l, n.quota->quota.name, n);
+            wants_more = emit_child(l, n.quota->quota.name, n);
         else if (!of && !(last && image_quota_same_entity(last, n.quota)))
-            go = emit_child(l, SLICE(meta_quota_entity_text(&n.quota->quota, &a)), n);
+            wants_more = emit_child(l, SLICE(meta_quota_entity_text(&n.quota->quota, &a)), n);
         last = n.quota;
     }
     arena_drop(&a);
@@ -298,17 +314,17 @@ static void list_children_from_image(struct listing *l, const struct tree_node *
 void tree_visit_children(const struct tree *t, const struct tree_node *dir, tree_fn visit, void *arg)
 {
     struct listing l = {.image = t->image, .visit = visit, .arg = arg};
-    bool go = true;
+    bool wants_more = true;
 
-    for (int k = 0; k < FIXED_N && go; k++) {
+    for (int k = 0; k < FIXED_N && wants_more; k++) {
         struct tree_node n = make_node(fixed[k].kind);
 
         n.topic = dir->topic;
         if ((int)fixed[k].parent == dir->kind)
-            go = visit(arg, fixed[k].name, &n);
+            wants_more = visit(arg, fixed[k].name, &n);
     }
     bytes_init(&l.name, t->heap);
-    if (go)
+    if (wants_more)
         list_children_from_image(&l, dir);
     bytes_drop(&l.name);
 }
@@ -379,6 +395,7 @@ bool tree_find_child(const struct tree *t, const struct tree_node *dir, const ch
     return s.found;
 }
 
+/* The parts of `cwd` and then those of `path` are appended one by one, and ".." removes the last part. */
 void tree_resolve_path(const char *cwd, const char *path, struct bytes *out)
 {
     const char *parts[] = {*path == '/' ? "" : cwd, path};

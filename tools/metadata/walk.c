@@ -10,7 +10,10 @@ const char *meta_load_checkpoint(struct tool *t, const struct meta_file *f, stru
     s->header_ms = -1;
     meta_reader_open(&r, t, meta_open_files(t, f, 1, 0));
     while (!why && meta_reader_next(&r, &i)) {
-        why = s->footer ? "there are records after the footer" : meta_state_apply(s, &i, &r.arena);
+        if (s->footer)
+            why = "there are records after the footer";
+        else
+            why = meta_state_apply(s, &i, &r.arena);
         if (!why && !s->header)
             why = "it doesn't begin with a snapshot's header";
         if (why)
@@ -29,7 +32,7 @@ const char *meta_load_checkpoint(struct tool *t, const struct meta_file *f, stru
 
 /* ---- choosing the checkpoint to start from ---- */
 
-/* The time of a checkpoint's last record. INT64_MAX: it can't be read. */
+/* Returns the time of a checkpoint's last record, from its header, or INT64_MAX if that can't be read. */
 static int64_t checkpoint_ms(struct tool *t, const struct meta_file *f)
 {
     struct meta_state s;
@@ -51,7 +54,8 @@ static bool is_checkpoint_at_or_before(struct tool *t, const struct meta_file *f
     return point.kind == META_OFFSET ? f->offset - 1 <= point.value : checkpoint_ms(t, f) <= point.value;
 }
 
-/* False, after a warning: the checkpoint is unusable, and the state is empty again. */
+/* Loads a checkpoint into the walk's state. If the checkpoint is unusable, warns, empties the state again,
+ * and returns false. */
 static bool load_checkpoint(struct meta_walk *w, const struct meta_file *f)
 {
     const char *why = meta_load_checkpoint(w->t, f, &w->state);
@@ -64,7 +68,8 @@ static bool load_checkpoint(struct meta_walk *w, const struct meta_file *f)
     return false;
 }
 
-/* Loads the newest usable checkpoint, and returns the offset after it. -1: there is none. */
+/* Loads the newest usable checkpoint that isn't after `point`. Returns the offset after it, or -1 if there is
+ * none. */
 static int64_t load_newest(struct meta_walk *w, struct meta_point point)
 {
     const struct meta_location *p = w->place;
@@ -76,6 +81,8 @@ static int64_t load_newest(struct meta_walk *w, struct meta_point point)
     return -1;
 }
 
+/* Loads the oldest usable checkpoint from which the log continues. Returns the offset after it, or -1 if
+ * there is none. */
 static int64_t load_oldest_checkpoint(struct meta_walk *w)
 {
     const struct meta_location *p = w->place;
@@ -90,14 +97,16 @@ static int64_t load_oldest_checkpoint(struct meta_walk *w)
 bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_location *place,
                     struct meta_point point, bool oldest)
 {
-    int64_t first = place->n_logs ? place->logs[0].offset : -1, from = -1;
+    const int64_t first = place->n_logs ? place->logs[0].offset : -1;
+    int64_t from = -1;
 
     *w = (struct meta_walk){.t = t, .place = place};
     meta_state_init(&w->state, t->heap);
-    if (!oldest || first != 0)
-        from = oldest ? load_oldest_checkpoint(w) : load_newest(w, point);
-    if (from < 0)
-        from = 0;
+    if (!oldest)
+        from = load_newest(w, point);
+    else if (first != 0) /* a log that begins at 0 needs no checkpoint */
+        from = load_oldest_checkpoint(w);
+    from = max(from, 0);
     meta_reader_open(&w->reader, t, meta_open_files(t, place->logs, place->n_logs, from));
     if (first < 0 && !w->state.header)
         tool_fail(t, "%s: there is no readable snapshot up to that point", place->path);
@@ -118,6 +127,7 @@ void meta_walk_close(struct meta_walk *w)
 
 /* ---- applying records ---- */
 
+/* An incomplete batch at the end of the last file is only a warning, because a node may be writing it. */
 static void read_error_report(struct meta_walk *w)
 {
     const char *last = w->place->n_logs ? w->place->logs[w->place->n_logs - 1].path : "";
@@ -149,10 +159,10 @@ const struct meta_item *meta_walk_peek(struct meta_walk *w, struct meta_point po
 {
     while (!w->holds && !w->ended)
         record_read_next(w);
-    if (w->ended ||
-        (point.kind == META_OFFSET ? w->held.offset > point.value : w->held.time_ms > point.value))
+    if (w->ended)
         return NULL;
-    return &w->held;
+    const int64_t reached = point.kind == META_OFFSET ? w->held.offset : w->held.time_ms;
+    return reached > point.value ? NULL : &w->held;
 }
 
 bool meta_walk_apply(struct meta_walk *w)

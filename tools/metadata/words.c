@@ -11,6 +11,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+/* The state of one comparison. image_diff() calls the report_…_change() functions below for each entry that
+ * may differ. `before` is NULL for a new entry, and `after` is NULL for a removed one. */
 struct words {
     const struct image *before, *after;
     struct arena arena;
@@ -29,9 +31,11 @@ const char *meta_endpoints_text(const struct endpoint *v, int32_t n, struct aren
 {
     const char *text = "no endpoint";
 
-    for (int i = 0; i < n; i++)
-        text = arena_printf(a, "%s%s%.*s://%.*s:%u", i ? text : "", i ? "," : "", STR(v[i].name),
-                            STR(v[i].host), v[i].port);
+    for (int i = 0; i < n; i++) {
+        const char *one = arena_printf(a, "%.*s://%.*s:%u", STR(v[i].name), STR(v[i].host), v[i].port);
+
+        text = i == 0 ? one : arena_printf(a, "%s,%s", text, one);
+    }
     return text;
 }
 
@@ -53,6 +57,7 @@ static const char *text_or(struct slice s, const char *none, struct arena *a)
     return s.p ? arena_str(a, s) : none;
 }
 
+/* Passes one change to the caller. The description is the kind and the subject, followed by `words`. */
 static void report_change(struct words *w, const char *kind, const char *subject, const char *what,
                           const char *before, const char *after, const char *words)
 {
@@ -81,13 +86,17 @@ static void report_feature_change(void *arg, const struct image_feature *before,
     const char *name = arena_str(a, before ? before->name : after->name);
     const char *was = before ? arena_printf(a, "%d", before->level) : NULL;
     const char *is = after ? arena_printf(a, "%d", after->level) : NULL;
+    const char *words;
 
     if (before && after && before->level == after->level)
         return;
-    report_change(w, "feature", name, "level", was, is,
-                  was && is ? arena_printf(a, "level %s -> %s", was, is)
-                  : is      ? arena_printf(a, "finalized at level %s", is)
-                            : arena_printf(a, "not finalized any more (was level %s)", was));
+    if (was && is)
+        words = arena_printf(a, "level %s -> %s", was, is);
+    else if (is)
+        words = arena_printf(a, "finalized at level %s", is);
+    else
+        words = arena_printf(a, "not finalized any more (was level %s)", was);
+    report_change(w, "feature", name, "level", was, is, words);
     arena_reset(a);
 }
 
@@ -102,12 +111,16 @@ static void report_scram_change(void *arg, const struct image_scram *before, con
     if (before && after && slice_eq(r->salt, after->scram.salt) &&
         slice_eq(r->stored_key, after->scram.stored_key))
         return;
-    report_change(w, "user", arena_str(&w->arena, r->name), what, before ? "a password" : NULL,
-                  after ? "a password" : NULL,
-                  arena_printf(&w->arena, "%s: %s", what,
-                               !before  ? "got a password"
-                               : !after ? "has no password any more"
-                                        : "got another password"));
+    const char *was = before ? "a password" : NULL;
+    const char *is = after ? "a password" : NULL;
+    const char *event = "got another password";
+
+    if (!before)
+        event = "got a password";
+    else if (!after)
+        event = "has no password any more";
+    report_change(w, "user", arena_str(&w->arena, r->name), what, was, is,
+                  arena_printf(&w->arena, "%s: %s", what, event));
     arena_reset(&w->arena);
 }
 
@@ -125,15 +138,18 @@ static void report_token_change(void *arg, const struct image_token *before, con
     struct arena *a = &w->arena;
     const char *was = before ? token_text(&before->token, a) : NULL;
     const char *is = after ? token_text(&after->token, a) : NULL;
+    const struct image_token *token = before ? before : after;
+    const char *words = NULL;
 
     ASSERT(was || is);
-    if (!was || !is || strcmp(was, is) != 0)
-        report_change(w, "token", arena_str(a, (before ? before : after)->token.token_id), "token", was, is,
-                      arena_printf(a, "%s: %s",
-                                   !was ? "created"
-                                   : is ? "changed"
-                                        : "removed",
-                                   is ? is : was));
+    if (!was)
+        words = arena_printf(a, "created: %s", is);
+    else if (!is)
+        words = arena_printf(a, "removed: %s", was);
+    else if (strcmp(was, is) != 0)
+        words = arena_printf(a, "changed: %s", is);
+    if (words)
+        report_change(w, "token", arena_str(a, token->token.token_id), "token", was, is, words);
     arena_reset(a);
 }
 
@@ -144,16 +160,21 @@ static const char *broker_endpoints_text(const struct record_register_broker *r,
     return meta_endpoints_text(r->endpoints, r->n_endpoints, a);
 }
 
+static const char *bool_text(bool value)
+{
+    return value ? "true" : "false";
+}
+
 static void report_broker_state_change(struct words *w, const char *id,
                                        const struct record_register_broker *was,
                                        const struct record_register_broker *is)
 {
     if (was->fenced != is->fenced)
-        report_change(w, "broker", id, "fenced", was->fenced ? "true" : "false",
-                      is->fenced ? "true" : "false", is->fenced ? "fenced" : "unfenced");
+        report_change(w, "broker", id, "fenced", bool_text(was->fenced), bool_text(is->fenced),
+                      is->fenced ? "fenced" : "unfenced");
     if (was->in_controlled_shutdown != is->in_controlled_shutdown)
-        report_change(w, "broker", id, "controlled-shutdown", was->in_controlled_shutdown ? "true" : "false",
-                      is->in_controlled_shutdown ? "true" : "false",
+        report_change(w, "broker", id, "controlled-shutdown", bool_text(was->in_controlled_shutdown),
+                      bool_text(is->in_controlled_shutdown),
                       is->in_controlled_shutdown ? "about to shut down" : "no longer about to shut down");
 }
 
@@ -169,8 +190,8 @@ static const char *uuids_text(struct uuids ids, struct arena *a)
     for (int i = 0; i < ids.n; i++) {
         struct uuid id;
 
-        memcpy(&id, ids.v + i, sizeof(id));
-        text = arena_printf(a, "%s%s%s", i ? text : "", i ? "," : "", id_text(id, a));
+        memcpy(&id, ids.v + i, sizeof(id)); /* may be unaligned */
+        text = i == 0 ? id_text(id, a) : arena_printf(a, "%s,%s", text, id_text(id, a));
     }
     return text;
 }
@@ -180,7 +201,6 @@ static void report_registration_changes(struct words *w, const char *id,
                                         const struct record_register_broker *is)
 {
     struct arena *a = &w->arena;
-    const char *from, *to;
 
     if (was->epoch != is->epoch)
         report_change(w, "broker", id, "epoch", arena_printf(a, "%" PRId64, was->epoch),
@@ -189,8 +209,8 @@ static void report_registration_changes(struct words *w, const char *id,
                                    is->epoch,
                                    uuid_eq(was->incarnation, is->incarnation) ? "" : " (a new process)"));
     report_broker_state_change(w, id, was, is);
-    from = broker_endpoints_text(was, a);
-    to = broker_endpoints_text(is, a);
+    const char *from = broker_endpoints_text(was, a);
+    const char *to = broker_endpoints_text(is, a);
     if (strcmp(from, to) != 0)
         report_old_and_new(w, "broker", id, "endpoints", from, to);
     if (!slice_eq(was->rack, is->rack))
@@ -251,7 +271,8 @@ static void report_topic_change(void *arg, const struct image_topic *before, con
     struct words *w = arg;
     struct arena *a = &w->arena;
     const struct image_topic *t = before ? before : after;
-    const char *name = arena_str(a, t->name), *id = id_text(t->id, a);
+    const char *name = arena_str(a, t->name);
+    const char *id = id_text(t->id, a);
 
     if (!before && after->partitions.count == 0)
         report_change(w, "topic", name, "created", NULL, id, arena_printf(a, "created, id %s", id));
@@ -271,9 +292,9 @@ static void report_topic_change(void *arg, const struct image_topic *before, con
 
 static const char *tier_text(const struct image_tier *t, struct arena *a)
 {
-    return t ? arena_printf(a, "%" PRId64 " up to %" PRId64 " (%" PRId64 " bytes)", t->start, t->end,
-                            t->bytes)
-             : "none";
+    if (!t)
+        return "none";
+    return arena_printf(a, "%" PRId64 " up to %" PRId64 " (%" PRId64 " bytes)", t->start, t->end, t->bytes);
 }
 
 static void report_tier_change(void *arg, const struct image_tier *before, const struct image_tier *after)
@@ -382,29 +403,38 @@ static void report_config_change(void *arg, const struct image_config *before,
     struct words *w = arg;
     struct arena *a = &w->arena;
     const struct image_config *c = before ? before : after;
-    const char *of = meta_resource_text(c->type, c->resource, a), *name = arena_str(a, c->name);
-    const char *was = before ? arena_str(a, meta_config_value(before)) : NULL,
-               *is = after ? arena_str(a, meta_config_value(after)) : NULL;
+    const char *of = meta_resource_text(c->type, c->resource, a);
+    const char *name = arena_str(a, c->name);
+    const char *was = before ? arena_str(a, meta_config_value(before)) : NULL;
+    const char *is = after ? arena_str(a, meta_config_value(after)) : NULL;
+    const char *words;
 
+    /* The real values are compared, because all secrets have the same text. */
     if (was && is && slice_eq(before->value, after->value))
         return;
-    report_change(w, "config", of, name, was, is,
-                  !is    ? arena_printf(a, "%s back to its default (was %s)", name, was)
-                  : !was ? arena_printf(a, "%s = %s (was not set)", name, is)
-                         : arena_printf(a, "%s = %s (was %s)", name, is, was));
+    if (!is)
+        words = arena_printf(a, "%s back to its default (was %s)", name, was);
+    else if (!was)
+        words = arena_printf(a, "%s = %s (was not set)", name, is);
+    else
+        words = arena_printf(a, "%s = %s (was %s)", name, is, was);
+    report_change(w, "config", of, name, was, is, words);
     arena_reset(a);
 }
 
 static void report_acl_change(void *arg, const struct image_acl *before, const struct image_acl *after)
 {
     struct words *w = arg;
-    const char *text = meta_acl_text(before ? &before->acl : &after->acl, &w->arena);
+    struct arena *a = &w->arena;
+    const char *text = meta_acl_text(before ? &before->acl : &after->acl, a);
 
-    if (!before || !after)
-        report_change(w, "acl", id_text(before ? before->acl.id : after->acl.id, &w->arena),
-                      before ? "deleted" : "created", before ? text : NULL, after ? text : NULL,
-                      arena_printf(&w->arena, "%s %s", before ? "deleted" : "created", text));
-    arena_reset(&w->arena);
+    if (!after)
+        report_change(w, "acl", id_text(before->acl.id, a), "deleted", text, NULL,
+                      arena_printf(a, "deleted %s", text));
+    else if (!before)
+        report_change(w, "acl", id_text(after->acl.id, a), "created", NULL, text,
+                      arena_printf(a, "created %s", text));
+    arena_reset(a);
 }
 
 static void report_quota_change(void *arg, const struct image_quota *before, const struct image_quota *after)
@@ -419,18 +449,23 @@ static void report_quota_change(void *arg, const struct image_quota *before, con
     const char *was = before ? arena_printf(a, "%g", before->quota.value) : NULL;
     const char *is = after ? arena_printf(a, "%g", after->quota.value) : NULL;
     const char *name = arena_str(a, q->name);
+    const char *words;
 
-    report_change(w, "quota", meta_quota_entity_text(q, a), name, was, is,
-                  !is    ? arena_printf(a, "%s has no limit any more (was %s)", name, was)
-                  : !was ? arena_printf(a, "%s = %s (had no limit)", name, is)
-                         : arena_printf(a, "%s = %s (was %s)", name, is, was));
+    if (!is)
+        words = arena_printf(a, "%s has no limit any more (was %s)", name, was);
+    else if (!was)
+        words = arena_printf(a, "%s = %s (had no limit)", name, is);
+    else
+        words = arena_printf(a, "%s = %s (was %s)", name, is, was);
+    report_change(w, "quota", meta_quota_entity_text(q, a), name, was, is, words);
     arena_reset(a);
 }
 
 static void report_producer_id_change(struct words *w)
 {
     struct arena *a = &w->arena;
-    int64_t from = w->before ? w->before->next_producer_id : 0, to = w->after->next_producer_id;
+    const int64_t from = w->before ? w->before->next_producer_id : 0;
+    const int64_t to = w->after->next_producer_id;
 
     if (from != to)
         report_old_and_new(w, "producer-ids", "", "next", arena_printf(a, "%" PRId64, from),

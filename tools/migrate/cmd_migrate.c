@@ -32,6 +32,8 @@ const struct flag flags_migrate_back[] = {
 
 /* ---- check ---- */
 
+/* Prints an obstacle, what it concerns, and what to do. The text names only the first SUBJECTS_SHOWN
+ * subjects; the JSON has all. */
 static void obstacle_print(struct tool *t, const struct obstacle *x)
 {
     static const char *const levels[OBSTACLE_LEVELS] = {"BLOCKER", "WARNING", "UNCHECKED", "NOTE"};
@@ -71,9 +73,9 @@ static void obstacles_print(struct tool *t, const struct obstacles *o, enum obst
     row_int(&t->rows, "unchecked", obstacles_count(o, OBSTACLE_UNCHECKED));
     rows_begin(&t->rows, "findings", NULL);
     for (enum obstacle_level level = OBSTACLE_BLOCKER; level <= last; level++)
-        for (int i = 0; i < o->n; i++)
-            if (o->v[i].level == level)
-                obstacle_print(t, &o->v[i]);
+        each (x, *o)
+            if (x->level == level)
+                obstacle_print(t, x);
     rows_end(&t->rows);
     row_end(&t->rows);
 }
@@ -93,20 +95,30 @@ void cmd_migrate_check(struct tool *t)
     if (asks_cluster)
         inspect_cluster(t, &m, &o);
     obstacles_print(t, &o, OBSTACLE_NOTE);
-    t->exit = obstacles_count(&o, OBSTACLE_BLOCKER)     ? EXIT_FAILED
-              : obstacles_count(&o, OBSTACLE_UNCHECKED) ? EXIT_UNCHECKED
-                                                        : EXIT_OK;
+    const char *verdict = "No blocker was found.";
+    t->exit = EXIT_OK;
+    if (obstacles_count(&o, OBSTACLE_BLOCKER)) {
+        verdict = "Don't replace a node until the blockers are gone.";
+        t->exit = EXIT_FAILED;
+    } else if (obstacles_count(&o, OBSTACLE_UNCHECKED)) {
+        verdict = "The check is incomplete: what is UNCHECKED may hide a blocker.";
+        t->exit = EXIT_UNCHECKED;
+    }
     rows_printf(&t->rows, "%s", o.n ? "\n" : "");
-    screen_print_wrapped(t, t->exit == EXIT_FAILED ? "Don't replace a node until the blockers are gone."
-                            : t->exit == EXIT_UNCHECKED
-                                ? "The check is incomplete: what is UNCHECKED may hide a blocker."
-                                : "No blocker was found.");
+    screen_print_wrapped(t, verdict);
     screen_print_wrapped(t, asks_cluster
                                 ? "Also run `weir migrate check --config server.properties` on each machine."
                                 : "`weir migrate check --bootstrap-server HOST:PORT` checks the cluster.");
 }
 
 /* ---- status ---- */
+
+static const char *roles_text(const struct migration_node *n)
+{
+    if (!n->is_broker)
+        return "controller";
+    return n->is_controller ? "broker,controller" : "broker";
+}
 
 static void nodes_print(struct tool *t, const struct migration *m)
 {
@@ -126,7 +138,7 @@ static void nodes_print(struct tool *t, const struct migration *m)
         row_begin(r, NULL);
         row_optional(r, "node", n->id >= 0, n->id);
         row_str(r, "address", n->host.len ? arena_printf(&t->arena, "%.*s:%d", STR(n->host), n->port) : NULL);
-        row_str(r, "roles", !n->is_broker ? "controller" : n->is_controller ? "broker,controller" : "broker");
+        row_str(r, "roles", roles_text(n));
         row_str(r, "program", node_program_name(n->program));
         row_int(r, "replicas", n->replicas);
         row_int(r, "replicasInSync", n->replicas_in_sync);
@@ -180,9 +192,9 @@ void cmd_migrate_status(struct tool *t)
     if (!session_begin(t))
         return;
     const int64_t end = session_now(t) + FORMING_MS * NS_PER_MS;
-    for (bool first = true; inspect_all_nodes(t, &m) &&
-                            migration_quorum_may_be_forming(session_arena(t), &m) && session_now(t) < end;
-         first = false) {
+    for (bool first = true; inspect_all_nodes(t, &m); first = false) {
+        if (!migration_quorum_may_be_forming(session_arena(t), &m) || session_now(t) >= end)
+            break;
         if (first)
             tool_warn(t, "Waiting some seconds for controllers that may be starting.");
         session_pause(t, POLL_MS);
@@ -196,7 +208,8 @@ void cmd_migrate_status(struct tool *t)
 
 /* ---- run and back ---- */
 
-/* Sets o->nodes to the brokers to replace, which may be none. Returns false if it has reported an error. */
+/* Sets o->nodes to the brokers to replace, which may be none. If the cluster isn't ready for that, but may be
+ * within seconds, waits. Returns false after printing an error. */
 static bool brokers_choose(struct tool *t, struct roll_options *o, struct migration *m)
 {
     const bool all = o->program == PROGRAM_KAFKA || flag_given(&t->flags, "all");
@@ -234,6 +247,8 @@ static bool check_has_no_blockers(struct tool *t, const struct migration *m)
     return !t->ended;
 }
 
+/* Does `weir migrate run` or `back`: restarts brokers one at a time with the user's --exec command, so that
+ * they run `program`. */
 static void replace_brokers(struct tool *t, enum node_program program)
 {
     const bool forward = program == PROGRAM_WEIR;
@@ -243,11 +258,14 @@ static void replace_brokers(struct tool *t, enum node_program program)
     if (!roll_parse_flags(t, &o) || !tool_read_client_options(t, "bootstrap-server"))
         return;
     if (!flag_given(&t->flags, "exec") && !o.dry_run) {
+        const char *from = forward ? "kafka" : "weir";
+        const char *to = forward ? "weir" : "kafka";
+
         tool_usage(
             t,
             "the command that replaces a broker is missing, such as --exec 'ssh {host} \"sudo systemctl "
             "disable --now %s && sudo systemctl enable --now %s\"'; --dry-run only prints the order",
-            forward ? "kafka" : "weir", forward ? "weir" : "kafka");
+            from, to);
         return;
     }
     o.program = program;

@@ -35,8 +35,8 @@ static bool parse_permission(struct tool *t, struct takeover_permission *out)
     return true;
 }
 
-/* Root continues as the owner of the metadata log. Otherwise neither weir nor Kafka could write to the files
- * that this command creates. */
+/* If root runs the command, continues as the owner of the metadata log. Otherwise neither weir nor Kafka
+ * could write to the files that this command creates. */
 static bool become_owner(struct tool *t, const char *metadata_dir)
 {
     const char *dir = arena_printf(&t->arena, "%s/" METADATA_LOG_NAME, metadata_dir);
@@ -91,28 +91,41 @@ static void permit(struct tool *t, const struct quorum_settings *s,
         print_permission(t, s, &r);
 }
 
+/* Without controller.quorum.voters, the first voters are those that the directory was formatted with. Adds
+ * them to `settings`. Returns false after printing an error. */
+static bool add_initial_voters(struct tool *t, struct quorum_settings *settings)
+{
+    struct formatted first = {0};
+
+    if (settings->fixed) {
+        settings->joins = false;
+        return true;
+    }
+    const enum err err = formatted_read(t->io, settings->dir, &first);
+    if (err) {
+        tool_fail(t, "%s: reading the initial voters: %s", settings->dir, err_text(err));
+        return false;
+    }
+    settings->joins = !formatted_has_voter(&first, settings->node_id, &settings->directory_id);
+    each (voter, first)
+        settings->voters[settings->n_voters++] = voter->node;
+    return true;
+}
+
 void cmd_migrate_take_over(struct tool *t)
 {
     struct takeover_permission permission = {0};
     struct config *c = parse_permission(t, &permission) ? storage_load_config_from_flags(t) : NULL;
     struct quorum_settings settings;
-    struct file *lock;
 
     if (!c)
         return;
     trace_logger_set(io_trace(t->io), TRACE_ROOT, TRACE_WARN);
-    lock = become_owner(t, config_metadata_dir(c)) ? storage_lock_controller(t, c, &settings) : NULL;
+    struct file *lock = NULL;
+    if (become_owner(t, config_metadata_dir(c)))
+        lock = storage_lock_controller(t, c, &settings);
     if (lock) {
-        struct formatted first = {0};
-        enum err err = settings.fixed ? E_OK : formatted_read(t->io, settings.dir, &first);
-
-        settings.joins =
-            !err && !settings.fixed && !formatted_has_voter(&first, settings.node_id, &settings.directory_id);
-        for (int i = 0; !err && i < first.n; i++)
-            settings.voters[settings.n_voters++] = first.v[i].node;
-        if (err)
-            tool_fail(t, "%s: reading the initial voters: %s", settings.dir, err_text(err));
-        else
+        if (add_initial_voters(t, &settings))
             permit(t, &settings, &permission);
         file_unref(lock);
     }

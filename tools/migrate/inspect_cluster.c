@@ -1,3 +1,4 @@
+/* The part of inspect.h that asks a running cluster. */
 #include "base/text/text.h"
 #include "base/time.h"
 #include "cluster/roll.h"
@@ -16,6 +17,7 @@ static struct client_route node_route(const struct migration_node *n)
     return n->is_broker ? client_node(n->id) : client_address(n->host, n->port);
 }
 
+/* Queues a DescribeConfigs for all settings of the `n` named brokers or topics. */
 static struct client_call *queue_settings(struct tool *t, struct client_route to, enum config_resource type,
                                           const struct slice *names, int n)
 {
@@ -31,8 +33,9 @@ static struct client_call *queue_settings(struct tool *t, struct client_route to
     return session_queue_call(t, to, API_DescribeConfigs, in);
 }
 
-/* Asks the nodes from index `first` on for their versions, and then for their settings. A controller that
- * hasn't had a leader yet responds only to the first. Returns the number of nodes that have responded. */
+/* Asks the nodes from index `first` on for their API versions, which show the program, and then for their
+ * settings. A controller that hasn't had a leader yet responds only to the first request. Returns the number
+ * of nodes that have responded. */
 static int nodes_ask(struct tool *t, struct migration *m, int first)
 {
     struct arena *a = session_arena(t);
@@ -41,8 +44,9 @@ static int nodes_ask(struct tool *t, struct migration *m, int first)
 
     for (int i = first; i < m->nodes.n; i++) {
         const struct migration_node *n = &m->nodes.v[i];
+        const bool can_be_asked = n->is_broker ? n->state == MIGRATION_NODE_RUNS : n->host.len > 0;
 
-        if (n->is_broker ? n->state == MIGRATION_NODE_RUNS : n->host.len > 0)
+        if (can_be_asked)
             calls[i] = view_queue_versions(t, node_route(n));
     }
     session_wait(t);
@@ -59,9 +63,9 @@ static int nodes_ask(struct tool *t, struct migration *m, int first)
                    connect_problem_is_lasting(calls[i]->connect_error->problem)) {
             n->refusal = tool_call_error_text(t, calls[i]);
         }
-        calls[i] = n->versions && n->id >= 0
-                       ? queue_settings(t, node_route(n), CONFIG_BROKER, &SLICE(name), 1)
-                       : NULL;
+        calls[i] = NULL;
+        if (n->versions && n->id >= 0)
+            calls[i] = queue_settings(t, node_route(n), CONFIG_BROKER, &SLICE(name), 1);
     }
     session_wait(t);
     for (int i = first; i < m->nodes.n; i++) {
@@ -82,8 +86,8 @@ static void reconnect(struct tool *t)
     session_restart(t, 0);
 }
 
-/* Asks the separate controllers with the client settings in that file, and then returns to those for the
- * brokers. */
+/* Asks the separate controllers with the client settings in the file `path`, and then connects again with the
+ * settings for the brokers. */
 static bool controllers_ask_with(struct tool *t, struct migration *m, const char *path)
 {
     const struct client_options options = t->options;
@@ -112,22 +116,27 @@ static bool controllers_ask_with(struct tool *t, struct migration *m, const char
 
 /* ---- finding nodes ---- */
 
+static enum migration_state broker_state(const struct view_broker *b)
+{
+    if (b->program)
+        return MIGRATION_NODE_RUNS;
+    return b->fenced ? MIGRATION_NODE_DOWN : MIGRATION_NODE_UNREACHABLE;
+}
+
+/* Adds the brokers of m->view to m->nodes, with what the view says about their replicas. */
 static void brokers_add(struct arena *a, struct migration *m)
 {
     const struct view *v = &m->view;
 
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
-        *vector_add(a, &m->nodes) =
-            (struct migration_node){.id = b->id,
-                                    .host = b->host,
-                                    .port = (uint16_t)b->port,
-                                    .is_broker = true,
-                                    .is_controller = view_voter(v, b->id) != NULL,
-                                    .program = b->program,
-                                    .dirs_unknown = b->program && b->silent,
-                                    .state = b->program  ? MIGRATION_NODE_RUNS
-                                             : b->fenced ? MIGRATION_NODE_DOWN
-                                                         : MIGRATION_NODE_UNREACHABLE};
+        *vector_add(a, &m->nodes) = (struct migration_node){.id = b->id,
+                                                            .host = b->host,
+                                                            .port = (uint16_t)b->port,
+                                                            .is_broker = true,
+                                                            .is_controller = view_voter(v, b->id) != NULL,
+                                                            .program = b->program,
+                                                            .dirs_unknown = b->program && b->silent,
+                                                            .state = broker_state(b)};
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
         for (int r = 0; r < p->n; r++) {
             struct migration_node *n = migration_node(m, p->v[r].broker);
@@ -139,8 +148,8 @@ static void brokers_add(struct arena *a, struct migration *m)
                 n->moves_between_dirs |= p->v[r].next.p != NULL;
             }
         }
-    for (int i = 0; i < v->lost.n; i++) {
-        const struct view_partition *p = view_partition(v, v->lost.v[i].topic, v->lost.v[i].partition);
+    each (lost, v->lost) {
+        const struct view_partition *p = view_partition(v, lost->topic, lost->partition);
         struct migration_node *leader = p ? migration_node(m, p->leader) : NULL;
 
         if (leader)
@@ -148,14 +157,19 @@ static void brokers_add(struct arena *a, struct migration *m)
     }
 }
 
-/* A controller's port is often closed to tools. But a voter that keeps up with the leader runs the leader's
- * program. */
+static enum migration_state controller_state(const struct view *v, int32_t id)
+{
+    if (v->now_ms <= 0) /* no leader has described the quorum */
+        return MIGRATION_NODE_UNREACHABLE;
+    return roll_is_node_down(v, id) ? MIGRATION_NODE_DOWN : MIGRATION_NODE_RUNS;
+}
+
+/* Adds a controller to m->nodes, or marks a known broker as one. A controller's port is often closed to
+ * tools, so its program is inferred: a voter that keeps up with the leader runs the leader's program. */
 static void controller_add(struct arena *a, struct migration *m, int32_t id, struct slice host, uint16_t port)
 {
     struct migration_node *known = migration_node(m, id);
-    const enum migration_state state = m->view.now_ms <= 0               ? MIGRATION_NODE_UNREACHABLE
-                                       : roll_is_node_down(&m->view, id) ? MIGRATION_NODE_DOWN
-                                                                         : MIGRATION_NODE_RUNS;
+    const enum migration_state state = controller_state(&m->view, id);
 
     if (known)
         known->is_controller = true;
@@ -169,7 +183,8 @@ static void controller_add(struct arena *a, struct migration *m, int32_t id, str
             .program = state == MIGRATION_NODE_RUNS ? m->view.controllers_program : PROGRAM_UNKNOWN};
 }
 
-/* list: [ID@]HOST:PORT,… Returns false if it has no address. */
+/* Adds the controllers of a list of the form [ID@]HOST:PORT,… Returns false if the list has no valid
+ * address. */
 static bool controllers_add_from_list(struct arena *a, struct migration *m, struct slice list)
 {
     bool found = false;
@@ -189,7 +204,8 @@ static bool controllers_add_from_list(struct arena *a, struct migration *m, stru
     return found;
 }
 
-/* Only the leader describes the quorum. Without one, the addresses come from a broker's settings. */
+/* Adds the quorum's voters. Only the leader describes the quorum, so without a leader the addresses come from
+ * a broker's settings. */
 static void controllers_add(struct arena *a, struct migration *m)
 {
     const struct view *v = &m->view;
@@ -203,6 +219,7 @@ static void controllers_add(struct arena *a, struct migration *m)
         controller_add(a, m, v->voters[i].id, v->voters[i].host, v->voters[i].port);
 }
 
+/* Does inspect_nodes() for --bootstrap-controller: asks only the controllers at the given addresses. */
 static bool inspect_controllers(struct tool *t, struct migration *m)
 {
     const struct client_call *call = session_list_controllers(t);
@@ -235,7 +252,7 @@ bool inspect_nodes(struct tool *t, struct migration *m)
     if (!tool_response_or_fail(t, versions))
         return false;
     m->uses_zookeeper = view_program_of(versions) == PROGRAM_KAFKA && versions_show_zookeeper(versions->out);
-    if (m->uses_zookeeper) /* it may be too old for the other requests */
+    if (m->uses_zookeeper) /* such a Kafka may be too old for the other requests */
         return true;
     if (!survey_cluster(t, &m->view))
         return false;

@@ -1,3 +1,4 @@
+/* The part of inspect.h that looks at this machine: a node's settings file, its directories and its JVM. */
 #include "base/text/text.h"
 #include "broker/server/server.h"
 #include "log/dir/old_format.h"
@@ -8,14 +9,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* obstacles_of_file() sorts the same warnings by their weight. */
+/* The warnings of config_load() are dropped, because obstacles_of_file() reports the same, each with its
+ * level. */
 static void ignore_warning(void *arg, const char *line)
 {
     (void)arg;
     (void)line;
 }
 
-/* Returns NULL if weir wouldn't start with these settings. */
+/* Loads the settings as a node would, and adds each error as a blocker. Returns NULL if weir wouldn't start
+ * with these settings. */
 static struct config *inspect_settings(struct tool *t, const char *path, struct obstacles *o)
 {
     struct config_world world = tool_config_world(t);
@@ -46,6 +49,7 @@ static void on_old_format(void *obstacles, const char *partition, int format)
                  OLD_FORMAT_ADVICE ".", "There are messages in the old format %d", format);
 }
 
+/* Looks for messages in formats that weir can't read, and checks that this command runs as Kafka's user. */
 static void inspect_directory(struct tool *t, const char *path, struct obstacles *o)
 {
     const struct subject subject = {"path", arena_str(o->arena, SLICE(path))};
@@ -55,7 +59,7 @@ static void inspect_directory(struct tool *t, const char *path, struct obstacles
     if (err)
         obstacle_add(o, OBSTACLE_UNCHECKED, subject, "Run the check as Kafka's user, on the node's machine.",
                      "The message formats can't be read: %s", err_text(err));
-    /* The directory itself may belong to another user, but Kafka has created its lock. */
+    /* The owner of .lock is Kafka's user. The directory itself may belong to another user. */
     if (stat(arena_printf(o->arena, "%s/.lock", path), &st) == 0 && st.st_uid != geteuid())
         obstacle_add(o, OBSTACLE_UNCHECKED, subject,
                      arena_printf(o->arena,
@@ -115,7 +119,8 @@ bool inspect_machine(struct tool *t, const char *path, struct obstacles *o)
     for (int i = 0, n = storage_dirs(t, c, &dirs); i < n; i++)
         inspect_directory(t, dirs[i], o);
     const char *why = server_check(t->io, c, false, o->arena);
-    if (why && obstacles_count(o, OBSTACLE_BLOCKER) > blockers) /* it stops at the first of the old formats */
+    /* server_check() stops at the first partition in an old format, which has been reported above. */
+    if (why && obstacles_count(o, OBSTACLE_BLOCKER) > blockers)
         obstacle_add(o, OBSTACLE_UNCHECKED, NO_SUBJECT, "Run the check again when the old formats are gone.",
                      "Permissions, keys and logins weren't looked at");
     else if (why)

@@ -43,18 +43,20 @@ int migration_feature_level(const struct migration *m, const char *feature)
     each (node, m->nodes) {
         const struct ApiVersionsResponse *has = node->versions;
 
-        for (int k = 0; has && k < has->finalized_features.n; k++)
-            if (slice_is(has->finalized_features.v[k].name, feature) &&
-                has->finalized_features.v[k].max_version_level > level)
-                level = has->finalized_features.v[k].max_version_level;
+        if (!has)
+            continue;
+        each (finalized, has->finalized_features)
+            if (slice_is(finalized->name, feature))
+                level = max(level, finalized->max_version_level);
     }
     return level;
 }
 
 const char *migration_node_name(struct arena *a, const struct migration_node *n)
 {
-    return n->id >= 0 ? arena_printf(a, "%d", n->id)
-                      : arena_printf(a, "%s:%d", arena_str(a, n->host), n->port);
+    if (n->id >= 0)
+        return arena_printf(a, "%d", n->id);
+    return arena_printf(a, "%s:%d", arena_str(a, n->host), n->port);
 }
 
 /* ---- which node runs what ---- */
@@ -65,10 +67,11 @@ struct node_set {
     const char *text;  /* "nodes 1, 2" */
 };
 
+/* The nodes, sorted into the sets that the advice depends on and names. */
 struct census {
     struct arena *a;
     const struct migration *m;
-    /* By program. A node that is both counts as a controller. */
+    /* Indexed by the nodes' program. A node that is both broker and controller counts as a controller. */
     struct node_set brokers[PROGRAM_WEIR + 1], controllers[PROGRAM_WEIR + 1];
     struct node_set all_controllers, controllers_down, combined, catching_up;
     bool has_quorum;
@@ -76,7 +79,9 @@ struct census {
 
 static void set_add(struct arena *a, struct node_set *s, const struct migration_node *n)
 {
-    s->names = arena_printf(a, "%s%s%s", s->n ? s->names : "", s->n ? ", " : "", migration_node_name(a, n));
+    const char *name = migration_node_name(a, n);
+
+    s->names = s->n ? arena_printf(a, "%s, %s", s->names, name) : name;
     s->text = arena_printf(a, "node%s %s", s->n ? "s" : "", s->names);
     s->n++;
 }
@@ -102,17 +107,20 @@ static struct census census_take(struct arena *a, const struct migration *m)
 
 /* ---- the steps, in words ---- */
 
+/* Returns why there is no way back to Kafka, or NULL while there is one. */
 static const char *closed_way_text(const struct census *c)
 {
     const int level = migration_feature_level(c->m, FEATURE_WEIR);
 
-    return level > 0 ? arena_printf(c->a,
-                                    "weir.version is %d, so Kafka can't read the metadata any more. Only a "
-                                    "copy to a new cluster leads back to Kafka, for example with MirrorMaker",
-                                    level)
-                     : NULL;
+    if (level <= 0)
+        return NULL;
+    return arena_printf(c->a,
+                        "weir.version is %d, so Kafka can't read the metadata any more. Only a "
+                        "copy to a new cluster leads back to Kafka, for example with MirrorMaker",
+                        level);
 }
 
+/* Says what clients notice while all controllers are stopped. */
 static const char *outage_text(const struct census *c)
 {
     if (c->combined.n == 0)
@@ -131,6 +139,7 @@ static const char *check_text(const struct census *c)
         c->m->flags);
 }
 
+/* Says how to replace the controllers, or what must happen before that. */
 static const char *take_over_text(const struct census *c)
 {
     if (c->controllers_down.n)
@@ -152,11 +161,11 @@ static const char *take_over_text(const struct census *c)
 static const char *controllers_back_text(const struct census *c)
 {
     const int level = migration_feature_level(c->m, FEATURE_METADATA);
-    const char *version = level >= METADATA_VERSION_MIN && level <= METADATA_VERSION
-                              ? arena_printf(c->a, ", in a version that knows metadata.version %s",
-                                             metadata_version_name(level))
-                              : "";
+    const char *version = "";
 
+    if (level >= METADATA_VERSION_MIN && level <= METADATA_VERSION)
+        version =
+            arena_printf(c->a, ", in a version that knows metadata.version %s", metadata_version_name(level));
     return arena_printf(c->a, "Stop weir on %s. %s start Kafka there%s.", c->all_controllers.text,
                         c->all_controllers.n == 1 ? "Then" : "When all have stopped,", version);
 }
@@ -173,7 +182,8 @@ static const char *brokers_back_text(const struct census *c)
 
 static struct migration_advice advise_split_controllers(const struct census *c)
 {
-    const char *kafka = c->controllers[PROGRAM_KAFKA].text, *weir = c->controllers[PROGRAM_WEIR].text;
+    const char *kafka = c->controllers[PROGRAM_KAFKA].text;
+    const char *weir = c->controllers[PROGRAM_WEIR].text;
 
     return (struct migration_advice){
         "takeover",
@@ -192,6 +202,8 @@ static struct migration_advice advise_split_controllers(const struct census *c)
             weir)};
 }
 
+/* No leader may mean an outage, or that the user is replacing the controllers. So the advice covers the
+ * takeover too, unless Kafka's brokers show that it isn't due yet. */
 static struct migration_advice advise_without_quorum(const struct census *c)
 {
     const struct node_set *missing = &c->controllers_down;
@@ -278,8 +290,8 @@ static struct migration_advice advise_weir(const struct census *c)
 struct migration_advice migration_advise(struct arena *a, const struct migration *m)
 {
     const struct census c = census_take(a, m);
-    const bool weir_controls = c.controllers[PROGRAM_WEIR].n > 0,
-               kafka_controls = c.controllers[PROGRAM_KAFKA].n > 0;
+    const bool weir_controls = c.controllers[PROGRAM_WEIR].n > 0;
+    const bool kafka_controls = c.controllers[PROGRAM_KAFKA].n > 0;
 
     if (closed_way_text(&c) && !c.has_quorum)
         return (struct migration_advice){"no-quorum", NO_LEADER,
@@ -329,12 +341,14 @@ bool migration_quorum_may_be_forming(struct arena *a, const struct migration *m)
     const bool sees_only_weir =
         m->view.n_brokers > 0 && c.brokers[PROGRAM_KAFKA].n + c.controllers[PROGRAM_KAFKA].n == 0;
 
-    return c.has_quorum ? sees_only_weir && c.controllers_down.n > 0 : sees_only_weir || most_run;
+    if (c.has_quorum)
+        return sees_only_weir && c.controllers_down.n > 0;
+    return sees_only_weir || most_run;
 }
 
 /* ---- the brokers to replace ---- */
 
-/* Each of these two returns why no broker may be replaced, or NULL. */
+/* Returns a reason against replacing any broker that won't go away by waiting for a moment, or NULL. */
 static const char *find_lasting_refusal(const struct census *c, const struct roll_options *o)
 {
     if (o->program == PROGRAM_KAFKA && closed_way_text(c))
@@ -367,6 +381,7 @@ static const char *find_lasting_refusal(const struct census *c, const struct rol
     return NULL;
 }
 
+/* Returns a reason against replacing any broker that may go away within seconds, or NULL. */
 static const char *find_temporary_refusal(const struct census *c, const struct roll_options *o)
 {
     if (!c->has_quorum)
@@ -393,6 +408,8 @@ struct migration_choice migration_choose(struct arena *a, const struct migration
                                          const struct roll_options *o, bool all)
 {
     const struct census c = census_take(a, m);
+    /* A broker whose program is unknown is down, perhaps in the middle of its replacement, so it comes
+     * first. */
     const enum node_program order[] = {PROGRAM_UNKNOWN,
                                        o->program == PROGRAM_WEIR ? PROGRAM_KAFKA : PROGRAM_WEIR};
     struct migration_choice out = {.refusal = find_lasting_refusal(&c, o)};
@@ -400,9 +417,11 @@ struct migration_choice migration_choose(struct arena *a, const struct migration
     if (!out.refusal)
         out = (struct migration_choice){.refusal = find_temporary_refusal(&c, o), .is_temporary = true};
     for (int k = 0; k < 2 && !out.refusal; k++)
-        each (n, m->nodes)
-            if (!n->is_controller && n->program == order[k] &&
-                (o->nodes.n ? ids_has(o->nodes, n->id) : all || out.brokers.n == 0))
+        each (n, m->nodes) {
+            const bool is_wanted = o->nodes.n ? ids_has(o->nodes, n->id) : all || out.brokers.n == 0;
+
+            if (!n->is_controller && n->program == order[k] && is_wanted)
                 *vector_add(a, &out.brokers) = n->id;
+        }
     return out;
 }

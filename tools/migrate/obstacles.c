@@ -40,6 +40,7 @@ void obstacle_add(struct obstacles *o, enum obstacle_level level, struct subject
     char text[2048];
 
     FORMAT_ARGUMENTS(text, what);
+    /* An obstacle with the same words is listed once, with all its subjects. */
     for (int i = o->n - 1; !same && i >= 0 && i >= o->n - RECENT_MAX; i--)
         if (strcmp(o->v[i].what, text) == 0 && strcmp(o->v[i].next, next) == 0)
             same = &o->v[i];
@@ -60,8 +61,8 @@ int obstacles_count(const struct obstacles *o, enum obstacle_level level)
 {
     int n = 0;
 
-    for (int i = 0; i < o->n; i++)
-        n += o->v[i].level == level;
+    each (x, *o)
+        n += x->level == level;
     return n;
 }
 
@@ -81,9 +82,10 @@ struct setting {
     struct subject owner;
     enum config_source source;
     const char *name;
-    struct slice value; /* null: hidden */
+    struct slice value; /* null if Kafka hides the value */
 };
 
+/* Returns the setting's row in config.def, or NULL if weir doesn't know the setting. */
 static const struct config_row *row_of(const struct setting *s)
 {
     const enum config_id id =
@@ -92,18 +94,27 @@ static const struct config_row *row_of(const struct setting *s)
     return id == CONFIG_COUNT ? config_override_row(SLICE(s->name)) : config_row(id);
 }
 
+/* Returns the arguments of `weir configs --entity-type` that select a dynamic setting from this source. */
+static const char *entity_arguments(enum config_source source)
+{
+    if (source == CONFIG_FROM_TOPIC)
+        return "topics --entity-name TOPIC";
+    if (source == CONFIG_FROM_DYNAMIC_BROKER)
+        return "brokers --entity-name NODE";
+    return "brokers --entity-default";
+}
+
 static const char *removal_advice(struct arena *a, const struct setting *s)
 {
     if (s->source == CONFIG_FROM_FILE)
         return "Change or remove it in server.properties, and try that with Kafka first.";
     return arena_printf(
         a, "Change it, or remove it: `weir configs --alter --entity-type %s --delete-config %s`.",
-        s->source == CONFIG_FROM_TOPIC            ? "topics --entity-name TOPIC"
-        : s->source == CONFIG_FROM_DYNAMIC_BROKER ? "brokers --entity-name NODE"
-                                                  : "brokers --entity-default",
-        s->name);
+        entity_arguments(s->source), s->name);
 }
 
+/* Reports a setting that weir doesn't know, or accepts without effect. A lost plug-in is a warning, and any
+ * other setting without effect is only a note. */
 static void check_unused_setting(struct obstacles *o, const struct setting *s)
 {
     const struct config_row *row = row_of(s);
@@ -127,6 +138,7 @@ static void check_unused_setting(struct obstacles *o, const struct setting *s)
                      "Some settings have no effect in weir");
 }
 
+/* Reports a setting whose value, or whose being dynamic, weir would refuse. */
 static void check_refused_setting(struct obstacles *o, const struct setting *s)
 {
     const struct config_row *row = row_of(s);
@@ -160,6 +172,7 @@ static void check_refused_setting(struct obstacles *o, const struct setting *s)
                      "weir doesn't accept the value of %s: %s", s->name, v.why);
 }
 
+/* Warns if a setting that the user has left alone has another default in weir than in this Kafka. */
 static void check_default(struct obstacles *o, const struct setting *s)
 {
     const struct config_row *row = row_of(s);
@@ -187,6 +200,8 @@ static struct slice value_of(const struct properties *p, const char *name)
     return slice_trim(SLICE(value ? value : ""));
 }
 
+/* Returns true if the listener uses this security protocol. A listener that the map lacks is named after its
+ * protocol. */
 static bool has_protocol(const struct properties *p, struct slice listener, const char *protocol)
 {
     for (struct slice rest = value_of(p, "listener.security.protocol.map"), pair, name;
@@ -196,6 +211,9 @@ static bool has_protocol(const struct properties *p, struct slice listener, cons
     return slice_is_caseless(listener, protocol);
 }
 
+/* Kafka applies ssl.client.auth to a SASL_SSL listener only if it is set with the listener's prefix, but weir
+ * applies the general setting too. Reports each listener whose clients weir would lock out for that
+ * reason. */
 static void check_client_auth(struct obstacles *o, struct subject node, const struct properties *p)
 {
     if (!slice_is_caseless(value_of(p, "ssl.client.auth"), "required"))
@@ -219,7 +237,7 @@ static void check_client_auth(struct obstacles *o, struct subject node, const st
     }
 }
 
-/* The value of a timeout, or its default. -1: it is hidden, or no number. */
+/* Returns the value of a timeout, or its default. Returns -1 if the value is hidden, or no number. */
 static int timeout_of(const struct properties *p, enum config_id id)
 {
     const struct config_row *row = config_row(id);
@@ -278,14 +296,17 @@ static void check_settings_together(struct obstacles *o, struct subject node, co
         check_controller_timeouts(o, node, p);
 }
 
+/* Checks each setting that the node has described, and then those that aren't defaults together. */
 static void check_node_settings(struct obstacles *o, const struct migration_node *n)
 {
     struct properties given = {0};
     const struct subject node = of_node(o, n);
-    bool has_providers = false, has_hidden = false;
+    bool has_providers = false;
+    bool has_hidden = false;
 
     each (c, n->settings->configs) {
-        /* Kafka has replaced each ${...} in the value, but not in its synonym. */
+        /* To find references to config providers, look at the first synonym: Kafka has replaced each ${...}
+         * in the value, but not there. */
         const bool refers = c->config_source != CONFIG_FROM_FILE && c->synonyms.n > 0 &&
                             c->synonyms.v[0].value.len && config_has_reference(c->synonyms.v[0].value);
         const struct setting s = {node, (enum config_source)c->config_source, arena_str(o->arena, c->name),
@@ -320,9 +341,9 @@ bool obstacles_of_file(struct obstacles *o, const struct properties *file)
                      "server.properties");
         return false;
     }
-    for (int i = 0; i < file->n; i++)
-        check_unused_setting(o, &(struct setting){NO_SUBJECT, CONFIG_FROM_FILE, file->v[i].name,
-                                                  value_of(file, file->v[i].name)});
+    each (property, *file)
+        check_unused_setting(o, &(struct setting){NO_SUBJECT, CONFIG_FROM_FILE, property->name,
+                                                  value_of(file, property->name)});
     check_settings_together(o, NO_SUBJECT, file);
     return true;
 }
@@ -338,7 +359,9 @@ void obstacles_of_jvm(struct obstacles *o, const char *const *words, int n, cons
         {"-javaagent",
          "If the agent exports metrics, set metrics.listener for weir; docs/metrics.md has their names."},
     };
-    const char *ours = jaas_file_path(kafka_opts, o->arena), *theirs = NULL;
+    /* The JAAS files that weir and Kafka get. */
+    const char *ours = jaas_file_path(kafka_opts, o->arena);
+    const char *theirs = NULL;
 
     for (int i = 0; i < n; i++) {
         if (jaas_file_path(words[i], o->arena))
@@ -371,6 +394,8 @@ static bool is_kafka_3(const struct migration_node *n)
     return n->versions && versions_of_api(n->versions, API_Fetch).min_version < FETCH_MIN;
 }
 
+/* Checks that the node's release of Kafka, and the cluster's feature levels, are in the range that weir
+ * supports. */
 static void check_versions(struct obstacles *o, const struct migration_node *n)
 {
     const struct ApiVersionsResponse *has = n->versions;
@@ -396,7 +421,8 @@ static void check_versions(struct obstacles *o, const struct migration_node *n)
     each (finalized_feature, has->finalized_features) {
         const struct feature_row *f = feature_find(finalized_feature->name);
         const char *name = arena_str(o->arena, finalized_feature->name);
-        const int level = finalized_feature->max_version_level, max = f ? f->max : 0;
+        const int level = finalized_feature->max_version_level;
+        const int max = f ? f->max : 0;
 
         if (level > max)
             obstacle_add(o, OBSTACLE_BLOCKER, NO_SUBJECT,
@@ -413,19 +439,26 @@ static void check_versions(struct obstacles *o, const struct migration_node *n)
 
 /* ---- the cluster ---- */
 
+/* Returns true if an entry ID@HOST:PORT of controller.quorum.voters names one of the present voters. */
+static bool names_voter(const struct view *v, struct slice entry)
+{
+    struct slice number;
+    int64_t id;
+
+    return slice_cut(&entry, '@', &number) && slice_int(slice_trim(number), 0, INT32_MAX, &id) &&
+           view_voter(v, (int32_t)id);
+}
+
+/* Warns if the node's settings name fewer controllers than the quorum has. The entries of
+ * controller.quorum.bootstrap.servers have no ids, so they are just counted. */
 static void check_voter_list(struct obstacles *o, const struct view *v, const struct migration_node *n)
 {
     const struct slice voters = migration_setting(n, "controller.quorum.voters");
+    struct slice rest = voters.len ? voters : migration_setting(n, "controller.quorum.bootstrap.servers");
     int named = 0;
-    int64_t id;
 
-    for (struct slice rest = voters.len ? voters
-                                        : migration_setting(n, "controller.quorum.bootstrap.servers"),
-                      one, number;
-         slice_cut(&rest, ',', &one);)
-        named +=
-            !voters.len || (slice_cut(&one, '@', &number) &&
-                            slice_int(slice_trim(number), 0, INT32_MAX, &id) && view_voter(v, (int32_t)id));
+    for (struct slice entry; slice_cut(&rest, ',', &entry);)
+        named += !voters.len || names_voter(v, entry);
     if (named < v->n_voters)
         obstacle_add(
             o, OBSTACLE_WARNING, of_node(o, n),
@@ -434,12 +467,13 @@ static void check_voter_list(struct obstacles *o, const struct view *v, const st
             voters.len ? "voters" : "bootstrap.servers", v->n_voters);
 }
 
-/* Some versions of Kafka serve a type of group by a setting. weir serves it only by the feature's level. */
+/* Reports a type of group that this Kafka serves because of a setting for early access. weir serves such
+ * groups only if the feature's level is above 0. */
 static void check_early_access(struct obstacles *o, const struct migration *m, const struct migration_node *n)
 {
     static const struct {
         const char *name, *word, *feature;
-        bool only_kafka_3; /* later it is the default */
+        bool only_kafka_3; /* in later releases, the word is the setting's default */
     } rows[] = {
         {"group.coordinator.new.enable", "true", FEATURE_GROUP, true},
         {"group.coordinator.rebalance.protocols", "consumer", FEATURE_GROUP, true},
@@ -494,7 +528,8 @@ static void check_node(struct obstacles *o, const struct migration *m, const str
                                     "is closed to clients");
 }
 
-/* Kafka accepts some assignments by hand that weir refuses in its metadata. */
+/* Returns false for an assignment that Kafka accepts by hand, but weir refuses in its metadata: a negative or
+ * repeated broker, no replica at all, or a gap before this partition's number. */
 static bool is_assignment_valid(const struct view *v, const struct view_partition *p)
 {
     for (int r = 0; r < p->n && r < REPLICAS_MAX; r++)
@@ -543,8 +578,8 @@ void obstacles_of_cluster(struct obstacles *o, const struct migration *m)
         add_zookeeper(o, NO_SUBJECT);
         return;
     }
-    for (int i = 0; i < m->nodes.n; i++)
-        check_node(o, m, &m->nodes.v[i]);
+    each (node, m->nodes)
+        check_node(o, m, node);
     if (v->forbidden)
         obstacle_add(o, OBSTACLE_UNCHECKED, NO_SUBJECT,
                      "Run the check as a user with the permission Describe on the cluster and on all topics.",

@@ -55,7 +55,8 @@ void storage_make_standalone_voter(struct tool *t, const struct config *c, struc
     (void)!uuid_parse(SLICE(text), &v->directory_id);
 }
 
-/* The directory id that the list of voters has for this node, or a new one. */
+/* Returns the directory id that the list of first voters has for this node, or else a new id. Sets *votes if
+ * the node is in that list. */
 static struct uuid choose_directory_id(struct tool *t, const struct formatted *first, int32_t node,
                                        bool *votes)
 {
@@ -63,17 +64,29 @@ static struct uuid choose_directory_id(struct tool *t, const struct formatted *f
     struct uuid id = {{0}};
 
     *votes = false;
-    for (int i = 0; i < first->n; i++)
-        if (first->v[i].node == node) {
+    each (voter, *first)
+        if (voter->node == node) {
             *votes = true;
-            return first->v[i].directory_id;
+            return voter->directory_id;
         }
     storage_random_uuid(t, text);
     (void)!uuid_parse(SLICE(text), &id);
     return id;
 }
 
-/* Writes meta.properties last, so a directory with this file is completely formatted. */
+/* Returns Kafka's words for a directory that is formatted. */
+static const char *directory_kind(bool has_metadata, bool has_first_voters, bool votes)
+{
+    if (votes)
+        return "dynamic metadata voter";
+    if (has_first_voters)
+        return "dynamic metadata";
+    return has_metadata ? "metadata" : "data";
+}
+
+/* Formats one directory with the cluster id and node id of `like`. The `metadata` directory also gets the
+ * first voters, and any first users or unusual feature levels. meta.properties is written last, so a
+ * directory with this file is completely formatted. */
 static bool dir_format(struct tool *t, const struct config *c, const char *dir, bool metadata,
                        const struct log_meta *like, const struct storage_plan *plan)
 {
@@ -97,11 +110,8 @@ static bool dir_format(struct tool *t, const struct config *c, const char *dir, 
                   err == E_READ_ONLY ? ". " SERVICE_WRITES_ADVICE : "");
     else
         rows_printf(&t->rows, "Formatting %s directory %s with metadata.version %s.\n",
-                    votes          ? "dynamic metadata voter"
-                    : first->n > 0 ? "dynamic metadata"
-                    : metadata     ? "metadata"
-                                   : "data",
-                    dir, metadata_version_name(plan->features.metadata));
+                    directory_kind(metadata, first->n > 0, votes), dir,
+                    metadata_version_name(plan->features.metadata));
     return !err;
 }
 
@@ -109,10 +119,13 @@ bool storage_format(struct tool *t, const struct config *c, const struct storage
 {
     const char *cluster_id = plan->cluster_id;
     const char **dirs;
-    int n = storage_dirs(t, c, &dirs), fresh = 0;
-    struct log_meta like = {.node_id = (int32_t)config_int(c, C_node_id)}, found;
+    const int n = storage_dirs(t, c, &dirs);
+    int fresh = 0;
+    struct log_meta like = {.node_id = (int32_t)config_int(c, C_node_id)};
+    struct log_meta found;
     bool *is_fresh = arena_array(&t->arena, bool, n);
 
+    /* Check all directories before any is written, and learn the cluster id from those that are formatted. */
     for (int i = 0; i < n; i++) {
         enum err err = log_meta_read(t->io, dirs[i], &found);
 
@@ -147,7 +160,7 @@ bool storage_format(struct tool *t, const struct config *c, const struct storage
 
 /* ---- format ---- */
 
-/* The metadata.version of --release-version. */
+/* Returns the metadata.version that --release-version names, or the newest one without that flag. */
 static int release_level(struct tool *t)
 {
     const char *text = flag_text(&t->flags, "release-version");
@@ -192,6 +205,7 @@ static void kraft_check(struct tool *t, const struct config *c, const char *text
                   "controllers support, try removing the --feature flag for kraft.version.");
 }
 
+/* Checks one NAME=LEVEL of --feature, and stores it. A feature that weir doesn't know may only be 0. */
 static void feature_set(struct tool *t, const struct property *p, struct initial_features *out)
 {
     const struct feature_row *row = feature_find(SLICE(p->name));
@@ -216,6 +230,8 @@ static bool features_choose(struct tool *t, const struct config *c, struct initi
     const struct flag_value *list = flag_list(&t->flags, "feature");
     struct property p;
 
+    /* metadata.version comes first, wherever it stands, because it resets the other levels to its
+     * defaults. */
     for (int i = 0; i < list->n && !t->ended; i++)
         if (property_parse(&t->arena, list->list[i], &p) && strcmp(p.name, FEATURE_METADATA) == 0 &&
             !flag_given(&t->flags, "release-version"))
@@ -257,7 +273,7 @@ static void print_format_result(struct tool *t, const struct config *c)
 
 /* ---- the first voters ---- */
 
-/* At most one of these flags may be given. */
+/* Checks that at most one of the flags that choose the first voters is given. The message is Kafka's. */
 static bool voter_flags_check(struct tool *t)
 {
     static const char *const words[] = {"standalone", "no-initial-controllers", "initial-controllers"};
@@ -277,8 +293,8 @@ static bool voter_flags_check(struct tool *t)
 
 static bool initial_voters_from_flags(struct tool *t, const struct config *c, struct formatted *out)
 {
-    bool fixed = config_list(c, C_controller_quorum_voters).n > 0,
-         alone = flag_given(&t->flags, "standalone");
+    const bool fixed = config_list(c, C_controller_quorum_voters).n > 0;
+    const bool alone = flag_given(&t->flags, "standalone");
     const char *list = flag_text(&t->flags, "initial-controllers");
     char why[VOTER_LIST_WHY_MAX];
 
@@ -308,7 +324,6 @@ void cmd_format(struct tool *t)
     struct storage_plan plan = {.cluster_id = flag_text(&t->flags, "cluster-id"),
                                 .again = flag_given(&t->flags, "ignore-formatted")};
     struct uuid parsed;
-    struct config *c;
 
     if (plan.cluster_id && !uuid_parse(SLICE(plan.cluster_id), &parsed)) {
         tool_usage(t,
@@ -317,7 +332,10 @@ void cmd_format(struct tool *t)
         return;
     }
     int16_t release = (int16_t)release_level(t);
-    if (t->ended || !voter_flags_check(t) || !(c = storage_load_config_from_flags(t)))
+    if (t->ended || !voter_flags_check(t))
+        return;
+    struct config *c = storage_load_config_from_flags(t);
+    if (!c)
         return;
     plan.features = initial_features_of(release);
     if (scram_users_parse(t, flag_list(&t->flags, "add-scram"), &plan.users) &&

@@ -41,14 +41,15 @@ struct server {
     struct tool *tool;
     struct config *config;
     struct node_presets presets;
-    bool embedded;
-    const char *registry; /* its URL; NULL: there is none */
+    bool embedded;        /* the node runs without a settings file */
+    const char *registry; /* the URL of the node's schema registry; NULL if it has none */
 };
 
 static void print_getting_started(struct server *s, unsigned port)
 {
     struct tool *t = s->tool;
-    const char *client = s->presets.secured.client, *host = s->presets.host;
+    const char *client = s->presets.secured.client;
+    const char *host = s->presets.host;
     const char *at = arena_printf(&t->arena, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
     const char *to = client ? arena_printf(&t->arena, "%s --command-config %s", at, client) : at;
     const bool has_other_default = t->world->env && t->world->env(t->world->arg, "WEIR_BOOTSTRAP_SERVERS");
@@ -71,10 +72,13 @@ static void print_getting_started(struct server *s, unsigned port)
                 "  %s consume hello --from-beginning%s\n\n"
                 "The last command keeps waiting for new records, until you press Ctrl-C there.\n",
                 program, flags, program, flags, program, flags);
-    if (*page)
-        rows_printf(&t->rows, "The status page is at %s://%s%s\n",
-                    strstr(config_http_listener(s->config, HTTP_METRICS).protocol, "SSL") ? "https" : "http",
-                    *page == ':' ? "127.0.0.1" : "", page);
+    if (*page) {
+        const bool has_tls = strstr(config_http_listener(s->config, HTTP_METRICS).protocol, "SSL");
+        const char *missing_host = *page == ':' ? "127.0.0.1" : "";
+
+        rows_printf(&t->rows, "The status page is at %s://%s%s\n", has_tls ? "https" : "http", missing_host,
+                    page);
+    }
     if (s->registry)
         rows_printf(&t->rows, "The schema registry is at %s\n", s->registry);
     rows_printf(&t->rows, "Ctrl-C here stops the node; what it stores stays in %s.\n",
@@ -126,13 +130,16 @@ static bool is_misconfigured(struct tool *t, const struct config *c, enum err wh
            (why == E_NOENT && !storage_is_formatted(t, c));
 }
 
-/* The node has ended. Its log has the reason. */
+/* Chooses the exit code when the node has ended. The node has logged the reason itself. */
 static void on_node_stopped(void *arg, enum err why, const char *text)
 {
     struct server *s = arg;
 
     (void)text;
-    s->tool->exit = !why ? EXIT_OK : is_misconfigured(s->tool, s->config, why) ? EXIT_CONFIG : EXIT_FAILED;
+    if (!why)
+        s->tool->exit = EXIT_OK;
+    else
+        s->tool->exit = is_misconfigured(s->tool, s->config, why) ? EXIT_CONFIG : EXIT_FAILED;
     config_drop(s->config);
 }
 
@@ -191,6 +198,8 @@ static void start_node(struct server *s)
     s->tool->running = server_start(s->tool->io, &options) != NULL;
 }
 
+/* Formats the directories and starts the node, once the cluster's id is settled. An empty `cluster_id` leaves
+ * the choice to format_log_dirs(). */
 static void on_cluster_formed(void *arg, enum err err, const char *cluster_id)
 {
     struct server *s = arg;
@@ -199,7 +208,10 @@ static void on_cluster_formed(void *arg, enum err err, const char *cluster_id)
         start_node(s);
         return;
     }
-    s->tool->exit = err == E_CANCELED ? EXIT_OK : err ? EXIT_FAILED : EXIT_CONFIG;
+    if (err == E_CANCELED)
+        s->tool->exit = EXIT_OK;
+    else
+        s->tool->exit = err ? EXIT_FAILED : EXIT_CONFIG; /* without `err`, the formatting has failed */
     config_drop(s->config);
 }
 
@@ -231,6 +243,8 @@ static bool check_can_form(struct server *s)
     return false;
 }
 
+/* A new node of a cluster must first agree on the cluster's id with the other nodes. A single node, or one
+ * that already has a formatted directory, needn't. */
 static void format_and_start(struct server *s)
 {
     const struct forming_options forming = {.config = s->config, .done = on_cluster_formed, .arg = s};
@@ -287,8 +301,10 @@ static void issue_credentials(struct tool *t, const struct node_source *from)
  * for. */
 static const char **settings_from_flags(struct tool *t, int *n)
 {
-    const struct flag_value *a = flag_list(&t->flags, "set"), *b = flag_list(&t->flags, "override");
-    const char **all = arena_array(&t->arena, const char *, (size_t)a->n + (size_t)b->n + 5);
+    enum { SHORTHAND_FLAGS = 5 };
+    const struct flag_value *a = flag_list(&t->flags, "set");
+    const struct flag_value *b = flag_list(&t->flags, "override");
+    const char **all = arena_array(&t->arena, const char *, (size_t)a->n + (size_t)b->n + SHORTHAND_FLAGS);
 
     *n = 0;
     if (flag_given(&t->flags, "cluster"))
@@ -325,8 +341,8 @@ void cmd_server(struct tool *t)
 {
     struct server *s = arena_alloc(&t->arena, sizeof(*s));
     const char *path = flag_text(&t->flags, "config");
-    const bool checks = flag_given(&t->flags, "check"), issues = flag_given(&t->flags, "issue-credentials");
-    struct node_source from;
+    const bool checks = flag_given(&t->flags, "check");
+    const bool issues = flag_given(&t->flags, "issue-credentials");
     int n;
     const char **sets = settings_from_flags(t, &n);
 
@@ -349,14 +365,14 @@ void cmd_server(struct tool *t)
     }
     if (!watch_process(t))
         return;
-    from = (struct node_source){.path = path,
-                                .sets = sets,
-                                .n_sets = n,
-                                .data = path ? NULL : flag_text(&t->flags, "data"),
-                                .port = path ? NODE_PORT : flag_number(&t->flags, "port"),
-                                .starts = !checks && !issues,
-                                .issues = issues,
-                                .strict = checks};
+    const struct node_source from = {.path = path,
+                                     .sets = sets,
+                                     .n_sets = n,
+                                     .data = path ? NULL : flag_text(&t->flags, "data"),
+                                     .port = path ? NODE_PORT : flag_number(&t->flags, "port"),
+                                     .starts = !checks && !issues,
+                                     .issues = issues,
+                                     .strict = checks};
     if (issues) {
         issue_credentials(t, &from);
         return;

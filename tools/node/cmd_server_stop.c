@@ -35,9 +35,10 @@ static void stop_node(struct tool *t, const struct local_node *p)
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "node", atoll(p->id));
     row_int(&t->rows, "process", p->pid);
+    const char *where = p->dir ? arena_printf(&t->arena, ", directory %s", p->dir) : "";
     if (!t->as_script)
-        rows_printf(&t->rows, "%s node %s (process %d%s%s).\n", dry ? "Would stop" : "Stopping", p->id,
-                    p->pid, p->dir ? ", directory " : "", p->dir ? p->dir : "");
+        rows_printf(&t->rows, "%s node %s (process %d%s).\n", dry ? "Would stop" : "Stopping", p->id, p->pid,
+                    where);
     row_end(&t->rows);
 }
 

@@ -26,13 +26,14 @@ static const char *const UPDATE_MODES[] = {[CONFIG_READ_ONLY] = "read-only",
                                            [CONFIG_CLUSTER_WIDE] = "cluster-wide",
                                            [CONFIG_DYNAMIC] = "dynamic"};
 
-/* NULL if the row names neither words nor a range. */
+/* Describes the values that the setting takes. Returns NULL if its row names neither words nor a range. */
 static const char *valid_values(const struct config_row *setting, struct arena *a)
 {
     if (setting->words || isinf(setting->min))
         return setting->words;
-    return isinf(setting->max) ? arena_printf(a, "at least %.16g", setting->min)
-                               : arena_printf(a, "%.16g to %.16g", setting->min, setting->max);
+    if (isinf(setting->max))
+        return arena_printf(a, "at least %.16g", setting->min);
+    return arena_printf(a, "%.16g to %.16g", setting->min, setting->max);
 }
 
 static enum config_update update_mode(enum config_id id)
@@ -42,7 +43,8 @@ static enum config_update update_mode(enum config_id id)
     return config_is_throttle_rate(id) ? CONFIG_CLUSTER_WIDE : config_row(id)->update;
 }
 
-/* `weir configs` may show an internal setting, so its whole name still gets an explanation. */
+/* Returns true if `word` is part of the setting's name. An internal setting is found only by its whole name,
+ * which a user may have seen in the output of `weir configs`. */
 static bool is_asked_for(const struct config_row *setting, const char *word)
 {
     return setting->is_internal ? strcmp(setting->name, word) == 0 : strstr(setting->name, word) != NULL;
@@ -84,8 +86,8 @@ static void explain_settings(struct tool *t, const char *word)
         tool_fail(t, "no setting has \"%s\" in its name; `weir settings` lists all", word);
 }
 
-/* The file needn't have all that a node needs, and no default applies. A script reads the value, so no byte
- * is escaped. */
+/* Prints the value that a properties file has for one setting, or an empty line. The file needn't have all
+ * that a node needs, and no default applies. A script reads the value, so no byte is escaped. */
 static void print_value_in_file(struct tool *t, const char *name, const char *path)
 {
     struct properties file;

@@ -106,6 +106,8 @@ bool storage_is_formatted(struct tool *t, const struct config *c)
 
 /* ---- info ---- */
 
+/* Reads the directory's meta.properties into `meta`. Returns what is wrong with the directory, or NULL.
+ * `first` is from the first good directory, whose cluster id the others must share. */
 static const char *dir_problem_text(struct tool *t, const char *dir, const struct log_meta *first,
                                     struct log_meta *meta)
 {
@@ -164,7 +166,8 @@ static void show_storage_info(struct tool *t)
 
     if (!c)
         return;
-    int n = storage_dirs(t, c, &dirs), faults = 0;
+    const int n = storage_dirs(t, c, &dirs);
+    int faults = 0;
     const char **problems = arena_array(&t->arena, const char *, n);
     for (int i = 0; i < n; i++) {
         problems[i] = dir_problem_text(t, dirs[i], &first, &meta);
@@ -228,15 +231,12 @@ void storage_print_feature_dependencies(struct tool *t)
     if (list->n == 0)
         tool_usage(t, "--feature name=level is missing");
     for (int i = 0; i < list->n && !t->ended; i++) {
-        const struct feature_row *f;
-        int level;
-
         if (!property_parse(&t->arena, list->list[i], &p)) {
             tool_usage(t, "--feature takes name=level, not \"%s\"", list->list[i]);
             return;
         }
-        level = atoi(p.value);
-        f = feature_find(SLICE(p.name));
+        const int level = atoi(p.value);
+        const struct feature_row *f = feature_find(SLICE(p.name));
         if (!f)
             tool_fail(t, "there is no feature \"%s\"", p.name);
         else if (level < f->min || level > f->max)
@@ -275,6 +275,8 @@ void cmd_storage(struct tool *t)
     tool_usage(t, "storage takes one of format, info, version-mapping, feature-dependencies, random-uuid");
 }
 
+/* Returns the settings with which a command opens a stopped controller's metadata log. Retention is off, so
+ * that the command deletes nothing. */
 static struct quorum_settings offline_settings(const struct config *c, const struct log_meta *meta)
 {
     struct quorum_settings s = {.dir = config_metadata_dir(c),
@@ -297,17 +299,20 @@ struct file *storage_lock_controller(struct tool *t, const struct config *c, str
     const char *dir = config_metadata_dir(c);
     struct file *lock = NULL;
     struct log_meta meta;
-    enum err err = config_is_controller(c) ? log_dir_lock(t->io, dir, &lock) : E_OK;
 
     if (!config_is_controller(c)) {
         tool_fail(t, "process.roles: this node isn't a controller. Only controllers need this command; give "
                      "it a controller's settings");
-    } else if (err == E_BUSY) {
+        return NULL;
+    }
+    const enum err lock_err = log_dir_lock(t->io, dir, &lock);
+    const enum err meta_err = lock_err ? E_OK : log_meta_read(t->io, dir, &meta);
+    if (lock_err == E_BUSY) {
         tool_fail(t, "%s: a process uses this directory: stop the node first", dir);
-    } else if (err) {
-        tool_fail(t, "%s: %s", dir, err_text(err));
-    } else if ((err = log_meta_read(t->io, dir, &meta)) != E_OK) {
-        tool_fail(t, "%s/meta.properties: %s", dir, err_text(err));
+    } else if (lock_err) {
+        tool_fail(t, "%s: %s", dir, err_text(lock_err));
+    } else if (meta_err) {
+        tool_fail(t, "%s/meta.properties: %s", dir, err_text(meta_err));
     } else if (meta.node_id != config_int(c, C_node_id)) {
         tool_fail(t, "%s: meta.properties says node.id=%d, the settings say %d", dir, meta.node_id,
                   (int)config_int(c, C_node_id));

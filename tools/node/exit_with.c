@@ -1,5 +1,6 @@
-/* PR_SET_PDEATHSIG can't do this job. It fires when the parent's thread ends, which happens early in Java and
- * Go. And the test isn't the parent if a script or `weir lab` has started the node. */
+/* A thread watches the other process. PR_SET_PDEATHSIG can't do this job: it fires when the parent's thread
+ * ends, which happens early in Java and Go. And the test isn't the parent if a script or `weir lab` has
+ * started the node. */
 #include "tools/node/exit_with.h"
 #include "base/system/system.h"
 #include <errno.h>
@@ -20,7 +21,8 @@ bool exit_with_read_flag(struct tool *t, pid_t *out)
     return true;
 }
 
-/* A clean shutdown could wait for other nodes that are ending too, or for a reader of the log. */
+/* Uses SIGKILL, because a clean shutdown could wait for other nodes that are ending too, or for a reader of
+ * the log. */
 static void *kill_self_after_exit(void *watch)
 {
     system_watch_wait(watch);

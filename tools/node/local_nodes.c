@@ -24,14 +24,16 @@ static void file_settings_read(struct tool *t, struct local_node *p, const char 
     if (!whole_file_read(t->io, path, SIZE_MAX, &text))
         properties_parse(&t->arena, bytes_slice(&text), &of_file);
     bytes_drop(&text);
-    const char *id = properties_get(&of_file, "node.id"), *roles = properties_get(&of_file, "process.roles");
+    const char *id = properties_get(&of_file, "node.id");
+    const char *roles = properties_get(&of_file, "process.roles");
     if (id)
         p->id = arena_str(&t->arena, slice_trim(SLICE(id)));
     if (roles)
         p->roles = roles;
 }
 
-/* Finds node.id and process.roles in the arguments and the file. The arguments override the file. */
+/* Finds node.id and process.roles in the node's arguments, which are the `words` from index `from` on, and in
+ * the settings file that they name. The arguments override the file. */
 static void settings_read(struct tool *t, struct local_node *p, char **words, int n, int from)
 {
     const char *file = NULL;
@@ -70,14 +72,16 @@ static void directory_read(struct tool *t, struct local_node *p)
     p->cluster_id = arena_str(&t->arena, SLICE(meta.cluster_id));
 }
 
+/* Returns NULL unless the process is `weir server`, under that name or that of Kafka's script. */
 static struct local_node *node_from_process(struct tool *t, const struct system_process *process)
 {
     char **words = process->words;
-    int n = process->n_words, from;
+    const int n = process->n_words;
+    int from; /* the index of the first argument after the command's name */
 
     if (n >= 2 && strcmp(basename(words[0]), "weir") == 0 && strcmp(words[1], "server") == 0)
         from = 2;
-    else if (n >= 1 && strncmp(basename(words[0]), "kafka-server-start", 18) == 0)
+    else if (n >= 1 && slice_starts_with(SLICE(basename(words[0])), "kafka-server-start"))
         from = 1;
     else
         return NULL;
@@ -90,11 +94,16 @@ static struct local_node *node_from_process(struct tool *t, const struct system_
 
 struct local_node *local_nodes_find(struct tool *t)
 {
-    struct local_node *first = NULL, **end = &first;
+    struct local_node *first = NULL;
+    struct local_node **end = &first;
 
-    for (const struct system_process *p = system_list_processes(&t->arena); p; p = p->next)
-        if (p->pid != getpid() && (*end = node_from_process(t, p)))
+    for (const struct system_process *p = system_list_processes(&t->arena); p; p = p->next) {
+        if (p->pid == getpid())
+            continue;
+        *end = node_from_process(t, p);
+        if (*end)
             end = &(*end)->next;
+    }
     return first;
 }
 
@@ -104,6 +113,8 @@ int local_kafka_arguments(struct tool *t, const char *settings, char ***out)
 
     if (stat(settings, &wanted) != 0)
         return 0;
+    /* The settings file follows Kafka's main class. Files are compared by inode, because the JVM may know the
+     * file by another path. */
     for (const struct system_process *p = system_list_processes(&t->arena); p; p = p->next)
         for (int i = 1; i < p->n_words; i++)
             if (strcmp(p->words[i - 1], "kafka.Kafka") == 0 &&

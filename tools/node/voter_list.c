@@ -17,12 +17,13 @@ static struct slice trim(struct slice s)
     return s;
 }
 
-/* Like slice_cut(), but false if `c` is missing. */
+/* Like slice_cut(), but returns false if `rest` has no `c`. */
 static bool split_at(struct slice *rest, uint8_t c, struct slice *out)
 {
     return slice_cut(rest, c, out) && rest->p;
 }
 
+/* Takes "HOST:" or "[IPV6]:" from the front of `rest`. */
 static bool host_parse(struct slice *rest, struct formatted_voter *v, char *why)
 {
     struct slice host;

@@ -18,6 +18,7 @@ const struct flag flags_schemas_import[] = {
 };
 /* clang-format on */
 
+/* One version of a subject in the source registry. */
 struct item {
     struct schema_version version;
     bool is_deleted, is_visited, is_copied;
@@ -26,17 +27,20 @@ struct item {
 struct import {
     struct tool *tool;
     struct registry_client source, *target;
-    struct map items;             /* by their paths */
-    struct properties configs;    /* the path and the body of each request */
-    struct properties modes;      /* the path and the mode of each subject that has one */
-    VECTOR(struct item *) copied; /* now or earlier; each comes after those that it refers to */
+    struct map items;          /* the source's versions, by their paths */
+    struct properties configs; /* the path and the body of each PUT that copies settings */
+    struct properties modes;   /* the path and the mode of each subject that has one */
+    /* The versions that the target has, from this import or an earlier one. Each comes after those that it
+     * refers to. */
+    VECTOR(struct item *) copied;
     struct arena scratch;
     int n_new, n_refused, n_differences;
 };
 
 /* ---- reading the source ---- */
 
-/* It passes on all settings, so that the target can refuse those that it would ignore. */
+/* Reads the settings at `path`, if there are any, and adds to `out` the body of the PUT that would set them.
+ * All settings are passed on, so that the target can refuse those that it would ignore. */
 static bool read_config(struct registry_client *r, struct arena *a, const char *path, struct properties *out)
 {
     const struct doc *config = registry_send(r, a, "GET", path, NULL, DOC_OBJECT);
@@ -58,7 +62,8 @@ static bool read_config(struct registry_client *r, struct arena *a, const char *
     return true;
 }
 
-/* *out NULL: it isn't set. */
+/* Sets *out to the member `name` of the object at `path`, or to NULL if it isn't set. Returns false if the
+ * request fails. */
 static bool fetch_setting(struct registry_client *r, struct arena *a, const char *path, const char *name,
                           const char **out)
 {
@@ -121,7 +126,8 @@ static void on_signal(int number)
     is_interrupted = 1;
 }
 
-/* Frees the last request. False: the import has to stop. */
+/* Frees the memory of the previous request. Returns false if the import has to stop, after an error or
+ * Ctrl-C. */
 static bool begin_step(struct import *im)
 {
     arena_reset(&im->scratch);
@@ -139,13 +145,14 @@ static void report_refusal(struct import *im, const char *path)
         tool_warn(im->tool, "weir: %s isn't copied: %s", path, im->target->why);
 }
 
-/* Its schema is NULL if the version can't be parsed. */
+/* Returns what schema_is_same() compares: the parsed schema and its references. The schema is NULL if the
+ * version can't be parsed. */
 static struct schema_identity identify(struct registry_client *r, struct arena *a,
                                        const struct schema_version *v)
 {
     struct schema_identity identity = {.schema = version_parse(r, a, v)};
 
-    for (const struct schema_reference *to = v->references.v; to < v->references.v + v->references.n; to++)
+    each (to, v->references)
         *vector_add(a, &identity.references) =
             (struct reference){SLICE(to->name), SLICE(to->target.subject), (int32_t)to->target.number};
     return identity;
@@ -157,8 +164,8 @@ static void report_difference(struct import *im, const char *path, const char *h
     tool_warn(im->tool, "weir: %s is %s here, but %s in the registry of --from", path, here, there);
 }
 
-/* An id keeps its first GUID. So a schema that weir 0.3.0 has imported with another layout has another GUID
- * than in the source. */
+/* Reports it if the target's GUID of a version, `here`, differs from the source's. An id keeps its first
+ * GUID, so the import can't correct that. */
 static void compare_guids(struct import *im, const struct schema_version *v, const char *here)
 {
     if (v->guid && here && strcasecmp(v->guid, here) != 0)
@@ -167,8 +174,9 @@ static void compare_guids(struct import *im, const struct schema_version *v, con
                           here, v->guid);
 }
 
-/* The same id proves nothing, because all registries count from 1. Another text doesn't either, because each
- * has its own layout. */
+/* Returns true if the target already has this version, with the same id and an equivalent schema. The same id
+ * alone proves nothing, because all registries count from 1. And the texts can't be compared, because each
+ * registry has its own layout. */
 static bool target_has(struct import *im, const struct schema_version *v)
 {
     struct arena *a = &im->scratch;
@@ -177,8 +185,8 @@ static bool target_has(struct import *im, const struct schema_version *v)
     if (!version_fetch(im->target, a, v->name, &found) || found.id != v->id ||
         !slice_eq(version_contract_text(a, v), version_contract_text(a, &found)))
         return false;
-    const struct schema_identity wanted = identify(im->target, a, v),
-                                 present = identify(im->target, a, &found);
+    const struct schema_identity wanted = identify(im->target, a, v);
+    const struct schema_identity present = identify(im->target, a, &found);
     struct schema_work w = version_work_begin(im->target, a);
 
     if (!wanted.schema || !present.schema || !schema_is_same(&w, &wanted, &present, true))
@@ -195,7 +203,9 @@ static bool target_has_config(struct import *im, const struct property *config)
            strcmp(found.v[0].value, config->value) == 0;
 }
 
-/* If a reference isn't copied, the target may have another schema under its name. */
+/* Copies the versions that this one refers to, and then this one. Returns true if the target has it
+ * afterwards. A version is refused if one of its references isn't copied, because the target may have another
+ * schema under that name. */
 static bool copy_version(struct import *im, struct item *item, int depth)
 {
     const struct schema_version *v = &item->version;
@@ -226,11 +236,13 @@ static bool copy_version(struct import *im, struct item *item, int depth)
         *vector_add(&im->tool->arena, &im->copied) = item;
     else
         report_refusal(im, version_path(a, v->name));
-    return item->is_copied = ok;
+    item->is_copied = ok;
+    return ok;
 }
 
 /* ---- comparing afterwards: false means that a request to the target has failed ---- */
 
+/* Reports the subject's versions that only the target has, or that are deleted only there. */
 static bool compare_versions(struct import *im, const char *subject)
 {
     struct listed_versions all;
@@ -240,17 +252,21 @@ static bool compare_versions(struct import *im, const char *subject)
     for (int i = 0; i < all.n; i++) {
         const char *path = version_path(&im->scratch, (struct version_name){subject, all.v[i].number});
         const struct item *item = map_get(&im->items, SLICE(path));
+        const char *here = all.v[i].is_deleted ? "soft-deleted" : "present";
 
-        if (!item || (all.v[i].is_deleted && !item->is_deleted))
-            report_difference(im, path, all.v[i].is_deleted ? "soft-deleted" : "present",
-                              item ? "present" : "missing");
+        if (!item)
+            report_difference(im, path, here, "missing");
+        else if (all.v[i].is_deleted && !item->is_deleted)
+            report_difference(im, path, here, "present");
     }
     return true;
 }
 
+/* Reports a compatibility level that the subject has only in the target. */
 static bool compare_level(struct import *im, const char *subject)
 {
-    const char *path = registry_path(&im->scratch, "/config/", subject, ""), *level;
+    const char *path = registry_path(&im->scratch, "/config/", subject, "");
+    const char *level;
     const bool ok = fetch_setting(im->target, &im->scratch, path, "compatibilityLevel", &level);
 
     if (level && !strstr(properties_get(&im->configs, path) ?: "", "\"compatibility\""))
@@ -258,8 +274,8 @@ static bool compare_level(struct import *im, const char *subject)
     return ok;
 }
 
-/* Only READONLY is copied, once nothing is missing. IMPORT would turn the checks off, and READWRITE would
- * block the next import. */
+/* Reports it if the subject's mode differs between the registries. Only READONLY is copied, and only once no
+ * version is missing. IMPORT would turn the checks off, and READWRITE would block the next import. */
 static bool copy_or_compare_mode(struct import *im, const char *subject)
 {
     const char *path = registry_path(&im->scratch, "/mode/", subject, ""), *here;
@@ -290,20 +306,27 @@ static void compare_all(struct import *im)
 
 /* ---- the command ---- */
 
-/* A read-only subject refuses even a request that changes nothing, so each change is preceded by a look. */
+/* Soft-deletes the version in the target, unless it is deleted there already. */
+static void copy_deletion(struct import *im, const struct item *item)
+{
+    const char *path = version_path(&im->scratch, item->version.name);
+    const bool has_deleted = registry_send(im->target, &im->scratch, "GET", path, NULL, DOC_OBJECT) &&
+                             registry_send(im->target, &im->scratch, "DELETE", path, NULL, DOC_NUMBER);
+
+    if (!has_deleted && im->target->status != 404)
+        report_refusal(im, arena_printf(&im->scratch, "the deletion of %s", path));
+}
+
+/* Copies the versions, then their deletions, and then the settings. Each change is preceded by a look at the
+ * target, because a read-only subject refuses even a request that changes nothing. */
 static void copy_all(struct import *im)
 {
     map_each (struct item, item, &im->items)
         copy_version(im, item, 0);
-    for (int i = im->copied.n - 1; i >= 0 && begin_step(im); i--) {
-        const char *path = version_path(&im->scratch, im->copied.v[i]->version.name);
-
-        if (im->copied.v[i]->is_deleted &&
-            !(registry_send(im->target, &im->scratch, "GET", path, NULL, DOC_OBJECT) &&
-              registry_send(im->target, &im->scratch, "DELETE", path, NULL, DOC_NUMBER)) &&
-            im->target->status != 404)
-            report_refusal(im, arena_printf(&im->scratch, "the deletion of %s", path));
-    }
+    /* Backwards, because a version can't be deleted while a live one refers to it. */
+    for (int i = im->copied.n - 1; i >= 0 && begin_step(im); i--)
+        if (im->copied.v[i]->is_deleted)
+            copy_deletion(im, im->copied.v[i]);
     for (int i = 0; i < im->configs.n && begin_step(im); i++)
         if (!target_has_config(im, &im->configs.v[i]) &&
             !registry_send(im->target, &im->scratch, "PUT", im->configs.v[i].name, im->configs.v[i].value,
@@ -333,8 +356,9 @@ static void print_summary(struct import *im, const char *mode)
         t->exit = EXIT_FAILED;
 }
 
-/* The first Ctrl-C waits, so that the mode is restored. A request that has timed out may still have set
- * it. */
+/* Puts the target into the mode IMPORT, copies everything, and sets the final mode. The first Ctrl-C only
+ * stops the copying, so that the mode is still restored. It is also restored if the request for IMPORT has
+ * timed out, because that request may still have taken effect. */
 static bool write_target(struct import *im)
 {
     struct tool *t = im->tool;

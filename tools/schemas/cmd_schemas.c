@@ -50,13 +50,15 @@ const struct flag flags_schemas_take_over[] = {FLAG_YES, FLAG_REGISTRY, FLAGS_CL
 
 /* ---- arguments ---- */
 
-/* NULL: there is none. */
+/* Returns the subject that the first argument or --subject names, or NULL. */
 static const char *chosen_subject(const struct tool *t)
 {
     return t->flags.n_rest > 0 ? t->flags.rest[0] : flag_text(&t->flags, "subject");
 }
 
-/* An empty subject, as from a script's unset variable, must not stand for all subjects. */
+/* Checks that the command has `min` to `max` arguments, counting --subject, and that its numbers are valid.
+ * An empty subject, as from a script's unset variable, is refused, so that it can't stand for all
+ * subjects. */
 static bool check_arguments(struct tool *t, int min, int max, const char *usage)
 {
     static const char *const numbers[] = {"version", "id", "from", "to", NULL};
@@ -79,6 +81,7 @@ static struct version_name chosen_version(struct tool *t, const char *flag)
                                  flag_given(&t->flags, flag) ? flag_number(&t->flags, flag) : LATEST_VERSION};
 }
 
+/* Takes the schema's type from `name`, the value of --type, or else from the ending of `path`. */
 static bool choose_type(const char *name, const char *path, enum schema_type *out)
 {
     static const char *const endings[SCHEMA_TYPES] = {
@@ -172,7 +175,8 @@ void cmd_schemas_list(struct tool *t)
         registry_run_command(t, chosen_subject(t) ? list_versions : list_subjects);
 }
 
-/* Adds the field, if the version has that part, and prints it at a terminal. */
+/* Adds a version's metadata or rules to the JSON output, and prints them at a terminal. Does nothing if the
+ * version lacks that part. */
 static void show_contract_part(struct tool *t, const char *name, const struct doc *d)
 {
     struct bytes text = {.heap = t->heap};
@@ -186,15 +190,20 @@ static void show_contract_part(struct tool *t, const char *name, const struct do
     bytes_drop(&text);
 }
 
-/* A file or a pipe gets only the schema, so that it can be registered again. */
+/* Prints a schema. The heading and the references go only to a terminal. A file or a pipe gets only the
+ * schema, so that it can be registered again. */
 static bool show_schema(struct registry_client *r)
 {
     static const struct layout reference_layout = {.line = "reference {name}={subject}:{version}\n"};
     struct tool *t = r->tool;
     struct schema_version v;
+    bool is_found;
 
-    if (chosen_subject(t) ? !version_fetch(r, &t->arena, chosen_version(t, "version"), &v)
-                          : !version_fetch_by_id(r, &t->arena, flag_number(&t->flags, "id"), &v))
+    if (chosen_subject(t))
+        is_found = version_fetch(r, &t->arena, chosen_version(t, "version"), &v);
+    else
+        is_found = version_fetch_by_id(r, &t->arena, flag_number(&t->flags, "id"), &v);
+    if (!is_found)
         return false;
     row_begin(&t->rows, NULL);
     add_version_fields(&t->rows, &v);
@@ -229,7 +238,8 @@ void cmd_schemas_show(struct tool *t)
         registry_run_command(t, show_schema);
 }
 
-/* Two versions may differ in nothing but their references, their metadata or their rules. */
+/* Returns the text that `diff` compares. It includes the references, the metadata and the rules, because two
+ * versions may differ in nothing else. */
 static struct slice text_with_references(struct arena *a, const struct schema_version *v)
 {
     const struct slice contract = version_contract_text(a, v);
@@ -250,6 +260,7 @@ static struct slice text_with_references(struct arena *a, const struct schema_ve
     return text;
 }
 
+/* Sets *number to the subject's latest version before `newer` that isn't deleted. */
 static bool find_previous(struct registry_client *r, struct version_name newer, int64_t *number)
 {
     struct listed_versions all;
@@ -257,9 +268,9 @@ static bool find_previous(struct registry_client *r, struct version_name newer, 
     if (!versions_fetch(r, &r->tool->arena, newer.subject, false, &all))
         return false;
     *number = 0;
-    for (int i = 0; i < all.n; i++)
-        if (all.v[i].number < newer.number && all.v[i].number > *number)
-            *number = all.v[i].number;
+    each (version, all)
+        if (version->number < newer.number && version->number > *number)
+            *number = version->number;
     return *number > 0 ||
            registry_fail(r, 404, "%s has no version before %" PRId64, newer.subject, newer.number);
 }
@@ -304,19 +315,19 @@ void cmd_schemas_diff(struct tool *t)
 
 /* ---- register and check ---- */
 
-/* The response to a registration has only the id. A look-up tells the version. */
+/* Registers the file's schema. The response has only the schema's id, so a second request looks up its
+ * version. */
 static bool register_file(struct registry_client *r)
 {
     struct tool *t = r->tool;
     struct arena *a = &t->arena;
     const char *subject = chosen_subject(t);
-    const struct doc *found;
     struct schema_version v;
 
     if (!read_schema_file(t, t->flags.rest[1], &v) ||
         !version_post(r, a, registry_path(a, "/subjects/", subject, "/versions"), &v))
         return false;
-    found = version_post(r, a, registry_path(a, "/subjects/", subject, ""), &v);
+    const struct doc *found = version_post(r, a, registry_path(a, "/subjects/", subject, ""), &v);
     if (!doc_int(doc_get(found, "id"), 1, INT32_MAX, &v.id) ||
         !doc_int(doc_get(found, "version"), 1, INT32_MAX, &v.name.number))
         return registry_fail(r, STATUS_INVALID, "the schema is registered, but its version is unknown: %s",
@@ -335,7 +346,8 @@ void cmd_schemas_register(struct tool *t)
         registry_run_command(t, register_file);
 }
 
-/* problems: an array of texts, or NULL. Returns true. */
+/* Prints the result of a check, and sets the exit code. `problems` is an array of texts, or NULL. Always
+ * returns true, because the check itself has worked. */
 static bool print_verdict(struct tool *t, bool passes, const char *verdict, const struct doc *problems)
 {
     static const struct layout layout = {.line = "- {}\n"};
@@ -354,13 +366,14 @@ static bool print_verdict(struct tool *t, bool passes, const char *verdict, cons
     return true;
 }
 
+/* Checks that the file's schema is valid and, with --subject, compatible. Returns false if the registry's
+ * trouble has prevented a verdict. */
 static bool check_file(struct registry_client *r)
 {
     struct tool *t = r->tool;
     struct arena *a = &t->arena;
     const char *subject = flag_text(&t->flags, "subject");
     struct listed_versions versions;
-    const struct doc *response;
     struct schema_version v;
 
     if (!read_schema_file(t, tool_first_argument(t), &v))
@@ -374,8 +387,9 @@ static bool check_file(struct registry_client *r)
                print_verdict(t, true,
                              arena_printf(a, "the schema is valid, and %s has no versions yet", subject),
                              NULL);
-    if (!(response = version_post(
-              r, a, registry_path(a, "/compatibility/subjects/", subject, "/versions?verbose=true"), &v)))
+    const struct doc *response = version_post(
+        r, a, registry_path(a, "/compatibility/subjects/", subject, "/versions?verbose=true"), &v);
+    if (!response)
         return r->status == 422 && print_verdict(t, false, r->why, NULL);
     const bool passes = doc_is(doc_get(response, "is_compatible"), DOC_TRUE);
 
@@ -398,13 +412,15 @@ static bool show_or_set_level(struct registry_client *r)
 {
     struct tool *t = r->tool;
     struct arena *a = &t->arena;
-    const char *subject = chosen_subject(t), *level = flag_text(&t->flags, "set");
+    const char *subject = chosen_subject(t);
+    const char *level = flag_text(&t->flags, "set");
     const char *path = subject ? registry_path(a, "/config/", subject, "") : "/config";
-    const struct doc *config;
 
-    if ((level && !registry_put(r, a, path, "compatibility", level)) ||
-        !(config =
-              registry_send(r, a, "GET", arena_printf(a, "%s?defaultToGlobal=true", path), NULL, DOC_OBJECT)))
+    if (level && !registry_put(r, a, path, "compatibility", level))
+        return false;
+    const struct doc *config =
+        registry_send(r, a, "GET", arena_printf(a, "%s?defaultToGlobal=true", path), NULL, DOC_OBJECT);
+    if (!config)
         return false;
     row_begin(&t->rows, NULL);
     row_str(&t->rows, "subject", subject);
@@ -420,13 +436,15 @@ void cmd_schemas_compatibility(struct tool *t)
         registry_run_command(t, show_or_set_level);
 }
 
-/* Only what is soft-deleted can be deleted permanently. A second soft deletion gets the status 404. */
+/* Deletes a version or a whole subject. Only what is soft-deleted can be deleted permanently, so --permanent
+ * sends two requests. The first may get the status 404, if the soft deletion has happened earlier. */
 static bool delete_versions(struct registry_client *r)
 {
     struct tool *t = r->tool;
     struct arena *a = &t->arena;
     const struct version_name name = chosen_version(t, "version");
-    const bool is_one = flag_given(&t->flags, "version"), is_permanent = flag_given(&t->flags, "permanent");
+    const bool is_one = flag_given(&t->flags, "version");
+    const bool is_permanent = flag_given(&t->flags, "permanent");
     const char *path = is_one ? version_path(a, name) : registry_path(a, "/subjects/", name.subject, "");
     const char *what = is_one ? arena_printf(a, "version %" PRId64, name.number) : "all versions";
     const enum doc_kind kind = is_one ? DOC_NUMBER : DOC_ARRAY;

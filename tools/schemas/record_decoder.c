@@ -15,7 +15,7 @@ enum {
     REFUSAL_KEPT_MS = 30000
 };
 
-/* Whether a subject has a schema. Only a "no" expires. */
+/* Whether a schema is a version of a subject. A "no" is asked again at `retry_ms`; a "yes" never expires. */
 struct membership {
     const char *subject;
     bool is_member;
@@ -34,7 +34,8 @@ struct record_decoder {
     struct registry_client *(*get_registry)(void *arg);
     void *arg;
     struct registry_client *registry; /* NULL: no record has needed it yet */
-    int64_t paused_until_ms;          /* until then, its last error stands for all new ids */
+    /* Until this time, the registry isn't asked, and its last error stands for all new ids. */
+    int64_t paused_until_ms;
     struct arena cache;
     struct map by_id;
     struct bytes json;
@@ -79,6 +80,8 @@ static void empty_cache(struct record_decoder *d)
     arena_reset(&d->cache);
 }
 
+/* After a failure, pauses for PAUSE_FACTOR times as long as the failed request has taken, so that an
+ * unavailable registry slows decoding down only a little. */
 static void pause_requests(struct record_decoder *d, int64_t began_ms)
 {
     d->paused_until_ms = now_ms() + PAUSE_MIN_MS + PAUSE_FACTOR * (now_ms() - began_ms);
@@ -92,11 +95,14 @@ static bool fetch_version(struct record_decoder *d, struct schema_id key, struct
            version_fetch_by_id(d->registry, &d->cache, id, v);
 }
 
-/* NULL: the registry is unavailable. */
+/* Asks the registry for a schema, and caches the answer, even a refusal. Returns NULL if the registry is
+ * unavailable. */
 static struct cached_schema *fetch_schema(struct record_decoder *d, struct schema_id key)
 {
     struct registry_client *r = d->registry;
-    const bool may_have_moved = !r->urls && r->addresses.n > 0; /* that broker may have stopped since */
+    /* If a broker has named the registry earlier, that broker may have stopped since. A second try asks
+     * anew. */
+    const bool may_have_moved = !r->urls && r->addresses.n > 0;
     const int64_t began_ms = now_ms();
     struct schema_version v;
 
@@ -123,7 +129,8 @@ static struct cached_schema *fetch_schema(struct record_decoder *d, struct schem
     return c;
 }
 
-/* False: the registry is unavailable. */
+/* Asks the registry whether the schema `id` is a version of m->subject. Returns false if the registry is
+ * unavailable. */
 static bool fetch_membership(struct record_decoder *d, int32_t id, struct membership *m, struct arena *a)
 {
     const int64_t began_ms = now_ms();
@@ -143,6 +150,8 @@ static bool fetch_membership(struct record_decoder *d, int32_t id, struct member
     return true;
 }
 
+/* Returns `json` only if the schema belongs to the topic's own subject. This is for 8 bytes that may just as
+ * well be a Java long. */
 static struct decoded accept_if_in_subject(struct record_decoder *d, struct cached_schema *c,
                                            struct record_part part, struct slice json, struct arena *a)
 {
@@ -193,15 +202,17 @@ static struct decoded decode_with_schema(struct record_decoder *d, struct schema
 
 /* ---- what needs no registry: each returns a null slice for anything else ---- */
 
-/* Connect writes the schema first, so other JSON needn't be parsed. */
+/* Returns the payload of Kafka Connect's envelope {"schema":…,"payload":…}. Connect writes the schema first,
+ * so other JSON needn't be parsed. */
 static struct slice decode_envelope(struct record_decoder *d, struct slice data, struct arena *a)
 {
     if (!slice_starts_with(data, "{") ||
         !slice_starts_with(slice_trim(slice_of(data.p + 1, data.len - 1)), "\"schema\""))
         return SLICE_NULL;
     struct schema_work w = schema_work_begin(a, 0);
-    const struct doc *all = schema_parse_json(&w, data), *schema = doc_get(all, "schema"),
-                     *payload = doc_get(all, "payload");
+    const struct doc *all = schema_parse_json(&w, data);
+    const struct doc *schema = doc_get(all, "schema");
+    const struct doc *payload = doc_get(all, "payload");
 
     if (!payload || all->n != 2 || !(doc_is(schema, DOC_NULL) || doc_get(schema, "type")))
         return SLICE_NULL;
@@ -210,6 +221,7 @@ static struct slice decode_envelope(struct record_decoder *d, struct slice data,
     return arena_copy(a, bytes_slice(&d->json));
 }
 
+/* Returns 4 or 8 bytes as the number of a Java int or long, unless they look like text. */
 static struct slice decode_integer(struct slice data, struct arena *a)
 {
     bool has_control_byte = false;
@@ -238,8 +250,8 @@ struct decoded record_decoder_run(struct record_decoder *d, struct record_part p
         return (struct decoded){.json = integer.p ? integer : decode_envelope(d, part.data, a)};
     struct decoded result = decode_with_schema(d, frame, part, a);
 
-    if (result.error && !result.is_temporary && integer.p &&
-        !part.header.p) /* a large long begins like an id */
+    /* A large long begins like a schema's id. So a key that its supposed schema can't decode is a number. */
+    if (result.error && !result.is_temporary && integer.p && !part.header.p)
         return (struct decoded){.json = integer};
     if (result.error)
         result.error = arena_printf(a, "schema %s: %s", schema_id_text(frame.id, id), result.error);

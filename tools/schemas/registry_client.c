@@ -54,9 +54,11 @@ static bool has_tls_settings(const struct registry_client *r)
     return false;
 }
 
+/* Fills r->access with the login and the TLS settings that the user has given for the registry. */
 static bool apply_settings(struct registry_client *r)
 {
-    char *user_info = get_login_setting(r, "basic.auth.user.info"), why[512];
+    char *user_info = get_login_setting(r, "basic.auth.user.info");
+    char why[512];
     struct tls_context *tls;
 
     r->access = (struct http_call){.token = get_login_setting(r, "bearer.auth.token"),
@@ -105,8 +107,10 @@ void registry_run_command(struct tool *t, bool (*run)(struct registry_client *r)
 
 /* ---- finding the registry ---- */
 
-/* Rule 2. Without TLS, anybody may have forged the broker's response with the URL. SCRAM shows no password
- * even to a false broker. */
+/* Uses Kafka's TLS settings and login for the registry that a broker has named, as far as that reveals
+ * nothing new (invariant 2 in the header). If Kafka has TLS, the login is sent only over the same TLS. A
+ * SCRAM password also needs a check of the host's name, because SCRAM shows no password even to a false
+ * broker, and without TLS anybody may have forged the broker's response with the URL. */
 static void reuse_kafka_security(struct registry_client *r, const char *url)
 {
     const struct tls_context *tls = client_security_tls(r->tool->options.security);
@@ -125,10 +129,11 @@ static void reuse_kafka_security(struct registry_client *r, const char *url)
     }
 }
 
+/* Returns the URL of the registry that a broker names, or NULL after registry_fail(). */
 static const char *ask_broker(struct registry_client *r, const char **cluster_id)
 {
     struct tool *t = r->tool;
-    const char *url, *why;
+    const char *why;
 
     if (t->ended || (!t->session && !session_begin(t))) {
         registry_fail(r, STATUS_CANNOT_ASK,
@@ -136,7 +141,8 @@ static const char *ask_broker(struct registry_client *r, const char **cluster_id
                       "with --schema-registry");
         return NULL;
     }
-    if ((url = session_find_registry(t, cluster_id, &why)))
+    const char *url = session_find_registry(t, cluster_id, &why);
+    if (url)
         reuse_kafka_security(r, url);
     else if (why)
         registry_fail(r, STATUS_UNREACHABLE, "%s", why);
@@ -148,7 +154,8 @@ static const char *ask_broker(struct registry_client *r, const char **cluster_id
     return url;
 }
 
-/* Through a tunnel, a broker's 127.0.0.1 means this machine, where another registry may have that port. */
+/* Checks that the registry that a broker has named belongs to that broker's cluster. Through a tunnel, a
+ * broker's 127.0.0.1 means this machine, where another registry may have that port. */
 static bool check_cluster(struct registry_client *r, const char *cluster_id)
 {
     const struct doc *d = registry_send(r, &r->arena, "GET", "/v1/metadata/id", NULL, DOC_OBJECT);
@@ -164,18 +171,24 @@ static bool check_cluster(struct registry_client *r, const char *cluster_id)
     return false;
 }
 
+/* Fills r->addresses with all URLs that the user has given, or else with the first one that a broker
+ * names. */
 static bool find_addresses(struct registry_client *r)
 {
     typeof(r->addresses) found = {0};
     char why[HTTP_WHY_MAX];
-    const char *urls, *cluster_id = NULL;
+    const char *cluster_id = NULL;
 
     arena_reset(&r->arena);
-    if (!apply_settings(r) || !(urls = r->urls ?: ask_broker(r, &cluster_id)))
+    if (!apply_settings(r))
+        return false;
+    const char *urls = r->urls ?: ask_broker(r, &cluster_id);
+    if (!urls)
         return false;
     for (struct slice rest = SLICE(urls), url; slice_cut(&rest, ',', &url) && (r->urls || found.n == 0);) {
         url = slice_trim(url);
-        url.len -= url.len > 0 && url.p[url.len - 1] == '/';
+        if (url.len > 0 && url.p[url.len - 1] == '/')
+            url.len--;
         *vector_add(&r->arena, &found) = arena_str(&r->arena, url);
         if (!http_check_url(found.v[found.n - 1], why))
             return registry_fail(r, STATUS_UNREACHABLE, "the schema registry's URL can't be used: %s",
@@ -190,7 +203,8 @@ static bool find_addresses(struct registry_client *r)
 
 /* ---- requests ---- */
 
-/* If no address responds, the next request looks for the registry again: another broker may serve it. */
+/* Sends the call to one address after the other, and moves the one that responds to the front. If none
+ * responds, the next request looks for the registry again, because another broker may serve it now. */
 static bool try_addresses(struct registry_client *r, struct arena *a, struct http_call *call,
                           const char *path, struct bytes *response)
 {
@@ -211,6 +225,7 @@ static bool try_addresses(struct registry_client *r, struct arena *a, struct htt
     return false;
 }
 
+/* Returns the parsed body of a successful response, or NULL after registry_fail(). */
 static const struct doc *read_response(struct registry_client *r, struct arena *a, int status,
                                        struct slice body, enum doc_kind expected)
 {

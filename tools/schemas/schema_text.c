@@ -2,12 +2,16 @@
 #include "base/text/text.h"
 #include "schema/work.h"
 
-enum { INDENT = 2, ONE_LINE_VALUES = 8, CELLS_MAX = 25000000 };
+enum {
+    INDENT = 2,
+    ONE_LINE_VALUES = 8,  /* an object or array with more values gets a line for each member */
+    CELLS_MAX = 25000000, /* limits the table of add_lines() to 50 MB */
+};
 
 /* ---- indenting ---- */
 
-/* A field takes one line, but a list of fields never does, however short it is. So a new field is one new
- * line. */
+/* Returns true if `d` contains at most *values_left values. A list of fields never fits, however short it is,
+ * so that a new field is exactly one new line in a diff. */
 static bool fits_one_line(const struct doc *d, int *values_left)
 {
     if (slice_is(d->name, "fields") || slice_is(d->name, "properties"))
@@ -20,7 +24,8 @@ static bool fits_one_line(const struct doc *d, int *values_left)
 
 static void print_value(struct bytes *out, const struct doc *d, int indent)
 {
-    const bool is_object = d->kind == DOC_OBJECT, is_one_line = fits_one_line(d, &(int){ONE_LINE_VALUES});
+    const bool is_object = d->kind == DOC_OBJECT;
+    const bool is_one_line = fits_one_line(d, &(int){ONE_LINE_VALUES});
 
     if (d->n == 0) {
         doc_write(&(struct json){.out = out}, NULL, d, DOC_AS_GIVEN);
@@ -78,12 +83,14 @@ static bool is_same(struct diff_line x, struct diff_line y)
     return slice_eq(without_comma(x.text), without_comma(y.text));
 }
 
-/* common[i * width + k] is the length of the longest common subsequence of the lines from from[i] and to[k]
- * on. */
+/* Appends a shortest diff of the two lists of lines. common[i * width + k] is the length of the longest
+ * common subsequence of the lines from from[i] and from to[k] on. If that table would be too large, the diff
+ * is still correct, but longer. */
 static void add_lines(struct arena *a, struct diff_lines *out, const struct diff_line *from, int n_from,
                       const struct diff_line *to, int n_to)
 {
-    const int64_t width = n_to + 1, cells = (n_from + 1) * width;
+    const int64_t width = n_to + 1;
+    const int64_t cells = (n_from + 1) * width;
     uint16_t *common = cells <= CELLS_MAX ? heap_array(a->heap, *common, cells) : NULL;
 
     for (int i = n_from - 1; common && i >= 0; i--)
@@ -110,10 +117,13 @@ static void add_lines(struct arena *a, struct diff_lines *out, const struct diff
 
 struct diff_lines schema_text_diff(struct arena *a, struct slice from, struct slice to)
 {
-    const struct diff_lines x = split_lines(a, from, '-'), y = split_lines(a, to, '+');
+    const struct diff_lines x = split_lines(a, from, '-');
+    const struct diff_lines y = split_lines(a, to, '+');
     struct diff_lines out = {0};
-    int head = 0, tail = 0;
+    int head = 0;
+    int tail = 0;
 
+    /* The equal lines at both ends stay out of add_lines(), whose work grows with the square of its lines. */
     for (; head < min(x.n, y.n) && is_same(x.v[head], y.v[head]); head++)
         *vector_add(a, &out) = (struct diff_line){' ', y.v[head].text};
     while (head + tail < min(x.n, y.n) && is_same(x.v[x.n - 1 - tail], y.v[y.n - 1 - tail]))

@@ -4,9 +4,9 @@
 #include "schema/contract.h"
 #include <inttypes.h>
 
-enum {
-    REQUEST_STEPS = SCHEMA_STEPS_MAX / 5000 /* so a hostile registry can't name new references for ever */
-};
+/* Each request for a reference counts as this many steps of parsing, so that a hostile registry can't name
+ * new references for ever. */
+enum { REQUEST_STEPS = SCHEMA_STEPS_MAX / 5000 };
 
 struct version_name version_name_parse(struct arena *a, const char *text)
 {
@@ -49,7 +49,8 @@ bool versions_fetch(struct registry_client *r, struct arena *a, const char *subj
                     struct listed_versions *out)
 {
     const char *path = registry_path(a, "/subjects/", subject, "/versions");
-    /* In this order, a version that is added meanwhile doesn't look deleted. */
+    /* A version is deleted if it is in the list of all versions, but not in that of the live ones. The lists
+     * are fetched in this order, so that a version that is added meanwhile doesn't look deleted. */
     const struct doc *all = registry_send(
         r, a, "GET", with_deleted ? arena_printf(a, "%s?deleted=true", path) : path, NULL, DOC_ARRAY);
     const struct doc *live = all && with_deleted ? registry_send(r, a, "GET", path, NULL, DOC_ARRAY) : all;
@@ -191,6 +192,8 @@ struct parser {
 
 static const struct schema *parse_with_references(struct parser *p, const struct schema_version *v);
 
+/* Fetches and parses a schema that another one refers to, unless that has been done before. Returns NULL on
+ * failure. */
 static const struct schema *parse_reference(struct parser *p, const struct schema_reference *reference)
 {
     const char *path = version_path(p->work.arena, reference->target);
@@ -203,7 +206,9 @@ static const struct schema *parse_reference(struct parser *p, const struct schem
     p->has_request_failed = !version_fetch(r, p->work.arena, reference->target, &v);
     if (p->has_request_failed)
         registry_fail(r, r->status, "the reference %s: %s", reference->name, r->why);
-    else if ((s = parse_with_references(p, &v)))
+    else
+        s = parse_with_references(p, &v);
+    if (s)
         map_put(&p->parsed, SLICE(path), (void *)s);
     schema_leave(&p->work);
     return s;

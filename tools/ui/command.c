@@ -18,7 +18,7 @@ struct output {
     uint8_t text[HTTP_PIECE];
 };
 
-/* It is freed when both its process and its response have ended. */
+/* A running command. It is freed when both its process and its response have ended. */
 struct child {
     struct ui_commands *all;
     struct http_request *request; /* NULL: the response has ended */
@@ -37,6 +37,8 @@ static void free_child(struct child *c)
 
 /* ---- the response ---- */
 
+/* Moves the child's stdout so far into the response. After the child has ended, adds the last line, with the
+ * exit code and stderr, and returns false. */
 static bool write_output(struct http_body *body, struct bytes *to)
 {
     struct child *c = container_of(body, struct child, body);
@@ -62,7 +64,8 @@ static void kill_child(struct timer *timer)
     process_signal(container_of(timer, struct child, kill)->pid, SIGKILL);
 }
 
-/* A child gets SIGTERM first, so that a persistent query ends its transaction. */
+/* Stops the child if its response has ended first. The child gets SIGTERM, so that a persistent query can end
+ * its transaction, and SIGKILL only after a timeout. */
 static void on_response_ended(struct http_body *body)
 {
     struct child *c = container_of(body, struct child, body);
@@ -101,13 +104,14 @@ static void on_output(struct sock *s, size_t len)
     o->len += len;
     if (o == &o->child->out) {
         http_resume(o->child->request);
-    } else if (o->len > STDERR_MAX) { /* the last message says why a command has failed */
+    } else if (o->len > STDERR_MAX) { /* keep the end of stderr, which says why a command has failed */
         memmove(o->text, o->text + o->len - STDERR_MAX, STDERR_MAX);
         o->len = STDERR_MAX;
     }
 }
 
-/* A command's stderr closes only when it exits, so the wait is short. */
+/* Collects the exit code once both outputs are closed. That blocks the loop only briefly, because a command's
+ * stderr closes only when it exits. */
 static void on_output_closed(struct sock *s, enum err why)
 {
     struct output *o = container_of(s, struct output, sock);
@@ -148,12 +152,17 @@ static void close_descriptor(int fd)
         close(fd);
 }
 
-/* The input is a file without a name, which other users can't read. Returns 0 or an errno. */
+/* Starts the command, and watches its outputs. Its stdin is a file without a name, which other users can't
+ * read. Returns 0, or an errno. */
 static int start_child(struct child *c, char *const *argv, struct slice input)
 {
-    int file = system_open_nameless_file(), out[2] = {-1, -1}, err[2] = {-1, -1}, error;
+    const int file = system_open_nameless_file();
+    int out[2] = {-1, -1};
+    int err[2] = {-1, -1};
+    int error;
 
-    errno = file < 0 ? errno : ENOMEM; /* a short write sets no errno */
+    if (file >= 0)
+        errno = ENOMEM; /* the error for a short write, which sets no errno */
     if (file < 0 || pwrite(file, input.p, input.len, 0) != (ssize_t)input.len ||
         !system_open_socket_pair(out) || !system_open_socket_pair(err))
         error = errno;

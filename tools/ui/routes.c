@@ -37,9 +37,10 @@ struct command {
 
 /* ---- access ---- */
 
-/* A web site can point its own name at 127.0.0.1, so other names are refused. The port is free, because an
- * ssh tunnel may change it. A server that listens elsewhere can't know its names. There such a site gets the
- * page's files, but no data: it lacks the secret. */
+/* Checks the request's Host. A web site can point its own name at 127.0.0.1, so a server on that address
+ * refuses other names. Any port is allowed, because an ssh tunnel may change the port. A server that listens
+ * elsewhere can't know its names. There, such a site gets the page's files, but no data, because it lacks the
+ * secret. */
 static bool is_allowed_host(const struct ui_options *options, struct slice host)
 {
     if (strcmp(options->host, UI_DEFAULT_HOST) != 0)
@@ -47,10 +48,12 @@ static bool is_allowed_host(const struct ui_options *options, struct slice host)
     return slice_is(host, "127.0.0.1") || slice_is(host, "::1") || slice_is_caseless(host, "localhost");
 }
 
-/* Browsers send Origin with every POST. Other programs don't send it. A proxy may have added TLS. */
+/* Returns false for a request that another web site has caused. Browsers send Origin with every POST, and
+ * other programs don't send it. https is accepted too, because a proxy may have added TLS. */
 static bool is_same_origin(const struct http_request *r, struct arena *a)
 {
-    const struct slice origin = http_header(r, "Origin"), host = http_header(r, "Host");
+    const struct slice origin = http_header(r, "Origin");
+    const struct slice host = http_header(r, "Host");
 
     return !origin.p || slice_is(origin, arena_printf(a, "http://%.*s", STR(host))) ||
            slice_is(origin, arena_printf(a, "https://%.*s", STR(host)));
@@ -65,6 +68,7 @@ static bool has_secret(const struct http_request *r, const char *secret, struct 
     return secret_eq(http_header(r, "Authorization"), SLICE(expected));
 }
 
+/* Decides from a request's head whether to read its body and serve it. */
 static void admit(struct http_request *r)
 {
     struct ui_options *options = r->arg;
@@ -88,7 +92,7 @@ static void admit(struct http_request *r)
 
 /* ---- routes ---- */
 
-/* Returns NULL if the value is invalid. */
+/* Returns the command's flag for a parameter of the request, or NULL if the value is invalid. */
 static char *parameter_to_flag(const struct parameter *p, struct slice value, struct arena *a)
 {
     const bool is_topic = p->kind == TOPIC || p->kind == TOPIC_PATTERN;
@@ -97,12 +101,14 @@ static char *parameter_to_flag(const struct parameter *p, struct slice value, st
         return NULL;
     if (p->kind == NO_VALUE)
         return arena_printf(a, "--%s", p->name);
-    if (p->kind == TOPIC_PATTERN &&
-        memchr(value.p, '.', value.len)) /* a name has no other special character */
+    /* The flag takes a regular expression. Of the characters in a topic's name, only '.' needs quoting. */
+    if (p->kind == TOPIC_PATTERN && memchr(value.p, '.', value.len))
         return arena_printf(a, "--%s=\\Q%.*s\\E", p->name, STR(value));
     return arena_printf(a, "--%s=%.*s", p->name, STR(value));
 }
 
+/* Builds the command line from the route's words, the request's parameters and the server's options, and runs
+ * it. */
 static void serve_command(struct http_request *r)
 {
     const struct ui_options *options = r->arg;

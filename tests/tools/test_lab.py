@@ -136,13 +136,16 @@ def test_roll_restarts_every_node_and_a_producer_sees_no_error(lab):
     end_and_check(lab, load)
 
 
-def test_roll_refuses_to_make_a_topic_unavailable(lab):
+def test_roll_refuses_to_make_a_topic_unavailable(lab, tmp_path):
     """`weir roll` stops if a restart would make a topic unavailable, and prints the command that resumes the roll."""
     lab.create_topic("single")
     pids = lab.status("pid")
     assert "--allow-unavailable" in lab.run("roll", code=1).stderr
     assert "single: it has one replica" in lab.weir("roll --dry-run").stdout
-    error = lab.weir("roll --allow-unavailable", "--exec", "test {id} = 0", code=1).stderr
+    settings = tmp_path / "my client.properties"
+    settings.touch()
+    error = lab.weir("roll --allow-unavailable", "--command-config", settings, "--exec", "test {id} = 0", code=1).stderr
+    assert f" --command-config '{settings}' " in error
     assert "exited with code 1. To resume it, run:\n  weir roll " in error and "--exec 'test {id} = 0' --nodes " in error
     error = lab.weir("roll --allow-unavailable --exec true --timeout 1", code=1).stderr
     assert "hasn't registered again, and its old process still runs" in error

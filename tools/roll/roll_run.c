@@ -211,13 +211,12 @@ static bool check_commands_differ(struct run *r)
 void roll_use_exec(struct tool *t, const char *command, struct roll_options *o)
 {
     const char *exec = flag_text(&t->flags, "exec");
-    const char *config = flag_text(&t->flags, "command-config");
 
     o->exec = exec;
     if (exec)
-        o->again = arena_printf(&t->arena, "weir %s --bootstrap-server %s%s%s%s --timeout %d --exec %s",
-                                command, t->options.bootstrap, config ? " --command-config " : "",
-                                config ? config : "", o->allow_unavailable ? " --allow-unavailable" : "",
+        o->again = arena_printf(&t->arena, "weir %s%s%s --timeout %d --exec %s", command,
+                                tool_connection_flags(t, &t->arena),
+                                o->allow_unavailable ? " --allow-unavailable" : "",
                                 (int)(o->timeout_ms / 1000), shell_quote(&t->arena, exec));
 }
 

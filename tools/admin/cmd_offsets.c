@@ -20,7 +20,7 @@ const struct flag flags_get_offsets[] = {
 /* The partitions that one element of --topic-partitions selects. */
 struct range {
     const struct pattern *topic; /* NULL for all topics */
-    int32_t from, to;            /* `to` is exclusive */
+    int64_t from, to;            /* `to` is exclusive */
 };
 
 struct offsets {
@@ -177,7 +177,7 @@ static void partitions_parse(struct tool *t, struct offsets *s)
         return;
     s->ranges = arena_array(&t->arena, *s->ranges, n + 1);
     for (int i = 0; i < n; i++)
-        s->ranges[s->n_ranges++] = (struct range){.topic = p, .from = ids[i], .to = ids[i] + 1};
+        s->ranges[s->n_ranges++] = (struct range){.topic = p, .from = ids[i], .to = (int64_t)ids[i] + 1};
     if (n == 0)
         s->ranges[s->n_ranges++] = (struct range){.topic = p, .to = INT32_MAX};
 }

@@ -18,7 +18,7 @@ from mutants.terms import find_terms
 from sim.canary import compile_in_place_of, link_with
 
 CRITICAL = ["log", "metadata", "quorum", "broker/data", "broker/api/records", "broker/services/group", "broker/services/transaction",
-            "broker/security", "bucket"]
+            "broker/services/backup", "broker/security", "bucket"]
 QUICK_TESTS = {"unit": ["-j", "-q"], "sim": ["2"]}
 HANG_FACTOR = 4  # a mutant hangs if its tests take this many times as long as those of the unchanged code
 

@@ -112,6 +112,7 @@ def test_a_gap_in_the_log_is_never_skipped(tmp_path):
     ("at kafka --topic unknown", 1, "there was no topic unknown"),
     ("blame kafka unknown", 1, "nothing here concerns unknown"),
     ("diff kafka", 2, "needs two states"),
+    ("diff kafka 1 2 3", 2, "needs two states"),
     ("dump --bootstrap-controller a:1 kafka", 2, "replaces the path"),
     ("shell --bootstrap-controller a:1 -d kafka ls", 2, "replaces the path"),
     ("at --bootstrap-controller 127.0.0.1:1", 1, "no controller listens at"),

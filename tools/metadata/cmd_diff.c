@@ -116,7 +116,8 @@ static bool parse_sides(struct tool *t, struct side side[2])
         struct meta_point point;
 
         if (i > 0 && word[i] && meta_point_parse(word[i], io_wall_ms(t->io), &point)) {
-            side[paths == 2 ? 1 : points].point = point;
+            if (points < 2) /* a third point is refused below */
+                side[paths == 2 ? 1 : points].point = point;
             points++;
         } else if (paths == 2) {
             tool_usage(t, "\"%s\" is one argument too many: PATH A B, or PATH [A] PATH [B]",

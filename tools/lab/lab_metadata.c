@@ -16,18 +16,20 @@
 
 /* ---- the nodes ---- */
 
-/* Adds a node to the lab. A node that is both broker and controller is added only once. Nodes beyond
- * LAB_NODES_MAX are only counted, for the error message. */
-static void add_or_update_node(struct lab *lab, int32_t id, uint16_t port, bool votes)
+/* Adds a node to the lab. A node that is both broker and controller is added only once. Returns false if the
+ * lab has no room for the node. */
+static bool add_or_update_node(struct lab *lab, int32_t id, uint16_t port, bool votes)
 {
     each (n, *lab)
         if (n->id == id) {
             n->votes |= votes;
-            return;
+            return true;
         }
-    if (lab->n < LAB_NODES_MAX)
-        lab_node_init(lab, &lab->v[lab->n], id, (uint16_t)(port + 2 * lab->n), votes);
+    if (lab->n == LAB_NODES_MAX)
+        return false;
+    lab_node_init(lab, &lab->v[lab->n], id, (uint16_t)(port + 2 * lab->n), votes);
     lab->n++;
+    return true;
 }
 
 /* Adds the controllers and brokers of the copy to the lab, and checks that weir can run them. Controllers
@@ -40,11 +42,12 @@ static bool nodes_find(struct lab *lab, const struct image *image, uint16_t port
     struct image_features features = image_features_all(image);
     const struct image_feature *f;
     bool registered = image->controllers.count > 0;
+    bool fits = true;
 
     for (struct image_controllers w = image_controllers_all(image); (c = image_controllers_next(&w));)
-        add_or_update_node(lab, c->reg.id, port, true);
+        fits &= add_or_update_node(lab, c->reg.id, port, true);
     for (struct image_brokers w = image_brokers_all(image); (b = image_brokers_next(&w));)
-        add_or_update_node(lab, b->reg.id, port, !registered && lab->n < LAB_VOTERS);
+        fits &= add_or_update_node(lab, b->reg.id, port, !registered && lab->n < LAB_VOTERS);
     /* Find the first feature that weir doesn't know. */
     while ((f = image_features_next(&features)) && feature_find(f->name))
         continue;
@@ -52,8 +55,10 @@ static bool nodes_find(struct lab *lab, const struct image *image, uint16_t port
         tool_fail(lab->t,
                   "the copy is from Apache Kafka and has the feature %.*s, which weir doesn't support",
                   STR(f->name));
-    else if (lab->n == 0 || lab->n > LAB_NODES_MAX)
-        tool_fail(lab->t, "the copy has %d nodes, and `weir lab` can run 1 to %d", lab->n, LAB_NODES_MAX);
+    else if (lab->n == 0)
+        tool_fail(lab->t, "the copy has no nodes");
+    else if (!fits)
+        tool_fail(lab->t, "the copy has more than the %d nodes that `weir lab` can run", LAB_NODES_MAX);
     return !lab->t->ended;
 }
 

@@ -87,7 +87,6 @@ static struct slice next_key(const struct keys *k, int64_t i, char number[32])
 static bool payloads_read(struct console *c, struct payloads *p, const char *path)
 {
     const char *delimiter = flag_text(&c->flags, "payload-delimiter");
-    FILE *f = fopen(path, "r");
     struct slice rest;
     long size = 0;
 
@@ -97,6 +96,9 @@ static bool payloads_read(struct console *c, struct payloads *p, const char *pat
     }
     if (strcmp(delimiter, "\\n") == 0)
         delimiter = "\n";
+
+    FILE *f = fopen(path, "r");
+
     if (f && fseek(f, 0, SEEK_END) == 0)
         size = ftell(f);
     if (size <= 0) {

@@ -5,10 +5,12 @@ enum {
     LETTERS_MAX = 500,
     BATCH_BYTES = 512 << 10,    /* only a batch with one letter is larger */
     UNPACKED_BYTES = 128 << 20, /* the most that Produce lets a batch unpack to */
+    /* Upper bounds for the lengths and deltas that a batch adds to each record, and to each header. */
     RECORD_FRAMING = 32,
-    HEADER_FRAMING = 4 /* upper bounds for lengths and deltas */
+    HEADER_FRAMING = 4
 };
 
+/* Reads the original records from their batches, forwards only. */
 struct original_reader {
     struct heap *heap;
     struct codec_cache *codecs;
@@ -27,8 +29,8 @@ static void close_batch(struct original_reader *r)
     r->is_open = false;
 }
 
-/* Advances to the record at `offset`. E_EOF: it is after all batches. E_NOENT: it is gone, or can't be
- * decoded. */
+/* Advances to the record at `offset`. Returns E_EOF if that offset is after all batches, and E_NOENT if the
+ * record is gone or can't be decoded. */
 static enum err seek_original(struct original_reader *r, int64_t offset)
 {
     while (r->batch.last_offset < offset) {
@@ -53,7 +55,7 @@ static struct slice number_text(struct arena *a, int64_t n)
     return SLICE(text);
 }
 
-/* Tools match the two messages, so they are Kafka's. */
+/* Returns a letter with only its headers. Tools match the two messages, so they are Kafka's. */
 static struct batch_record make_letter(const struct dead_letter_batch *b, const struct dead_range *range,
                                        int64_t offset, struct arena *a)
 {
@@ -82,15 +84,18 @@ static size_t letter_size(const struct batch_record *letter)
     return size;
 }
 
+/* The letters that are collected for one batch. */
 struct letters {
     struct dead_letter_batch *batch;
-    struct original_reader *reader; /* NULL: nothing is copied */
+    struct original_reader *reader; /* NULL if no keys and values are copied */
     struct arena arena;
     VECTOR(struct batch_record);
     size_t bytes;
 };
 
-/* Returns false if the letter has to wait for the next batch. */
+/* Adds the letter for the record at `offset`, with the record's key and value if they can be copied. Returns
+ * false if the letter has to wait for the next batch. The first letter is always added, so that each batch
+ * makes progress. */
 static bool add_letter(struct letters *l, const struct dead_range *range, int64_t offset)
 {
     struct dead_letter_batch *b = l->batch;
@@ -109,8 +114,9 @@ static bool add_letter(struct letters *l, const struct dead_range *range, int64_
     }
     l->bytes += letter_size(&letter);
     /* Half of the limit stays free, because the topic's compression may enlarge the batch. */
-    if (l->n > 0 &&
-        (err == E_EOF || l->n == LETTERS_MAX || l->bytes > BATCH_BYTES || l->bytes > b->bytes_max / 2))
+    const bool is_full = l->n == LETTERS_MAX || l->bytes > BATCH_BYTES || l->bytes > b->bytes_max / 2;
+    const bool is_beyond_originals = err == E_EOF; /* the next write reads on from this record */
+    if (l->n > 0 && (is_full || is_beyond_originals))
         return false;
     if (why_not_copied) {
         b->why_not_copied = why_not_copied;
@@ -136,7 +142,7 @@ void dead_letter_batch_build(struct dead_letter_batch *b, struct slice originals
 
         while (offset <= range->last_offset && add_letter(&letters, range, offset))
             offset++;
-        if (offset <= range->last_offset) {
+        if (offset <= range->last_offset) { /* the batch ends here; cutting the ranges also ends this loop */
             range->last_offset = offset - 1;
             b->ranges_n = offset > range->first_offset ? i + 1 : i;
         }

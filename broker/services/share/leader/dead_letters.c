@@ -16,11 +16,13 @@
 #include "proto/schema/Produce.h"
 
 enum {
-    BUCKET_WAIT_MS = 900, /* other letters may wait meanwhile; the download goes on for the next attempt */
-    WRITES_MAX = 8,       /* of one loop at a time */
-    USER_WRITES_MAX = 6,
-    READ_BYTES = 1 << 20,
-    MEMORY_PART = 128, /* a letter may take 1/128 of the node's memory */
+    /* How long a write waits for records from the bucket, since other letters may wait meanwhile. The
+     * download goes on for the next attempt. */
+    BUCKET_WAIT_MS = 900,
+    WRITES_MAX = 8,       /* the writes that one loop runs at a time */
+    USER_WRITES_MAX = 6,  /* one user's part of these, so that some are left for others */
+    READ_BYTES = 1 << 20, /* how much of the log one write reads, to copy records */
+    MEMORY_PART = 128,    /* a letter may take 1/128 of the node's memory */
     TIMEOUT_MS = 5000,
     THROTTLE_MS = 1000, /* until a source that is over its quota looks again */
     REPORT_AFTER_S = 3, /* the election of a leader or the creation of a topic takes less */
@@ -38,18 +40,19 @@ struct dead_letters {
     struct msg *stop_call; /* returned when the last write has ended */
 };
 
+/* One attempt to write a batch of dead letters for one source. */
 struct letter_write {
     struct dead_letters *all;
-    struct dead_letter_source *source; /* NULL: it was detached */
+    struct dead_letter_source *source; /* NULL if the source was detached meanwhile */
     struct send_item item;
     struct arena arena;
     struct dead_letter_batch batch;
     struct slice topic;    /* the dead-letter topic */
-    struct slice named_by; /* the user who has named it; null: unknown */
+    struct slice named_by; /* the user who has configured that topic for the group; null if unknown */
     struct partition_id to;
-    int32_t leader;
-    struct record_reader originals;
-    /* Its request. */
+    int32_t leader;                 /* of the partition `to` */
+    struct record_reader originals; /* reads the records whose keys and values are copied */
+    /* The write's request, a Produce or a CreateTopics, and the broker that gets it. */
     int32_t broker;
     int16_t api_key;
     const void *in;
@@ -57,12 +60,12 @@ struct letter_write {
 
 struct slice dead_letter_topic(struct settings group)
 {
-    return image_feature(group.image, FEATURE_SHARE) >= SHARE_VERSION_DEAD_LETTERS
-               ? setting_str(group, G_errors_deadletterqueue_topic_name)
-               : SLICE("");
+    if (image_feature(group.image, FEATURE_SHARE) < SHARE_VERSION_DEAD_LETTERS)
+        return SLICE("");
+    return setting_str(group, G_errors_deadletterqueue_topic_name);
 }
 
-/* Of the topic or of the group of a write. */
+/* Returns the current settings of `resource`, which is the write's topic or its group. */
 static struct settings settings_in_force(const struct letter_write *w, struct slice resource)
 {
     return settings_of(w->all->owner->config, w->all->owner->image, resource);
@@ -91,7 +94,8 @@ static void write_free(struct letter_write *w)
     schedule_turn(all);
 }
 
-/* Each step that follows a wait begins with this. */
+/* Frees the write if its source is gone, and then returns true. Each step that follows a wait begins with
+ * this. */
 static bool free_if_detached(struct letter_write *w)
 {
     if (w->source)
@@ -112,6 +116,8 @@ static bool take_log_turn(struct dead_letter_source *s)
     return true;
 }
 
+/* Ends a failed write. The source tries again after a back-off. Short failures are usual, so the error and
+ * `why` are reported only once the source has failed for REPORT_AFTER_S. */
 static void fail_write(struct letter_write *w, enum err err, const char *why)
 {
     const struct serving_loop *owner = w->all->owner;
@@ -123,22 +129,21 @@ static void fail_write(struct letter_write *w, enum err err, const char *why)
     if (loop_now(owner->loop) - s->failing_since_ns >= REPORT_AFTER_S * NS_PER_S)
         s->err = err;
     if (s->err && take_log_turn(s))
-        TRACE(owner->node->io, dead_letters_wait, (int)slice_head(b->group_id, GROUP_SHOWN_MAX).len,
-              (const char *)b->group_id.p, (long long)b->ranges[0].first_offset, STR(b->topic), b->partition,
-              STR(w->topic), why);
+        TRACE(owner->node->io, dead_letters_wait, STR_HEAD(b->group_id, GROUP_SHOWN_MAX),
+              (long long)b->ranges[0].first_offset, STR(b->topic), b->partition, STR(w->topic), why);
     backoff_wait(&s->backoff, owner->loop);
     s->attempted(s);
     write_free(w);
 }
 
+/* Ends a write, and archives its records. `written` is false if the records need no letters after all. */
 static void finish_write(struct letter_write *w, bool written)
 {
     const struct dead_letter_batch *b = &w->batch;
     struct dead_letter_source *s = w->source;
 
     if (b->why_not_copied && take_log_turn(s))
-        TRACE(w->all->owner->node->io, dead_letter_not_copied,
-              (int)slice_head(b->group_id, GROUP_SHOWN_MAX).len, (const char *)b->group_id.p,
+        TRACE(w->all->owner->node->io, dead_letter_not_copied, STR_HEAD(b->group_id, GROUP_SHOWN_MAX),
               (long long)b->not_copied_offset, STR(b->topic), b->partition, b->why_not_copied);
     s->err = E_OK;
     backoff_reset(&s->backoff);
@@ -170,6 +175,7 @@ static bool topic_validates_schemas(const struct letter_write *w)
            setting_bool(topic, T_confluent_value_schema_validation);
 }
 
+/* Returns what an operator can do about a failed Produce, for the log line. */
 static const char *produce_advice(const struct letter_write *w, enum err err)
 {
     switch (err) {
@@ -203,7 +209,8 @@ static void on_produced(struct letter_write *w, const struct node_call *call)
         finish_write(w, true);
 }
 
-/* Returns how long the source must wait, in ms. */
+/* Charges `bytes` to the producer_byte_rate of the group's latest client. Returns how long the source must
+ * wait, in ms. */
 static int32_t use_produce_quota(const struct dead_letter_source *s, size_t bytes)
 {
     const struct serving_loop *owner = s->all->owner;
@@ -231,18 +238,20 @@ static void produce_letters(struct letter_write *w)
     queue_request(w, w->leader, API_Produce, in);
 }
 
-/* If the topic was created, the next attempt finds it. */
+/* Ends the write as a failed one, even if the topic was created. The next attempt then finds the topic. */
 static void on_creation_ended(struct letter_write *w, const struct node_call *call)
 {
     const struct CreateTopicsResponse *out = call->out;
-    enum err err = call->err || out->topics.n != 1 ? call->err : err_of_wire(out->topics.v[0].error_code);
+    const char *why = "it has just been created";
+    enum err err = call->err;
 
-    fail_write(w, E_UNKNOWN_TOPIC_OR_PARTITION,
-               err ? arena_printf(
-                         &w->arena,
-                         "its creation failed (%s). Create it with errors.deadletterqueue.group.enable=true",
-                         err_text(err))
-                   : "it has just been created");
+    if (!err && out->topics.n == 1)
+        err = err_of_wire(out->topics.v[0].error_code);
+    if (err)
+        why = arena_printf(
+            &w->arena, "its creation failed (%s). Create it with errors.deadletterqueue.group.enable=true",
+            err_text(err));
+    fail_write(w, E_UNKNOWN_TOPIC_OR_PARTITION, why);
 }
 
 static void create_topic(struct letter_write *w)
@@ -267,6 +276,8 @@ static int32_t find_broker(struct send_item *item)
     return container_of(item, struct letter_write, item)->broker;
 }
 
+/* Sends one write's request. The topic is created with the rights of the user who has named it, if that user
+ * is known. Letters are produced with the broker's rights. */
 static void send_request(struct send_queue *q)
 {
     struct letter_write *w = container_of(sender_take(q), struct letter_write, item);
@@ -284,8 +295,12 @@ static void on_response(struct send_request *r)
 {
     struct letter_write *w = r->state;
 
-    if (!free_if_detached(w))
-        (w->api_key == API_Produce ? on_produced : on_creation_ended)(w, &r->call);
+    if (free_if_detached(w))
+        return;
+    if (w->api_key == API_Produce)
+        on_produced(w, &r->call);
+    else
+        on_creation_ended(w, &r->call);
 }
 
 static void on_stopped(struct send_item *item, enum err why)
@@ -328,26 +343,32 @@ static void on_built(struct record_reader *originals)
         produce_letters(w);
 }
 
+/* Finds the given-up records in their partition, and has the thread pool copy them into letters. If the
+ * search has to wait, the reader calls this function again. Records that the log no longer has get letters
+ * with only the headers. */
 static void read_originals(struct record_reader *originals)
 {
     struct letter_write *w = container_of(originals, struct letter_write, originals);
     struct dead_letter_batch *b = &w->batch;
     struct log_limits limits = {.max_bytes = READ_BYTES, .min_one = true, .checks_header = true};
     struct partition *p = NULL;
-    enum err err;
 
     if (free_if_detached(w))
         return;
-    err = originals->err ? originals->err : partition_find(w->all->owner->partitions, &w->source->id, &p);
+    enum err err = originals->err;
+    if (!err)
+        err = partition_find(w->all->owner->partitions, &w->source->id, &p);
     if (!err) {
-        limits.up_to =
-            partition_end(p); /* a new leader's high watermark may still be below delivered records */
+        /* Read up to the log's end: a new leader's high watermark may still be below delivered records. */
+        limits.up_to = partition_end(p);
         err = records_find(originals, p, b->ranges[0].first_offset, &limits);
     }
-    if (err == E_OFFSET_OUT_OF_RANGE || (!err && !originals->range.file)) {
+    const bool found_nothing = !err && !originals->range.file;
+    if (err == E_OFFSET_OUT_OF_RANGE || found_nothing) {
         dead_letter_batch_build(b, SLICE(""), NULL);
         produce_letters(w);
     } else if (!err) {
+        /* If the first batch has all the records, read no further ones. */
         if (b->ranges[b->ranges_n - 1].last_offset < originals->range.first_end)
             originals->range.len = originals->range.first_len;
         records_process(originals, p, build_in_pool, on_built);
@@ -358,13 +379,14 @@ static void read_originals(struct record_reader *originals)
 
 /* ---- the beginning of a write ---- */
 
+/* Chooses the partition of the dead-letter topic, builds the letters and sends them. The letters of partition
+ * 7 go to partition 7 modulo the topic's number of partitions. */
 static void write_to_topic(struct letter_write *w, const struct image_topic *topic)
 {
     const struct serving_loop *owner = w->all->owner;
+    const int32_t partitions = (int32_t)topic->partitions.count;
     const struct image_partition *ip =
-        topic->partitions.count > 0
-            ? image_partition(topic, w->batch.partition % (int32_t)topic->partitions.count)
-            : NULL;
+        partitions > 0 ? image_partition(topic, w->batch.partition % partitions) : NULL;
     int64_t memory = io_memory_max(owner->node->io) / MEMORY_PART;
     struct log_config settings;
 
@@ -385,7 +407,8 @@ static void write_to_topic(struct letter_write *w, const struct image_topic *top
     produce_letters(w);
 }
 
-static bool has_lost_write(const struct letter_write *w)
+/* Returns true if the user who has named the dead-letter topic may no longer write to it. */
+static bool has_lost_write_permission(const struct letter_write *w)
 {
     const struct serving_loop *owner = w->all->owner;
     const struct acl_question q = {.who = {.type = SLICE("User"), .name = w->named_by},
@@ -397,8 +420,8 @@ static bool has_lost_write(const struct letter_write *w)
            !authorizer_allows(owner->node->authorizer, owner->image, &q);
 }
 
-/* The broker writes with its own permissions, so these rules keep a group from writing to any topic that it
- * likes. */
+/* Checks that the dead-letter topic may be used, and then writes to it, or creates it. The broker writes with
+ * its own permissions, so these rules keep a group from writing to any topic that it likes. */
 static void check_topic_and_write(struct letter_write *w)
 {
     const struct serving_loop *owner = w->all->owner;
@@ -411,7 +434,7 @@ static void check_topic_and_write(struct letter_write *w)
                                 "set the group's errors.deadletterqueue.topic.name to a valid name "
                                 "that begins with \"%.*s\"",
                                 STR(prefix)));
-    else if (has_lost_write(w))
+    else if (has_lost_write_permission(w))
         fail_write(w, E_TOPIC_AUTHORIZATION_FAILED,
                    "the user who has named that topic may no longer write to it. Allow that, or set "
                    "the group's errors.deadletterqueue.topic.name again as another user");
@@ -435,12 +458,14 @@ static void collect_ranges(struct dead_letter_batch *b, const struct in_flight *
             (struct dead_range){r->first, r->end - 1, r->delivery_count, r->is_rejected};
 }
 
+/* Begins a write for the source's first records that need dead letters. */
 static void begin_write(struct dead_letter_source *s)
 {
     const struct serving_loop *owner = s->all->owner;
     const struct image_topic *from = image_topic_by_id(owner->image, s->id.topic_id);
-    struct letter_write *w = s->write = heap_alloc(owner->node->heap, sizeof(*w));
+    struct letter_write *w = heap_alloc(owner->node->heap, sizeof(*w));
 
+    s->write = w;
     s->all->writes++;
     w->all = s->all;
     w->source = s;
@@ -456,8 +481,10 @@ static void begin_write(struct dead_letter_source *s)
         arena_copy(&w->arena, dead_letter_topic(settings_of(owner->config, owner->image, s->group_id)));
     if (from)
         collect_ranges(&w->batch, s->in_flight);
-    /* A letter about a letter would come back to the group, without end. */
-    if (!from || w->batch.ranges_n == 0 || w->topic.len == 0 || slice_eq(w->topic, from->name)) {
+    const bool has_records = from && w->batch.ranges_n > 0;
+    /* Records of the dead-letter topic itself get no letters, which would come back to the group without
+     * end. */
+    if (!has_records || w->topic.len == 0 || slice_eq(w->topic, from->name)) {
         finish_write(w, false);
         return;
     }
@@ -476,15 +503,16 @@ static bool may_begin_write(uint64_t user, void *sender)
     return sender_count_items(sender, user) < USER_WRITES_MAX;
 }
 
+/* Begins the write of the source whose turn it is. A source whose client is over its quota queues up again
+ * after THROTTLE_MS. */
 static void on_turn(struct timer *timer)
 {
     struct dead_letters *all = container_of(timer, struct dead_letters, turn);
     struct list *turn = turns_take_if(&all->queue, may_begin_write, &all->sender);
-    struct dead_letter_source *s;
 
     if (!turn)
         return;
-    s = container_of(turn, struct dead_letter_source, link);
+    struct dead_letter_source *s = container_of(turn, struct dead_letter_source, link);
     if (use_produce_quota(s, 0) > 0)
         timer_set(all->owner->loop, &s->backoff.timer, loop_now(all->owner->loop) + THROTTLE_MS * NS_PER_MS);
     else

@@ -1,16 +1,6 @@
 #include "broker/services/share/leader/in_flight.h"
 #include "base/check.h"
 
-static int64_t lesser(int64_t a, int64_t b)
-{
-    return min(a, b);
-}
-
-static int64_t greater(int64_t a, int64_t b)
-{
-    return max(a, b);
-}
-
 /* ---- ranges ---- */
 
 static int64_t range_len(const struct record_range *r)
@@ -23,6 +13,7 @@ static bool is_finished(const struct record_range *r)
     return r->state == DELIVERY_ACKNOWLEDGED || r->state == DELIVERY_ARCHIVED;
 }
 
+/* Returns true if two ranges differ only in their offsets, so that neighbours can be joined. */
 static bool are_alike(const struct record_range *a, const struct record_range *b)
 {
     return a->state == b->state && a->delivery_count == b->delivery_count && a->holder == b->holder &&
@@ -30,6 +21,7 @@ static bool are_alike(const struct record_range *a, const struct record_range *b
            a->failed_with == b->failed_with && a->storage == b->storage && a->is_rejected == b->is_rejected;
 }
 
+/* Appends a range that begins where the last one ends. Joins the two if they are alike. */
 static void append_range(struct heap *heap, struct record_ranges *to, struct record_range r)
 {
     if (to->n > 0 && are_alike(&to->v[to->n - 1], &r))
@@ -38,10 +30,11 @@ static void append_range(struct heap *heap, struct record_ranges *to, struct rec
         *vector_add(heap, to) = r;
 }
 
-/* The index of the first range that ends after `offset`. */
+/* Returns the index of the first range that ends after `offset`, or f->ranges.n if there is none. */
 static int find_range(const struct in_flight *f, int64_t offset)
 {
-    int low = 0, high = f->ranges.n;
+    int low = 0;
+    int high = f->ranges.n;
 
     while (low < high) {
         int middle = (low + high) / 2;
@@ -67,6 +60,7 @@ static int split_at(struct in_flight *f, int64_t offset)
     return i + 1;
 }
 
+/* Makes the ranges reach to `end`. The added records are available, and were never delivered. */
 static void extend_to(struct in_flight *f, int64_t end)
 {
     if (end <= f->end)
@@ -75,6 +69,7 @@ static void extend_to(struct in_flight *f, int64_t end)
     f->end = end;
 }
 
+/* Moves f->start past the finished records at the front, and forgets their ranges. */
 static void advance_start(struct in_flight *f)
 {
     int n = 0;
@@ -85,16 +80,19 @@ static void advance_start(struct in_flight *f)
         vector_remove(&f->ranges, 0, n);
 }
 
+/* Checks invariants 1 to 3 of in_flight.h. */
 static bool invariants_hold(const struct in_flight *f)
 {
     int64_t next = f->start;
 
-    for (int i = 0; i < f->ranges.n; i++) {
-        const struct record_range *r = &f->ranges.v[i];
-
-        if (r->first != next || r->end <= r->first || (i == 0 && is_finished(r)))
+    if (f->ranges.n > 0 && is_finished(&f->ranges.v[0]))
+        return false;
+    each (r, f->ranges) {
+        if (r->first != next || r->end <= r->first)
             return false;
-        if ((r->state == DELIVERY_ACQUIRED) != (r->holder != 0) || (r->holder && r->delivery_count < 1))
+        if ((r->state == DELIVERY_ACQUIRED) != (r->holder != 0))
+            return false;
+        if (r->holder && r->delivery_count < 1)
             return false;
         next = r->end;
     }
@@ -121,6 +119,8 @@ static void settle(struct in_flight *f)
 
 /* ---- transitions ---- */
 
+/* Gives a range a state that must be stored. The range loses its holder and its lock, and keeps its delivery
+ * count. */
 static void set_state(struct in_flight *f, struct record_range *r, enum delivery_state state)
 {
     *r = (struct record_range){.first = r->first,
@@ -131,12 +131,16 @@ static void set_state(struct in_flight *f, struct record_range *r, enum delivery
     f->has_changes = true;
 }
 
+/* Ends the deliveries of these records. With a dead-letter topic, they wait as ARCHIVING for their
+ * letters. */
 static void give_up(struct in_flight *f, struct record_range *r, bool is_rejected)
 {
     set_state(f, r, f->rules->has_dead_letters ? DELIVERY_ARCHIVING : DELIVERY_ARCHIVED);
     r->is_rejected = is_rejected && f->rules->has_dead_letters;
 }
 
+/* Ends a failed delivery: the records become available again, or are given up at the delivery limit.
+ * `delivered_with` is the number of records in that delivery, for isolate_suspects(). */
 static void release(struct in_flight *f, struct record_range *r, int64_t delivered_with)
 {
     if (r->delivery_count >= f->rules->delivery_limit) {
@@ -144,10 +148,11 @@ static void release(struct in_flight *f, struct record_range *r, int64_t deliver
         give_up(f, r, false);
     } else {
         set_state(f, r, DELIVERY_AVAILABLE);
-        r->failed_with = (int32_t)lesser(delivered_with, INT32_MAX);
+        r->failed_with = (int32_t)min(delivered_with, INT32_MAX);
     }
 }
 
+/* Undoes reserve(). The records were never sent, so the attempt doesn't count. */
 static void unreserve(struct record_range *r)
 {
     r->state = DELIVERY_AVAILABLE;
@@ -159,8 +164,10 @@ static void unreserve(struct record_range *r)
 static int64_t archive(struct in_flight *f, enum delivery_state from, int64_t first, int64_t end)
 {
     int64_t n = 0;
+    const int begin = split_at(f, first);
+    const int after = split_at(f, end);
 
-    for (int i = split_at(f, first), after = split_at(f, end); i < after; i++) {
+    for (int i = begin; i < after; i++) {
         if (f->ranges.v[i].state != from)
             continue;
         n += range_len(&f->ranges.v[i]);
@@ -172,10 +179,11 @@ static int64_t archive(struct in_flight *f, enum delivery_state from, int64_t fi
 
 /* ---- delivering ---- */
 
-/* The offset from which no record gets its first delivery. */
+/* Returns the offset from which no record gets its first delivery, if max_locks may be exceeded by
+ * `extra`. */
 static int64_t window_end(const struct in_flight *f, int64_t extra)
 {
-    return f->start + lesser(f->rules->max_locks + extra, INT64_MAX - f->start);
+    return f->start + min(f->rules->max_locks + extra, INT64_MAX - f->start);
 }
 
 int64_t in_flight_next_available(const struct in_flight *f, int64_t from)
@@ -184,27 +192,31 @@ int64_t in_flight_next_available(const struct in_flight *f, int64_t from)
 
     while (i < f->ranges.n && f->ranges.v[i].state != DELIVERY_AVAILABLE)
         i++;
-    from = greater(from, i < f->ranges.n ? f->ranges.v[i].first : f->end);
-    return from < window_end(f, 0) || (i < f->ranges.n && f->ranges.v[i].delivery_count > 0) ? from
-                                                                                             : INT64_MAX;
+    const bool is_in_flight = i < f->ranges.n;
+    const int64_t offset = max(from, is_in_flight ? f->ranges.v[i].first : f->end);
+    /* max_locks limits only first deliveries. */
+    const bool is_redelivery = is_in_flight && f->ranges.v[i].delivery_count > 0;
+
+    return offset < window_end(f, 0) || is_redelivery ? offset : INT64_MAX;
 }
 
-/* A record that crashes its consumers must not take its neighbours to the delivery limit. So from half the
- * limit on, each attempt has half as many records as the one before, and the last attempt has one. Such
- * records aren't added to a fetch that has others. */
+/* Lowers a->max_records if the range `r` has often failed. A record that crashes its consumers must not take
+ * its neighbours to the delivery limit. So from half the limit on, each attempt has half as many records as
+ * the one before, and the last attempt has one. Such records aren't added to a fetch that has others. */
 static void isolate_suspects(const struct in_flight *f, struct acquisition *a, const struct record_range *r)
 {
     int limit = f->rules->delivery_limit;
-    int64_t allowed = r->delivery_count >= limit - 1 ? 1 : greater(1, r->failed_with / 2);
+    int64_t allowed = r->delivery_count >= limit - 1 ? 1 : max(1, r->failed_with / 2);
 
-    if (r->delivery_count < greater(2, (limit + 1) / 2))
+    if (r->delivery_count < max(2, (limit + 1) / 2))
         return;
     if (a->n_records > 0 && a->ranges.v[0].delivery_count != r->delivery_count + 1)
         allowed = 0;
-    a->max_records = lesser(a->max_records, allowed);
+    a->max_records = min(a->max_records, allowed);
     a->is_exact = true;
 }
 
+/* Reserves the range for a fetch, and lists it in a->ranges, where it extends the last entry if possible. */
 static void reserve(struct in_flight *f, struct acquisition *a, struct record_range *r)
 {
     struct acquired_range *last = a->ranges.n > 0 ? &a->ranges.v[a->ranges.n - 1] : NULL;
@@ -216,8 +228,10 @@ static void reserve(struct in_flight *f, struct acquisition *a, struct record_ra
     r->reservation = a->reservation;
     r->delivery_count++;
     a->n_records += range_len(r);
-    if (last && last->end == r->first && last->delivery_count == r->delivery_count &&
-        (a->is_exact || r->delivery_count > 1 || last->end - last->first < a->batch_size))
+    const bool continues_last = last && last->end == r->first && last->delivery_count == r->delivery_count;
+    /* batch_size splits only first deliveries of whole batches. */
+    const bool ignores_batch_size = a->is_exact || r->delivery_count > 1;
+    if (continues_last && (ignores_batch_size || last->end - last->first < a->batch_size))
         last->end = r->end;
     else
         *vector_add(a->arena, &a->ranges) = (struct acquired_range){r->first, r->end, r->delivery_count};
@@ -231,17 +245,16 @@ int64_t in_flight_acquire(struct in_flight *f, struct acquisition *a, int64_t fi
     if (a->n_records >= a->max_records)
         return 0;
     while ((first = in_flight_next_available(f, first)) < end) {
-        int64_t until;
-        int i;
-
         extend_to(f, end);
-        i = split_at(f, first);
+        const int i = split_at(f, first);
         isolate_suspects(f, a, &f->ranges.v[i]);
-        until = lesser(end, f->ranges.v[i].end);
+
+        /* Take this range, as far as the batch, max_locks and max_records allow. */
+        int64_t until = min(end, f->ranges.v[i].end);
         if (f->ranges.v[i].delivery_count == 0)
-            until = lesser(until, window_end(f, a->is_exact ? 0 : EXTRA_LOCKS_MAX));
+            until = min(until, window_end(f, a->is_exact ? 0 : EXTRA_LOCKS_MAX));
         if (a->is_exact)
-            until = first + lesser(until - first, a->max_records - a->n_records);
+            until = first + min(until - first, a->max_records - a->n_records);
         if (until <= first)
             break;
         (void)split_at(f, until);
@@ -263,7 +276,8 @@ bool in_flight_deliver(struct in_flight *f, const struct acquisition *a, int64_t
         r->failed_with = 0;
         r->lock_ends_ms = now_ms + f->rules->lock_ms;
         f->counts.delivered += (uint64_t)range_len(r);
-        f->counts.redelivered += r->delivery_count > 1 ? (uint64_t)range_len(r) : 0;
+        if (r->delivery_count > 1)
+            f->counts.redelivered += (uint64_t)range_len(r);
     }
     settle(f);
     return is_reserved;
@@ -294,9 +308,10 @@ bool acks_are_valid(const struct acks *acks, enum ack_type max_type)
     int64_t previous = -1;
 
     each (b, *acks) {
-        if (b->first <= previous || b->last < b->first || b->n_types < 1 ||
-            (b->n_types > 1 && b->last - b->first != b->n_types - 1))
+        if (b->first <= previous || b->last < b->first || b->n_types < 1)
             return false;
+        if (b->n_types > 1 && b->last - b->first != b->n_types - 1)
+            return false; /* several types, but not one for each record */
         for (int32_t k = 0; k < b->n_types; k++)
             if (b->types[k] < 0 || b->types[k] > (int)max_type)
                 return false;
@@ -305,6 +320,8 @@ bool acks_are_valid(const struct acks *acks, enum ack_type max_type)
     return true;
 }
 
+/* Checks that the session `holder` may apply one batch of acknowledgements: all its records must have been
+ * delivered to that session, and still be locked. */
 static enum err check_ack(const struct in_flight *f, uint64_t holder, const struct ack_batch *b,
                           const char **why)
 {
@@ -333,8 +350,10 @@ static enum err check_ack(const struct in_flight *f, uint64_t holder, const stru
 static void apply_ack(struct in_flight *f, struct record_range *r, const struct ack_batch *b,
                       int64_t delivered_with, int64_t now_ms)
 {
-    const int8_t *type = b->n_types > 1 ? &b->types[r->first - b->first] : b->types;
-    int64_t most = lesser(r->end, b->last + 1) - r->first, n = b->n_types > 1 ? 1 : most;
+    const bool has_type_per_record = b->n_types > 1;
+    const int8_t *type = has_type_per_record ? &b->types[r->first - b->first] : b->types;
+    const int64_t most = min(r->end, b->last + 1) - r->first;
+    int64_t n = has_type_per_record ? 1 : most;
 
     while (n < most && type[n] == *type)
         n++;
@@ -361,28 +380,33 @@ static void apply_ack(struct in_flight *f, struct record_range *r, const struct 
     }
 }
 
-/* It builds the ranges anew in one pass. Splitting them in place would take quadratic time if each record has
- * another type. */
+/* The ranges are built anew, in one walk over the old ranges and the acknowledgements. Splitting the ranges
+ * in place would take quadratic time if each record has another type. */
 enum err in_flight_acknowledge(struct in_flight *f, uint64_t holder, const struct acks *acks, int64_t now_ms,
                                const char **why)
 {
     struct record_ranges after = {0};
-    enum err err;
 
-    each (ack, *acks)
-        if ((err = check_ack(f, holder, ack, why)))
+    each (ack, *acks) {
+        const enum err err = check_ack(f, holder, ack, why);
+        if (err)
             return err;
+    }
     for (int i = 0, k = 0; i < f->ranges.n; i++) {
-        for (struct record_range rest = f->ranges.v[i], piece; rest.first < rest.end;
-             rest.first = piece.end) {
-            piece = rest;
+        struct record_range rest = f->ranges.v[i];
+
+        /* Cut the range into pieces, each with one type of acknowledgement or with none. */
+        while (rest.first < rest.end) {
+            struct record_range piece = rest;
+
             while (k < acks->n && acks->v[k].last < piece.first)
                 k++;
             if (k < acks->n && acks->v[k].first <= piece.first)
                 apply_ack(f, &piece, &acks->v[k], range_len(&f->ranges.v[i]), now_ms);
             else if (k < acks->n)
-                piece.end = lesser(piece.end, acks->v[k].first);
+                piece.end = min(piece.end, acks->v[k].first);
             append_range(f->heap, &after, piece);
+            rest.first = piece.end;
         }
     }
     vector_drop(f->heap, &f->ranges);
@@ -410,7 +434,7 @@ int64_t in_flight_expire(struct in_flight *f, int64_t now_ms)
         if (!r->holder || r->reservation)
             continue;
         if (r->lock_ends_ms > now_ms) {
-            next = lesser(next, r->lock_ends_ms);
+            next = min(next, r->lock_ends_ms);
         } else {
             f->counts.expired += (uint64_t)range_len(r);
             release(f, r, range_len(r));
@@ -425,7 +449,7 @@ int64_t in_flight_expire(struct in_flight *f, int64_t now_ms)
 struct in_flight_write in_flight_begin_write(struct in_flight *f)
 {
     int64_t n_finished = in_flight_count(f, DELIVERY_ACKNOWLEDGED) + in_flight_count(f, DELIVERY_ARCHIVED);
-    struct in_flight_write w = {.n_finished = (int32_t)lesser(n_finished, INT32_MAX)};
+    struct in_flight_write w = {.n_finished = (int32_t)min(n_finished, INT32_MAX)};
 
     settle(f);
     each (range, f->ranges) {
@@ -485,7 +509,8 @@ int64_t in_flight_count(const struct in_flight *f, enum delivery_state state)
     int64_t n = 0;
 
     each (range, f->ranges)
-        n += range->state == state ? range_len(range) : 0;
+        if (range->state == state)
+            n += range_len(range);
     return n;
 }
 
@@ -500,22 +525,23 @@ void in_flight_load(struct in_flight *f, int64_t start, const struct share_batch
                     int64_t log_end)
 {
     ASSERT(f->ranges.n == 0 && start >= 0);
-    f->start = f->end = lesser(start, log_end);
+    f->start = f->end = min(start, log_end);
     for (int i = 0; i < n; i++) {
         const struct share_batch *b = &batches[i];
-        struct record_range r = {.first = greater(b->first_offset, f->end),
-                                 .end = lesser(b->last_offset, log_end - 1) + 1,
-                                 .delivery_count =
-                                     (int16_t)greater(0, lesser(b->delivery_count, INT16_MAX - 1))};
+        struct record_range r = {.first = max(b->first_offset, f->end),
+                                 .end = min(b->last_offset, log_end - 1) + 1,
+                                 .delivery_count = (int16_t)max(0, min(b->delivery_count, INT16_MAX - 1))};
 
         if (r.first >= r.end)
             continue;
         if (b->delivery_state >= DELIVERY_ACKNOWLEDGED && b->delivery_state <= DELIVERY_ARCHIVED)
             r.state = (uint8_t)b->delivery_state;
         else
-            r.failed_with = (int32_t)lesser(range_len(&r), INT32_MAX);
-        /* The cause isn't stored. */
+            r.failed_with = (int32_t)min(range_len(&r), INT32_MAX);
+        /* Why a record was given up isn't stored. Below the delivery limit, a member must have rejected
+         * it. */
         r.is_rejected = r.state == DELIVERY_ARCHIVING && r.delivery_count < f->rules->delivery_limit;
+        /* The records between two batches were never delivered. */
         extend_to(f, r.first);
         append_range(f->heap, &f->ranges, r);
         f->end = r.end;

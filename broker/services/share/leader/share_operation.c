@@ -14,14 +14,16 @@ void share_ticket_take(struct share_operation *v, struct share_ticket *t, const 
 {
     struct share_partition *sp = share_partition_open(v->all, v->group, id, v->user);
 
-    if (!sp) { /* the fetch goes on waiting, so that its member doesn't ask again at once */
+    if (!sp) {
+        /* There is no memory. The fetch isn't woken, so that its member doesn't ask again at once. */
         t->fetch_err = t->fetches ? E_NOT_LEADER_OR_FOLLOWER : E_OK;
-        t->ack_err = t->acks.n > 0 ? E_NOT_LEADER_OR_FOLLOWER : t->ack_err;
+        if (t->acks.n > 0)
+            t->ack_err = E_NOT_LEADER_OR_FOLLOWER;
         return;
     }
     t->operation = v;
     t->partition = sp;
-    t->round = sp->rounds_begun + 1;
+    t->exchange = sp->exchanges_begun + 1;
     t->records.acquisition = v->terms;
     list_add(&v->tickets, &t->in_operation);
     list_init(&t->in_queue);
@@ -73,8 +75,11 @@ bool share_operation_acquire(struct share_operation *v, struct share_budget *bud
     group_settings_refresh(v->all, v->group);
     list_each (it, &v->tickets) {
         struct share_ticket *t = container_of(it, struct share_ticket, in_operation);
+        const bool is_queued = !list_empty(&t->in_queue);
+        const bool is_first = t->partition->queue.next == &t->in_queue;
+        const bool has_turn = is_last_try ? is_queued : is_first;
 
-        if (is_last_try ? !list_empty(&t->in_queue) : t->partition->queue.next == &t->in_queue) {
+        if (has_turn) {
             if (share_budget_is_left(budget))
                 share_partition_acquire(t->partition, t, budget);
             share_partition_advance(t->partition);
@@ -97,12 +102,13 @@ static void end_one_wait(struct share_operation *v)
         loop_return(v->settled);
 }
 
-void share_ticket_round_ended(struct share_ticket *t)
+void share_ticket_exchange_ended(struct share_ticket *t)
 {
-    list_remove(&t->in_round);
+    list_remove(&t->in_exchange);
     end_one_wait(t->operation);
 }
 
+/* Reads one piece of a fetch's records into the page cache, in the thread pool. */
 struct piece_job {
     struct read_job warm;
     struct share_ticket *ticket;
@@ -117,14 +123,14 @@ static void on_piece_warmed(struct msg *call)
     end_one_wait(job->ticket->operation);
 }
 
+/* Starts reading the acquired records that aren't in the page cache, because a serving loop must not wait for
+ * the disk when it sends them. */
 static void warm_pieces(struct share_operation *v, struct share_ticket *t)
 {
     each (piece, t->records.pieces) {
-        struct piece_job *job;
-
         if (piece->warm)
             continue;
-        job = arena_alloc(v->terms.arena, sizeof(*job));
+        struct piece_job *job = arena_alloc(v->terms.arena, sizeof(*job));
         *job = (struct piece_job){.warm.canceled = v->is_abandoned, .ticket = t};
         v->n_awaited++;
         read_job_start(&job->warm, v->all->owner->loop, piece, on_piece_warmed);
@@ -135,7 +141,7 @@ void share_operation_settle(struct share_operation *v, struct msg *call)
 {
     v->wake = NULL;
     v->settled = call;
-    v->n_awaited = 1;
+    v->n_awaited = 1; /* for this function itself, so that `call` can't return before the loop has ended */
     list_each (it, &v->tickets) {
         struct share_ticket *t = container_of(it, struct share_ticket, in_operation);
         struct share_partition *sp = t->partition;
@@ -143,9 +149,11 @@ void share_operation_settle(struct share_operation *v, struct msg *call)
         list_remove(&t->in_queue);
         if (sp->phase == SHARE_UNLOADED)
             continue;
-        if ((has_applied_acks(t) || t->records.pieces.n > 0) && sp->rounds_ended < t->round) {
+        /* Records and confirmations need an exchange that began after the request arrived, as proof that this
+         * broker still leads. */
+        if ((has_applied_acks(t) || t->records.pieces.n > 0) && sp->exchanges_ended < t->exchange) {
             v->n_awaited++;
-            list_add(&sp->awaiting_round, &t->in_round);
+            list_add(&sp->awaiting_exchange, &t->in_exchange);
         }
         warm_pieces(v, t);
         share_partition_advance(sp);
@@ -153,7 +161,9 @@ void share_operation_settle(struct share_operation *v, struct msg *call)
     end_one_wait(v);
 }
 
-/* Returns false if the records must not be sent. */
+/* Starts the locks of the ticket's reserved records. Returns false if the records must not be sent: the share
+ * partition was unloaded, the records were released meanwhile, or they can't reach the member. In the last
+ * case they become available again. */
 static bool deliver_records(struct share_ticket *t)
 {
     struct share_partition *sp = t->partition;
@@ -162,8 +172,9 @@ static bool deliver_records(struct share_ticket *t)
         t->fetch_err = sp->err;
         return false;
     }
-    if (!t->fetch_err && !atomic_load(t->operation->is_abandoned) &&
-        !allowance_exceeded(t->operation->terms.arena->allowance))
+    const bool can_respond =
+        !atomic_load(t->operation->is_abandoned) && !allowance_exceeded(t->operation->terms.arena->allowance);
+    if (!t->fetch_err && can_respond)
         return share_partition_deliver(sp, t);
     in_flight_cancel(&sp->in_flight, &t->records.acquisition);
     share_partition_requeue(sp);
@@ -176,7 +187,9 @@ void share_operation_end(struct share_operation *v)
     list_each (it, &v->tickets) {
         struct share_ticket *t = container_of(it, struct share_ticket, in_operation);
 
-        if (has_applied_acks(t) && t->partition->rounds_ended < t->round)
+        /* If the awaited exchange never ended, the share partition was unloaded, and the acknowledgements may
+         * be lost. */
+        if (has_applied_acks(t) && t->partition->exchanges_ended < t->exchange)
             t->ack_err = t->partition->err;
         if (t->records.pieces.n > 0 && !deliver_records(t))
             share_records_drop(&t->records);

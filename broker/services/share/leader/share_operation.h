@@ -36,10 +36,10 @@ struct share_ticket {
     /* private */
     struct share_operation *operation;
     struct share_partition *partition;
-    struct list in_operation, in_queue, in_round;
+    struct list in_operation, in_queue, in_exchange;
     /* The number of the partition's first exchange with the share coordinator that began after
      * share_ticket_take(). */
-    uint64_t round;
+    uint64_t exchange;
 };
 
 struct share_operation {

@@ -11,8 +11,8 @@
 
 enum {
     IDLE_MS = 300000,   /* a share partition that nobody uses for this long is unloaded */
-    COMPARE_MS = 60000, /* one that is fetched from asks the coordinator at least this often */
-    FEW_RANGES = 16     /* one with more gets no new records while memory is short */
+    COMPARE_MS = 60000, /* while fetched from, it compares its state with the coordinator's this often */
+    FEW_RANGES = 16     /* with more ranges than this, it gets no new records while memory is short */
 };
 
 static struct slice key_bytes(const struct share_partition_key *key)
@@ -23,14 +23,17 @@ static struct slice key_bytes(const struct share_partition_key *key)
 /* Finds the partition, if this broker still leads it in the same epoch. */
 static enum err find_led_partition(const struct share_partition *sp, struct partition **p)
 {
-    enum err err = partition_find_open(sp->all->owner->partitions, &sp->key.id, p);
+    const enum err err = partition_find_open(sp->all->owner->partitions, &sp->key.id, p);
 
-    return !err && partition_epoch_check(*p, sp->leader_epoch) ? E_NOT_LEADER_OR_FOLLOWER : err;
+    if (err)
+        return err;
+    return partition_epoch_check(*p, sp->leader_epoch) ? E_NOT_LEADER_OR_FOLLOWER : E_OK;
 }
 
 /* ---- jobs ---- */
 
-/* The reader is pending, and holds the partition until end_job(). */
+/* A "job" is a read of the log that can't finish at once, such as one that needs the disk. The job keeps a
+ * reference to the share partition until end_job(). */
 static void begin_job(struct share_partition *sp)
 {
     sp->refs++;
@@ -42,8 +45,12 @@ static void end_job(struct record_reader *reader)
     enum err err = reader->err;
     struct partition *p;
 
-    if (sp->phase != SHARE_UNLOADED && (err || (err = find_led_partition(sp, &p))))
-        share_partition_unload(sp, err);
+    if (sp->phase != SHARE_UNLOADED) {
+        if (!err)
+            err = find_led_partition(sp, &p); /* the leadership may have ended during the job */
+        if (err)
+            share_partition_unload(sp, err);
+    }
     share_partition_advance(sp);
     share_partition_unref(sp);
 }
@@ -56,7 +63,7 @@ static bool prepare_log(struct share_partition *sp)
     return !records_are_pending(&sp->reader);
 }
 
-/* ---- rounds with the coordinator ---- */
+/* ---- exchanges with the coordinator ---- */
 
 static bool must_write(const struct share_partition *sp)
 {
@@ -65,6 +72,8 @@ static bool must_write(const struct share_partition *sp)
 
 static void on_call_done(struct share_state_call *c);
 
+/* Starts one call to the share coordinator. A write carries the start offset, and all delivery states that
+ * have changed since the last write. */
 static void call_coordinator(struct share_partition *sp, enum share_state_call_type type)
 {
     struct share_state_call *c = &sp->call;
@@ -92,30 +101,39 @@ static void call_coordinator(struct share_partition *sp, enum share_state_call_t
     share_state_call_start(sp->all->owner, c);
 }
 
-static void begin_round_if_due(struct share_partition *sp)
+/* Begins an exchange with the coordinator if none is running, and if there is something to compare or to
+ * store, or a request needs proof that this broker still leads. An exchange that begins with a read goes on
+ * with a write, if there are changes by then. */
+static void begin_exchange_if_due(struct share_partition *sp)
 {
-    if (sp->rounds_begun > sp->rounds_ended ||
-        !(sp->must_compare || must_write(sp) || !list_empty(&sp->awaiting_round)))
+    const bool is_running = sp->exchanges_begun > sp->exchanges_ended;
+    const bool is_due = sp->must_compare || must_write(sp) || !list_empty(&sp->awaiting_exchange);
+
+    if (is_running || !is_due)
         return;
-    sp->rounds_begun++;
+    sp->exchanges_begun++;
     call_coordinator(sp, must_write(sp) && !sp->must_compare ? SHARE_STATE_WRITE : SHARE_STATE_READ);
     sp->must_compare = false;
 }
 
-static void end_round(struct share_partition *sp)
+/* Lets all that waited for this exchange go on: the requests that arrived before it began, and the dead
+ * letters of the records that are now stored as ARCHIVING. */
+static void end_exchange(struct share_partition *sp)
 {
-    sp->rounds_ended++;
-    sp->round_ended_ms = shares_now_ms(sp->all);
+    sp->exchanges_ended++;
+    sp->exchange_ended_ms = shares_now_ms(sp->all);
     if (in_flight_next_dead_letters(&sp->in_flight, NULL))
         dead_letters_wake(&sp->letters);
-    list_each_safe (it, &sp->awaiting_round) {
-        struct share_ticket *t = container_of(it, struct share_ticket, in_round);
+    list_each_safe (it, &sp->awaiting_exchange) {
+        struct share_ticket *t = container_of(it, struct share_ticket, in_exchange);
 
-        if (t->round <= sp->rounds_ended)
-            share_ticket_round_ended(t);
+        if (t->exchange <= sp->exchanges_ended)
+            share_ticket_exchange_ended(t);
     }
 }
 
+/* Loads the state that the coordinator has returned, and chooses the next phase. A state without a start
+ * offset needs share.auto.offset.reset. A state that reaches beyond the log's end must be truncated first. */
 static enum err load_state(struct share_partition *sp, const struct share_state_call *c)
 {
     struct partition *p;
@@ -132,22 +150,23 @@ static enum err load_state(struct share_partition *sp, const struct share_state_
     }
     sp->phase = stored_end > partition_end(p) ? SHARE_TRUNCATING : SHARE_ACTIVE;
     in_flight_load(&sp->in_flight, c->start_offset, c->batches, c->batches_n, partition_end(p));
-    return sp->in_flight.ranges.n <= FEW_RANGES ||
-                   shares_may_grow(sp->all, sp->user, false, sp->key.group->id)
-               ? E_OK
-               : E_NOMEM;
+    if (sp->in_flight.ranges.n > FEW_RANGES && !shares_may_grow(sp->all, sp->user, false, sp->key.group->id))
+        return E_NOMEM;
+    return E_OK;
 }
 
+/* Applies the result of a successful call. After loading, a read only checks that nobody has reset the stored
+ * state. An initialization has made the coordinator forget all batches, so they must be written again. */
 static enum err apply_response(struct share_partition *sp, const struct share_state_call *c)
 {
     if (sp->phase == SHARE_LOADING)
         return load_state(sp, c);
     /* A group that was deleted and created again may have the same state epoch, so the start offset is
      * compared too. */
-    if (c->type == SHARE_STATE_READ)
-        return c->state_epoch == sp->state_epoch && c->start_offset == sp->stored_start
-                   ? E_OK
-                   : E_FENCED_STATE_EPOCH;
+    if (c->type == SHARE_STATE_READ) {
+        const bool is_same_state = c->state_epoch == sp->state_epoch && c->start_offset == sp->stored_start;
+        return is_same_state ? E_OK : E_FENCED_STATE_EPOCH;
+    }
     vector_drop(sp->heap, &sp->write);
     in_flight_end_write(&sp->in_flight);
     if (c->type == SHARE_STATE_INITIALIZE)
@@ -156,46 +175,56 @@ static enum err apply_response(struct share_partition *sp, const struct share_st
     return E_OK;
 }
 
+/* Goes on with the exchange, or ends it. After an error the share partition is unloaded, because it is
+ * unknown what the coordinator has stored. */
 static void on_call_done(struct share_state_call *c)
 {
     struct share_partition *sp = container_of(c, struct share_partition, call);
-    enum err err = c->err ? c->err : apply_response(sp, c);
+    enum err err = c->err;
 
+    if (!err)
+        err = apply_response(sp, c);
     if (err == E_UNSUPPORTED_VERSION && c->only_to_weir) {
         /* Kafka can't truncate a state, so the leader initializes it and then writes what remains. */
         call_coordinator(sp, SHARE_STATE_INITIALIZE);
     } else if (err == E_INVALID_REQUEST && sp->phase == SHARE_LOADING) {
-        /* Kafka's error if the group was never assigned the partition */
+        /* The group was never assigned this partition, so it has no state. Kafka returns the same error. */
         share_partition_unload(sp, E_UNKNOWN_SERVER_ERROR);
     } else if (err) {
         share_partition_unload(sp, E_NOT_LEADER_OR_FOLLOWER); /* clients try again after this one */
     } else if (c->type != SHARE_STATE_WRITE && must_write(sp)) {
         call_coordinator(sp, SHARE_STATE_WRITE);
     } else {
-        end_round(sp);
+        end_exchange(sp);
         share_partition_advance(sp);
     }
 }
 
 /* ---- share.auto.offset.reset ---- */
 
-/* It stays in SHARE_RESETTING while it waits for a job, the high watermark or a confirmed start. */
+/* Chooses where a group without a start offset begins, by share.auto.offset.reset. If that has to wait for a
+ * job, for the high watermark or for the log's start to be confirmed, the share partition stays in
+ * SHARE_RESETTING, and a later call tries again. */
 static enum err choose_start_offset(struct share_partition *sp, struct partition *p)
 {
     struct offset_reset reset = sp->key.group->settings.reset;
     struct log_at at = {.offset = reset.to == RESET_TO_EARLIEST ? partition_start(p) : -1};
+    const bool needs_high_watermark = at.offset < 0;
 
-    if (partition_start_is_unconfirmed(p) ||
-        (at.offset < 0 && !replication_hw_known(partition_replication(p))))
+    if (partition_start_is_unconfirmed(p))
+        return E_OK;
+    if (needs_high_watermark && !replication_hw_known(partition_replication(p)))
         return E_OK;
     if (reset.to == RESET_BY_DURATION) {
         int64_t since = io_wall_ms(sp->all->owner->node->io) - reset.ago_ms;
-        enum err err = records_search(&sp->reader, p, since > 0 ? since : 0, partition_hw(p), &at);
+        enum err err = records_search(&sp->reader, p, max(since, 0), partition_hw(p), &at);
 
-        if (err == E_PENDING)
+        if (err == E_PENDING) {
             begin_job(sp);
+            return E_OK;
+        }
         if (err)
-            return err == E_PENDING ? E_OK : err;
+            return err;
     }
     in_flight_load(&sp->in_flight, at.offset < 0 ? partition_hw(p) : at.offset, NULL, 0, INT64_MAX);
     sp->phase = SHARE_STARTING;
@@ -204,19 +233,22 @@ static enum err choose_start_offset(struct share_partition *sp, struct partition
 
 /* ---- offering records ---- */
 
-/* The offset before which records may be acquired now. */
+/* Returns the offset before which records may be acquired now, or 0 if none may be. */
 static int64_t readable_end(const struct share_partition *sp, const struct partition *p)
 {
     const struct in_flight *f = &sp->in_flight;
     int64_t end = sp->key.group->settings.reads_committed ? partition_last_stable(p) : partition_hw(p);
 
-    if (sp->phase != SHARE_ACTIVE || partition_awaits_first_flush(p) ||
-        (f->start < partition_start(p) && partition_start_is_unconfirmed(p)))
+    if (sp->phase != SHARE_ACTIVE || partition_awaits_first_flush(p))
         return 0;
-    return f->end < end && f->ranges.n > FEW_RANGES &&
-                   !shares_may_grow(sp->all, sp->user, false, sp->key.group->id)
-               ? f->end
-               : end;
+    /* A read archives the records before the log's start for good, so that start must be confirmed. */
+    if (f->start < partition_start(p) && partition_start_is_unconfirmed(p))
+        return 0;
+    /* New records add ranges. While memory is short, a share partition with many ranges only redelivers. */
+    const bool needs_memory = f->end < end && f->ranges.n > FEW_RANGES;
+    if (needs_memory && !shares_may_grow(sp->all, sp->user, false, sp->key.group->id))
+        return f->end;
+    return end;
 }
 
 static bool has_records(const struct share_partition *sp, const struct partition *p)
@@ -226,6 +258,7 @@ static bool has_records(const struct share_partition *sp, const struct partition
 
 void share_partition_requeue(struct share_partition *sp)
 {
+    /* Two moves, so that the fetches of `passed`, which have waited longest, come first. */
     list_take(&sp->passed, &sp->queue);
     list_take(&sp->queue, &sp->passed);
 }
@@ -240,10 +273,13 @@ static void on_partition_changed(struct msg *call)
     share_partition_unref(sp);
 }
 
-/* Only while a fetch waits, so that an idle share partition costs producers nothing. */
+/* Arranges that on_partition_changed() runs when the partition has news for consumers. That is done only
+ * while a fetch waits, so that an idle share partition costs producers nothing. */
 static void watch_partition(struct share_partition *sp, struct partition *p)
 {
-    if (watch_is_in_use(&sp->watch) || (list_empty(&sp->queue) && list_empty(&sp->passed)))
+    const bool has_waiting_fetches = !list_empty(&sp->queue) || !list_empty(&sp->passed);
+
+    if (watch_is_in_use(&sp->watch) || !has_waiting_fetches)
         return;
     sp->refs++;
     watcher_add(&sp->watcher, &sp->watch, p, WATCH_CONSUMER);
@@ -253,11 +289,12 @@ static void watch_partition(struct share_partition *sp, struct partition *p)
 void share_partition_advance(struct share_partition *sp)
 {
     struct partition *p;
-    enum err err;
 
-    if (sp->phase == SHARE_UNLOADED || (sp->phase != SHARE_ACTIVE && !prepare_log(sp)))
+    if (sp->phase == SHARE_UNLOADED)
         return;
-    err = find_led_partition(sp, &p);
+    if (sp->phase != SHARE_ACTIVE && !prepare_log(sp))
+        return; /* end_job() calls this function again */
+    enum err err = find_led_partition(sp, &p);
     if (!err && sp->phase == SHARE_RESETTING)
         err = choose_start_offset(sp, p);
     if (err) {
@@ -265,12 +302,15 @@ void share_partition_advance(struct share_partition *sp)
         return;
     }
     sp->leader_epoch = partition_replication(p)->leader_epoch;
-    begin_round_if_due(sp);
+    begin_exchange_if_due(sp);
     watch_partition(sp, p);
     if (!list_empty(&sp->queue) && has_records(sp, p) && prepare_log(sp))
         share_ticket_wake(list_first(&sp->queue, struct share_ticket, in_queue));
 }
 
+/* Acquires records for the fetch `t`. A fetch that gets records, or fails, leaves the queue. One that finds
+ * too few moves to `passed`, so that the next fetch gets its turn. One that waits for a job, or has no budget
+ * left, keeps its place. */
 void share_partition_acquire(struct share_partition *sp, struct share_ticket *t, struct share_budget *budget)
 {
     struct share_read read = {.in_flight = &sp->in_flight,
@@ -279,13 +319,12 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
                               .budget = budget,
                               .out = &t->records};
     struct partition *p;
-    enum err err;
 
     if (find_led_partition(sp, &p) || !has_records(sp, p) || !prepare_log(sp))
         return;
     read.partition = p;
     read.up_to = readable_end(sp, p);
-    err = share_read(&read);
+    const enum err err = share_read(&read);
     if (err == E_PENDING)
         begin_job(sp);
     if (t->records.pieces.n > 0) {
@@ -298,13 +337,14 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
     }
 }
 
-/* Archived records may make room for new ones. Letters that wait keep the share partition loaded, so it has
- * to notice by itself if its group is deleted. */
+/* Runs after each attempt to write dead letters. Archived records may make room for new ones. Letters that
+ * wait keep the share partition loaded without any fetch, so it must compare its state from here, to notice
+ * if its group is deleted. */
 static void on_letters_attempted(struct dead_letter_source *letters)
 {
     struct share_partition *sp = container_of(letters, struct share_partition, letters);
 
-    sp->must_compare |= shares_now_ms(sp->all) - sp->round_ended_ms >= COMPARE_MS;
+    sp->must_compare |= shares_now_ms(sp->all) - sp->exchange_ended_ms >= COMPARE_MS;
     share_partition_requeue(sp);
     share_partition_advance(sp);
 }
@@ -317,21 +357,28 @@ static void set_timer(struct share_partition *sp, int64_t due_ms)
     timer_set(sp->all->owner->loop, &sp->timer, due_ms * NS_PER_MS);
 }
 
+/* Returns true if the share partition can be unloaded without loss: nobody has used it for IDLE_MS, and it
+ * has no request, nothing to store, no lock and no waiting dead letter. */
 static bool is_idle(const struct share_partition *sp)
 {
-    return shares_now_ms(sp->all) - sp->used_ms >= IDLE_MS && sp->refs == 1 + watch_is_in_use(&sp->watch) &&
-           sp->rounds_begun == sp->rounds_ended && !must_write(sp) &&
-           in_flight_count(&sp->in_flight, DELIVERY_ACQUIRED) == 0 &&
+    const int own_refs = 1 + watch_is_in_use(&sp->watch); /* that of the map, and that of the watch */
+
+    if (shares_now_ms(sp->all) - sp->used_ms < IDLE_MS || sp->refs != own_refs)
+        return false;
+    if (sp->exchanges_begun != sp->exchanges_ended || must_write(sp))
+        return false;
+    return in_flight_count(&sp->in_flight, DELIVERY_ACQUIRED) == 0 &&
            !in_flight_next_dead_letters(&sp->in_flight, NULL);
 }
 
+/* Releases the records whose locks have expired, or unloads an idle share partition. */
 static void on_timer(struct timer *timer)
 {
     struct share_partition *sp = container_of(timer, struct share_partition, timer);
-    int64_t now_ms = shares_now_ms(sp->all), next_ms;
+    const int64_t now_ms = shares_now_ms(sp->all);
 
     group_settings_refresh(sp->all, sp->key.group);
-    next_ms = in_flight_expire(&sp->in_flight, now_ms);
+    const int64_t next_ms = in_flight_expire(&sp->in_flight, now_ms);
     if (is_idle(sp)) {
         share_partition_unload(sp, E_NOT_LEADER_OR_FOLLOWER);
         return;
@@ -343,7 +390,8 @@ static void on_timer(struct timer *timer)
 
 bool share_partition_deliver(struct share_partition *sp, struct share_ticket *t)
 {
-    int64_t now_ms = shares_now_ms(sp->all), ends_ms = now_ms + sp->in_flight.rules->lock_ms;
+    const int64_t now_ms = shares_now_ms(sp->all);
+    const int64_t ends_ms = now_ms + sp->in_flight.rules->lock_ms;
 
     if (ends_ms < sp->timer_ms)
         set_timer(sp, ends_ms);
@@ -364,7 +412,8 @@ void share_partitions_release(struct shares *all, struct slice group_id, uint64_
             continue;
         in_flight_release_all(&sp->in_flight, holder);
         share_partition_requeue(sp);
-        list_each_safe (it, &sp->queue) /* a fetch that still waits must not take them again */
+        /* A fetch of the ended session that still waits must not take the records again. */
+        list_each_safe (it, &sp->queue)
             if (container_of(it, struct share_ticket, in_queue)->operation->terms.holder == holder)
                 list_remove(it);
         share_partition_advance(sp);
@@ -388,7 +437,7 @@ static struct share_partition *share_partition_new(struct shares *all, const str
         .refs = 1,
         .leader_epoch = -1,
         .must_compare = true,
-        .round_ended_ms = shares_now_ms(all),
+        .exchange_ended_ms = shares_now_ms(all),
         .timer.fire = on_timer,
         .letters = {.group_id = key->group->id,
                     .client = &key->group->client,
@@ -401,7 +450,7 @@ static struct share_partition *share_partition_new(struct shares *all, const str
     list_init(&sp->timer.link);
     list_init(&sp->queue);
     list_init(&sp->passed);
-    list_init(&sp->awaiting_round);
+    list_init(&sp->awaiting_exchange);
     watcher_init(&sp->watcher);
     dead_letters_attach(all->dead_letters, &sp->letters);
     set_timer(sp, shares_now_ms(all) + COMPARE_MS);
@@ -417,6 +466,7 @@ struct share_partition *share_partition_open(struct shares *all, struct group_se
     struct share_partition *sp = map_get(&all->partitions, key_bytes(&key));
     struct partition *p;
 
+    /* State from an earlier leader epoch is stale, because another leader may have changed it meanwhile. */
     if (sp && sp->leader_epoch >= 0 && find_led_partition(sp, &p)) {
         share_partition_unload(sp, E_NOT_LEADER_OR_FOLLOWER);
         sp = NULL;
@@ -427,7 +477,7 @@ struct share_partition *share_partition_open(struct shares *all, struct group_se
         sp = share_partition_new(all, &key, user);
     sp->refs++;
     sp->used_ms = shares_now_ms(all);
-    sp->must_compare |= sp->used_ms - sp->round_ended_ms >= COMPARE_MS;
+    sp->must_compare |= sp->used_ms - sp->exchange_ended_ms >= COMPARE_MS;
     return sp;
 }
 
@@ -440,15 +490,15 @@ void share_partition_unload(struct share_partition *sp, enum err why)
     timer_stop(&sp->timer);
     share_state_call_cancel(&sp->call);
     dead_letters_detach(&sp->letters);
-    if (watch_is_in_use(&sp->watch) &&
-        !watcher_take_changed(&sp->watcher)) /* else on_partition_changed() is on its way */
+    /* Drop the watch's reference, unless on_partition_changed() is on its way, and will drop it. */
+    if (watch_is_in_use(&sp->watch) && !watcher_take_changed(&sp->watcher))
         sp->refs--;
     watcher_clear(&sp->watcher);
     share_partition_requeue(sp);
     list_each_safe (it, &sp->queue)
         share_ticket_fail_fetch(container_of(it, struct share_ticket, in_queue), why);
-    list_each_safe (it, &sp->awaiting_round)
-        share_ticket_round_ended(container_of(it, struct share_ticket, in_round));
+    list_each_safe (it, &sp->awaiting_exchange)
+        share_ticket_exchange_ended(container_of(it, struct share_ticket, in_exchange));
     share_partition_unref(sp);
 }
 

@@ -5,27 +5,29 @@
 /* A session may have partitions that don't exist, because this broker's metadata may lag. But it can't fill
  * the memory with them. */
 enum { UNKNOWN_PARTITIONS_MAX = 1000 };
-enum { FEW_SESSIONS = 32 };
+enum { FEW_SESSIONS = 32 }; /* from this number on, a user must leave room for others: see has_room() */
 
 struct share_session {
     struct shares *home;
     struct slice key; /* see make_key() */
     struct account *user;
-    struct heap *heap; /* charged to the user */
-    atomic_int *user_sessions;
-    size_t group_id_len;
-    uint64_t holder;
+    struct heap *heap;         /* charged to the user */
+    atomic_int *user_sessions; /* the node's count of this user's sessions */
+    size_t group_id_len;       /* the key begins with the group id */
+    uint64_t holder;           /* identifies the session in the locks of its records */
     int32_t next_epoch;
-    const struct conn_binding *connection; /* only compared */
+    /* The connection that has opened the session. The pointer is only compared, and never followed. */
+    const struct conn_binding *connection;
     struct partition_ids partitions;
-    /* While it ends. */
+    /* While the session ends: the message that visits each loop, the call to return, and the current loop. */
     struct msg release, *ended;
     int at_loop;
 };
 
 int partition_id_compare(const void *a, const void *b)
 {
-    const struct partition_id *x = a, *y = b;
+    const struct partition_id *x = a;
+    const struct partition_id *y = b;
     int order = memcmp(&x->topic_id, &y->topic_id, sizeof(x->topic_id));
 
     return order ? order : (x->index > y->index) - (x->index < y->index);
@@ -38,7 +40,8 @@ static struct session_counts *node_sessions(const struct shares *all)
 
 /* ---- ending ---- */
 
-/* The session goes from loop to loop, and the last one frees it. */
+/* Releases an ended session's records on one loop. Its partitions may belong to any loop, so the session goes
+ * from loop to loop, and the last loop frees it. */
 static void release_records(struct msg *msg)
 {
     struct share_session *s = container_of(msg, struct share_session, release);
@@ -61,6 +64,7 @@ static void release_records(struct msg *msg)
     loop_return(ended);
 }
 
+/* Removes the session, and returns `call` once its records are released on all loops. */
 static void end_session(struct share_session *s, struct msg *call)
 {
     map_remove(&s->home->sessions, s->key);
@@ -70,6 +74,7 @@ static void end_session(struct share_session *s, struct msg *call)
     loop_post(s->home->owner->node->serving->v[0]->loop, &s->release, release_records);
 }
 
+/* Runs on the session's loop. Meanwhile the session may have ended, and another may have its key. */
 static void close_session(struct msg *call)
 {
     struct share_session_call *c = container_of(call, struct share_session_call, call);
@@ -91,7 +96,7 @@ void share_session_close(struct request *r, struct share_session_call *c, msg_fn
 struct share_connection {
     struct conn_binding binding;
     struct serving_loop *owner;
-    struct msg call; /* once it has closed: to each loop in turn */
+    struct msg call; /* once the connection has closed, this call goes to each loop in turn */
     int at_loop;
 };
 
@@ -107,6 +112,8 @@ static void end_sessions_of_connection(struct msg *call)
     call_group_close(g);
 }
 
+/* Asks the next loop to end the closed connection's sessions, which may live on any loop. After the last
+ * loop, frees the connection's struct. */
 static void call_next_loop(struct msg *call)
 {
     struct share_connection *c = container_of(call, struct share_connection, call);
@@ -126,7 +133,8 @@ static void on_connection_closed(struct conn_binding *binding)
     call_next_loop(&container_of(binding, struct share_connection, binding)->call);
 }
 
-/* NULL: the request has no connection that could end a session. */
+/* Arranges that the closing of the request's connection ends the sessions that it has opened. Returns NULL if
+ * the request has no connection that could end a session. */
 static const struct conn_binding *bind_connection(struct request *r)
 {
     if (r->conn && !request_is_bound(r)) {
@@ -142,15 +150,17 @@ static const struct conn_binding *bind_connection(struct request *r)
 
 /* ---- using ---- */
 
-/* A user with few sessions may take any free one. One with many leaves a third of its number free, so it
- * can't lock the others out. */
+/* Returns true if group.share.max.share.sessions and the memory limit leave room for the call's user, given
+ * the node's `other_sessions`. A user with few sessions may take any free one. A user with many must leave a
+ * third of its own number free, so that it can't lock the others out. */
 static bool has_room(const struct share_session_call *c, int other_sessions)
 {
-    int64_t max = config_int(c->home->owner->config, C_group_share_max_share_sessions);
-    int own = atomic_load(c->user_sessions);
-    bool has_many = own >= FEW_SESSIONS;
+    const int64_t sessions_max = config_int(c->home->owner->config, C_group_share_max_share_sessions);
+    const int own = atomic_load(c->user_sessions);
+    const bool has_many = own >= FEW_SESSIONS;
+    const int kept_free = has_many ? own / 3 : 0;
 
-    return other_sessions + (has_many ? own / 3 : 0) < max &&
+    return other_sessions + kept_free < sessions_max &&
            shares_may_grow(c->home, c->user, has_many, c->group_id);
 }
 
@@ -172,15 +182,28 @@ static int count_unknown_partitions(const struct share_session_call *c)
     return n;
 }
 
-/* Merges the call's changes into the session's partitions, and lists them. Returns false if they are too
- * many. */
+/* Compares a->v[i] with b->v[k], to merge two sorted lists. A list that has ended sorts last. */
+static int merge_order(const struct partition_ids *a, int i, const struct partition_ids *b, int k)
+{
+    if (i == a->n)
+        return 1;
+    if (k == b->n)
+        return -1;
+    return partition_id_compare(&a->v[i], &b->v[k]);
+}
+
+/* Merges the call's changes into the session's partitions, and lists the result in c->partitions. Returns
+ * false if the partitions are too many. */
 static bool update_partitions(struct share_session *s, struct share_session_call *c)
 {
-    const struct partition_ids *old = &s->partitions, *added = &c->added;
+    const struct partition_ids *old = &s->partitions;
+    const struct partition_ids *added = &c->added;
+    /* A request that opens the session names all its partitions, so the old ones are skipped. */
+    const int first_old = c->epoch == SHARE_SESSION_OPEN ? old->n : 0;
     bool has_new = false;
 
-    for (int i = c->epoch == SHARE_SESSION_OPEN ? old->n : 0, k = 0; i < old->n || k < added->n;) {
-        int order = i == old->n ? 1 : k == added->n ? -1 : partition_id_compare(&old->v[i], &added->v[k]);
+    for (int i = first_old, k = 0; i < old->n || k < added->n;) {
+        const int order = merge_order(old, i, added, k);
         struct session_partition p = {.id = order > 0 ? added->v[k] : old->v[i], .is_new = order > 0};
 
         i += order <= 0;
@@ -192,24 +215,24 @@ static bool update_partitions(struct share_session *s, struct share_session_call
     if (has_new && (count_unknown_partitions(c) > UNKNOWN_PARTITIONS_MAX || !has_room(c, 0)))
         return false;
     s->partitions.n = 0;
-    for (int i = 0; i < c->partitions.n; i++)
-        *vector_add(s->heap, &s->partitions) = c->partitions.v[i].id;
+    each (partition, c->partitions)
+        *vector_add(s->heap, &s->partitions) = partition->id;
     return true;
 }
 
-/* NULL: there is no room for it. */
+/* Opens a session, or returns NULL if there is no room for it. */
 static struct share_session *session_new(const struct share_session_call *c)
 {
     struct shares *all = c->home;
-    struct share_session *s;
-    struct heap *heap;
+    /* Count the session first, so that two loops can't both take the last free one. */
+    const int other_sessions = atomic_fetch_add(&node_sessions(all)->total, 1);
 
-    if (!has_room(c, atomic_fetch_add(&node_sessions(all)->total, 1))) {
+    if (!has_room(c, other_sessions)) {
         atomic_fetch_sub(&node_sessions(all)->total, 1);
         return NULL;
     }
-    heap = shares_heap_new(all, c->user);
-    s = heap_alloc(heap, sizeof(*s));
+    struct heap *heap = shares_heap_new(all, c->user);
+    struct share_session *s = heap_alloc(heap, sizeof(*s));
     s->heap = heap;
     s->user = c->user;
     s->home = all;
@@ -223,13 +246,18 @@ static struct share_session *session_new(const struct share_session_call *c)
     return s;
 }
 
-/* A member that opens its session again keeps its records. */
+/* Finds the call's session and checks its epoch, or opens the session if the epoch says so. A member that
+ * opens its session again keeps its records. */
 static enum err find_or_open_session(const struct share_session_call *c, struct share_session **out)
 {
-    struct share_session *s = *out = map_get(&c->home->sessions, c->key);
+    struct share_session *s = map_get(&c->home->sessions, c->key);
 
     if (c->epoch == SHARE_SESSION_OPEN) {
-        if (!c->connection || (!s && !(s = *out = session_new(c))))
+        if (!c->connection) /* nothing would end the session if its member vanished */
+            return E_SHARE_SESSION_LIMIT_REACHED;
+        if (!s)
+            s = session_new(c);
+        if (!s)
             return E_SHARE_SESSION_LIMIT_REACHED;
         s->connection = c->connection;
     } else if (!s) {
@@ -238,13 +266,16 @@ static enum err find_or_open_session(const struct share_session_call *c, struct 
         return E_INVALID_SHARE_SESSION_EPOCH;
     }
     s->next_epoch = c->epoch == INT32_MAX ? 1 : c->epoch + 1;
+    *out = s;
     return E_OK;
 }
 
+/* The part of share_session_use() that runs on the session's loop. A session with too many partitions is
+ * ended. */
 static void use_session(struct msg *call)
 {
     struct share_session_call *c = container_of(call, struct share_session_call, call);
-    struct share_session *s;
+    struct share_session *s = NULL;
 
     c->err = find_or_open_session(c, &s);
     if (!c->err && c->fetches && !update_partitions(s, c)) {

@@ -3,13 +3,17 @@
 #include "broker/services/share/leader/dead_letters.h"
 #include "config/settings.h"
 
+/* Returns a group's setting, clamped to the bounds that two of the broker's settings give. */
 static int64_t bounded_setting(const struct serving_loop *here, struct slice group_id, enum config_id id,
-                               enum config_id min, enum config_id max)
+                               enum config_id lowest_id, enum config_id highest_id)
 {
-    int64_t value = setting_int(settings_of(here->config, here->image, group_id), id);
-    int64_t low = config_int(here->config, min), high = config_int(here->config, max);
+    const int64_t value = setting_int(settings_of(here->config, here->image, group_id), id);
+    const int64_t lowest = config_int(here->config, lowest_id);
+    const int64_t highest = config_int(here->config, highest_id);
 
-    return value < low ? low : value > high ? high : value;
+    if (value < lowest)
+        return lowest;
+    return min(value, highest);
 }
 
 int32_t share_lock_duration_ms(const struct serving_loop *here, struct slice group_id)

@@ -1,7 +1,7 @@
 #include "base/text/text.h"
 #include "broker/services/share/leader/shares_internal.h"
 
-enum { CLIENT_ID_MAX = 255 }; /* of the copy, for which no user pays */
+enum { CLIENT_ID_MAX = 255 }; /* limits a group's copy of a client id, which counts in no user's account */
 
 /* ---- groups ---- */
 
@@ -35,7 +35,8 @@ static void forget_client(struct shares *all, struct group_settings *g)
     g->client = (struct share_client){0};
 }
 
-/* Only dead letters need the names. */
+/* Remembers the client of the group's latest request. Its names are copied only if the group has a
+ * dead-letter topic, because they serve only to charge the letters to that client's quota. */
 void group_settings_set_client(struct shares *all, struct group_settings *g, const struct share_client *c)
 {
     forget_client(all, g);
@@ -117,7 +118,7 @@ struct shares *shares_new(struct serving_loop *owner)
     all->common = account_open(node->accounts, SLICE_NULL);
     all->heap = shares_heap_new(all, all->common);
     all->memory_max = state_memory_max(node->io, STATE_SHARE_FETCHES);
-    all->n_holds = 1;
+    all->n_holds = 1; /* released by shares_stop() */
     all->dead_letters = dead_letters_new(owner);
     map_init(&all->groups, all->heap, seed);
     map_init(&all->partitions, all->heap, seed);

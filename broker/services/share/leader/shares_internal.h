@@ -82,16 +82,16 @@ struct share_partition {
     struct watch watch;
     struct msg changed;
 
-    /* A "round" is one exchange with the share coordinator: a read of the stored state, a write, or both.
-     * Only one round runs at a time. */
-    uint64_t rounds_begun, rounds_ended;
+    /* An "exchange" with the share coordinator is a read of the stored state, a write, or both. Only one
+     * exchange runs at a time. */
+    uint64_t exchanges_begun, exchanges_ended;
     /* The requests that wait for an exchange with the share coordinator to end; linked by
-     * share_ticket.in_round. */
-    struct list awaiting_round;
+     * share_ticket.in_exchange. */
+    struct list awaiting_exchange;
     /* The next exchange with the share coordinator must first read the stored state, and compare that state
      * with the state in memory. */
     bool must_compare;
-    int64_t round_ended_ms;
+    int64_t exchange_ended_ms;
     int32_t state_epoch;
     int64_t stored_start;
     struct share_state_call call;
@@ -150,4 +150,4 @@ void share_ticket_wake(struct share_ticket *t);
 void share_ticket_fail_fetch(struct share_ticket *t, enum err err);
 /* Ends a request's wait for the share coordinator in one partition; `t` is the request's work on that
  * partition. Call it when the exchange with the share coordinator has ended, or will never end. */
-void share_ticket_round_ended(struct share_ticket *t);
+void share_ticket_exchange_ended(struct share_ticket *t);

@@ -102,11 +102,6 @@ static struct assignment compute_target_assignment(struct step *s, struct slice 
 
 /* ---- Checks ---- */
 
-static bool is_empty_string(struct slice s)
-{
-    return s.p && s.len == 0;
-}
-
 static bool has_assignor(const struct groups *gs, struct slice name)
 {
     return slice_eq(name, gs->config.consumer_assignors[0]) ||

@@ -85,6 +85,12 @@ struct refusal {
 };
 #define NO_REFUSAL ((struct refusal){E_OK, NULL})
 
+/* Returns true if a heartbeat has sent an empty string. A null string isn't empty: it omits the field. */
+static inline bool is_empty_string(struct slice s)
+{
+    return s.p && s.len == 0;
+}
+
 /* Who the sender of a heartbeat says it is. */
 struct member_claim {
     struct slice id;

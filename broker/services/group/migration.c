@@ -319,8 +319,8 @@ void migration_finish_downgrade(struct step *s, enum err err)
     struct groups *converted = s->gs->unfinished.downgraded;
     uint32_t first = 0;
     struct group *g = map_next(&converted->by_id, &first);
-    struct group *remains =
-        group_find(s->gs, g->id); /* the old group outlives its tombstone if it has offsets */
+    /* The old group outlives its tombstone if it has offsets. */
+    struct group *remains = group_find(s->gs, g->id);
 
     s->gs->unfinished.downgraded = NULL;
     if (!err) {

@@ -260,7 +260,10 @@ void offsets_fetch(struct step *s, struct step_request *r)
     PROTO_ARRAY_NEW(r->arena, OffsetFetchResponse_OffsetFetchResponseGroup, out->groups, in->groups.n);
     for (int32_t i = 0; i < in->groups.n; i++) {
         const struct group *g = group_find(s->gs, in->groups.v[i].group_id);
-        enum err err = g && g->type->check_fetch ? g->type->check_fetch(g, &in->groups.v[i]) : E_OK;
+        enum err err = E_OK;
+
+        if (g && g->type->check_fetch)
+            err = g->type->check_fetch(g, &in->groups.v[i]);
         out->groups.v[i].group_id = in->groups.v[i].group_id;
         out->groups.v[i].error_code = err_wire(err);
         if (err)
@@ -414,7 +417,9 @@ void offsets_delete(struct step *s, struct step_request *r)
     struct subscription sub;
 
     if (in->group_id.len == 0 || !g || !g->type->check_commit) {
-        out->error_code = err_wire(g || in->group_id.len ? E_GROUP_ID_NOT_FOUND : E_INVALID_GROUP_ID);
+        const bool names_no_group = !g && in->group_id.len == 0;
+
+        out->error_code = err_wire(names_no_group ? E_INVALID_GROUP_ID : E_GROUP_ID_NOT_FOUND);
         group_respond(s, r);
         return;
     }

@@ -94,8 +94,8 @@ void rebalance_note_leave(struct step *s, struct group *g, struct rebalance_reas
     struct leaver *leavers = g->rebalances.leavers;
 
     member.cause = slice_starts_with(member.told, JAVA_POLL_TIMEOUT) ? REBALANCE_POLLED_LATE : REBALANCE_LEFT;
-    if (member.told.len ==
-        0) { /* remember the connection, so that rebalance_note_join() can infer the reason */
+    /* If the member gives no reason, remember its connection, so that rebalance_note_join() can infer one. */
+    if (member.told.len == 0) {
         memmove(leavers + 1, leavers, (LEAVERS_KEPT - 1) * sizeof(*leavers));
         leavers[0] = (struct leaver){connection_of_sender(s), member.timeout_ms};
     }

@@ -49,11 +49,6 @@ static struct refusal invalid(const char *why)
     return (struct refusal){E_INVALID_REQUEST, why};
 }
 
-static bool is_empty_string(struct slice s)
-{
-    return s.p && s.len == 0;
-}
-
 /* Checks the fields of a heartbeat, without looking at the group. */
 static struct refusal check_request(const heartbeat_request *in)
 {

@@ -8,8 +8,8 @@
 
 struct shared_partition {
     const struct assigned *id;
-    VECTOR(int32_t)
-    before;          /* the indices of the members that had the partition; -1 once a member has kept it */
+    /* The indices of the members that had the partition. An entry becomes -1 once that member has kept it. */
+    VECTOR(int32_t) before;
     int32_t members; /* how many members have got the partition so far */
 };
 

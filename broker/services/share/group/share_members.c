@@ -10,9 +10,7 @@
 
 static struct refusal check_request(const struct ShareGroupHeartbeatRequest *in)
 {
-    const bool has_empty_rack = in->rack_id.p && in->rack_id.len == 0;
-
-    if (in->group_id.len == 0 || in->member_id.len == 0 || has_empty_rack)
+    if (in->group_id.len == 0 || in->member_id.len == 0 || is_empty_string(in->rack_id))
         return (struct refusal){E_INVALID_REQUEST, "GroupId, MemberId and RackId can't be empty."};
     if (in->member_epoch < CONSUMER_LEFT)
         return (struct refusal){E_INVALID_REQUEST, "MemberEpoch is invalid."};

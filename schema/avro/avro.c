@@ -4,7 +4,10 @@
 #include "proto/varint.h"
 #include <stdlib.h>
 
-enum { PATH_NAMES_MAX = 6, PROBLEM_STEPS = 30 };
+enum {
+    PATH_NAMES_MAX = 6, /* an error message names only the innermost fields of a longer path */
+    PROBLEM_STEPS = 30  /* the cost of formatting one error message */
+};
 
 const struct schema_format avro_format = {.parse = avro_parse,
                                           .print = avro_print,

@@ -3,8 +3,10 @@
 #include "base/containers/map.h"
 #include "schema/avro/avro.h"
 
-enum { PAIR_STEPS = 40 /* limits the memory of the map */ };
+enum { PAIR_STEPS = 40 /* the cost of a new pair, which is high in order to limit the memory of the map */ };
 
+/* A record or enum of the reader, and its counterpart of the writer. The verdict is remembered, so that types
+ * which are used in many places are compared only once. */
 struct pair {
     const struct avro_type *types[2];
     enum { UNKNOWN, READABLE, UNREADABLE } verdict;
@@ -31,6 +33,8 @@ bool avro_types_match(const struct avro_type *reader, const struct avro_type *wr
            avro_find(&reader->aliases, SLICE(writer->name));
 }
 
+/* Returns true if one field of the reader gets a value from the writer's record. Either exactly one field of
+ * the writer has the field's name or one of its aliases, and a readable type, or the field has a default. */
 static bool can_read_field(struct comparison *c, const struct avro_member *reader,
                            const struct avro_type *writer)
 {
@@ -39,8 +43,8 @@ static bool can_read_field(struct comparison *c, const struct avro_member *reade
 
     if (!schema_step(c->work, (1 + aliases->n) * AVRO_FIND_STEPS))
         return false;
-    each (aliase, *aliases) {
-        const struct avro_member *other = avro_find(&writer->members, SLICE(aliase->name));
+    each (alias, *aliases) {
+        const struct avro_member *other = avro_find(&writer->members, SLICE(alias->name));
 
         if (found && other)
             return FAIL(c, "the reader's aliases make it match both %s and %s of the writer", found->name,
@@ -53,6 +57,7 @@ static bool can_read_field(struct comparison *c, const struct avro_member *reade
            FAIL(c, "the writer doesn't have it, and the reader has no default for it");
 }
 
+/* Goes on after a field that can't be read, so that the user learns of all problems at once. */
 static bool can_read_record(struct comparison *c, const struct avro_type *reader,
                             const struct avro_type *writer)
 {
@@ -71,8 +76,10 @@ static bool can_read_record(struct comparison *c, const struct avro_type *reader
 static bool can_read_enum(struct comparison *c, const struct avro_type *reader,
                           const struct avro_type *writer)
 {
-    for (int i = 0; i < writer->members.n && !reader->default_symbol; i++) {
-        const char *symbol = writer->members.v[i].name;
+    if (reader->default_symbol) /* the reader takes the default for any symbol that it lacks */
+        return true;
+    each (member, writer->members) {
+        const char *symbol = member->name;
 
         if (!schema_step(c->work, AVRO_FIND_STEPS) || !avro_find(&reader->members, SLICE(symbol)))
             return FAIL(c, "the reader's enum %s lacks the writer's symbol %s, and has no default",
@@ -81,6 +88,7 @@ static bool can_read_enum(struct comparison *c, const struct avro_type *reader,
     return true;
 }
 
+/* Compares the fields of two records, or the symbols of two enums, unless the pair has a verdict already. */
 static bool can_read_members(struct comparison *c, const struct avro_type *reader,
                              const struct avro_type *writer)
 {
@@ -95,17 +103,22 @@ static bool can_read_members(struct comparison *c, const struct avro_type *reade
         map_put(&c->pairs, slice_of(pair->types, sizeof(pair->types)), pair);
     }
     if (pair->verdict == UNKNOWN) {
-        pair->verdict = READABLE;
+        pair->verdict = READABLE; /* for now, in case the record refers to itself */
         *vector_add(c->work->arena, &c->history) = pair;
-        if (!(reader->kind == AVRO_ENUM ? can_read_enum : can_read_record)(c, reader, writer))
+        if (reader->kind == AVRO_ENUM && !can_read_enum(c, reader, writer))
+            pair->verdict = UNREADABLE;
+        if (reader->kind != AVRO_ENUM && !can_read_record(c, reader, writer))
             pair->verdict = UNREADABLE;
     }
-    if (pair->verdict == UNREADABLE && c->work->problems.n == 0) /* a union has dropped the details */
+    /* The pair's problems may have been dropped, because they came up in a union of which another branch was
+     * readable. A refusal needs at least one message. */
+    if (pair->verdict == UNREADABLE && c->work->problems.n == 0)
         return FAIL(c, "the reader's %s can't read the writer's %s", reader->name, writer->name);
     return pair->verdict == READABLE;
 }
 
-/* These verdicts may rest on a pair that counted as readable, and turned out not to be. */
+/* Forgets the verdicts READABLE of all pairs after the first `n` of the history. Such a verdict may rest on a
+ * pair that counted as readable while it was being compared, and then turned out to be unreadable. */
 static void forget_readable_since(struct comparison *c, int n)
 {
     for (; c->history.n > n; c->history.n--)
@@ -113,6 +126,8 @@ static void forget_readable_since(struct comparison *c, int n)
             c->history.v[c->history.n - 1]->verdict = UNKNOWN;
 }
 
+/* Returns true if a branch of the reader's union can read the writer's type. The problems of the branches
+ * that were tried in vain are then dropped. */
 static bool can_any_branch_read(struct comparison *c, const struct avro_type *reader,
                                 const struct avro_type *writer)
 {
@@ -129,7 +144,9 @@ static bool can_any_branch_read(struct comparison *c, const struct avro_type *re
             return true;
         }
     }
-    return !has_match && FAIL(c, "the reader's union has no branch for the writer's %s", writer->name);
+    if (has_match) /* the matching branches have reported why they can't read the type */
+        return false;
+    return FAIL(c, "the reader's union has no branch for the writer's %s", writer->name);
 }
 
 static bool report_mismatch(struct comparison *c, const struct avro_type *reader,
@@ -146,7 +163,7 @@ static bool can_read(struct comparison *c, const struct avro_type *reader, const
 {
     bool ok = true;
 
-    if (writer->kind == AVRO_UNION) {
+    if (writer->kind == AVRO_UNION) { /* the writer may have chosen any branch */
         for (int i = 0; i < writer->members.n && schema_step(c->work, 1); i++)
             ok &= can_read(c, reader, writer->members.v[i].type);
         return ok;
@@ -158,11 +175,14 @@ static bool can_read(struct comparison *c, const struct avro_type *reader, const
     if (reader->size != writer->size)
         return FAIL(c, "the reader's %s has %d bytes, but the writer's has %d", reader->name, reader->size,
                     writer->size);
-    if (reader->kind <= AVRO_STRING || reader->kind == AVRO_FIXED)
+    if (reader->kind <= AVRO_STRING || reader->kind == AVRO_FIXED) /* the type has no contents to compare */
         return true;
     if (!schema_enter(c->work))
         return false;
-    ok = reader->items ? can_read(c, reader->items, writer->items) : can_read_members(c, reader, writer);
+    if (reader->items)
+        ok = can_read(c, reader->items, writer->items);
+    else
+        ok = can_read_members(c, reader, writer);
     schema_leave(c->work);
     return ok;
 }
@@ -170,10 +190,9 @@ static bool can_read(struct comparison *c, const struct avro_type *reader, const
 bool avro_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer)
 {
     struct comparison c = {.work = w};
-    bool ok;
 
     map_init(&c.pairs, w->arena->heap, w->seed);
-    ok = can_read(&c, avro_root(reader), avro_root(writer));
+    const bool ok = can_read(&c, avro_root(reader), avro_root(writer));
     map_drop(&c.pairs);
     return ok && !w->exceeded;
 }

@@ -1,5 +1,5 @@
-/* From Avro's binary encoding to JSON. Each piece of output pays steps, so a huge count of empty items ends
- * too. */
+/* Converts a record from Avro's binary encoding to JSON. Each piece of output is charged to the work, because
+ * a few bytes of input can announce a huge count of items that take no bytes, such as nulls. */
 #include "schema/avro/avro.h"
 #include "schema/values.h"
 #include <inttypes.h>
@@ -18,6 +18,7 @@ struct decoder {
 
 static bool decode_value(struct decoder *d, const struct avro_type *t);
 
+/* Charges the work for the output that was added since the last call. */
 static bool pay_for_output(struct decoder *d)
 {
     const size_t len = d->out->len - d->paid;
@@ -68,7 +69,8 @@ static bool decode_string(struct decoder *d)
     return take_with_length(d, &text) && add_string(d, text);
 }
 
-/* A date or a time that is out of range stays a number. */
+/* Decodes an int or a long. A date or a time becomes a string, unless it is out of range: then it stays a
+ * number. */
 static bool decode_integer(struct decoder *d, const struct avro_type *t)
 {
     const int64_t max = t->kind == AVRO_INT ? INT32_MAX : INT64_MAX;
@@ -85,17 +87,25 @@ static bool decode_integer(struct decoder *d, const struct avro_type *t)
 static bool decode_real(struct decoder *d, enum real_width width)
 {
     struct slice data;
-    double wide;
-    float narrow;
 
-    if (!take_bytes(d, width == REAL_FLOAT ? sizeof(narrow) : sizeof(wide), &data))
+    if (!take_bytes(d, width == REAL_FLOAT ? sizeof(float) : sizeof(double), &data))
         return false;
-    memcpy(width == REAL_FLOAT ? (void *)&narrow : &wide, data.p, data.len);
-    value_add_real(d->out, width == REAL_FLOAT ? narrow : wide, width);
+    double real;
+
+    if (width == REAL_FLOAT) {
+        float narrow;
+
+        memcpy(&narrow, data.p, sizeof(narrow));
+        real = narrow;
+    } else {
+        memcpy(&real, data.p, sizeof(real));
+    }
+    value_add_real(d->out, real, width);
     return schema_step(d->work, VALUE_REAL_STEPS);
 }
 
-/* As in Avro's own JSON, each byte becomes the character with its number. */
+/* Appends the value of a `bytes` or a `fixed`. Without a logical type, that is a string in which each byte is
+ * the character with the same number, as in Avro's own JSON. */
 static bool add_bytes(struct decoder *d, const struct avro_type *t, struct slice data)
 {
     if (t->logical)
@@ -105,7 +115,8 @@ static bool add_bytes(struct decoder *d, const struct avro_type *t, struct slice
     for (size_t i = 0; i < data.len && pay_for_output(d); i++) {
         const uint8_t c = data.p[i];
 
-        bytes_add(d->out, "\\", c == '"' || c == '\\');
+        if (c == '"' || c == '\\')
+            bytes_add(d->out, "\\", 1);
         if (c < ' ' || c > '~')
             bytes_printf(d->out, "\\u%04x", c);
         else
@@ -129,22 +140,28 @@ static bool decode_fields(struct decoder *d, const struct avro_type *t)
     return ok;
 }
 
-/* Items come in blocks, up to an empty one. A negative count is followed by the block's size in bytes. */
+/* Decodes the items of an array or a map. Items come in blocks, each of which begins with its count, and an
+ * empty block ends the list. A negative count -n means n items, and is followed by the block's size in bytes,
+ * which only a reader that skips the block needs. */
 static bool decode_items(struct decoder *d, const struct avro_type *t)
 {
     const char *comma = "";
-    int64_t count = 0, size;
+    int64_t count = 0;
+    int64_t size;
 
     while (take_long(d, -INT64_MAX, INT64_MAX, "count", &count)) {
         if (count == 0)
             return true;
         if (count < 0 && !take_long(d, 0, INT64_MAX, "length", &size))
             return false;
-        for (count = count < 0 ? -count : count; count > 0; count--, comma = ",") {
-            if (!add_text(d, comma) || (t->kind == AVRO_MAP && !(decode_string(d) && add_text(d, ":"))))
+        for (int64_t left = count < 0 ? -count : count; left > 0; left--) {
+            if (!add_text(d, comma))
+                return false;
+            if (t->kind == AVRO_MAP && !(decode_string(d) && add_text(d, ":")))
                 return false;
             if (!decode_value(d, t->items))
                 return false;
+            comma = ",";
         }
     }
     return false;
@@ -152,11 +169,14 @@ static bool decode_items(struct decoder *d, const struct avro_type *t)
 
 static bool decode_container(struct decoder *d, const struct avro_type *t)
 {
-    bool ok;
-
     if (!add_text(d, t->kind == AVRO_ARRAY ? "[" : "{") || !schema_enter(d->work))
         return false;
-    ok = t->items ? decode_items(d, t) : decode_fields(d, t);
+    bool ok;
+
+    if (t->items)
+        ok = decode_items(d, t);
+    else
+        ok = decode_fields(d, t);
     schema_leave(d->work);
     return ok && add_text(d, t->kind == AVRO_ARRAY ? "]" : "}");
 }
@@ -168,8 +188,11 @@ static bool decode_scalar(struct decoder *d, const struct avro_type *t)
 
     switch (t->kind) {
     case AVRO_BOOLEAN:
-        return take_bytes(d, 1, &data) && (data.p[0] <= 1 || FAIL(d, "the data has an invalid boolean")) &&
-               add_text(d, data.p[0] ? "true" : "false");
+        if (!take_bytes(d, 1, &data))
+            return false;
+        if (data.p[0] > 1)
+            return FAIL(d, "the data has an invalid boolean");
+        return add_text(d, data.p[0] ? "true" : "false");
     case AVRO_INT:
     case AVRO_LONG:
         return decode_integer(d, t);
@@ -196,27 +219,33 @@ static bool decode_value(struct decoder *d, const struct avro_type *t)
 
     if (!schema_step(d->work, VALUE_STEPS))
         return false;
-    if (t->kind == AVRO_UNION) {
+    if (t->kind == AVRO_UNION) { /* the JSON has the plain value, and doesn't name the branch */
         if (!take_long(d, 0, t->members.n - 1, "branch of a union", &index))
             return false;
         t = t->members.v[index].type;
     }
-    return (t->items || t->kind == AVRO_RECORD ? decode_container : decode_scalar)(d, t);
+    if (t->items || t->kind == AVRO_RECORD)
+        return decode_container(d, t);
+    return decode_scalar(d, t);
 }
 
 bool avro_decode_type(struct schema_work *w, const struct avro_type *t, struct slice data, struct bytes *out)
 {
     struct decoder d = {.work = w, .rest = data.p ? data : SLICE(""), .out = out, .paid = out->len};
 
-    return decode_value(&d, t) && (d.rest.len == 0 || FAIL(&d, "the value ends after %zu of %zu bytes",
-                                                           data.len - d.rest.len, data.len));
+    if (!decode_value(&d, t))
+        return false;
+    if (d.rest.len > 0)
+        return FAIL(&d, "the value ends after %zu of %zu bytes", data.len - d.rest.len, data.len);
+    return true;
 }
 
 bool avro_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
 {
     const struct avro_type *t = avro_root(s);
 
-    if (t->kind == AVRO_BYTES) /* Confluent's serializers leave out the length */
+    /* If the whole schema is `bytes`, Confluent's serializers leave out the length. */
+    if (t->kind == AVRO_BYTES)
         return add_bytes(&(struct decoder){.work = w, .out = out, .paid = out->len}, t, payload);
     return avro_decode_type(w, t, payload, out);
 }

@@ -1,9 +1,9 @@
-/* From JSON to Avro's binary encoding. A plain value doesn't say which branch of a union it means, so it
- * gets:
- * 1. the first branch that would be decoded to the same JSON again, so that nothing which was decoded changes
- *    its value;
- * 2. or else the branch that it names, as in {"string": "x"};
- * 3. or else the first branch that accepts it. */
+/* Converts a record from JSON to Avro's binary encoding. A plain JSON value doesn't say which branch of a
+ * union it means, so the encoder chooses:
+ * 1. the first branch that would be decoded to the same JSON again, so that a record keeps its value when it
+ *    is decoded and encoded again;
+ * 2. or else the branch that the value names, as in {"string": "x"};
+ * 3. or else the first branch that accepts the value. */
 #include "base/text/text.h"
 #include "base/text/utf8.h"
 #include "schema/avro/avro.h"
@@ -15,19 +15,24 @@ struct encoder {
     struct bytes *out;
     struct bytes scratch; /* for one scalar */
     const struct avro_path *at;
-    int trials; /* the branches that are being tried; their problems aren't reported */
+    /* How many enclosing unions are only trying a branch. While any is, no problem is reported. */
+    int trials;
 };
 
+/* Which JSON the encoder accepts for a type. */
 enum mode {
-    LENIENT,
-    EXACT, /* only what the decoder prints */
-    DEFAULT /* as a schema writes a default: without logical types or named branches, and unknown fields are ignored */
+    LENIENT, /* whatever a user may write for the type */
+    EXACT,   /* only what the decoder prints */
+    /* A field's default, as a schema writes it: without logical types or named branches. Unknown fields are
+     * ignored. */
+    DEFAULT
 };
 
 #define FAIL(e, ...) ((e)->trials == 0 && avro_fail((e)->work, (e)->at, __VA_ARGS__))
 
 static bool encode_value(struct encoder *e, const struct avro_type *t, const struct doc *d, enum mode mode);
 
+/* Says which values the type accepts, for an error message. */
 static const char *describe_type(struct arena *a, const struct avro_type *t, enum mode mode)
 {
     if (t->logical && mode != DEFAULT)
@@ -46,6 +51,8 @@ static const char *describe_type(struct arena *a, const struct avro_type *t, enu
     }
 }
 
+/* Reports that `d` isn't a value of the type, and returns false. The message quotes the value only if that is
+ * short and printable. */
 static bool refuse_value(struct encoder *e, const struct avro_type *t, const struct doc *d, enum mode mode)
 {
     enum { SHOWN_MAX = 60 };
@@ -55,12 +62,13 @@ static bool refuse_value(struct encoder *e, const struct avro_type *t, const str
         [DOC_OBJECT] = "an object"};
     const bool is_shown = d->text.p && utf8_printable_len(slice_head(d->text, SHOWN_MAX)) == d->text.len;
     const char *quote = is_shown && d->kind == DOC_STRING ? "\"" : "";
+    const char *shown = is_shown ? (const char *)d->text.p : KINDS[d->kind];
 
-    return FAIL(e, "%s%s%s%s isn't %s", quote, is_shown ? (const char *)d->text.p : KINDS[d->kind], quote,
-                mode == DEFAULT ? " in the default" : "", describe_type(e->work->arena, t, mode));
+    return FAIL(e, "%s%s%s%s isn't %s", quote, shown, quote, mode == DEFAULT ? " in the default" : "",
+                describe_type(e->work->arena, t, mode));
 }
 
-/* ---- scalars; these add no problem ---- */
+/* ---- scalars; these functions leave the error message to their caller ---- */
 
 static bool add_bytes(struct encoder *e, struct slice data)
 {
@@ -91,18 +99,23 @@ static bool encode_integer(struct encoder *e, const struct avro_type *t, const s
 static bool encode_real(struct encoder *e, enum real_width width, const struct doc *d, enum mode mode)
 {
     double wide;
-    float narrow;
 
-    if (mode == DEFAULT ? d->kind != DOC_NUMBER : !value_read_real(d, width, &wide))
+    if (mode == DEFAULT) {
+        if (d->kind != DOC_NUMBER)
+            return false;
+        wide = strtod((const char *)d->text.p, NULL); /* a default's text may be NaN or Infinity */
+    } else if (!value_read_real(d, width, &wide)) {
         return false;
-    if (mode == DEFAULT)
-        wide = strtod((const char *)d->text.p, NULL);
-    narrow = (float)wide;
-    return add_bytes(e,
-                     width == REAL_FLOAT ? slice_of(&narrow, sizeof(narrow)) : slice_of(&wide, sizeof(wide)));
+    }
+    if (width == REAL_DOUBLE)
+        return add_bytes(e, slice_of(&wide, sizeof(wide)));
+    const float narrow = (float)wide;
+
+    return add_bytes(e, slice_of(&narrow, sizeof(narrow)));
 }
 
-/* Leaves the contents of bytes or a fixed in e->scratch. */
+/* Converts `d` to the contents of a `bytes` or a `fixed`, and leaves them in e->scratch. Without a logical
+ * type, each character of the string stands for the byte with the same number. */
 static bool read_bytes(struct encoder *e, const struct avro_type *t, const struct doc *d, enum mode mode)
 {
     e->scratch.len = 0;
@@ -147,18 +160,24 @@ static bool add_scalar(struct encoder *e, const struct avro_type *t, const struc
     }
 }
 
-/* True if the output from `start` on is decoded to `d`. Only numbers and logical types can change, and their
- * texts need no escapes. */
+/* Returns true if the scalar that was just encoded, at the offset `start` of the output, is decoded to `d`
+ * again. Only numbers and logical types can come back changed. Their texts need no escapes, so the texts can
+ * be compared without parsing the JSON. */
 static bool is_exact(struct encoder *e, const struct avro_type *t, const struct doc *d, size_t start)
 {
-    const size_t quote = d->kind == DOC_STRING;
+    const bool is_string = d->kind == DOC_STRING;
+    const bool may_change = d->kind == DOC_NUMBER || (is_string && t->logical);
 
-    if (d->kind != DOC_NUMBER && !(quote && t->logical))
+    if (!may_change)
         return true;
     e->scratch.len = 0;
-    return avro_decode_type(e->work, t, slice_of(e->out->p + start, e->out->len - start), &e->scratch) &&
-           (e->scratch.p[0] == '"') == quote &&
-           slice_eq(d->text, slice_of(e->scratch.p + quote, e->scratch.len - 2 * quote));
+    if (!avro_decode_type(e->work, t, slice_of(e->out->p + start, e->out->len - start), &e->scratch))
+        return false;
+    const bool is_quoted = e->scratch.p[0] == '"';
+    const size_t quote_len = is_quoted ? 1 : 0;
+
+    return is_quoted == is_string &&
+           slice_eq(d->text, slice_of(e->scratch.p + quote_len, e->scratch.len - 2 * quote_len));
 }
 
 /* ---- values ---- */
@@ -172,26 +191,35 @@ static bool encode_scalar(struct encoder *e, const struct avro_type *t, const st
     return mode != EXACT || is_exact(e, t, d, start);
 }
 
+/* Encodes a record's fields in the order of the schema. A field that the object lacks gets its default. */
 static bool encode_fields(struct encoder *e, const struct avro_type *t, const struct doc *d, enum mode mode)
 {
-    bool ok = mode != EXACT || d->n == t->members.n;
+    if (mode == EXACT && d->n != t->members.n) /* the decoder prints every field */
+        return false;
+    if (mode != DEFAULT)
+        each (given, *d)
+            if (!schema_step(e->work, AVRO_FIND_STEPS) || !avro_find(&t->members, given->name))
+                return FAIL(e, "the record %s has no field %s", t->name, given->name.p);
+    bool ok = true;
 
-    for (int i = 0; ok && mode != DEFAULT && i < d->n; i++)
-        if (!schema_step(e->work, AVRO_FIND_STEPS) || !avro_find(&t->members, d->v[i].name))
-            return FAIL(e, "the record %s has no field %s", t->name, d->v[i].name.p);
     for (int i = 0; ok && i < t->members.n; i++) {
         const struct avro_member *m = &t->members.v[i];
-        const struct doc *given = doc_get(d, m->name), *value = given ? given : m->field->default_value;
+        const struct doc *given = doc_get(d, m->name);
         const struct avro_path here = {e->at, m->name};
 
         e->at = &here;
-        ok = value ? encode_value(e, m->type, value, given ? mode : DEFAULT)
-                   : FAIL(e, "it is missing, and has no default");
+        if (given)
+            ok = encode_value(e, m->type, given, mode);
+        else if (m->field->default_value)
+            ok = encode_value(e, m->type, m->field->default_value, DEFAULT);
+        else
+            ok = FAIL(e, "it is missing, and has no default");
         e->at = here.outer;
     }
     return ok;
 }
 
+/* Encodes an array or a map as one block with all items, and the empty block that ends the list. */
 static bool encode_items(struct encoder *e, const struct avro_type *t, const struct doc *d, enum mode mode)
 {
     bool ok = d->n == 0 || add_long(e, d->n);
@@ -202,23 +230,29 @@ static bool encode_items(struct encoder *e, const struct avro_type *t, const str
     return ok && add_long(e, 0);
 }
 
-/* Tells null, arrays, objects and all the rest apart. */
+/* Returns true if `d` has the rough shape of the type's values: null, an array, an object, or a scalar. For
+ * most unions, that leaves only one branch. */
 static bool has_shape(const struct avro_type *t, const struct doc *d)
 {
     if (d->kind == DOC_OBJECT)
         return t->kind == AVRO_RECORD || t->kind == AVRO_MAP || avro_logical_is_object(t);
-    return t->kind != AVRO_RECORD && t->kind != AVRO_MAP && (t->kind == AVRO_NULL) == (d->kind == DOC_NULL) &&
+    if (t->kind == AVRO_RECORD || t->kind == AVRO_MAP)
+        return false;
+    return (t->kind == AVRO_NULL) == (d->kind == DOC_NULL) &&
            (t->kind == AVRO_ARRAY) == (d->kind == DOC_ARRAY);
 }
 
 static bool encode_container(struct encoder *e, const struct avro_type *t, const struct doc *d,
                              enum mode mode)
 {
-    bool ok;
-
     if (!has_shape(t, d) || !schema_enter(e->work))
         return refuse_value(e, t, d, mode);
-    ok = t->items ? encode_items(e, t, d, mode) : encode_fields(e, t, d, mode);
+    bool ok;
+
+    if (t->items)
+        ok = encode_items(e, t, d, mode);
+    else
+        ok = encode_fields(e, t, d, mode);
     schema_leave(e->work);
     return ok;
 }
@@ -229,14 +263,18 @@ static bool encode_branch(struct encoder *e, const struct avro_type *t, const st
     return add_long(e, branch - t->members.v) && encode_value(e, branch->type, d, mode);
 }
 
-/* A float rounds the most. A date or a time is exactly a number only if it is out of range, which readers may
- * refuse. */
+/* Returns true if a branch of this type is tried only after all other branches. A date or a time is decoded
+ * to a number only if it is out of range, and readers may refuse such a value. A float rounds a number more
+ * than any other type does. */
 static bool is_last_resort(const struct avro_type *t, const struct doc *d, enum mode mode)
 {
-    return mode == EXACT ? t->logical && t->kind <= AVRO_LONG && d->kind == DOC_NUMBER
-                         : mode == LENIENT && t->kind == AVRO_FLOAT;
+    if (mode == EXACT)
+        return t->logical && t->kind <= AVRO_LONG && d->kind == DOC_NUMBER;
+    return mode == LENIENT && t->kind == AVRO_FLOAT;
 }
 
+/* Encodes `d` with the first branch of the union that accepts it, and reports no problems. The loop goes
+ * through the branches twice, and tries the last resorts only the second time. */
 static bool try_branches(struct encoder *e, const struct avro_type *t, const struct doc *d, enum mode mode)
 {
     const size_t start = e->out->len;
@@ -244,11 +282,12 @@ static bool try_branches(struct encoder *e, const struct avro_type *t, const str
     bool ok = false;
 
     e->trials++;
-    for (int i = 0; !ok && i < 2 * n && !e->work->exceeded;
-         i++) { /* the second round is for the last resorts */
+    for (int i = 0; !ok && i < 2 * n && !e->work->exceeded; i++) {
         const struct avro_member *branch = &t->members.v[i % n];
+        const bool wants_last_resort = i >= n;
 
-        ok = is_last_resort(branch->type, d, mode) == (i >= n) && encode_branch(e, t, branch, d, mode);
+        ok = is_last_resort(branch->type, d, mode) == wants_last_resort &&
+             encode_branch(e, t, branch, d, mode);
         if (!ok)
             e->out->len = start;
     }
@@ -256,6 +295,7 @@ static bool try_branches(struct encoder *e, const struct avro_type *t, const str
     return ok;
 }
 
+/* Chooses a branch by the rules at the top of this file, and encodes `d` with that branch. */
 static bool encode_union(struct encoder *e, const struct avro_type *t, const struct doc *d, enum mode mode)
 {
     const struct avro_member *named =
@@ -284,7 +324,9 @@ static bool encode_value(struct encoder *e, const struct avro_type *t, const str
         return false;
     if (t->kind == AVRO_UNION)
         return encode_union(e, t, d, mode);
-    return (t->items || t->kind == AVRO_RECORD ? encode_container : encode_scalar)(e, t, d, mode);
+    if (t->items || t->kind == AVRO_RECORD)
+        return encode_container(e, t, d, mode);
+    return encode_scalar(e, t, d, mode);
 }
 
 bool avro_encode(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
@@ -297,11 +339,13 @@ bool avro_encode(struct schema_work *w, const struct schema *s, struct slice mes
 
     if (!d)
         return false;
-    if (t->kind == AVRO_BYTES) /* Confluent's serializers leave out the length */
-        ok = read_bytes(&e, t, d, LENIENT) ? add_bytes(&e, bytes_slice(&e.scratch))
-                                           : refuse_value(&e, t, d, LENIENT);
-    else
+    /* If the whole schema is `bytes`, Confluent's serializers leave out the length. */
+    if (t->kind != AVRO_BYTES)
         ok = encode_value(&e, t, d, LENIENT);
+    else if (read_bytes(&e, t, d, LENIENT))
+        ok = add_bytes(&e, bytes_slice(&e.scratch));
+    else
+        ok = refuse_value(&e, t, d, LENIENT);
     bytes_drop(&e.scratch);
     return ok && !w->exceeded;
 }

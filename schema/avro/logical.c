@@ -1,4 +1,5 @@
-/* Logical types as readable JSON, and back. One that is unknown or invalid is ignored, as Avro demands. */
+/* Converts the values of Avro's logical types to readable JSON, and back. A logical type that is unknown or
+ * invalid is ignored, as Avro's specification demands. */
 #include "base/text/text.h"
 #include "base/time.h"
 #include "schema/avro/avro.h"
@@ -18,7 +19,7 @@ struct avro_logical {
 static const char UUID_EXAMPLE[] = "\"123e4567-e89b-12d3-a456-426614174000\"";
 static const char *const DURATION_PARTS[3] = {"months", "days", "milliseconds"};
 
-/* A uuid in a string is readable as it is. */
+/* The table lacks the uuid that is stored in a string, because that is readable without a conversion. */
 static const struct avro_logical LOGICALS[] = {
     {"date", AVRO_INT, DATE, .example = "\"2024-02-29\""},
     {"time-millis", AVRO_INT, TIME, "\"13:05:00.250\"", 0, TIME_OF_DAY, NS_PER_MS},
@@ -37,6 +38,7 @@ static const struct avro_logical LOGICALS[] = {
     {0},
 };
 
+/* Reads a decimal's precision and scale into `t`. Returns false if they are invalid. */
 static bool parse_decimal_type(struct avro_type *t)
 {
     const struct doc *given_scale = doc_get(t->source, "scale");
@@ -47,6 +49,8 @@ static bool parse_decimal_type(struct avro_type *t)
         return false;
     t->precision = (int32_t)precision;
     t->scale = (int32_t)scale;
+    /* A fixed must hold every number of that precision. Beside the sign it has 8 * size - 1 bits, and each
+     * bit is worth log10(2) digits. */
     return t->kind == AVRO_BYTES || t->precision <= (8.0 * t->size - 1) * M_LN2 / M_LN10;
 }
 
@@ -54,10 +58,14 @@ void avro_set_logical(struct avro_type *t)
 {
     const struct slice name = doc_string(doc_get(t->source, "logicalType"));
 
-    for (const struct avro_logical *l = LOGICALS; name.p && l->name; l++)
-        if (l->kind == t->kind && slice_is(name, l->name) &&
-            (l->meaning == DECIMAL ? parse_decimal_type(t) : l->size == t->size))
+    for (const struct avro_logical *l = LOGICALS; name.p && l->name; l++) {
+        if (l->kind != t->kind || !slice_is(name, l->name))
+            continue;
+        if (l->meaning == DECIMAL && !parse_decimal_type(t))
+            continue;
+        if (l->meaning == DECIMAL || l->size == t->size)
             t->logical = l;
+    }
 }
 
 const char *avro_describe_logical(struct arena *a, const struct avro_type *t)
@@ -78,12 +86,13 @@ bool avro_logical_is_object(const struct avro_type *t)
 bool avro_number_to_json(const struct avro_type *t, int64_t number, struct bytes *out)
 {
     const struct avro_logical *l = t->logical;
-    struct value_time time;
-    int64_t per_second;
 
     if (l->meaning == DATE)
         return value_add_date(out, number);
-    per_second = NS_PER_S / l->unit_ns;
+    const int64_t per_second = NS_PER_S / l->unit_ns;
+    struct value_time time;
+
+    /* The seconds are rounded down, so that the nanoseconds are never negative: -1 ms is -1 s + 999 ms. */
     time.seconds = number / per_second - (number % per_second < 0);
     time.nanos = (int32_t)((number % per_second + per_second) % per_second * l->unit_ns);
     return value_add_time(out, time, l->form);
@@ -93,19 +102,20 @@ bool avro_number_from_json(const struct avro_type *t, const struct doc *d, int64
 {
     const struct avro_logical *l = t->logical;
     struct value_time time;
-    __int128 number;
 
     if (l->meaning == DATE)
         return value_read_date(d, out);
     if (!value_read_time(d, l->form, &time) || time.nanos % l->unit_ns != 0)
         return false;
-    number = (__int128)time.seconds * (NS_PER_S / l->unit_ns) + time.nanos / l->unit_ns;
+    const __int128 number = (__int128)time.seconds * (NS_PER_S / l->unit_ns) + time.nanos / l->unit_ns;
+
     *out = (int64_t)number;
-    return *out == number;
+    return *out == number; /* nanoseconds in a long end in the year 2262 */
 }
 
 /* ---- decimals ---- */
 
+/* Appends a decimal. Returns false if the number has more digits than the type's precision. */
 static bool decimal_to_json(struct schema_work *w, const struct avro_type *t, struct slice data,
                             struct bytes *out)
 {
@@ -114,8 +124,13 @@ static bool decimal_to_json(struct schema_work *w, const struct avro_type *t, st
 
     if (!value_add_decimal(w, out, data, t->scale))
         return false;
-    for (; at < out->len && out->p[at] != 'e'; at++)
-        digits += out->p[at] >= (digits > 0 ? '0' : '1');
+    for (; at < out->len && out->p[at] != 'e'; at++) {
+        const bool is_digit = out->p[at] >= '0'; /* and not the sign or the point */
+        const bool is_leading_zero = digits == 0 && out->p[at] == '0';
+
+        if (is_digit && !is_leading_zero)
+            digits++;
+    }
     return digits <= t->precision;
 }
 
@@ -127,21 +142,23 @@ static bool decimal_from_json(struct schema_work *w, const struct avro_type *t, 
     if (!value_read_decimal(w, d, &t->scale, &v) || v.precision > t->precision ||
         !avro_pay_for_bytes(w, (size_t)t->size))
         return false;
+    /* A fixed is filled up in front with copies of the sign bit. The size of `bytes` is 0. */
     for (size_t n = v.unscaled.len; n < (size_t)t->size; n++)
         *bytes_more(out, 1) = v.unscaled.p[0] > INT8_MAX ? 0xff : 0;
     bytes_add(out, v.unscaled.p, v.unscaled.len);
     return true;
 }
 
-/* Its bytes hold the unscaled number with a length, and then the scale. */
+/* The bytes of a big-decimal hold the length of the unscaled number, that number, and then the scale. */
 static bool big_decimal_to_json(struct schema_work *w, struct slice data, struct bytes *out)
 {
-    struct slice rest;
-    int64_t len, scale;
+    int64_t len;
 
     if (!avro_take_long(&data, 0, INT32_MAX, &len) || (size_t)len > data.len)
         return false;
-    rest = slice_of(data.p + len, data.len - (size_t)len);
+    struct slice rest = slice_of(data.p + len, data.len - (size_t)len);
+    int64_t scale;
+
     return avro_take_long(&rest, INT32_MIN, INT32_MAX, &scale) && rest.len == 0 &&
            value_add_decimal(w, out, slice_head(data, (size_t)len), (int32_t)scale);
 }
@@ -160,18 +177,26 @@ static bool big_decimal_from_json(struct schema_work *w, const struct doc *d, st
 
 /* ---- UUIDs and durations ---- */
 
+/* Appends the UUID in the layout of UUID_EXAMPLE: each digit of the example is replaced by the next four
+ * bits, and its quotes and dashes are copied. */
 static void uuid_to_json(struct slice data, struct bytes *out)
 {
-    int n = 0;
+    static const char DIGITS[] = "0123456789abcdef";
+    int n_digits = 0;
 
     for (const char *shape = UUID_EXAMPLE; *shape; shape++) {
-        const bool is_digit = hex_digit((uint8_t)*shape) >= 0;
+        if (hex_digit((uint8_t)*shape) < 0) {
+            bytes_add(out, shape, 1);
+            continue;
+        }
+        const uint8_t byte = data.p[n_digits / 2];
 
-        bytes_add(out, is_digit ? &"0123456789abcdef"[data.p[n / 2] >> (n % 2 ? 0 : 4) & 15] : shape, 1);
-        n += is_digit;
+        bytes_add(out, &DIGITS[n_digits % 2 == 0 ? byte >> 4 : byte & 15], 1);
+        n_digits++;
     }
 }
 
+/* Reads a UUID whose dashes are where UUID_EXAMPLE has them. Unlike the example, `text` has no quotes. */
 static bool uuid_from_json(struct slice text, struct bytes *out)
 {
     if (text.len != strlen(UUID_EXAMPLE) - 2)
@@ -217,7 +242,10 @@ bool avro_bytes_to_json(struct schema_work *w, const struct avro_type *t, struct
         return decimal_to_json(w, t, data, out);
     if (t->logical->meaning == BIG_DECIMAL)
         return big_decimal_to_json(w, data, out);
-    (t->logical->meaning == UUID ? uuid_to_json : duration_to_json)(data, out);
+    if (t->logical->meaning == UUID)
+        uuid_to_json(data, out);
+    else
+        duration_to_json(data, out);
     return true;
 }
 
@@ -228,5 +256,7 @@ bool avro_bytes_from_json(struct schema_work *w, const struct avro_type *t, cons
         return decimal_from_json(w, t, d, out);
     if (t->logical->meaning == BIG_DECIMAL)
         return big_decimal_from_json(w, d, out);
-    return t->logical->meaning == UUID ? uuid_from_json(doc_string(d), out) : duration_from_json(d, out);
+    if (t->logical->meaning == UUID)
+        return uuid_from_json(doc_string(d), out);
+    return duration_from_json(d, out);
 }

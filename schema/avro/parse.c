@@ -1,5 +1,6 @@
-/* From JSON to types, by the rules of Avro's Java library 1.12. A name may be used before its definition: the
- * first mention makes an AVRO_UNDEFINED type, and the end of the definition fills it in. */
+/* Parses a schema's JSON into types, by the rules of Avro's Java library 1.12. A name may be used before its
+ * definition: the first mention makes an AVRO_UNDEFINED type, and the end of the definition fills that type
+ * in. A parameter `space` is the enclosing namespace. */
 #include "base/containers/map.h"
 #include "base/text/text.h"
 #include "schema/avro/avro.h"
@@ -14,9 +15,11 @@ struct parser {
     struct avro_schema *schema;
     struct map types; /* by full name */
     const struct avro_path *at;
-    bool is_stored;
-    struct map unchecked, enclosing; /* records, while defaults are checked */
-    bool default_is_circular;
+    bool is_stored; /* the registry has the schema already, so its names and defaults aren't checked */
+    /* While the defaults are checked: the schema's own named types that weren't visited yet, and the records
+     * around the current field. */
+    struct map unchecked, enclosing;
+    bool default_is_circular; /* a default was tried as one of the enclosing records */
 };
 
 #define FAIL(p, ...) avro_fail((p)->work, (p)->at, __VA_ARGS__)
@@ -41,6 +44,7 @@ static bool check_identifier(struct parser *p, struct slice s)
                 STR(s));
 }
 
+/* Returns the string `d`, or NULL if it is no string or can't be a name. `what` is for the error message. */
 static const char *read_name(struct parser *p, const struct doc *d, const char *what)
 {
     const struct slice s = doc_string(d);
@@ -54,26 +58,29 @@ static const char *read_name(struct parser *p, const struct doc *d, const char *
     return NULL;
 }
 
-/* NULL: it is too long. */
+/* Puts the namespace before a name that has no dot. Returns NULL if the result is too long. */
 static const char *make_full_name(struct parser *p, const char *name, const char *space)
 {
     if (*space && !strchr(name, '.'))
         name = arena_printf(p->arena, "%s.%s", space, name);
-    if (strlen(name) <= AVRO_NAME_MAX)
-        return avro_pay_for_bytes(p->work, strlen(name)) ? name : NULL;
-    FAIL(p, "the full name of %s has more than %d bytes", avro_short_name(name), AVRO_NAME_MAX);
-    return NULL;
+    if (strlen(name) > AVRO_NAME_MAX) {
+        FAIL(p, "the full name of %s has more than %d bytes", avro_short_name(name), AVRO_NAME_MAX);
+        return NULL;
+    }
+    return avro_pay_for_bytes(p->work, strlen(name)) ? name : NULL;
 }
 
-/* As in ".Name". */
+/* Returns true for a name like ".Name", which means a type outside of all namespaces. */
 static bool has_empty_namespace(const char *name)
 {
     return strrchr(name, '.') == name;
 }
 
+/* Sets the full name and the namespace of a named type. A name with dots has its own namespace, which wins
+ * over the member "namespace", which in turn wins over the enclosing namespace. */
 static bool parse_type_name(struct parser *p, struct avro_type *t, const char *space)
 {
-    const char *name = read_name(p, doc_get(t->source, "name"), "the \"name\" of a type"), *dot;
+    const char *name = read_name(p, doc_get(t->source, "name"), "the \"name\" of a type");
     const struct doc *own_space = doc_get(t->source, "namespace");
 
     if (doc_is(own_space, DOC_STRING))
@@ -83,7 +90,8 @@ static bool parse_type_name(struct parser *p, struct avro_type *t, const char *s
     t->name = has_empty_namespace(name) ? name + 1 : make_full_name(p, name, space);
     if (!t->name)
         return false;
-    dot = strrchr(t->name, '.');
+    const char *dot = strrchr(t->name, '.');
+
     t->space = dot ? arena_str(p->arena, slice_of(t->name, (size_t)(dot - t->name))) : "";
     for (struct slice rest = SLICE(t->name), part; slice_cut(&rest, '.', &part);)
         if (!check_identifier(p, part))
@@ -108,6 +116,7 @@ static int compare_members(const void *a, const void *b)
     return strcmp((*(struct avro_member *const *)a)->name, (*(struct avro_member *const *)b)->name);
 }
 
+/* Sorts the list's index for avro_find(), and refuses a name that occurs twice. */
 static bool end_list(struct parser *p, const char *what, struct avro_list *list)
 {
     for (int i = 0; i < list->n; i++)
@@ -120,8 +129,9 @@ static bool end_list(struct parser *p, const char *what, struct avro_list *list)
     return true;
 }
 
-/* `space` is NULL for a field, whose aliases may be any text. Java's text of a schema drops the dot of
- * ".Name", so it can mean nothing. */
+/* Returns an alias of a type as a full name. For a field's alias, which may be any text, `space` is NULL. The
+ * dot of an alias ".Name" is ignored: Java drops that dot when it prints the schema, so the dot can have no
+ * meaning. */
 static const char *parse_alias(struct parser *p, const struct doc *d, const char *space)
 {
     const char *name = read_name(p, d, "an alias");
@@ -130,24 +140,35 @@ static const char *parse_alias(struct parser *p, const struct doc *d, const char
         return name;
     if (!check_identifier(p, SLICE(avro_short_name(name))))
         return NULL;
-    return make_full_name(p, name + has_empty_namespace(name), space);
+    return make_full_name(p, has_empty_namespace(name) ? name + 1 : name, space);
 }
 
+/* Parses the "aliases" of a type or a field. An alias may be repeated, and then counts once. */
 static bool parse_aliases(struct parser *p, const struct doc *owner, const char *space,
                           struct avro_list *list)
 {
     const struct doc *d = doc_get(owner, "aliases");
-    const char *name = "";
-    struct map seen;
 
-    if (!d || !begin_list(p, d, "\"aliases\"", list))
-        return !d;
+    if (!d)
+        return true;
+    if (!begin_list(p, d, "\"aliases\"", list))
+        return false;
+    struct map seen;
+    bool ok = true;
+
     map_init(&seen, p->arena->heap, p->work->seed);
-    for (int i = 0; i < d->n && (name = parse_alias(p, &d->v[i], space)); i++)
+    each (alias, *d) {
+        const char *name = parse_alias(p, alias, space);
+
+        if (!name) {
+            ok = false;
+            break;
+        }
         if (!map_put(&seen, SLICE(name), list))
             list->v[list->n++].name = name;
+    }
     map_drop(&seen);
-    return name && end_list(p, "\"aliases\"", list);
+    return ok && end_list(p, "\"aliases\"", list);
 }
 
 static bool parse_members(struct parser *p, struct avro_type *t, const struct doc *d, const char *what,
@@ -165,19 +186,21 @@ static bool parse_members(struct parser *p, struct avro_type *t, const struct do
 
 /* ---- fields, symbols and branches ---- */
 
-/* The default of a float or a double may be a number in a string. */
+/* The default of a float or a double may be a number in a string, such as "1.5" or "NaN". Returns that
+ * default as a JSON number, or `d` itself if the string has no number. */
 static const struct doc *unquote_real(struct parser *p, const struct doc *d)
 {
-    struct doc *number;
     double real;
-    char *end;
 
-    if (!value_read_real(d, REAL_DOUBLE, &real)) {
+    if (!value_read_real(d, REAL_DOUBLE, &real)) { /* of all strings, it reads only NaN and the infinities */
+        char *end;
+
         real = strtod((const char *)d->text.p, &end);
         if (d->text.len == 0 || (uint8_t *)end != d->text.p + d->text.len || !isfinite(real))
             return d;
     }
-    number = arena_alloc(p->arena, sizeof(*number));
+    struct doc *number = arena_alloc(p->arena, sizeof(*number));
+
     *number = (struct doc){.kind = DOC_NUMBER, .text = d->text};
     if (isfinite(real)) {
         const char *text = arena_printf(p->arena, "%.17e", real);
@@ -191,25 +214,29 @@ static bool parse_order(struct parser *p, const struct doc *d, const char **orde
 {
     const struct slice word = doc_string(d);
 
-    *order = slice_is_caseless(word, "descending") ? "descending"
-             : slice_is_caseless(word, "ignore")   ? "ignore"
-                                                   : NULL;
-    return !d || *order || slice_is_caseless(word, "ascending") ||
-           FAIL(p, "\"order\" must be ascending, descending or ignore");
+    *order = NULL;
+    if (slice_is_caseless(word, "descending"))
+        *order = "descending";
+    else if (slice_is_caseless(word, "ignore"))
+        *order = "ignore";
+    else if (d && !slice_is_caseless(word, "ascending"))
+        return FAIL(p, "\"order\" must be ascending, descending or ignore");
+    return true;
 }
 
 static bool parse_field(struct parser *p, const struct doc *d, const char *space, struct avro_member *m)
 {
     const struct avro_path here = {p->at, read_name(p, doc_get(d, "name"), "the \"name\" of a field")};
     struct avro_field *f = arena_alloc(p->arena, sizeof(*f));
-    bool ok;
 
     if (!here.name || !check_identifier(p, SLICE(here.name)))
         return false;
     p->at = &here;
     *f = (struct avro_field){.source = d, .default_value = doc_get(d, "default")};
     *m = (struct avro_member){here.name, parse_type(p, doc_get(d, "type"), space), f};
-    ok = m->type && parse_order(p, doc_get(d, "order"), &f->order) && parse_aliases(p, d, NULL, &f->aliases);
+    const bool ok =
+        m->type && parse_order(p, doc_get(d, "order"), &f->order) && parse_aliases(p, d, NULL, &f->aliases);
+
     if (ok && doc_is(f->default_value, DOC_STRING) &&
         (m->type->kind == AVRO_FLOAT || m->type->kind == AVRO_DOUBLE))
         f->default_value = unquote_real(p, f->default_value);
@@ -237,10 +264,13 @@ static bool parse_branch(struct parser *p, const struct doc *d, const char *spac
 static const struct avro_type *add_named(struct parser *p, const struct avro_type *t)
 {
     map_put(&p->types, SLICE(t->name), (void *)t);
-    return *vector_add(p->arena, &p->schema->named) = t;
+    *vector_add(p->arena, &p->schema->named) = t;
+    return t;
 }
 
-/* Returns the one type that stands for the name from now on. */
+/* Registers the definition of a named type, and returns the one type that stands for the name from now on. If
+ * the name was used earlier, the placeholder of that use is filled in. A name may be defined again only with
+ * the same definition, as happens when two imports share a type. */
 static const struct avro_type *define_type(struct parser *p, const struct avro_type *t)
 {
     struct avro_type *known = map_get(&p->types, SLICE(t->name));
@@ -256,18 +286,20 @@ static const struct avro_type *define_type(struct parser *p, const struct avro_t
     return known;
 }
 
-/* A short name means the type in the same namespace, unless only a type without a namespace has been defined
- * so far. */
+/* Returns the type that a name refers to, or a placeholder if the name is still undefined. A short name means
+ * the type in the enclosing namespace, unless only a type without a namespace has been defined so far. */
 static const struct avro_type *parse_reference(struct parser *p, const struct doc *d, const char *space)
 {
-    const char *name = read_name(p, d, "\"type\""), *full = name ? make_full_name(p, name, space) : NULL;
-    struct avro_type *t, *bare;
+    const char *name = read_name(p, d, "\"type\"");
+    const char *full = name ? make_full_name(p, name, space) : NULL;
 
     if (!full)
         return NULL;
-    t = map_get(&p->types, SLICE(full));
-    bare = map_get(&p->types, SLICE(name));
-    if ((!t || t->kind == AVRO_UNDEFINED) && bare && bare->kind != AVRO_UNDEFINED)
+    struct avro_type *t = map_get(&p->types, SLICE(full));
+    const struct avro_type *bare = map_get(&p->types, SLICE(name));
+    const bool is_defined = t && t->kind != AVRO_UNDEFINED;
+
+    if (!is_defined && bare && bare->kind != AVRO_UNDEFINED)
         return bare;
     if (t)
         return t;
@@ -330,7 +362,9 @@ static const struct avro_type *parse_definition(struct parser *p, enum avro_kind
     return is_named ? define_type(p, t) : t;
 }
 
-/* The recursion follows the JSON, whose depth is limited. */
+/* Parses a type in any notation: a list is a union, an object is a definition, and a string names a primitive
+ * or a named type. The recursion needs no schema_enter(), because it follows the JSON, whose depth is
+ * limited. */
 static const struct avro_type *parse_type(struct parser *p, const struct doc *d, const char *space)
 {
     const bool is_object = doc_is(d, DOC_OBJECT);
@@ -353,12 +387,15 @@ static const struct avro_type *parse_type(struct parser *p, const struct doc *d,
 
 static bool is_valid_default(struct parser *p, const struct avro_type *t, const struct doc *d);
 
-/* A key that is short, however long the name is. */
+/* Returns a record's key for a map. The key is the address of the record's name, which is cheap to hash
+ * however long the name is. */
 static struct slice identity_of(const struct avro_type *record)
 {
     return slice_of(&record->name, sizeof(record->name));
 }
 
+/* Returns true if `d` is a valid default for an array, a map or a record. A field that `d` leaves out must
+ * have a valid default of its own. */
 static bool are_valid_defaults(struct parser *p, const struct avro_type *t, const struct doc *d)
 {
     bool ok = true;
@@ -379,7 +416,8 @@ static bool are_valid_defaults(struct parser *p, const struct avro_type *t, cons
     return ok;
 }
 
-/* Like Java, this takes any string for an enum or a fixed. */
+/* Returns true if `d` is a valid default for the type. Like Java, this accepts any string for an enum or a
+ * fixed. */
 static bool is_valid_default(struct parser *p, const struct avro_type *t, const struct doc *d)
 {
     int64_t number;
@@ -412,7 +450,8 @@ static bool is_valid_default(struct parser *p, const struct avro_type *t, const 
     }
 }
 
-/* Java can't parse a default that has to be tried as a record which encloses the field. */
+/* Checks the default of one field. Java can't parse a default that has to be tried as a record which encloses
+ * the field, so such a default is refused even if it is valid. */
 static bool check_default(struct parser *p, const struct avro_type *record, const struct avro_member *m)
 {
     const bool ok = !m->field->default_value || is_valid_default(p, m->type, m->field->default_value);
@@ -424,7 +463,9 @@ static bool check_default(struct parser *p, const struct avro_type *record, cons
                       m->type->kind == AVRO_UNION ? "value of any branch" : m->type->name);
 }
 
-/* Visits each of the schema's own records once, nested as in the canonical text. */
+/* Checks the defaults of all fields within the type. Each of the schema's own records is visited once, at the
+ * place where the canonical text defines it, so that the same records enclose a field as when Java parses
+ * that text. */
 static bool check_defaults(struct parser *p, const struct avro_type *t)
 {
     const bool is_record = t->kind == AVRO_RECORD;
@@ -448,20 +489,27 @@ static bool check_defaults(struct parser *p, const struct avro_type *t)
 
 /* ---- the whole schema ---- */
 
+/* Returns the length of the comment with which `s` begins. Returns 0 if `s` begins with no comment, or with a
+ * block comment that doesn't end. */
 static size_t measure_comment(struct slice s)
 {
-    const bool is_block = slice_starts_with(s, "/*");
-
-    if (!is_block && !slice_starts_with(s, "//"))
+    if (slice_starts_with(s, "/*")) {
+        for (size_t i = 3; i < s.len; i++)
+            if (s.p[i - 1] == '*' && s.p[i] == '/')
+                return i + 1;
         return 0;
-    for (size_t i = is_block ? 3 : 2; i < s.len; i++)
-        if (is_block ? s.p[i - 1] == '*' && s.p[i] == '/' : s.p[i] == '\n' || s.p[i] == '\r')
+    }
+    if (!slice_starts_with(s, "//"))
+        return 0;
+    for (size_t i = 2; i < s.len; i++)
+        if (s.p[i] == '\n' || s.p[i] == '\r')
             return i + 1;
-    return is_block ? 0 : s.len;
+    return s.len;
 }
 
-/* Java allows comments in a schema. Any other slash between the strings stays, and the JSON parser refuses
- * it. */
+/* Overwrites the comments with blanks, because Java allows comments in a schema and JSON doesn't. Newlines
+ * stay, so that error messages have the right line. Any other slash outside of a string stays too, and the
+ * JSON parser then refuses it. */
 static void blank_comments(struct slice s)
 {
     bool in_string = false;
@@ -475,8 +523,10 @@ static void blank_comments(struct slice s)
             for (size_t k = i; k < i + len; k++)
                 s.p[k] = s.p[k] == '\n' ? '\n' : ' ';
         }
-        in_string ^= s.p[i] == '"';
-        i += s.p[i] == '\\';
+        if (s.p[i] == '"')
+            in_string = !in_string;
+        else if (s.p[i] == '\\')
+            i++; /* an escaped quote doesn't end the string */
     }
 }
 
@@ -485,18 +535,19 @@ static bool import_types(struct parser *p, const struct schema_source *source)
     for (int i = 0; i < source->n_imports; i++) {
         const struct avro_schema *s = (const struct avro_schema *)source->imports[i].schema;
 
-        for (int k = 0; k < s->named.n; k++)
-            if (!avro_pay_for_bytes(p->work, strlen(s->named.v[k]->name)) || !define_type(p, s->named.v[k]))
+        each_value (t, s->named)
+            if (!avro_pay_for_bytes(p->work, strlen(t->name)) || !define_type(p, t))
                 return false;
     }
     p->schema->n_imported = p->schema->named.n;
     return true;
 }
 
+/* Runs the checks that need the whole schema: each name that is used must be defined, and the defaults must
+ * be valid. */
 static bool check_named_types(struct parser *p)
 {
     const struct avro_schema *s = p->schema;
-    bool ok;
 
     for (int i = s->n_imported; i < s->named.n; i++)
         if (s->named.v[i]->kind == AVRO_UNDEFINED)
@@ -505,7 +556,8 @@ static bool check_named_types(struct parser *p)
     map_init(&p->enclosing, p->arena->heap, p->work->seed);
     for (int i = s->n_imported; i < s->named.n; i++)
         map_put(&p->unchecked, identity_of(s->named.v[i]), p);
-    ok = p->is_stored || check_defaults(p, s->root);
+    const bool ok = p->is_stored || check_defaults(p, s->root);
+
     map_drop(&p->unchecked);
     map_drop(&p->enclosing);
     return ok;
@@ -516,14 +568,15 @@ const struct schema *avro_parse(struct schema_work *w, const struct schema_sourc
     struct avro_schema *s = arena_alloc(w->arena, sizeof(*s));
     struct parser p = {.work = w, .arena = w->arena, .schema = s, .is_stored = source->is_stored};
     const struct slice text = heap_copy(w->arena->heap, source->text);
-    const struct doc *d;
 
     blank_comments(text);
-    d = schema_parse_json(w, text);
+    const struct doc *d = schema_parse_json(w, text);
+
     heap_free(w->arena->heap, text.p);
     map_init(&p.types, w->arena->heap, w->seed);
     s->schema.format = &avro_format;
-    s->root = d && import_types(&p, source) ? parse_type(&p, d, "") : NULL;
+    if (d && import_types(&p, source))
+        s->root = parse_type(&p, d, "");
     map_drop(&p.types);
     return s->root && check_named_types(&p) ? &s->schema : NULL;
 }

@@ -13,12 +13,13 @@ struct printer {
     struct bytes *out;
     /* named types by full name, as a parser of the text would know them at this point */
     struct map begun, defined;
-    bool is_sorted;
+    bool is_sorted;  /* properties and aliases are sorted by name, as in the normalized text */
     bool is_outline; /* for avro_is_same_definition() */
     bool needs_comma, has_failed;
 };
 
-/* All other members are custom properties. */
+/* The members that Avro itself defines for a type and for a field. All other members are custom
+ * properties. */
 static const char *const TYPE_KEYS[] = {"type",    "name",  "namespace", "doc",  "aliases", "fields",
                                         "symbols", "items", "values",    "size", NULL};
 static const char *const FIELD_KEYS[] = {"type", "name", "doc", "aliases", "default", "order", NULL};
@@ -86,6 +87,8 @@ static void print_pair(struct printer *p, const char *key, const char *text)
     }
 }
 
+/* Prints a JSON number as Java does: an integer keeps its digits, and a number with a fraction or an exponent
+ * is printed as a double. NaN and Infinity become strings. */
 static void print_number(struct printer *p, const char *text)
 {
     if (!avro_pay_for_bytes(p->work, strlen(text)))
@@ -99,7 +102,7 @@ static void print_number(struct printer *p, const char *text)
         print_token(p, strcmp(text, "-0") == 0 ? "0" : text);
 }
 
-/* `key` is NULL inside an array. */
+/* Prints any JSON value, as the member `key`. Inside an array, `key` is NULL. */
 static void print_value(struct printer *p, const char *key, const struct doc *d)
 {
     const bool is_object = d->kind == DOC_OBJECT;
@@ -110,8 +113,10 @@ static void print_value(struct printer *p, const char *key, const struct doc *d)
         print_string(p, d->text);
     } else if (d->kind == DOC_NUMBER) {
         print_number(p, (const char *)d->text.p);
-    } else if (!is_object && d->kind != DOC_ARRAY) {
-        print_token(p, d->kind == DOC_NULL ? "null" : d->kind == DOC_TRUE ? "true" : "false");
+    } else if (d->kind == DOC_NULL) {
+        print_token(p, "null");
+    } else if (d->kind == DOC_TRUE || d->kind == DOC_FALSE) {
+        print_token(p, d->kind == DOC_TRUE ? "true" : "false");
     } else if (open_bracket(p, is_object ? "{" : "[")) {
         for (int i = 0; i < d->n; i++) {
             const struct doc *item = is_object && p->is_sorted ? d->by_name[i] : &d->v[i];
@@ -124,7 +129,7 @@ static void print_value(struct printer *p, const char *key, const struct doc *d)
 
 /* ---- what types and fields have in common ---- */
 
-/* `t` is NULL for the member of a field. */
+/* Returns true if `member` is a custom property of the type `t`, or of a field if `t` is NULL. */
 static bool is_property(const struct avro_type *t, const struct doc *member)
 {
     for (const char *const *key = t ? TYPE_KEYS : FIELD_KEYS; *key; key++)
@@ -135,8 +140,8 @@ static bool is_property(const struct avro_type *t, const struct doc *member)
 
 static bool has_properties(const struct avro_type *t)
 {
-    for (int i = 0; i < t->source->n; i++)
-        if (is_property(t, &t->source->v[i]))
+    each (member, *t->source)
+        if (is_property(t, member))
             return true;
     return false;
 }
@@ -160,6 +165,8 @@ static void print_documentation(struct printer *p, const struct doc *source)
         print_value(p, "doc", text);
 }
 
+/* Drops the namespace from a full name if it is the enclosing namespace. A name like "shop.string" stays
+ * whole, because its short form would mean Avro's own type. */
 static const char *shorten_name(const char *full, const char *space)
 {
     const char *name = avro_short_name(full);
@@ -217,6 +224,7 @@ static void print_members(struct printer *p, const struct avro_type *t)
     close_bracket(p, "]");
 }
 
+/* Prints a type as a JSON object, with the members in Java's order. */
 static void print_definition(struct printer *p, const struct avro_type *t, const char *space)
 {
     if (!open_bracket(p, "{"))
@@ -242,7 +250,9 @@ static void print_definition(struct printer *p, const struct avro_type *t, const
     close_bracket(p, "}");
 }
 
-/* Java always prints the short name, even where a parser would take it for another type. This never does. */
+/* Prints the name of a type whose definition is elsewhere. Java always prints the short name, even where a
+ * parser would take that for another type. This function prints the full name there. A type without a
+ * namespace has no longer name, so then the schema can't be printed. */
 static void print_reference(struct printer *p, const struct avro_type *t, const char *space)
 {
     const bool is_defined = map_get(&p->defined, SLICE(t->name));
@@ -261,17 +271,21 @@ static void print_reference(struct printer *p, const struct avro_type *t, const 
     print_string(p, SLICE(name));
 }
 
+/* A named type is defined where it first occurs, and is referred to by its name afterwards. */
 static void print_type(struct printer *p, const struct avro_type *t, const char *space)
 {
     const struct slice name = SLICE(t->name);
+    const bool is_named = t->kind >= AVRO_RECORD;
 
     if (!avro_pay_for_bytes(p->work, name.len))
         return;
     if (t->kind == AVRO_UNION) {
         print_members(p, t);
-    } else if (t->kind >= AVRO_RECORD ? p->is_outline : !t->items && !has_properties(t)) {
+    } else if (is_named && p->is_outline) {
         print_string(p, name);
-    } else if (t->kind < AVRO_RECORD) {
+    } else if (!is_named && !t->items && !has_properties(t)) { /* a plain primitive */
+        print_string(p, name);
+    } else if (!is_named) {
         print_definition(p, t, space);
     } else if (map_get(&p->defined, name) || map_put(&p->begun, name, (void *)t)) {
         print_reference(p, t, space);
@@ -290,6 +304,7 @@ bool avro_print(struct schema_work *w, const struct schema *s, enum schema_style
 
     map_init(&p.begun, w->arena->heap, w->seed);
     map_init(&p.defined, w->arena->heap, w->seed);
+    /* The imported types count as defined, so that only their names are printed. */
     for (int i = 0; i < n_known && avro_pay_for_bytes(w, strlen(schema->named.v[i]->name)); i++)
         map_put(&p.defined, SLICE(schema->named.v[i]->name), (void *)schema->named.v[i]);
     print_type(&p, schema->root, "");
@@ -298,6 +313,7 @@ bool avro_print(struct schema_work *w, const struct schema *s, enum schema_style
     return !p.has_failed && !w->exceeded;
 }
 
+/* Returns a text of the type that has only what avro_is_same_definition() compares. */
 static struct bytes print_outline(struct schema_work *w, const struct avro_type *t)
 {
     struct bytes text = {.heap = w->arena->heap};
@@ -309,7 +325,8 @@ static struct bytes print_outline(struct schema_work *w, const struct avro_type 
 
 bool avro_is_same_definition(struct schema_work *w, const struct avro_type *a, const struct avro_type *b)
 {
-    struct bytes first = print_outline(w, a), second = print_outline(w, b);
+    struct bytes first = print_outline(w, a);
+    struct bytes second = print_outline(w, b);
     const bool is_same = slice_eq(bytes_slice(&first), bytes_slice(&second));
 
     bytes_drop(&first);

@@ -1,37 +1,43 @@
-/* The writer's schema gives facts about a value, and each rule of the reader must follow from them. If one
- * doesn't follow at once, the proof splits into a case for each alternative of the writer. To overlook a fact
- * is always safe. */
+/* How a proof works: the writer's schema gives "facts" about a value, and each rule of the reader must follow
+ * from those facts. If a rule doesn't follow at once, the proof splits into one case for each alternative of
+ * the writer's anyOf or oneOf. Overlooking a fact is always safe, because that can only make a proof fail.
+ *
+ * A parameter `known` has the facts about the current value, and `part` those about one of its members or
+ * items. If `path` is NULL, a proof is only being tried, and reports no problems. */
 #include "schema/json/compare.h"
 #include "schema/json/same.h"
 #include "schema/json/validate.h"
 
 enum { CLAIM_STEPS = 8 };
 
-/* A list that only grows at its head, so that cases share what they have in common. */
+/* What is known about one value. The list only grows at its head, so that the cases of a proof share the
+ * facts that they have in common. It ends with NO_FACTS. */
 struct facts {
-    const struct js_node *valid;   /* the value is valid for this */
-    const struct js_node *invalid; /* and not for this, unless it is NULL */
-    const struct js_rule *decided; /* an anyOf or oneOf, or NULL, */
-    int alternative;               /* and which of its alternatives this case is about */
+    const struct js_node *valid;   /* the value is valid for this node */
+    const struct js_node *invalid; /* the value is invalid for this node; may be NULL */
+    const struct js_rule *decided; /* an anyOf or oneOf on which the proof has split, or NULL */
+    int alternative;               /* the alternative of `decided` that this case is about */
     bool is_refuting;              /* see excludes() */
-    unsigned types;                /* that the whole list allows */
+    unsigned types;                /* the JS_* types that the whole list allows */
     const struct facts *next;
 };
 static const struct facts NO_FACTS = {.valid = &js_anything, .types = JS_ALL};
 
-/* That some facts about a member or an item imply a node. */
+/* A claim says that some facts about a member or an item imply a node of the reader. Its state is remembered,
+ * so that it is proven only once. A FAILED claim is tried again when its problems are wanted, and is then
+ * REPORTED. */
 enum claim { UNTRIED, BELIEVED, FAILED, REPORTED };
 
 struct prover {
     struct schema_work *work;
     struct js_patterns patterns;
     struct js_sameness same;
-    struct map claims;
-    VECTOR(enum claim *) believed;
-    struct bytes key;
+    struct map claims;             /* by the node and the facts; see find_claim() */
+    VECTOR(enum claim *) believed; /* in the order in which their proofs began */
+    struct bytes key;              /* a buffer for find_claim() */
 };
 
-/* A rule of the reader. */
+/* What is to be proven: one rule of a node of the reader. */
 struct goal {
     const struct js_node *node;
     const struct js_rule *rule;
@@ -40,7 +46,7 @@ struct goal {
 
 #define each_fact(f, p, known)                                                                               \
     for (const struct facts *f = (known); f->next && schema_step((p)->work, 1); f = f->next)
-/* The known rules whose keywords are in a range. */
+/* Loops over all rules of the facts whose keywords are in the range from `first` to `last`. */
 #define each_rule(r, p, known, first, last)                                                                  \
     each_fact (r##_fact, p, known)                                                                           \
         for (const struct js_rule *r = next_rule(r##_fact->valid->rules, first, last); r;                    \
@@ -64,6 +70,8 @@ static bool should_continue(struct prover *p, bool ok, const struct js_path *pat
 
 /* ---- facts ---- */
 
+/* Adds the fact that the value has one of these types. With JS_ALL, that is an empty fact for the caller to
+ * fill in. */
 static struct facts *assume_types(struct prover *p, const struct facts *known, unsigned types)
 {
     struct facts *f = arena_alloc(p->work->arena, sizeof(*f));
@@ -72,22 +80,23 @@ static struct facts *assume_types(struct prover *p, const struct facts *known, u
     return f;
 }
 
-/* `node` may be NULL. */
+/* Adds the fact that the value is valid for `node`, and so also for the nodes behind its $ref and allOf. Adds
+ * nothing if `node` is NULL. */
 static const struct facts *assume(struct prover *p, const struct facts *known, const struct js_node *node)
 {
-    struct facts *added;
-
     each_fact (f, p, known)
         if (f->valid == node)
             return known;
     if (!node || !schema_enter(p->work))
         return known;
-    known = added = assume_types(p, known, node->types);
+    struct facts *added = assume_types(p, known, node->types);
+
     added->valid = node;
     added->invalid = js_child(node, KW_NOT);
+    known = added;
     for (const struct js_rule *r = node->rules; (r = next_rule(r, KW_REF, KW_ALL_OF)); r = r->next)
-        for (int i = 0; i < r->n; i++)
-            known = assume(p, known, r->v[i].node);
+        each (entry, *r)
+            known = assume(p, known, entry->node);
     schema_leave(p->work);
     return known;
 }
@@ -105,6 +114,7 @@ static bool knows_rule(struct prover *p, const struct facts *known, const struct
     return false;
 }
 
+/* Returns true if a known rule with this keyword lists the name, as "required" or "properties" do. */
 static bool knows_name(struct prover *p, const struct facts *known, enum js_keyword keyword,
                        struct slice name)
 {
@@ -114,27 +124,26 @@ static bool knows_name(struct prover *p, const struct facts *known, enum js_keyw
     return false;
 }
 
-/* The tightest value of minLength, maxItems or the like. */
+/* Returns the tightest bound that the facts have for a keyword such as minLength or maxItems. */
 static int64_t known_count(struct prover *p, const struct facts *known, enum js_keyword keyword)
 {
     const bool is_min = keyword < KW_MAX_LENGTH;
     int64_t count = is_min ? 0 : INT64_MAX;
 
     each_rule (r, p, known, keyword, keyword)
-        if (is_min == (r->count > count))
-            count = r->count;
+        count = is_min ? max(count, r->count) : min(count, r->count);
     return count;
 }
 
-/* False if the property is always left to the node's unevaluatedProperties. */
+/* Returns true if a keyword of the node, or of a subschema for the same value, may evaluate the property. If
+ * none may, the node's unevaluatedProperties surely applies to the property. */
 static bool may_evaluate(struct prover *p, const struct js_node *node, struct slice name)
 {
-    bool may;
-
     if (!schema_enter(p->work))
         return true;
-    may = js_declares(&p->patterns, node, name) || js_rule_of(node, KW_ADDITIONAL_PROPERTIES) ||
-          js_rule_of(node, KW_UNRESOLVED);
+    bool may = js_declares(&p->patterns, node, name) || js_rule_of(node, KW_ADDITIONAL_PROPERTIES) ||
+               js_rule_of(node, KW_UNRESOLVED);
+
     for (const struct js_rule *r = node->rules; r; r = r->next)
         for (int i = 0; !may && js_is_in_place(r) && i < r->n; i++)
             may = js_rule_of(r->v[i].node, KW_UNEVALUATED_PROPERTIES) || may_evaluate(p, r->v[i].node, name);
@@ -142,6 +151,7 @@ static bool may_evaluate(struct prover *p, const struct js_node *node, struct sl
     return may;
 }
 
+/* Returns what the facts about an object say about the value of one of its properties. */
 static const struct facts *facts_of_property(struct prover *p, const struct facts *known, struct slice name)
 {
     const struct facts *part = &NO_FACTS;
@@ -165,6 +175,8 @@ static const struct facts *facts_of_property(struct prover *p, const struct fact
     return part;
 }
 
+/* Returns what the facts about an array say about its item at the index `i`. An item beyond maxItems can't
+ * exist, so its facts allow no value. */
 static const struct facts *facts_of_item(struct prover *p, const struct facts *known, int i)
 {
     const struct facts *part = &NO_FACTS;
@@ -172,35 +184,44 @@ static const struct facts *facts_of_item(struct prover *p, const struct facts *k
     if (i >= known_count(p, known, KW_MAX_ITEMS))
         return facts_of(p, &js_nothing);
     each_fact (f, p, known) {
-        const struct js_node *node = f->valid, *rest = js_child(node, KW_ITEMS);
+        const struct js_node *node = f->valid;
+        const struct js_node *item = js_child(node, KW_ITEMS);
+        const bool may_be_evaluated =
+            next_rule(node->rules, KW_CONTAINS, KW_IF) || js_rule_of(node, KW_UNRESOLVED);
 
-        if (!rest && !next_rule(node->rules, KW_CONTAINS, KW_IF) && !js_rule_of(node, KW_UNRESOLVED))
-            rest = js_child(node, KW_UNEVALUATED_ITEMS);
-        part = assume(p, part, i < js_prefix_len(node) ? js_rule_of(node, KW_PREFIX_ITEMS)->v[i].node : rest);
+        if (i < js_prefix_len(node))
+            item = js_rule_of(node, KW_PREFIX_ITEMS)->v[i].node;
+        else if (!item && !may_be_evaluated)
+            item = js_child(node, KW_UNEVALUATED_ITEMS);
+        part = assume(p, part, item);
     }
     return part;
 }
 
 /* ---- recursion ---- */
 
+/* Returns the state of the claim that `part` implies `node`. A new claim is UNTRIED. */
 static enum claim *find_claim(struct prover *p, const struct facts *part, const struct js_node *node)
 {
-    enum claim *claim;
-
     p->key.len = 0;
     bytes_add(&p->key, &node, sizeof(node));
     each_fact (f, p, part)
         bytes_add(&p->key, &f->valid, sizeof(f->valid));
-    if (!(claim = map_get(&p->claims, bytes_slice(&p->key)))) {
+    enum claim *claim = map_get(&p->claims, bytes_slice(&p->key));
+
+    if (!claim) {
         claim = arena_alloc(p->work->arena, sizeof(*claim));
         map_put(&p->claims, arena_copy(p->work->arena, bytes_slice(&p->key)), claim);
     }
     return claim;
 }
 
-/* For a member or an item, with facts that come from assume() alone. A claim is believed during its own
- * proof: it can only come up again for a smaller value, so this is induction. If the proof fails, all that
- * was proven meanwhile is forgotten. */
+/* Proves that a member or an item is valid for `node`. The facts must come from assume() alone, because the
+ * key of a claim has only their nodes.
+ *
+ * A claim is believed during its own proof, which ends the recursion of recursive schemas. That is induction,
+ * because the claim can only come up again for a smaller value. If the proof fails, all claims that were
+ * proven meanwhile are forgotten, because they may rest on the false belief. */
 static bool prove_part(struct prover *p, const struct facts *part, const struct js_node *node,
                        const struct js_path *path)
 {
@@ -221,6 +242,7 @@ static bool prove_part(struct prover *p, const struct facts *part, const struct 
     return false;
 }
 
+/* Returns true if the facts allow no value for the property, so that the object can't have it. */
 static bool lacks_property(struct prover *p, const struct facts *known, struct slice name)
 {
     return prove_part(p, facts_of_property(p, known, name), &js_nothing, NULL);
@@ -228,7 +250,8 @@ static bool lacks_property(struct prover *p, const struct facts *known, struct s
 
 /* ---- types, values and limits ---- */
 
-/* Refuses a rule that doesn't follow. */
+/* Returns `follows`, which says whether the goal follows from the facts. If it doesn't, reports the reader's
+ * rule beside the writer's rule with the same keyword. */
 static bool require(struct prover *p, const struct facts *known, const struct goal *g, bool follows)
 {
     struct schema_work *w = p->work;
@@ -236,7 +259,8 @@ static bool require(struct prover *p, const struct facts *known, const struct go
     if (follows || !g->path)
         return follows;
     each_rule (r, p, known, g->rule->keyword, g->rule->keyword) {
-        const char *demanded = js_rule_excerpt(w, g->rule), *given = js_rule_excerpt(w, r);
+        const char *demanded = js_rule_excerpt(w, g->rule);
+        const char *given = js_rule_excerpt(w, r);
 
         if (strcmp(demanded, given) == 0)
             return js_fail(
@@ -247,17 +271,25 @@ static bool require(struct prover *p, const struct facts *known, const struct go
     return js_fail(w, g->path, "the reader demands %s, and the writer doesn't", js_rule_excerpt(w, g->rule));
 }
 
-/* Leaves out the types for which the facts contradict each other. */
+/* Returns `types` without those for which the facts contradict each other: a minimum is above its maximum, or
+ * a required property can't exist. */
 static unsigned possible_types(struct prover *p, const struct facts *known, unsigned types)
 {
-    each_rule (r, p, known, KW_MIN_LENGTH, KW_MIN_PROPERTIES)
-        if (r->count > known_count(p, known, r->keyword - KW_MIN_LENGTH + KW_MAX_LENGTH))
+    each_rule (r, p, known, KW_MIN_LENGTH, KW_MIN_PROPERTIES) {
+        const enum js_keyword maximum = r->keyword - KW_MIN_LENGTH + KW_MAX_LENGTH;
+
+        if (r->count > known_count(p, known, maximum))
             types &= ~r->types;
-    each_rule (low, p, known, KW_MINIMUM, KW_EXCLUSIVE_MINIMUM)
-        each_rule (high, p, known, KW_MAXIMUM, KW_EXCLUSIVE_MAXIMUM)
-            if (js_side_of_limit(p->work, low, high->source->text) <
-                (js_is_exclusive(low) || js_is_exclusive(high)))
+    }
+    each_rule (low, p, known, KW_MINIMUM, KW_EXCLUSIVE_MINIMUM) {
+        each_rule (high, p, known, KW_MAXIMUM, KW_EXCLUSIVE_MAXIMUM) {
+            const int side = js_side_of_limit(p->work, low, high->source->text);
+            const bool excludes_bound = js_is_exclusive(low) || js_is_exclusive(high);
+
+            if (side < 0 || (side == 0 && excludes_bound))
                 types &= ~(unsigned)JS_NUMBER;
+        }
+    }
     each_rule (r, p, known, KW_REQUIRED, KW_REQUIRED)
         for (int i = 0; types == JS_OBJECT && i < r->n && !p->work->exceeded; i++)
             if (lacks_property(p, known, r->v[i].name))
@@ -267,15 +299,18 @@ static unsigned possible_types(struct prover *p, const struct facts *known, unsi
 
 static bool prove_type(struct prover *p, const struct facts *known, const struct goal *g)
 {
-    const unsigned types = possible_types(p, known, known->types & ~g->node->types);
+    const unsigned refused = possible_types(p, known, known->types & ~g->node->types);
 
-    if (types && !g->node->types)
+    if (!refused)
+        return true;
+    if (!g->node->types)
         return js_fail(p->work, g->path, "the writer allows it, and the reader doesn't");
-    return !types || js_fail(p->work, g->path, "the writer allows the type %s, and the reader doesn't",
-                             js_type_name(types));
+    return js_fail(p->work, g->path, "the writer allows the type %s, and the reader doesn't",
+                   js_type_name(refused));
 }
 
-/* A list that has all possible values, or NULL. */
+/* Returns a rule that lists all values which the facts may allow, or NULL if there is no such list. Beside
+ * "const" and "enum", the types null and boolean have one. */
 static const struct js_rule *known_values(struct prover *p, const struct facts *known)
 {
     static const struct doc VALUES[] = {{.kind = DOC_NULL}, {.kind = DOC_FALSE}, {.kind = DOC_TRUE}};
@@ -293,6 +328,7 @@ static bool surely_allows(struct prover *p, const struct js_node *node, struct j
     return js_allows(&p->patterns, node, &listed) && !listed.is_ambiguous;
 }
 
+/* Returns true unless the facts surely rule out this value. */
 static bool is_possible(struct prover *p, const struct facts *known, struct js_listed listed)
 {
     each_fact (f, p, known)
@@ -302,6 +338,8 @@ static bool is_possible(struct prover *p, const struct facts *known, struct js_l
     return true;
 }
 
+/* Proves the goal by trying each value of a list. An integer is tried in both spellings, 1 and 1.0, because
+ * draft 4 tells them apart. */
 static bool prove_values(struct prover *p, const struct facts *known, const struct js_rule *values,
                          const struct goal *g)
 {
@@ -318,17 +356,23 @@ static bool prove_values(struct prover *p, const struct facts *known, const stru
     return true;
 }
 
+/* Returns true if the facts have a minimum or a maximum that is at least as tight as `limit`. */
 static bool implies_limit(struct prover *p, const struct facts *known, const struct js_rule *limit)
 {
+    /* In enum js_keyword, each exclusive keyword follows its inclusive one. */
     const enum js_keyword inclusive = limit->keyword - js_is_exclusive(limit);
 
-    each_rule (r, p, known, inclusive, inclusive + 1)
-        if (js_side_of_limit(p->work, limit, r->source->text) >=
-            (js_is_exclusive(limit) && !js_is_exclusive(r)))
+    each_rule (r, p, known, inclusive, inclusive + 1) {
+        const int side = js_side_of_limit(p->work, limit, r->source->text);
+        const bool only_writer_allows_bound = js_is_exclusive(limit) && !js_is_exclusive(r);
+
+        if (side > 0 || (side == 0 && !only_writer_allows_bound))
             return true;
+    }
     return false;
 }
 
+/* A multiple of 6 is also a multiple of 3. Any integer is a multiple of 1, and so also of 0.5. */
 static bool implies_multiple(struct prover *p, const struct facts *known, struct slice divisor)
 {
     each_rule (r, p, known, KW_MULTIPLE_OF, KW_MULTIPLE_OF)
@@ -339,15 +383,19 @@ static bool implies_multiple(struct prover *p, const struct facts *known, struct
 
 /* ---- objects ---- */
 
-/* The properties that a pattern, additionalProperties or unevaluatedProperties of the reader applies to. */
+/* A "group" is all properties to which one pattern of the reader applies, or its additionalProperties or
+ * unevaluatedProperties. The names are endless, so the proof goes through what the writer declares
+ * instead. */
 struct group {
     const struct facts *known;
-    const struct js_entry *entry; /* the reader's schema for them, and their pattern if they have one */
-    const struct facts *exempt;   /* what these nodes of the reader declare isn't in the group */
+    const struct js_entry *entry; /* the reader's schema for the group; its name is the pattern, if any */
+    const struct facts *exempt;   /* nodes of the reader whose declared properties aren't in the group */
     bool is_unevaluated;
     const struct js_path *path;
 };
 
+/* Proves that a property which the writer declares by name is outside of the group, or fits the group's
+ * schema. */
 static bool prove_group_name(struct prover *p, const struct group *g, struct slice name)
 {
     const struct js_path *path = JS_MEMBER(g->path, name);
@@ -365,6 +413,8 @@ static bool prove_group_name(struct prover *p, const struct group *g, struct sli
                    "Declare it in the reader as an optional property");
 }
 
+/* Proves that the properties of one of the writer's patterns are outside of the group, or fit the group's
+ * schema. */
 static bool prove_group_pattern(struct prover *p, const struct group *g, const struct js_entry *e)
 {
     return knows_name(p, g->exempt, KW_PATTERN_PROPERTIES, e->name) ||
@@ -372,7 +422,8 @@ static bool prove_group_pattern(struct prover *p, const struct group *g, const s
            prove_part(p, facts_of(p, e->node), g->entry->node, JS_MEMBER(g->path, e->name));
 }
 
-/* Covers each property that a node of the writer may evaluate. */
+/* Proves the group's schema for each property that the node `writer`, or a subschema for the same value, may
+ * evaluate. */
 static bool prove_group_in(struct prover *p, const struct group *g, const struct js_node *writer)
 {
     const struct js_path *any = JS_MEMBER(g->path, SLICE("*"));
@@ -381,7 +432,10 @@ static bool prove_group_in(struct prover *p, const struct group *g, const struct
     if (!schema_enter(p->work))
         return false;
     for (const struct js_rule *r = writer->rules; r; r = r->next) {
-        if (js_is_in_place(r) && (r->keyword == KW_NOT || (g->is_unevaluated && knows_rule(p, g->exempt, r))))
+        if (r->keyword == KW_NOT) /* it evaluates no property */
+            continue;
+        /* If the reader has the same rule, the rule evaluates the same properties there. */
+        if (js_is_in_place(r) && g->is_unevaluated && knows_rule(p, g->exempt, r))
             continue;
         for (int i = 0; i < r->n && should_continue(p, ok, g->path); i++) {
             if (r->keyword == KW_PROPERTIES)
@@ -402,36 +456,47 @@ static bool prove_group_in(struct prover *p, const struct group *g, const struct
     return ok;
 }
 
+/* Proves that all properties of the group fit the reader's schema for them. There are two ways: the writer
+ * has the same pattern with a schema that is strict enough, or a node of the writer limits all properties,
+ * and each of its declarations fits. Both ways are first tried without reports. If both fail, the likelier
+ * one is run again, to report its problems. */
 static bool prove_group(struct prover *p, struct group *g, const struct js_path *path)
 {
-    const struct js_path *any = JS_MEMBER(path, g->entry->name.p ? g->entry->name : SLICE("*"));
+    const struct slice pattern = g->entry->name;
+    const struct js_path *any = JS_MEMBER(path, pattern.p ? pattern : SLICE("*"));
     const struct facts *part = &NO_FACTS;
     const struct js_node *closed = NULL;
 
     each_rule (r, p, g->known, KW_PATTERN_PROPERTIES, KW_PATTERN_PROPERTIES) {
-        const struct js_entry *e = g->entry->name.p ? js_find(p->work, r, g->entry->name) : NULL;
+        const struct js_entry *e = pattern.p ? js_find(p->work, r, pattern) : NULL;
 
         part = assume(p, part, e ? e->node : NULL);
     }
     if (prove_part(p, part, g->entry->node, NULL))
         return true;
-    each_fact (f, p, g->known)
-        if ((js_rule_of(f->valid, KW_ADDITIONAL_PROPERTIES) ||
-             js_rule_of(f->valid, KW_UNEVALUATED_PROPERTIES)) &&
-            prove_group_in(p, g, closed = f->valid))
+    each_fact (f, p, g->known) {
+        if (!js_rule_of(f->valid, KW_ADDITIONAL_PROPERTIES) &&
+            !js_rule_of(f->valid, KW_UNEVALUATED_PROPERTIES))
+            continue;
+        closed = f->valid;
+        if (prove_group_in(p, g, closed))
             return true;
-    if (!(g->path = path))
+    }
+
+    g->path = path;
+    if (!path)
         return false;
     if (part != &NO_FACTS)
         return prove_part(p, part, g->entry->node, any);
-    return closed
-               ? prove_group_in(p, g, closed)
-               : js_fail(
-                     p->work, any,
-                     "the writer's content model is open, so it allows any other property, and the reader's "
-                     "doesn't. To close a content model, set the compatibility to NONE for one version");
+    if (closed)
+        return prove_group_in(p, g, closed);
+    return js_fail(p->work, any,
+                   "the writer's content model is open, so it allows any other property, and the reader's "
+                   "doesn't. To close a content model, set the compatibility to NONE for one version");
 }
 
+/* Proves the reader's additionalProperties or unevaluatedProperties. The first spares only the properties
+ * that its own node declares. The second also spares those of the nodes behind $ref and allOf. */
 static bool prove_other_properties(struct prover *p, const struct facts *known, const struct goal *g)
 {
     const struct facts own = {.valid = g->node, .next = &NO_FACTS};
@@ -440,6 +505,7 @@ static bool prove_other_properties(struct prover *p, const struct facts *known, 
     if (g->rule->keyword == KW_UNEVALUATED_PROPERTIES) {
         group.is_unevaluated = true;
         group.exempt = facts_of(p, g->node);
+        /* If another keyword evaluates all remaining properties, none is left for this rule. */
         each_fact (f, p, group.exempt)
             if (js_rule_of(f->valid, KW_ADDITIONAL_PROPERTIES) ||
                 (f->valid != g->node && js_rule_of(f->valid, KW_UNEVALUATED_PROPERTIES)))
@@ -448,6 +514,8 @@ static bool prove_other_properties(struct prover *p, const struct facts *known, 
     return prove_group(p, &group, g->path);
 }
 
+/* Proves one of the reader's "properties". The commonest mistake is to add a property to a schema that
+ * allowed any value there, so that case gets a message of its own. */
 static bool prove_property(struct prover *p, const struct facts *known, const struct js_entry *e,
                            const struct js_path *path)
 {
@@ -464,6 +532,8 @@ static bool prove_property(struct prover *p, const struct facts *known, const st
                    "\"additionalProperties\": false, or set the compatibility to FORWARD");
 }
 
+/* Proves a rule that applies only to objects with the property e->name. Either the writer never has that
+ * property, or the rule follows with the help of the writer's own dependencies on the property. */
 static bool prove_dependency(struct prover *p, const struct facts *known, const struct js_entry *e,
                              const struct js_path *path)
 {
@@ -477,6 +547,8 @@ static bool prove_dependency(struct prover *p, const struct facts *known, const 
     return lacks_property(p, known, e->name) || prove_node(p, present, e->node, path);
 }
 
+/* Returns true if each name of a property that the facts allow is valid for `node`, the reader's
+ * propertyNames. */
 static bool implies_names(struct prover *p, const struct facts *known, const struct js_node *node)
 {
     static const struct js_node STRING = {.types = JS_STRING};
@@ -489,9 +561,11 @@ static bool implies_names(struct prover *p, const struct facts *known, const str
 
 /* ---- arrays ---- */
 
+/* Proves the reader's schema for the items behind its prefixItems. The facts say the same about all items
+ * behind the longest prefixItems, so the index `last` stands for all of those. */
 static bool prove_other_items(struct prover *p, const struct facts *known, const struct goal *g)
 {
-    int last = js_prefix_len(g->node); /* it stands for all later items */
+    int last = js_prefix_len(g->node);
     bool ok = true;
 
     each_rule (r, p, known, KW_PREFIX_ITEMS, KW_PREFIX_ITEMS)
@@ -502,31 +576,45 @@ static bool prove_other_items(struct prover *p, const struct facts *known, const
     return ok;
 }
 
+/* Returns true if each item that the writer's node evaluates is also evaluated by the reader's node. */
+static bool evaluates_no_more_items(struct prover *p, const struct js_node *writer,
+                                    const struct js_node *reader)
+{
+    if (js_prefix_len(writer) > js_prefix_len(reader) || js_rule_of(writer, KW_UNRESOLVED))
+        return false;
+    for (const struct js_rule *r = writer->rules; (r = next_rule(r, KW_ITEMS, KW_IF)); r = r->next)
+        if (r->keyword == KW_ITEMS || !js_same_rule(&p->same, r, js_rule_of(reader, r->keyword)))
+            return false;
+    return true;
+}
+
+/* Proves the reader's unevaluatedItems from the writer's, if that covers the same items or more. Otherwise
+ * the rule is treated like "items", which demands more and so is safe. */
 static bool prove_unevaluated_items(struct prover *p, const struct facts *known, const struct goal *g)
 {
     each_fact (f, p, known) {
         const struct js_node *rest = js_child(f->valid, KW_UNEVALUATED_ITEMS);
-        bool evaluates_no_more =
-            rest && js_prefix_len(f->valid) <= js_prefix_len(g->node) && !js_rule_of(f->valid, KW_UNRESOLVED);
 
-        for (const struct js_rule *r = f->valid->rules;
-             evaluates_no_more && (r = next_rule(r, KW_ITEMS, KW_IF)); r = r->next)
-            evaluates_no_more =
-                r->keyword != KW_ITEMS && js_same_rule(&p->same, r, js_rule_of(g->node, r->keyword));
-        if (evaluates_no_more && prove_part(p, facts_of(p, rest), g->rule->v[0].node, NULL))
+        if (rest && evaluates_no_more_items(p, f->valid, g->node) &&
+            prove_part(p, facts_of(p, rest), g->rule->v[0].node, NULL))
             return true;
     }
     return js_rule_of(g->node, KW_ITEMS) || prove_other_items(p, known, g);
 }
 
+/* Proves "contains" with its minContains and maxContains. Enough items match if each match of the writer is
+ * one of the reader. Few enough match if each match of the reader is one of the writer, or if the array is
+ * short. */
 static bool prove_contains(struct prover *p, const struct facts *known, const struct goal *g)
 {
-    const int64_t min = js_count(g->node, KW_MIN_CONTAINS, 1),
-                  max = js_count(g->node, KW_MAX_CONTAINS, INT64_MAX);
-    bool has_min = min == 0, has_max = known_count(p, known, KW_MAX_ITEMS) <= max;
+    const struct js_node *reader = g->rule->v[0].node;
+    const int64_t min = js_count(g->node, KW_MIN_CONTAINS, 1);
+    const int64_t max = js_count(g->node, KW_MAX_CONTAINS, INT64_MAX);
+    bool has_min = min == 0;
+    bool has_max = known_count(p, known, KW_MAX_ITEMS) <= max;
 
     each_fact (f, p, known) {
-        const struct js_node *writer = js_child(f->valid, KW_CONTAINS), *reader = g->rule->v[0].node;
+        const struct js_node *writer = js_child(f->valid, KW_CONTAINS);
 
         if (writer && !has_min && js_count(f->valid, KW_MIN_CONTAINS, 1) >= min)
             has_min = prove_part(p, facts_of(p, writer), reader, NULL);
@@ -540,10 +628,11 @@ static bool prove_contains(struct prover *p, const struct facts *known, const st
 
 /* ---- alternatives ---- */
 
-/* True if the value can't be valid for the node: then it would also be valid for a node that the writer rules
+/* Returns true if the value can't be valid for the node. The proof supposes that it is, and looks for a
+ * contradiction: either no value is left, or the value would also be valid for a node that the writer rules
  * out, such as another alternative of the writer's oneOf. That covers a closed alternative with a new
- * property, which the other facts say the value lacks. `hint` is where a oneOf of the writer is likely to
- * have the node's counterpart. */
+ * property, which the other facts say the value lacks. `hint` is the index at which a oneOf of the writer
+ * probably has the node's counterpart, and is tried first. */
 static bool excludes(struct prover *p, const struct facts *known, const struct js_node *node, int hint)
 {
     const struct facts *both = assume(p, known, node);
@@ -566,7 +655,9 @@ static bool excludes(struct prover *p, const struct facts *known, const struct j
     return false;
 }
 
-/* Reports the problems of the alternative that was probably meant. */
+/* Reports why the value fits no alternative of the reader's anyOf or oneOf. If one alternative was probably
+ * meant, its problems say the most. That is the first alternative that the facts don't exclude, or else the
+ * only one with a fitting type. */
 static void explain_union(struct prover *p, const struct facts *known, const struct goal *g)
 {
     const struct js_node *meant = NULL;
@@ -591,6 +682,8 @@ static void explain_union(struct prover *p, const struct facts *known, const str
             js_type_name(known->types), g->rule->source->name.p);
 }
 
+/* Proves an anyOf or a oneOf: one alternative must follow from the facts. For a oneOf, the facts must also
+ * exclude all other alternatives. */
 static bool prove_union(struct prover *p, const struct facts *known, const struct goal *g)
 {
     const struct js_rule *r = g->rule;
@@ -615,25 +708,33 @@ static bool prove_union(struct prover *p, const struct facts *known, const struc
     return true;
 }
 
+/* Proves "if", "then" and "else". Each of the two branches must be impossible, or must follow from the facts
+ * and its side of the condition. If the writer has the same condition, the writer's branches are facts
+ * too. */
 static bool prove_condition(struct prover *p, const struct facts *known, const struct goal *g)
 {
-    const struct js_entry *e = g->rule->v;
+    const struct js_node *condition = g->rule->v[0].node;
+    const struct js_node *then = g->rule->v[1].node;
+    const struct js_node *otherwise = g->rule->v[2].node;
     struct facts *negated = assume_types(p, known, JS_ALL);
-    const struct facts *met = assume(p, known, e[0].node), *unmet = negated;
+    const struct facts *met = assume(p, known, condition);
+    const struct facts *unmet = negated;
 
-    negated->invalid = e[0].node;
+    negated->invalid = condition;
     each_rule (r, p, known, KW_IF, KW_IF) {
-        if (js_same_node(&p->same, r->v[0].node, e[0].node)) {
+        if (js_same_node(&p->same, r->v[0].node, condition)) {
             met = assume(p, met, r->v[1].node);
             unmet = assume(p, unmet, r->v[2].node);
         }
     }
-    return (excludes(p, known, e[0].node, 0) || prove_node(p, met, e[1].node, g->path)) &&
-           (prove_node(p, known, e[0].node, NULL) || prove_node(p, unmet, e[2].node, g->path));
+    if (!excludes(p, known, condition, 0) && !prove_node(p, met, then, g->path))
+        return false;
+    return prove_node(p, known, condition, NULL) || prove_node(p, unmet, otherwise, g->path);
 }
 
 /* ---- a node ---- */
 
+/* Proves one entry of a rule whose entries are independent of each other, such as one of its "properties". */
 static bool prove_entry(struct prover *p, const struct facts *known, const struct goal *g, int i)
 {
     const struct js_entry *e = &g->rule->v[i];
@@ -659,6 +760,7 @@ static bool prove_entry(struct prover *p, const struct facts *known, const struc
     }
 }
 
+/* Proves the goal from the facts as they are, without splitting into cases. */
 static bool prove_directly(struct prover *p, const struct facts *known, const struct goal *g)
 {
     const struct js_rule *r = g->rule;
@@ -694,7 +796,7 @@ static bool prove_directly(struct prover *p, const struct facts *known, const st
         return prove_contains(p, known, g);
     case KW_MIN_CONTAINS:
     case KW_MAX_CONTAINS:
-        return true;
+        return true; /* prove_contains() covers these */
     case KW_ANY_OF:
     case KW_ONE_OF:
         return prove_union(p, known, g);
@@ -709,6 +811,7 @@ static bool prove_directly(struct prover *p, const struct facts *known, const st
     }
 }
 
+/* Returns an anyOf or oneOf of the writer on which the proof hasn't split yet, or NULL. */
 static const struct js_rule *find_undecided_union(struct prover *p, const struct facts *known)
 {
     each_rule (r, p, known, KW_ANY_OF, KW_ONE_OF) {
@@ -724,7 +827,8 @@ static const struct js_rule *find_undecided_union(struct prover *p, const struct
 
 static bool prove_rule(struct prover *p, const struct facts *known, const struct goal *g);
 
-/* Has a case for each alternative of `choice`, or else for each type. */
+/* Proves the goal once for each alternative of the writer's `choice`. If `choice` is NULL, proves it once for
+ * each JSON type. */
 static bool prove_by_cases(struct prover *p, const struct facts *known, const struct js_rule *choice,
                            const struct goal *g)
 {
@@ -742,20 +846,28 @@ static bool prove_by_cases(struct prover *p, const struct facts *known, const st
     return ok;
 }
 
+/* Proves one rule of the reader. The proof splits into cases only if the direct proof fails, because the
+ * cases multiply. A union of the reader is also split by type, because each type may fit another
+ * alternative. */
 static bool prove_rule(struct prover *p, const struct facts *known, const struct goal *g)
 {
     const enum js_keyword keyword = g->rule->keyword;
+
+    if (!(known->types & g->rule->types)) /* the rule is for other types */
+        return true;
+    if (js_is_in_place(g->rule) && knows_rule(p, known, g->rule))
+        return true;
+    const struct js_rule *values = known_values(p, known);
+
+    if (values)
+        return prove_values(p, known, values, g);
+    /* A $ref or an allOf isn't split, because each rule behind it gets cases of its own. */
+    const bool only_refers = keyword >= KW_REF && keyword <= KW_ALL_OF;
+    const struct js_rule *choice = only_refers ? NULL : find_undecided_union(p, known);
     const bool splits_types =
         (keyword == KW_ANY_OF || keyword == KW_ONE_OF) && __builtin_popcount(known->types) > 1;
-    const struct js_rule *values, *choice;
     bool ok;
 
-    if (!(known->types & g->rule->types) || (js_is_in_place(g->rule) && knows_rule(p, known, g->rule)))
-        return true;
-    if ((values = known_values(p, known)))
-        return prove_values(p, known, values, g);
-    /* The rules behind a $ref or allOf have cases of their own. */
-    choice = keyword >= KW_REF && keyword <= KW_ALL_OF ? NULL : find_undecided_union(p, known);
     if (!schema_enter(p->work))
         return false;
     if (choice || splits_types)
@@ -767,30 +879,38 @@ static bool prove_rule(struct prover *p, const struct facts *known, const struct
     return ok;
 }
 
+static bool is_mere_reference(const struct js_node *node)
+{
+    return node->types == JS_ALL && node->rules && node->rules->keyword == KW_REF && !node->rules->next;
+}
+
+/* Proves that a value with these facts is valid for a node of the reader: first its type, and then each
+ * rule. */
 static bool prove_node(struct prover *p, const struct facts *known, const struct js_node *node,
                        const struct js_path *path)
 {
-    /* A mere $ref takes nothing from the limit on depth. */
-    while (node->types == JS_ALL && node->rules && node->rules->keyword == KW_REF && !node->rules->next &&
-           schema_step(p->work, 1))
+    /* A chain of references is followed in a loop, so that it takes nothing from the limit on depth. */
+    while (is_mere_reference(node) && schema_step(p->work, 1))
         node = node->rules->v[0].node;
+    /* The node's "type" as a rule, which applies to the types that the node refuses. */
     const struct js_rule type = {.keyword = KW_TYPE, .types = ~node->types};
     struct goal g = {node, &type, path};
-    bool ok;
 
     each_fact (f, p, known)
         if (js_same_node(&p->same, f->valid, node))
             return true;
     if (!schema_enter(p->work))
         return false;
-    ok = prove_rule(p, known, &g);
+    bool ok = prove_rule(p, known, &g);
+
+    /* If the type is wrong, the problems of the other rules would only be noise. */
     for (g.rule = ok ? node->rules : NULL; g.rule && should_continue(p, ok, path); g.rule = g.rule->next)
         ok &= prove_rule(p, known, &g);
     schema_leave(p->work);
     return ok && !p->work->exceeded;
 }
 
-/* Several rules or cases may fail for one reason. */
+/* Removes the repeated messages from the index `first` on. Several rules or cases may fail for one reason. */
 static void remove_repeated_problems(struct schema_work *w, int first)
 {
     for (int i = first; i < w->problems.n; i++)
@@ -803,12 +923,12 @@ bool js_can_read(struct schema_work *w, const struct js_schema *reader, const st
 {
     struct prover p = {.work = w, .patterns.work = w, .same.work = w, .key.heap = w->arena->heap};
     const int n_problems = w->problems.n;
-    bool ok;
 
     p.same.is_dynamic = reader->is_dynamic || writer->is_dynamic;
     map_init(&p.claims, w->arena->heap, w->seed);
     map_init(&p.same.pairs, w->arena->heap, w->seed);
-    ok = js_same_node(&p.same, writer->root, reader->root);
+    bool ok = js_same_node(&p.same, writer->root, reader->root);
+
     if (!ok && p.same.is_dynamic)
         schema_fail(w, "$: the reader and the writer differ, and can't be compared because several of their "
                        "documents have dynamic anchors");

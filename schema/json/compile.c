@@ -8,6 +8,9 @@
 
 enum { DRAFT_DEFAULT = 7, NODE_STEPS = 10, KEYWORD_STEPS = 10 };
 
+/* The JSON that a keyword takes. The order matters: the entries of the shapes before TEXT are values, those
+ * before SCHEMA are texts, and the others are subschemas. From SCHEMAS on a keyword has many subschemas, and
+ * from SCHEMA_MAP on these have names. */
 enum shape {
     TYPES,
     VALUE,
@@ -24,14 +27,14 @@ enum shape {
     SCHEMA_MAP,
     PATTERN_MAP,
     NAMES_MAP,
-    MIXED_MAP
+    MIXED_MAP /* each member is a schema or a list of names */
 };
 
 static const struct keyword {
     const char *name;
-    enum js_keyword keyword; /* KW_NONE: it is only checked */
+    enum js_keyword keyword; /* KW_NONE for a keyword that is checked, but makes no rule */
     enum shape shape;
-    unsigned types;
+    unsigned types;  /* the JSON types that the keyword restricts */
     int first, last; /* the drafts that have it */
 } KEYWORDS[] = {
     {"type", KW_TYPE, TYPES, JS_ALL, 4, 2020},
@@ -93,7 +96,7 @@ static const struct keyword {
     {0},
 };
 
-/* A document, or a part of it that has an address of its own. */
+/* A schema resource: a document, or a part of a document that has an address ($id) of its own. */
 struct resource {
     const struct js_schema *schema;
     const char *address;
@@ -102,13 +105,15 @@ struct resource {
     struct subschema *root;
 };
 
+/* A node, with what only the compiler needs. The node comes first, so that a pointer to it can be cast. */
 struct subschema {
     struct js_node node;
     const struct doc *doc;
     struct resource *resource;
-    enum { UNVISITED, VISITING, VISITED } search;
+    enum { UNVISITED, VISITING, VISITED } search; /* for check_for_loop() */
 };
 
+/* A $ref that waits until all subschemas have their names. */
 struct reference {
     struct js_rule *rule;
     const struct resource *resource;
@@ -117,7 +122,7 @@ struct reference {
 struct compiler {
     struct schema_work *work;
     struct js_patterns patterns;
-    struct map by_doc;  /* subschemas */
+    struct map by_doc;  /* subschemas, by the address of their JSON */
     struct map by_name; /* subschemas: by a schema and an address, or by a resource and an anchor */
     VECTOR(struct reference) references;
     int n_dynamic_resources;
@@ -126,6 +131,8 @@ struct compiler {
 
 /* ---- addresses and anchors ---- */
 
+/* Finds a subschema by an address within a js_schema, or by an anchor within a resource. Leaves the map's key
+ * in c->key. */
 static struct subschema *find_named(struct compiler *c, const void *scope, struct slice name)
 {
     c->key.len = 0;
@@ -134,7 +141,7 @@ static struct subschema *find_named(struct compiler *c, const void *scope, struc
     return map_get(&c->by_name, bytes_slice(&c->key));
 }
 
-/* Of two subschemas with one name, the first keeps it. */
+/* Makes find_named() find the subschema. If two subschemas have the same name, the first one keeps it. */
 static void add_name(struct compiler *c, const void *scope, struct slice name, struct subschema *s)
 {
     if (name.len > 0 && js_pay_for(c->work, name) && !find_named(c, scope, name))
@@ -168,7 +175,8 @@ static int draft_of(const struct doc *d, int otherwise)
     return otherwise;
 }
 
-/* Null if there is none. A $recursiveAnchor is a dynamic anchor with an empty name. */
+/* Returns the name of the subschema's dynamic anchor, or a null slice if it has none. The $recursiveAnchor of
+ * draft 2019 counts as a dynamic anchor with an empty name. */
 static struct slice dynamic_anchor_of(const struct subschema *s)
 {
     if (s->resource->draft == 2019 && s->resource->root == s &&
@@ -183,14 +191,18 @@ static bool is_only_reference(const struct subschema *s)
     return s->resource->draft <= 7 && doc_is(doc_get(s->doc, "$ref"), DOC_STRING);
 }
 
+/* Registers the names by which a $ref can find the subschema: its address and its anchors. A document's root
+ * begins a new resource, and so does a subschema whose $id is more than a fragment. */
 static void identify(struct compiler *c, struct subschema *s)
 {
     struct resource *r = s->resource;
+    const bool is_document = !r->root;
     const int draft = draft_of(s->doc, r->draft);
-    const char *id = r->root && is_only_reference(s) ? "" : text_of(s->doc, draft == 4 ? "id" : "$id");
-    struct slice anchor;
+    const char *id = "";
 
-    if (!r->root || strcspn(id, "#") > 0) {
+    if (is_document || !is_only_reference(s))
+        id = text_of(s->doc, draft == 4 ? "id" : "$id");
+    if (is_document || strcspn(id, "#") > 0) {
         s->resource = arena_alloc(c->work->arena, sizeof(*r));
         *s->resource =
             (struct resource){r->schema, js_uri_resolve(c->work, r->address, id), draft, .root = s};
@@ -199,9 +211,11 @@ static void identify(struct compiler *c, struct subschema *s)
     }
     if (r->draft > 7)
         add_name(c, r, doc_string(doc_get(s->doc, "$anchor")), s);
-    else if (*id)
+    else if (*id) /* the older drafts write an anchor as "$id": "#name" */
         add_name(c, r, js_uri_fragment(c->work, id), s);
-    if ((anchor = dynamic_anchor_of(s)).p) {
+    const struct slice anchor = dynamic_anchor_of(s);
+
+    if (anchor.p) {
         add_name(c, r, anchor, s);
         c->n_dynamic_resources += r->dynamic_anchors.n == 0;
         *vector_add(c->work->arena, &r->dynamic_anchors) =
@@ -219,47 +233,49 @@ static bool is_schema(const struct doc *d)
 
 static bool is_list_of_names(const struct doc *d)
 {
-    for (int i = 0; i < d->n; i++)
-        if (d->v[i].kind != DOC_STRING)
+    each (item, *d)
+        if (item->kind != DOC_STRING)
             return false;
     return d->kind == DOC_ARRAY;
 }
 
-/* Returns 0 if one of them is unknown. */
+/* Returns the JS_* bits for the value of "type", which is a name or a list of names. Returns 0 if a name is
+ * unknown. */
 static unsigned read_types(const struct doc *d)
 {
     unsigned types = 0;
 
     if (!is_list_of_names(d))
         return js_type_by_name(doc_string(d));
-    for (int i = 0; i < d->n; i++) {
-        if (!js_type_by_name(d->v[i].text))
+    each (name, *d) {
+        if (!js_type_by_name(name->text))
             return 0;
-        types |= js_type_by_name(d->v[i].text);
+        types |= js_type_by_name(name->text);
     }
     return types;
 }
 
-/* Returns what the value should be, or NULL if it is that. Subschemas are checked when they are compiled. */
+/* Returns NULL if `d` has the shape, or else says what `d` should be. The subschemas within `d` are checked
+ * later, when they are compiled. */
 static const char *find_flaw(struct schema_work *w, enum shape shape, const struct doc *d)
 {
     switch (shape) {
     case TYPES:
-        return read_types(d)
-                   ? NULL
-                   : "null, boolean, integer, number, string, array or object in quotes, or a list of these";
+        if (read_types(d))
+            return NULL;
+        return "null, boolean, integer, number, string, array or object in quotes, or a list of these";
     case VALUES:
         return d->kind == DOC_ARRAY ? NULL : "a list";
     case NUMBER:
         return d->kind == DOC_NUMBER ? NULL : "a number";
     case DIVISOR:
-        return d->kind == DOC_NUMBER && js_is_divisor(w, d->text)
-                   ? NULL
-                   : "a number above 0, with at most 36 digits";
+        if (d->kind == DOC_NUMBER && js_is_divisor(w, d->text))
+            return NULL;
+        return "a number above 0, with at most 36 digits";
     case COUNT:
-        return js_type_of(w, d) == JS_INTEGER && js_number_cmp(w, d->text, SLICE("0")) >= 0
-                   ? NULL
-                   : "an integer of at least 0";
+        if (js_type_of(w, d) == JS_INTEGER && js_number_cmp(w, d->text, SLICE("0")) >= 0)
+            return NULL;
+        return "an integer of at least 0";
     case FLAG:
         return js_type_of(w, d) == JS_BOOLEAN ? NULL : "true or false";
     case TEXT:
@@ -302,6 +318,8 @@ static struct subschema *new_subschema(struct compiler *c, struct resource *r, c
     return s;
 }
 
+/* Gives an entry its name and its node, from e->value. A list of names in a dependency becomes a subschema
+ * with "required", so that all dependencies are subschemas. */
 static void compile_entry(struct compiler *c, struct resource *r, enum shape shape, struct js_entry *e,
                           const struct js_path *path)
 {
@@ -328,25 +346,38 @@ static void compile_entry(struct compiler *c, struct resource *r, enum shape sha
         (void)js_fail(c->work, path, "the regular expression is invalid, too large, or not supported");
 }
 
+/* Makes the rule for a keyword with the value `d`. A list or a map gets an entry for each element, and most
+ * other keywords get one entry. "if" gets three, because it includes the "then" and the "else" beside it. */
 static struct js_rule *compile_rule(struct compiler *c, struct subschema *s, const struct keyword *k,
                                     const struct doc *d, const struct js_path *path)
 {
     static const char *const BRANCHES[] = {"if", "then", "else"};
     const bool has_many = k->shape == VALUES || k->shape == NAMES || k->shape >= SCHEMAS;
-    const int n = has_many ? d->n : k->keyword == KW_IF ? 3 : 1;
+    const struct js_path *parent = path && !has_many ? path->parent : path;
     struct js_rule *rule = arena_alloc(c->work->arena, sizeof(*rule));
+    int n = 1;
 
+    if (has_many)
+        n = d->n;
+    else if (k->keyword == KW_IF)
+        n = 3;
     *rule = (struct js_rule){.types = k->types, .source = d, .v = arena_array(c->work->arena, *rule->v, n)};
     for (; rule->n < n && schema_step(c->work, KEYWORD_STEPS); rule->n++) {
         struct js_entry *e = &rule->v[rule->n];
 
-        e->value = has_many ? &d->v[rule->n] : k->keyword == KW_IF ? doc_get(s->doc, BRANCHES[rule->n]) : d;
-        if (e->value)
-            compile_entry(c, s->resource, k->shape, e,
-                          path ? &(struct js_path){has_many ? path : path->parent, e->value->name, rule->n}
-                               : NULL);
+        if (has_many)
+            e->value = &d->v[rule->n];
+        else if (k->keyword == KW_IF)
+            e->value = doc_get(s->doc, BRANCHES[rule->n]);
         else
+            e->value = d;
+        if (!e->value) { /* a missing "then" or "else" allows anything */
             e->node = &new_subschema(c, s->resource, NULL)->node;
+            continue;
+        }
+        const struct js_path here = {parent, e->value->name, rule->n};
+
+        compile_entry(c, s->resource, k->shape, e, path ? &here : NULL);
     }
     if (has_many && k->shape != SCHEMAS)
         js_sort_entries(rule);
@@ -358,7 +389,9 @@ static struct js_rule *compile_rule(struct compiler *c, struct subschema *s, con
     return rule;
 }
 
-/* What a keyword means beside the other keywords of its subschema. */
+/* Returns what a keyword means beside the other keywords of its subschema, or KW_NONE if it has no effect
+ * there. For example, "additionalItems" counts only beside a list of "items", and draft 4 makes a "minimum"
+ * exclusive by a flag. */
 static enum js_keyword meaning_of(const struct subschema *s, enum js_keyword keyword, const struct doc *d)
 {
     if ((is_only_reference(s) && keyword != KW_REF) || (keyword == KW_UNIQUE_ITEMS && d->kind == DOC_FALSE))
@@ -372,25 +405,31 @@ static enum js_keyword meaning_of(const struct subschema *s, enum js_keyword key
     return keyword;
 }
 
+/* Checks a keyword's value, and adds its rule to the node, whose rules are sorted by keyword. A keyword
+ * without a rule, such as "$defs", is still compiled if it has subschemas, because a $ref may point to
+ * them. */
 static void compile_keyword(struct compiler *c, struct subschema *s, const struct keyword *k,
                             const struct doc *d, const struct js_path *path)
 {
     const enum js_keyword keyword = meaning_of(s, k->keyword, d);
-    struct js_rule *rule, **link = &s->node.rules;
 
     if (!check_shape(c, k->shape, d, path) || (keyword == KW_NONE && k->shape < SCHEMA))
         return;
     if (keyword == KW_TYPE) {
         s->node.types = read_types(d);
+        /* In draft 4, 1.0 is a number but no integer. */
         if (s->resource->draft == 4 && !(s->node.types & JS_FRACTION))
             s->node.types &= ~(unsigned)JS_WHOLE;
         return;
     }
-    rule = compile_rule(c, s, k, d, path);
+    struct js_rule *rule = compile_rule(c, s, k, d, path);
+
     if (keyword == KW_NONE)
         return;
     if (keyword == KW_REF || keyword == KW_DYNAMIC_REF)
         *vector_add(c->work->arena, &c->references) = (struct reference){rule, s->resource};
+    struct js_rule **link = &s->node.rules;
+
     while (*link && (*link)->keyword < keyword)
         link = &(*link)->next;
     rule->keyword = keyword;
@@ -422,7 +461,8 @@ static struct subschema *compile_subschema(struct compiler *c, struct resource *
     identify(c, s);
     if (!check_shape(c, SCHEMA, d, path) || !schema_step(c->work, NODE_STEPS + d->n * KEYWORD_STEPS))
         return s;
-    /* Sorted, so that a name that occurs twice means the same in the normalized schema. */
+    /* The members are compiled in sorted order. So if two subschemas have the same $id or anchor, the same
+     * one wins as in the normalized schema. */
     for (int i = 0; i < d->n && schema_enter(c->work); i++) {
         const struct doc *member = d->by_name[i];
         const struct keyword *k = find_keyword(member, s->resource->draft);
@@ -436,6 +476,7 @@ static struct subschema *compile_subschema(struct compiler *c, struct resource *
 
 /* ---- references ---- */
 
+/* Returns NULL for a stored schema, so that its flaws aren't reported. */
 static const struct js_path *root_path(const struct js_schema *schema)
 {
     static const struct js_path ROOT = {0};
@@ -443,7 +484,8 @@ static const struct js_path *root_path(const struct js_schema *schema)
     return schema->is_stored ? NULL : &ROOT;
 }
 
-/* An import is known by its name, and by its own $id. */
+/* Compiles a schema and its imports. A $ref can name an import by the name under which it is imported, or by
+ * the import's own $id. The $ids are registered last, so that they never hide the name of another import. */
 static struct subschema *compile_document(struct compiler *c, const struct js_schema *schema)
 {
     struct resource outside = {.schema = schema, .address = "", .draft = DRAFT_DEFAULT};
@@ -470,6 +512,9 @@ static struct subschema *compile_document(struct compiler *c, const struct js_sc
     return root;
 }
 
+/* Returns the subschema at a JSON pointer, such as /$defs/price, or NULL. The pointer begins at `nearest`. It
+ * may lead into JSON that wasn't compiled yet, which then belongs to the resource of the last subschema on
+ * the way. */
 static struct subschema *follow_pointer(struct compiler *c, struct subschema *nearest, struct slice pointer)
 {
     const struct js_path *path = root_path(nearest->resource->schema);
@@ -483,25 +528,35 @@ static struct subschema *follow_pointer(struct compiler *c, struct subschema *ne
         nearest = find_compiled(c, d) ?: nearest;
         pointer = slice_of(pointer.p + len, pointer.len - len);
     }
-    return d && is_schema(d) ? compile_subschema(c, nearest->resource, d, JS_MEMBER(path, d->name)) : NULL;
+    if (!d || !is_schema(d))
+        return NULL;
+    return compile_subschema(c, nearest->resource, d, JS_MEMBER(path, d->name));
 }
 
+/* Points the rule of a $ref or a $dynamicRef to its target. The part before the # selects a resource, and the
+ * fragment behind it is a JSON pointer or an anchor within that resource. */
 static void resolve_reference(struct compiler *c, struct js_rule *rule, const struct resource *from)
 {
     const char *text = (const char *)rule->source->text.p;
-    const struct slice address = slice_of(text, strcspn(text, "#")),
-                       fragment = js_uri_fragment(c->work, text);
-    struct subschema *root = from->root, *target;
+    const struct slice address = slice_of(text, strcspn(text, "#"));
+    const struct slice fragment = js_uri_fragment(c->work, text);
+    struct subschema *root = from->root;
 
     if (address.len > 0) {
         const char *resolved = js_uri_resolve(c->work, from->address, text);
 
-        root = find_named(c, from->schema, SLICE(resolved)) ?: find_named(c, from->schema, address);
+        root = find_named(c, from->schema, SLICE(resolved));
+        if (!root)
+            root = find_named(c, from->schema, address);
     }
-    target = root;
-    if (root && fragment.len > 0)
-        target = fragment.p[0] == '/' ? follow_pointer(c, root, fragment)
-                                      : find_named(c, root->resource, fragment);
+    struct subschema *target;
+
+    if (!root || fragment.len == 0)
+        target = root;
+    else if (fragment.p[0] == '/')
+        target = follow_pointer(c, root, fragment);
+    else
+        target = find_named(c, root->resource, fragment);
     if (!target) {
         rule->keyword = KW_UNRESOLVED;
         if (!from->schema->is_stored)
@@ -513,12 +568,16 @@ static void resolve_reference(struct compiler *c, struct js_rule *rule, const st
     }
     rule->v[0].node = &target->node;
     rule->v[0].name = dynamic_anchor_of(target);
+    /* A $dynamicRef is dynamic only if its target has the dynamic anchor that it names. Otherwise it is a
+     * plain $ref. */
     if (rule->keyword == KW_REF || !rule->v[0].name.p || !slice_eq(rule->v[0].name, fragment)) {
         rule->keyword = KW_REF;
         rule->v[0].name = SLICE_NULL;
     }
 }
 
+/* Refuses a subschema that applies itself to the same value again, because validation would never end.
+ * `reference` is the last $ref on the way here, for the error message. */
 static bool check_for_loop(struct schema_work *w, struct subschema *s, const struct js_rule *reference)
 {
     bool ok = true;
@@ -547,6 +606,7 @@ bool js_compile(struct schema_work *w, struct js_schema *s)
     map_init(&c.by_doc, w->arena->heap, w->seed);
     map_init(&c.by_name, w->arena->heap, w->seed);
     s->root = ok ? &compile_document(&c, s)->node : NULL;
+    /* Resolving a reference may compile further subschemas, and so add references to this list. */
     for (int i = 0; i < c.references.n && schema_step(w, KEYWORD_STEPS); i++)
         resolve_reference(&c, c.references.v[i].rule, c.references.v[i].resource);
     map_each (struct subschema, subschema, &c.by_doc)

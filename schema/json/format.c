@@ -1,4 +1,5 @@
-/* JSON Schema behind the interface of schema/schema.h. A record's payload is its JSON. */
+/* Implements the interface of schema/schema.h for JSON Schema. A record's payload is plain JSON, so
+ * converting a record only removes its blanks. */
 #include "schema/json/compare.h"
 #include "schema/json/validate.h"
 
@@ -41,7 +42,8 @@ static bool can_read(struct schema_work *w, const struct schema *reader, const s
     return js_can_read(w, as_json(reader), as_json(writer));
 }
 
-/* It doesn't validate: many producers don't either, and their records should still be shown. */
+/* Decoding doesn't validate the record. Many producers don't validate either, and their records should still
+ * be shown. */
 static bool decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
 {
     const struct doc *d = schema_parse_json(w, payload);
@@ -66,7 +68,8 @@ static bool is_written_as_integer(struct slice number)
            !memchr(number.p, 'E', number.len);
 }
 
-/* Each library spells numbers in its own way: Python posts 1e-07, and Confluent has stored 1E-7. */
+/* Compares two JSON values. Numbers are compared by value, because each library spells them in its own way:
+ * Python posts 1e-07 where Confluent has stored 1E-7. But 1 differs from 1.0. */
 static bool are_same_values(struct schema_work *w, const struct doc *a, const struct doc *b,
                             bool ignores_order)
 {
@@ -74,12 +77,16 @@ static bool are_same_values(struct schema_work *w, const struct doc *a, const st
 
     if (a->kind != b->kind || a->n != b->n || !js_pay_for(w, a->text) || !schema_enter(w))
         return false;
-    bool same = a->kind == DOC_NUMBER ? js_number_cmp(w, a->text, b->text) == 0 &&
-                                            is_written_as_integer(a->text) == is_written_as_integer(b->text)
-                                      : slice_eq(a->text, b->text);
+    bool same;
 
+    if (a->kind == DOC_NUMBER)
+        same = js_number_cmp(w, a->text, b->text) == 0 &&
+               is_written_as_integer(a->text) == is_written_as_integer(b->text);
+    else
+        same = slice_eq(a->text, b->text);
     for (int i = 0; same && i < a->n; i++) {
-        const struct doc *x = by_name ? a->by_name[i] : &a->v[i], *y = by_name ? b->by_name[i] : &b->v[i];
+        const struct doc *x = by_name ? a->by_name[i] : &a->v[i];
+        const struct doc *y = by_name ? b->by_name[i] : &b->v[i];
 
         same = slice_eq(x->name, y->name) && are_same_values(w, x, y, ignores_order);
     }

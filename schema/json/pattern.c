@@ -4,9 +4,16 @@
 #include "schema/json/value.h"
 #include <stdio.h>
 
-enum { COMPILE_STEPS = 200, MATCH_STEPS = 3, STEPS_PER_PAUSE = 80000, UNICODE_ESCAPE_LEN = 6 };
+enum {
+    COMPILE_STEPS = 200,
+    MATCH_STEPS = 3,
+    /* charged each time that the matcher has worked long enough to ask for a pause */
+    STEPS_PER_PAUSE = 80000,
+    UNICODE_ESCAPE_LEN = 6
+};
 
-/* Rewrites what ECMAScript has and base/text/regex.h refuses: \u0041, and a plain [ or && in a class. */
+/* Rewrites what ECMAScript's patterns allow and base/text/regex.h refuses: an escape like \u0041, and a plain
+ * [ or && within a class of characters. */
 static void translate_pattern(struct slice s, struct bytes *out)
 {
     bool in_class = false;
@@ -34,11 +41,11 @@ static void translate_pattern(struct slice s, struct bytes *out)
     }
 }
 
+/* Returns the compiled pattern, from the cache if possible. Returns NULL if the pattern is invalid, or the
+ * work has exceeded a limit. */
 static const struct regex *compile_once(struct js_patterns *p, struct slice pattern)
 {
     struct bytes text = {.heap = p->work->arena->heap};
-    struct regex *r;
-    size_t used;
 
     if (!js_pay_for(p->work, pattern))
         return NULL;
@@ -47,16 +54,21 @@ static const struct regex *compile_once(struct js_patterns *p, struct slice patt
         p->matcher = regex_matcher_new(text.heap);
         map_init(&p->compiled, text.heap, p->work->seed);
     }
-    if ((r = map_get(&p->compiled, pattern)))
+    struct regex *r = map_get(&p->compiled, pattern);
+
+    if (r)
         return r;
-    used = heap_used(p->heap);
+    const size_t used_before = heap_used(p->heap);
+
     translate_pattern(pattern, &text);
     if (regex_new(p->heap, bytes_slice(&text), REGEX_JAVA, &r) == E_OK)
         map_put(&p->compiled, pattern, r);
     bytes_drop(&text);
-    /* A step for each byte bounds the memory too. */
-    return schema_step(p->work, (int64_t)(COMPILE_STEPS + pattern.len + heap_used(p->heap) - used)) ? r
-                                                                                                    : NULL;
+    /* The compiled pattern isn't in the work's arena. Charging a step for each of its bytes limits that
+     * memory too. */
+    const size_t steps = COMPILE_STEPS + pattern.len + heap_used(p->heap) - used_before;
+
+    return schema_step(p->work, (int64_t)steps) ? r : NULL;
 }
 
 void js_patterns_drop(struct js_patterns *p)
@@ -87,16 +99,18 @@ bool js_pattern_finds(struct js_patterns *p, struct slice pattern, struct slice 
     return r && schema_step(w, regex_should_pause(p->matcher) ? STEPS_PER_PAUSE : MATCH_STEPS) && found;
 }
 
-/* The letters that each matching text begins with. */
+/* Returns the characters with which every matching text begins, such as "id_" for ^id_[0-9]+. The result is
+ * empty where that isn't obvious. */
 static struct slice literal_prefix(struct slice pattern)
 {
-    const char *text = (const char *)pattern.p;
-    size_t len;
-
-    if (text[0] != '^' || memchr(text, '|', pattern.len))
+    if (pattern.p[0] != '^' || memchr(pattern.p, '|', pattern.len))
         return SLICE("");
-    len = strspn(++text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-");
-    return slice_of(text, len - (len > 0 && strspn(text + len, "?*{\\") > 0));
+    const char *text = (const char *)pattern.p + 1;
+    size_t len = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-");
+
+    if (len > 0 && strspn(text + len, "?*{\\") > 0) /* the last character may be optional, as in ^ids? */
+        len--;
+    return slice_of(text, len);
 }
 
 bool js_patterns_are_disjoint(struct js_patterns *p, struct slice a, struct slice b)

@@ -2,13 +2,15 @@
 
 enum { PAIR_STEPS = 4 };
 
+/* Two nodes that are being compared, or were compared earlier. */
 struct js_pair {
     const struct js_node *nodes[2];
-    struct js_pair *parent; /* in the latest search */
+    struct js_pair *parent; /* the pair through which the latest search has reached this pair */
     enum { UNKNOWN, SAME, DIFFERENT } verdict;
 };
 
-/* Compares all but the entries' nodes. */
+/* Compares the keywords of two rules and the names of their entries, but not the entries' nodes. Either rule
+ * may be NULL. */
 static bool look_alike(struct schema_work *w, const struct js_rule *a, const struct js_rule *b)
 {
     if (!a || !b)
@@ -21,18 +23,20 @@ static bool look_alike(struct schema_work *w, const struct js_rule *a, const str
     return true;
 }
 
-/* False if the nodes are known to differ. Otherwise they count as the same until their turn comes. */
+/* Adds two nodes to the queue of pairs to compare. Returns false if they are already known to differ.
+ * Otherwise they count as the same until their turn comes, which ends the search in recursive schemas. */
 static bool enqueue(struct js_sameness *s, const struct js_node *a, const struct js_node *b,
                     struct js_pair *parent)
 {
     const struct js_pair key = {.nodes = {a, b}};
-    struct js_pair *pair;
 
     if (a->types != b->types || !schema_step(s->work, PAIR_STEPS) || !look_alike(s->work, a->rules, b->rules))
         return false;
     if (!a->rules)
         return true;
-    if (!(pair = map_get(&s->pairs, slice_of(key.nodes, sizeof(key.nodes))))) {
+    struct js_pair *pair = map_get(&s->pairs, slice_of(key.nodes, sizeof(key.nodes)));
+
+    if (!pair) {
         pair = arena_alloc(s->work->arena, sizeof(*pair));
         *pair = key;
         map_put(&s->pairs, slice_of(pair->nodes, sizeof(pair->nodes)), pair);
@@ -55,9 +59,12 @@ static bool enqueue_entries(struct js_sameness *s, const struct js_rule *a, cons
     return same;
 }
 
+/* Compares the rules of the two nodes, which are sorted by keyword, and adds their subschemas to the
+ * queue. */
 static bool compare_pair(struct js_sameness *s, struct js_pair *pair)
 {
-    const struct js_rule *a = pair->nodes[0]->rules, *b = pair->nodes[1]->rules;
+    const struct js_rule *a = pair->nodes[0]->rules;
+    const struct js_rule *b = pair->nodes[1]->rules;
 
     for (; a && b; a = a->next, b = b->next)
         if (!enqueue_entries(s, a, b, pair))
@@ -68,16 +75,24 @@ static bool compare_pair(struct js_sameness *s, struct js_pair *pair)
            enqueue_entries(s, pair->nodes[0]->dynamic_anchors, pair->nodes[1]->dynamic_anchors, pair);
 }
 
+/* Compares the pairs in the queue, which grows meanwhile, until it ends or a pair differs. `same` is false if
+ * the caller has found a difference already. */
 static bool finish_search(struct js_sameness *s, bool same)
 {
     struct js_pair *last = NULL;
 
-    for (int i = 0; same && i < s->queue.n; i++)
-        same = compare_pair(s, last = s->queue.v[i]);
-    for (int i = 0; !same && i < s->queue.n; i++)
-        s->queue.v[i]->verdict = UNKNOWN;
-    for (; !same && last; last = last->parent)
-        last->verdict = DIFFERENT;
+    for (int i = 0; same && i < s->queue.n; i++) {
+        last = s->queue.v[i];
+        same = compare_pair(s, last);
+    }
+    if (!same) {
+        /* The pairs of this search only counted as the same. The pair that differs makes all pairs on the way
+         * to it differ, and nothing is known about the others. */
+        each_value (pair, s->queue)
+            pair->verdict = UNKNOWN;
+        for (; last; last = last->parent)
+            last->verdict = DIFFERENT;
+    }
     s->queue.n = 0;
     return same;
 }

@@ -1,6 +1,7 @@
 #include "schema/json/uri.h"
 #include "base/text/text.h"
 
+/* Returns the length of a scheme such as "https:", with its colon, or 0 if the URI has none. */
 static size_t scheme_len(const char *uri)
 {
     const size_t len = strcspn(uri, ":/?#");
@@ -8,6 +9,7 @@ static size_t scheme_len(const char *uri)
     return uri[len] == ':' ? len + 1 : 0;
 }
 
+/* Returns where the URI's path begins, behind the scheme and the host. */
 static size_t path_offset(const char *uri)
 {
     const size_t at = scheme_len(uri);
@@ -15,7 +17,8 @@ static size_t path_offset(const char *uri)
     return strncmp(uri + at, "//", 2) == 0 ? at + 2 + strcspn(uri + at + 2, "/?") : at;
 }
 
-/* How much of the base comes before the reference. */
+/* Returns how many bytes of `base` come before the reference in the resolved URI. With the base
+ * http://host/a/b, that is "http:" for //other/c, "http://host" for /c, and "http://host/a/" for c. */
 static size_t inherited_len(const char *base, const char *reference)
 {
     const size_t path = path_offset(base);
@@ -30,25 +33,33 @@ static size_t inherited_len(const char *base, const char *reference)
     return end;
 }
 
-/* A relative path keeps the ../ at its beginning. */
+/* Removes each ./ from the path, and each ../ together with the segment before it. A ../ with no segment
+ * before it is dropped from an absolute path, and stays in a relative path. */
 static void remove_dot_segments(char *path)
 {
     const bool is_absolute = *path == '/';
-    char *top = path + is_absolute, *to = top;
+    char *top = path + is_absolute; /* no ../ removes what is before this */
+    char *to = top;
     size_t len;
 
     for (const char *from = top; *from; from += len) {
         const bool is_up = strncmp(from, "../", 3) == 0;
+        const bool is_here = strncmp(from, "./", 2) == 0;
 
         len = strcspn(from, "/");
         len += from[len] == '/';
         if (is_up && to > top) {
-            for (to--; to > top && to[-1] != '/';)
+            to--;
+            while (to > top && to[-1] != '/')
                 to--;
-        } else if (is_up ? !is_absolute : strncmp(from, "./", 2) != 0) {
-            to = (char *)memmove(to, from, len) + len;
-            top = is_up ? to : top;
+            continue;
         }
+        if (is_here || (is_up && is_absolute))
+            continue;
+        memmove(to, from, len);
+        to += len;
+        if (is_up)
+            top = to;
     }
     *to = 0;
 }
@@ -60,6 +71,7 @@ const char *js_uri_resolve(struct schema_work *w, const char *base, const char *
     if (len == 0 || !schema_step(w, (int64_t)(strlen(base) + len)))
         return base;
     const size_t kept = inherited_len(base, reference);
+    /* A base that ends with its host, such as http://host, needs a slash before a relative path. */
     const bool lacks_slash = kept > scheme_len(base) && kept == path_offset(base) && reference[0] != '/';
     char *uri =
         arena_printf(w->arena, "%.*s%s%.*s", (int)kept, base, lacks_slash ? "/" : "", (int)len, reference);
@@ -77,8 +89,12 @@ struct slice js_uri_fragment(struct schema_work *w, const char *reference)
     for (size_t i = 0; text[i]; i++, len++) {
         const bool is_escape = text[i] == '%' && hex_digit(text[i + 1]) >= 0 && hex_digit(text[i + 2]) >= 0;
 
-        text[len] = is_escape ? (uint8_t)(hex_digit(text[i + 1]) * 16 + hex_digit(text[i + 2])) : text[i];
-        i += is_escape ? 2 : 0;
+        if (is_escape) {
+            text[len] = (uint8_t)(hex_digit(text[i + 1]) * 16 + hex_digit(text[i + 2]));
+            i += 2;
+        } else {
+            text[len] = text[i];
+        }
     }
     return slice_of(text, len);
 }
@@ -90,6 +106,7 @@ const struct doc *js_pointer_step(const struct doc *from, struct slice token)
 
     if (from->kind == DOC_ARRAY)
         return slice_int(token, 0, from->n - 1, &index) ? &from->v[index] : NULL;
+    /* In a JSON pointer, ~0 stands for ~, and ~1 for /. The token is unescaped in place. */
     for (size_t i = 0; i < token.len; i++, len++) {
         token.p[len] = token.p[i];
         if (token.p[i] == '~' && i + 1 < token.len && (token.p[i + 1] == '0' || token.p[i + 1] == '1'))

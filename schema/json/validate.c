@@ -6,17 +6,20 @@ enum { UNIQUE_ITEM_STEPS = 4 };
 struct visit {
     struct schema_work *work;
     struct js_patterns *patterns;
-    struct js_listed *listed; /* NULL for a record */
-    const struct visit *outer;
+    struct js_listed *listed;  /* for js_allows(); NULL while a record is validated */
+    const struct visit *outer; /* the visit that has led to this one */
     const struct js_node *node;
     const struct doc *value;
     const struct js_path *path;
-    bool *evaluated; /* for each member or item; NULL if no rule will ask */
+    /* Says for each member or item whether a keyword has evaluated it. NULL if no unevaluatedProperties or
+     * unevaluatedItems will ask. */
+    bool *evaluated;
 };
 
 static bool check_node(const struct visit *outer, const struct js_node *node, const struct doc *value,
                        const struct js_path *path);
 
+/* Returns `holds`. If that is false, reports that the value breaks the rule. */
 static bool require(const struct visit *v, const struct js_rule *rule, bool holds)
 {
     return holds || js_fail(v->work, v->path, "%s doesn't satisfy %s", js_value_excerpt(v->work, v->value),
@@ -28,22 +31,22 @@ static bool require(const struct visit *v, const struct js_rule *rule, bool hold
 static bool is_listed(const struct visit *v, const struct js_rule *rule)
 {
     struct bytes key = {.heap = v->work->arena->heap};
-    bool found;
 
     js_value_key(v->work, v->value, &key);
-    found = js_find(v->work, rule, bytes_slice(&key));
+    const bool found = js_find(v->work, rule, bytes_slice(&key));
+
     bytes_drop(&key);
     return found;
 }
 
-/* In characters, items or members. */
+/* Returns the number of a string's characters, an array's items, or an object's members. */
 static int64_t size_of(const struct visit *v)
 {
     int64_t n = v->value->n;
 
     if (js_pay_for(v->work, v->value->text))
         for (size_t i = 0; i < v->value->text.len; i++)
-            n += (v->value->text.p[i] & 0xc0) != 0x80;
+            n += (v->value->text.p[i] & 0xc0) != 0x80; /* UTF-8's continuation bytes don't count */
     return n;
 }
 
@@ -71,9 +74,9 @@ static bool has_member(const struct visit *v, struct slice name)
 
 static bool check_required(const struct visit *v, const struct js_rule *rule)
 {
-    for (int i = 0; i < rule->n; i++)
-        if (!has_member(v, rule->v[i].name))
-            return js_fail(v->work, JS_MEMBER(v->path, rule->v[i].name), "it is required, but missing");
+    each (required, *rule)
+        if (!has_member(v, required->name))
+            return js_fail(v->work, JS_MEMBER(v->path, required->name), "it is required, but missing");
     return true;
 }
 
@@ -89,6 +92,8 @@ bool js_declares(struct js_patterns *patterns, const struct js_node *node, struc
     return js_find(patterns->work, js_rule_of(node, KW_PROPERTIES), name);
 }
 
+/* Checks the value's member or item at the index `i` against `node`. If it is valid, it counts as
+ * evaluated. */
 static bool evaluate_part(const struct visit *v, const struct js_node *node, int i,
                           const struct js_path *path)
 {
@@ -100,6 +105,8 @@ static bool evaluate_part(const struct visit *v, const struct js_node *node, int
     return ok;
 }
 
+/* Applies a rule to the value's member or item at the index `i`. A part that the rule doesn't cover
+ * passes. */
 static bool check_part(const struct visit *v, const struct js_rule *rule, int i)
 {
     const struct slice name = v->value->v[i].name;
@@ -115,14 +122,15 @@ static bool check_part(const struct visit *v, const struct js_rule *rule, int i)
                 return false;
         return true;
     case KW_PROPERTIES:
-        return !(e = js_find(v->work, rule, name)) || evaluate_part(v, e->node, i, v->path);
+        e = js_find(v->work, rule, name);
+        return !e || evaluate_part(v, e->node, i, v->path);
     case KW_ADDITIONAL_PROPERTIES:
         return js_declares(v->patterns, v->node, name) || evaluate_part(v, e->node, i, v->path);
     case KW_PREFIX_ITEMS:
         return i >= rule->n || evaluate_part(v, e[i].node, i, v->path);
     case KW_ITEMS:
         return i < js_prefix_len(v->node) || evaluate_part(v, e->node, i, v->path);
-    default:
+    default: /* unevaluatedProperties and unevaluatedItems */
         return v->evaluated[i] || evaluate_part(v, e->node, i, v->path);
     }
 }
@@ -137,8 +145,8 @@ static bool check_parts(const struct visit *v, const struct js_rule *rule)
 
 static bool check_contains(const struct visit *v, const struct js_rule *rule)
 {
-    const int64_t min = js_count(v->node, KW_MIN_CONTAINS, 1),
-                  max = js_count(v->node, KW_MAX_CONTAINS, INT64_MAX);
+    const int64_t min = js_count(v->node, KW_MIN_CONTAINS, 1);
+    const int64_t max = js_count(v->node, KW_MAX_CONTAINS, INT64_MAX);
     int n = 0;
 
     for (int i = 0; i < v->value->n; i++)
@@ -158,28 +166,45 @@ unsigned js_likely_types(struct schema_work *w, const struct js_node *node)
     return types;
 }
 
-static bool check_union(const struct visit *v, const struct js_rule *rule)
+/* Reports why the value matches no alternative of an anyOf or a oneOf. If only one alternative allows the
+ * value's type, the problem of that alternative says the most. */
+static bool explain_union(const struct visit *v, const struct js_rule *rule)
 {
-    const int enough = rule->keyword == KW_ONE_OF ? 2 : v->evaluated ? rule->n : 1;
     const struct js_node *meant = NULL;
-    int n = 0;
+    int n_candidates = 0;
 
-    for (int i = 0; i < rule->n && n < enough; i++)
-        n += check_node(v, rule->v[i].node, v->value, NULL);
-    if (n > 0)
-        return n == 1 || rule->keyword == KW_ANY_OF ||
-               js_fail(v->work, v->path, "it matches more than one alternative of \"oneOf\"");
-    /* If only one alternative has the right type, its problem says the most. */
     for (int i = 0; v->path && i < rule->n; i++) {
         if (js_likely_types(v->work, rule->v[i].node) & js_type_of(v->work, v->value)) {
             meant = rule->v[i].node;
-            n++;
+            n_candidates++;
         }
     }
-    return n == 1 ? check_node(v, meant, v->value, v->path) : require(v, rule, false);
+    if (n_candidates == 1)
+        return check_node(v, meant, v->value, v->path);
+    return require(v, rule, false);
 }
 
-/* The outermost resource that has the anchor decides. */
+/* Checks an anyOf or a oneOf, and tries no more alternatives than it needs. */
+static bool check_union(const struct visit *v, const struct js_rule *rule)
+{
+    int enough = 1;
+    int n_matches = 0;
+
+    if (rule->keyword == KW_ONE_OF)
+        enough = 2; /* a second match is an error */
+    else if (v->evaluated)
+        enough = rule->n; /* each match may evaluate further members or items */
+    for (int i = 0; i < rule->n && n_matches < enough; i++)
+        n_matches += check_node(v, rule->v[i].node, v->value, NULL);
+    if (n_matches == 0)
+        return explain_union(v, rule);
+    if (n_matches > 1 && rule->keyword == KW_ONE_OF)
+        return js_fail(v->work, v->path, "it matches more than one alternative of \"oneOf\"");
+    return true;
+}
+
+/* Returns the node to which a $dynamicRef leads. Of all schema resources that validation has entered on its
+ * way here, the outermost one with a dynamic anchor of the target's name decides. */
 static const struct js_node *dynamic_target(const struct visit *v, const struct js_entry *target)
 {
     for (; v->node && schema_step(v->work, 1); v = v->outer) {
@@ -192,6 +217,7 @@ static const struct js_node *dynamic_target(const struct visit *v, const struct 
     return target->node;
 }
 
+/* Checks a rule whose subschemas apply to the value itself. */
 static bool check_in_place(const struct visit *v, const struct js_rule *rule)
 {
     const struct js_entry *e = rule->v;
@@ -205,8 +231,10 @@ static bool check_in_place(const struct visit *v, const struct js_rule *rule)
     case KW_NOT:
         return require(v, rule, !check_node(v, e->node, v->value, NULL));
     case KW_IF:
-        return check_node(v, e[check_node(v, e->node, v->value, NULL) ? 1 : 2].node, v->value, v->path);
-    default: /* an entry with a name depends on that property */
+        if (check_node(v, e[0].node, v->value, NULL))
+            return check_node(v, e[1].node, v->value, v->path);
+        return check_node(v, e[2].node, v->value, v->path);
+    default: /* $ref, allOf and the dependencies, each of which applies only if the value has its property */
         for (int i = 0; i < rule->n; i++)
             if ((!e[i].name.p || has_member(v, e[i].name)) && !check_node(v, e[i].node, v->value, v->path))
                 return false;
@@ -225,6 +253,7 @@ static bool check_rule(const struct visit *v, const struct js_rule *rule)
     case KW_ENUM:
         return require(v, rule, is_listed(v, rule));
     case KW_MINIMUM ... KW_EXCLUSIVE_MAXIMUM:
+        /* The bound itself gives 0, which isn't enough for an exclusive limit. */
         return require(v, rule, js_side_of_limit(w, rule, v->value->text) >= js_is_exclusive(rule));
     case KW_MULTIPLE_OF:
         return require(v, rule, js_is_multiple(w, v->value->text, rule->source->text));
@@ -242,15 +271,21 @@ static bool check_rule(const struct visit *v, const struct js_rule *rule)
         return check_contains(v, rule);
     case KW_MIN_CONTAINS:
     case KW_MAX_CONTAINS:
-        return true;
+        return true; /* check_contains() covers these */
     case KW_UNRESOLVED:
+        /* This ends the whole work, so that an enclosing "not" can't turn the failure into a success. */
         w->exceeded = arena_printf(w->arena, "%s can't be resolved", js_rule_excerpt(w, rule));
         return false;
     default:
-        return js_is_in_place(rule) ? check_in_place(v, rule) : check_parts(v, rule);
+        if (js_is_in_place(rule))
+            return check_in_place(v, rule);
+        return check_parts(v, rule);
     }
 }
 
+/* Checks the node's "type". Draft 4's "integer" allows 1 but not 1.0, so there the spelling matters. A record
+ * has a spelling. For a value from an enum the caller chooses one, but not for the integers nested in that
+ * value. */
 static bool check_type(const struct visit *v, unsigned type)
 {
     if (type == JS_INTEGER && (v->node->types & JS_INTEGER) == JS_DIGITS) {
@@ -268,6 +303,8 @@ static bool check_type(const struct visit *v, unsigned type)
                    js_type_name(v->node->types));
 }
 
+/* Returns true if the value is valid for the node. If the outer visit is about the same value, as with allOf,
+ * it learns which members or items this node has evaluated. */
 static bool check_node(const struct visit *outer, const struct js_node *node, const struct doc *value,
                        const struct js_path *path)
 {
@@ -275,13 +312,13 @@ static bool check_node(const struct visit *outer, const struct js_node *node, co
     struct visit v = {w, outer->patterns, outer->listed, outer, node, value, path, NULL};
     const bool outer_asks = outer->evaluated && outer->value == value;
     const unsigned type = js_type_of(w, value);
-    bool ok;
 
     if (!schema_enter(w))
         return false;
-    ok = check_type(&v, type);
-    if (value->n > 0 && (outer_asks || js_rule_of(node, type == JS_ARRAY ? KW_UNEVALUATED_ITEMS
-                                                                         : KW_UNEVALUATED_PROPERTIES))) {
+    const enum js_keyword unevaluated = type == JS_ARRAY ? KW_UNEVALUATED_ITEMS : KW_UNEVALUATED_PROPERTIES;
+    bool ok = check_type(&v, type);
+
+    if (value->n > 0 && (outer_asks || js_rule_of(node, unevaluated))) {
         v.evaluated = heap_alloc(w->arena->heap, (size_t)value->n);
         ok &= js_pay_for(w, slice_of(v.evaluated, (size_t)value->n));
     }

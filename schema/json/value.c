@@ -6,7 +6,7 @@
 enum {
     BYTES_PER_STEP = 16,
     DIVISOR_DIGITS_MAX = 36,
-    DIVISOR_BITS = 120,
+    DIVISOR_BITS = 120, /* enough for DIVISOR_DIGITS_MAX digits */
     EXCERPT_MAX = 60,
     PATH_LEN_MAX = 160,
 };
@@ -19,46 +19,65 @@ bool js_pay_for(struct schema_work *w, struct slice text)
 
 /* ---- numbers ---- */
 
-/* sign * 0.digits * 10^exponent. Neither the first digit nor the last is 0. */
+/* A number as sign * 0.digits * 10^exponent. Neither the first digit nor the last is 0, so equal numbers have
+ * equal fields. For example, 12.50 is 0.125 * 10^2. The number 0 is all zeros. */
 struct decimal {
     int sign;
-    const uint8_t *digits;
-    int64_t n, exponent;
+    const uint8_t *digits; /* points into the number's text, so the decimal point may be among the digits */
+    int64_t n;             /* the number of digits */
+    int64_t exponent;
     int64_t point; /* if above 0, the text has its decimal point after so many of the digits */
 };
 
+/* Reads the text of a JSON number. An exponent is limited to EXPONENT_MAX, so that no later sum overflows. */
 static struct decimal read_decimal(struct schema_work *w, struct slice s)
 {
-    int64_t first = -1, last = -1, point = -1, exponent = 0, end;
+    int64_t first = -1; /* the offset of the first digit that isn't 0 */
+    int64_t last = -1;  /* the offset of the last such digit */
+    int64_t point = -1;
+    int64_t end = 0; /* the offset of the e, or the end of the text */
 
     if (!js_pay_for(w, s))
         return (struct decimal){0};
-    for (end = 0; end < (int64_t)s.len && (s.p[end] | 0x20) != 'e'; end++) {
-        point = s.p[end] == '.' ? end : point;
-        last = s.p[end] > '0' ? end : last;
-        first = first < 0 ? last : first;
+    for (; end < (int64_t)s.len && s.p[end] != 'e' && s.p[end] != 'E'; end++) {
+        if (s.p[end] == '.')
+            point = end;
+        if (s.p[end] > '0')
+            last = end;
+        if (first < 0)
+            first = last;
     }
     if (first < 0)
         return (struct decimal){0};
+    if (point < 0)
+        point = end;
+    int64_t exponent = 0;
+
     if (end < (int64_t)s.len &&
         !slice_int(slice_of(s.p + end + 1, s.len - (size_t)end - 1), -EXPONENT_MAX, EXPONENT_MAX, &exponent))
         exponent = s.p[end + 1] == '-' ? -EXPONENT_MAX : EXPONENT_MAX;
-    point = point < 0 ? end : point;
+    const bool is_point_inside = first < point && point < last;
+    const int64_t digits_before_point = point - first + (point < first); /* 2 for 12.5, and -1 for 0.05 */
+
     return (struct decimal){.sign = s.p[0] == '-' ? -1 : 1,
                             .digits = s.p + first,
-                            .n = last - first + 1 - (first < point && point < last),
-                            .exponent = exponent + point - first + (point < first),
+                            .n = last - first + 1 - is_point_inside,
+                            .exponent = exponent + digits_before_point,
                             .point = point - first};
 }
 
+/* Returns the digit at the index `i`, or 0 beyond the last digit. */
 static uint8_t digit_at(const struct decimal *d, int64_t i)
 {
-    return i < d->n ? d->digits[i + (d->point > 0 && i >= d->point)] - '0' : 0;
+    const bool is_behind_point = d->point > 0 && i >= d->point;
+
+    return i < d->n ? d->digits[i + is_behind_point] - '0' : 0;
 }
 
 int js_number_cmp(struct schema_work *w, struct slice a, struct slice b)
 {
-    const struct decimal x = read_decimal(w, a), y = read_decimal(w, b);
+    const struct decimal x = read_decimal(w, a);
+    const struct decimal y = read_decimal(w, b);
 
     if (x.sign != y.sign)
         return x.sign - y.sign;
@@ -79,11 +98,16 @@ bool js_is_divisor(struct schema_work *w, struct slice number)
 
 bool js_is_multiple(struct schema_work *w, struct slice number, struct slice divisor)
 {
-    const struct decimal x = read_decimal(w, number), y = read_decimal(w, divisor);
+    const struct decimal x = read_decimal(w, number);
+    const struct decimal y = read_decimal(w, divisor);
+    /* Both numbers are scaled until the divisor is the integer of its digits. The number then has its own
+     * digits and so many zeros. If that is negative, the number has a fraction, and is no multiple. */
     const int64_t zeros = (x.exponent - x.n) - (y.exponent - y.n);
-    /* Each zero adds the factors 2 and 5. The divisor has fewer of them than it has bits. */
+    /* Each zero adds the factors 2 and 5. The divisor has fewer of these factors than it has bits, so further
+     * zeros change nothing. */
     const int64_t len = x.n + min(zeros, DIVISOR_BITS);
-    unsigned __int128 modulus = 0, rest = 0;
+    unsigned __int128 modulus = 0;
+    unsigned __int128 rest = 0;
 
     if (zeros < 0 || !schema_step(w, len / 2))
         return x.sign == 0;
@@ -117,7 +141,9 @@ const char *js_type_name(unsigned types)
     for (int i = 0; TYPES[i].name; i++)
         if ((TYPES[i].types & types) == TYPES[i].types)
             return TYPES[i].name;
-    return types & JS_FRACTION ? "number" : types & JS_DIGITS ? "integer" : "integer written like 1.0";
+    if (types & JS_FRACTION)
+        return "number";
+    return types & JS_DIGITS ? "integer" : "integer written like 1.0";
 }
 
 unsigned js_type_of(struct schema_work *w, const struct doc *value)
@@ -125,11 +151,11 @@ unsigned js_type_of(struct schema_work *w, const struct doc *value)
     static const uint8_t OF_KIND[] = {
         [DOC_NULL] = JS_NULL,     [DOC_FALSE] = JS_BOOLEAN, [DOC_TRUE] = JS_BOOLEAN,
         [DOC_STRING] = JS_STRING, [DOC_ARRAY] = JS_ARRAY,   [DOC_OBJECT] = JS_OBJECT};
-    struct decimal d;
 
     if (value->kind != DOC_NUMBER)
         return OF_KIND[value->kind];
-    d = read_decimal(w, value->text);
+    const struct decimal d = read_decimal(w, value->text);
+
     return d.exponent >= d.n ? JS_INTEGER : JS_FRACTION;
 }
 
@@ -175,8 +201,10 @@ const char *js_value_excerpt(struct schema_work *w, const struct doc *value)
     const char *excerpt;
 
     doc_write(&(struct json){.out = &text}, NULL, value, DOC_AS_GIVEN);
-    excerpt = text.len > EXCERPT_MAX ? arena_printf(w->arena, "%.*s...", EXCERPT_MAX, (const char *)text.p)
-                                     : arena_str(w->arena, bytes_slice(&text));
+    if (text.len > EXCERPT_MAX)
+        excerpt = arena_printf(w->arena, "%.*s...", EXCERPT_MAX, (const char *)text.p);
+    else
+        excerpt = arena_str(w->arena, bytes_slice(&text));
     bytes_drop(&text);
     return excerpt;
 }

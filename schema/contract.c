@@ -1,5 +1,5 @@
-/* One table has the shape of a contract. Reading, writing, merging and the bytes of a GUID all follow that
- * table. */
+/* The tables METADATA and RULE_SET describe the shape of a contract. The code that reads, writes and merges
+ * contracts, and that makes the bytes of a GUID, only follows these tables. */
 #include "schema/contract.h"
 #include "base/check.h"
 #include "base/text/text.h"
@@ -7,11 +7,13 @@
 #include <stdlib.h>
 
 #define NUMBER_PROPERTY    "confluent:version"
-/* Confluent's registry adds it when it stores the sensitive properties encrypted with its own secret. */
+/* Confluent's registry adds this property when it has encrypted the sensitive properties with its own
+ * secret. */
 #define ENCRYPTED_PROPERTY "__enc__"
 
 enum { RULES_MAX = 200 /* in one list */, RULE_NAME_MAX = 256 };
 
+/* Describes the JSON that one term of a contract may have. */
 struct shape {
     const char *name; /* as a member of an object */
     enum { TEXT, FLAG, SET, MAP, LIST, OBJECT } kind;
@@ -24,7 +26,7 @@ struct shape {
 
 static const struct shape A_TEXT = {.kind = TEXT}, A_SET = {.kind = SET, .inner = &A_TEXT};
 
-/* GUIDs depend on the order of the members. */
+/* The positions of the members in the tables below. Don't reorder them: GUIDs depend on the order. */
 enum {
     RULE_NAME,
     RULE_DOC,
@@ -69,16 +71,21 @@ static const struct shape METADATA = {.name = "metadata", OBJECT, (const struct 
 
 /* ---- order ---- */
 
-/* Java compares UTF-16, in which the characters from U+E000 to U+FFFF come last. They begin with 0xee and
- * 0xef. */
+/* Returns the rank of a byte of UTF-8 in Java's order. Java compares UTF-16, in which the characters from
+ * U+E000 to U+FFFF come after all others. In UTF-8, those characters begin with 0xee or 0xef. */
+static int java_rank(uint8_t byte)
+{
+    return byte == 0xee || byte == 0xef ? byte + 0x100 : byte;
+}
+
 static int compare_names(const void *left, const void *right)
 {
-    const struct slice x = ((const struct contract_term *)left)->name,
-                       y = ((const struct contract_term *)right)->name;
+    const struct slice x = ((const struct contract_term *)left)->name;
+    const struct slice y = ((const struct contract_term *)right)->name;
 
     for (size_t i = 0; i < x.len && i < y.len; i++)
         if (x.p[i] != y.p[i])
-            return (x.p[i] + ((x.p[i] | 1) == 0xef) * 0x100) - (y.p[i] + ((y.p[i] | 1) == 0xef) * 0x100);
+            return java_rank(x.p[i]) - java_rank(y.p[i]);
     return (x.len > y.len) - (x.len < y.len);
 }
 
@@ -101,6 +108,7 @@ static const struct contract_term *find_sorted(const struct contract_term *t, st
     return t->n > 0 ? bsearch(&key, t->v, (size_t)t->n, sizeof(key), compare_names) : NULL;
 }
 
+/* Returns true if one of the list's first `n` rules has this name. */
 static bool has_rule(const struct contract_term *list, int n, struct slice name)
 {
     for (int i = 0; i < n; i++)
@@ -116,9 +124,11 @@ struct reader {
     const char *flaw;
 };
 
+/* Records the first flaw of the input, and returns a missing term in place of the flawed one. */
 static struct contract_term note_flaw(struct reader *r, const char *name, const char *what)
 {
-    r->flaw = r->flaw ?: arena_printf(r->arena, "'%.100s' %s", name, what);
+    if (!r->flaw)
+        r->flaw = arena_printf(r->arena, "'%.100s' %s", name, what);
     return (struct contract_term){0};
 }
 
@@ -129,11 +139,13 @@ static struct contract_term read_term(struct reader *r, const struct shape *shap
 static struct contract_term read_text(struct reader *r, const struct shape *shape, const char *name,
                                       const struct doc *d)
 {
-    const struct slice text = d->kind == DOC_TRUE    ? SLICE("true")
-                              : d->kind == DOC_FALSE ? SLICE("false")
-                                                     : d->text;
+    struct slice text = d->text;
     bool is_valid = !shape->words;
 
+    if (d->kind == DOC_TRUE)
+        text = SLICE("true");
+    if (d->kind == DOC_FALSE)
+        text = SLICE("false");
     if (d->kind == DOC_ARRAY || d->kind == DOC_OBJECT)
         return note_flaw(r, name, "must have text");
     for (const char *const *word = shape->words; word && *word; word++)
@@ -144,6 +156,8 @@ static struct contract_term read_text(struct reader *r, const struct shape *shap
     return (struct contract_term){.text = text, .is_given = text.len > 0 || !shape->name};
 }
 
+/* Reads a set, a map or a list of rules. Each element gets a name, by which it is sorted, found and
+ * merged. */
 static struct contract_term read_elements(struct reader *r, const struct shape *shape, const char *name,
                                           const struct doc *d)
 {
@@ -153,16 +167,19 @@ static struct contract_term read_elements(struct reader *r, const struct shape *
         return note_flaw(r, name, shape->kind == MAP ? "must have an object" : "must have a list");
     if (shape->kind == LIST && d->n > RULES_MAX)
         return note_flaw(r, name, arena_printf(r->arena, "has more than %d rules", RULES_MAX));
-    for (const struct doc *from = d->v; from < d->v + d->n; from++) {
+    each (from, *d) {
         struct contract_term element = read_term(r, shape->inner, name, from);
 
         if (!element.is_given) {
             note_flaw(r, name, "can't have a null");
             continue;
         }
-        element.name = shape->kind == MAP   ? from->name
-                       : shape->kind == SET ? element.text
-                                            : element.v[RULE_NAME].text;
+        if (shape->kind == MAP)
+            element.name = from->name;
+        else if (shape->kind == SET)
+            element.name = element.text;
+        else
+            element.name = element.v[RULE_NAME].text;
         *vector_add(r->arena, &t) = element;
     }
     if (shape->kind != LIST)
@@ -171,6 +188,8 @@ static struct contract_term read_elements(struct reader *r, const struct shape *
     return t;
 }
 
+/* Reads an object. The result has a term for each member of the shape, given or not, so that a member is
+ * found by its position, such as RULE_MODE. */
 static struct contract_term read_members(struct reader *r, const struct shape *shape, const char *name,
                                          const struct doc *d)
 {
@@ -183,7 +202,7 @@ static struct contract_term read_members(struct reader *r, const struct shape *s
 
         *vector_add(r->arena, &t) = member;
     }
-    for (const struct doc *from = d->v; from < d->v + d->n; from++) {
+    each (from, *d) {
         const struct shape *m = shape->inner;
 
         while (m->name && !slice_is(from->name, m->name))
@@ -194,20 +213,29 @@ static struct contract_term read_members(struct reader *r, const struct shape *s
     return t;
 }
 
-/* `name` is that of the nearest member, for messages. */
+/* Reads a term of any shape. `d` may be NULL. `name` is the name of the nearest enclosing member, for error
+ * messages. */
 static struct contract_term read_term(struct reader *r, const struct shape *shape, const char *name,
                                       const struct doc *d)
 {
-    if (!d || d->kind == DOC_NULL)
-        return shape->fallback ? (struct contract_term){.text = SLICE(shape->fallback), .is_given = true}
-                               : (struct contract_term){0};
-    if (shape->kind == FLAG && d->kind != DOC_TRUE && d->kind != DOC_FALSE)
-        return note_flaw(r, name, "must be true or false");
-    if (shape->kind == FLAG)
+    const bool is_missing = !d || d->kind == DOC_NULL;
+
+    if (is_missing && shape->fallback)
+        return (struct contract_term){.text = SLICE(shape->fallback), .is_given = true};
+    if (is_missing)
+        return (struct contract_term){0};
+    switch (shape->kind) {
+    case FLAG:
+        if (d->kind != DOC_TRUE && d->kind != DOC_FALSE)
+            return note_flaw(r, name, "must be true or false");
         return (struct contract_term){.is_given = d->kind == DOC_TRUE};
-    return (shape->kind == TEXT     ? read_text
-            : shape->kind == OBJECT ? read_members
-                                    : read_elements)(r, shape, name, d);
+    case TEXT:
+        return read_text(r, shape, name, d);
+    case OBJECT:
+        return read_members(r, shape, name, d);
+    default:
+        return read_elements(r, shape, name, d);
+    }
 }
 
 struct contract contract_read(struct arena *a, const struct doc *metadata, const struct doc *rules)
@@ -228,8 +256,9 @@ struct contract contract_parse(struct arena *a, struct slice text)
     const char *object = arena_printf(a, "{%.*s}", STR(text));
     const struct doc *d = doc_parse(a, SLICE(object), &(struct doc_options){.allows_nul = true}, NULL);
 
-    return d ? contract_read(a, doc_get(d, METADATA.name), doc_get(d, RULE_SET.name))
-             : (struct contract){.flaw = "it isn't JSON"};
+    if (!d)
+        return (struct contract){.flaw = "it isn't JSON"};
+    return contract_read(a, doc_get(d, METADATA.name), doc_get(d, RULE_SET.name));
 }
 
 /* ---- writing ---- */
@@ -266,6 +295,8 @@ struct slice contract_text(struct arena *a, const struct contract *c)
     return copy;
 }
 
+/* Appends the term's texts and the keys of its maps, without separators. A set flag adds the byte 1, and so
+ * does the mere presence of the metadata or the rule set. */
 static void add_guid_bytes(const struct shape *shape, const struct contract_term *t, struct bytes *out)
 {
     if (t->is_given && (shape->kind == FLAG || shape == &METADATA || shape == &RULE_SET))
@@ -289,18 +320,25 @@ void contract_add_guid_bytes(const struct contract *c, struct bytes *out)
 
 static bool is_rule_name(struct slice name)
 {
-    for (size_t i = 0; i < name.len; i++)
-        if (!isalpha(name.p[i]) && name.p[i] != '_' && name.p[i] < 0x80 &&
-            (i == 0 || (!isdigit(name.p[i]) && name.p[i] != '-')))
+    for (size_t i = 0; i < name.len; i++) {
+        const uint8_t c = name.p[i];
+        const bool may_begin = isalpha(c) || c == '_' || c >= 0x80; /* all beyond ASCII counts as letters */
+        const bool may_follow = isdigit(c) || c == '-';
+
+        if (!may_begin && !(i > 0 && may_follow))
             return false;
+    }
     return name.len > 0 && name.len <= RULE_NAME_MAX;
 }
 
+/* A rule for both directions may have one action for each, as in "ERROR,NONE". */
 static bool has_two_actions(const struct contract_term *action)
 {
     return action->is_given && memchr(action->text.p, ',', action->text.len);
 }
 
+/* Returns what is wrong with the rule at `index` of one of the rule set's lists, or NULL. The rule's name is
+ * compared only with the earlier rules, so that the second of two namesakes is blamed. */
 static const char *rule_problem(const struct contract_term *rules, int list, int index)
 {
     const struct contract_term *rule = &rules->v[list].v[index];
@@ -343,6 +381,8 @@ const char *contract_problem(struct arena *a, const struct contract *c)
 
 /* ---- merging ---- */
 
+/* An object is merged member by member. A set, a map or a list gets the elements of `lower` whose names
+ * `upper` lacks, and then all elements of `upper`. */
 static struct contract_term merge_terms(struct arena *a, const struct shape *shape,
                                         const struct contract_term *lower, const struct contract_term *upper)
 {
@@ -359,11 +399,15 @@ static struct contract_term merge_terms(struct arena *a, const struct shape *sha
         }
         return t;
     }
-    for (const struct contract_term *e = lower->v; e < lower->v + lower->n; e++)
-        if (shape->kind == LIST ? !has_rule(upper, upper->n, e->name) : !find_sorted(upper, e->name))
-            *vector_add(a, &t) = *e;
-    for (int i = 0; i < upper->n; i++)
-        *vector_add(a, &t) = upper->v[i];
+    each (element, *lower) {
+        if (shape->kind == LIST && has_rule(upper, upper->n, element->name))
+            continue;
+        if (shape->kind != LIST && find_sorted(upper, element->name))
+            continue;
+        *vector_add(a, &t) = *element;
+    }
+    each (element, *upper)
+        *vector_add(a, &t) = *element;
     if (shape->kind != LIST)
         sort_without_repeats(&t);
     return t;
@@ -404,8 +448,9 @@ int32_t contract_number(const struct contract *c)
 {
     int64_t number;
 
-    return slice_int(contract_property(c, SLICE(NUMBER_PROPERTY)), 1, INT32_MAX, &number) ? (int32_t)number
-                                                                                          : 0;
+    if (!slice_int(contract_property(c, SLICE(NUMBER_PROPERTY)), 1, INT32_MAX, &number))
+        return 0;
+    return (int32_t)number;
 }
 
 struct contract contract_with_number(struct arena *a, const struct contract *c, int32_t number)
@@ -414,9 +459,9 @@ struct contract contract_with_number(struct arena *a, const struct contract *c, 
     struct contract_term properties = {0};
     struct contract result = *c;
 
-    for (int i = 0; i < old->n; i++)
-        if (!slice_is(old->v[i].name, NUMBER_PROPERTY))
-            *vector_add(a, &properties) = old->v[i];
+    each (property, *old)
+        if (!slice_is(property->name, NUMBER_PROPERTY))
+            *vector_add(a, &properties) = *property;
     if (number > 0) {
         const char *text = arena_printf(a, "%d", number);
 
@@ -425,6 +470,7 @@ struct contract contract_with_number(struct arena *a, const struct contract *c, 
     }
     sort_without_repeats(&properties);
     properties.is_given = properties.n > 0;
+    /* `c` must not change, so the result gets its own copy of the metadata's members. */
     result.metadata = (struct contract_term){.is_given = true};
     for (int i = 0; i < METADATA_MEMBERS; i++)
         *vector_add(a, &result.metadata) =

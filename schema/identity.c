@@ -4,7 +4,8 @@
 
 enum { STEPS_PER_REFERENCE = 10 };
 
-/* Of two references with one name the first counts, so these keep their order. */
+/* Sorts references by name. References with the same name keep their order, because only the first one
+ * counts. */
 static int compare_names(const void *left, const void *right)
 {
     const struct reference *a = *(struct reference *const *)left, *b = *(struct reference *const *)right;
@@ -28,7 +29,8 @@ static bool are_same_references(struct schema_work *w, const struct references *
 {
     if (one->n != other->n || !schema_step(w, (int64_t)one->n * STEPS_PER_REFERENCE))
         return false;
-    const struct reference **a = sort_by_name(w, one), **b = sort_by_name(w, other);
+    const struct reference **a = sort_by_name(w, one);
+    const struct reference **b = sort_by_name(w, other);
 
     for (int i = 0; i < one->n; i++)
         if (!slice_eq(a[i]->name, b[i]->name) || !slice_eq(a[i]->subject, b[i]->subject) ||
@@ -68,18 +70,20 @@ bool schema_is_same(struct schema_work *w, const struct schema_identity *posted,
     return is_same && !w->exceeded;
 }
 
-/* A sum doesn't depend on the order. */
+/* The hashes of the references are added, because a sum doesn't depend on their order. The lowest bit is set
+ * if there are references, so that the hash 0 means that there are none. */
 struct schema_summary schema_summarize(enum schema_type type, const struct references *all, uint64_t seed)
 {
     uint64_t sum = 0;
 
-    for (int i = 0; i < all->n; i++)
-        sum += map_hash(map_hash(seed + (uint64_t)all->v[i].version, all->v[i].name), all->v[i].subject);
+    each (reference, *all)
+        sum += map_hash(map_hash(seed + (uint64_t)reference->version, reference->name), reference->subject);
     return (struct schema_summary){type, sum | (all->n > 0)};
 }
 
 bool schema_may_be_same(struct schema_summary posted, struct schema_summary stored)
 {
-    return posted.type == stored.type && (posted.references_hash == stored.references_hash ||
-                                          (posted.type == SCHEMA_AVRO && posted.references_hash == 0));
+    const bool may_be_inlined = posted.type == SCHEMA_AVRO && posted.references_hash == 0;
+
+    return posted.type == stored.type && (posted.references_hash == stored.references_hash || may_be_inlined);
 }

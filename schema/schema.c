@@ -34,7 +34,9 @@ static bool check_source(struct schema_work *w, enum schema_type type, const str
 const struct schema *schema_parse(struct schema_work *w, enum schema_type type,
                                   const struct schema_source *source)
 {
-    const struct schema *s = check_source(w, type, source) ? FORMATS[type]->parse(w, source) : NULL;
+    if (!check_source(w, type, source))
+        return NULL;
+    const struct schema *s = FORMATS[type]->parse(w, source);
 
     return w->exceeded ? NULL : s;
 }
@@ -57,10 +59,14 @@ struct schema_frame schema_frame_read(struct slice data, struct slice header, st
 
     const struct slice rest = slice_of(from.p + id_bytes, from.len - id_bytes);
 
-    if (!header.p || rest.len == 0)
-        return (struct schema_frame){id, header.p ? data : rest, !header.p && data.len == sizeof(int64_t)};
+    if (!header.p)
+        return (struct schema_frame){.id = id, .payload = rest, .may_be_long = data.len == sizeof(int64_t)};
+    if (rest.len == 0)
+        return (struct schema_frame){.id = id, .payload = data};
 
-    uint8_t *joined = arena_alloc(a, rest.len + data.len); /* protobuf's message indexes, and the message */
+    /* The header has protobuf's message indexes behind the id. The decoder expects them before the
+     * message. */
+    uint8_t *joined = arena_alloc(a, rest.len + data.len);
 
     slice_copy_to(joined, rest);
     slice_copy_to(joined + rest.len, data);

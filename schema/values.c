@@ -8,7 +8,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { DAY_S = 86400, FIRST_DAY = -719162, LAST_DAY = 2932896, PLAIN_SCALE_MAX = 100 };
+enum {
+    DAY_S = 86400,
+    FIRST_DAY = -719162,  /* 0001-01-01, in days since 1970 */
+    LAST_DAY = 2932896,   /* 9999-12-31 */
+    PLAIN_SCALE_MAX = 100 /* a decimal with a larger scale is printed with an exponent */
+};
 
 /* ---- floats and doubles ---- */
 
@@ -19,14 +24,21 @@ static double parse_real(const char *text, enum real_width width)
 
 void value_add_real(struct bytes *out, double real, enum real_width width)
 {
-    const bool is_subnormal = fabs(real) < (width == REAL_FLOAT ? FLT_MIN : DBL_MIN);
-    char text[40];
-
-    if (!isfinite(real)) {
-        json_quote(out, SLICE(isnan(real) ? "NaN" : real > 0 ? "Infinity" : "-Infinity"));
+    if (isnan(real)) {
+        json_quote(out, SLICE("NaN"));
         return;
     }
-    for (int digits = is_subnormal ? 1 : width == REAL_FLOAT ? FLT_DIG : DBL_DIG; digits <= 17; digits++) {
+    if (isinf(real)) {
+        json_quote(out, SLICE(real > 0 ? "Infinity" : "-Infinity"));
+        return;
+    }
+    /* %g drops trailing zeros, so the search can begin with the digits that the type always preserves. Only
+     * subnormal numbers preserve fewer. */
+    const bool is_subnormal = fabs(real) < (width == REAL_FLOAT ? FLT_MIN : DBL_MIN);
+    const int preserved_digits = width == REAL_FLOAT ? FLT_DIG : DBL_DIG;
+    char text[40];
+
+    for (int digits = is_subnormal ? 1 : preserved_digits; digits <= DBL_DECIMAL_DIG; digits++) {
         snprintf(text, sizeof(text), "%.*g", digits, real);
         if (parse_real(text, width) == real)
             break;
@@ -50,6 +62,8 @@ bool value_read_real(const struct doc *d, enum real_width width, double *out)
 
 /* ---- dates and times ---- */
 
+/* Appends an opening quote, the date, and the character `behind`. Returns false if the date is out of
+ * range. */
 static bool begin_date(struct bytes *out, int64_t days, char behind)
 {
     if (days < FIRST_DAY || days > LAST_DAY)
@@ -70,16 +84,24 @@ bool value_add_time(struct bytes *out, struct value_time time, enum time_form fo
 {
     const int64_t days = time.seconds / DAY_S - (time.seconds % DAY_S < 0);
     const int second = (int)(time.seconds % DAY_S + DAY_S) % DAY_S;
-    int fraction = time.nanos, digits = 9;
+    int fraction = time.nanos;
+    int digits = 9;
 
-    if (fraction < 0 || fraction >= NS_PER_S ||
-        (form == TIME_OF_DAY ? days != 0 : !begin_date(out, days, 'T')))
+    if (fraction < 0 || fraction >= NS_PER_S)
+        return false;
+    if (form == TIME_OF_DAY && days != 0)
+        return false;
+    if (form != TIME_OF_DAY && !begin_date(out, days, 'T'))
         return false;
     for (; digits > 0 && fraction % 1000 == 0; digits -= 3)
         fraction /= 1000;
-    bytes_printf(out, "%s%02d:%02d:%02d%s%.*d%s\"", form == TIME_OF_DAY ? "\"" : "", second / 3600,
-                 second / 60 % 60, second % 60, digits > 0 ? "." : "", digits, fraction,
-                 form == TIME_UTC ? "Z" : "");
+    const char *opening = form == TIME_OF_DAY ? "\"" : "";
+    const char *point = digits > 0 ? "." : "";
+    const char *zone = form == TIME_UTC ? "Z" : "";
+
+    /* With a precision of 0 digits, %d prints nothing for the fraction 0. */
+    bytes_printf(out, "%s%02d:%02d:%02d%s%.*d%s\"", opening, second / 3600, second / 60 % 60, second % 60,
+                 point, digits, fraction, zone);
     return true;
 }
 
@@ -99,21 +121,26 @@ bool value_read_time(const struct doc *d, enum time_form form, struct value_time
 {
     const struct slice text = doc_string(d);
     struct parsed_time time = {0};
-    const bool ok = form == TIME_OF_DAY ? time_of_day_parse(text, TIME_SYNTAX_RFC_3339, &time)
-                                        : timestamp_parse(text, TIME_SYNTAX_RFC_3339, &time);
+    bool ok;
 
+    if (form == TIME_OF_DAY)
+        ok = time_of_day_parse(text, TIME_SYNTAX_RFC_3339, &time);
+    else
+        ok = timestamp_parse(text, TIME_SYNTAX_RFC_3339, &time);
     *out = (struct value_time){time.seconds, time.nanos};
     return ok && time.has_zone == (form == TIME_UTC) && !is_in_year_0(text);
 }
 
 /* ---- decimals ---- */
 
-/* Converting between the bases takes quadratic time. */
+/* Charges the work for converting a number between binary and decimal, which takes quadratic time. The first
+ * charge refuses a length whose square would overflow. */
 static bool pay_for_digits(struct schema_work *w, int64_t digits)
 {
     return schema_step(w, digits) && schema_step(w, digits * digits / 32);
 }
 
+/* Negates a big-endian integer in two's complement, in place. */
 static void negate(struct slice number)
 {
     unsigned carry = 1;
@@ -124,7 +151,8 @@ static void negate(struct slice number)
     }
 }
 
-/* Returns the remainder. Drops leading zeros, so that zero is empty. */
+/* Divides an unsigned big-endian integer by 10, and returns the remainder. Drops the leading zero bytes, so
+ * that the number 0 becomes empty. */
 static unsigned divide_by_ten(struct slice *number)
 {
     unsigned rest = 0;
@@ -138,6 +166,7 @@ static unsigned divide_by_ten(struct slice *number)
     return rest;
 }
 
+/* Replaces a big-endian integer by number * 10 + digit. The number must have room for the result. */
 static void append_digit(struct slice number, unsigned digit)
 {
     for (size_t i = number.len; i-- > 0; digit >>= 8) {
@@ -149,18 +178,19 @@ static void append_digit(struct slice number, unsigned digit)
 bool value_add_decimal(struct schema_work *w, struct bytes *out, struct slice unscaled, int32_t scale)
 {
     const int places = scale > 0 && scale <= PLAIN_SCALE_MAX ? scale : 0;
-    const size_t room = unscaled.len * 3 + (size_t)places + 2;
-    struct slice number;
-    char *end, *text;
+    const size_t room = unscaled.len * 3 + (size_t)places + 2; /* a byte makes at most three digits */
 
     if (!pay_for_digits(w, (int64_t)room))
         return false;
-    number = arena_copy(w->arena, unscaled);
-    text = end = (char *)arena_alloc(w->arena, room) + room;
+    struct slice number = arena_copy(w->arena, unscaled);
+    char *end = (char *)arena_alloc(w->arena, room) + room;
+    char *text = end;
+
     if (number.len > 0 && number.p[0] > INT8_MAX) {
         negate(number);
         bytes_add(out, "-", 1);
     }
+    /* The digits are written from the last to the first, with at least one before the point, as in 0.05. */
     for (int n = 1; number.len > 0 || n <= places + 1; n++) {
         *--text = (char)('0' + divide_by_ten(&number));
         if (n == places)
@@ -172,7 +202,7 @@ bool value_add_decimal(struct schema_work *w, struct bytes *out, struct slice un
     return true;
 }
 
-/* Takes one of the characters, and returns it. 0: none of them is next. */
+/* If `rest` begins with one of the characters, removes and returns that character. Otherwise returns 0. */
 static int take(struct slice *rest, const char *characters)
 {
     if (rest->len == 0 || !memchr(characters, rest->p[0], strlen(characters)))
@@ -181,10 +211,12 @@ static int take(struct slice *rest, const char *characters)
     return *rest->p++;
 }
 
-/* Collects the digits of a number without a sign, from the first that isn't zero. */
+/* Splits the text of a number without a sign into its digits, from the first that isn't 0, and its scale. For
+ * example, 0.0250 has the digits 2, 5, 0 and the scale 4, and 25e3 has the digits 2, 5 and the scale -3. */
 static bool split_decimal(struct slice rest, struct slice *digits, int64_t *scale)
 {
-    bool has_point = false, has_digit = false;
+    bool has_point = false;
+    bool has_digit = false;
     int64_t exponent = 0;
 
     for (int c; (c = take(&rest, has_point ? "0123456789" : "0123456789."));) {
@@ -203,7 +235,7 @@ static bool split_decimal(struct slice rest, struct slice *digits, int64_t *scal
 bool value_read_decimal(struct schema_work *w, const struct doc *d, const int32_t *scale,
                         struct value_decimal *out)
 {
-    struct slice rest = d ? d->text : SLICE_NULL, number;
+    struct slice rest = d ? d->text : SLICE_NULL;
     struct slice digits = slice_of(arena_alloc(w->arena, rest.len + 1), 0);
     const bool is_negative = take(&rest, "+-") == '-';
     int64_t written_scale = 0;
@@ -212,16 +244,19 @@ bool value_read_decimal(struct schema_work *w, const struct doc *d, const int32_
         return false;
     out->scale = scale ? *scale : (int32_t)written_scale;
     out->precision = digits.len > 0 ? (int64_t)digits.len + out->scale - written_scale : 1;
+    /* A smaller scale may drop trailing zeros, but no other digits. */
     while (digits.len > 0 && digits.p[digits.len - 1] == 0)
         digits.len--;
     if (out->precision < (int64_t)digits.len || !pay_for_digits(w, out->precision))
         return false;
-    number.len = (size_t)out->precision / 2 + 1;
-    number.p = arena_alloc(w->arena, number.len);
+    const size_t len = (size_t)out->precision / 2 + 1; /* a byte holds more than two digits */
+    struct slice number = slice_of(arena_alloc(w->arena, len), len);
+
     for (size_t i = 0; i < (size_t)out->precision; i++)
         append_digit(number, i < digits.len ? digits.p[i] : 0);
     if (is_negative)
         negate(number);
+    /* Leading bytes that only repeat the sign bit are dropped. */
     while (number.len > 1 && number.p[0] == (number.p[1] > INT8_MAX ? 0xff : 0))
         number = slice_of(number.p + 1, number.len - 1);
     out->unscaled = number;

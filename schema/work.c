@@ -63,9 +63,10 @@ const struct doc *schema_parse_json(struct schema_work *w, struct slice text)
     if (!schema_step(w, (int64_t)(text.len / JSON_BYTES_PER_STEP)))
         return NULL;
 
-    const struct doc_options options = {.depth_max = SCHEMA_DEPTH_MAX,
-                                        .values_max = (w->bytes_max - w->arena->used) / DOC_VALUE_BYTES ?: 1,
-                                        .allows_nul = true};
+    /* The parser may have as many values as fit into the memory that is left. 0 would mean its default. */
+    const size_t values_max = max((w->bytes_max - w->arena->used) / DOC_VALUE_BYTES, (size_t)1);
+    const struct doc_options options = {
+        .depth_max = SCHEMA_DEPTH_MAX, .values_max = values_max, .allows_nul = true};
     struct doc_outcome outcome;
     const struct doc *root = doc_parse(w->arena, text, &options, &outcome);
 

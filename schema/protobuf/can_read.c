@@ -1,5 +1,5 @@
-/* Confluent's rules of compatibility. Messages are matched by name, and fields by number. These changes are
- * refused:
+/* Checks whether a reader's .proto file can read a writer's records, by Confluent's rules of compatibility.
+ * Messages are matched by name, and fields by number. These changes are refused:
  * 1. Another package, or a missing message.
  * 2. A type of another family, or a message of another name.
  * 3. Another label of a number, if both fields have a label in their text.
@@ -8,7 +8,7 @@
  * weir also refuses a single number where the writer packs a list, because the reader would drop it as an
  * unknown field. */
 #include "base/containers/map.h"
-#include "schema/protobuf/passes.h"
+#include "schema/protobuf/stages.h"
 
 struct pair {
     const struct pb_node *reader, *writer;
@@ -21,6 +21,8 @@ struct comparison {
     bool ok;
 };
 
+/* Adds two messages to the list of pairs to compare, unless they are on it already. A list in place of
+ * recursion copes with messages that contain themselves. */
 static void compare_later(struct comparison *c, const struct pb_node *reader, const struct pb_node *writer)
 {
     const struct pair pair = {reader, writer};
@@ -38,6 +40,8 @@ static const char *name_in_package(const struct pb_node *type)
     return type->full_name + strlen(type->file->root->full_name);
 }
 
+/* Returns true if the types of two fields are compatible. For messages only the names are compared here, and
+ * their fields are compared later. */
 static bool types_match(struct comparison *c, const struct pb_node *reader, const struct pb_node *writer)
 {
     if (pb_types[reader->field->type].family != pb_types[writer->field->type].family ||
@@ -56,7 +60,8 @@ static bool types_match(struct comparison *c, const struct pb_node *reader, cons
 
 static void compare_fields(struct comparison *c, const struct pb_node *reader, const struct pb_node *writer)
 {
-    const enum pb_label read = pb_written_label(reader), written = pb_written_label(writer);
+    const enum pb_label read = pb_written_label(reader);
+    const enum pb_label written = pb_written_label(writer);
     struct schema_work *w = c->work;
 
     if (!types_match(c, reader, writer))
@@ -71,6 +76,8 @@ static void compare_fields(struct comparison *c, const struct pb_node *reader, c
                     reader->number);
 }
 
+/* Refuses a oneof of the reader if the writer's message can set two of its fields together, because the
+ * reader would keep only one of them. */
 static void check_readers_oneof(struct comparison *c, const struct pb_node *oneof,
                                 const struct pb_node *writer)
 {
@@ -89,6 +96,8 @@ static void check_readers_oneof(struct comparison *c, const struct pb_node *oneo
     }
 }
 
+/* Refuses a oneof of the writer of which the reader has lost some fields. Removing the whole oneof is
+ * allowed. `namesake` is the reader's oneof with the same name, or NULL. */
 static void check_writers_oneof(struct comparison *c, const struct pb_node *oneof,
                                 const struct pb_node *reader, const struct pb_node *namesake)
 {
@@ -107,24 +116,27 @@ static void check_writers_oneof(struct comparison *c, const struct pb_node *oneo
                     missing->number, oneof->name);
 }
 
+/* Returns the declaration in `scope` that has the same name and kind as `n`, or NULL. */
 static const struct pb_node *find_namesake(struct schema_work *w, const struct pb_node *scope,
                                            const struct pb_node *n)
 {
-    const struct pb_node *found =
-        w->exceeded ? NULL
-                    : pb_index_find(w, &scope->file->symbols,
-                                    arena_printf(w->arena, "%s.%s", scope->full_name, n->name), BY_NAME);
+    if (w->exceeded)
+        return NULL;
+    const char *full_name = arena_printf(w->arena, "%s.%s", scope->full_name, n->name);
+    const struct pb_node *found = pb_index_find(w, &scope->file->symbols, full_name, BY_NAME);
 
     return found && found->kind == n->kind ? found : NULL;
 }
 
+/* Compares the fields and oneofs of two messages, and adds their nested messages to the list of pairs. The
+ * two files are compared in the same way, as scopes without fields. */
 static void compare_scopes(struct comparison *c, const struct pb_node *reader, const struct pb_node *writer)
 {
     struct schema_work *w = c->work;
 
     schema_step(w, reader->others.n + writer->others.n);
-    each_value (member, reader->members) {
-        const struct pb_node *field = member, *written = pb_member(w, writer, field->number);
+    each_value (field, reader->members) {
+        const struct pb_node *written = pb_member(w, writer, field->number);
 
         if (written)
             compare_fields(c, field, written);
@@ -142,8 +154,8 @@ static void compare_scopes(struct comparison *c, const struct pb_node *reader, c
     each_value (other, writer->others)
         if (other->kind == NODE_ONEOF)
             check_writers_oneof(c, other, reader, find_namesake(w, reader, other));
-    for (int i = 0; i < writer->messages.n; i++) {
-        const struct pb_node *message = writer->messages.v[i], *read = find_namesake(w, reader, message);
+    each_value (message, writer->messages) {
+        const struct pb_node *read = find_namesake(w, reader, message);
 
         if (message->owner || message->form == FORM_MAP_ENTRY) /* it was compared with its field */
             continue;
@@ -156,7 +168,8 @@ static void compare_scopes(struct comparison *c, const struct pb_node *reader, c
 
 bool pb_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer)
 {
-    const struct pb_file *read = (const struct pb_file *)reader, *written = (const struct pb_file *)writer;
+    const struct pb_file *read = (const struct pb_file *)reader;
+    const struct pb_file *written = (const struct pb_file *)writer;
     struct comparison c = {.work = w, .ok = true};
 
     if (strcmp(pb_package(read->descriptor), pb_package(written->descriptor)) != 0)

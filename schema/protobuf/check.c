@@ -1,8 +1,9 @@
-/* The rules of the language that need resolved names. A client's library would refuse a file that breaks
- * one. */
-#include "schema/protobuf/passes.h"
+/* Checks those rules of the protobuf language that need resolved names. The registry refuses a file that
+ * breaks one, because a client's library would refuse that file too. */
+#include "schema/protobuf/stages.h"
 #include "schema/protobuf/wire.h"
 
+/* The numbers of standard options, in the options of a message, a field or an enum. */
 enum {
     OPTION_MESSAGE_SET = 1,
     OPTION_MAP_ENTRY = 7,
@@ -13,7 +14,8 @@ enum {
 enum { LIBRARY_NUMBER_MIN = 19000, LIBRARY_NUMBER_MAX = 19999, RANGES_PER_STEP = 4 };
 static const char GOOGLE[] = ".google.protobuf.";
 
-static bool flag(struct schema_work *w, const struct pb_node *n, int32_t option, bool value)
+/* Returns a boolean option of the declaration, or `value` if the option isn't set. */
+static bool option_flag(struct schema_work *w, const struct pb_node *n, int32_t option, bool value)
 {
     struct slice rest = slice_of(n->options->data, n->options->len);
 
@@ -25,12 +27,13 @@ static bool flag(struct schema_work *w, const struct pb_node *n, int32_t option,
 
 /* ---- types with their own form in JSON ---- */
 
-/* A user may declare any type under such a name, so the fields must match too. */
+/* Google's well-known types. A user may declare any type under such a name, so a type counts as well-known
+ * only if its fields match too. */
 static const struct well_known {
     const char *name;
     enum pb_form form;
-    enum pb_label label;
-    uint8_t types[7];
+    enum pb_label label; /* of all fields */
+    uint8_t types[7];    /* of the fields with the numbers 1, 2 and so on, up to a 0 */
 } WELL_KNOWN[] = {
     {"Any", FORM_ANY, PB_OPTIONAL, {PB_STRING, PB_BYTES}},
     {"Timestamp", FORM_TIMESTAMP, PB_OPTIONAL, {PB_INT64, PB_INT32}},
@@ -74,6 +77,7 @@ static bool is_entry_field(const struct pb_node *n, const char *name, int32_t nu
            !n->field->has_default_value;
 }
 
+/* Returns true if a message with the option map_entry is one that map<K, V> could have declared. */
 static bool is_valid_entry(const struct pb_node *n)
 {
     if (n->members.n != 2 || n->messages.n > 0 || (size_t)n->others.n > n->message->n_oneofs)
@@ -84,6 +88,7 @@ static bool is_valid_entry(const struct pb_node *n)
            (key == PB_STRING || (pb_types[key].bits > 0 && key != PB_ENUM));
 }
 
+/* Sets n->form, which says how the type is written in JSON. Returns false for an invalid entry of a map. */
 static bool find_form(struct schema_work *w, struct pb_node *n)
 {
     if (n->kind == NODE_ENUM && is_googles(n, "NullValue"))
@@ -93,7 +98,7 @@ static bool find_form(struct schema_work *w, struct pb_node *n)
     for (size_t i = 0; i < sizeof(WELL_KNOWN) / sizeof(*WELL_KNOWN); i++)
         if (is_well_known(n, &WELL_KNOWN[i]))
             n->form = WELL_KNOWN[i].form;
-    if (!flag(w, n, OPTION_MAP_ENTRY, false))
+    if (!option_flag(w, n, OPTION_MAP_ENTRY, false))
         return true;
     if (!is_valid_entry(n))
         return pb_flaw(
@@ -105,10 +110,11 @@ static bool find_form(struct schema_work *w, struct pb_node *n)
 
 /* ---- numbers and names ---- */
 
+/* The reserved numbers of a message or an enum, or the numbers that a message offers to extensions. */
 struct ranges {
     PbRange **v;
     size_t n;
-    bool excludes_end;
+    bool excludes_end; /* a descriptor's ranges exclude their end in a message, and include it in an enum */
 };
 
 static struct ranges reserved_ranges(const struct pb_node *type)
@@ -126,6 +132,7 @@ static struct ranges extension_ranges(const struct pb_node *type)
     return (struct ranges){type->message->extension_ranges, type->message->n_extension_ranges, true};
 }
 
+/* Returns how many of the ranges contain a number from `first` to `last`, both included. */
 static int count_overlaps(struct schema_work *w, struct ranges r, int64_t first, int64_t last)
 {
     int count = 0;
@@ -137,12 +144,14 @@ static int count_overlaps(struct schema_work *w, struct ranges r, int64_t first,
     return count;
 }
 
+/* Returns how many reserved ranges and extension ranges of the type overlap these numbers. */
 static int count_claims(struct schema_work *w, const struct pb_node *type, int64_t first, int64_t last)
 {
     return count_overlaps(w, reserved_ranges(type), first, last) +
            count_overlaps(w, extension_ranges(type), first, last);
 }
 
+/* Refuses ranges that overlap. Each range overlaps itself, so a count of 1 is fine. */
 static bool check_ranges(struct schema_work *w, const struct pb_node *type, struct ranges r)
 {
     for (size_t i = 0; i < r.n; i++)
@@ -166,7 +175,7 @@ static bool check_reserved(struct schema_work *w, const struct pb_node *type, ch
 
 static bool check_enum(struct schema_work *w, const struct pb_node *n)
 {
-    const bool allows_alias = flag(w, n, OPTION_ALLOW_ALIAS, false);
+    const bool allows_alias = option_flag(w, n, OPTION_ALLOW_ALIAS, false);
 
     if (n->file->is_proto3 && n->members.v[0]->number != 0)
         return pb_flaw(w, n, "must begin with the value 0 in proto3");
@@ -179,9 +188,9 @@ static bool check_enum(struct schema_work *w, const struct pb_node *n)
 
 static bool check_message(struct schema_work *w, const struct pb_node *n)
 {
-    const bool has_unique_json = n->file->is_proto3 && !flag(w, n, OPTION_JSON_CONFLICTS, false);
+    const bool has_unique_json = n->file->is_proto3 && !option_flag(w, n, OPTION_JSON_CONFLICTS, false);
 
-    if (flag(w, n, OPTION_MESSAGE_SET, false))
+    if (option_flag(w, n, OPTION_MESSAGE_SET, false))
         return pb_flaw(w, n, "uses message_set_wire_format, which isn't supported");
     if (n->file->is_proto3 && n->message->n_extension_ranges > 0)
         return pb_flaw(w, n, "can't have extensions in proto3");
@@ -207,7 +216,9 @@ static bool check_extension(struct schema_work *w, const struct pb_node *n)
            pb_flaw(w, n, "has the number of another extension");
 }
 
-/* The text of a group or a map also declares its type. */
+/* The text of a group or a map declares both a field and its type. If the field `n` is such a field, this
+ * makes it the owner of its type, so that the two are printed together again. A type can have only one owner,
+ * in the same scope, whose name fits the type's name. */
 static bool claim_type(struct schema_work *w, struct pb_node *n)
 {
     struct pb_node *type = n->type;
@@ -228,16 +239,17 @@ static bool claim_type(struct schema_work *w, struct pb_node *n)
 static bool check_field(struct schema_work *w, struct pb_node *n)
 {
     const PbField *f = n->field;
-    const bool can_pack = pb_is_repeated(n) && pb_is_numeric(n), is_proto3 = n->file->is_proto3;
+    const bool can_pack = pb_is_repeated(n) && pb_is_numeric(n);
+    const bool is_proto3 = n->file->is_proto3;
 
-    n->is_packed = can_pack && flag(w, n, OPTION_PACKED, is_proto3);
+    n->is_packed = can_pack && option_flag(w, n, OPTION_PACKED, is_proto3);
     if (!claim_type(w, n) || (n->extendee && !check_extension(w, n)))
         return false;
     if (!n->extendee && pb_member(w, n->parent, n->number) != n)
         return pb_fail(w, n, "has the number %d, like another field", n->number);
     if (n->number >= LIBRARY_NUMBER_MIN && n->number <= LIBRARY_NUMBER_MAX)
         return pb_flaw(w, n, "has the number %d, which protobuf keeps for itself", n->number);
-    if (!can_pack && flag(w, n, OPTION_PACKED, false))
+    if (!can_pack && option_flag(w, n, OPTION_PACKED, false))
         return pb_flaw(w, n, "can't be packed, because it is no repeated number");
     if (is_proto3 && (f->label == PB_REQUIRED || f->type == PB_GROUP || f->has_default_value))
         return pb_flaw(w, n, "can't be required, be a group or have a default in proto3");
@@ -250,6 +262,7 @@ bool pb_check(struct schema_work *w, struct pb_file *file)
 {
     bool ok = true;
 
+    /* The forms come first, because the check of a field asks whether its type is the entry of a map. */
     for (int i = 0; i < file->nodes.n && ok; i++)
         ok = find_form(w, file->nodes.v[i]);
     for (int i = 0; i < file->nodes.n && ok; i++) {

@@ -1,26 +1,28 @@
-/* Records as JSON: proto3's mapping, with the fields' own names. */
+/* Converts a protobuf record to JSON. It follows proto3's JSON mapping, but keeps the fields' own names
+ * instead of writing them in camel case. */
 #include "base/crypto/crypto.h"
 #include "base/text/utf8.h"
 #include "base/time.h"
-#include "schema/protobuf/passes.h"
+#include "schema/protobuf/stages.h"
 #include "schema/protobuf/tokens.h"
 #include "schema/protobuf/wire.h"
 #include "schema/values.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { BYTES_PER_STEP = 4, FIRST_TAG = 8 };
+enum { BYTES_PER_STEP = 4, FIRST_TAG = 8 /* the smallest byte with which a field can begin */ };
 
 struct decoder {
     struct schema_work *work;
     const struct pb_file *file;
     struct bytes *out;
-    size_t paid; /* bytes of `out` */
+    size_t paid; /* the length of `out` that has been charged to the work */
 };
 
 static bool add_message(struct decoder *d, const struct pb_node *type, struct slice bytes);
 
-/* Also pays for all that was added before. */
+/* Appends the text, and charges the work for all earlier output that is still unpaid. So add(d, "") only
+ * pays. */
 static bool add(struct decoder *d, const char *text)
 {
     const size_t unpaid = d->out->len - d->paid;
@@ -70,11 +72,12 @@ static bool add_value(struct decoder *d, struct pb_value v)
             return add(d, "null");
         json_quote(d->out, SLICE(constant->name));
         return true;
-    default:
+    default: /* 64-bit integers are quoted, because JavaScript would round them */
         return add_integer(d, v, pb_types[type].bits == 64);
     }
 }
 
+/* Appends one entry of a map as "key":value. A numeric key is quoted, because JSON's keys are strings. */
 static bool add_entry(struct decoder *d, struct pb_value entry)
 {
     const struct pb_node *type = entry.field->type;
@@ -84,10 +87,15 @@ static bool add_entry(struct decoder *d, struct pb_value entry)
         return false;
     const struct pb_value key = pb_value_of(&pair, type->members.v[0]);
 
-    return (pb_is_numeric(key.field) ? add_integer(d, key, true) : add_value(d, key)) && add(d, ":") &&
-           add_value(d, pb_value_of(&pair, type->members.v[1]));
+    if (pb_is_numeric(key.field) && !add_integer(d, key, true))
+        return false;
+    if (!pb_is_numeric(key.field) && !add_value(d, key))
+        return false;
+    return add(d, ":") && add_value(d, pb_value_of(&pair, type->members.v[1]));
 }
 
+/* Appends the `n` values of one field: as an object for a map, as an array for a repeated field, or else as
+ * one value, which is zero if `n` is 0. */
 static bool add_field(struct decoder *d, const struct pb_node *field, const struct pb_value *values, int n)
 {
     const bool is_map = pb_is_map(field);
@@ -98,18 +106,27 @@ static bool add_field(struct decoder *d, const struct pb_node *field, const stru
         return false;
     bool ok = add(d, is_map ? "{" : "[");
 
-    for (int i = 0; i < n && ok; i++)
-        ok = (i == 0 || add(d, ",")) && (is_map ? add_entry(d, values[i]) : add_value(d, values[i]));
+    for (int i = 0; i < n && ok; i++) {
+        if (i > 0 && !add(d, ","))
+            ok = false;
+        else if (is_map)
+            ok = add_entry(d, values[i]);
+        else
+            ok = add_value(d, values[i]);
+    }
     schema_leave(d->work);
     return ok && add(d, is_map ? "}" : "]");
 }
 
+/* Appends the field's name as the next key of an object. An extension has its full name, in brackets. */
 static bool add_name(struct decoder *d, const struct pb_node *field)
 {
     const char *comma = d->out->p[d->out->len - 1] == '{' ? "" : ",";
 
-    bytes_printf(d->out, field->extendee ? "%s\"[%s]\"" : "%s\"%s\"", comma,
-                 field->extendee ? field->full_name + 1 : field->name);
+    if (field->extendee)
+        bytes_printf(d->out, "%s\"[%s]\"", comma, field->full_name + 1);
+    else
+        bytes_printf(d->out, "%s\"%s\"", comma, field->name);
     return add(d, ":");
 }
 
@@ -130,17 +147,20 @@ static bool add_members(struct decoder *d, const struct pb_node *type, const str
 
 /* ---- well-known types ---- */
 
+/* Appends a duration such as "-1.500s", with 0, 3, 6 or 9 digits behind the point. Returns false if the
+ * duration is out of range, or its two parts have different signs. */
 static bool add_duration(struct bytes *out, int64_t seconds, int32_t nanos)
 {
+    if (seconds < -PB_DURATION_MAX_S || seconds > PB_DURATION_MAX_S || labs(nanos) >= NS_PER_S)
+        return false;
+    if ((seconds < 0 && nanos > 0) || (seconds > 0 && nanos < 0))
+        return false;
+    const char *sign = seconds < 0 || nanos < 0 ? "-" : "";
     int digits = 9;
 
-    if (seconds < -PB_DURATION_MAX_S || seconds > PB_DURATION_MAX_S || labs(nanos) >= NS_PER_S ||
-        (seconds < 0 && nanos > 0) || (seconds > 0 && nanos < 0))
-        return false;
     for (; digits > 0 && nanos % 1000 == 0; digits -= 3)
         nanos /= 1000;
-    bytes_printf(out, "\"%s%ld%s%.*ds\"", seconds < 0 || nanos < 0 ? "-" : "", labs(seconds),
-                 digits ? "." : "", digits, abs(nanos));
+    bytes_printf(out, "\"%s%ld%s%.*ds\"", sign, labs(seconds), digits ? "." : "", digits, abs(nanos));
     return true;
 }
 
@@ -148,13 +168,19 @@ static bool add_time(struct decoder *d, const struct pb_node *type, const struct
 {
     const struct value_time t = {(int64_t)pb_value_of(values, type->members.v[0]).number,
                                  (int32_t)pb_value_of(values, type->members.v[1]).number};
-    const bool ok = type->form == FORM_DURATION
-                        ? add_duration(d->out, t.seconds, t.nanos)
-                        : t.nanos >= 0 && t.nanos < NS_PER_S && value_add_time(d->out, t, TIME_UTC);
+    bool ok;
 
-    return ok ? schema_step(d->work, VALUE_TIME_STEPS) : pb_fail(d->work, type, "is out of range");
+    if (type->form == FORM_DURATION)
+        ok = add_duration(d->out, t.seconds, t.nanos);
+    else
+        ok = t.nanos >= 0 && t.nanos < NS_PER_S && value_add_time(d->out, t, TIME_UTC);
+    if (!ok)
+        return pb_fail(d->work, type, "is out of range");
+    return schema_step(d->work, VALUE_TIME_STEPS);
 }
 
+/* Appends a FieldMask as one string of paths in camel case, such as "id,user.firstName". A path that couldn't
+ * be converted back is refused: it may have no capital letter, and each _ needs a small letter behind it. */
 static bool add_field_mask(struct decoder *d, const struct pb_values *paths)
 {
     add(d, "\"");
@@ -170,11 +196,13 @@ static bool add_field_mask(struct decoder *d, const struct pb_values *paths)
     return add(d, "\"");
 }
 
-/* The content of a type that the schema doesn't import is shown in base64, as "@value". */
+/* Appends the members of an Any: its "@type", and then the fields of its content. Content with a JSON form of
+ * its own becomes the member "value". If the schema doesn't import the content's type, the content is shown
+ * in base64, as "@value". */
 static bool add_any(struct decoder *d, const struct pb_node *any, const struct pb_values *values)
 {
-    const struct pb_value url = pb_value_of(values, any->members.v[0]),
-                          content = pb_value_of(values, any->members.v[1]);
+    const struct pb_value url = pb_value_of(values, any->members.v[0]);
+    const struct pb_value content = pb_value_of(values, any->members.v[1]);
     const struct pb_node *type = pb_find_global(d->work, d->file, pb_bytes(url), NODE_MESSAGE);
     struct pb_values members;
 
@@ -189,6 +217,7 @@ static bool add_any(struct decoder *d, const struct pb_node *any, const struct p
     return pb_read(d->work, d->file, type, pb_bytes(content), &members) && add_members(d, type, &members);
 }
 
+/* Appends a message in the JSON form of its type. */
 static bool add_form(struct decoder *d, const struct pb_node *type, const struct pb_values *values)
 {
     switch (type->form) {
@@ -200,7 +229,7 @@ static bool add_form(struct decoder *d, const struct pb_node *type, const struct
     case FORM_FIELD_MASK:
         return add_field_mask(d, values);
     case FORM_VALUE:
-        if (values->n == 0 || values->v->field->field->type == PB_ENUM)
+        if (values->n == 0 || values->v->field->field->type == PB_ENUM) /* its only enum is NullValue */
             return add(d, "null");
         return add_value(d, values->v[0]);
     case FORM_ANY:
@@ -224,16 +253,17 @@ static bool add_message(struct decoder *d, const struct pb_node *type, struct sl
 
 /* ---- the payload ---- */
 
-/* kafkajs writes no indexes. A count of up to three is no valid tag, so only a schema with four levels of
- * messages leaves any doubt. There the indexes are tried first. */
+/* A payload normally begins with the message indexes, but kafkajs writes none, and then means the first
+ * message. The first byte tells the two apart: a count of up to three indexes is below FIRST_TAG. So only a
+ * schema with four levels of messages leaves any doubt, and there the indexes are tried first. */
 bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
 {
     const size_t len_before = out->len;
     const int n_problems = w->problems.n;
     struct decoder d = {w, (const struct pb_file *)s, out, len_before};
     struct slice rest = payload;
-    const struct pb_node *root = d.file->root,
-                         *type = payload.len > 0 ? pb_take_indexes(w, root, &rest) : NULL;
+    const struct pb_node *root = d.file->root;
+    const struct pb_node *type = payload.len > 0 ? pb_take_indexes(w, root, &rest) : NULL;
 
     if (root->messages.n == 0)
         return schema_fail(w, "the schema has no message");
@@ -241,8 +271,14 @@ bool pb_decode(struct schema_work *w, const struct schema *s, struct slice paylo
         return false;
     if (type && add_message(&d, type, rest))
         return add(&d, "");
-    if (payload.len > 0 && payload.p[0] < FIRST_TAG)
-        return !type && schema_fail(w, "the record's message indexes name no message of the schema");
+    const bool surely_has_indexes = payload.len > 0 && payload.p[0] < FIRST_TAG;
+
+    if (surely_has_indexes && type) /* add_message() has reported the problem */
+        return false;
+    if (surely_has_indexes)
+        return schema_fail(w, "the record's message indexes name no message of the schema");
+
+    /* Start again, with the whole payload as the first message. */
     d.paid = out->len = len_before;
     w->problems.n = n_problems;
     return add_message(&d, root->messages.v[0], payload) && add(&d, "");

@@ -1,9 +1,9 @@
-/* JSON as records. Fields are written by number and without needless zeros, as by protobuf's libraries, so
- * that equal keys get equal bytes. */
+/* Converts JSON to a protobuf record. As in protobuf's libraries, fields are written in the order of their
+ * numbers and without needless zeros, so that equal keys get equal bytes, and so the same partition. */
 #include "base/crypto/crypto.h"
 #include "base/time.h"
 #include "proto/varint.h"
-#include "schema/protobuf/passes.h"
+#include "schema/protobuf/stages.h"
 #include "schema/protobuf/tokens.h"
 #include "schema/protobuf/wire.h"
 #include "schema/values.h"
@@ -21,13 +21,14 @@ struct member {
     const struct doc *value;
 };
 
-/* `user` is what a problem names: the field, if there is one. */
+/* An error message names `user`. That is the field which has the message, or else the message's type. */
 static bool put_message(struct encoder *e, const struct pb_node *user, const struct pb_node *type,
                         const struct doc *d);
 
 /* ---- scalars ---- */
 
-/* Also reads 1.0 and 1e3. */
+/* Reads an integer of this type from a number or a string. Spellings like 1.0 and 1e3 are allowed too, and
+ * take the slower way through a decimal. */
 static bool read_integer(struct schema_work *w, const struct doc *d, enum pb_type type, uint64_t *out)
 {
     struct value_decimal decimal;
@@ -46,6 +47,8 @@ static bool read_integer(struct schema_work *w, const struct doc *d, enum pb_typ
     return value < limit && value >= (t->is_signed ? -limit : 0);
 }
 
+/* Reads a float or a double. The number may be in a string, such as "1.5", which is then parsed as JSON. A
+ * problem of that parser is dropped, because the caller's message is clearer. */
 static bool read_real(struct schema_work *w, const struct doc *d, enum pb_type type, uint64_t *out)
 {
     const int n_problems = w->problems.n;
@@ -60,6 +63,8 @@ static bool read_real(struct schema_work *w, const struct doc *d, enum pb_type t
     return true;
 }
 
+/* Reads the value of a field whose type is a number, an enum or bool. An enum is given by name or by number,
+ * and only proto3 allows a number that the enum doesn't declare. */
 static bool read_number(struct schema_work *w, const struct pb_node *field, const struct doc *d,
                         uint64_t *out)
 {
@@ -77,9 +82,13 @@ static bool read_number(struct schema_work *w, const struct pb_node *field, cons
     if (type == PB_ENUM)
         return read_integer(w, d, type, out) &&
                (field->type->file->is_proto3 || pb_member(w, field->type, (int32_t)*out));
-    return pb_types[type].bits > 0 ? read_integer(w, d, type, out) : read_real(w, d, type, out);
+    if (pb_types[type].bits > 0)
+        return read_integer(w, d, type, out);
+    return read_real(w, d, type, out);
 }
 
+/* Appends one value of a field. A zero or an empty string is left out where a reader takes a missing field
+ * for that value anyway. */
 static bool put_value(struct encoder *e, const struct pb_node *field, const struct doc *d)
 {
     struct schema_work *w = e->work;
@@ -113,23 +122,25 @@ static bool put_value(struct encoder *e, const struct pb_node *field, const stru
 
 /* ---- fields ---- */
 
+/* Appends a member of a JSON object as an entry of the map `field`. */
 static bool put_entry(struct encoder *e, const struct pb_node *field, const struct doc *member)
 {
     struct pb_node *const *pair = field->type->members.v;
     const size_t opened = pb_open(e->out, field);
     struct doc key = {.kind = DOC_STRING, .text = member->name};
 
-    if (pair[0]->field->type == PB_BOOL)
-        key.kind = slice_is(key.text, "true")    ? DOC_TRUE
-                   : slice_is(key.text, "false") ? DOC_FALSE
-                                                 : DOC_STRING;
+    if (pair[0]->field->type == PB_BOOL && slice_is(key.text, "true"))
+        key.kind = DOC_TRUE;
+    if (pair[0]->field->type == PB_BOOL && slice_is(key.text, "false"))
+        key.kind = DOC_FALSE;
     return put_value(e, pair[0], &key) && put_value(e, pair[1], member) &&
            pb_close(e->work, e->out, field, opened);
 }
 
 static bool put_field(struct encoder *e, const struct pb_node *field, const struct doc *d)
 {
-    const bool is_map = pb_is_map(field), is_packed = field->is_packed && d->n > 0;
+    const bool is_map = pb_is_map(field);
+    const bool is_packed = field->is_packed && d->n > 0;
 
     if (!pb_is_repeated(field))
         return put_value(e, field, d);
@@ -137,12 +148,18 @@ static bool put_field(struct encoder *e, const struct pb_node *field, const stru
         return pb_fail(e->work, field, "needs an %s", is_map ? "object" : "array");
     const size_t opened = is_packed ? pb_open(e->out, field) : 0;
 
-    for (int i = 0; i < d->n; i++)
-        if (!(is_map ? put_entry(e, field, d->by_name[i]) : put_value(e, field, &d->v[i])))
+    for (int i = 0; i < d->n; i++) {
+        /* A map is written in the order of its keys, so that equal maps get equal bytes. */
+        if (is_map && !put_entry(e, field, d->by_name[i]))
             return false;
+        if (!is_map && !put_value(e, field, &d->v[i]))
+            return false;
+    }
     return !is_packed || pb_close(e->work, e->out, field, opened);
 }
 
+/* Finds the field for a member of a JSON object: by its own name, by its JSON name, or as an extension whose
+ * full name is in brackets. */
 static const struct pb_node *find_field(struct encoder *e, const struct pb_node *type, struct slice name)
 {
     const struct pb_node *field = NULL;
@@ -155,12 +172,17 @@ static const struct pb_node *find_field(struct encoder *e, const struct pb_node 
     return pb_extends(e->work, e->file, field, type) ? field : NULL;
 }
 
-/* A null means that the field is absent, unless its type has a null. */
+/* JSON's null means that the field is absent, except for the types Value and NullValue, which have a null of
+ * their own. */
 static bool is_present(const struct pb_node *field, const struct doc *d)
 {
-    return d &&
-           (d->kind != DOC_NULL || (field->type && !pb_is_repeated(field) &&
-                                    (field->type->form == FORM_VALUE || field->type->form == FORM_NULL)));
+    if (!d)
+        return false;
+    if (d->kind != DOC_NULL)
+        return true;
+    if (!field->type || pb_is_repeated(field))
+        return false;
+    return field->type->form == FORM_VALUE || field->type->form == FORM_NULL;
 }
 
 static int compare_members(const void *a, const void *b)
@@ -181,6 +203,8 @@ static bool check_required(struct schema_work *w, const struct pb_node *type, co
     return !w->exceeded;
 }
 
+/* Appends the members of the object `d` as the fields of a message, sorted by number. `except` is a member
+ * that is no field, namely the "@type" of an Any, or NULL. */
 static bool put_members(struct encoder *e, const struct pb_node *type, const struct doc *d,
                         const struct doc *except)
 {
@@ -189,15 +213,15 @@ static bool put_members(struct encoder *e, const struct pb_node *type, const str
     uint8_t *oneof_counts = arena_alloc(w->arena, type->message->n_oneofs);
     size_t n = 0;
 
-    for (int i = 0; i < d->n; i++) {
-        if (&d->v[i] == except)
+    each (value, *d) {
+        if (value == except)
             continue;
-        const struct pb_node *field = find_field(e, type, d->v[i].name);
+        const struct pb_node *field = find_field(e, type, value->name);
 
         if (!field)
-            return pb_fail(w, type, "has no field \"%s\"", (const char *)d->v[i].name.p);
-        if (is_present(field, &d->v[i]))
-            members[n++] = (struct member){field, &d->v[i]};
+            return pb_fail(w, type, "has no field \"%s\"", (const char *)value->name.p);
+        if (is_present(field, value))
+            members[n++] = (struct member){field, value};
     }
     qsort(members, n, sizeof(*members), compare_members);
     for (size_t i = 0; i < n; i++) {
@@ -215,12 +239,16 @@ static bool put_members(struct encoder *e, const struct pb_node *type, const str
 
 /* ---- well-known types ---- */
 
+/* Reads a duration such as "-1.5s" into *out, which must be zeroed. The nanoseconds get the sign too. */
 static bool read_duration(struct slice text, struct value_time *out)
 {
     struct slice whole;
     int32_t unit = slice_starts_with(text, "-") ? -NS_PER_S : NS_PER_S;
 
-    if (text.len < 2 || text.p[--text.len] != 's' || !slice_cut(&text, '.', &whole) || text.len > 9)
+    if (text.len < 2 || text.p[text.len - 1] != 's')
+        return false;
+    text.len--;
+    if (!slice_cut(&text, '.', &whole) || text.len > 9) /* `text` now has the digits behind the point */
         return false;
     for (size_t i = 0; i < text.len; i++) {
         if (!isdigit(text.p[i]))
@@ -235,7 +263,9 @@ static bool put_time(struct encoder *e, const struct pb_node *type, const struct
 {
     struct value_time t = {0};
 
-    if (!(type->form == FORM_DURATION ? read_duration(doc_string(d), &t) : value_read_time(d, TIME_UTC, &t)))
+    if (type->form == FORM_DURATION && !read_duration(doc_string(d), &t))
+        return false;
+    if (type->form != FORM_DURATION && !value_read_time(d, TIME_UTC, &t))
         return false;
     if (t.seconds != 0)
         pb_put_number(e->out, type->members.v[0], (uint64_t)t.seconds);
@@ -244,6 +274,8 @@ static bool put_time(struct encoder *e, const struct pb_node *type, const struct
     return true;
 }
 
+/* Appends the paths of a FieldMask, and converts them from camel case: "id,user.firstName" becomes id and
+ * user.first_name. `text` is null if the JSON is no string. */
 static bool put_field_mask(struct encoder *e, const struct pb_node *field, struct slice text)
 {
     for (struct slice rest = text, path; text.len > 0 && slice_cut(&rest, ',', &path);) {
@@ -264,6 +296,8 @@ static bool put_field_mask(struct encoder *e, const struct pb_node *field, struc
     return text.p;
 }
 
+/* Appends an Any, whose content is written in one of three ways: as fields beside the "@type", as "value" if
+ * the type has a JSON form of its own, or in base64 as "@value" if the schema doesn't import the type. */
 static bool put_any(struct encoder *e, const struct pb_node *user, const struct pb_node *any,
                     const struct doc *d)
 {
@@ -273,23 +307,31 @@ static bool put_any(struct encoder *e, const struct pb_node *user, const struct 
     if (!doc_is(url, DOC_STRING))
         return d->n == 0 || pb_fail(e->work, user, "needs a \"@type\"");
     const struct pb_node *type = pb_find_global(e->work, e->file, url->text, NODE_MESSAGE);
-    const struct doc *value = d->n == 2 ? doc_get(d, type ? "value" : "@value") : NULL;
+    const char *value_name = type ? "value" : "@value";
+    const struct doc *value = d->n == 2 ? doc_get(d, value_name) : NULL;
 
     pb_put_bytes(e->out, any->members.v[0], url->text);
+    if (!type && !value)
+        return pb_fail(e->work, user, "has a \"@type\" that the schema doesn't import");
     if (!type)
-        return value ? put_value(e, content, value)
-                     : pb_fail(e->work, user, "has a \"@type\" that the schema doesn't import");
+        return put_value(e, content, value);
     if (type->form != FORM_PLAIN && !value)
         return pb_fail(e->work, user, "needs just a \"value\" beside its \"@type\"");
     const size_t opened = pb_open(e->out, content);
+    bool ok;
 
-    return (type->form == FORM_PLAIN ? put_members(e, type, d, url) : put_message(e, user, type, value)) &&
-           pb_close(e->work, e->out, content, opened);
+    if (type->form == FORM_PLAIN)
+        ok = put_members(e, type, d, url);
+    else
+        ok = put_message(e, user, type, value);
+    return ok && pb_close(e->work, e->out, content, opened);
 }
 
+/* Appends a message from the JSON form of its type. */
 static bool put_form(struct encoder *e, const struct pb_node *user, const struct pb_node *type,
                      const struct doc *d)
 {
+    /* Which field of google.protobuf.Value holds each kind of JSON value. */
     static const int VALUE_MEMBERS[] = {[DOC_NULL] = 0, [DOC_NUMBER] = 1, [DOC_STRING] = 2, [DOC_FALSE] = 3,
                                         [DOC_TRUE] = 3, [DOC_OBJECT] = 4, [DOC_ARRAY] = 5};
 
@@ -309,7 +351,9 @@ static bool put_form(struct encoder *e, const struct pb_node *user, const struct
     default:
         if (d->kind != DOC_OBJECT)
             return pb_fail(e->work, user, "needs an object");
-        return type->form == FORM_ANY ? put_any(e, user, type, d) : put_members(e, type, d, NULL);
+        if (type->form == FORM_ANY)
+            return put_any(e, user, type, d);
+        return put_members(e, type, d, NULL);
     }
 }
 

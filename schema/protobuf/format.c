@@ -1,11 +1,14 @@
-/* Finds a file's imports, and runs the passes. */
+/* Implements the interface of schema/schema.h for protobuf. It finds a file's imports, and takes the file
+ * through the stages of stages.h. A schema is posted as the text of a .proto file, or as a serialized
+ * descriptor in base64. */
 #include "base/crypto/crypto.h"
 #include "base/include_file.h"
 #include "proto/protobuf.h"
-#include "schema/protobuf/passes.h"
+#include "schema/protobuf/stages.h"
 #include "schema/protobuf/wire.h"
 
-enum { FILE_MESSAGES = 4, MESSAGE_MESSAGES = 3 }; /* numbers in file_descriptor.proto */
+/* The numbers of the fields in which a descriptor has the messages of a file, and those within a message. */
+enum { FILE_MESSAGES = 4, MESSAGE_MESSAGES = 3 };
 
 struct slice pb_system_files(void), pb_own_files(void), pb_standard_options(void);
 INCLUDE_FILE(pb_system_files, "build/gen/google_protobuf.txt")
@@ -16,6 +19,7 @@ static struct pb_file *from_text(struct schema_work *w, const struct schema_sour
 
 /* ---- imports ---- */
 
+/* Returns the text of a built-in file, or a null slice. In `files`, each file follows a line "# name". */
 static struct slice find_text(struct slice files, const char *name)
 {
     struct slice file, heading;
@@ -26,7 +30,8 @@ static struct slice find_text(struct slice files, const char *name)
     return SLICE_NULL;
 }
 
-/* A reference comes before a built-in file of the same name. */
+/* Returns the imported file of this name, or NULL. A reference of the schema wins over a built-in file. A
+ * built-in file is parsed anew for each import. */
 static const struct pb_file *find_import(struct schema_work *w, const struct schema_source *source,
                                          const char *name)
 {
@@ -38,11 +43,12 @@ static const struct pb_file *find_import(struct schema_work *w, const struct sch
     const struct slice text =
         find_text(slice_starts_with(wanted, "google/protobuf/") ? pb_system_files() : pb_own_files(), name);
 
-    return schema_step(w, 100) && text.p
-               ? from_text(w, &(struct schema_source){.text = text, .is_stored = true})
-               : NULL;
+    if (!schema_step(w, 100) || !text.p)
+        return NULL;
+    return from_text(w, &(struct schema_source){.text = text, .is_stored = true});
 }
 
+/* Adds those files of `more` that `to` doesn't have yet. */
 static void add_files(struct schema_work *w, struct pb_files *to, const struct pb_files *more)
 {
     for (int i = 0; i < more->n && schema_step(w, 1 + to->n / 32); i++) {
@@ -55,6 +61,8 @@ static void add_files(struct schema_work *w, struct pb_files *to, const struct p
     }
 }
 
+/* Fills in the file's lists `exported`, `visible` and `reachable`. A stored schema may lack an import, or
+ * have one twice, because another registry may have accepted that. */
 static bool add_imports(struct schema_work *w, struct pb_file *file, const struct schema_source *source)
 {
     const PbFile *d = file->descriptor;
@@ -89,11 +97,14 @@ static bool has_options(const struct pb_node *n)
     return n->options && n->options->len > 0;
 }
 
-/* The standard options are parsed only if the file has options, and don't stay in its arena. */
+/* Runs pb_check(), and converts the options around it: from text to their encoding, which the check reads,
+ * and then to their canonical text. The definitions of the standard options are parsed only if the file has
+ * options, and into a scratch arena, so that they don't stay in the file's memory. */
 static bool check_with_options(struct schema_work *w, struct pb_file *file, bool are_text)
 {
     const struct pb_nodes *nodes = &file->nodes;
-    struct arena scratch, *lasting = w->arena;
+    struct arena *lasting = w->arena;
+    struct arena scratch;
     int first = 0;
 
     while (first < nodes->n && !has_options(nodes->v[first]))
@@ -139,16 +150,22 @@ static struct pb_file *from_text(struct schema_work *w, const struct schema_sour
 
 /* ---- serialized descriptors ---- */
 
+/* Returns true if the messages of an encoded descriptor aren't nested too deeply. This is checked before the
+ * descriptor is decoded, because the decoder recurses. */
 static bool is_shallow(struct schema_work *w, struct slice rest, int depth)
 {
-    struct pb_raw raw;
+    const int32_t nested_tag = depth == 0 ? FILE_MESSAGES : MESSAGE_MESSAGES;
 
     if (depth > PB_NESTING_MAX)
         return false;
-    while (rest.len > 0)
-        if (!pb_take_raw(w, &rest, &raw) || (raw.tag == (depth == 0 ? FILE_MESSAGES : MESSAGE_MESSAGES) &&
-                                             !is_shallow(w, raw.bytes, depth + 1)))
+    while (rest.len > 0) {
+        struct pb_raw raw;
+
+        if (!pb_take_raw(w, &rest, &raw))
             return false;
+        if (raw.tag == nested_tag && !is_shallow(w, raw.bytes, depth + 1))
+            return false;
+    }
     return true;
 }
 
@@ -160,6 +177,7 @@ static bool are_below(const int32_t *indexes, size_t n, size_t limit)
     return true;
 }
 
+/* Decodes and checks a serialized FileDescriptorProto, and prints it as the text of a .proto file. */
 static bool descriptor_to_text(struct schema_work *w, const struct schema_source *source, struct slice bytes,
                                struct bytes *out)
 {
@@ -182,13 +200,15 @@ static bool descriptor_to_text(struct schema_work *w, const struct schema_source
     return file && pb_print(w, file, (struct pb_layout){0}, out);
 }
 
-/* A descriptor can say things that no text can. So it is printed and parsed again: a schema is what its
- * stored text means. */
+/* Makes a file from a serialized descriptor. A descriptor can say things that no text can, but the registry
+ * stores a text. So the descriptor is printed and parsed again, and the schema means the same now as after a
+ * restart. */
 static struct pb_file *from_descriptor(struct schema_work *w, const struct schema_source *source,
                                        struct slice bytes)
 {
     struct bytes text = {.heap = w->arena->heap};
-    struct arena scratch, *lasting = w->arena;
+    struct arena *lasting = w->arena;
+    struct arena scratch;
     struct schema_source printed = *source;
 
     arena_init(&scratch, lasting->heap, SIZE_MAX);
@@ -197,7 +217,7 @@ static struct pb_file *from_descriptor(struct schema_work *w, const struct schem
 
     w->arena = lasting;
     if (!ok)
-        arena_take(lasting, &scratch); /* it has the problem */
+        arena_take(lasting, &scratch); /* the error message is in the scratch arena */
     arena_drop(&scratch);
     printed.text = bytes_slice(&text);
     printed.sender = (struct schema_sender){0}; /* the messages have their places already */
@@ -217,7 +237,9 @@ static const struct schema *parse(struct schema_work *w, const struct schema_sou
     }
     const struct slice bytes = memchr(text.p, ' ', text.len) ? SLICE_NULL : base64_read(w->arena, text);
 
-    return (const struct schema *)(bytes.p ? from_descriptor(w, source, bytes) : from_text(w, source));
+    if (bytes.p)
+        return (const struct schema *)from_descriptor(w, source, bytes);
+    return (const struct schema *)from_text(w, source);
 }
 
 static bool print(struct schema_work *w, const struct schema *s, enum schema_style style, struct bytes *out)
@@ -238,7 +260,8 @@ static bool print(struct schema_work *w, const struct schema *s, enum schema_sty
 static bool is_same(struct schema_work *w, const struct schema *posted, const struct schema *stored,
                     bool normalizes)
 {
-    const struct pb_file *a = (const struct pb_file *)posted, *b = (const struct pb_file *)stored;
+    const struct pb_file *a = (const struct pb_file *)posted;
+    const struct pb_file *b = (const struct pb_file *)stored;
     const struct pb_layout layout = {.is_sorted = normalizes, .is_outline = true};
     struct bytes one = {.heap = w->arena->heap}, other = {.heap = w->arena->heap};
     const bool are_equal = pb_have_same_indexes(w, a, b, normalizes) && pb_print(w, a, layout, &one) &&

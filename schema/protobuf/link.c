@@ -1,5 +1,5 @@
 /* Makes a node for each declaration, and then resolves the names that declarations use. */
-#include "schema/protobuf/passes.h"
+#include "schema/protobuf/stages.h"
 #include "schema/protobuf/tokens.h"
 
 struct linker {
@@ -8,7 +8,7 @@ struct linker {
     bool ok;
 };
 
-/* What the descriptors of all kinds have in common. */
+/* A template for declare(), with the members that the descriptors of all kinds have in common. */
 #define NODE_OF(k, d, its_name)                                                                              \
     (&(struct pb_node){.kind = k,                                                                            \
                        .name = its_name,                                                                     \
@@ -16,6 +16,16 @@ struct linker {
                        .options = &(d)->options,                                                             \
                        .has_options = &(d)->has_options})
 
+/* Returns the list in which `parent` keeps its declarations of this kind. */
+static struct pb_nodes *list_for(struct pb_node *parent, enum pb_kind kind)
+{
+    if (kind == NODE_FIELD || kind == NODE_CONSTANT)
+        return &parent->members;
+    return kind == NODE_MESSAGE ? &parent->messages : &parent->others;
+}
+
+/* Makes a node from the template, and adds it to the file, to its parent and to the file's symbols. The node
+ * is returned even if its name is invalid, which only clears l->ok. */
 static struct pb_node *declare(struct linker *l, struct pb_node *parent, const struct pb_node *template)
 {
     struct schema_work *w = l->work;
@@ -29,9 +39,7 @@ static struct pb_node *declare(struct linker *l, struct pb_node *parent, const s
     *vector_add(w->arena, &l->file->nodes) = n;
     if (!parent)
         return n;
-    struct pb_nodes *list = n->kind == NODE_FIELD || n->kind == NODE_CONSTANT ? &parent->members
-                            : n->kind == NODE_MESSAGE                         ? &parent->messages
-                                                                              : &parent->others;
+    struct pb_nodes *list = list_for(parent, n->kind);
 
     *vector_add(w->arena, list) = n;
     l->ok = l->ok && schema_step(w, 10);
@@ -48,6 +56,7 @@ static struct pb_node *declare(struct linker *l, struct pb_node *parent, const s
     return n;
 }
 
+/* Lets the parent find a field or a constant by its number, its name and its JSON name. */
 static void index_member(struct linker *l, struct pb_node *n)
 {
     pb_index_add(l->work, &n->parent->index, "", n->number, n);
@@ -118,12 +127,16 @@ static void declare_messages(struct linker *l, struct pb_node *parent, PbMessage
     }
 }
 
+/* Declares all that the file contains. Each part of its package is a symbol too, because a name may begin
+ * with it: the package a.b declares .a and .a.b. */
 static void declare_file(struct linker *l)
 {
     PbFile *d = l->file->descriptor;
-    struct pb_node *root = l->file->root = declare(l, NULL, NODE_OF(NODE_FILE, d, NULL));
-    struct slice rest = SLICE(pb_package(d)), part;
+    struct pb_node *root = declare(l, NULL, NODE_OF(NODE_FILE, d, NULL));
+    struct slice rest = SLICE(pb_package(d));
+    struct slice part;
 
+    l->file->root = root;
     while (pb_package(d)[0] && l->ok && slice_cut(&rest, '.', &part)) {
         const struct pb_node package = {.kind = NODE_PACKAGE, .name = arena_str(l->work->arena, part)};
 
@@ -144,7 +157,8 @@ static void declare_file(struct linker *l)
 
 /* ---- resolving ---- */
 
-/* Replaces the name by the type's full name. */
+/* Returns the type that the declaration `user` means by *name, and replaces *name by the type's full name.
+ * Returns NULL if there is no such type. */
 static struct pb_node *resolve_type(struct schema_work *w, const struct pb_node *user, char **name,
                                     bool may_be_enum)
 {
@@ -159,7 +173,8 @@ static struct pb_node *resolve_type(struct schema_work *w, const struct pb_node 
     return NULL;
 }
 
-/* Gives the default the one notation that protoc writes. */
+/* Checks a field's default, and rewrites it in the one notation that protoc uses: 0x10 becomes 16, for
+ * example. */
 static bool resolve_default(struct schema_work *w, const struct pb_node *n)
 {
     PbField *f = n->field;
@@ -186,12 +201,15 @@ static bool resolve_default(struct schema_work *w, const struct pb_node *n)
     return true;
 }
 
+/* Resolves a field's type, its default, and the message that it extends. The parser leaves the type 0 for a
+ * name, because it can't tell a message from an enum. */
 static bool resolve_field(struct schema_work *w, struct pb_file *file, struct pb_node *n)
 {
     PbField *f = n->field;
 
     if (f->type < 0 || f->type >= PB_TYPES || f->label < PB_OPTIONAL || f->label > PB_REPEATED)
         return pb_fail(w, n, "has an unknown type or label");
+    /* Only map<K, V> is repeated without a label. */
     n->has_map_syntax = f->label == PB_REPEATED && !f->has_label;
     f->has_type = f->has_label = true;
     if (f->type == 0 || f->type == PB_MESSAGE || f->type == PB_ENUM || f->type == PB_GROUP) {
@@ -210,6 +228,8 @@ static bool resolve_field(struct schema_work *w, struct pb_file *file, struct pb
     return !f->has_default_value || resolve_default(w, n);
 }
 
+/* Refuses a name that the file or one of its imports declares already. Only a package may be in several
+ * files. */
 static bool check_unique(struct schema_work *w, const struct pb_node *n)
 {
     const struct pb_files imports = {{.v = n->file->visible.v + 1, .n = n->file->visible.n - 1}};

@@ -36,7 +36,9 @@ void pb_index_add(struct schema_work *w, struct pb_index *index, const char *nam
 
 static int compare_key(const struct pb_key *key, const char *name, int32_t number)
 {
-    return key->number == number ? strcmp(key->name, name) : key->number < number ? -1 : 1;
+    if (key->number != number)
+        return key->number < number ? -1 : 1;
+    return strcmp(key->name, name);
 }
 
 static int compare_keys(const void *left, const void *right)
@@ -55,7 +57,8 @@ void pb_index_sort(struct schema_work *w, struct pb_index *index)
 struct pb_node *pb_index_find(struct schema_work *w, const struct pb_index *index, const char *name,
                               int32_t number)
 {
-    int low = 0, high = index->n;
+    int low = 0;
+    int high = index->n;
 
     if (!schema_step(w, 2 + (int64_t)strlen(name) / 32))
         return NULL;
@@ -82,7 +85,8 @@ struct pb_node *pb_find(struct schema_work *w, const struct pb_files *files, con
 const struct pb_node *pb_find_global(struct schema_work *w, const struct pb_file *file, struct slice name,
                                      enum pb_kind kind)
 {
-    const char *text = arena_str(w->arena, name), *slash = strrchr(text, '/');
+    const char *text = arena_str(w->arena, name);
+    const char *slash = strrchr(text, '/');
     const struct pb_node *found =
         pb_find(w, &file->reachable, arena_printf(w->arena, ".%s", slash ? slash + 1 : text));
 
@@ -93,12 +97,14 @@ struct pb_node *pb_resolve(struct schema_work *w, const struct pb_node *scope, c
                            bool only_types)
 {
     const struct pb_files *files = &scope->file->visible;
-    const size_t len = strlen(name), first_len = strcspn(name, ".");
+    const size_t len = strlen(name);
+    const size_t first_len = strcspn(name, ".");
     char path[2 * PB_NAME_MAX + 2];
 
     if (name[0] == '.' || len > PB_NAME_MAX)
         return pb_find(w, files, name);
-    /* The innermost scope that has the name's first part decides. */
+    /* The innermost scope that has the name's first part decides. For the name B.C in the scope .a.M, this
+     * looks for .a.M.B, .a.B and .B. If .a.B is found first, the result is .a.B.C or nothing. */
     for (int at = snprintf(path, sizeof(path), "%s.", scope->full_name); at > 0; at--) {
         if (path[at - 1] != '.')
             continue;
@@ -128,7 +134,8 @@ const struct pb_node *pb_field(struct schema_work *w, const struct pb_file *file
 {
     const struct pb_node *found = pb_member(w, message, number);
 
-    /* Two versions of a message may be reachable, of which only one has extensions. */
+    /* Extensions are found by the message's name. Two versions of a message may be reachable, of which only
+     * one can have extensions, so this version is checked first. */
     if (message->file->is_proto3 || message->form != FORM_PLAIN)
         return found;
     for (int i = 0; i < file->reachable.n && !found; i++)
@@ -139,8 +146,9 @@ const struct pb_node *pb_field(struct schema_work *w, const struct pb_file *file
 bool pb_extends(struct schema_work *w, const struct pb_file *file, const struct pb_node *extension,
                 const struct pb_node *message)
 {
-    const struct pb_node *found =
-        extension && extension->kind == NODE_EXTENSION ? pb_field(w, file, message, extension->number) : NULL;
+    if (!extension || extension->kind != NODE_EXTENSION)
+        return false;
+    const struct pb_node *found = pb_field(w, file, message, extension->number);
 
     return found && strcmp(found->full_name, extension->full_name) == 0;
 }
@@ -194,11 +202,15 @@ const char *pb_type_text(struct schema_work *w, const struct pb_node *field)
 
 char *pb_camel_case(struct schema_work *w, const char *name)
 {
-    char *result = arena_alloc(w->arena, strlen(name) + 1), *to = result;
+    char *result = arena_alloc(w->arena, strlen(name) + 1);
+    char *to = result;
 
-    for (const char *c = name; *c; c++)
+    for (const char *c = name; *c; c++) {
+        const bool begins_word = c > name && c[-1] == '_';
+
         if (*c != '_')
-            *to++ = c > name && c[-1] == '_' && islower((uint8_t)*c) ? *c - 'a' + 'A' : *c;
+            *to++ = begins_word && islower((uint8_t)*c) ? *c - 'a' + 'A' : *c;
+    }
     return result;
 }
 

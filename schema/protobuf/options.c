@@ -1,6 +1,6 @@
-/* Options go from text to their encoding, and from there to their canonical text. So all notations of a value
- * give one text. */
-#include "schema/protobuf/passes.h"
+/* Converts the options of a declaration from their text to their binary encoding, and from there to their
+ * canonical text. Because of that detour, all notations of a value end as the same text. */
+#include "schema/protobuf/stages.h"
 #include "schema/protobuf/tokens.h"
 #include "schema/protobuf/wire.h"
 
@@ -13,6 +13,7 @@ struct options {
     struct pb_lexer lexer;
 };
 
+/* Returns the message whose fields are the standard options for this kind of declaration. */
 static const struct pb_node *options_type(const struct options *o, const struct pb_file *standard)
 {
     static const char *const NAMES[] = {
@@ -25,6 +26,7 @@ static const struct pb_node *options_type(const struct options *o, const struct 
     return pb_resolve(o->work, standard->root, NAMES[o->node->kind], true);
 }
 
+/* Resolves the name of a custom option, from the scope around the declaration. */
 static const struct pb_node *resolve(const struct options *o, const char *name)
 {
     return pb_resolve(o->work, o->node->parent ?: o->node, name, false);
@@ -34,6 +36,8 @@ static const struct pb_node *resolve(const struct options *o, const char *name)
 
 static bool encode_members(struct options *o, const struct pb_node *field, const struct pb_node *type);
 
+/* Consumes a name, and returns that field of `type`, or NULL. A group is named by its type, and its field has
+ * that name in lower case. */
 static const struct pb_node *take_field(struct options *o, const struct pb_node *type)
 {
     const char *name = pb_take_word(&o->lexer);
@@ -45,6 +49,7 @@ static const struct pb_node *take_field(struct options *o, const struct pb_node 
     return field && field->field->type == PB_GROUP ? field : NULL;
 }
 
+/* Consumes a value, and appends it as the field. Returns false if the value doesn't fit the field's type. */
 static bool encode_value(struct options *o, const struct pb_node *field)
 {
     struct pb_lexer *l = &o->lexer;
@@ -63,7 +68,8 @@ static bool encode_value(struct options *o, const struct pb_node *field)
     return true;
 }
 
-/* A member in brackets is an extension, or the content of an Any. */
+/* Encodes a member whose name is in brackets: an extension, or the content of an Any. The [ is consumed
+ * already. */
 static bool encode_bracketed(struct options *o, const struct pb_node *type)
 {
     const char *key = pb_take_key(&o->lexer);
@@ -76,10 +82,12 @@ static bool encode_bracketed(struct options *o, const struct pb_node *type)
         pb_put_bytes(&o->out, type->members.v[0], SLICE(key));
         return found && encode_members(o, type->members.v[1], found);
     }
-    found = found ?: resolve(o, key);
+    if (!found)
+        found = resolve(o, key);
     return pb_extends(o->work, o->node->file, found, type) && encode_value(o, found);
 }
 
+/* Consumes a value like { a: 1, b: 2 }, and appends it as `field`, which holds a message of this type. */
 static bool encode_members(struct options *o, const struct pb_node *field, const struct pb_node *type)
 {
     struct pb_lexer *l = &o->lexer;
@@ -98,11 +106,17 @@ static bool encode_members(struct options *o, const struct pb_node *field, const
     return ok && pb_close(o->work, &o->out, field, opened);
 }
 
+/* Encodes an option like (a).b.c = 1, which is short for (a) = { b: { c: 1 } }. Each call consumes one part
+ * of the name, which is a field of `type`, or in parentheses an extension. */
 static bool encode_path(struct options *o, const struct pb_node *type, int depth)
 {
     struct pb_lexer *l = &o->lexer;
-    const struct pb_node *field = pb_accept(l, "(") ? resolve(o, pb_take_name(l)) : take_field(o, type);
+    const struct pb_node *field;
 
+    if (pb_accept(l, "("))
+        field = resolve(o, pb_take_name(l));
+    else
+        field = take_field(o, type);
     if (!field || (pb_accept(l, ")") && !pb_extends(o->work, o->node->file, field, type)))
         return false;
     if (pb_accept(l, "="))
@@ -116,9 +130,10 @@ static bool encode_path(struct options *o, const struct pb_node *type, int depth
 static bool encode_line(struct options *o, const struct pb_node *type, struct slice line)
 {
     struct schema_work *w = o->work;
-    struct pb_lexer start = o->lexer = pb_lexer_begin(w, line);
+    struct pb_lexer start = pb_lexer_begin(w, line);
     const size_t len_before = o->out.len;
 
+    o->lexer = start;
     if (encode_path(o, type, 0))
         return true;
     /* Confluent's registry accepts a custom option whose file isn't imported. Such an option stays in the
@@ -155,46 +170,58 @@ static bool read_values(struct options *o, const struct pb_node *type, struct sl
            (!out->has_overwritten || pb_flaw(o->work, o->node, "sets an option twice"));
 }
 
+static bool describe_value(struct options *o, struct pb_value v, int depth);
+
+/* Appends the text of a value that is a message, like { a: 1, b: 2 }. The entry of a map always gets both its
+ * key and its value, because some libraries encode their zeros and some don't. */
+static bool describe_message(struct options *o, struct pb_value v, int depth)
+{
+    const bool is_entry = pb_is_map(v.field);
+    struct pb_values members;
+
+    if (!read_values(o, v.field->type, pb_bytes(v), &members))
+        return false;
+    bytes_printf(&o->out, "{");
+    for (int i = 0; i < (is_entry ? 2 : members.n); i++) {
+        const struct pb_value member =
+            is_entry ? pb_value_of(&members, v.field->type->members.v[i]) : members.v[i];
+        const struct pb_node *f = member.field;
+
+        bytes_printf(&o->out, i > 0 ? ", " : " ");
+        if (f->extendee)
+            bytes_printf(&o->out, "[%s]: ", f->full_name + 1);
+        else
+            bytes_printf(&o->out, "%s: ", f->field->type == PB_GROUP ? f->type->name : f->name);
+        if (!describe_value(o, member, depth + 1))
+            return false;
+    }
+    bytes_printf(&o->out, " }");
+    return true;
+}
+
+/* Appends the canonical text of an option's value. */
 static bool describe_value(struct options *o, struct pb_value v, int depth)
 {
     struct schema_work *w = o->work;
-    struct pb_values members;
 
     if (depth > PB_NESTING_MAX || o->out.len > SCHEMA_TEXT_MAX)
         return pb_fail(w, o->node, "has an option that is too large, or is nested too deeply");
     if (pb_is_numeric(v.field)) {
         const char *text = pb_literal_in_text(w, pb_literal_text(w, v.field, v.number));
 
-        bytes_printf(&o->out, "%s",
-                     strcmp(text, "-0") == 0 ? "-0.0" : text); /* an integer would lose the sign */
+        /* A parser would read -0 as an integer, and lose the sign. */
+        bytes_printf(&o->out, "%s", strcmp(text, "-0") == 0 ? "-0.0" : text);
     } else if (!pb_is_message(v.field)) {
         bytes_printf(&o->out, "\"%s\"", pb_escape(w, pb_bytes(v), v.field->field->type));
-    } else {
-        if (!read_values(o, v.field->type, pb_bytes(v), &members))
-            return false;
-        const bool is_entry = pb_is_map(v.field); /* some libraries write its zeros, and some don't */
-
-        bytes_printf(&o->out, "{");
-        for (int i = 0; i < (is_entry ? 2 : members.n); i++) {
-            const struct pb_value member =
-                is_entry ? pb_value_of(&members, v.field->type->members.v[i]) : members.v[i];
-            const struct pb_node *f = member.field;
-
-            bytes_printf(&o->out, i > 0 ? ", " : " ");
-            if (f->extendee)
-                bytes_printf(&o->out, "[%s]: ", f->full_name + 1);
-            else
-                bytes_printf(&o->out, "%s: ", f->field->type == PB_GROUP ? f->type->name : f->name);
-            if (!describe_value(o, member, depth + 1))
-                return false;
-        }
-        bytes_printf(&o->out, " }");
+    } else if (!describe_message(o, v, depth)) {
+        return false;
     }
     return schema_step(w, 5);
 }
 
-/* A descriptor has only an option's number, and a text needs its name. Unknown standard options pass, because
- * a client may be newer than weir. */
+/* Refuses a custom option that no imported file declares: a descriptor has only the option's number, and the
+ * stored text needs its name. Unknown standard options are tolerated, because a client may be newer than
+ * weir. */
 static bool check_declared(const struct options *o, const struct pb_node *type, struct slice rest)
 {
     for (struct pb_raw raw; pb_take_raw(o->work, &rest, &raw);) {
@@ -219,7 +246,8 @@ bool pb_options_describe(struct schema_work *w, const struct pb_file *standard, 
         const struct pb_node *f = values.v[i].field;
 
         o.out.len = 0;
-        if (f->extendee) /* with the first dot only if a nearer name hides it */
+        /* A custom option keeps the leading dot of its full name only if a nearer name would hide it. */
+        if (f->extendee)
             bytes_printf(&o.out, "(%s) = ", f->full_name + (resolve(&o, f->full_name + 1) == f));
         else
             bytes_printf(&o.out, "%s = ", f->name);

@@ -1,7 +1,8 @@
-/* The grammar of a .proto file. */
+/* Parses the text of a .proto file into a descriptor, by recursive descent. No function here returns an
+ * error: after the first one, the lexer acts as if the text had ended (tokens.h), so all loops end. */
 #include "base/containers/map.h"
 #include "base/text/utf8.h"
-#include "schema/protobuf/passes.h"
+#include "schema/protobuf/stages.h"
 #include "schema/protobuf/tokens.h"
 
 /* Adds an element to a repeated field of a descriptor, and returns its address. */
@@ -11,13 +12,13 @@
 /* Adds a new message of that type, and returns it. */
 #define ADD_NEW(l, owner, list, type) (*ADD(l, owner, list) = new_message(l, &pb_##type##__descriptor))
 
-/* Where declarations go. The file, too, collects its declarations in a message. */
+/* The place to which the parser adds declarations. The file, too, collects its declarations in a message. */
 struct scope {
     PbMessage *message;
     bool is_proto3;
     int depth;
-    bool is_oneof;
-    char *extendee;
+    bool is_oneof;  /* the fields belong to the message's latest oneof */
+    char *extendee; /* within `extend`, the name of the extended message; otherwise NULL */
 };
 
 static void parse_message(struct pb_lexer *l, struct scope outer, char *name);
@@ -30,6 +31,7 @@ static void *new_message(struct pb_lexer *l, const ProtobufCMessageDescriptor *t
     return message;
 }
 
+/* Consumes a string literal that is used as a name, such as that of an imported file. */
 static char *take_text(struct pb_lexer *l)
 {
     const struct slice s = pb_take_string(l);
@@ -49,7 +51,7 @@ static int32_t take_number(struct pb_lexer *l, int32_t min, int32_t max)
     return min;
 }
 
-/* Takes an option or an empty statement, which most blocks allow. */
+/* Consumes an option or an empty statement, which most blocks allow. Returns false if neither is next. */
 static bool accept_option(struct pb_lexer *l, ProtobufCBinaryData *options)
 {
     if (!pb_accept(l, "option"))
@@ -63,19 +65,24 @@ static void parse_default(struct pb_lexer *l, PbField *f)
 {
     struct slice value;
 
+    /* A descriptor has the default of a string unescaped, and that of bytes escaped. */
     if (f->type == PB_STRING) {
         value = pb_take_string(l);
-    } else {
-        const char *text =
-            f->type == PB_BYTES ? pb_escape(l->work, pb_take_string(l), PB_BYTES) : pb_take_literal(l);
+    } else if (f->type == PB_BYTES) {
+        const char *escaped = pb_escape(l->work, pb_take_string(l), PB_BYTES);
 
-        value = SLICE(text);
+        value = SLICE(escaped);
+    } else {
+        const char *literal = pb_take_literal(l);
+
+        value = SLICE(literal);
     }
     f->has_default_value = true;
     f->default_value = (ProtobufCBinaryData){value.len, value.p};
 }
 
-/* `f` is NULL unless the options are those of a field. */
+/* Parses a list of options in brackets, if one is next. `f` is NULL unless the options are those of a field.
+ * A field's `default` and `json_name` look like options, but have their own places in the descriptor. */
 static void parse_brackets(struct pb_lexer *l, ProtobufCBinaryData *options, PbField *f)
 {
     if (!pb_accept(l, "["))
@@ -98,6 +105,7 @@ static void parse_brackets(struct pb_lexer *l, ProtobufCBinaryData *options, PbF
 
 /* ---- fields ---- */
 
+/* Parses a field's type. For the name of a message or an enum, f->type ends as 0, and the linker sets it. */
 static void parse_type(struct pb_lexer *l, PbField *f)
 {
     for (f->type = PB_TYPES - 1; f->type > 0; f->type--)
@@ -106,6 +114,7 @@ static void parse_type(struct pb_lexer *l, PbField *f)
     f->type_name = pb_take_name(l);
 }
 
+/* Parses the `K, V>` of a map, and adds the message for the map's entries, which the caller names. */
 static PbMessage *parse_map_entry(struct pb_lexer *l, PbMessage *parent)
 {
     static const char OPTIONS[] = "map_entry = true\n";
@@ -123,12 +132,17 @@ static PbMessage *parse_map_entry(struct pb_lexer *l, PbMessage *parent)
     return entry;
 }
 
+/* Parses a field, an extension, a map or a group. The last two also declare a message. */
 static void parse_field(struct pb_lexer *l, struct scope s)
 {
-    PbField *f = s.extendee ? ADD_NEW(l, s.message, extensions, field) : ADD_NEW(l, s.message, fields, field);
+    PbField *f;
     PbMessage *entry = NULL;
-    int label = PB_REPEATED;
+    int label = PB_REPEATED; /* becomes 0 if the text has no label */
 
+    if (s.extendee)
+        f = ADD_NEW(l, s.message, extensions, field);
+    else
+        f = ADD_NEW(l, s.message, fields, field);
     while (label > 0 && !pb_accept(l, pb_labels[label]))
         label--;
     parse_type(l, f);
@@ -140,7 +154,10 @@ static void parse_field(struct pb_lexer *l, struct scope s)
         pb_refuse(l, "a map or a field of a oneof can't be optional, required or repeated");
     if (!label && !entry && !s.is_oneof && !s.is_proto3)
         pb_refuse(l, "in proto2, a field must be optional, required or repeated");
-    f->label = entry ? PB_REPEATED : label ?: PB_OPTIONAL;
+    if (entry)
+        f->label = PB_REPEATED;
+    else
+        f->label = label ?: PB_OPTIONAL;
     f->has_label = label != 0;
     f->has_proto3_optional = f->proto3_optional = s.is_proto3 && label == PB_OPTIONAL;
     f->extendee = s.extendee;
@@ -175,7 +192,8 @@ static void parse_oneof(struct pb_lexer *l, struct scope s)
         pb_refuse(l, "a oneof needs a field");
 }
 
-/* In a descriptor, each `optional` field of proto3 has a oneof of its own. */
+/* In a descriptor, each `optional` field of proto3 has a oneof of its own. As in protoc, the oneof of the
+ * field `id` is named _id, with an X in front for as long as that name is taken. */
 static void add_synthetic_oneofs(struct pb_lexer *l, PbMessage *m)
 {
     struct schema_work *w = l->work;
@@ -204,6 +222,7 @@ static void add_synthetic_oneofs(struct pb_lexer *l, PbMessage *m)
 
 /* ---- types ---- */
 
+/* Parses numbers like `5`, `5 to 9` or `5 to max`, for a message or an enum. */
 static PbRange *parse_range(struct pb_lexer *l, enum pb_kind kind)
 {
     const int32_t max = kind == NODE_ENUM ? INT32_MAX : PB_NUMBER_MAX;
@@ -212,16 +231,19 @@ static PbRange *parse_range(struct pb_lexer *l, enum pb_kind kind)
     r->end = r->start = take_number(l, kind == NODE_ENUM ? INT32_MIN : 1, max);
     if (pb_accept(l, "to"))
         r->end = pb_accept(l, "max") ? max : take_number(l, r->start, max);
-    r->end += kind == NODE_MESSAGE;
+    if (kind == NODE_MESSAGE) /* a descriptor excludes the end of a message's range, but not of an enum's */
+        r->end++;
     return r;
 }
 
-/* One of `m` and `e` is NULL. */
+/* Parses the reserved names or numbers of the message `m` or of the enum `e`. The other one is NULL. */
 static void parse_reserved(struct pb_lexer *l, PbMessage *m, PbEnum *e)
 {
     do {
-        if (l->kind == TOKEN_STRING)
-            *(m ? ADD(l, m, reserved_names) : ADD(l, e, reserved_names)) = take_text(l);
+        if (l->kind == TOKEN_STRING && m)
+            *ADD(l, m, reserved_names) = take_text(l);
+        else if (l->kind == TOKEN_STRING)
+            *ADD(l, e, reserved_names) = take_text(l);
         else if (m)
             *ADD(l, m, reserved_ranges) = parse_range(l, NODE_MESSAGE);
         else
@@ -262,7 +284,8 @@ static void parse_enum(struct pb_lexer *l, PbEnum *e)
     }
 }
 
-/* Takes a statement that both a file and a message may have. */
+/* Consumes a statement that both a file and a message may have. Returns false if no such statement is
+ * next. */
 static bool accept_declaration(struct pb_lexer *l, struct scope s)
 {
     if (pb_accept(l, "message")) {
@@ -304,7 +327,7 @@ static void parse_message(struct pb_lexer *l, struct scope outer, char *name)
 
 /* ---- the file ---- */
 
-/* Returns true for a stream. */
+/* Parses a method's request or response, like `(stream Order)`. Returns true for a stream. */
 static bool parse_argument(struct pb_lexer *l, char **type)
 {
     pb_expect(l, "(");
@@ -349,7 +372,8 @@ static void parse_import(struct pb_lexer *l, PbFile *file)
 
 PbFile *pb_parse(struct schema_work *w, struct slice text)
 {
-    struct pb_lexer lexer = pb_lexer_begin(w, text), *l = &lexer;
+    struct pb_lexer lexer = pb_lexer_begin(w, text);
+    struct pb_lexer *l = &lexer;
     PbFile *file = new_message(l, &pb_file__descriptor);
     PbMessage top = PB_MESSAGE__INIT;
 

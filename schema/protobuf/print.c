@@ -1,7 +1,7 @@
-/* The canonical and the normalized text, and the outline by which two files are compared.
- * Records name their message by its index, so messages keep their places in both texts, or printing fails.
- * Only the entries of maps may swap places, because no record is one. */
-#include "schema/protobuf/passes.h"
+/* Prints a .proto file: its canonical text, its normalized text, or the "outline" by which two files are
+ * compared. A record names its message by an index, so each message must keep its place in both texts, or
+ * else printing fails. Only the entries of maps may swap places, because no record is such an entry. */
+#include "schema/protobuf/stages.h"
 #include "schema/protobuf/tokens.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@ struct printer {
     size_t len_max;
     struct pb_layout layout;
     int depth;
-    int next_index;              /* that the text gives to the next message of this scope */
+    int next_index;              /* the index that the text gives to the next message of this scope */
     const struct pb_node *moved; /* the first message that has another index in the text */
 };
 
@@ -37,7 +37,9 @@ static int compare_numbers(const void *left, const void *right)
 {
     const struct pb_node *a = *(struct pb_node *const *)left, *b = *(struct pb_node *const *)right;
 
-    return a->number == b->number ? a->order - b->order : a->number < b->number ? -1 : 1;
+    if (a->number != b->number)
+        return a->number < b->number ? -1 : 1;
+    return a->order - b->order;
 }
 
 static int compare_numbers_and_names(const void *left, const void *right)
@@ -51,7 +53,9 @@ static int compare_ranges(const void *left, const void *right)
 {
     const PbRange *a = *(PbRange *const *)left, *b = *(PbRange *const *)right;
 
-    return a->start == b->start ? (a->end > b->end) - (a->end < b->end) : a->start < b->start ? -1 : 1;
+    if (a->start != b->start)
+        return a->start < b->start ? -1 : 1;
+    return (a->end > b->end) - (a->end < b->end);
 }
 
 static int compare_texts(const void *a, const void *b)
@@ -59,7 +63,7 @@ static int compare_texts(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* Returns an array of pointers in the order of the layout. */
+/* Returns a sorted copy of an array of pointers if the layout is sorted, or else the array itself. */
 static void *in_order(struct printer *p, void *pointers, size_t n, int (*compare)(const void *, const void *))
 {
     if (p->layout.is_sorted && n > 1) {
@@ -69,15 +73,17 @@ static void *in_order(struct printer *p, void *pointers, size_t n, int (*compare
     return pointers;
 }
 
+/* Returns the nodes of one kind, in the order in which they are printed. Fields aren't sorted if one of them
+ * is a group, because a group is also a message, and so must keep its place. */
 static struct pb_nodes select_nodes(struct printer *p, const struct pb_nodes *from, enum pb_kind kind)
 {
     struct pb_nodes list = {0};
-    bool has_group = false; /* it is a message, and so can't move */
+    bool has_group = false;
 
-    for (int i = 0; i < from->n; i++) {
-        if (from->v[i]->kind == kind) {
-            *vector_add(p->work->arena, &list) = from->v[i];
-            has_group |= from->v[i]->type && from->v[i]->field->type == PB_GROUP;
+    each_value (n, *from) {
+        if (n->kind == kind) {
+            *vector_add(p->work->arena, &list) = n;
+            has_group |= n->type && n->field->type == PB_GROUP;
         }
     }
     if (!has_group)
@@ -93,6 +99,8 @@ static void print_options(struct printer *p, const struct pb_node *n)
         BEGIN_LINE(p, "option %s;\n", option_text);
 }
 
+/* Prints the options in brackets, if there are any. For a field, `f` is its descriptor, whose default and
+ * unusual JSON name come first. Otherwise `f` is NULL. */
 static void print_brackets(struct printer *p, const struct pb_node *n, const PbField *f)
 {
     int count = 0;
@@ -142,7 +150,7 @@ static void print_reserved(struct printer *p, enum pb_kind kind, PbRange **range
 
 /* ---- declarations ---- */
 
-/* The field whose text declares this message, or NULL. */
+/* Returns the map or group whose text declares this message, or NULL if the message is printed by itself. */
 static const struct pb_node *declaring_field(const struct printer *p, const struct pb_node *message)
 {
     return message->is_spelled_out && !p->layout.is_outline ? NULL : message->owner;
@@ -151,17 +159,22 @@ static const struct pb_node *declaring_field(const struct printer *p, const stru
 static void print_field(struct printer *p, const struct pb_node *n)
 {
     const bool is_group = n->field->type == PB_GROUP;
+    /* A map whose entry is printed as a message of its own becomes a repeated field of that type. */
     const bool is_list_of_entries = pb_is_map(n) && declaring_field(p, n->type) != n;
     const enum pb_label label = is_list_of_entries ? PB_REPEATED : pb_written_label(n);
-    const char *type = is_group             ? "group"
-                       : is_list_of_entries ? n->type->full_name
-                                            : pb_type_text(p->work, n);
+    const char *type;
 
+    if (is_group)
+        type = "group";
+    else if (is_list_of_entries)
+        type = n->type->full_name;
+    else
+        type = pb_type_text(p->work, n);
     BEGIN_LINE(p, "%s%s%s %s = %d", pb_labels[label], label ? " " : "", type,
                is_group ? n->type->name : n->name, n->number);
     print_brackets(p, n, n->field);
     if (pb_is_map(n) && !is_list_of_entries)
-        p->next_index++;
+        p->next_index++; /* map<K, V> declares its entry here */
     if (is_group)
         print_block(p, n->type);
     else
@@ -214,12 +227,13 @@ static void print_all(struct printer *p, const struct pb_nodes *from, enum pb_ki
 {
     const struct pb_nodes list = select_nodes(p, from, kind);
 
-    for (int i = 0; i < list.n; i++)
-        print_node(p, list.v[i]);
+    each_value (n, list)
+        print_node(p, n);
 }
 
-/* The default stays first, and aliases keep their order. Confluent's normal form has lost both, so an outline
- * leaves them out. */
+/* Prints an enum's constants. Even in a sorted text the first constant stays first, because it is the
+ * default, and aliases keep their order. Confluent's normal form has lost both, so an outline keeps
+ * neither. */
 static void print_constants(struct printer *p, const struct pb_nodes *all)
 {
     const int n_fixed = p->layout.is_outline ? 0 : 1;
@@ -230,14 +244,16 @@ static void print_constants(struct printer *p, const struct pb_nodes *all)
         print_node(p, i < n_fixed ? all->v[i] : rest[i - n_fixed]);
 }
 
-/* Fields or extensions that are yet to be printed. A map or a group declares a message, so it waits for a
- * free place among those. */
+/* Fields or extensions that are yet to be printed. A map or a group also declares a message, so it must wait
+ * until the printer has come to that message's place among the other messages. */
 struct queue {
     struct pb_nodes nodes;
-    int next, free_places;
-    bool *is_oneof_done;
+    int next;
+    int free_places;     /* how many messages the waiting fields may declare now */
+    bool *is_oneof_done; /* by the index of the oneof */
 };
 
+/* Returns how many messages the text of a field or of a oneof declares, by its maps and groups. */
 static int count_own_types(const struct pb_node *n)
 {
     int count = n->type && n->type->owner == n && !n->type->is_spelled_out;
@@ -247,10 +263,13 @@ static int count_own_types(const struct pb_node *n)
     return count;
 }
 
+/* Prints from the queue until a field has to wait for a free place. A oneof is printed whole, in the place of
+ * its first field. */
 static void print_ready(struct printer *p, struct queue *q)
 {
     for (; q->next < q->nodes.n; q->next++) {
-        const struct pb_node *field = q->nodes.v[q->next], *n = field->oneof ?: field;
+        const struct pb_node *field = q->nodes.v[q->next];
+        const struct pb_node *n = field->oneof ?: field;
 
         if (field->oneof && q->is_oneof_done[field->field->oneof_index])
             continue;
@@ -263,19 +282,19 @@ static void print_ready(struct printer *p, struct queue *q)
     }
 }
 
-/* Confluent prints a message's oneofs after its other fields, and all fields before its messages. So a text
- * that Confluent has stored has lost these orders. */
+/* Prints a scope in Confluent's order: the plain fields, then the oneofs, and then the messages. A text that
+ * Confluent has stored has lost any other order, so a comparison must not depend on it. */
 static void print_outline(struct printer *p, const struct pb_node *n)
 {
     const struct pb_nodes fields = select_nodes(p, &n->members, NODE_FIELD);
     struct queue oneofs = {.free_places = INT32_MAX,
                            .is_oneof_done = arena_alloc(p->work->arena, (size_t)n->others.n)};
 
-    for (int i = 0; i < fields.n; i++) {
-        if (fields.v[i]->oneof)
-            *vector_add(p->work->arena, &oneofs.nodes) = fields.v[i];
+    each_value (field, fields) {
+        if (field->oneof)
+            *vector_add(p->work->arena, &oneofs.nodes) = field;
         else
-            print_node(p, fields.v[i]);
+            print_node(p, field);
     }
     print_ready(p, &oneofs);
     each_value (message, n->messages)
@@ -285,6 +304,8 @@ static void print_outline(struct printer *p, const struct pb_node *n)
     print_all(p, &n->others, NODE_EXTENSION);
 }
 
+/* Prints a scope so that each message keeps its index. Fields come as early as they can, but a map or a group
+ * only once all messages before its own type are printed. */
 static void print_in_places(struct printer *p, const struct pb_node *n)
 {
     struct queue fields = {.nodes = select_nodes(p, &n->members, NODE_FIELD),
@@ -310,9 +331,14 @@ static void print_in_places(struct printer *p, const struct pb_node *n)
 
 static void print_scope(struct printer *p, const struct pb_node *n)
 {
-    (p->layout.is_outline ? print_outline : print_in_places)(p, n);
+    if (p->layout.is_outline)
+        print_outline(p, n);
+    else
+        print_in_places(p, n);
 }
 
+/* Prints the braces and the contents of a message, an enum, a oneof, a service or a method. Notes the first
+ * message whose index would change. */
 static void print_block(struct printer *p, const struct pb_node *n)
 {
     PUT(p, " {\n");

@@ -14,7 +14,7 @@ void *pb_grow(struct schema_work *w, void *array, size_t n, size_t more, size_t 
 
     while (capacity < n + more)
         capacity *= 2;
-    if (n > capacity / 2)
+    if (n > capacity / 2) /* the array has this capacity already */
         return array;
     void *grown = arena_alloc(w->arena, capacity * size);
 
@@ -67,7 +67,8 @@ void pb_expected(struct pb_lexer *l, const char *what)
                               l->kind == TOKEN_STRING ? "a string" : found));
 }
 
-/* Returns the length of the blank or the comment with which `s` begins. */
+/* Returns the length of the blank or the comment with which `s` begins. Returns 0 if there is neither, and
+ * for a comment that doesn't end. */
 static size_t blank_len(struct slice s)
 {
     size_t n = 2;
@@ -84,6 +85,7 @@ static size_t blank_len(struct slice s)
     return n < s.len ? n + 2 : 0;
 }
 
+/* Returns true if the byte at `at` continues a number. A sign does so only in an exponent, as in 1e-5. */
 static bool is_in_number(struct slice s, size_t at)
 {
     const uint8_t c = byte_at(s, at);
@@ -91,6 +93,7 @@ static bool is_in_number(struct slice s, size_t at)
     return is_in_word(c) || c == '.' || ((c == '+' || c == '-') && (s.p[at - 1] | 0x20) == 'e');
 }
 
+/* Moves to the next token, past any blanks and comments. */
 static void advance(struct pb_lexer *l)
 {
     struct slice s = l->rest;
@@ -103,7 +106,7 @@ static void advance(struct pb_lexer *l)
 
     n = s.len > 0;
     l->kind = s.len > 0 ? TOKEN_SYMBOL : TOKEN_END;
-    if (isdigit(byte_at(s, c == '.'))) {
+    if (isdigit(c) || (c == '.' && isdigit(byte_at(s, 1)))) {
         l->kind = TOKEN_NUMBER;
         while (is_in_number(s, n))
             n++;
@@ -120,6 +123,8 @@ static void advance(struct pb_lexer *l)
             return;
         }
     }
+    /* If the budget is exceeded, this only stops the lexer: the work reports its limit instead of the
+     * message. */
     if (!schema_step(l->work, TOKEN_STEPS + (int64_t)(l->rest.len - s.len + n) / 8) ||
         slice_starts_with(s, "/*")) {
         pb_refuse(l, "a comment doesn't end");
@@ -131,8 +136,8 @@ static void advance(struct pb_lexer *l)
 
 struct pb_lexer pb_lexer_begin(struct schema_work *w, struct slice text)
 {
-    const size_t mark = slice_starts_with(text, "\xef\xbb\xbf") ? 3 : 0;
-    struct pb_lexer l = {.work = w, .rest = slice_of(text.p + mark, text.len - mark), .line = 1};
+    const size_t bom_len = slice_starts_with(text, "\xef\xbb\xbf") ? 3 : 0; /* UTF-8's byte order mark */
+    struct pb_lexer l = {.work = w, .rest = slice_of(text.p + bom_len, text.len - bom_len), .line = 1};
 
     advance(&l);
     return l;
@@ -231,15 +236,20 @@ struct slice pb_take_string(struct pb_lexer *l)
 
 static void copy_value(struct pb_lexer *l, ProtobufCBinaryData *out, int depth);
 
+/* Copies the members of a message's value up to `closer`, in the one notation that options.c reads. The input
+ * may leave out colons and commas, and may have lists: `a: [1, 2]` becomes `a: 1, a: 2`. */
 static void copy_members(struct pb_lexer *l, const char *closer, ProtobufCBinaryData *out, int depth)
 {
     int n = 0;
 
     append(l, out, SLICE("{"));
     while (pb_until(l, closer)) {
-        const char *name =
-            pb_accept(l, "[") ? arena_printf(l->work->arena, "[%s]", pb_take_key(l)) : pb_take_word(l);
+        const char *name;
 
+        if (pb_accept(l, "["))
+            name = arena_printf(l->work->arena, "[%s]", pb_take_key(l));
+        else
+            name = pb_take_word(l);
         pb_accept(l, ":");
         const bool is_list = pb_accept(l, "[");
 
@@ -266,25 +276,29 @@ static void copy_value(struct pb_lexer *l, ProtobufCBinaryData *out, int depth)
         copy_members(l, "}", out, depth);
     } else if (pb_accept(l, "<")) {
         copy_members(l, ">", out, depth);
-    } else {
-        const char *text =
-            l->kind != TOKEN_STRING
-                ? pb_take_literal(l)
-                : arena_printf(l->work->arena, "\"%s\"", pb_escape(l->work, pb_take_string(l), PB_STRING));
+    } else if (l->kind == TOKEN_STRING) {
+        const char *quoted =
+            arena_printf(l->work->arena, "\"%s\"", pb_escape(l->work, pb_take_string(l), PB_STRING));
 
-        append(l, out, SLICE(text));
+        append(l, out, SLICE(quoted));
+    } else {
+        const char *literal = pb_take_literal(l);
+
+        append(l, out, SLICE(literal));
     }
 }
 
 void pb_take_option(struct pb_lexer *l, ProtobufCBinaryData *out)
 {
     do {
-        const bool is_custom = pb_accept(l, "(");
-        const char *part =
-            is_custom ? arena_printf(l->work->arena, "(%s)", pb_take_name(l)) : pb_take_word(l);
+        const char *part;
 
-        if (is_custom)
+        if (pb_accept(l, "(")) { /* a custom option */
+            part = arena_printf(l->work->arena, "(%s)", pb_take_name(l));
             pb_expect(l, ")");
+        } else {
+            part = pb_take_word(l);
+        }
         append(l, out, SLICE(part));
         append(l, out, SLICE(pb_at(l, ".") ? "." : " = "));
     } while (pb_accept(l, "."));
@@ -295,21 +309,30 @@ void pb_take_option(struct pb_lexer *l, ProtobufCBinaryData *out)
 
 /* ---- strings ---- */
 
-/* Only the first six are ever written. */
+/* The letters that may follow a backslash, and the bytes that they stand for. pb_escape() writes only the
+ * first six. */
 static const char ESCAPES[] = "nrt\"'\\abfv?", ESCAPED[] = "\n\r\t\"'\\\a\b\f\v?";
 enum { WRITTEN_ESCAPES = 6 };
 
-/* Returns -1 if there are fewer than `min` digits. */
+/* Consumes up to `max` digits at *at, and returns their value. Returns -1 if there are fewer than `min`
+ * digits. */
 static int64_t take_digits(struct slice s, size_t *at, int base, int min, int max)
 {
     int64_t value = 0;
     int n = 0;
 
-    for (int digit; n < max && (digit = hex_digit(byte_at(s, *at))) >= 0 && digit < base; n++, ++*at)
+    for (; n < max; n++, ++*at) {
+        const int digit = hex_digit(byte_at(s, *at));
+
+        if (digit < 0 || digit >= base)
+            break;
         value = value * base + digit;
+    }
     return n < min ? -1 : value;
 }
 
+/* Consumes the digits of a \u or \U escape, and returns the character, or -1 if it is invalid. A pair of
+ * UTF-16 surrogates in two escapes is one character. */
 static int64_t take_character(struct slice s, size_t *at, int n_digits)
 {
     const int64_t c = take_digits(s, at, 16, n_digits, n_digits);
@@ -356,7 +379,8 @@ struct slice pb_unescape(struct schema_work *w, struct slice text)
 const char *pb_escape(struct schema_work *w, struct slice text, enum pb_type type)
 {
     const bool is_text = type == PB_STRING && utf8_ok(text);
-    char *result = arena_alloc(w->arena, 4 * text.len + 1), *to = result;
+    char *result = arena_alloc(w->arena, 4 * text.len + 1); /* the longest escape is like \377 */
+    char *to = result;
 
     for (size_t i = 0; i < text.len; i++) {
         const uint8_t c = text.p[i];
@@ -386,9 +410,12 @@ bool pb_integer_read(const char *text, int base, enum pb_type type, uint64_t *ou
     uint64_t value = 0;
 
     text += is_negative;
-    if (base == 0)
-        base = text[0] != '0' ? 10 : (text[1] | 0x20) == 'x' ? 16 : 8;
-    text += base == 16 ? 2 : 0;
+    if (base == 0 && text[0] != '0')
+        base = 10;
+    else if (base == 0)
+        base = text[1] == 'x' || text[1] == 'X' ? 16 : 8;
+    if (base == 16)
+        text += 2;
     do {
         const int digit = hex_digit((uint8_t)*text);
 
@@ -409,16 +436,19 @@ union real {
 
 uint64_t pb_real_bits(double value, enum pb_type type)
 {
-    return type == PB_FLOAT ? (union real){.narrow = (float)value}.narrow_bits
-                            : (union real){.wide = value}.wide_bits;
+    if (type == PB_FLOAT)
+        return (union real){.narrow = (float)value}.narrow_bits;
+    return (union real){.wide = value}.wide_bits;
 }
 
 double pb_real(uint64_t bits, enum pb_type type)
 {
-    return type == PB_FLOAT ? (union real){.narrow_bits = (uint32_t)bits}.narrow
-                            : (union real){.wide_bits = bits}.wide;
+    if (type == PB_FLOAT)
+        return (union real){.narrow_bits = (uint32_t)bits}.narrow;
+    return (union real){.wide_bits = bits}.wide;
 }
 
+/* Reads the literal of a float or a double, which may end with an f. All NaNs get the same bits. */
 static bool read_real(const char *text, enum pb_type type, uint64_t *out)
 {
     const bool is_negative = *text == '-';
@@ -451,6 +481,8 @@ bool pb_literal_read(struct schema_work *w, const struct pb_node *field, const c
            (type != PB_ENUM || field->type->file->is_proto3 || pb_member(w, field->type, (int32_t)*out));
 }
 
+/* Formats a float or a double as protoc does: with 6 or 15 digits if those give the same number again, or
+ * else with 9 or 17. */
 static const char *real_text(struct schema_work *w, uint64_t bits, enum pb_type type)
 {
     const double value = pb_real(bits, type);

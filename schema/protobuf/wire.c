@@ -35,6 +35,8 @@ static bool take_number(struct slice *rest, enum pb_wire wire, uint64_t *out)
     return true;
 }
 
+/* Consumes a group's fields and its end tag, and sets group->bytes to the fields. A group has no length, so
+ * its end is found only by reading all its fields. */
 static bool take_group(struct schema_work *w, struct slice *rest, struct pb_raw *group)
 {
     struct pb_raw inner;
@@ -55,8 +57,11 @@ bool pb_take_raw(struct schema_work *w, struct slice *rest, struct pb_raw *out)
 {
     uint64_t key, len;
 
-    if (!schema_step(w, 1) || !take_number(rest, WIRE_VARINT, &key) || key < 8 || key > UINT32_MAX ||
-        (key & 7) > WIRE_FIXED32)
+    if (!schema_step(w, 1) || !take_number(rest, WIRE_VARINT, &key))
+        return false;
+    /* A key has the wire type in its lowest three bits, and above them the field's number, which is never
+     * 0. */
+    if (key < 8 || key > UINT32_MAX || (key & 7) > WIRE_FIXED32)
         return false;
     *out = (struct pb_raw){.tag = (int32_t)(key >> 3), .wire = key & 7};
     if (out->wire == WIRE_LENGTH)
@@ -68,6 +73,7 @@ bool pb_take_raw(struct schema_work *w, struct slice *rest, struct pb_raw *out)
 
 /* ---- reading a message ---- */
 
+/* Converts a number as it is encoded to the value that a field of this type has. */
 static uint64_t number_from_wire(const struct pb_type_info *t, uint64_t n)
 {
     if (t->bits == 32)
@@ -79,6 +85,7 @@ static uint64_t number_from_wire(const struct pb_type_info *t, uint64_t n)
     return t->bits == 1 ? n != 0 : n;
 }
 
+/* Adds one value of a field. In proto2, a number that the field's enum doesn't declare is dropped. */
 static bool add_value(struct schema_work *w, const struct pb_node *field, const struct pb_raw *raw,
                       struct pb_values *out)
 {
@@ -98,6 +105,8 @@ static bool add_value(struct schema_work *w, const struct pb_node *field, const 
     return schema_step(w, VALUE_STEPS);
 }
 
+/* Adds the value of one encoded field, or all values of a packed list. A field with another wire type than
+ * the schema says is skipped, like an unknown field. */
 static bool add_field(struct schema_work *w, const struct pb_node *field, struct pb_raw raw,
                       struct pb_values *out)
 {
@@ -111,7 +120,8 @@ static bool add_field(struct schema_work *w, const struct pb_node *field, struct
     return true;
 }
 
-/* The fields of a oneof share one place. */
+/* Returns the number by which a value is sorted. All fields of a oneof share one place, so that their values
+ * stay in the order of the input, and the last one can win. */
 static int32_t place_of(const struct pb_value *v)
 {
     return (v->field->oneof ? v->field->oneof->members.v[0] : v->field)->number;
@@ -121,7 +131,9 @@ static int compare_places(const void *left, const void *right)
 {
     const struct pb_value *a = left, *b = right;
 
-    return place_of(a) == place_of(b) ? a->order - b->order : place_of(a) < place_of(b) ? -1 : 1;
+    if (place_of(a) != place_of(b))
+        return place_of(a) < place_of(b) ? -1 : 1;
+    return a->order - b->order;
 }
 
 static int compare_numbers(const void *left, const void *right)
@@ -150,7 +162,8 @@ struct pb_value pb_value_of(const struct pb_values *values, const struct pb_node
         .number = field->field->type == PB_ENUM ? (uint64_t)field->type->members.v[0]->number : 0};
 }
 
-/* Once the parts are joined, the next part would complete a field that is cut off. */
+/* Checks that each part of a message but the last consists of whole fields. After join(), a field that is cut
+ * off would go unnoticed, because the next part would complete it. */
 static bool check_parts(struct schema_work *w, const struct pb_value *parts, int n)
 {
     struct pb_raw raw;
@@ -162,7 +175,7 @@ static bool check_parts(struct schema_work *w, const struct pb_value *parts, int
     return true;
 }
 
-/* Encoded messages are merged by joining them. */
+/* Merges the occurrences of a message field. In protobuf, that is the same as joining their bytes. */
 static struct pb_value join(struct schema_work *w, const struct pb_value *parts, int n)
 {
     struct pb_value all = {.field = parts->field};
@@ -171,20 +184,23 @@ static struct pb_value join(struct schema_work *w, const struct pb_value *parts,
     for (int i = 0; i < n; i++)
         len += parts[i].len;
     all.p = arena_alloc(w->arena, len + 1);
-    for (int i = 0; i < n; all.len += parts[i++].len)
+    for (int i = 0; i < n; i++) {
         memcpy(all.p + all.len, parts[i].p, parts[i].len);
+        all.len += parts[i].len;
+    }
     return all;
 }
 
+/* An encoded entry of a map, with its decoded key. */
 struct entry {
     struct pb_value key, whole;
 };
 
 static int compare_keys(struct pb_value a, struct pb_value b)
 {
-    return pb_is_numeric(a.field)
-               ? ((int64_t)a.number > (int64_t)b.number) - ((int64_t)a.number < (int64_t)b.number)
-               : slice_cmp(pb_bytes(a), pb_bytes(b));
+    if (!pb_is_numeric(a.field))
+        return slice_cmp(pb_bytes(a), pb_bytes(b));
+    return ((int64_t)a.number > (int64_t)b.number) - ((int64_t)a.number < (int64_t)b.number);
 }
 
 static int compare_entries(const void *left, const void *right)
@@ -194,6 +210,8 @@ static int compare_entries(const void *left, const void *right)
     return compare_keys(a->key, b->key) ?: a->whole.order - b->whole.order;
 }
 
+/* Appends the `n` entries of a map to `out`, sorted by key. Of entries with the same key, only the last one
+ * is kept. An entry whose value is an unknown constant of proto2 is dropped. */
 static bool keep_entries(struct schema_work *w, const struct pb_file *file, const struct pb_value *run, int n,
                          struct pb_values *out)
 {
@@ -218,7 +236,8 @@ static bool keep_entries(struct schema_work *w, const struct pb_file *file, cons
     return true;
 }
 
-/* Keeps, in the same array, the values that count. */
+/* Sorts a message's values by field, and keeps only those that count, by the rules that wire.h gives for
+ * pb_read(). The result overwrites the same array. */
 static bool reduce(struct schema_work *w, const struct pb_file *file, struct pb_values *out)
 {
     const struct pb_values all = *out;
@@ -238,18 +257,20 @@ static bool reduce(struct schema_work *w, const struct pb_file *file, struct pb_
             while (at < end)
                 out->v[out->n++] = all.v[at++];
         } else if (end < all.n && place_of(&all.v[end]) == place_of(&last)) {
-            out->has_overwritten = true;
+            out->has_overwritten = true; /* another field of the same oneof follows */
         } else if (pb_is_message(last.field)) {
             if (!check_parts(w, all.v + at, end - at))
                 return false;
             out->v[out->n++] = end - at > 1 ? join(w, all.v + at, end - at) : last;
         } else {
+            const bool is_zero = pb_is_numeric(last.field) ? last.number == 0 : last.len == 0;
+
             out->has_overwritten |= end - at > 1;
-            if (pb_has_presence(last.field) || (pb_is_numeric(last.field) ? last.number : last.len) != 0)
+            if (pb_has_presence(last.field) || !is_zero)
                 out->v[out->n++] = last;
         }
     }
-    if (has_oneof)
+    if (has_oneof) /* the field that has won is still in the place of its oneof */
         qsort(out->v, (size_t)out->n, sizeof(*out->v), compare_numbers);
     return true;
 }

@@ -7,7 +7,7 @@
  *   - a repeated message …Entry with a key and a value is a MAP too */
 #include "base/time.h"
 #include "proto/varint.h"
-#include "schema/protobuf/passes.h"
+#include "schema/protobuf/stages.h"
 #include "schema/protobuf/tokens.h"
 #include "schema/protobuf/wire.h"
 #include "sql/formats/format.h"

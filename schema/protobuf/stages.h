@@ -1,12 +1,12 @@
-/* The passes that parse, check, print and use a .proto file. format.c runs them in order. Each pass is in the
- * .c file with its name, such as pb_link() in link.c.
+/* The stages that parse, check, print and use a .proto file. format.c runs them in order. Each stage is in
+ * the .c file with its name, such as pb_link() in link.c.
  *
- * Errors: a pass that fails returns NULL or false. The work (schema/work.h) then has an error message or an
+ * Errors: a stage that fails returns NULL or false. The work (schema/work.h) then has an error message or an
  *         exceeded limit. */
 #pragma once
 #include "schema/protobuf/model.h"
 
-/* ---- the passes that build a pb_file, in this order ---- */
+/* ---- the stages that build a pb_file, in this order ---- */
 
 /* Parses the text of a .proto file into a descriptor. The names of types aren't resolved yet, and stay as
  * they are written. The descriptor's `options` fields hold text for now: one option in each line, as
@@ -30,7 +30,7 @@ bool pb_options_describe(struct schema_work *w, const struct pb_file *standard, 
 void pb_place_messages(struct schema_work *w, struct pb_file *file, struct schema_sender sender,
                        bool is_from_text);
 
-/* ---- the passes that use a pb_file ---- */
+/* ---- the stages that use a pb_file ---- */
 
 struct pb_layout {
     bool is_sorted;

@@ -19,7 +19,8 @@ void backoff_wait(struct backoff *b, struct loop *loop)
 {
     int64_t ms = backoff_ms(b->failures, b->first_ms, b->max_ms);
 
-    b->failures += b->failures < INT32_MAX;
+    if (b->failures < INT32_MAX)
+        b->failures++;
     timer_set(loop, &b->timer, loop_now(loop) + ms * NS_PER_MS);
 }
 

@@ -25,7 +25,7 @@ void host_lookup_start(struct loop *here, struct pool_queue *dialing, struct loo
         return;
     }
     l->n = 0;
-    l->err = E_CANCELED;
+    l->err = E_CANCELED; /* This result stays if the job is canceled before it runs. */
     pool_call(here, dialing, &l->job, resolve_host, on_resolved);
 }
 

@@ -15,6 +15,7 @@ struct reader {
     const char *fault; /* the first mistake in the text */
 };
 
+/* Notes a mistake in the text, unless there is an earlier one, and returns false. */
 static bool reject(struct reader *r, const char *fault)
 {
     if (!r->fault)
@@ -29,7 +30,8 @@ static bool is_comment(const char *at)
 
 static void skip_blanks_and_comments(struct reader *r)
 {
-    for (r->at += strspn(r->at, BLANKS); is_comment(r->at); r->at += strspn(r->at, BLANKS)) {
+    r->at += strspn(r->at, BLANKS);
+    while (is_comment(r->at)) {
         if (r->at[1] == '/') {
             r->at += strcspn(r->at, "\r\n");
         } else {
@@ -37,6 +39,7 @@ static void skip_blanks_and_comments(struct reader *r)
 
             r->at = end ? end + 2 : r->at + strlen(r->at);
         }
+        r->at += strspn(r->at, BLANKS);
     }
 }
 
@@ -55,19 +58,22 @@ static bool take(struct reader *r, char c)
     return true;
 }
 
-/* The character that a backslash and `c` stand for. */
+/* Returns the character that a backslash followed by `c` stands for. */
 static char unescape(char c)
 {
-    static const char letters[] = "abfnrtv", controls[] = "\a\b\f\n\r\t\v";
+    static const char letters[] = "abfnrtv";
+    static const char controls[] = "\a\b\f\n\r\t\v";
     const char *found = strchr(letters, c);
 
     return found ? controls[found - letters] : c;
 }
 
+/* Reads a text in single or double quotes, and decodes its escapes. Returns NULL if the closing quote is
+ * missing. */
 static const char *read_quoted(struct reader *r)
 {
-    const char quote = *r->at, *end = r->at + 1;
-    char *word, *to;
+    const char quote = *r->at;
+    const char *end = r->at + 1;
 
     while (*end && *end != quote)
         end += *end == '\\' && end[1] ? 2 : 1;
@@ -75,24 +81,34 @@ static const char *read_quoted(struct reader *r)
         reject(r, "a closing quote is missing");
         return NULL;
     }
-    to = word = arena_alloc(r->arena, (size_t)(end - r->at));
-    for (r->at++; r->at < end; r->at++)
-        *to++ = *r->at == '\\' ? unescape(*++r->at) : *r->at;
+
+    char *word = arena_alloc(r->arena, (size_t)(end - r->at));
+    char *to = word;
+
+    for (r->at++; r->at < end; r->at++) {
+        if (*r->at == '\\')
+            *to++ = unescape(*++r->at);
+        else
+            *to++ = *r->at;
+    }
     r->at++;
     return word;
 }
 
-/* Reads a word, or a text in quotes. NULL: there is none. */
+/* Reads a word, or a text in quotes. Returns NULL if neither follows. */
 static const char *read_word(struct reader *r)
 {
-    const char *begin;
-
     skip_blanks_and_comments(r);
     if (*r->at == '"' || *r->at == '\'')
         return read_quoted(r);
-    for (begin = r->at; *r->at && !strchr(BLANKS "=;{}\"'", *r->at) && !is_comment(r->at);)
+
+    const char *begin = r->at;
+
+    while (*r->at && !strchr(BLANKS "=;{}\"'", *r->at) && !is_comment(r->at))
         r->at++;
-    return r->at > begin ? arena_str(r->arena, slice_of(begin, (size_t)(r->at - begin))) : NULL;
+    if (r->at == begin)
+        return NULL;
+    return arena_str(r->arena, slice_of(begin, (size_t)(r->at - begin)));
 }
 
 /* ---- Modules ---- */
@@ -107,6 +123,7 @@ static bool is_control_flag(const char *word)
     return false;
 }
 
+/* Reads: CLASS required name="value" ... ; */
 static bool read_module(struct reader *r, struct jaas *out)
 {
     *out = (struct jaas){.module = read_word(r)};
@@ -119,7 +136,9 @@ static bool read_module(struct reader *r, struct jaas *out)
 
         if (!o.name)
             return reject(r, "the semicolon at the end of a login module is missing");
-        if (!take(r, '=') || !(o.value = read_word(r)))
+        if (take(r, '='))
+            o.value = read_word(r);
+        if (!o.value)
             return reject(r, "an option has no value");
         if (out->n == OPTIONS_MAX)
             return reject(r, "a login module has too many options");
@@ -135,8 +154,8 @@ bool jaas_parse(const char *text, struct arena *a, struct jaas *out, char *why, 
     if (read_module(&r, out) && !is_at_end(&r))
         reject(&r, "something follows the semicolon");
     if (r.fault)
-        (void)snprintf(why, why_size, "%s; it must be: CLASS required name=\"value\" ... ;", r.fault);
-    return !r.fault;
+        return fail_because(why, why_size, "%s; it must be: CLASS required name=\"value\" ... ;", r.fault);
+    return true;
 }
 
 const char *jaas_option(const struct jaas *j, const char *name)
@@ -156,16 +175,17 @@ bool jaas_is_module(const struct jaas *j, const char *class)
 
 /* ---- Files ---- */
 
-/* The value of the last -DNAME=VALUE. null: there is none. */
+/* Returns the VALUE of the last -DNAME=VALUE among Java's options, or a null slice if there is none. */
 static struct slice java_property(const char *options, struct slice name)
 {
     struct slice value = SLICE_NULL;
 
     for (const char *at = options ? options : ""; *at; at += strspn(at, BLANKS)) {
-        size_t len = strcspn(at, BLANKS), before_value = strlen("-D=") + name.len;
+        const size_t len = strcspn(at, BLANKS);
+        const size_t before_value = strlen("-D=") + name.len;
+        const bool has_definition = len >= before_value && memcmp(at, "-D", 2) == 0;
 
-        if (len >= before_value && memcmp(at, "-D", 2) == 0 && memcmp(at + 2, name.p, name.len) == 0 &&
-            at[before_value - 1] == '=')
+        if (has_definition && memcmp(at + 2, name.p, name.len) == 0 && at[before_value - 1] == '=')
             value = slice_of(at + before_value, len - before_value);
         at += len;
     }
@@ -175,26 +195,39 @@ static struct slice java_property(const char *options, struct slice name)
 const char *jaas_file_path(const char *java_options, struct arena *a)
 {
     struct slice value = java_property(java_options, SLICE("java.security.auth.login.config"));
-    const char *path = value.len ? arena_str(a, value) : NULL;
 
-    if (path && *path == '=') /* tells Java to read no other file */
+    if (value.len == 0)
+        return NULL;
+
+    const char *path = arena_str(a, value);
+
+    if (*path == '=') /* A second = tells Java to read no other file. */
         path++;
-    if (path && strncmp(path, "file:", 5) == 0)
-        path += strncmp(path + 5, "//", 2) == 0 ? 7 : 5;
+    if (strncmp(path, "file://", strlen("file://")) == 0)
+        return path + strlen("file://");
+    if (strncmp(path, "file:", strlen("file:")) == 0)
+        return path + strlen("file:");
     return path;
 }
 
-/* Replaces each ${NAME} in a value. False: NAME isn't defined; such a text must not become a password. */
+/* Replaces each ${NAME} in *value by the Java property NAME. As in Java, ${/} is a slash. Returns false if a
+ * NAME isn't defined, because the text ${NAME} itself must not become a password. */
 static bool expand_properties(const char *java_options, struct arena *a, const char **value)
 {
-    const char *at = *value, *open, *close;
+    const char *at = *value;
     struct bytes text;
     bool ok = true;
 
     bytes_init(&text, a->heap);
-    while (ok && (open = strstr(at, "${")) && (close = strchr(open, '}'))) {
-        struct slice name = slice_of(open + 2, (size_t)(close - open - 2));
-        struct slice property = slice_is(name, "/") ? name : java_property(java_options, name);
+    while (ok) {
+        const char *open = strstr(at, "${");
+        const char *close = open ? strchr(open, '}') : NULL;
+
+        if (!close)
+            break;
+
+        const struct slice name = slice_of(open + 2, (size_t)(close - open - 2));
+        const struct slice property = slice_is(name, "/") ? name : java_property(java_options, name);
 
         ok = property.p != NULL;
         bytes_printf(&text, "%.*s%.*s", (int)(open - at), at, (int)property.len,
@@ -208,8 +241,8 @@ static bool expand_properties(const char *java_options, struct arena *a, const c
     return ok;
 }
 
-/* Reads "{ MODULE; ... };". `out` gets the options of all modules of the class. As in Kafka, those of an
- * earlier module count first. */
+/* Reads "{ MODULE; ... };". `out` gets the options of all modules of the class. As in Kafka, an earlier
+ * module's options win. So they are put last, because jaas_option() takes the last value of a name. */
 static bool read_section(struct reader *r, const char *class, struct jaas *out)
 {
     *out = (struct jaas){0};
@@ -228,11 +261,13 @@ static bool read_section(struct reader *r, const char *class, struct jaas *out)
             continue;
         if (out->n + later.n > OPTIONS_MAX)
             return reject(r, "a section has too many options");
-        for (int i = 0; i < out->n; i++)
-            *vector_add(r->arena, &later) = out->v[i];
+        each_value (option, *out)
+            *vector_add(r->arena, &later) = option;
         *out = later;
     }
-    return take(r, ';') || reject(r, "a semicolon must follow the } at the end of a section");
+    if (!take(r, ';'))
+        return reject(r, "a semicolon must follow the } at the end of a section");
+    return true;
 }
 
 static const char *listener_section_name(const char *listener, struct arena *a)
@@ -245,11 +280,14 @@ static const char *listener_section_name(const char *listener, struct arena *a)
     return name;
 }
 
+/* Reads all sections of a file. `out` gets the module from the listener's own section, or else from the
+ * general section. */
 static void read_sections(struct reader *r, const char *listener, const char *class, struct jaas *out)
 {
     const char *general = listener ? "KafkaServer" : "KafkaClient";
     const char *own = listener ? listener_section_name(listener, r->arena) : general;
-    bool has_own = false, has_general = false;
+    bool has_own = false;
+    bool has_general = false;
 
     while (!r->fault && !is_at_end(r)) {
         const char *name = read_word(r);
@@ -257,16 +295,22 @@ static void read_sections(struct reader *r, const char *listener, const char *cl
 
         if (!name) {
             reject(r, "the name of a section is missing");
-        } else if ((has_own && strcmp(name, own) == 0) || (has_general && strcmp(name, general) == 0)) {
-            reject(r, "an earlier section has the same name");
-        } else if (read_section(r, class, &module)) {
-            bool is_own = strcmp(name, own) == 0, is_general = strcmp(name, general) == 0;
-
-            if (is_own || (is_general && !has_own))
-                *out = module;
-            has_own |= is_own;
-            has_general |= is_general;
+            return;
         }
+
+        const bool is_own = strcmp(name, own) == 0;
+        const bool is_general = strcmp(name, general) == 0;
+
+        if ((is_own && has_own) || (is_general && has_general)) {
+            reject(r, "an earlier section has the same name");
+            return;
+        }
+        if (!read_section(r, class, &module))
+            return;
+        if (is_own || (is_general && !has_own))
+            *out = module;
+        has_own |= is_own;
+        has_general |= is_general;
     }
 }
 
@@ -293,11 +337,11 @@ bool jaas_file_find(const struct jaas_file *file, const char *listener, const ch
     read_sections(&r, listener, class, out);
     if (r.fault)
         return fail_because(why, why_size, "%s:%d: %s", file->path, line_number(file->text, r.at), r.fault);
-    for (int i = 0; i < out->n; i++)
-        if (!expand_properties(file->java_options, a, &out->v[i].value))
+    each (option, *out)
+        if (!expand_properties(file->java_options, a, &option->value))
             return fail_because(why, why_size,
                                 "%s: the option %s has a ${NAME}, but KAFKA_OPTS has no -DNAME=VALUE for it",
-                                file->path, out->v[i].name);
+                                file->path, option->name);
     return true;
 }
 

@@ -2,7 +2,7 @@
 
 static const int64_t KEEP_NS = (int64_t)SEEN_ADDRESS_MS * NS_PER_MS;
 
-/* The node's own slot, or else the oldest. */
+/* Returns the node's own slot, or else the slot that expires first. */
 static struct seen_slot *choose_slot(struct seen_addresses *s, int32_t node)
 {
     struct seen_slot *oldest = s->slots;
@@ -21,7 +21,7 @@ void seen_addresses_add(struct seen_addresses *s, const struct seen_address *a)
     struct seen_slot *p = choose_slot(s, a->node);
     uint64_t ip[2];
 
-    if (ip_is_loopback(a->ip) || a->at + KEEP_NS <= p->until)
+    if (ip_is_loopback(a->ip) || a->at + KEEP_NS <= p->until) /* The slot may have newer news. */
         return;
     memcpy(ip, a->ip, sizeof(ip));
     if (p->node != a->node || p->ip[0] != ip[0] || p->ip[1] != ip[1]) {
@@ -34,6 +34,8 @@ void seen_addresses_add(struct seen_addresses *s, const struct seen_address *a)
     p->until = a->at + KEEP_NS;
 }
 
+/* Copies a slot to *out. Returns false if the entry has expired, or if another thread has changed the slot
+ * meanwhile. */
 static bool read_slot(const struct seen_slot *p, int64_t now, struct seen_address *out)
 {
     const unsigned changes = p->changes;
@@ -54,17 +56,24 @@ int seen_addresses_list(const struct seen_addresses *s, int64_t now,
     return n;
 }
 
+static bool find_node(const struct seen_addresses *s, int32_t node, int64_t now, struct seen_address *out)
+{
+    for (int i = 0; i < SEEN_ADDRESSES_MAX; i++)
+        if (read_slot(&s->slots[i], now, out) && out->node == node)
+            return true;
+    return false;
+}
+
 bool seen_addresses_find_other(const struct seen_addresses *s, int32_t node, int64_t now,
                                const struct addr *resolved, int n, uint8_t ip[IP_BYTES])
 {
-    struct seen_address a;
-    bool found = false;
+    struct seen_address seen;
 
-    for (int i = 0; s && i < SEEN_ADDRESSES_MAX && !found; i++)
-        found = read_slot(&s->slots[i], now, &a) && a.node == node;
-    for (int i = 0; i < n && found; i++)
-        found = memcmp(resolved[i].ip, a.ip, IP_BYTES) != 0;
-    if (found)
-        memcpy(ip, a.ip, IP_BYTES);
-    return found;
+    if (!s || !find_node(s, node, now, &seen))
+        return false;
+    for (int i = 0; i < n; i++)
+        if (memcmp(resolved[i].ip, seen.ip, IP_BYTES) == 0)
+            return false;
+    memcpy(ip, seen.ip, IP_BYTES);
+    return true;
 }

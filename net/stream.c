@@ -20,38 +20,38 @@ enum {
     CONTROL_BYTES_MAX = 4096, /* the limit on unsent TLS control messages for a peer that doesn't read */
 };
 
+/* The TLS layer of one stream. The "owner" is the code that uses the stream. */
 struct tls_link {
     struct stream *stream;
-    const struct sock_ops *ops; /* the owner's */
+    const struct sock_ops *ops; /* the owner's callbacks */
     struct pool_queue *handshakes, *file_reads;
     struct heap *heap;
     struct tls *tls;
-    enum tls_result handshake; /* the result of its last step */
-    bool open;                 /* the owner knows that the handshake is complete */
-    bool closing;              /* the owner has closed it */
-    bool dialled;              /* this is the client's side */
-    bool heard;                /* the peer has sent something; a port probe doesn't */
+    enum tls_result handshake; /* the result of the handshake's last step */
+    bool open;                 /* The owner has been told that the handshake is complete. */
+    bool closing;              /* The owner has closed the stream. */
+    bool dialled;              /* This is the client's side. */
+    bool heard;                /* The peer has sent something, which a probe of the port doesn't. */
     bool failed;
-    bool ended;      /* nothing more is sent */
-    bool stalled;    /* the owner had no buffer */
-    bool reading;    /* process_ciphertext() runs */
-    enum err why;    /* of the failure */
-    uint8_t *unread; /* received during the handshake, or while it was stalled */
+    bool ended;      /* Nothing more is sent. */
+    bool stalled;    /* The owner had no buffer. */
+    bool reading;    /* process_ciphertext() is running. */
+    enum err why;    /* the reason for `failed` */
+    uint8_t *unread; /* the bytes that were received during the handshake, or before a stall */
     size_t unread_at, unread_len;
-    struct timer again;
-    /* to send: not yet encrypted */
-    struct out *head, **tail;
-    int part; /* of head */
-    size_t off;
-    struct out *late;   /* sent after stream_close(): canceled at the end */
-    struct out *sealed; /* encrypted; the newest first */
-    struct bytes sending;
+    struct timer again;       /* goes on with `unread` after stream_resume_reading() */
+    struct out *head, **tail; /* the owner's sends that aren't encrypted yet */
+    int part;                 /* the next part of `head` to encrypt */
+    size_t off;               /* the bytes of that part that are encrypted */
+    struct out *late;         /* the sends after stream_close(), which are only canceled */
+    struct out *sealed;       /* the sends that are encrypted, newest first */
+    struct bytes sending;     /* the encrypted bytes that the socket is sending, as `wire` */
     struct part wire_part;
     struct out wire;
     bool writing;
     struct pool_job job;
     bool in_pool;
-    bool closed; /* the socket has closed, and the job hasn't ended yet */
+    bool closed; /* The socket has closed. The link lives on until its job has ended. */
     enum err closed_why;
 };
 
@@ -85,7 +85,8 @@ static void on_file_prefetched(struct msg *msg)
         link_flush(l);
 }
 
-/* If it fails, the next attempt to copy the piece fails the link. */
+/* Loads the rest of the current part into the page cache. After an error, the link gives up its queue for
+ * such reads, so that part_copy() fails the link instead of trying again. */
 static void prefetch_file_part(struct pool_job *job)
 {
     struct tls_link *l = container_of(job, struct tls_link, job);
@@ -95,21 +96,24 @@ static void prefetch_file_part(struct pool_job *job)
         l->file_reads = NULL;
 }
 
-/* Copies the next bytes of a part. Returns 0 if they must be read from disk first, or can't be read. */
+/* Copies the next bytes of a part, and returns how many. Returns 0 if the bytes must be read from the disk
+ * first, which a job then does, or if they can't be read, which fails the link. */
 static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, size_t capacity)
 {
-    size_t left = part_len(p) - l->off, n = min(left, capacity);
-    enum err err;
+    size_t n = min(part_len(p) - l->off, capacity);
 
     if (!p->file) {
         memcpy(to, p->mem.p + l->off, n);
         return n;
     }
-    err = file_peek(p->file, p->at + (int64_t)l->off, to, n, &n);
-    if (n > 0 && p->observer)
-        p->observer->copied(p->observer, slice_of(to, n));
-    if (n > 0)
+
+    const enum err err = file_peek(p->file, p->at + (int64_t)l->off, to, n, &n);
+
+    if (n > 0) {
+        if (p->observer)
+            p->observer->copied(p->observer, slice_of(to, n));
         return n;
+    }
     if (err == E_COLD && l->file_reads) {
         l->in_pool = true;
         pool_call(l->stream->sock.loop, l->file_reads, &l->job, prefetch_file_part, on_file_prefetched);
@@ -119,7 +123,7 @@ static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, s
     return 0;
 }
 
-/* Skips the parts and sends that have been encrypted. */
+/* Steps over the parts that are completely encrypted, and moves each complete send to l->sealed. */
 static void skip_encrypted_parts(struct tls_link *l)
 {
     while (l->head) {
@@ -140,8 +144,8 @@ static void skip_encrypted_parts(struct tls_link *l)
     }
 }
 
-/* Encrypts the next record. Small parts are copied together; a large one is encrypted without a copy.
- * It isn't inlined, so that its buffer is off the stack when link_flush() sends. */
+/* Encrypts the next TLS record. Small parts are copied together, and a large part is encrypted without a
+ * copy. This isn't inlined, so that its buffer is off the stack when link_flush() sends. */
 __attribute__((noinline)) static void encrypt_next_record(struct tls_link *l)
 {
     const struct part *p = &l->head->v[l->part];
@@ -168,13 +172,16 @@ __attribute__((noinline)) static void encrypt_next_record(struct tls_link *l)
         skip_encrypted_parts(l);
 }
 
+/* Completes the owner's sends whose bytes the socket has taken, and sends what has been queued since. An idle
+ * link frees its buffers. */
 static void on_ciphertext_sent(struct out *wire, enum err err)
 {
     struct tls_link *l = container_of(wire, struct tls_link, wire);
-    struct out *sent = NULL, *o;
+    struct out *sent = NULL;
+    struct out *o;
 
     l->ended |= err != E_OK;
-    while ((o = l->sealed)) { /* in the order in which they were sent */
+    while ((o = l->sealed)) { /* Reversing the list gives the order in which the owner has sent. */
         l->sealed = o->next;
         o->next = sent;
         sent = o;
@@ -192,51 +199,70 @@ static void on_ciphertext_sent(struct out *wire, enum err err)
     }
 }
 
-/* Encrypts the queued data, and sends it unless a send is in progress. */
+/* Returns true if the link has nothing more to encrypt before it closes the socket. */
+static bool is_ready_to_close(const struct tls_link *l)
+{
+    const bool has_more = l->open && (l->head || l->in_pool);
+
+    return l->failed || (l->closing && !has_more);
+}
+
+/* Hands the encrypted bytes to the socket. The two buffers are swapped, so that TLS can collect further bytes
+ * meanwhile. */
+static void send_ciphertext(struct tls_link *l, struct bytes *out)
+{
+    const struct bytes spare = l->sending;
+
+    l->sending = *out;
+    *out = spare;
+    out->len = 0;
+    l->wire_part = (struct part){.mem = bytes_slice(&l->sending), .len = l->sending.len};
+    l->wire = (struct out){.v = &l->wire_part, .n = 1, .done = on_ciphertext_sent};
+    l->writing = true;
+    sock_send(&l->stream->sock, &l->wire);
+}
+
+/* Encrypts the queued data and sends it, unless a send or a job is in progress. Closes the socket after the
+ * last bytes. */
 static void link_flush(struct tls_link *l)
 {
-    struct bytes *out = tls_output_buffer(l->tls), empty = l->sending;
-    bool last;
+    struct bytes *out = tls_output_buffer(l->tls);
 
     if (l->writing || l->ended || l->in_pool)
         return;
     while (l->open && l->head && !l->in_pool && !l->failed && out->len < STREAM_SEALED_MAX)
         encrypt_next_record(l);
-    last = l->failed || (l->closing && (!l->open || (!l->head && !l->in_pool)));
-    if (last && !l->failed)
+
+    const bool is_last = is_ready_to_close(l);
+
+    if (is_last && !l->failed)
         tls_send_close_notify(l->tls);
-    l->ended = last;
-    if (out->len) {
-        l->sending = *out;
-        *out = empty;
-        out->len = 0;
-        l->wire_part = (struct part){.mem = bytes_slice(&l->sending), .len = l->sending.len};
-        l->wire = (struct out){.v = &l->wire_part, .n = 1, .done = on_ciphertext_sent};
-        l->writing = true;
-        sock_send(&l->stream->sock, &l->wire);
-    }
-    if (last)
-        sock_close(&l->stream->sock); /* after the queued bytes */
+    l->ended = is_last;
+    if (out->len)
+        send_ciphertext(l, out);
+    if (is_last)
+        sock_close(&l->stream->sock); /* The socket sends its queued bytes first. */
 }
 
 /* ---- Receiving ---- */
 
-/* Hands decrypted bytes to the owner while it has buffer space. */
+/* Hands decrypted bytes to the owner, for as long as the owner supplies buffers. */
 static void deliver_plaintext(struct tls_link *l)
 {
     struct sock *s = &l->stream->sock;
 
     while (!l->closing && !l->failed) {
         struct slice buffer = l->ops->get_buffer(s);
-        enum tls_result r;
         size_t n;
 
-        if (l->closing)
+        if (l->closing) /* get_buffer() may have closed the stream. */
             return;
         l->stalled = buffer.len == 0;
         if (l->stalled)
             return;
-        r = tls_read(l->tls, buffer, &n);
+
+        const enum tls_result r = tls_read(l->tls, buffer, &n);
+
         if (r == TLS_MORE)
             return;
         if (r == TLS_DONE)
@@ -246,6 +272,15 @@ static void deliver_plaintext(struct tls_link *l)
     }
 }
 
+/* Closes the socket without waiting for the bytes that it hasn't sent. */
+static void close_at_once(struct tls_link *l)
+{
+    l->ended = true;
+    sock_close(&l->stream->sock);
+    sock_close(&l->stream->sock); /* The second call is what closes at once. */
+}
+
+/* Decrypts `in` for the owner, and then sends what the owner and TLS have queued meanwhile. */
 static void process_ciphertext(struct tls_link *l, struct slice in)
 {
     l->reading = true;
@@ -253,22 +288,24 @@ static void process_ciphertext(struct tls_link *l, struct slice in)
     if (l->open)
         deliver_plaintext(l);
     l->reading = false;
-    /* the peer keeps sending KeyUpdate requests and doesn't read the responses */
+    /* A peer that keeps sending KeyUpdate requests and doesn't read the responses would fill the memory. */
     if (l->writing && tls_output_buffer(l->tls)->len > CONTROL_BYTES_MAX) {
         link_fail(l, E_MALFORMED);
-        l->ended = true;
-        sock_close(&l->stream->sock);
-        sock_close(&l->stream->sock);
+        close_at_once(l);
     }
     link_flush(l);
 }
 
+/* Returns the buffer for encrypted bytes, or none while the link can't process any. If the owner's buffer is
+ * small, only about one record is read, because the link has to keep what the owner doesn't take. */
 static struct slice link_get_buffer(struct sock *s)
 {
     struct tls_link *l = link_from_sock(s);
+    const bool is_in_handshake_step = l->in_pool && !l->open;
+    const bool has_backlog = l->unread || l->stalled;
     size_t want = RECORD_BUFFER_BYTES;
 
-    if (l->closing || l->failed || l->unread || l->stalled || (l->in_pool && !l->open))
+    if (l->closing || l->failed || has_backlog || is_in_handshake_step)
         return SLICE_NULL;
     if (l->open) {
         struct slice buffer = l->ops->get_buffer(s);
@@ -281,6 +318,7 @@ static struct slice link_get_buffer(struct sock *s)
     return slice_of(loop_read_buffer(s->loop), want);
 }
 
+/* Copies received bytes out of the loop's read buffer, which other sockets use too. */
 static void keep_unread(struct tls_link *l, struct slice bytes)
 {
     l->unread = heap_resize(l->heap, NULL, bytes.len);
@@ -296,7 +334,6 @@ static void on_ciphertext_received(struct sock *s, size_t len)
 {
     struct tls_link *l = link_from_sock(s);
     struct slice in = slice_of(loop_read_buffer(s->loop), len);
-    size_t rest;
 
     l->heard = true;
     if (!l->open) {
@@ -305,19 +342,24 @@ static void on_ciphertext_received(struct sock *s, size_t len)
         return;
     }
     process_ciphertext(l, in);
-    rest = tls_unread_bytes(l->tls);
+
+    const size_t rest = tls_unread_bytes(l->tls);
+
     if (rest && !l->closing && !l->failed)
         keep_unread(l, slice_of(in.p + in.len - rest, rest));
     tls_receive_end(l->tls);
 }
 
+/* Processes the bytes that keep_unread() has kept, and lets the socket read on unless the owner stalls
+ * again. */
 static void process_unread_ciphertext(struct timer *timer)
 {
     struct tls_link *l = container_of(timer, struct tls_link, again);
-    size_t rest;
 
     process_ciphertext(l, slice_of(l->unread + l->unread_at, l->unread_len - l->unread_at));
-    rest = tls_unread_bytes(l->tls);
+
+    const size_t rest = tls_unread_bytes(l->tls);
+
     tls_receive_end(l->tls);
     l->unread_at = l->unread_len - rest;
     if (rest == 0) {
@@ -371,11 +413,12 @@ static void on_link_open(struct sock *s)
 {
     struct tls_link *l = link_from_sock(s);
 
-    if (l->dialled && !l->open && !l->closing) /* a client speaks first */
+    if (l->dialled && !l->open && !l->closing) /* The client sends the first message. */
         start_handshake_step(l);
 }
 
-/* `done` may send more, which is canceled too. */
+/* Cancels the sends of a list. A `done` may queue further sends in l->late, which is therefore canceled
+ * last. */
 static void cancel_sends(struct out **list)
 {
     struct out *o;
@@ -386,13 +429,16 @@ static void cancel_sends(struct out **list)
     }
 }
 
+/* Returns the error for ops->closed(). A peer that leaves in the middle of a handshake has refused the
+ * handshake, which is an error of TLS. A peer that leaves without sending a byte has only probed the port. */
 static enum err reason_for_close(const struct tls_link *l)
 {
-    bool peer_left = l->closed_why == E_EOF || l->closed_why == E_RESET;
+    const bool peer_left = l->closed_why == E_EOF || l->closed_why == E_RESET;
+    const bool is_in_handshake = l->handshake != TLS_DONE && (l->heard || l->dialled);
 
     if (l->failed)
         return l->why;
-    return peer_left && l->handshake != TLS_DONE && (l->heard || l->dialled) ? E_TLS : l->closed_why;
+    return peer_left && is_in_handshake ? E_TLS : l->closed_why;
 }
 
 static void notify_owner_and_free_link(struct tls_link *l)
@@ -467,11 +513,13 @@ bool stream_move_out(struct stream *s, int *ticket)
 {
     struct tls_link *l = s->tls;
 
-    if ((l && (l->writing || l->in_pool || l->failed)) || !sock_release(&s->sock, ticket))
+    if (l && (l->writing || l->in_pool || l->failed))
+        return false;
+    if (!sock_release(&s->sock, ticket))
         return false;
     if (l) {
         timer_stop(&l->again);
-        l->stalled = true;
+        l->stalled = true; /* until stream_resume_reading() on the new loop */
     }
     return true;
 }
@@ -510,7 +558,7 @@ void stream_resume_reading(struct stream *s)
     if (l->reading || l->closing || !l->stalled)
         return;
     l->stalled = false;
-    if (l->unread || tls_has_plaintext(l->tls))
+    if (l->unread || tls_has_plaintext(l->tls)) /* No callback may run inside this call, hence the timer. */
         timer_set(s->sock.loop, &l->again, loop_now(s->sock.loop));
     else
         sock_resume_reading(&s->sock);
@@ -520,21 +568,21 @@ void stream_close(struct stream *s)
 {
     struct tls_link *l = s->tls;
 
-    if (l && !l->open)
-        pool_cancel(&l->job); /* so that evicted connections leave the queue quickly */
     if (!l) {
         sock_close(&s->sock);
-    } else if (l->closed) {
-        return; /* ops->closed() comes soon */
-    } else if (!l->closing) {
-        l->closing = true;
-        if (!l->reading)
-            link_flush(l);
-    } else {
-        l->ended = true;
-        sock_close(&s->sock);
-        sock_close(&s->sock);
+        return;
     }
+    if (!l->open)
+        pool_cancel(&l->job); /* so that evicted connections leave the queue of handshakes quickly */
+    if (l->closed)            /* ops->closed() comes when the job has ended. */
+        return;
+    if (l->closing) { /* This is the second call. */
+        close_at_once(l);
+        return;
+    }
+    l->closing = true;
+    if (!l->reading)
+        link_flush(l);
 }
 
 void stream_reset(struct stream *s)

@@ -1,5 +1,5 @@
-/* One TLS connection between two byte buffers, and the certificates and rules that connections share. OpenSSL
- * reads from and writes to our buffers through a BIO of our own, so it never sees a socket. */
+/* Runs a TLS connection between two byte buffers, and loads the certificates and rules that connections
+ * share. OpenSSL reads and writes those buffers through a BIO of weir's own, so it never sees a socket. */
 #include "base/check.h"
 #include "base/http_client.h"
 #include "base/reason.h"
@@ -60,11 +60,9 @@ static int bio_write(BIO *bio, const char *from, int len)
     return len;
 }
 
+/* OpenSSL needs a flush to succeed. The BIO supports no other command. */
 static long bio_ctrl(BIO *bio, int cmd, long number, void *p)
 {
-    (void)bio;
-    (void)number;
-    (void)p;
     return cmd == BIO_CTRL_FLUSH;
 }
 
@@ -99,17 +97,18 @@ static enum err reject_setting(const struct loading *l, const char *name, const 
     return error_because(E_INVALID_CONFIG, l->why, l->why_size, "%s: %s", name, reason);
 }
 
-/* The content of the file that a setting names. */
+/* Reads the file that the setting `name` names. */
 static enum err file_load(const struct loading *l, const char *name, struct bytes *to)
 {
     const char *path = nonempty_setting(l, name);
-    enum err err = key_file_read(l->io, path, to);
+    const enum err err = key_file_read(l->io, path, to);
 
     if (err == E_INVALID_CONFIG)
-        (void)snprintf(l->why, l->why_size, "%s: %s is larger than %d MiB", name, path, KEY_FILE_MIB_MAX);
-    else if (err)
-        (void)snprintf(l->why, l->why_size, "%s: %s can't be read: %s", name, path, err_text(err));
-    return err;
+        return error_because(err, l->why, l->why_size, "%s: %s is larger than %d MiB", name, path,
+                             KEY_FILE_MIB_MAX);
+    if (err)
+        return error_because(err, l->why, l->why_size, "%s: %s can't be read: %s", name, path, err_text(err));
+    return E_OK;
 }
 
 static enum err install_keystore(const struct loading *l, const char *name, struct slice store)
@@ -129,10 +128,12 @@ static enum err install_keystore(const struct loading *l, const char *name, stru
     return err;
 }
 
+/* Loads the context's own key and certificate, from the settings' text or else from a file. They are `needed`
+ * for a server. */
 static enum err keys_load(const struct loading *l, bool needed)
 {
-    const char *key = nonempty_setting(l, "ssl.keystore.key"),
-               *chain = nonempty_setting(l, "ssl.keystore.certificate.chain");
+    const char *key = nonempty_setting(l, "ssl.keystore.key");
+    const char *chain = nonempty_setting(l, "ssl.keystore.certificate.chain");
     struct bytes store;
     enum err err = E_OK;
 
@@ -154,7 +155,8 @@ static enum err keys_load(const struct loading *l, bool needed)
     return err;
 }
 
-/* Without a trust store, a client trusts the authorities that the operating system trusts. */
+/* Loads the trusted certificates. Without a trust store, a client trusts the authorities that the operating
+ * system trusts, and a server trusts none. */
 static enum err trust_load(const struct loading *l, bool server)
 {
     const char *text = nonempty_setting(l, "ssl.truststore.certificates");
@@ -176,8 +178,8 @@ static enum err trust_load(const struct loading *l, bool server)
                          sizeof(why)))
         err = reject_setting(l, name, why);
     for (int i = 0; i < sk_X509_num(v); i++) {
-        /* Fills OpenSSL's cache of the extensions now. If a handshake did that, ThreadSanitizer would take it
-         * for a race. */
+        /* This call only fills OpenSSL's cache of the certificate's extensions. If a handshake filled the
+         * cache, ThreadSanitizer would take that for a race. */
         (void)X509_check_purpose(sk_X509_value(v, i), -1, 0);
         (void)X509_STORE_add_cert(SSL_CTX_get_cert_store(l->ctx), sk_X509_value(v, i));
     }
@@ -189,6 +191,7 @@ static enum err trust_load(const struct loading *l, bool server)
     return err;
 }
 
+/* Takes the next word of a list that is separated by commas or blanks. *at may be NULL. */
 static bool next_word(const char **at, struct slice *out)
 {
     const char *p = *at ? *at + strspn(*at, ", ") : "";
@@ -199,28 +202,35 @@ static bool next_word(const char **at, struct slice *out)
     return len > 0;
 }
 
+/* Returns OpenSSL's number for a version of TLS, or 0 if weir doesn't support that version. */
+static int tls_version_of(struct slice name)
+{
+    if (slice_is(name, "TLSv1.2"))
+        return TLS1_2_VERSION;
+    if (slice_is(name, "TLSv1.3"))
+        return TLS1_3_VERSION;
+    return 0;
+}
+
+/* Allows the versions from the oldest to the newest of ssl.enabled.protocols, or both versions without that
+ * setting. */
 static enum err protocols_set(const struct loading *l)
 {
-    static const struct {
-        const char *name;
-        int version;
-    } known[] = {{"TLSv1.2", TLS1_2_VERSION}, {"TLSv1.3", TLS1_3_VERSION}};
     const char *at = nonempty_setting(l, "ssl.enabled.protocols");
+    int oldest = at ? 0 : TLS1_2_VERSION;
+    int newest = at ? 0 : TLS1_3_VERSION;
     struct slice word;
-    int min = at ? 0 : TLS1_2_VERSION, max = at ? 0 : TLS1_3_VERSION;
 
     while (next_word(&at, &word)) {
-        int version = 0;
+        const int version = tls_version_of(word);
 
-        for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
-            if (slice_eq(word, SLICE(known[i].name)))
-                version = known[i].version;
         if (!version)
             return reject_setting(l, "ssl.enabled.protocols", "only TLSv1.2 and TLSv1.3 are supported");
-        min = !min || version < min ? version : min;
-        max = max(version, max);
+        if (!oldest || version < oldest)
+            oldest = version;
+        newest = max(version, newest);
     }
-    ASSERT(SSL_CTX_set_min_proto_version(l->ctx, min) && SSL_CTX_set_max_proto_version(l->ctx, max));
+    ASSERT(SSL_CTX_set_min_proto_version(l->ctx, oldest) && SSL_CTX_set_max_proto_version(l->ctx, newest));
     return E_OK;
 }
 
@@ -237,49 +247,53 @@ static const SSL_CIPHER *cipher_find(SSL_CTX *ctx, struct slice name)
 
 static bool is_for_tls_1_3(const SSL_CIPHER *c)
 {
-    return SSL_CIPHER_get_protocol_id(c) >> 8 == 0x13;
+    return SSL_CIPHER_get_protocol_id(c) >> 8 == 0x13; /* The ids of those suites are 0x1301 and up. */
 }
 
-/* A suite that can't be used is left out, because that allows less and never more. */
+/* Applies ssl.cipher.suites. OpenSSL has one list of suites for TLS 1.2 and one for TLS 1.3, and a version
+ * without any suite is turned off. A suite that can't be used is left out, because that allows less and never
+ * more. */
 static enum err ciphers_set(const struct loading *l, bool server)
 {
     const char *at = nonempty_setting(l, "ssl.cipher.suites");
-    struct bytes old, new;
+    struct bytes for_1_2, for_1_3;
     struct slice word;
     enum err err = E_OK;
 
     if (!at)
         return E_OK;
-    bytes_init(&old, io_heap(l->io));
-    bytes_init(&new, io_heap(l->io));
+    bytes_init(&for_1_2, io_heap(l->io));
+    bytes_init(&for_1_3, io_heap(l->io));
     while (next_word(&at, &word)) {
         const SSL_CIPHER *c = cipher_find(l->ctx, word);
-        struct bytes *to = c && is_for_tls_1_3(c) ? &new : &old;
+        struct bytes *to = c && is_for_tls_1_3(c) ? &for_1_3 : &for_1_2;
 
         if (c)
             bytes_printf(to, "%s%s", to->len ? ":" : "", SSL_CIPHER_get_name(c));
         else if (server)
             TRACE(l->io, cipher_suite_ignored, STR(word));
     }
-    if (old.len + new.len == 0)
+    if (for_1_2.len + for_1_3.len == 0)
         err = reject_setting(l, "ssl.cipher.suites",
                              "it names no cipher suite that OpenSSL has and that is safe");
-    bytes_add(&old, "", 1);
-    bytes_add(&new, "", 1);
+    bytes_add(&for_1_2, "", 1); /* With the NUL, an empty list has the length 1. */
+    bytes_add(&for_1_3, "", 1);
     if (!err) {
-        (void)SSL_CTX_set_ciphersuites(l->ctx, (char *)new.p);
-        if (old.len > 1)
-            (void)SSL_CTX_set_cipher_list(l->ctx, (char *)old.p);
-        if (old.len == 1)
+        (void)SSL_CTX_set_ciphersuites(l->ctx, (char *)for_1_3.p);
+        if (for_1_2.len > 1)
+            (void)SSL_CTX_set_cipher_list(l->ctx, (char *)for_1_2.p);
+        if (for_1_2.len == 1)
             (void)SSL_CTX_set_min_proto_version(l->ctx, TLS1_3_VERSION);
-        if (new.len == 1)
+        if (for_1_3.len == 1)
             (void)SSL_CTX_set_max_proto_version(l->ctx, TLS1_2_VERSION);
     }
-    bytes_drop(&old);
-    bytes_drop(&new);
+    bytes_drop(&for_1_2);
+    bytes_drop(&for_1_3);
     return err;
 }
 
+/* A client always checks the server's certificate. A server asks for the client's certificate as
+ * ssl.client.auth says. */
 static enum err peer_check_set(const struct loading *l, bool server)
 {
     const char *wanted = nonempty_setting(l, "ssl.client.auth");
@@ -295,7 +309,9 @@ static enum err peer_check_set(const struct loading *l, bool server)
     return E_OK;
 }
 
-/* A certificate in the trust store is trusted even if its own issuer isn't in there, as in Java. */
+/* Turns off renegotiation, compression and the resumption of sessions, and lets an idle connection free its
+ * buffers. As in Java, a certificate in the trust store is trusted even if its own issuer isn't in that store
+ * (PARTIAL_CHAIN). */
 static void options_set(SSL_CTX *ctx)
 {
     (void)SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION |
@@ -307,6 +323,8 @@ static void options_set(SSL_CTX *ctx)
     (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
 }
 
+/* Returns when the first of these certificates expires, in seconds since 1970, or INT64_MAX if there is
+ * none. */
 static int64_t first_expiry(const STACK_OF(X509) * v)
 {
     const struct tm epoch = {.tm_year = 70, .tm_mday = 1};
@@ -319,21 +337,20 @@ static int64_t first_expiry(const STACK_OF(X509) * v)
         if (!ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(v, i)), &end) ||
             !OPENSSL_gmtime_diff(&days, &seconds, &epoch, &end))
             continue;
-        const int64_t expiry = (int64_t)days * 24 * 60 * 60 + seconds;
-
-        if (expiry < first)
-            first = expiry;
+        first = min(first, (int64_t)days * 24 * 60 * 60 + seconds);
     }
     return first;
 }
 
-/* A verification finds the issuers as a peer would. It leaves what it has found even if it fails. */
+/* The context's own certificate is verified only to find its issuers as a peer would. A verification leaves
+ * the chain that it has found even if it fails. */
 static struct tls_expiry find_expiry(SSL_CTX *ctx)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(ctx);
     X509 *own = SSL_CTX_get0_certificate(ctx);
     X509_STORE_CTX *check = X509_STORE_CTX_new();
-    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(store), *issuers = NULL;
+    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(store);
+    STACK_OF(X509) *issuers = NULL;
     struct tls_expiry expiry = {.chain = INT64_MAX, .trusted = first_expiry(trusted)};
 
     ASSERT(check);
@@ -362,7 +379,7 @@ enum err tls_context_new(struct io *io, const struct security_settings *settings
     c->server = server;
     if (server)
         (void)SSL_CTX_set_max_cert_list(c->ctx, CLIENT_CHAIN_MAX);
-    c->checks_host = !server && (!check || *check); /* only the empty value turns it off */
+    c->checks_host = !server && (!check || *check); /* Only the empty value turns the check off. */
     c->has_trust_store = nonempty_setting(&l, "ssl.truststore.certificates") ||
                          nonempty_setting(&l, "ssl.truststore.location");
     options_set(c->ctx);
@@ -392,8 +409,8 @@ struct tls_expiry tls_context_expiry(const struct tls_context *c)
 static int choose_http_version(SSL *ssl, const unsigned char **chosen, unsigned char *chosen_len,
                                const unsigned char *offered, unsigned offered_len, void *unused)
 {
-    static const unsigned char known[] =
-        "\2h2\10http/1.1"; /* each after its length, the preferred one first */
+    /* ALPN's list has each name behind its length. The preferred name comes first. */
+    static const unsigned char known[] = "\2h2\10http/1.1";
     const int result = SSL_select_next_proto((unsigned char **)chosen, chosen_len, known, sizeof(known) - 1,
                                              offered, offered_len);
 
@@ -422,7 +439,7 @@ void tls_context_unref(struct tls_context *c)
 
 /* ---- A context for the HTTP client ---- */
 
-/* Each part may be NULL. */
+/* Returns a key and certificates as one PEM text. Each of the three may be NULL. */
 static const char *pem_text(EVP_PKEY *key, X509 *first, const STACK_OF(X509) * others, struct arena *a)
 {
     BIO *out = BIO_new(BIO_s_mem());
@@ -443,7 +460,8 @@ static const char *pem_text(EVP_PKEY *key, X509 *first, const STACK_OF(X509) * o
 
 void tls_context_export(const struct tls_context *c, struct arena *a, struct http_tls *out)
 {
-    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(c->ctx)), *issuers;
+    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(c->ctx));
+    STACK_OF(X509) * issuers;
     STACK_OF(SSL_CIPHER) *ciphers = SSL_CTX_get_ciphers(c->ctx);
     X509 *own = SSL_CTX_get0_certificate(c->ctx);
 
@@ -460,8 +478,10 @@ void tls_context_export(const struct tls_context *c, struct arena *a, struct htt
         const SSL_CIPHER *cipher = sk_SSL_CIPHER_value(ciphers, i);
         const char **list = is_for_tls_1_3(cipher) ? &out->ciphers_1_3 : &out->ciphers_1_2;
 
-        *list = *list ? arena_printf(a, "%s:%s", *list, SSL_CIPHER_get_name(cipher))
-                      : SSL_CIPHER_get_name(cipher);
+        if (*list)
+            *list = arena_printf(a, "%s:%s", *list, SSL_CIPHER_get_name(cipher));
+        else
+            *list = SSL_CIPHER_get_name(cipher);
     }
 }
 
@@ -476,7 +496,8 @@ static bool is_ip(const char *host)
     return ip != NULL;
 }
 
-/* Certificates are checked against the time of `io`, so that the simulator can set it. */
+/* Sets the time and the host that the peer's certificate must fit. The time is that of `io`, so that the
+ * simulator can set it. A host name, but no IP address, is also sent to the server (SNI). */
 static void set_certificate_checks(struct tls *t, struct io *io, const char *host)
 {
     X509_VERIFY_PARAM *p = SSL_get0_param(t->ssl);
@@ -560,6 +581,7 @@ enum tls_fault tls_fault_of_verdict(long verdict, char *why, size_t why_size)
     }
 }
 
+/* Notes why the connection has failed, unless an earlier reason is known. */
 static enum tls_result record_tls_failure(struct tls *t)
 {
     long verdict = SSL_get_verify_result(t->ssl);
@@ -586,7 +608,8 @@ static enum tls_result translate_ssl_result(struct tls *t, int returned)
     case SSL_ERROR_WANT_READ:
         if (SSL_get_state(t->ssl) != TLS_ST_SR_CLNT_HELLO)
             return TLS_MORE;
-        /* OpenSSL has allocated all that the message announces, which may be 128 KB. */
+        /* OpenSSL has already allocated the size that the hello announces, which may be 128 KB. Waiting for
+         * the rest would let anybody hold that memory. */
         (void)snprintf(t->why, sizeof(t->why), "the client's hello doesn't fit into one record");
         return TLS_FAILED;
     case SSL_ERROR_ZERO_RETURN:
@@ -617,11 +640,12 @@ bool tls_has_plaintext(const struct tls *t)
 enum tls_result tls_write(struct tls *t, struct slice from)
 {
     while (from.len > 0) {
-        enum tls_result r;
         size_t n = 0;
 
         ERR_clear_error();
-        r = translate_ssl_result(t, SSL_write_ex(t->ssl, from.p, from.len, &n));
+
+        const enum tls_result r = translate_ssl_result(t, SSL_write_ex(t->ssl, from.p, from.len, &n));
+
         if (r != TLS_DONE)
             return r;
         from = slice_of(from.p + n, from.len - n);

@@ -2,12 +2,14 @@
  * ssl.keystore.type says.
  *
  *   key store     gives one private key with its chain of certificates. Of several, is_better_key() chooses.
- *   trust store   gives its trusted certificates and, as in Java, the certificate of each key without the rest of its chain.
- *   passwords     The store's password proves that the file is unchanged. Without it, this check is left out, as in Java. A key
- *                 is opened with its own password, or else with the store's.
+ *   trust store   gives its trusted certificates and, as in Java, the certificate of each key without the
+ *                 rest of its chain.
+ *   passwords     The store's password proves that the file is unchanged. Without that password the check
+ *                 is left out, as in Java. A key is opened with its own password, or else with the store's.
  *
  * The bytes may be hostile. The limits below bound the memory and the time that a store takes. */
 #include "base/check.h"
+#include "base/reason.h"
 #include "base/text/text.h"
 #include "net/tls_internal.h"
 #include "proto/bigend.h"
@@ -28,9 +30,9 @@ enum {
 
 /* A store that is being read. */
 struct store {
-    const char *password, *key_password; /* NULL: not given */
-    struct tls_keys *best;               /* the best key so far; NULL: this is a trust store */
-    STACK_OF(X509) * trusted;            /* NULL: this is a key store */
+    const char *password, *key_password; /* Each is NULL if it isn't given. */
+    struct tls_keys *best;               /* the best key so far, or NULL for a trust store */
+    STACK_OF(X509) * trusted;            /* NULL for a key store */
     int n_keys;
     int64_t iterations;
     const char *fault; /* the first reason to reject the store */
@@ -41,6 +43,7 @@ static const char NO_PASSWORD[] = "it is encrypted, and its password isn't set";
 static const char WRONG_PASSWORD[] = "its password is wrong, or it is damaged";
 static const char WRONG_KEY_PASSWORD[] = "its private key needs another password: set ssl.key.password";
 
+/* Notes a reason to reject the store, unless there is an earlier one, and returns false. */
 static bool reject(struct store *s, const char *fault)
 {
     if (!s->fault)
@@ -72,7 +75,9 @@ static bool is_authority(X509 *x)
     return X509_get_extension_flags(x) & EXFLAG_CA;
 }
 
-/* A store may also hold the key of its authority, or the key that was used before a renewal. */
+/* Returns true if the key of the certificate `x` should be used rather than that of `than`. A store may also
+ * hold the key of its authority, or the key from before a renewal. So a key that is no authority's wins, and
+ * then the key that expires later. */
 static bool is_better_key(X509 *x, X509 *than)
 {
     if (is_authority(x) != is_authority(than))
@@ -80,7 +85,8 @@ static bool is_better_key(X509 *x, X509 *than)
     return ASN1_TIME_compare(X509_get0_notAfter(x), X509_get0_notAfter(than)) > 0;
 }
 
-/* Takes `chain`, which begins with the certificate of the key. */
+/* Keeps the key as s->best if it is the best so far. `chain` begins with the key's certificate, and this
+ * function takes its ownership. */
 static void offer_key(struct store *s, EVP_PKEY *key, STACK_OF(X509) * chain)
 {
     X509 *own = sk_X509_value(chain, 0);
@@ -101,10 +107,12 @@ static void add_certificate(STACK_OF(X509) * to, X509 *x)
 
 static bool count_key(struct store *s)
 {
-    return ++s->n_keys <= KEYS_MAX || reject(s, "it holds too many private keys");
+    if (++s->n_keys > KEYS_MAX)
+        return reject(s, "it holds too many private keys");
+    return true;
 }
 
-/* NULL: these bytes aren't a private key in PKCS#8. */
+/* Returns NULL if the bytes aren't a private key in PKCS#8. */
 static EVP_PKEY *decode_key(struct slice der)
 {
     const unsigned char *at = der.p;
@@ -120,7 +128,8 @@ static struct slice octets(const ASN1_OCTET_STRING *s)
     return slice_of(ASN1_STRING_get0_data(s), (size_t)ASN1_STRING_length(s));
 }
 
-/* decrypt() returns NULL if the password is wrong. */
+/* Decrypts a key with the key's password, or else with the store's. decrypt() returns NULL if a password is
+ * wrong. */
 static EVP_PKEY *open_key(struct store *s, const X509_SIG *encrypted,
                           EVP_PKEY *(*decrypt)(struct store *s, const X509_SIG *, const char *password))
 {
@@ -141,7 +150,6 @@ static int supply_key_password(char *to, int size, int writing, void *password)
 {
     size_t len = password ? strlen(password) : 0;
 
-    (void)writing;
     if (len == 0 || len > (size_t)size)
         return 0;
     memcpy(to, password, len);
@@ -165,19 +173,20 @@ static void pem_read_certificates(struct slice text, STACK_OF(X509) * to)
 
 static EVP_PKEY *pkcs12_decrypt_key(struct store *s, const X509_SIG *encrypted, const char *password);
 
-/* Returns the first private key. PEM_read_bio_PrivateKey() would hash the password as often as the key
- * says. */
+/* Returns the first private key of a PEM text, or NULL. This doesn't use PEM_read_bio_PrivateKey(), which
+ * would hash the password as often as a hostile key demands. */
 static EVP_PKEY *pem_open_key(struct store *s, BIO *in)
 {
     unsigned char *der;
     long len;
-    X509_SIG *encrypted;
     EVP_PKEY *key = NULL;
 
     if (!PEM_bytes_read_bio(&der, &len, NULL, PEM_STRING_EVP_PKEY, in, supply_key_password,
                             (void *)s->key_password))
         return NULL;
-    encrypted = d2i_X509_SIG(NULL, &(const unsigned char *){der}, len);
+
+    X509_SIG *encrypted = d2i_X509_SIG(NULL, &(const unsigned char *){der}, len);
+
     if (!encrypted)
         key = d2i_AutoPrivateKey(NULL, &(const unsigned char *){der}, len);
     else if (s->key_password)
@@ -224,7 +233,8 @@ struct jks_reader {
     uint32_t version;
 };
 
-/* After a fault, this and the following functions return nothing, or 0. */
+/* Takes the next `len` bytes. After a fault, this function and the following ones return a null slice or 0,
+ * so their callers needn't check each step. */
 static struct slice jks_take(struct jks_reader *r, size_t len)
 {
     struct slice taken = slice_of(r->rest.p, len);
@@ -251,6 +261,7 @@ static void jks_skip_text(struct jks_reader *r)
     jks_take(r, len.p ? get_be16(len.p) : 0);
 }
 
+/* Computes SHA-1 of the password in UTF-16, followed by `first` and `second`. */
 static void jks_hash(const char *password, struct slice first, struct slice second, uint8_t to[SHA1_LEN])
 {
     EVP_MD_CTX *md = EVP_MD_CTX_new();
@@ -295,21 +306,23 @@ static EVP_PKEY *jks_decrypt_key(struct store *s, const X509_SIG *encrypted, con
         plain.p[i] ^= hash[i % SHA1_LEN];
     }
     jks_hash(password, plain, SLICE_NULL, hash);
-    if (CRYPTO_memcmp(hash, in.p + in.len - SHA1_LEN, SHA1_LEN) == 0 && !(key = decode_key(plain)))
-        reject(s, DAMAGED);
+    if (CRYPTO_memcmp(hash, in.p + in.len - SHA1_LEN, SHA1_LEN) == 0) { /* The password is right. */
+        key = decode_key(plain);
+        if (!key)
+            reject(s, DAMAGED);
+    }
     OPENSSL_clear_free(plain.p, plain.len);
     return key;
 }
 
 static void jks_read_certificate(struct jks_reader *r, STACK_OF(X509) * to)
 {
-    struct slice der;
-    X509 *x;
-
     if (r->version > 1)
         jks_skip_text(r);
-    der = jks_take(r, jks_u32(r));
-    x = der.p ? d2i_X509(NULL, &(const unsigned char *){der.p}, (long)der.len) : NULL;
+
+    const struct slice der = jks_take(r, jks_u32(r));
+    X509 *x = der.p ? d2i_X509(NULL, &(const unsigned char *){der.p}, (long)der.len) : NULL;
+
     if (x)
         sk_X509_push(to, x);
     else
@@ -329,16 +342,19 @@ static EVP_PKEY *jks_open_key(struct store *s, struct slice der)
     return key;
 }
 
+/* Reads one entry. A trust store takes the entry's first certificate, and a key store the entry's key with
+ * its chain. */
 static void jks_read_entry(struct jks_reader *r)
 {
     struct store *s = r->store;
     STACK_OF(X509) *chain = sk_X509_new_null();
-    uint32_t kind = jks_u32(r), n_certificates = 1;
+    const uint32_t kind = jks_u32(r);
+    uint32_t n_certificates = 1;
     struct slice encrypted = SLICE_NULL;
     EVP_PKEY *key = NULL;
 
-    jks_skip_text(r);
-    jks_take(r, sizeof(uint64_t));
+    jks_skip_text(r);              /* the alias */
+    jks_take(r, sizeof(uint64_t)); /* the time */
     if (kind == JKS_KEY) {
         encrypted = jks_take(r, jks_u32(r));
         n_certificates = jks_u32(r);
@@ -380,8 +396,8 @@ static void jks_read(struct store *s, struct slice file)
 /* ---- PKCS#12 ----
  *
  * A file is a list of safes, which may be encrypted. A safe is a list of bags, each with one key or one
- * certificate. OpenSSL's PKCS12_parse() isn't enough for them: it knows one key and one password, and no
- * limit on the work. */
+ * certificate. OpenSSL's PKCS12_parse() isn't enough here: it knows only one key and one password, and has no
+ * limit on its work. */
 
 /* The attribute with which Java marks a trusted certificate. */
 #define JAVA_TRUSTED_OID "2.16.840.1.113894.746875.1.1"
@@ -392,46 +408,54 @@ struct pkcs12_reader {
     STACK_OF(X509) * chains;  /* the certificates that aren't marked as trusted */
 };
 
+/* Counts the iterations of one password hash against ITERATIONS_MAX. Without a number, there is one
+ * iteration. */
 static bool count_iterations(struct store *s, const ASN1_INTEGER *iterations)
 {
     int64_t n = 1;
+    const bool is_readable = !iterations || ASN1_INTEGER_get_int64(&n, iterations);
 
-    if ((iterations && !ASN1_INTEGER_get_int64(&n, iterations)) || n < 1 ||
-        n > ITERATIONS_MAX - s->iterations)
+    if (!is_readable || n < 1 || n > ITERATIONS_MAX - s->iterations)
         return reject(s, "checking its passwords would take too long");
     s->iterations += n;
     return true;
 }
 
-/* The parameters of an algorithm, as the ASN.1 type `type`. NULL: they are something else. */
+/* Unpacks an algorithm's parameters as the ASN.1 type `type`, or gives NULL if they have another type. */
 #define ALGORITHM_PARAMETERS(algorithm, type)                                                                \
     ((type *)ASN1_TYPE_unpack_sequence(ASN1_ITEM_rptr(type), (algorithm)->parameter))
 
-/* Counts the iterations with which an algorithm hashes a password. False: there are too many, or their number
- * is unknown. */
+/* Counts the iterations with which an algorithm hashes a password. Returns false if they are too many, or
+ * their number is unknown. The number is in the parameters of PBES1, or in those of PBKDF2 within PBES2. */
 static bool count_work(struct store *s, const X509_ALGOR *algorithm)
 {
-    PBEPARAM *old = ALGORITHM_PARAMETERS(algorithm, PBEPARAM);
-    PBE2PARAM *new = old ? NULL : ALGORITHM_PARAMETERS(algorithm, PBE2PARAM);
-    PBKDF2PARAM *hash = new &&OBJ_obj2nid(new->keyfunc->algorithm) == NID_id_pbkdf2
-                            ? ALGORITHM_PARAMETERS(new->keyfunc, PBKDF2PARAM)
-                            : NULL;
-    bool ok = old || hash ? count_iterations(s, old ? old->iter : hash->iter)
-                          : reject(s, "it is protected by an unknown algorithm");
+    PBEPARAM *pbes1 = ALGORITHM_PARAMETERS(algorithm, PBEPARAM);
+    PBE2PARAM *pbes2 = pbes1 ? NULL : ALGORITHM_PARAMETERS(algorithm, PBE2PARAM);
+    PBKDF2PARAM *pbkdf2 = NULL;
+    bool ok;
 
-    PBEPARAM_free(old);
-    PBE2PARAM_free(new);
-    PBKDF2PARAM_free(hash);
+    if (pbes2 && OBJ_obj2nid(pbes2->keyfunc->algorithm) == NID_id_pbkdf2)
+        pbkdf2 = ALGORITHM_PARAMETERS(pbes2->keyfunc, PBKDF2PARAM);
+    if (pbes1)
+        ok = count_iterations(s, pbes1->iter);
+    else if (pbkdf2)
+        ok = count_iterations(s, pbkdf2->iter);
+    else
+        ok = reject(s, "it is protected by an unknown algorithm");
+    PBEPARAM_free(pbes1);
+    PBE2PARAM_free(pbes2);
+    PBKDF2PARAM_free(pbkdf2);
     return ok;
 }
 
-/* Returns the plain bytes, for OPENSSL_clear_free(); null: the password is wrong. Java 8 and OpenSSL 1
- * encrypted with RC2, which OpenSSL 3 keeps in its legacy provider. That is loaded into a library context of
- * its own, so TLS never sees it. */
+/* Returns the decrypted bytes, which the caller frees with OPENSSL_clear_free(), or a null slice if the
+ * password is wrong. Java 8 and OpenSSL 1 encrypted with RC2, which OpenSSL 3 keeps in its legacy provider.
+ * That provider is loaded into a library context of its own, so TLS never sees it. */
 static struct slice pkcs12_decrypt(struct store *s, const X509_ALGOR *algorithm, struct slice in,
                                    const char *password)
 {
-    int nid = OBJ_obj2nid(algorithm->algorithm), len = 0;
+    const int nid = OBJ_obj2nid(algorithm->algorithm);
+    int len = 0;
     bool is_legacy = nid != NID_pbes2 && nid != NID_pbe_WithSHA1And3_Key_TripleDES_CBC;
     OSSL_LIB_CTX *library = is_legacy ? OSSL_LIB_CTX_new() : NULL;
     OSSL_PROVIDER *usual = library ? OSSL_PROVIDER_load(library, "default") : NULL;
@@ -455,12 +479,12 @@ static EVP_PKEY *pkcs12_decrypt_key(struct store *s, const X509_SIG *encrypted, 
 {
     const X509_ALGOR *algorithm;
     const ASN1_OCTET_STRING *data;
-    struct slice plain;
-    EVP_PKEY *key;
 
     X509_SIG_get0(encrypted, &algorithm, &data);
-    plain = pkcs12_decrypt(s, algorithm, octets(data), password);
-    key = plain.p ? decode_key(plain) : NULL;
+
+    const struct slice plain = pkcs12_decrypt(s, algorithm, octets(data), password);
+    EVP_PKEY *key = plain.p ? decode_key(plain) : NULL;
+
     OPENSSL_clear_free(plain.p, plain.len);
     return key;
 }
@@ -470,15 +494,20 @@ static void pkcs12_read_key(struct pkcs12_reader *r, const PKCS12_SAFEBAG *bag)
     struct store *s = r->store;
     const X509_SIG *encrypted = PKCS12_SAFEBAG_get0_pkcs8(bag);
 
-    if (count_key(s) && s->best)
-        r->keys[s->n_keys - 1] = encrypted ? open_key(s, encrypted, pkcs12_decrypt_key)
-                                           : EVP_PKCS82PKEY(PKCS12_SAFEBAG_get0_p8inf(bag));
+    if (!count_key(s) || !s->best) /* A trust store only counts its keys. */
+        return;
+    if (encrypted)
+        r->keys[s->n_keys - 1] = open_key(s, encrypted, pkcs12_decrypt_key);
+    else
+        r->keys[s->n_keys - 1] = EVP_PKCS82PKEY(PKCS12_SAFEBAG_get0_p8inf(bag));
 }
 
+/* A trust store takes the certificates that Java has marked as trusted, and those that have a key. Any other
+ * unmarked certificate may belong to a key's chain. */
 static void pkcs12_read_certificate(struct pkcs12_reader *r, const PKCS12_SAFEBAG *bag)
 {
-    ASN1_OBJECT *mark = OBJ_txt2obj(JAVA_TRUSTED_OID, 1);
-    bool is_trusted = X509at_get_attr_by_OBJ(PKCS12_SAFEBAG_get0_attrs(bag), mark, -1) >= 0;
+    ASN1_OBJECT *trusted_oid = OBJ_txt2obj(JAVA_TRUSTED_OID, 1);
+    bool is_trusted = X509at_get_attr_by_OBJ(PKCS12_SAFEBAG_get0_attrs(bag), trusted_oid, -1) >= 0;
     bool has_key = PKCS12_SAFEBAG_get0_attr(bag, NID_localKeyID) != NULL;
     X509 *x = PKCS12_SAFEBAG_get1_cert(bag);
 
@@ -489,10 +518,10 @@ static void pkcs12_read_certificate(struct pkcs12_reader *r, const PKCS12_SAFEBA
     else if (!is_trusted)
         add_certificate(r->chains, x);
     X509_free(x);
-    ASN1_OBJECT_free(mark);
+    ASN1_OBJECT_free(trusted_oid);
 }
 
-/* NULL after a fault. */
+/* Returns the bags of a safe, which is decrypted if necessary. Returns NULL after a fault. */
 static STACK_OF(PKCS12_SAFEBAG) * pkcs12_open_safe(struct store *s, PKCS7 *safe)
 {
     const PKCS7_ENC_CONTENT *content =
@@ -541,8 +570,8 @@ static X509 *find_issuer(STACK_OF(X509) * all, X509 *x)
     return NULL;
 }
 
-/* The bags have no order, so the certificate of a key is found by its public key, and the chain by the
- * issuers. */
+/* Builds the key's chain, and offers the key to the store. The bags have no order, so the key's certificate
+ * is found by its public key, and the rest of the chain by the issuers. */
 static void pkcs12_offer_key(struct pkcs12_reader *r, EVP_PKEY *key)
 {
     STACK_OF(X509) *chain = sk_X509_new_null();
@@ -553,11 +582,14 @@ static void pkcs12_offer_key(struct pkcs12_reader *r, EVP_PKEY *key)
             x = sk_X509_value(r->chains, i);
     while (x && sk_X509_num(chain) < CHAIN_MAX) {
         add_certificate(chain, x);
-        x = X509_check_issued(x, x) == X509_V_OK ? NULL : find_issuer(r->chains, x);
+        if (X509_check_issued(x, x) == X509_V_OK) /* This is the root. */
+            break;
+        x = find_issuer(r->chains, x);
     }
     offer_key(r->store, key, chain);
 }
 
+/* Checks the file's MAC, if there is a MAC and a password. */
 static bool pkcs12_check_password(struct store *s, PKCS12 *file)
 {
     const X509_ALGOR *algorithm;
@@ -566,10 +598,18 @@ static bool pkcs12_check_password(struct store *s, PKCS12 *file)
     if (!s->password || !PKCS12_mac_present(file))
         return true;
     PKCS12_get0_mac(NULL, &algorithm, NULL, &iterations, file);
-    if (OBJ_obj2nid(algorithm->algorithm) == NID_pbmac1 ? !count_work(s, algorithm)
-                                                        : !count_iterations(s, iterations))
+
+    bool is_affordable;
+
+    if (OBJ_obj2nid(algorithm->algorithm) == NID_pbmac1) /* PBMAC1 has the iterations in its parameters. */
+        is_affordable = count_work(s, algorithm);
+    else
+        is_affordable = count_iterations(s, iterations);
+    if (!is_affordable)
         return false;
-    return PKCS12_verify_mac(file, s->password, -1) || reject(s, WRONG_PASSWORD);
+    if (!PKCS12_verify_mac(file, s->password, -1))
+        return reject(s, WRONG_PASSWORD);
+    return true;
 }
 
 static void pkcs12_read(struct store *s, struct slice der)
@@ -627,11 +667,10 @@ bool tls_keys_parse(struct slice store, const char *store_password, const char *
     store_read(&s, store);
     if (!out->key)
         reject(&s, "it holds no private key with a certificate");
-    if (s.fault) {
-        (void)snprintf(why, why_size, "%s", s.fault);
-        tls_keys_drop(out);
-    }
-    return !s.fault;
+    if (!s.fault)
+        return true;
+    tls_keys_drop(out);
+    return fail_because(why, why_size, "%s", s.fault);
 }
 
 bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * to, char *why,
@@ -644,8 +683,8 @@ bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * 
     if (sk_X509_num(to) == before)
         reject(&s, "it holds no certificate");
     if (s.fault)
-        (void)snprintf(why, why_size, "%s", s.fault);
-    return !s.fault;
+        return fail_because(why, why_size, "%s", s.fault);
+    return true;
 }
 
 /* ---- Conversion to PEM ---- */
@@ -668,27 +707,37 @@ static void certificates_print(const STACK_OF(X509) * v, struct bytes *to)
     append_and_free_bio(out, to);
 }
 
+static bool key_store_as_pem(struct slice store, const char *store_password, const char *key_password,
+                             struct bytes *certificates, struct bytes *key, char *why, size_t why_size)
+{
+    struct tls_keys k;
+
+    if (!tls_keys_parse(store, store_password, key_password, &k, why, why_size))
+        return false;
+
+    BIO *certificate_text = BIO_new(BIO_s_mem());
+    BIO *key_text = BIO_new(BIO_s_mem());
+
+    (void)PEM_write_bio_X509(certificate_text, k.certificate);
+    append_and_free_bio(certificate_text, certificates);
+    certificates_print(k.chain, certificates);
+    (void)PEM_write_bio_PrivateKey(key_text, k.key, NULL, NULL, 0, NULL, NULL);
+    append_and_free_bio(key_text, key);
+    tls_keys_drop(&k);
+    return true;
+}
+
 bool tls_store_as_pem(struct slice store, const char *store_password, const char *key_password,
                       struct bytes *certificates, struct bytes *key, char *why, size_t why_size)
 {
-    STACK_OF(X509) *v = sk_X509_new_null();
-    struct tls_keys k = {0};
-    BIO *out;
-    bool ok = key ? tls_keys_parse(store, store_password, key_password, &k, why, why_size)
-                  : tls_trust_parse(store, store_password, v, why, why_size);
+    if (key)
+        return key_store_as_pem(store, store_password, key_password, certificates, key, why, why_size);
 
-    if (ok && key) {
-        sk_X509_push(v, k.certificate);
-        certificates_print(v, certificates);
-        (void)sk_X509_pop(v);
-        certificates_print(k.chain, certificates);
-        out = BIO_new(BIO_s_mem());
-        (void)PEM_write_bio_PrivateKey(out, k.key, NULL, NULL, 0, NULL, NULL);
-        append_and_free_bio(out, key);
-    } else if (ok) {
-        certificates_print(v, certificates);
-    }
-    tls_keys_drop(&k);
-    sk_X509_pop_free(v, X509_free);
+    STACK_OF(X509) *trusted = sk_X509_new_null();
+    const bool ok = tls_trust_parse(store, store_password, trusted, why, why_size);
+
+    if (ok)
+        certificates_print(trusted, certificates);
+    sk_X509_pop_free(trusted, X509_free);
     return ok;
 }

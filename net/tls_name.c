@@ -33,8 +33,8 @@ static bool is_blank(uint8_t c)
     return c == ' ' || c == '\r';
 }
 
-/* Java also escapes = and # within a value, which RFC 2253 doesn't require. Rules that look for CN= rely on
- * that. */
+/* Writes a value with a backslash before each special character, and before the blanks at its ends. Java also
+ * escapes = and # within a value, which RFC 2253 doesn't require. Rules that look for CN= rely on that. */
 static void value_print(struct slice v, struct bytes *to)
 {
     size_t first = 0, end = v.len; /* without the blanks at both ends */
@@ -56,7 +56,7 @@ static void value_print(struct slice v, struct bytes *to)
     }
 }
 
-/* The kinds of values that Java writes as text. */
+/* Returns true for the kinds of value that Java writes as text. */
 static bool is_text(const ASN1_STRING *value)
 {
     return ASN1_tag2bit(ASN1_STRING_type(value)) &
@@ -75,6 +75,7 @@ static void print_oid(const ASN1_OBJECT *type, struct bytes *to)
     to->len--; /* its NUL */
 }
 
+/* Writes a value as # followed by its DER encoding in hexadecimal. */
 static void der_print(ASN1_STRING *value, struct bytes *to)
 {
     unsigned char *der = NULL;
@@ -107,6 +108,7 @@ static void entry_print(X509_NAME_ENTRY *e, struct bytes *to)
     OPENSSL_free(text);
 }
 
+/* Returns the number of the name's component to which this attribute belongs. */
 static int rdn_index(const X509_NAME *name, int entry)
 {
     return X509_NAME_ENTRY_set(X509_NAME_get_entry(name, entry));
@@ -116,13 +118,20 @@ static int rdn_index(const X509_NAME *name, int entry)
  * order. */
 void tls_name_print(X509_NAME *name, struct bytes *to)
 {
-    for (int end = X509_NAME_entry_count(name), first; end > 0; end = first) {
-        for (first = end - 1; first > 0 && rdn_index(name, first - 1) == rdn_index(name, first);)
+    int end = X509_NAME_entry_count(name);
+
+    while (end > 0) {
+        int first = end - 1; /* The component has the attributes from `first` up to `end`. */
+
+        while (first > 0 && rdn_index(name, first - 1) == rdn_index(name, first))
             first--;
         for (int i = first; i < end; i++) {
             entry_print(X509_NAME_get_entry(name, i), to);
-            if (i < end - 1 || first > 0)
-                bytes_add(to, i < end - 1 ? "+" : ",", 1);
+            if (i < end - 1)
+                bytes_add(to, "+", 1);
         }
+        if (first > 0)
+            bytes_add(to, ",", 1);
+        end = first;
     }
 }

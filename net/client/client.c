@@ -1,10 +1,10 @@
 /* Sends each call to the right node. A new call waits until the loop's next turn, so that no call ends inside
- * client_send(). Then it goes to the connection of its target node. If the target is unknown, the client
- * requests Metadata and the call waits for the response. A response to an earlier Metadata request doesn't
- * count.
+ * client_send(). Then the call goes to the connection of its target node. If the target is unknown, the
+ * client requests Metadata, and the call waits for the response. A response to an earlier Metadata request
+ * doesn't count.
  *
- * The client remembers the addresses of brokers until it closes. It remembers the partition
- * leaders until client_forget_leaders(). */
+ * The client remembers the addresses of brokers until it closes. It remembers the partitions' leaders until
+ * client_forget_leaders(). */
 #include "net/client/client_connection.h"
 #include "proto/schema/Metadata.h"
 
@@ -13,7 +13,7 @@ struct topic_leaders {
     struct slice name;
     enum err err;
     int32_t n;
-    int32_t leader[]; /* -1: none */
+    int32_t leader[]; /* -1 for a partition without a leader */
 };
 
 static void metadata_send(struct client *c);
@@ -40,10 +40,12 @@ static void extend_deadline(struct client_call *call)
     const bool is_patient = call->is_patient || call->records_max > 0;
     const bool has_connection = call->stage == CALL_WAITING || call->stage == CALL_SENT;
 
-    if (is_patient && has_connection && call->peer->heard_at + call_timeout_ns(call) > call->deadline)
-        call->deadline = call->peer->heard_at + call_timeout_ns(call);
+    if (is_patient && has_connection)
+        call->deadline = max(call->deadline, call->peer->heard_at + call_timeout_ns(call));
 }
 
+/* Ends a call whose deadline has passed. A connection that doesn't respond, or doesn't become ready, is
+ * closed as well. */
 static void call_expire(struct client_call *call)
 {
     struct peer *p = call->peer;
@@ -62,10 +64,13 @@ static void call_expire(struct client_call *call)
     }
 }
 
+/* Retries the Metadata request if that is due, ends the calls whose deadlines have passed, and sets the timer
+ * for the next of these times. */
 static void on_timer(struct timer *timer)
 {
     struct client *c = container_of(timer, struct client, timer);
-    int64_t now = loop_now(c->o.net), next = INT64_MAX;
+    const int64_t now = loop_now(c->o.net);
+    int64_t next = INT64_MAX;
     struct list seen;
 
     c->timer_due = INT64_MAX;
@@ -74,7 +79,9 @@ static void on_timer(struct timer *timer)
         metadata_send(c);
     }
     list_init(&seen);
-    while (!list_empty(&c->all)) { /* ending a call may start or end others: begin again from the front */
+    /* Ending a call may start or end other calls. So each call is moved to `seen`, and the walk always takes
+     * the first of the rest. */
+    while (!list_empty(&c->all)) {
         struct client_call *call = container_of(c->all.next, struct client_call, all);
 
         list_remove(&call->all);
@@ -82,8 +89,8 @@ static void on_timer(struct timer *timer)
         extend_deadline(call);
         if (call->deadline <= now)
             call_expire(call);
-        else if (call->deadline < next)
-            next = call->deadline;
+        else
+            next = min(next, call->deadline);
     }
     list_take(&c->all, &seen);
     timer_set_no_later(c, min(next, c->retry_at));
@@ -108,8 +115,8 @@ void client_set_address(struct client *c, int32_t node, struct slice host, uint1
         peer_set_address(p, host, port);
 }
 
-/* Connections by address have no node id. An idle one is reused for another address, so that they don't pile
- * up. */
+/* Returns the peer for calls to an address. Such peers have no node id. An idle peer is reused for another
+ * address, so that they don't pile up. */
 static struct peer *get_peer_for_address(struct client *c, struct slice host, uint16_t port)
 {
     struct peer *idle = NULL;
@@ -158,9 +165,11 @@ uint64_t client_bytes_received(struct client *c, int32_t node)
     return p ? p->received : 0;
 }
 
+/* Closes the connection, and ends its calls with E_CANCELED. A lookup in progress can't be interrupted, so
+ * the calls that wait for a lookup are ended here. */
 static void peer_cancel(struct peer *p)
 {
-    while (p->state == PEER_LOOKUP && !list_empty(&p->waiting)) /* a lookup in progress can't be cancelled */
+    while (p->state == PEER_LOOKUP && !list_empty(&p->waiting))
         call_end(container_of(p->waiting.next, struct client_call, link), E_CANCELED);
     peer_fail(p, E_CANCELED);
 }
@@ -193,15 +202,18 @@ static void brokers_learn(struct client *c, const struct MetadataResponse *m)
             client_set_address(c, b->node_id, b->host, (uint16_t)b->port);
 }
 
+/* Remembers the leaders of a topic's partitions, or the topic's error. */
 static void topic_learn(struct client *c, const struct MetadataResponse_MetadataResponseTopic *t)
 {
     int32_t n = t->error_code ? 0 : t->partitions.n;
-    struct topic_leaders *l;
 
     each (partition, t->partitions)
         if (partition->partition_index < 0 || partition->partition_index >= t->partitions.n)
-            n = 0; /* partitions must be numbered without gaps: ignore this response */
-    l = heap_alloc(c->heap, sizeof(*l) + (size_t)n * sizeof(*l->leader) + t->name.len);
+            n = 0; /* Partitions must be numbered without gaps, so these are ignored. */
+
+    /* The topic's name is stored behind the leaders. */
+    struct topic_leaders *l = heap_alloc(c->heap, sizeof(*l) + (size_t)n * sizeof(*l->leader) + t->name.len);
+
     l->err = t->error_code ? err_of_wire(t->error_code) : E_OK;
     l->n = n;
     for (int i = 0; i < n; i++)
@@ -227,7 +239,8 @@ void client_forget_leaders(struct client *c)
 
 /* ---- Routing ---- */
 
-/* Finds the node for a call. E_LEADER_NOT_AVAILABLE: there may be one soon. */
+/* Finds the connection for a call, from what the client knows now. E_LEADER_NOT_AVAILABLE means that the
+ * partition may have a leader soon. */
 static enum err find_target_peer(struct client *c, const struct client_call *call, struct peer **out)
 {
     const struct client_route *r = &call->route;
@@ -240,8 +253,10 @@ static enum err find_target_peer(struct client *c, const struct client_call *cal
     if (r->target == CLIENT_LEADER) {
         const struct topic_leaders *l = map_get(&c->topics, r->topic);
 
-        if (!l || l->err)
-            return l ? l->err : E_UNKNOWN_TOPIC_OR_PARTITION;
+        if (!l)
+            return E_UNKNOWN_TOPIC_OR_PARTITION;
+        if (l->err)
+            return l->err;
         if (r->partition < 0 || r->partition >= l->n)
             return E_UNKNOWN_TOPIC_OR_PARTITION;
         node = l->leader[r->partition];
@@ -252,11 +267,24 @@ static enum err find_target_peer(struct client *c, const struct client_call *cal
     return *out ? E_OK : E_BROKER_NOT_AVAILABLE;
 }
 
+/* Lets the call wait for a Metadata response. The first request is sent at once. Further requests, for a
+ * partition without a leader, are sent after a pause. */
+static void wait_for_metadata(struct client *c, struct client_call *call)
+{
+    call->stage = CALL_UNROUTED;
+    list_remove(&call->link);
+    list_add(&c->unrouted, &call->link);
+    if (!call->has_metadata) {
+        c->metadata_wanted = true;
+    } else {
+        c->retry_at = loop_now(c->o.net) + CLIENT_RETRY_NS;
+        timer_set_no_later(c, c->retry_at);
+    }
+}
+
+/* Hands the call to its target. An unknown target is an error only once fresh metadata has confirmed that. */
 static void call_route(struct client *c, struct client_call *call)
 {
-    struct peer *p;
-    enum err err;
-
     if (call->route.target == CLIENT_NODE && is_local(c, call->route.node)) {
         local_send(c, call);
         return;
@@ -265,24 +293,20 @@ static void call_route(struct client *c, struct client_call *call)
         bootstrap_add_call(c, call);
         return;
     }
-    err = find_target_peer(c, call, &p);
-    if (!err) {
+
+    struct peer *p;
+    const enum err err = find_target_peer(c, call, &p);
+
+    if (!err)
         peer_add_call(p, call);
-    } else if (call->has_metadata && err != E_LEADER_NOT_AVAILABLE) {
+    else if (call->has_metadata && err != E_LEADER_NOT_AVAILABLE)
         call_end(call, err);
-    } else {
-        call->stage = CALL_UNROUTED;
-        list_remove(&call->link);
-        list_add(&c->unrouted, &call->link);
-        if (!call->has_metadata) {
-            c->metadata_wanted = true;
-        } else {
-            c->retry_at = loop_now(c->o.net) + CLIENT_RETRY_NS;
-            timer_set_no_later(c, c->retry_at);
-        }
-    }
+    else
+        wait_for_metadata(c, call);
 }
 
+/* Learns the brokers and the leaders, and routes the waiting calls again. If the Metadata request has failed,
+ * those calls fail with its error. */
 static void metadata_done(struct client_call *metadata_call)
 {
     struct client *c = container_of(metadata_call, struct client, metadata_call);
@@ -307,7 +331,7 @@ static void metadata_done(struct client_call *metadata_call)
         } else if (call->metadata_request == c->metadata_requests) {
             call->has_metadata = true;
             call_route(c, call);
-        } else { /* the call is newer than the response */
+        } else { /* The call is newer than the request, and needs another one. */
             list_remove(&call->link);
             list_add(&c->unrouted, &call->link);
             c->metadata_wanted = true;
@@ -328,7 +352,6 @@ static bool topic_is_requested(const struct MetadataRequest *in, struct slice na
 /* Requests the brokers and the topics of all calls that have no target yet. */
 static void metadata_send(struct client *c)
 {
-    struct MetadataRequest *in;
     int n = 0;
 
     if (c->metadata_busy || c->closing)
@@ -337,7 +360,9 @@ static void metadata_send(struct client *c)
     c->metadata_wanted = false;
     c->metadata_requests++;
     arena_reset(&c->metadata_arena);
-    in = proto_new(&MetadataRequest_type, &c->metadata_arena, 1);
+
+    struct MetadataRequest *in = proto_new(&MetadataRequest_type, &c->metadata_arena, 1);
+
     list_each (it, &c->unrouted) {
         struct client_call *call = container_of(it, struct client_call, link);
 
@@ -399,7 +424,8 @@ void client_send(struct client *c, struct client_call *call)
     schedule_client_work(c);
 }
 
-/* Ends the calls that can end now. True if none is left. */
+/* Ends the calls that can end now, and closes the connections, which ends the calls that were sent. Returns
+ * true if no call and no connection is left. */
 static bool cancel_remaining_calls(struct client *c)
 {
     bool idle = true;
@@ -498,25 +524,31 @@ const char *client_error_text(const struct client *c)
 
 bool client_parse_address(struct slice text, struct slice *host, uint16_t *port)
 {
-    size_t colon = text.len, n = 0;
+    enum { PORT_DIGITS_MAX = 5 };
+    size_t port_at = text.len; /* the position behind the last colon */
     uint32_t number = 0;
 
-    while (colon > 0 && text.p[colon - 1] != ':')
-        colon--;
-    if (colon < 2 || colon == text.len || memchr(text.p, ',', text.len))
+    while (port_at > 0 && text.p[port_at - 1] != ':')
+        port_at--;
+
+    const size_t n_digits = text.len - port_at;
+
+    if (port_at < 2 || n_digits == 0 || n_digits > PORT_DIGITS_MAX || memchr(text.p, ',', text.len))
         return false;
-    for (size_t i = colon; i < text.len; i++) {
-        if (text.p[i] < '0' || text.p[i] > '9' || ++n > 5)
+    for (size_t i = port_at; i < text.len; i++) {
+        if (text.p[i] < '0' || text.p[i] > '9')
             return false;
         number = number * 10 + (text.p[i] - '0');
     }
-    *host = slice_of(text.p, colon - 1);
+    *host = slice_of(text.p, port_at - 1);
     if (host->p[0] == '[' && host->p[host->len - 1] == ']')
         *host = slice_of(host->p + 1, host->len - 2);
     *port = (uint16_t)number;
     return number > 0 && number <= UINT16_MAX && host->len > 0;
 }
 
+/* Creates a peer for each server of the list. Returns false if an address is malformed, or the list has
+ * none. */
 static bool bootstrap_parse(struct client *c, const char *text)
 {
     while (*text) {
@@ -543,7 +575,6 @@ static bool bootstrap_parse(struct client *c, const char *text)
 
 static void ignore_closed(void *arg)
 {
-    (void)arg;
 }
 
 enum err client_new(const struct client_options *options, struct client **out)

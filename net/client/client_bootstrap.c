@@ -1,15 +1,16 @@
-/* Finds a bootstrap server for the calls to any node. The servers race, so one that hangs delays the calls
- * only briefly.
+/* Finds a bootstrap server for the calls that may go to any node. The servers race, so a server that hangs
+ * delays the calls only briefly.
  *
  * 1. The first server of the list begins alone. All others begin when it has failed, or after HEAD_START_MS.
- * 2. The first connection that is ready, login included, gets the calls, and later ones until it ends. The
- *    others are closed.
- * 3. The calls fail when all servers have failed, or CONNECT_GRACE_MS after the first lasting problem. They
- *    get the error that tells the most. */
+ * 2. The first connection that is ready, login included, gets the waiting calls, and also later calls until
+ *    it ends. The other connections are closed.
+ * 3. The calls fail when all servers have failed, or CONNECT_GRACE_MS after the first problem that a retry
+ *    won't fix. The calls get the most informative of the errors. */
 #include "net/client/client_connection.h"
 
 enum { HEAD_START_MS = 250 };
 
+/* Lets the first `n` servers of the list race, as far as they haven't begun yet. */
 static void start_servers(struct bootstrap *b, int n)
 {
     while (b->started < n) {
@@ -22,6 +23,7 @@ static void start_servers(struct bootstrap *b, int n)
     }
 }
 
+/* Closes the connections that are still racing, unless calls wait for them. */
 static void end_race(struct bootstrap *b)
 {
     timer_stop(&b->timer);
@@ -34,7 +36,8 @@ static void end_race(struct bootstrap *b)
     }
 }
 
-/* A server that is still racing counts as timed out. */
+/* Returns the most informative error of the servers that have begun. A server that is still racing counts as
+ * timed out. */
 static const struct connect_error *choose_error(struct bootstrap *b)
 {
     struct connect_error *best = NULL;

@@ -1,6 +1,6 @@
 /* One connection of the client that brokers and tools use (client.h): host lookup, connection setup,
  * ApiVersions, then pipelined calls. If the connection fails before it is ready, the host's next address is
- * tried. If the last one fails too, the waiting calls end with the error. */
+ * tried. If the last address fails too, the waiting calls end with the error. */
 #include "net/client/client_connection.h"
 #include "base/trace.h"
 #include "metadata/program.h"
@@ -9,10 +9,13 @@
 #include "proto/bigend.h"
 #include <stdio.h>
 
-enum { TLS_ALERT = 0x1503 }; /* the first two bytes of one */
+enum { TLS_ALERT = 0x1503 }; /* the first two bytes of a TLS alert */
+/* How long an address may take to accept a connection while another address could be tried: SKIP_ADDRESS_MS
+ * for a bootstrap server, and from SKIP_NAME_MS up to SKIP_NAME_MAX_MS for a node's host name. */
 enum { SKIP_ADDRESS_MS = 1000, SKIP_NAME_MS = 200, SKIP_NAME_MAX_MS = 3200 };
 
-/* True if "Names" in client.h applies. */
+/* Returns true if a node calls another node by a host name, for which DNS may be out of date. The paragraph
+ * "Names" in client.h then applies. */
 static bool is_named_node(const struct peer *p)
 {
     return p->client->o.seen && p->node >= 0 && host_may_move(SLICE(p->host));
@@ -20,17 +23,18 @@ static bool is_named_node(const struct peer *p)
 
 /* ---- Sending ---- */
 
-/* A call ends when its response has arrived and the socket has released the request. */
+/* A call ends only when it has its result and the socket has released its request. `err` is ignored, because
+ * the connection ends with the same error. */
 static void on_request_sent(struct out *out, enum err err)
 {
     struct client_call *call = container_of(out, struct client_call, sent);
 
-    (void)err; /* the connection ends with the same error */
     call->sending = false;
     if (call->stage == CALL_FINISHED)
         call_end(call, call->err);
 }
 
+/* Gives the call its result. If the socket still uses the request, on_request_sent() ends the call later. */
 static void call_finish(struct client_call *call, enum err err)
 {
     list_remove(&call->link);
@@ -42,6 +46,7 @@ static void call_finish(struct client_call *call, enum err err)
         call_end(call, err);
 }
 
+/* Sets call->version to the highest version that both the call and the node support. */
 static enum err choose_call_version(const struct peer *p, struct client_call *call)
 {
     if (call->only_to_weir && program_of_peer(p->versions) == PROGRAM_KAFKA)
@@ -58,8 +63,10 @@ static enum err choose_call_version(const struct peer *p, struct client_call *ca
 
 void peer_transmit(struct peer *p, struct client_call *call)
 {
-    enum err err = call == &p->versions_call ? E_OK : choose_call_version(p, call);
+    enum err err = E_OK;
 
+    if (call != &p->versions_call) /* ApiVersions comes before the node's versions are known. */
+        err = choose_call_version(p, call);
     list_remove(&call->link);
     bytes_init(&call->frame, p->client->heap);
     call->correlation = p->next_correlation++;
@@ -97,7 +104,7 @@ void calls_fail(struct list *calls, enum err why, const struct connect_error *er
     struct list ended;
 
     list_init(&ended);
-    list_take(&ended, calls); /* calls that `done` starts aren't among them */
+    list_take(&ended, calls); /* A call that a `done` starts isn't among these. */
     while (!list_empty(&ended)) {
         struct client_call *call = container_of(ended.next, struct client_call, link);
 
@@ -135,7 +142,8 @@ void peer_record_error(struct peer *p, enum err err, struct slice detail)
 
 /* ---- ApiVersions ---- */
 
-/* Version 5 only adds the ids of the expected node, and costs a second request to every older one. */
+/* Version 5 only adds the ids of the expected node and cluster. A node that lacks version 5 costs a second
+ * request, so that version is used only where the ids matter. */
 enum { API_VERSIONS_PLAIN = 4, API_VERSIONS_WITH_IDS = 5 };
 
 static void versions_done(struct client_call *call);
@@ -164,27 +172,44 @@ static void peer_request_versions(struct peer *p, int16_t version)
     peer_transmit(p, call);
 }
 
-/* A node that lacks our version of ApiVersions responds in version 0 and lists its own. It is asked once
- * more. */
+/* Returns true if the node lacks the request's version of ApiVersions, and is to be asked once more. Such a
+ * node responds in version 0, and lists its own versions of that API. At a node's last seen address there is
+ * no second request, because only version 5 confirms that this is the right node. */
+static bool should_ask_in_older_version(const struct peer *p, const struct client_call *call, enum err err)
+{
+    const struct ApiVersionsResponse *response = call->out;
+
+    if (call->err || err != E_UNSUPPORTED_VERSION)
+        return false;
+    return call->version > 0 && response->api_keys.n == 1 && !p->seen.dialled;
+}
+
+/* Logs, once, that the node's host name leads to a different node. */
+static void log_other_node(struct peer *p)
+{
+    if (!is_named_node(p) || p->seen.dialled || p->logged_other_node)
+        return;
+    p->logged_other_node = true;
+    TRACE(p->client->o.io, name_leads_elsewhere, p->host, p->port, p->node, p->client->o.cluster_id);
+}
+
+/* Goes on with the login after ApiVersions, or makes the connection ready if the client doesn't log in. */
 static void versions_done(struct client_call *call)
 {
     struct peer *p = call->peer;
-    const struct ApiVersionsResponse *response = p->versions_call.out;
-    enum err err = call->err ? call->err : response->error_code ? err_of_wire(response->error_code) : E_OK;
+    const struct ApiVersionsResponse *response = call->out;
+    const enum err err = call->err ? call->err : err_of_wire(response->error_code);
 
     if (p->state != PEER_VERSIONS)
         return;
-    if (err == E_UNSUPPORTED_VERSION && !call->err && call->version > 0 && response->api_keys.n == 1 &&
-        !p->seen.dialled) {
-        int16_t max = response->api_keys.v[0].max_version;
+    if (should_ask_in_older_version(p, call, err)) {
+        const int16_t newest = response->api_keys.v[0].max_version;
 
-        peer_request_versions(p, max < call->version ? max : 0);
+        peer_request_versions(p, newest < call->version ? newest : 0);
         return;
     }
-    if (err == E_REBOOTSTRAP_REQUIRED && is_named_node(p) && !p->seen.dialled && !p->logged_other_node) {
-        p->logged_other_node = true;
-        TRACE(p->client->o.io, name_leads_elsewhere, p->host, p->port, p->node, p->client->o.cluster_id);
-    }
+    if (err == E_REBOOTSTRAP_REQUIRED) /* The node doesn't have the ids that the request names. */
+        log_other_node(p);
     if (err) {
         peer_fail(p, err == E_REBOOTSTRAP_REQUIRED ? E_BROKER_NOT_AVAILABLE : err);
         return;
@@ -212,7 +237,7 @@ void peer_set_ready(struct peer *p)
 
 /* ---- Receiving ---- */
 
-/* True for ApiVersions and SASL calls, which are sent before the server is trusted. */
+/* Returns true for the ApiVersions and SASL calls, which are sent before the server is trusted. */
 static bool is_setup_call(const struct peer *p, const struct client_call *call)
 {
     return call == &p->versions_call || call == &p->login_call;
@@ -220,10 +245,10 @@ static bool is_setup_call(const struct peer *p, const struct client_call *call)
 
 size_t call_response_max(const struct client_call *call, size_t request_bytes)
 {
-    bool trusted = !call->peer || !is_setup_call(call->peer, call);
+    const bool is_trusted = !call->peer || !is_setup_call(call->peer, call);
+    const size_t more = is_trusted ? call->response_more + call->client->o.response_more : 0;
 
-    return RESPONSE_USUAL_MAX + RESPONSE_PER_REQUEST_BYTE * request_bytes +
-           (trusted ? call->response_more + call->client->o.response_more : 0);
+    return RESPONSE_USUAL_MAX + RESPONSE_PER_REQUEST_BYTE * request_bytes + more;
 }
 
 const struct ApiVersionsResponse *client_call_versions(const struct client_call *call)
@@ -253,6 +278,7 @@ static enum err frame_decode(struct peer *p, struct client_call *call)
         return err;
     if (correlation != call->correlation)
         return E_MALFORMED;
+    /* A node refuses a version of ApiVersions in version 0. The error code follows the correlation id. */
     if (call == &p->versions_call && p->frame.len >= 6 &&
         get_be16(p->frame.p + 4) == err_wire(E_UNSUPPORTED_VERSION))
         version = 0;
@@ -261,6 +287,8 @@ static enum err frame_decode(struct peer *p, struct client_call *call)
                          call->out);
 }
 
+/* Decodes the response, and finishes the oldest pending call. A response that is too large for its call ends
+ * only that call. Any other error, and any error during the setup, closes the connection. */
 static void on_frame_complete(struct peer *p)
 {
     struct client_call *call = container_of(p->pending.next, struct client_call, link);
@@ -276,6 +304,8 @@ static void on_frame_complete(struct peer *p)
     call_finish(call, err);
 }
 
+/* Returns the memory for a response of `size` bytes, from the call's buffer or its arena. If the buffer's
+ * owner refuses the size for now, only the response's beginning is read, until response_buffer_resume(). */
 static struct slice frame_alloc(struct peer *p, const struct client_call *call, size_t size)
 {
     struct response_buffer *b = call->buffer;
@@ -287,13 +317,16 @@ static struct slice frame_alloc(struct peer *p, const struct client_call *call, 
         b->paused = p;
         size = RESPONSE_SMALL_MAX; /* enough for what has been read together with the size */
     }
-    if (b->bytes.capacity < size) /* so that nothing is copied, and it grows no more than needed */
+    /* Dropping a buffer that is too small saves copying its content, and keeps it from growing more than
+     * needed. */
+    if (b->bytes.capacity < size)
         bytes_drop(&b->bytes);
     b->bytes.len = 0;
     return slice_of(bytes_more(&b->bytes, size), size);
 }
 
-/* A response that is too large ends only its own call: the calls behind it may be those of other clients. */
+/* Handles a response's length prefix. A response that is too large is skipped, and ends only its own call,
+ * because the calls behind it may be those of other clients. */
 static void frame_begin(struct peer *p)
 {
     struct client_call *call = list_first(&p->pending, struct client_call, link);
@@ -312,6 +345,8 @@ static void frame_begin(struct peer *p)
     }
 }
 
+/* Takes up to `want` bytes of `in`, and returns how many. Nothing is copied if the socket has read straight
+ * into `to`. */
 static size_t copy_received_bytes(uint8_t *to, size_t want, struct slice in)
 {
     size_t n = min(in.len, want);
@@ -338,6 +373,8 @@ void response_buffer_resume(struct response_buffer *b)
     stream_resume_reading(&p->stream);
 }
 
+/* The rest of a response is read straight into its frame. Between responses, the socket reads into a buffer
+ * that all connections of the client share. */
 static struct slice get_receive_buffer(struct sock *s)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
@@ -349,6 +386,8 @@ static struct slice get_receive_buffer(struct sock *s)
     return slice_of(p->client->scratch, sizeof(p->client->scratch));
 }
 
+/* Splits the bytes into responses. Each byte belongs to a response that is skipped, to the current frame, or
+ * to the next length prefix. */
 static void on_bytes_received(struct sock *s, size_t len)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
@@ -400,6 +439,8 @@ static void on_setup_timeout(struct timer *timer)
     peer_fail(p, E_TIMEOUT);
 }
 
+/* Sets p->seen.addr to the node's last seen address. Returns false if there is none, or if the host name has
+ * that address too. */
 static bool find_seen_address(struct peer *p)
 {
     const struct client_options *o = &p->client->o;
@@ -409,29 +450,33 @@ static bool find_seen_address(struct peer *p)
                                                          p->n_addrs, p->seen.addr.ip);
 }
 
-/* Each round waits twice as long as the one before, because the node may only be far away. */
+/* Sets the timer for on_node_slow(). Each repetition of the attempt waits twice as long as the one before,
+ * because the node may only be far away. */
 static void limit_wait_for_node(struct peer *p)
 {
     struct loop *net = p->client->o.net;
 
     timer_set(net, &p->skip_address,
-              loop_now(net) + backoff_ms(p->seen.rounds, SKIP_NAME_MS, SKIP_NAME_MAX_MS) * NS_PER_MS);
+              loop_now(net) + backoff_ms(p->seen.repetitions, SKIP_NAME_MS, SKIP_NAME_MAX_MS) * NS_PER_MS);
 }
 
+/* Gives up an address that hasn't accepted the connection yet, but only if the node's last seen address can
+ * be tried instead, or is the slow address. */
 static void on_node_slow(struct timer *timer)
 {
     struct peer *p = container_of(timer, struct peer, skip_address);
 
-    if (p->stream.sock.sent > 0) /* the address has accepted the connection */
+    if (p->stream.sock.sent > 0) /* The address has accepted the connection. */
         return;
     if (!p->seen.dialled && !find_seen_address(p)) {
-        limit_wait_for_node(p); /* it may be seen later */
+        limit_wait_for_node(p); /* The node may be seen later. */
         return;
     }
     p->has_skipped |= !p->seen.dialled;
     peer_fail(p, E_TIMEOUT);
 }
 
+/* Gives up a slow address of a bootstrap server, so that the host's next address is tried. */
 static void on_address_slow(struct timer *timer)
 {
     struct peer *p = container_of(timer, struct peer, skip_address);
@@ -447,22 +492,24 @@ static const struct sock_ops peer_ops = {.open = on_socket_open,
                                          .received = on_bytes_received,
                                          .closed = on_socket_closed};
 
+/* Connects to one address, and sets the timers that give that address up. */
 static void peer_dial(struct peer *p, const struct addr *to)
 {
     const struct client_options *o = &p->client->o;
     int64_t timeout_ns =
         backoff_ms(p->silent, o->setup_ns / NS_PER_MS, o->setup_max_ns / NS_PER_MS) * NS_PER_MS;
-    struct stream_tls tls;
 
     p->state = PEER_DIALING;
     if (timeout_ns > 0)
         timer_set(o->net, &p->setup, loop_now(o->net) + timeout_ns);
-    if (p->racing && !p->second_round && p->addr < p->n_addrs)
+    if (p->racing && !p->is_second_try && p->addr < p->n_addrs)
         timer_set(o->net, &p->skip_address, loop_now(o->net) + SKIP_ADDRESS_MS * NS_PER_MS);
     if (is_named_node(p))
         limit_wait_for_node(p);
-    tls = (struct stream_tls){
+
+    const struct stream_tls tls = {
         .context = client_security_tls(o->security), .host = p->host, .io = o->io, .handshakes = o->dialing};
+
     stream_dial(&p->stream, o->net, &peer_ops, to, &tls);
 }
 
@@ -483,29 +530,28 @@ static void peer_lookup(struct peer *p)
 
 static void forget_attempt(struct peer *p)
 {
-    p->resolved = p->has_error = p->has_skipped = p->second_round = p->seen.dialled = false;
-    p->addr = p->n_addrs = p->seen.rounds = 0;
+    p->resolved = p->has_error = p->has_skipped = p->is_second_try = p->seen.dialled = false;
+    p->addr = p->n_addrs = p->seen.repetitions = 0;
 }
 
-/* Call it when all addresses have failed. One that was skipped may only be slow. */
+/* Begins the attempt again after all addresses have failed, if an address was skipped, because that address
+ * may only be slow. A node's attempt begins with a new lookup. A bootstrap server's addresses get one more
+ * try, unless the server has a problem that a retry won't fix. */
 static void repeat_if_skipped(struct peer *p)
 {
-    if (p->has_skipped && p->seen.dialled) {
+    if (!p->has_skipped)
+        return;
+    if (p->seen.dialled) {
         p->resolved = p->has_skipped = p->seen.dialled = false;
-        p->seen.rounds++;
-    } else if (p->has_skipped && p->is_bootstrap && !p->second_round &&
-               !connect_problem_is_lasting(p->error.problem)) {
-        p->second_round = true;
+        p->seen.repetitions++;
+    } else if (p->is_bootstrap && !p->is_second_try && !connect_problem_is_lasting(p->error.problem)) {
+        p->is_second_try = true;
         p->addr = 0;
     }
 }
 
-/* Looks up the host, tries its next address, or gives up. */
-static void try_next_address(struct peer *p)
+static void forget_connection(struct peer *p)
 {
-    struct client *c = p->client;
-    const bool canceled = p->why == E_CANCELED;
-
     p->versions = NULL;
     p->was_ready = false;
     p->login_again = 0;
@@ -513,33 +559,42 @@ static void try_next_address(struct peer *p)
     p->got = 0;
     p->skip = 0;
     p->why = E_OK;
+}
+
+/* Takes the next step of an attempt to connect: looks up the host, dials each of its addresses, dials the
+ * node's last seen address, and finally fails the waiting calls. The attempt ends early if nobody needs the
+ * connection any more. */
+static void try_next_address(struct peer *p)
+{
+    struct client *c = p->client;
+    const bool canceled = p->why == E_CANCELED;
+    const bool is_needed = !c->closing && (p->racing || !list_empty(&p->waiting));
+
+    forget_connection(p);
     if (p->addr == p->n_addrs && !canceled)
         repeat_if_skipped(p);
-    if (c->closing || (list_empty(&p->waiting) && !p->racing)) {
+    if (!is_needed) {
         p->state = PEER_IDLE;
-        if (p->addr < p->n_addrs && !canceled) /* the next attempt begins with an untried address */
+        if (p->addr < p->n_addrs && !canceled) /* The next attempt begins with an untried address. */
             p->first_addr = (p->first_addr + p->addr) % p->n_addrs;
+        client_on_peer_idle(c);
     } else if (p->addr < p->n_addrs) {
         peer_dial(p, &p->addrs[(p->first_addr + p->addr++) % p->n_addrs]);
-        return;
     } else if (!p->resolved) {
         p->state = PEER_LOOKUP;
         peer_lookup(p);
-        return;
     } else if (!canceled && !p->seen.dialled && find_seen_address(p)) {
         p->seen.dialled = true;
         peer_dial(p, &p->seen.addr);
-        return;
     } else {
         p->state = PEER_IDLE;
         if (p->racing)
             bootstrap_on_failed(p);
         calls_fail(&p->waiting, p->error.err, &p->error);
+        client_on_peer_idle(c);
     }
-    client_on_peer_idle(c);
 }
 
-/* Fails the pending calls of a closed connection, and connects again if other calls wait. */
 void peer_end(struct peer *p)
 {
     struct client *c = p->client;
@@ -547,7 +602,8 @@ void peer_end(struct peer *p)
     enum err why = p->why;
 
     calls_fail(&p->pending, why, &p->error);
-    /* Calls that arrived while it was closing need a new connection. */
+    /* Unless an attempt to connect has just failed at one address, a new attempt begins, for the calls that
+     * have arrived while the connection was closing. */
     if (was_ready || !p->has_error || (p->racing && why == E_CANCELED))
         forget_attempt(p);
     arena_reset(&p->arena);
@@ -560,9 +616,14 @@ static void on_socket_closed(struct sock *s, enum err why)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
 
-    p->why = p->why ? p->why : why;
+    if (!p->why)
+        p->why = why;
+
+    /* A node's last seen address is only a guess. If it fails, the calls get the error of the host name. */
     const bool was_wrong_hint = p->seen.dialled && !p->versions && p->why != E_CANCELED;
-    if (!was_wrong_hint && (p->racing || !list_empty(&p->waiting) || !list_empty(&p->pending)))
+    const bool is_awaited = p->racing || !list_empty(&p->waiting) || !list_empty(&p->pending);
+
+    if (is_awaited && !was_wrong_hint)
         peer_record_error(p, p->why, p->why == E_TLS ? SLICE(stream_error_text(&p->stream)) : SLICE_NULL);
     p->state = PEER_CLOSING;
     timer_stop(&p->setup);
@@ -582,7 +643,7 @@ void peer_fail(struct peer *p, enum err why)
     timer_stop(&p->setup);
     timer_stop(&p->skip_address);
     stream_close(&p->stream);
-    stream_close(&p->stream); /* at once, even if the node doesn't read what was sent */
+    stream_close(&p->stream); /* The second call closes at once, even if the node doesn't read. */
 }
 
 static void lookup_done(struct lookup *l)
@@ -646,7 +707,7 @@ void peer_free(struct peer *p)
     heap_free(h, p);
 }
 
-/* Ends any call. `done` may free it. */
+/* Ends a call in any stage, and runs its `done`, which may free the call. */
 void call_end(struct client_call *call, enum err err)
 {
     call->err = err;

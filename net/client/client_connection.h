@@ -47,18 +47,18 @@ struct peer {
     bool has_skipped;
     /* True if no address of a bootstrap server has worked, and some were skipped as slow. Each address is
      * then tried a second time, and none is skipped. */
-    bool second_round;
+    bool is_second_try;
     /* The IP address from which the node has last sent a request (net/seen_addresses.h). The client tries
      * this address if connecting by the host name fails, because DNS may be out of date. */
     struct {
         struct addr addr;
-        /* True once the client has tried the node's last seen IP address in this round through the addresses.
+        /* True once the client has tried the node's last seen IP address since the attempt last started over.
          * That address is tried after all addresses of the host name. */
         bool dialled;
         /* The number of times that the current attempt to connect has started over. The attempt starts over
          * if all addresses have failed, including `addr`, but one was skipped as slow and so may still work.
-         * Each new round waits twice as long before it skips an address, up to SKIP_NAME_MAX_MS. */
-        int rounds;
+         * Each repetition waits twice as long before it skips an address, up to SKIP_NAME_MAX_MS. */
+        int repetitions;
     } seen;
     /* True if the client has logged that a different node answers at this address. Reset when the connection
      * becomes ready. */

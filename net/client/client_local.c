@@ -7,7 +7,7 @@
 struct local_call {
     struct local_request request;
     struct heap *heap;
-    struct client_call *call; /* NULL: the call has ended, and the client may have been freed */
+    struct client_call *call; /* NULL once the call has ended; the client may then have been freed */
 };
 
 static enum err response_decode(struct client_call *call, const struct local_request *r)
@@ -26,8 +26,10 @@ static void on_local_response(struct msg *msg)
 {
     struct local_call *l = container_of(msg, struct local_call, request.call);
 
-    if (l->call)
-        call_end(l->call, l->request.err ? l->request.err : response_decode(l->call, &l->request));
+    if (l->call && l->request.err)
+        call_end(l->call, l->request.err);
+    else if (l->call)
+        call_end(l->call, response_decode(l->call, &l->request));
     bytes_drop(&l->request.frame);
     bytes_drop(&l->request.response);
     heap_free(l->heap, l->request.user.p);

@@ -13,7 +13,8 @@ static void fail_login(struct peer *p, enum err err, struct slice message)
     peer_fail(p, err);
 }
 
-/* Sends one request of the login. `in` is from login_arena. */
+/* Sends one request of the login, ahead of the calls that wait for the connection. `in` is allocated from
+ * login_arena. */
 static void send_login_request(struct peer *p, int16_t key, const void *in,
                                void (*done)(struct client_call *call))
 {
@@ -33,16 +34,21 @@ static void authenticate_done(struct client_call *call)
 {
     struct peer *p = call->peer;
     const struct SaslAuthenticateResponse *out = call->out;
-    int64_t ms;
 
     if (p->state != PEER_LOGIN)
         return;
-    if (call->err || out->error_code) {
-        fail_login(p, call->err ? call->err : err_of_wire(out->error_code),
-                   call->err ? SLICE_NULL : out->error_message);
+    if (call->err) {
+        fail_login(p, call->err, SLICE_NULL);
         return;
     }
-    ms = min(out->session_lifetime_ms, SASL_SESSION_MS_MAX);
+    if (out->error_code) {
+        fail_login(p, err_of_wire(out->error_code), out->error_message);
+        return;
+    }
+
+    /* The client logs in again when four fifths of the session have passed. */
+    const int64_t ms = min(out->session_lifetime_ms, SASL_SESSION_MS_MAX);
+
     p->login_again = ms > 0 ? loop_now(p->client->o.net) + ms * (NS_PER_MS * 4 / 5) : 0;
     process_server_token(p, out->auth_bytes);
 }
@@ -59,17 +65,17 @@ static void run_login_step(struct pool_job *job)
 
 static void send_token_or_finish(struct peer *p)
 {
-    struct SaslAuthenticateRequest *in;
-
     if (p->login_step.err) {
-        fail_login(p, p->login.gssapi ? E_SASL_AUTHENTICATION_FAILED : p->login_step.err,
-                   p->login.why ? SLICE(p->login.why) : SLICE_NULL);
+        const enum err err = p->login.gssapi ? E_SASL_AUTHENTICATION_FAILED : p->login_step.err;
+
+        fail_login(p, err, p->login.why ? SLICE(p->login.why) : SLICE_NULL);
     } else if (p->login_step.done) {
         arena_reset(&p->login_arena);
         (void)peer_login_stop(p);
         peer_set_ready(p);
     } else {
-        in = proto_new(&SaslAuthenticateRequest_type, &p->login_arena, 1);
+        struct SaslAuthenticateRequest *in = proto_new(&SaslAuthenticateRequest_type, &p->login_arena, 1);
+
         in->auth_bytes = p->login_step.out;
         send_login_request(p, API_SaslAuthenticate, in, authenticate_done);
     }
@@ -88,7 +94,8 @@ static void on_login_step_done(struct msg *call)
     }
 }
 
-/* token: the server's last one, from login_arena; null in the first step. */
+/* Runs the mechanism's next step in the pool. `token` is the server's latest token, which lies in
+ * login_arena, and is null in the first step. */
 static void process_server_token(struct peer *p, struct slice token)
 {
     const struct client_options *o = &p->client->o;
@@ -98,8 +105,6 @@ static void process_server_token(struct peer *p, struct slice token)
     pool_call(o->net, o->dialing, &p->login_step.job, run_login_step, on_login_step_done);
 }
 
-/* Frees the login's state. Returns false if a step is still in the pool; on_login_step_done() then ends the
- * connection. */
 bool peer_login_stop(struct peer *p)
 {
     p->login_closed = p->login_step.running;
@@ -112,31 +117,37 @@ bool peer_login_stop(struct peer *p)
     return true;
 }
 
+/* Fails the login with a message that lists the mechanisms which the server accepts. */
+static void fail_for_mechanism(struct peer *p, const struct SaslHandshakeResponse *out)
+{
+    struct bytes message;
+
+    bytes_init(&message, p->client->heap);
+    bytes_printf(&message, "the server doesn't accept %s", sasl_name(p->login.login->mechanism));
+    for (int i = 0; i < out->mechanisms.n; i++)
+        bytes_printf(&message, "%s%.*s", i ? ", " : "; it accepts ", STR(out->mechanisms.v[i]));
+    fail_login(p, err_of_wire(out->error_code), bytes_slice(&message));
+    bytes_drop(&message);
+}
+
 static void handshake_done(struct client_call *call)
 {
     struct peer *p = call->peer;
     const struct SaslHandshakeResponse *out = call->out;
-    struct bytes known;
 
     if (p->state != PEER_LOGIN)
         return;
-    if (!call->err && !out->error_code) {
+    if (call->err)
+        fail_login(p, call->err, SLICE_NULL);
+    else if (out->error_code)
+        fail_for_mechanism(p, out);
+    else
         process_server_token(p, SLICE_NULL);
-        return;
-    }
-    bytes_init(&known, p->client->heap);
-    bytes_printf(&known, "the server doesn't accept %s", sasl_name(p->login.login->mechanism));
-    for (int i = 0; !call->err && i < out->mechanisms.n; i++)
-        bytes_printf(&known, "%s%.*s", i ? ", " : "; it accepts ", STR(out->mechanisms.v[i]));
-    fail_login(p, call->err ? call->err : err_of_wire(out->error_code),
-               call->err ? SLICE_NULL : bytes_slice(&known));
-    bytes_drop(&known);
 }
 
 void peer_login(struct peer *p)
 {
     const struct sasl_login *login = client_security_login(p->client->o.security);
-    struct SaslHandshakeRequest *in;
 
     p->state = PEER_LOGIN;
     arena_reset(&p->login_arena);
@@ -144,7 +155,9 @@ void peer_login(struct peer *p)
     if (login->mechanism == SASL_GSSAPI)
         p->login.gssapi = gssapi_new(p->client->heap, &login->kerberos,
                                      arena_printf(&p->login_arena, "%s@%s", login->service, p->host));
-    in = proto_new(&SaslHandshakeRequest_type, &p->login_arena, 1);
+
+    struct SaslHandshakeRequest *in = proto_new(&SaslHandshakeRequest_type, &p->login_arena, 1);
+
     in->mechanism = SLICE(sasl_name(login->mechanism));
     send_login_request(p, API_SaslHandshake, in, handshake_done);
 }

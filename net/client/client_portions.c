@@ -23,8 +23,10 @@ static const struct divisible {
     {API_ShareGroupDescribe, "groupIds", "groups", 500},
 };
 
+/* The state of one call that is sent in portions. The caller's struct client_call is reused for each
+ * portion. */
 struct portions {
-    struct client_call whole; /* as the caller made it */
+    struct client_call whole; /* a copy of the call as the caller made it */
     const struct proto_field *items, *results;
     int32_t elements;
     int32_t sent; /* how many items have been sent */
@@ -37,8 +39,8 @@ static struct proto_array *array_field(const void *message, const struct proto_f
     return (struct proto_array *)(void *)((char *)message + f->offset);
 }
 
-/* Returns an item's weight: 1 for the item, 1 for each element of its arrays, and 1 for each
- * PROTO_ELEMENT_BYTES of its names. */
+/* Returns how many elements an item counts as, against the node's limit for one request: 1 for the item, 1
+ * for each element of its arrays, and 1 for each PROTO_ELEMENT_BYTES of its names. */
 static int64_t item_weight(const struct proto_field *f, const void *item)
 {
     int64_t n = 1;
@@ -49,22 +51,22 @@ static int64_t item_weight(const struct proto_field *f, const void *item)
         const struct proto_field *inner = &f->sub->fields[i];
 
         if (inner->flags & PROTO_ARRAY)
-            n += array_field(item, inner)->n > 0 ? array_field(item, inner)->n : 0;
+            n += max(array_field(item, inner)->n, 0);
         else if (inner->kind == PROTO_STRING)
             n += item_weight(inner, (const char *)item + inner->offset) - 1;
     }
     return n;
 }
 
-/* The items of the next request. */
+/* Takes the items for the next portion: as many as reach the limit on elements, and at least one. */
 static struct proto_array portion_take(struct portions *p)
 {
     const struct proto_array *all = array_field(p->whole.in, p->items);
     const size_t size = proto_item_size(p->items);
     struct proto_array part = {.v = (char *)all->v + (size_t)p->sent * size};
 
-    for (int64_t elements = 0; p->sent < all->n && elements < p->elements; p->sent++)
-        elements += item_weight(p->items, (char *)part.v + (size_t)part.n++ * size);
+    for (int64_t elements = 0; p->sent < all->n && elements < p->elements; p->sent++, part.n++)
+        elements += item_weight(p->items, (char *)part.v + (size_t)part.n * size);
     return part;
 }
 
@@ -89,6 +91,7 @@ static void results_add(struct portions *p, const struct proto_array *more)
 
 static void portion_done(struct client_call *call);
 
+/* Sends a copy of the whole request that has only these items. */
 static void portion_send(struct client *c, struct client_call *call, struct portions *p,
                          struct proto_array items)
 {
@@ -102,48 +105,68 @@ static void portion_send(struct client *c, struct client_call *call, struct port
     client_send(c, call);
 }
 
+/* Collects a portion's results, and sends the next portion. After the last portion or an error, the caller
+ * gets its call back, with all results in the last response. */
 static void portion_done(struct client_call *call)
 {
     struct portions *p = call->arg;
     struct client *c = call->client;
 
-    if (!call->err)
+    if (!call->err) {
         results_add(p, array_field(call->out, p->results));
-    if (!call->err && p->sent < array_field(p->whole.in, p->items)->n) {
-        *call = p->whole;
-        portion_send(c, call, p, portion_take(p));
-        return;
-    }
-    if (!call->err)
+        if (p->sent < array_field(p->whole.in, p->items)->n) {
+            *call = p->whole;
+            portion_send(c, call, p, portion_take(p));
+            return;
+        }
         *array_field(call->out, p->results) = p->joined;
+    }
     call->in = p->whole.in;
     call->arg = p->whole.arg;
     call->done = p->whole.done;
     call->done(call);
 }
 
+static const struct divisible *find_divisible(int16_t key)
+{
+    for (size_t i = 0; i < sizeof(divisibles) / sizeof(divisibles[0]); i++)
+        if (divisibles[i].key == key)
+            return &divisibles[i];
+    return NULL;
+}
+
+/* Sends the call's first portion. Returns false, and does nothing, if the request needn't or can't be
+ * divided. */
+static bool send_first_portion(struct client *c, struct client_call *call)
+{
+    const struct divisible *d = find_divisible(call->api->key);
+
+    if (!d)
+        return false;
+
+    struct portions first = {.whole = *call,
+                             .items = proto_field_find(call->api->request, d->items),
+                             .results = proto_field_find(call->api->response, d->results),
+                             .elements = d->elements};
+    const int32_t n_items = array_field(call->in, first.items)->n;
+
+    if (n_items <= 1)
+        return false;
+
+    const struct proto_array items = portion_take(&first);
+
+    if (items.n == n_items)
+        return false;
+
+    struct portions *p = arena_alloc(call->arena, sizeof(*p));
+
+    *p = first;
+    portion_send(c, call, p, items);
+    return true;
+}
+
 void client_send_portions(struct client *c, struct client_call *call)
 {
-    for (size_t i = 0; i < sizeof(divisibles) / sizeof(divisibles[0]); i++) {
-        const struct divisible *d = &divisibles[i];
-        struct portions first, *p;
-        struct proto_array items;
-
-        if (d->key != call->api->key)
-            continue;
-        first = (struct portions){.whole = *call,
-                                  .items = proto_field_find(call->api->request, d->items),
-                                  .results = proto_field_find(call->api->response, d->results),
-                                  .elements = d->elements};
-        if (array_field(call->in, first.items)->n <= 1)
-            break;
-        items = portion_take(&first);
-        if (items.n == array_field(call->in, first.items)->n)
-            break;
-        p = arena_alloc(call->arena, sizeof(*p));
-        *p = first;
-        portion_send(c, call, p, items);
-        return;
-    }
-    client_send(c, call);
+    if (!send_first_portion(c, call))
+        client_send(c, call);
 }

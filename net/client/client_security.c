@@ -19,23 +19,26 @@ struct client_security {
     struct heap *heap;
     _Atomic int refs;
     bool encrypts, logs_in;
-    /* A ring of the last KEPT credentials. Replaced ones are kept because another loop may still use them. */
+    /* `v` is a ring of the last KEPT credentials. Replaced credentials are kept, because another loop may
+     * still use them. */
     _Atomic uint32_t n; /* how many have been loaded so far */
     struct credentials *v[KEPT];
 };
 
 static void credentials_drop(struct credentials *c)
 {
-    struct heap *h;
-
     if (!c)
         return;
-    h = c->arena.heap;
+
+    struct heap *h = c->arena.heap;
+
     tls_context_unref(c->tls);
     arena_drop(&c->arena);
     heap_free(h, c);
 }
 
+/* Reads the client's login: from the settings, from the JAAS file, and from the file that has a bearer
+ * token. */
 static enum err login_read(struct io *io, const struct security_settings *settings, const char *mechanism,
                            struct credentials *c, char *why, size_t why_size)
 {
@@ -48,10 +51,10 @@ static enum err login_read(struct io *io, const struct security_settings *settin
     bytes_init(&token, c->arena.heap);
     if (url && strncmp(url, "file:", 5) == 0)
         err = key_file_read(io, url + (strncmp(url + 5, "//", 2) == 0 ? 7 : 5), &token);
-    while (token.len && token.p[token.len - 1] <= ' ')
+    while (token.len && token.p[token.len - 1] <= ' ') /* The file's line end isn't part of the token. */
         token.len--;
     if (err)
-        (void)snprintf(why, why_size, "sasl.oauthbearer.token.endpoint.url: %s", err_text(err));
+        err = error_because(err, why, why_size, "sasl.oauthbearer.token.endpoint.url: %s", err_text(err));
     else
         err =
             sasl_login_read(&with_file, mechanism, bytes_slice(&token), &c->arena, why, why_size, &c->login);
@@ -84,9 +87,6 @@ enum err client_security_renew(struct io *io, const struct security_settings *se
 enum err client_security_new(struct io *io, const struct security_settings *settings, const char *protocol,
                              const char *mechanism, char *why, size_t why_size, struct client_security **out)
 {
-    struct client_security *s;
-    enum err err = E_OK;
-
     *out = NULL;
     if (strcmp(protocol, "PLAINTEXT") == 0)
         return E_OK;
@@ -95,12 +95,16 @@ enum err client_security_new(struct io *io, const struct security_settings *sett
         return error_because(E_INVALID_CONFIG, why, why_size,
                              "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, not %s",
                              protocol);
-    s = heap_alloc(io_heap(io), sizeof(*s));
+
+    struct client_security *s = heap_alloc(io_heap(io), sizeof(*s));
+
     s->heap = io_heap(io);
     s->refs = 1;
     s->encrypts = strstr(protocol, "SSL") != NULL;
     s->logs_in = strstr(protocol, "SASL") != NULL;
-    err = client_security_renew(io, settings, mechanism, s, why, why_size);
+
+    const enum err err = client_security_renew(io, settings, mechanism, s, why, why_size);
+
     if (err)
         client_security_unref(s);
     else

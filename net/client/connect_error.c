@@ -10,8 +10,8 @@ enum connect_problem connect_problem_of_tls(enum tls_fault fault)
     return problems[fault];
 }
 
-/* A broker gives no reason when a client lacks TLS or a login: it closes the connection. The moment tells
- * which one is missing. */
+/* A broker gives no reason when a client lacks TLS or a login: it only closes the connection. If that happens
+ * before the response to ApiVersions, TLS is missing. If it happens afterwards, the login is missing. */
 static enum connect_problem problem_of_closed_connection(const struct connect_facts *f)
 {
     if (f->first_contact && !f->has_versions && !f->uses_tls)

@@ -1,10 +1,10 @@
-/* HTTP/1.1: a connection has one exchange at a time.
+/* Implements HTTP/1.1, in which a connection has one exchange at a time.
  *
  * 1. Nothing is read between a request and the end of its response, because a client may close its half of
  *    the connection and still wait. Only a live body and http_watch_client() need to notice that the client
  *    has gone.
- * 2. Only a complete request is followed by another one. So no part of a refused request is ever taken for a
- *    new one. */
+ * 2. The connection is kept for another request only after a complete request. So no part of a refused
+ *    request is ever taken for a new request. */
 #include "base/check.h"
 #include "base/crypto/crypto.h"
 #include "base/text/text.h"
@@ -12,9 +12,9 @@
 #include "net/http/reader.h"
 
 struct session {
-    struct http_reader *reader; /* NULL: no request is being read or served */
+    struct http_reader *reader; /* NULL while no request is being read or served */
     bool keeps_alive, is_chunked;
-    bool has_sent_all; /* the client, so that closing the connection can't reset it */
+    bool has_sent_all; /* The client sends nothing more, so closing the connection can't cause a reset. */
 };
 
 static struct exchange *current_exchange(const struct http_conn *c)
@@ -45,11 +45,14 @@ static void abort_exchange(struct exchange *x)
 
 /* ---- The request ---- */
 
+/* Returns true if the next bytes belong to a request. `x` is NULL between requests. */
 static bool is_reading(const struct exchange *x)
 {
     return !x || x->state == READING_HEAD || exchange_wants_body(x);
 }
 
+/* Returns true if the client's further bytes are read only to be discarded, or to notice that the client has
+ * gone. */
 static bool drops_input(const struct exchange *x)
 {
     return x->state == ENDING || x->is_live;
@@ -61,11 +64,14 @@ static bool wants_input(const struct http_conn *c)
 
     if (is_reading(x))
         return !x || !exchange_has_backlog(x);
-    return drops_input(x) || (x->state == SERVING && x->on_gone && c->unread.len == 0);
+
+    const bool watches_client = x->state == SERVING && x->on_gone && c->unread.len == 0;
+
+    return drops_input(x) || watches_client;
 }
 
-/* RFC 7540, 3.2. A server may ignore the offer. This one accepts it once the request is admitted and
- * complete. */
+/* Switches to HTTP/2 if the request offers that (RFC 7540, 3.2), and returns true after a switch. A server
+ * may ignore the offer. This server accepts it once the request is admitted and complete. */
 static bool upgrade_if_offered(struct exchange *x)
 {
     struct http_conn *c = x->conn;
@@ -73,22 +79,27 @@ static bool upgrade_if_offered(struct exchange *x)
     struct session *s = c->session;
     const struct http_protocol *http2 = c->http->options.http2;
 
-    if (!http2 || c->stream.tls || x->state != READING_BODY || c->unread.len > 0 ||
-        !http_reader_framing(s->reader).keep_alive || !slice_is(http_header(r, "Upgrade"), "h2c") ||
-        http_count_headers(r, "HTTP2-Settings") != 1)
+    if (!http2 || c->stream.tls) /* With TLS, the client chooses HTTP/2 by ALPN. */
         return false;
+    if (x->state != READING_BODY || c->unread.len > 0 || !http_reader_framing(s->reader).keep_alive)
+        return false;
+    if (!slice_is(http_header(r, "Upgrade"), "h2c") || http_count_headers(r, "HTTP2-Settings") != 1)
+        return false;
+
     const struct slice settings = base64_read(&r->arena, http_header(r, "HTTP2-Settings"));
 
     return settings.p && http2->upgrade(x, settings);
 }
 
+/* Parses c->unread as the beginning or the continuation of a request, and tells the server how far the
+ * request is. */
 static void read_request(struct http_conn *c)
 {
     struct session *s = c->session;
     struct exchange *x = current_exchange(c);
 
     if (!is_reading(x))
-        return; /* the bytes wait for the end of the response, which may drop them */
+        return; /* The bytes wait for the end of the response, after which they may be dropped. */
     if (!x) {
         x = exchange_new(c, 0);
         s->reader = http_reader_new(&x->request, &x->received);
@@ -120,9 +131,10 @@ static void read_request(struct http_conn *c)
 
 static void on_interim_sent(struct out *out, enum err err)
 {
-    (void)err; /* the connection's end follows */
+    /* After an error, the connection's closed() follows. */
 }
 
+/* A client that has sent "Expect: 100-continue" waits for that status before it sends the body. */
 static void begin_body(struct exchange *x)
 {
     static const char text[] = "HTTP/1.1 100 Continue\r\n\r\n";
@@ -178,10 +190,12 @@ static void write_head(struct exchange *x, int status, struct slice headers)
     const struct http_framing framing = http_reader_framing(s->reader);
     /* With keep-alive, clients that send requests without a pause could keep all connections busy. */
     const bool is_crowded = c->http->n_places > c->http->options.conns_max / 2;
+    const bool is_served_whole = x->state == SERVING && x->is_complete;
+    const bool is_refused_without_body = x->state == ADMITTING && x->body_min == 0;
 
-    s->keeps_alive =
-        framing.keep_alive && x->state == SERVING && x->is_complete && !x->is_live && !is_crowded;
-    s->has_sent_all = !framing.keep_alive && (x->is_complete || (x->state == ADMITTING && x->body_min == 0));
+    s->keeps_alive = framing.keep_alive && is_served_whole && !x->is_live && !is_crowded;
+    s->has_sent_all = !framing.keep_alive && (x->is_complete || is_refused_without_body);
+    /* Without chunks, a body of unknown length ends when the connection closes. */
     s->is_chunked = x->body && framing.is_http_1_1 && (!x->is_live || x->body->marks_end);
     bytes_printf(&c->output, "HTTP/1.1 %d %s\r\n%s%.*s%s\r\n", status, reason_phrase(status),
                  s->keeps_alive ? "" : "Connection: close\r\n", STR(headers),
@@ -195,7 +209,7 @@ static void on_piece_sent(struct out *out, enum err err)
     struct http_conn *c = container_of(out, struct http_conn, out);
 
     if (err || c->client != CLIENT_OPEN)
-        return; /* the connection's end follows */
+        return; /* The connection's closed() follows. */
     c->output.len = 0;
     exchange_on_sent(current_exchange(c));
 }
@@ -206,12 +220,14 @@ static void add_part(struct http_conn *c, struct slice bytes)
         c->parts[c->out.n++] = (struct part){.mem = bytes, .len = bytes.len};
 }
 
-/* An empty piece gets no chunk, because that would end the body. */
+/* Sends the response's head if that is still waiting, and x->piece. An empty piece gets no chunk, because an
+ * empty chunk would end the body. */
 static bool send_piece(struct exchange *x)
 {
     struct http_conn *c = x->conn;
     const struct session *s = c->session;
-    const bool has_chunk = s->is_chunked && x->piece.len > 0, ends_chunks = s->is_chunked && !x->body;
+    const bool has_chunk = s->is_chunked && x->piece.len > 0;
+    const bool ends_chunks = s->is_chunked && !x->body;
 
     if (has_chunk)
         bytes_printf(&c->output, "%08zx\r\n", x->piece.len);
@@ -228,8 +244,9 @@ static bool send_piece(struct exchange *x)
     return true;
 }
 
-/* Unless the client has sent all, the exchange stays until the client closes the connection, or until its
- * deadline. */
+/* After a response, closes the connection or goes on with the next request. If neither is safe, because the
+ * client may still be sending, the exchange stays and discards those bytes, until the client closes the
+ * connection or the exchange's deadline passes. */
 static void finish_exchange(struct exchange *x)
 {
     struct http_conn *c = x->conn;

@@ -1,5 +1,5 @@
-/* HTTP/2, by nghttp2: each stream is an exchange. The library checks the frames and the headers. This file
- * bounds what a client can make the library and the server keep or do:
+/* Implements HTTP/2 with nghttp2. Each stream is an exchange. The library checks the frames and the headers.
+ * This file bounds what a client can make the library and the server keep or do:
  *
  * 1. Until its request is admitted, a stream's window is HTTP_READ_BYTES, as much as HTTP/1.1 reads ahead.
  *    Until the client has confirmed that setting, the connection's window stays at its first 64 KiB.
@@ -32,17 +32,19 @@ enum {
 struct session {
     struct http_conn *conn;
     nghttp2_session *library;
-    struct timer timer; /* runs flush(); while a write is in progress, it is that write's deadline */
+    struct timer timer; /* runs flush(), or during a write is that write's deadline */
     bool is_writing;
-    bool awaits_preface; /* after an upgrade. Some clients can't take many frames together with the 101 */
+    /* True after an upgrade, until the client has sent its first bytes of HTTP/2. No frames are sent until
+     * then, because some clients can't take many frames together with the status 101. */
+    bool awaits_preface;
     bool has_confirmed_settings;
-    int n_unanswered;
+    int n_unanswered; /* the requests since the last response began (rule 2) */
     /* The block of headers that is arriving. A connection has one at a time. */
     struct bytes method, target, headers;
     size_t head_bytes, block_bytes;
 };
 
-/* NULL: it has ended, or was refused or aborted. */
+/* Returns the stream's exchange, or NULL if the exchange has ended, or was refused or aborted. */
 static struct exchange *find_exchange(const struct session *s, int32_t stream_id)
 {
     list_each (it, &s->conn->exchanges) {
@@ -79,18 +81,35 @@ static void on_written(struct out *out, enum err err)
     flush_soon(s);
 }
 
+/* Moves the library's waiting frames to the connection's output, up to about HTTP_PIECE bytes. Returns false
+ * after an error. */
+static bool collect_frames(struct session *s)
+{
+    struct http_conn *c = s->conn;
+
+    while (!s->awaits_preface && c->output.len < HTTP_PIECE) {
+        const uint8_t *frame;
+        const ssize_t len = nghttp2_session_mem_send(s->library, &frame);
+
+        if (len <= 0)
+            return len == 0;
+        bytes_add(&c->output, frame, (size_t)len);
+    }
+    return true;
+}
+
+/* Sends the waiting frames. Closes the connection if the library has ended the session, and has nothing more
+ * to send. */
 static void flush(struct session *s)
 {
     struct http_conn *c = s->conn;
-    const uint8_t *frame;
-    ssize_t len = 0;
 
-    s->is_writing = true;
-    while (!s->awaits_preface && c->output.len < HTTP_PIECE &&
-           (len = nghttp2_session_mem_send(s->library, &frame)) > 0)
-        bytes_add(&c->output, frame, (size_t)len);
+    s->is_writing = true; /* so that the library's callbacks don't set the timer */
+
+    const bool ok = collect_frames(s);
+
     s->is_writing = c->output.len > 0;
-    if (len < 0 || (!s->is_writing && !nghttp2_session_want_read(s->library)))
+    if (!ok || (!s->is_writing && !nghttp2_session_want_read(s->library)))
         http_conn_abort(c);
     if (c->client != CLIENT_OPEN)
         return;
@@ -117,8 +136,8 @@ static void on_timer(struct timer *timer)
 
 /* ---- The response ---- */
 
-/* Each line of a live body gets a frame of its own, because npm's ksqldb-client takes each frame for one
- * row. */
+/* Gives the library the next bytes of the response's current piece. Each line of a live body gets a frame of
+ * its own, because npm's ksqldb-client takes each frame for one row. */
 static ssize_t fill_data_frame(nghttp2_session *library, int32_t stream_id, uint8_t *to, size_t room,
                                uint32_t *flags, nghttp2_data_source *source, void *session)
 {
@@ -134,7 +153,8 @@ static ssize_t fill_data_frame(nghttp2_session *library, int32_t stream_id, uint
         data = slice_head(slice_of(x->piece.p + x->piece_at, x->piece.len - x->piece_at), room);
         const uint8_t *line_end = x->is_live ? memchr(data.p, '\n', data.len) : NULL;
 
-        data.len = line_end ? (size_t)(line_end + 1 - data.p) : data.len;
+        if (line_end)
+            data.len = (size_t)(line_end + 1 - data.p);
         memcpy(to, data.p, data.len);
     }
     x->piece_at += data.len;
@@ -190,6 +210,8 @@ static int on_frame_sent(nghttp2_session *library, const nghttp2_frame *frame, v
 
 /* ---- The end of a stream ---- */
 
+/* Widens the stream's window (rule 1): for the body of an admitted request, and after a response, so that the
+ * client can finish sending what the server then discards. */
 static void open_window(struct exchange *x)
 {
     struct session *s = x->conn->session;
@@ -201,15 +223,22 @@ static void open_window(struct exchange *x)
     flush_soon(s);
 }
 
-/* The code tells the client whether it may send the request again, and whether the response is complete. */
+/* Returns the code with which the stream is reset. REFUSED_STREAM tells the client that it may send the
+ * request again, and NO_ERROR that the response is complete. */
+static uint32_t reset_code(const struct exchange *x)
+{
+    if (x->state == READING_HEAD)
+        return NGHTTP2_REFUSED_STREAM;
+    if (x->state == ENDING)
+        return NGHTTP2_NO_ERROR;
+    return NGHTTP2_INTERNAL_ERROR;
+}
+
 static void abort_exchange(struct exchange *x)
 {
     struct session *s = x->conn->session;
-    const uint32_t code = x->state == READING_HEAD ? NGHTTP2_REFUSED_STREAM
-                          : x->state == ENDING     ? NGHTTP2_NO_ERROR
-                                                   : NGHTTP2_INTERNAL_ERROR;
 
-    (void)nghttp2_submit_rst_stream(s->library, NGHTTP2_FLAG_NONE, x->stream_id, code);
+    (void)nghttp2_submit_rst_stream(s->library, NGHTTP2_FLAG_NONE, x->stream_id, reset_code(x));
     flush_soon(s);
     exchange_detach(x);
 }
@@ -227,11 +256,13 @@ static int on_stream_closed(nghttp2_session *library, int32_t stream_id, uint32_
 
 /* ---- The head of a request. A callback that fails ends the connection ---- */
 
+/* Counts bytes of the current block of headers, and fails if the block is far too long (rule 3). */
 static int count_block_bytes(struct session *s, size_t len)
 {
     s->block_bytes += len;
-    return s->block_bytes <= BLOCK_HEADS_MAX * s->conn->http->options.head_max ? 0
-                                                                               : NGHTTP2_ERR_CALLBACK_FAILURE;
+    if (s->block_bytes > BLOCK_HEADS_MAX * s->conn->http->options.head_max)
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    return 0;
 }
 
 static void drop_head(struct session *s)
@@ -242,13 +273,15 @@ static void drop_head(struct session *s)
     s->head_bytes = 0;
 }
 
-/* Rule 5. The library would reset the stream. */
+/* Widens the window of a streamed body just before a frame overruns it (rule 5). Otherwise the library would
+ * reset the stream. */
 static void widen_overrun_window(struct session *s, const nghttp2_frame_hd *data)
 {
     const struct exchange *x = find_exchange(s, data->stream_id);
 
-    if (x && x->state > ADMITTING && exchange_is_streamed(x) &&
-        (int32_t)data->length > nghttp2_session_get_stream_local_window_size(s->library, x->stream_id))
+    if (!x || x->state <= ADMITTING || !exchange_is_streamed(x))
+        return;
+    if ((int32_t)data->length > nghttp2_session_get_stream_local_window_size(s->library, x->stream_id))
         (void)nghttp2_submit_window_update(s->library, NGHTTP2_FLAG_NONE, x->stream_id, HTTP_UNTAKEN_MAX / 4);
 }
 
@@ -265,6 +298,7 @@ static int on_frame_begun(nghttp2_session *library, const nghttp2_frame_hd *fram
     return count_block_bytes(s, FRAME_HEAD_BYTES + frame->length);
 }
 
+/* Creates the exchange for a new request, within the limits of rule 2. */
 static int on_headers_begun(nghttp2_session *library, const nghttp2_frame *frame, void *session)
 {
     struct session *s = session;
@@ -281,6 +315,7 @@ static int on_headers_begun(nghttp2_session *library, const nghttp2_frame *frame
     return 0;
 }
 
+/* Stores a header in the form of HTTP/1.1, which is all that the routes know. */
 static void add_header(struct session *s, struct slice name, struct slice value)
 {
     const struct http_request so_far = {.headers = bytes_slice(&s->headers)};
@@ -305,9 +340,11 @@ static int on_header(nghttp2_session *library, const nghttp2_frame *frame, const
     struct session *s = session;
     const size_t len = name_len + value_len + strlen(": \r\n"); /* as in HTTP/1.1 */
 
-    if (frame->headers.cat == NGHTTP2_HCAT_REQUEST &&
-        (s->head_bytes += len) <= s->conn->http->options.head_max)
-        add_header(s, slice_of(name, name_len), slice_of(value, value_len));
+    if (frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
+        s->head_bytes += len;
+        if (s->head_bytes <= s->conn->http->options.head_max)
+            add_header(s, slice_of(name, name_len), slice_of(value, value_len));
+    }
     return count_block_bytes(s, len);
 }
 
@@ -352,8 +389,9 @@ static void on_body_taken(struct exchange *x, size_t len)
     stream_resume_reading(&x->conn->stream);
 }
 
-/* The window bounds the bytes that wait for an admission, and rule 5 those that wait for http_take_body().
- * `body_max` bounds any other body. */
+/* Keeps or discards the next bytes of a request's body. The stream's window bounds the bytes that wait for
+ * admit(), and rule 5 those that wait for http_take_body(). The route's `body_max` bounds any other body, so
+ * its window is reopened at once. */
 static int on_data(nghttp2_session *library, uint8_t flags, int32_t stream_id, const uint8_t *data,
                    size_t len, void *session)
 {
@@ -362,7 +400,7 @@ static int on_data(nghttp2_session *library, uint8_t flags, int32_t stream_id, c
 
     if (s->has_confirmed_settings)
         (void)nghttp2_session_consume_connection(library, len);
-    if (!x || x->state == READING_HEAD) /* its head was malformed */
+    if (!x || x->state == READING_HEAD) /* In READING_HEAD, the request's head was malformed. */
         return 0;
     const bool is_kept = x->state == ADMITTING || exchange_wants_body(x);
 
@@ -374,6 +412,7 @@ static int on_data(nghttp2_session *library, uint8_t flags, int32_t stream_id, c
     return 0;
 }
 
+/* Widens the connection's window once the client has confirmed the small windows of the streams (rule 1). */
 static void on_settings(struct session *s, const nghttp2_frame *frame)
 {
     if (s->has_confirmed_settings)

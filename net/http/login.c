@@ -28,8 +28,8 @@ static struct slice digest_of(const struct cached_login *login)
     return slice_of(login->digest, LOGIN_DIGEST_BYTES);
 }
 
-/* The digest of each part is the key for the next part. So no part can be mistaken for another, and the
- * password isn't copied. */
+/* Computes a keyed digest of several parts. The digest of each part is the key for the next part. So no part
+ * can be mistaken for another, and the password isn't copied. */
 static void make_digest(const struct login_cache *cache, const struct slice *parts, size_t n,
                         struct cached_login *out)
 {
@@ -76,7 +76,7 @@ void login_cache_add(struct login_cache *cache, const struct cached_login *login
 
 void login_cache_init(struct login_cache *cache, struct io *io)
 {
-    map_init(&cache->logins, io_heap(io), 0); /* no client knows its keys */
+    map_init(&cache->logins, io_heap(io), 0); /* The map needs no seed, because no client knows its keys. */
     io_random(io, cache->secret, sizeof(cache->secret));
 }
 

@@ -1,6 +1,6 @@
 #include "net/http/queue.h"
 
-enum { SAMPLE_MS = 250 };
+enum { SAMPLE_MS = 250 }; /* how often a request with a turn is checked for a slow client */
 
 struct queue_user {
     struct slice name;
@@ -27,6 +27,7 @@ static void remove_user_if_idle(struct http_queue *q, struct queue_user *u)
         heap_free(q->users.heap, map_remove(&q->users, u->name));
 }
 
+/* Gives the user a turn if rule 1 of queue.h allows that. */
 static bool take_turn(struct http_queue *q, struct queue_user *u)
 {
     if (q->has_stopped || 3 * u->n_turns >= q->free_turns)
@@ -36,6 +37,8 @@ static bool take_turn(struct http_queue *q, struct queue_user *u)
     return true;
 }
 
+/* Returns the waiting user who holds the fewest turns, or NULL. Among equals, that is the least recently
+ * served user. */
 static struct queue_user *find_next_user(const struct http_queue *q)
 {
     struct queue_user *next = NULL;
@@ -46,6 +49,7 @@ static struct queue_user *find_next_user(const struct http_queue *q)
     return next;
 }
 
+/* Samples whether the request is waiting for its client, and applies rule 4 of queue.h. */
 static void close_if_slow(struct timer *timer)
 {
     struct http_turn *t = container_of(timer, struct http_turn, timer);
@@ -67,7 +71,8 @@ static void begin_turn(struct http_turn *t)
     t->begin(t);
 }
 
-/* The request goes on in a callback of its own. */
+/* Takes a request out of the waiting list. The request goes on in on_timer(), so that no callback runs inside
+ * the caller. */
 static void end_wait(struct http_turn *t)
 {
     list_remove(&t->link);
@@ -83,6 +88,8 @@ static void refuse_turn(struct http_turn *t)
     t->user = NULL;
 }
 
+/* If the request still waits, its time is up. Otherwise end_wait() has set the timer, and the request has got
+ * a turn if it still has a user, or else is refused. */
 static void on_timer(struct timer *timer)
 {
     struct http_turn *t = container_of(timer, struct http_turn, timer);
@@ -123,6 +130,7 @@ void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *t
     timer_set(q->loop, &t->timer, loop_now(q->loop) + HTTP_QUEUE_MS * NS_PER_MS);
     if (--q->free_places >= 0 && !q->has_stopped)
         return;
+    /* Too many requests wait, or the queue has stopped: rule 2 of queue.h. */
     map_each (struct queue_user, other, &q->users)
         if (other->n_waiting > u->n_waiting)
             u = other;
@@ -137,8 +145,9 @@ void http_turn_end(struct http_turn *t)
     q->free_turns++;
     t->user->n_turns--;
     remove_user_if_idle(q, t->user);
-    for (struct queue_user *u; (u = find_next_user(q)) && take_turn(q, u);) {
+    for (struct queue_user *u = find_next_user(q); u && take_turn(q, u); u = find_next_user(q)) {
         end_wait(container_of(u->waiting.next, struct http_turn, link));
+        /* This moves the user to the map's end, as the most recently served. */
         map_put(&q->users, u->name, map_remove(&q->users, u->name));
     }
 }

@@ -63,29 +63,52 @@ struct http_reader {
     enum { IN_TARGET, IN_NAME, IN_VALUE, AFTER_HEAD } place;
     size_t bytes_read;
     const uint8_t *unchecked; /* the first byte of the input that check_lines() hasn't seen */
-    enum { IN_LINE, AFTER_CR, AFTER_LF, AFTER_DATA } line;
-    bool expects_size; /* of a chunk: all bytes up to a ';' or the end of the next line that isn't empty */
+    enum { IN_LINE, AFTER_CR, AFTER_LF, AFTER_DATA } line; /* what the byte before `unchecked` was */
+    /* True while the bytes must be a chunk's size. That lasts up to a ';', or to the end of the next line
+     * that isn't empty. */
+    bool expects_size;
     enum http_read_result result;
 };
 
 enum { CONTINUE = 0, FAIL = -1 };
 
-/* All of a request but the data of its body is lines. A line ends with CR LF, has neither byte elsewhere, and
- * doesn't begin with a blank. The size of a chunk has only digits, and its data is followed by CR LF. The
- * parsers allow more, and a proxy that reads such bytes in another way sees other requests than this server
- * does (RFC 9112, 11.2). */
+/* Returns true if the byte `c` may follow the bytes before it. */
+static bool fits_line(const struct http_reader *r, uint8_t c)
+{
+    switch (r->line) {
+    case AFTER_CR:
+        return c == '\n';
+    case AFTER_DATA:
+        return c == '\r';
+    case AFTER_LF:
+        return c != '\n' && c != ' ' && c != '\t';
+    case IN_LINE:
+        break;
+    }
+    return c != '\n';
+}
+
+/* Checks the bytes up to `end` more strictly than the parsers do. Except for its body's data, a request
+ * consists of lines. A line ends with CR LF, has neither byte elsewhere, and doesn't begin with a blank. The
+ * size of a chunk has only digits, and the chunk's data is followed by CR LF. A proxy that reads any other
+ * bytes in its own way could see other requests than this server does (RFC 9112, 11.2). */
 static bool check_lines(struct http_reader *r, const uint8_t *end)
 {
     for (; r->unchecked < end; r->unchecked++) {
         const uint8_t c = *r->unchecked;
 
-        if ((c == '\n') != (r->line == AFTER_CR) || (r->line == AFTER_DATA && c != '\r') ||
-            (r->line == AFTER_LF && (c == ' ' || c == '\t')))
+        if (!fits_line(r, c))
             return false;
-        r->expects_size &= c != ';' && !(c == '\r' && r->line == IN_LINE);
-        if (r->expects_size && c != '\r' && c != '\n' && hex_digit(c) < 0)
+        if (c == ';' || (c == '\r' && r->line == IN_LINE))
+            r->expects_size = false;
+        if (c == '\r')
+            r->line = AFTER_CR;
+        else if (c == '\n')
+            r->line = AFTER_LF;
+        else if (r->expects_size && hex_digit(c) < 0)
             return false;
-        r->line = c == '\r' ? AFTER_CR : c == '\n' ? AFTER_LF : IN_LINE;
+        else
+            r->line = IN_LINE;
     }
     return true;
 }
@@ -125,6 +148,7 @@ static int on_header_value(http_parser *p, const char *at, size_t len)
     return CONTINUE;
 }
 
+/* Stores the head in the request, works out how the body is framed, and pauses the parser before the body. */
 static int on_head_complete(http_parser *p)
 {
     struct http_reader *r = p->data;
@@ -137,13 +161,18 @@ static int on_head_complete(http_parser *p)
     bytes_drop(&r->headers);
 
     const struct slice coding = http_header(request, "Transfer-Encoding");
+
+    /* The only coding allowed is one plain "chunked" in HTTP/1.1, on which every proxy agrees. */
     if (coding.p && (!slice_is_caseless(coding, "chunked") || p->http_minor == 0 ||
                      http_count_headers(request, "Transfer-Encoding") > 1))
         return FAIL;
-    p->upgrade = false; /* the body of a request that offers HTTP/2 is still HTTP/1.1 */
+    p->upgrade = false; /* The body of a request that offers HTTP/2 is still HTTP/1.1. */
     r->framing.is_http_1_1 = p->http_minor > 0;
     r->framing.keep_alive = r->framing.is_http_1_1 && http_should_keep_alive(p);
-    r->framing.body_min = coding.p ? 1 : http_header(request, "Content-Length").p ? p->content_length : 0;
+    if (coding.p)
+        r->framing.body_min = 1;
+    else
+        r->framing.body_min = http_header(request, "Content-Length").p ? p->content_length : 0;
     r->place = AFTER_HEAD;
     r->result = READ_HEAD;
     return pause_parser(p);
@@ -155,9 +184,11 @@ static int on_body(http_parser *p, const char *at, size_t len)
 
     if (!check_lines(r, (const uint8_t *)at))
         return FAIL;
-    r->unchecked += len;
-    r->line = len > 0 ? AFTER_DATA : r->line;
-    r->expects_size |= len > 0;
+    r->unchecked += len; /* The body's data may have any bytes. */
+    if (len > 0) {
+        r->line = AFTER_DATA;
+        r->expects_size = true;
+    }
     bytes_add(r->body, at, len);
     return CONTINUE;
 }
@@ -208,8 +239,8 @@ enum http_read_result http_read(struct http_reader *r, struct slice *in, size_t 
     size_t used;
 
     ASSERT(r->result < READ_COMPLETE);
-    if (r->bytes_read == 0 && in->len > 0 &&
-        in->p[0] <= ' ') /* the parsers would skip any number of empty lines */
+    /* The parsers would skip any number of empty lines before a request. */
+    if (r->bytes_read == 0 && in->len > 0 && in->p[0] <= ' ')
         return r->result = READ_MALFORMED;
     r->unchecked = piece.p;
     r->result = READ_NEEDS_MORE;

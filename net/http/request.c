@@ -1,7 +1,8 @@
 #include "net/http/request.h"
 #include "base/text/text.h"
 
-/* Takes lines off `rest`, up to the next header of that name, and returns its value. */
+/* Takes lines off `rest` up to the next header of that name. Returns that header's value, or a null slice if
+ * there is no such header. */
 static struct slice take_header(struct slice *rest, const char *name)
 {
     struct slice value, key;
@@ -28,7 +29,7 @@ int http_count_headers(const struct http_request *r, const char *name)
     return n;
 }
 
-/* Of two headers Host, a proxy may have read the other one (RFC 9112, 3.2). */
+/* Two Host headers are refused, because a proxy may have read the other one (RFC 9112, 3.2). */
 bool http_set_head(struct http_request *r, struct slice method, struct slice target, struct slice headers)
 {
     r->method = arena_str(&r->arena, method);
@@ -42,12 +43,15 @@ struct slice http_host(const struct http_request *r)
 {
     const struct slice host = http_header(r, "Host");
     const bool brackets = host.len > 0 && host.p[0] == '[';
-    const uint8_t *stop = host.len ? memchr(host.p, brackets ? ']' : ':', host.len) : NULL;
+    const uint8_t terminator = brackets ? ']' : ':';
+    const uint8_t *stop = host.len ? memchr(host.p, terminator, host.len) : NULL;
+    const size_t start = brackets ? 1 : 0;
 
-    return stop ? slice_of(host.p + brackets, (size_t)(stop - host.p) - brackets) : host;
+    return stop ? slice_of(host.p + start, (size_t)(stop - host.p) - start) : host;
 }
 
-/* As in browsers, a '%' without two hexadecimal digits stands for itself. `plus` is what a '+' stands for. */
+/* Decodes %XX. As in browsers, a '%' without two hexadecimal digits stands for itself. `plus` is what a '+'
+ * stands for: a blank in a query, and itself in a path. */
 static struct slice percent_decode(struct slice text, uint8_t plus, struct arena *a)
 {
     uint8_t *out = arena_alloc(a, text.len + 1);
@@ -89,15 +93,24 @@ bool http_path_matches(const char *pattern, struct slice path)
     size_t at = 0;
 
     for (; *pattern && *pattern != '*'; pattern++) {
-        if (at == path.len || (*pattern == '{' ? path.p[at] == '/' : path.p[at++] != *pattern))
+        if (at == path.len)
             return false;
-        if (*pattern != '{')
+        if (*pattern != '{') {
+            if (path.p[at++] != *pattern)
+                return false;
             continue;
+        }
+        /* A placeholder matches one segment that isn't empty. */
+        if (path.p[at] == '/')
+            return false;
         pattern = strchr(pattern, '}');
         while (at < path.len && path.p[at] != '/')
             at++;
     }
-    return *pattern == '*' || at == path.len || (at + 1 == path.len && path.p[at] == '/');
+
+    const bool has_only_slash_left = at + 1 == path.len && path.p[at] == '/';
+
+    return *pattern == '*' || at == path.len || has_only_slash_left;
 }
 
 struct slice http_path_part(struct http_request *r, const char *pattern, const char *name)
@@ -113,6 +126,5 @@ struct slice http_path_part(struct http_request *r, const char *pattern, const c
 /* In some browsers a page may replace User-Agent, but it can't remove Accept-Language. */
 bool http_is_from_browser(const struct http_request *r)
 {
-    return slice_is(slice_head(http_header(r, "User-Agent"), 8), "Mozilla/") ||
-           http_header(r, "Accept-Language").p;
+    return slice_starts_with(http_header(r, "User-Agent"), "Mozilla/") || http_header(r, "Accept-Language").p;
 }

@@ -1,12 +1,14 @@
-/* The life of connections and exchanges, whatever their protocol. protocol.h has the states. */
+/* Manages the HTTP server's connections and exchanges, whatever their protocol. protocol.h has the states of
+ * an exchange, and server.h explains the "places". */
 #include "base/check.h"
 #include "base/text/ip.h"
 #include "base/text/text.h"
 #include "net/http/protocol.h"
 
+/* An IP address from which clients are connected. */
 struct client_address {
     uint8_t ip[IP_BYTES];
-    int n_places; /* of its open connections */
+    int n_places; /* the places that the address's open connections hold */
 };
 
 static struct exchange *exchange_of(const struct http_request *r)
@@ -40,12 +42,14 @@ static void join_address(struct http_conn *c)
     }
 }
 
+/* Marks the connection and its exchanges as aborted. Its places no longer count for its address, but still
+ * count for the server until they are freed. */
 static void stop_using_conn(struct http_conn *c)
 {
     if (c->client != CLIENT_OPEN)
         return;
     c->client = CLIENT_ABORTED;
-    c->address->n_places -= c->n_exchanges ?: 1;
+    c->address->n_places -= max(c->n_exchanges, 1);
     if (c->address->n_places == 0)
         heap_free(c->http->heap, map_remove(&c->http->addresses, slice_of(c->address->ip, IP_BYTES)));
     c->address = NULL;
@@ -92,14 +96,13 @@ static void free_conn_if_unused(struct http_conn *c)
     bytes_drop(&c->output);
     heap_free(h->heap, c);
     ASSERT((h->n_places == 0) == list_empty(&h->conns));
-    if (h->n_places > 0)
-        return;
-    if (h->stopped)
+    if (h->n_places == 0 && h->stopped)
         loop_return(h->stopped);
 }
 
 /* ---- The end of an exchange ---- */
 
+/* Returns true while admit() or a route is working on the request, which must then stay valid. */
 static bool is_with_owner(const struct exchange *x)
 {
     return x->state == ADMITTING || x->state == SERVING;
@@ -141,6 +144,8 @@ void exchange_free(struct exchange *x)
     free_conn_if_unused(c);
 }
 
+/* Frees an aborted exchange. If the owner still has the request, the exchange is freed only when the owner
+ * gives it back, in end_if_gone(). */
 static void close_exchange(struct exchange *x)
 {
     ASSERT(x->client == CLIENT_ABORTED);
@@ -156,7 +161,7 @@ void exchange_detach(struct exchange *x)
 {
     ASSERT(x->client == CLIENT_OPEN);
     x->client = CLIENT_ABORTED;
-    set_deadline(x->conn, &x->deadline, 0);
+    set_deadline(x->conn, &x->deadline, 0); /* on_exchange_deadline() closes the exchange. */
 }
 
 void http_abort(struct http_request *r)
@@ -177,8 +182,8 @@ static void on_exchange_deadline(struct timer *timer)
         close_exchange(x);
 }
 
-/* For an exchange that the owner gives back. If the client has gone, it returns true, and `x` must not be
- * used. */
+/* Call this when the owner gives an exchange back. Returns true if the client has gone meanwhile. The
+ * exchange has then ended, and `x` must not be used. */
 static bool end_if_gone(struct exchange *x)
 {
     if (x->client == CLIENT_OPEN)
@@ -191,14 +196,19 @@ static bool end_if_gone(struct exchange *x)
 
 /* ---- Places ---- */
 
-/* With HTTP/2, a client can also keep the server waiting for the end of a request that may have no body.
- * admit() doesn't limit those. */
+/* Returns true if the request counts in http_count_busy(), and so keeps its place. With HTTP/2, a client can
+ * keep the server waiting for the end of a request whose route takes no body. admit() doesn't limit such
+ * requests, so they don't count as busy. */
 static bool is_busy(const struct exchange *x)
 {
-    return is_with_owner(x) || (x->state == READING_BODY && x->request.route->body_max > 0) ||
-           (x->state == RESPONDING && x->is_live);
+    if (x->state == READING_BODY)
+        return x->request.route->body_max > 0;
+    if (x->state == RESPONDING)
+        return x->is_live;
+    return is_with_owner(x);
 }
 
+/* Returns the connection's oldest exchange that may lose its place, or NULL. */
 static struct exchange *find_spare_exchange(const struct http_conn *c)
 {
     list_each (it, &c->exchanges) {
@@ -215,8 +225,9 @@ static bool is_responding(const struct exchange *x)
     return x && x->state == RESPONDING;
 }
 
-/* Neither idle clients nor slow readers can keep a new client out, and a flood displaces only its own
- * connections and requests. */
+/* Takes a place for a new connection or request. If the server has too few places, this aborts a victim by
+ * rule 1 of server.h. So neither idle clients nor slow readers can keep a new client out, and a flood
+ * displaces only its own connections and requests. */
 static void take_place(struct http_conn *newcomer)
 {
     struct http *h = newcomer->http;
@@ -232,6 +243,9 @@ static void take_place(struct http_conn *newcomer)
 
         if (c->client != CLIENT_OPEN || (c->n_exchanges > 0 && !spare))
             continue;
+
+        /* The address with more places loses. Among equals, a connection that waits for a request loses
+         * before one that is getting a response, but the newcomer doesn't. */
         const int lead = chosen ? c->address->n_places - chosen->address->n_places : 1;
         const bool is_idler = is_responding(chosen_spare) && !is_responding(spare) && c != newcomer;
 
@@ -259,7 +273,7 @@ int http_count_busy(const struct http *h)
 
 /* ---- Routes ---- */
 
-/* A null path matches every route. */
+/* Returns the first route for this method and path, or NULL. A null path matches every route. */
 static const struct http_route *find_route(const struct http *h, const char *method, struct slice path)
 {
     for (const struct http_route *route = h->options.routes; route->method; route++)
@@ -268,6 +282,7 @@ static const struct http_route *find_route(const struct http *h, const char *met
     return NULL;
 }
 
+/* Writes the header Allow, with each method that some route has, once. */
 static void add_allow_header(const struct http *h, struct bytes *to)
 {
     for (const struct http_route *route = h->options.routes; route->method; route++)
@@ -278,6 +293,8 @@ static void add_allow_header(const struct http *h, struct bytes *to)
 
 /* ---- The response ---- */
 
+/* Ends a request whose response is sent. Its connection moves to the end of the server's list, as the one
+ * that has waited least for a request. */
 static void finish_response(struct exchange *x)
 {
     struct http_conn *c = x->conn;
@@ -320,7 +337,8 @@ void exchange_on_sent(struct exchange *x)
         finish_response(x);
 }
 
-/* `text` is the whole body, unless x->body makes it. */
+/* Begins the response, unless the client has gone. `text` is the whole body, unless x->body produces the
+ * body. */
 static void respond(struct exchange *x, int status, const char *type, struct slice text)
 {
     const struct http *h = x->conn->http;
@@ -458,11 +476,14 @@ bool exchange_is_streamed(const struct exchange *x)
     return x->request.route && x->request.route->body_max == HTTP_STREAMED;
 }
 
-/* A response that isn't live needs no more of a streamed body. */
+/* Once a response that isn't live has begun, no more of a streamed body is needed. */
 bool exchange_wants_body(const struct exchange *x)
 {
-    return !x->is_complete &&
-           (x->state == READING_BODY || x->state == SERVING || (x->state == RESPONDING && x->is_live));
+    if (x->is_complete)
+        return false;
+    if (x->state == RESPONDING)
+        return x->is_live;
+    return x->state == READING_BODY || x->state == SERVING;
 }
 
 bool exchange_has_backlog(const struct exchange *x)
@@ -487,7 +508,7 @@ void exchange_on_body(struct exchange *x)
     void (*on_more)(struct http_request * r) = x->on_more;
 
     ASSERT(x->state != READING_HEAD && x->client == CLIENT_OPEN);
-    if (x->state != READING_BODY) {
+    if (x->state != READING_BODY) { /* Only a route with a streamed body may be waiting for the bytes. */
         x->on_more = NULL;
         if (on_more && x->state != ENDING)
             on_more(&x->request);
@@ -495,7 +516,7 @@ void exchange_on_body(struct exchange *x)
         refuse_long_body(&x->request);
     } else if (x->is_complete || exchange_is_streamed(x)) {
         serve(x);
-    } else if (x->received.len / HTTP_PIECE > x->pieces_received) {
+    } else if (x->received.len / HTTP_PIECE > x->pieces_received) { /* Each whole piece earns more time. */
         x->pieces_received = x->received.len / HTTP_PIECE;
         set_deadline(x->conn, &x->deadline, HTTP_PIECE_MS);
     }
@@ -540,10 +561,11 @@ void http_watch_client(struct http_request *r, void (*on_gone)(struct http_reque
 
 static void on_open(struct sock *s)
 {
-    (void)s; /* the client speaks first */
+    /* The client sends first. */
 }
 
-/* The first bytes stay in the buffer until they tell the protocol. */
+/* Returns how many bytes at the start of c->in must be kept. The first bytes stay there until they are enough
+ * to tell the protocol. */
 static size_t count_kept_bytes(const struct http_conn *c)
 {
     return c->protocol ? 0 : c->unread.len;
@@ -554,14 +576,17 @@ static struct slice get_buffer(struct sock *s)
     struct http_conn *c = container_of(s, struct http_conn, stream.sock);
     const size_t kept = count_kept_bytes(c);
 
-    return !c->protocol || c->protocol->wants_input(c) ? slice_of(c->in + kept, sizeof(c->in) - kept)
-                                                       : SLICE_NULL;
+    if (c->protocol && !c->protocol->wants_input(c))
+        return SLICE_NULL;
+    return slice_of(c->in + kept, sizeof(c->in) - kept);
 }
 
-/* A client of HTTP/2 begins with the method PRI, with or without TLS. NULL: too few bytes have arrived. */
+/* Returns the connection's protocol, or NULL if too few bytes have arrived to tell. A client of HTTP/2 begins
+ * with the method PRI, with or without TLS. */
 static const struct http_protocol *detect_protocol(const struct http *h, struct slice first_bytes)
 {
-    const struct slice method = SLICE("PRI "), start = slice_head(first_bytes, method.len);
+    const struct slice method = SLICE("PRI ");
+    const struct slice start = slice_head(first_bytes, method.len);
 
     if (!h->options.http2 || !slice_eq(start, slice_head(method, start.len)))
         return &http1_protocol;
@@ -573,9 +598,13 @@ static void on_received(struct sock *s, size_t len)
     struct http_conn *c = container_of(s, struct http_conn, stream.sock);
 
     c->unread = slice_of(c->in, count_kept_bytes(c) + len);
-    if (!c->protocol && (c->protocol = detect_protocol(c->http, c->unread)))
+    if (!c->protocol) {
+        c->protocol = detect_protocol(c->http, c->unread);
+        if (!c->protocol)
+            return;
         c->protocol->open(c);
-    if (c->protocol && c->client == CLIENT_OPEN)
+    }
+    if (c->client == CLIENT_OPEN)
         c->protocol->read(c);
 }
 
@@ -592,7 +621,8 @@ static void on_closed(struct sock *s, enum err why)
     struct http_conn *c = container_of(s, struct http_conn, stream.sock);
 
     stop_using_conn(c);
-    for (struct exchange *x; (x = find_aborted_exchange(c));) /* the owner may end any of them meanwhile */
+    /* The search begins anew each time, because a callback of the owner may end other exchanges. */
+    for (struct exchange *x; (x = find_aborted_exchange(c));)
         close_exchange(x);
     c->client = CLIENT_CLOSED;
     free_conn_if_unused(c);

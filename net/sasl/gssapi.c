@@ -1,15 +1,14 @@
 #include "net/sasl/gssapi.h"
 #include "base/check.h"
 
-enum {
-    NO_LAYER = 1,
-    CHOICE_BYTES = 4
-}; /* the layer message: a bit mask of layers, and their largest message size */
+/* The message about security layers has a bit mask of layers, and three bytes for their largest message
+ * size. */
+enum { NO_LAYER = 1, CHOICE_BYTES = 4 };
 
 enum stage {
-    KNOW,   /* Kerberos exchanges tokens until both sides are authenticated */
-    OFFER,  /* the server offers the security layers that it supports */
-    CHOOSE, /* the client chooses one */
+    AUTHENTICATE, /* Kerberos exchanges tokens until both sides are authenticated */
+    OFFER,        /* the server offers the security layers that it supports */
+    CHOOSE,       /* the client chooses one */
     END
 };
 
@@ -69,25 +68,28 @@ static enum err send_no_security_layer(struct gssapi *g)
     return kerberos_seal(&g->kerberos, slice_of(none, sizeof(none)), &g->out, &g->why);
 }
 
+/* Checks that the server's offer, or the client's choice, includes "no security layer". */
 static enum err check_peer_security_layer(struct gssapi *g)
 {
     struct bytes message;
-    enum err err;
 
     bytes_init(&message, g->heap);
-    err = kerberos_unseal(&g->kerberos, g->in, &message, &g->why);
+
+    enum err err = kerberos_unseal(&g->kerberos, g->in, &message, &g->why);
+
     if (!err && (message.len < CHOICE_BYTES || !(message.p[0] & NO_LAYER)))
         err = fail_authentication(g, "the peer wants a GSSAPI security layer, which Kafka doesn't have");
     bytes_drop(&message);
     return err;
 }
 
+/* The server's step. If the last token of Kerberos must still be sent, the offer waits for the next step. */
 static enum err process_client_token(struct gssapi *g)
 {
     bool ready = false;
     enum err err = E_OK;
 
-    if (g->stage == KNOW) {
+    if (g->stage == AUTHENTICATE) {
         err = kerberos_step(&g->kerberos, g->in, &g->out, &ready, &g->why);
         if (err || !ready)
             return err;
@@ -108,14 +110,15 @@ static enum err process_client_token(struct gssapi *g)
     return err;
 }
 
+/* The client's step. The step after its choice has only the server's confirmation. */
 static enum err process_server_token(struct gssapi *g)
 {
     bool ready = false;
     enum err err;
 
-    if (g->stage == KNOW) {
+    if (g->stage == AUTHENTICATE) {
         err = kerberos_step(&g->kerberos, g->in, &g->out, &ready, &g->why);
-        g->stage = ready ? OFFER : KNOW;
+        g->stage = ready ? OFFER : AUTHENTICATE;
         return err;
     }
     if (g->stage == OFFER) {
@@ -135,7 +138,10 @@ enum err gssapi_step(struct gssapi *g, struct io *io, struct slice token, struct
     g->kerberos.io = io;
     g->in = token;
     g->out.len = g->why.len = 0;
-    err = g->kerberos.service ? process_server_token(g) : process_client_token(g);
+    if (g->kerberos.service)
+        err = process_server_token(g);
+    else
+        err = process_client_token(g);
     *out = (struct gssapi_result){.why = err ? (const char *)g->why.p : NULL,
                                   .token = g->out.len ? bytes_slice(&g->out) : SLICE(""),
                                   .done = !err && g->stage == END,

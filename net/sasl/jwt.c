@@ -1,4 +1,5 @@
 #include "net/sasl/jwt.h"
+#include "base/reason.h"
 #include "base/text/json_doc.h"
 #include "base/text/text.h"
 #include <stdatomic.h>
@@ -8,30 +9,30 @@
 enum { KEYS_MAX = 64 };
 
 struct jwt_key {
-    struct slice id; /* null: it has none */
+    struct slice id; /* null if the key has no id */
     struct public_key *key;
 };
 
 struct jwt_keys {
     struct arena arena;
-    _Atomic bool missed;
+    _Atomic bool missed; /* for jwt_keys_need_refresh() */
     int n;
     struct jwt_key v[KEYS_MAX];
 };
 
 struct jwt_rules {
     struct arena arena;
-    struct jwt_keys *keys;          /* NULL: they are fetched */
-    const char *audiences, *issuer; /* NULL: any issuer, and no audience */
+    struct jwt_keys *keys;          /* NULL if the keys are fetched from a URL */
+    const char *audiences, *issuer; /* NULL if the setting is empty */
     const char *user_claim;
-    bool any_audience, any_issuer;
+    bool any_audience, any_issuer; /* The operator has turned that check off. */
     int64_t skew_ms;
 };
 
 /* ---- JSON ---- */
 
-/* NULL: the text isn't valid JSON, is nested too deeply, or has a duplicate name or a NUL in a string, which
- * other parsers might read differently. */
+/* Returns NULL if the text isn't valid JSON, or is nested too deeply. A duplicate name and a NUL in a string
+ * are refused too, because other parsers might read them differently. */
 static const struct doc *parse_json_strictly(struct arena *a, struct slice text)
 {
     const struct doc_options options = {.depth_max = JWT_DEPTH_MAX, .refuses_duplicate_names = true};
@@ -53,9 +54,12 @@ static struct slice member_base64(const struct doc *object, const char *name, st
     return text.p ? base64_read(a, text) : SLICE_NULL;
 }
 
+/* Reads one JSON Web Key. Returns NULL if the key is invalid, isn't for signatures, or has an unknown
+ * type. */
 static struct public_key *key_read(const struct doc *jwk, struct arena *a)
 {
-    struct slice type = member_text(jwk, "kty"), use = member_text(jwk, "use");
+    const struct slice type = member_text(jwk, "kty");
+    const struct slice use = member_text(jwk, "use");
     const char *curve = doc_str(doc_get(jwk, "crv"));
 
     if (use.p && !slice_eq(use, SLICE("sig")))
@@ -93,11 +97,11 @@ struct jwt_keys *jwt_keys_new(struct heap *h, struct slice json)
 
 void jwt_keys_drop(struct jwt_keys *k)
 {
-    struct heap *h;
-
     if (!k)
         return;
-    h = k->arena.heap;
+
+    struct heap *h = k->arena.heap;
+
     for (int i = 0; i < k->n; i++)
         public_key_drop(k->v[i].key);
     arena_drop(&k->arena);
@@ -109,7 +113,7 @@ bool jwt_keys_need_refresh(const struct jwt_keys *k)
     return atomic_load(&k->missed);
 }
 
-/* True: the keys come from an http: or https: URL, and jwt_check() is given the newest ones. */
+/* Returns true if the keys come from an http: or https: URL. jwt_check() is then given the newest keys. */
 static bool jwt_keys_are_fetched(const char *url)
 {
     return url && strncasecmp(url, "http", 4) == 0;
@@ -142,27 +146,25 @@ enum err jwt_rules_new(struct heap *h, struct slice keys, const struct security_
     r->issuer = copy_setting(settings, "sasl.oauthbearer.expected.issuer", &r->arena);
     r->any_audience = !r->audiences && is_true(settings, "sasl.oauthbearer.allow.unverified.audience");
     r->any_issuer = !r->issuer && is_true(settings, "sasl.oauthbearer.allow.unverified.issuer");
-    r->user_claim = copy_setting(settings, "sasl.oauthbearer.sub.claim.name", &r->arena);
-    r->user_claim = r->user_claim ? r->user_claim : "sub";
+    r->user_claim = copy_setting(settings, "sasl.oauthbearer.sub.claim.name", &r->arena) ?: "sub";
     r->skew_ms = (skew ? strtoll(skew, NULL, 10) : 30) * 1000;
     *out = r;
     if (r->keys || jwt_keys_are_fetched(url))
         return E_OK;
-    (void)snprintf(why, why_size, "sasl.oauthbearer.jwks.endpoint.url%s",
-                   url ? ": the file has no key that can verify signatures"
-                       : " must be set: OAUTHBEARER needs the keys that verify tokens");
     jwt_rules_drop(r);
     *out = NULL;
-    return E_INVALID_CONFIG;
+    return error_because(E_INVALID_CONFIG, why, why_size, "sasl.oauthbearer.jwks.endpoint.url%s",
+                         url ? ": the file has no key that can verify signatures"
+                             : " must be set: OAUTHBEARER needs the keys that verify tokens");
 }
 
 void jwt_rules_drop(struct jwt_rules *r)
 {
-    struct heap *h;
-
     if (!r)
         return;
-    h = r->arena.heap;
+
+    struct heap *h = r->arena.heap;
+
     jwt_keys_drop(r->keys);
     arena_drop(&r->arena);
     heap_free(h, r);
@@ -170,18 +172,23 @@ void jwt_rules_drop(struct jwt_rules *r)
 
 /* ---- A token: header.claims.signature, each in base64 ---- */
 
+/* Returns true if one of the keys has signed `text`. If both the token and a key have an id, the ids must be
+ * equal. After a failure the keys count as possibly out of date. */
 static bool has_valid_signature(struct jwt_keys *k, const struct doc *header, struct slice text,
                                 struct slice signature)
 {
-    struct slice algorithm = member_text(header, "alg"), id = member_text(header, "kid");
-    bool valid = false;
+    const struct slice algorithm = member_text(header, "alg");
+    const struct slice id = member_text(header, "kid");
 
-    for (int i = 0; i < k->n && algorithm.p && !valid; i++)
-        valid = (!id.p || !k->v[i].id.p || slice_eq(id, k->v[i].id)) &&
-                signature_is_valid(k->v[i].key, algorithm, text, signature);
-    if (!valid)
-        atomic_store(&k->missed, true);
-    return valid;
+    for (int i = 0; i < k->n && algorithm.p; i++) {
+        const struct jwt_key *key = &k->v[i];
+        const bool may_be_meant = !id.p || !key->id.p || slice_eq(id, key->id);
+
+        if (may_be_meant && signature_is_valid(key->key, algorithm, text, signature))
+            return true;
+    }
+    atomic_store(&k->missed, true);
+    return false;
 }
 
 static bool list_contains(const char *list, struct slice one)
@@ -197,7 +204,7 @@ static bool list_contains(const char *list, struct slice one)
     return false;
 }
 
-/* `aud` is one text or a list. */
+/* The claim `aud` is one string or an array of strings. */
 static bool has_expected_audience(const struct jwt_rules *r, const struct doc *audience)
 {
     if (doc_is(audience, DOC_STRING))
@@ -220,12 +227,14 @@ static bool read_time_claim(const struct doc *claims, const char *name, int64_t 
 {
     const double s = claim_seconds(claims, name);
 
-    if (s < 0 || s > 1e12)
+    if (s < 0 || s > 1e12) /* The limit keeps the milliseconds from overflowing. */
         return false;
     *ms = (int64_t)(s * 1000);
     return true;
 }
 
+/* Checks the claims of a token whose signature is valid, and fills in *out. Returns why the token is refused,
+ * or NULL if it is accepted. */
 static const char *claims_error_text(const struct jwt_rules *r, const struct doc *claims, int64_t now_ms,
                                      struct arena *a, struct jwt *out)
 {
@@ -252,14 +261,17 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
 {
     struct jwt_keys *keys = r->keys ? r->keys : fetched;
     struct slice rest = token, header, claims, signature;
-    struct arena scratch; /* the caller's arena may live long, and a tree is far larger than its text */
+    /* The JSON trees go here, because they are far larger than their texts, and `a` may live long. */
+    struct arena scratch;
 
     *out = (struct jwt){0};
     *why = "the token isn't a signed JSON Web Token";
     if (!slice_cut(&rest, '.', &header) || !slice_cut(&rest, '.', &claims) ||
         !slice_cut(&rest, '.', &signature) || rest.p)
         return false;
-    token = slice_of(token.p, header.len + 1 + claims.len);
+
+    const struct slice signed_text = slice_of(token.p, header.len + 1 + claims.len);
+
     header = base64_read(a, header);
     claims = base64_read(a, claims);
     signature = base64_read(a, signature);
@@ -272,7 +284,7 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
     if (!keys)
         return false;
     arena_init(&scratch, a->heap, SIZE_MAX);
-    if (has_valid_signature(keys, parse_json_strictly(&scratch, header), token, signature))
+    if (has_valid_signature(keys, parse_json_strictly(&scratch, header), signed_text, signature))
         *why = claims_error_text(r, parse_json_strictly(&scratch, claims), now_ms, a, out);
     else
         *why = "the token isn't signed by a key that this listener trusts";

@@ -1,14 +1,16 @@
 #include "net/sasl/name_rules.h"
+#include "base/reason.h"
 #include "base/text/regex.h"
+#include "base/text/text.h"
 #include "base/text/utf8.h"
 #include <stdio.h>
 
 enum { RULES_MAX = 64 };
 
 struct name_rule {
-    struct regex *pattern; /* NULL: DEFAULT */
+    struct regex *pattern; /* NULL for DEFAULT */
     struct slice replacement;
-    char letters; /* L, U or 0 */
+    char letters; /* L for lower case, U for upper case, or 0 */
 };
 
 struct name_rules {
@@ -18,7 +20,8 @@ struct name_rules {
     struct name_rule v[RULES_MAX];
 };
 
-/* Finds the end of a part: the next slash that no backslash escapes. NULL: there is none. */
+/* Returns the end of a rule's pattern or replacement: the next slash that no backslash escapes. Returns NULL
+ * if there is none. */
 static char *part_end(char *at)
 {
     for (; *at && *at != '/'; at++)
@@ -27,10 +30,12 @@ static char *part_end(char *at)
     return *at ? at : NULL;
 }
 
+/* Reads RULE:PATTERN/REPLACEMENT/ and an optional L or U, and advances *at past them. */
 static bool rule_read(struct heap *h, struct name_rule *r, char **at)
 {
-    char *pattern = *at + strlen("RULE:"), *middle = part_end(pattern),
-         *end = middle ? part_end(middle + 1) : NULL;
+    char *pattern = *at + strlen("RULE:");
+    char *middle = part_end(pattern);
+    char *end = middle ? part_end(middle + 1) : NULL;
 
     if (!end || regex_new(h, slice_of(pattern, (size_t)(middle - pattern)), REGEX_JAVA, &r->pattern))
         return false;
@@ -41,34 +46,47 @@ static bool rule_read(struct heap *h, struct name_rule *r, char **at)
     return true;
 }
 
+/* Reads the next rule into `rules`, and advances *at to the comma behind it. After an error, *at is near the
+ * mistake. */
+static bool add_name_rule(struct name_rules *rules, char **at)
+{
+    struct name_rule *rule = &rules->v[rules->n++];
+
+    if (strncmp(*at, "DEFAULT", strlen("DEFAULT")) == 0)
+        *at += strlen("DEFAULT");
+    else if (strncmp(*at, "RULE:", strlen("RULE:")) != 0 || !rule_read(rules->heap, rule, at))
+        return false;
+    *at += strspn(*at, " \t");
+    return !**at || **at == ',';
+}
+
 enum err name_rules_new(struct heap *h, const char *text, char *why, size_t why_size, struct name_rules **out)
 {
     struct name_rules *r = heap_alloc(h, sizeof(*r));
-    char *at;
     bool ok = true;
 
     r->heap = h;
-    at = r->text = heap_str(h, SLICE(text && *text ? text : "DEFAULT"));
-    for (at += strspn(at, " \t"); *at && ok && r->n < RULES_MAX; at += strspn(at, " \t,")) {
-        if (strncmp(at, "DEFAULT", 7) == 0)
-            at += 7;
-        else
-            ok = strncmp(at, "RULE:", 5) == 0 && rule_read(h, &r->v[r->n], &at);
-        r->n++;
-        at += ok ? strspn(at, " \t") : 0;
-        ok = ok && (!*at || *at == ',');
+    r->text = heap_str(h, SLICE(text && *text ? text : "DEFAULT"));
+
+    char *at = r->text + strspn(r->text, " \t");
+
+    while (*at && ok && r->n < RULES_MAX) {
+        ok = add_name_rule(r, &at);
+        at += strspn(at, " \t,");
     }
     *out = r;
     if (ok && !*at)
         return E_OK;
-    (void)snprintf(
-        why, why_size,
+
+    const enum err err = error_because(
+        E_INVALID_CONFIG, why, why_size,
         "ssl.principal.mapping.rules: a rule must be DEFAULT or RULE:PATTERN/REPLACEMENT/ with L or U, "
         "not \"%.100s\"",
         at);
-    name_rules_drop(r);
+
+    name_rules_drop(r); /* only now, because `at` points into the rules' text */
     *out = NULL;
-    return E_INVALID_CONFIG;
+    return err;
 }
 
 void name_rules_drop(struct name_rules *r)
@@ -81,12 +99,15 @@ void name_rules_drop(struct name_rules *r)
     heap_free(r->heap, r);
 }
 
-/* Appends the replacement: $N is a group, \x is x. */
+/* Appends the replacement `by` for the matcher's last match. $N stands for a group, and a backslash makes the
+ * next character stand for itself. */
 static void append_replacement(struct slice by, const struct regex_matcher *m, struct bytes *to)
 {
     for (size_t i = 0; i < by.len; i++) {
-        uint8_t c = by.p[i], next = i + 1 < by.len ? by.p[i + 1] : 0;
-        struct slice group = c == '$' && next >= '0' && next <= '9' ? regex_group(m, next - '0') : SLICE_NULL;
+        uint8_t c = by.p[i];
+        const uint8_t next = i + 1 < by.len ? by.p[i + 1] : 0;
+        const bool names_group = c == '$' && next >= '0' && next <= '9';
+        const struct slice group = names_group ? regex_group(m, next - '0') : SLICE_NULL;
 
         if (group.p) {
             bytes_add(to, group.p, group.len);
@@ -138,13 +159,13 @@ bool name_rules_apply(const struct name_rules *r, struct slice name, struct byte
 enum { PARTS_MAX = 3 }; /* of a principal: the realm and at most two names */
 
 struct kerberos_rule {
-    int names; /* 0: DEFAULT */
+    int names; /* how many names a principal must have before its realm, or 0 for DEFAULT */
     struct slice format;
-    struct regex *match; /* NULL: every name */
-    struct regex *from;  /* NULL: nothing is replaced */
+    struct regex *match; /* NULL if the rule applies to every name */
+    struct regex *from;  /* NULL if nothing is replaced */
     struct slice to;
     bool everywhere;
-    char letters; /* L, U or 0 */
+    char letters; /* L for lower case, U for upper case, or 0 */
 };
 
 struct kerberos_rules {
@@ -154,7 +175,7 @@ struct kerberos_rules {
     struct kerberos_rule v[RULES_MAX];
 };
 
-/* Consumes the text up to and including `end`. False: there is no `end`. */
+/* Takes the text up to the character `end`, and skips that character. Returns false if there is no `end`. */
 static bool part_take(char **at, char end, struct slice *out)
 {
     char *to = strchr(*at, end);
@@ -166,7 +187,7 @@ static bool part_take(char **at, char end, struct slice *out)
     return true;
 }
 
-/* $ must be followed by the number of a part that the principal has. */
+/* Returns true if each $ in the format is followed by the number of a part that the principal has. */
 static bool format_is_valid(struct slice format, int names)
 {
     for (size_t i = 0; i < format.len; i++)
@@ -176,6 +197,8 @@ static bool format_is_valid(struct slice format, int names)
     return true;
 }
 
+/* Parses DEFAULT, or RULE:[N:FORMAT](EXPRESSION)s/FROM/TO/g/L, in which everything after the ] is
+ * optional. */
 static bool kerberos_rule_read(struct heap *h, struct kerberos_rule *r, char *at)
 {
     struct slice text;
@@ -228,13 +251,15 @@ enum err kerberos_rules_new(struct heap *h, const char *text, char *why, size_t 
     *out = r;
     if (ok)
         return E_OK;
-    (void)snprintf(why, why_size,
-                   "sasl.kerberos.principal.to.local.rules: a rule must be DEFAULT or "
-                   "RULE:[N:FORMAT](EXPRESSION)s/FROM/TO/g with L or U, not \"%.100s\"",
-                   one);
-    kerberos_rules_drop(r);
+
+    const enum err err = error_because(E_INVALID_CONFIG, why, why_size,
+                                       "sasl.kerberos.principal.to.local.rules: a rule must be DEFAULT or "
+                                       "RULE:[N:FORMAT](EXPRESSION)s/FROM/TO/g with L or U, not \"%.100s\"",
+                                       one);
+
+    kerberos_rules_drop(r); /* only now, because `one` points into the rules' text */
     *out = NULL;
-    return E_INVALID_CONFIG;
+    return err;
 }
 
 void kerberos_rules_drop(struct kerberos_rules *r)
@@ -249,28 +274,31 @@ void kerberos_rules_drop(struct kerberos_rules *r)
     heap_free(r->heap, r);
 }
 
-/* v: the realm, then the names. Returns the number of names; 0: it isn't NAME@REALM or NAME/NAME@REALM.
- * Kerberos writes a backslash before a / or @ that is part of a name; the rules would take it for a
- * separator. */
-static int principal_split(struct slice principal, struct slice v[PARTS_MAX])
+static bool has_byte(struct slice s, uint8_t c)
 {
-    uint8_t *at = principal.len ? memchr(principal.p, '@', principal.len) : NULL, *slash;
-    struct slice names;
-
-    if (!at || !utf8_ok(principal) || memchr(principal.p, '\\', principal.len) ||
-        memchr(principal.p, 0, principal.len))
-        return 0;
-    v[0] = slice_of(at + 1, principal.len - (size_t)(at + 1 - principal.p));
-    names = slice_of(principal.p, (size_t)(at - principal.p));
-    slash = memchr(names.p, '/', names.len);
-    v[1] = slash ? slice_of(names.p, (size_t)(slash - names.p)) : names;
-    v[2] = slash ? slice_of(slash + 1, (size_t)(at - slash - 1)) : SLICE_NULL;
-    if (memchr(v[0].p, '@', v[0].len) || memchr(v[0].p, '/', v[0].len))
-        return 0;
-    return !slash ? 1 : memchr(v[2].p, '/', v[2].len) ? 0 : 2;
+    return s.len > 0 && memchr(s.p, c, s.len);
 }
 
-/* Copies `name`, with `to` in place of the first or each part that matches. */
+/* Splits a principal into `v`: first the realm, and then the names. Returns the number of names, or 0 if the
+ * principal is neither NAME@REALM nor NAME/NAME@REALM. A backslash is refused: Kerberos writes one before a /
+ * or @ that is part of a name, and the rules would take that character for a separator. */
+static int principal_split(struct slice principal, struct slice v[PARTS_MAX])
+{
+    struct slice names;
+
+    if (!has_byte(principal, '@') || !utf8_ok(principal) || has_byte(principal, '\\') ||
+        has_byte(principal, 0))
+        return 0;
+    v[0] = principal;
+    slice_cut(&v[0], '@', &names);
+    v[2] = names;
+    slice_cut(&v[2], '/', &v[1]);
+    if (has_byte(v[0], '@') || has_byte(v[0], '/') || has_byte(v[2], '/'))
+        return 0;
+    return v[2].p ? 2 : 1;
+}
+
+/* Appends `name` to `to`, with the rule's replacement in place of the first match, or of every match. */
 static void replace_matches(const struct kerberos_rule *r, struct slice name, struct regex_matcher *m,
                             struct bytes *to)
 {
@@ -284,7 +312,8 @@ static void replace_matches(const struct kerberos_rule *r, struct slice name, st
         at = (size_t)(found.p - name.p) + found.len;
         if (!r->everywhere)
             break;
-        if (found.len == 0) { /* an empty match: the next one is after the next character */
+        if (found.len ==
+            0) { /* After an empty match, one whole character is copied, so that the search moves on. */
             size_t from = at++;
 
             while (at < name.len && (name.p[at] & 0xc0) == 0x80)
@@ -297,24 +326,26 @@ static void replace_matches(const struct kerberos_rule *r, struct slice name, st
         bytes_add(to, name.p + at, name.len - at);
 }
 
-/* Appends the user name that the rule makes of the principal's parts. False: the rule doesn't match. */
+/* Appends the user name that the rule makes of the principal's parts. Returns false if the rule doesn't
+ * match. */
 static bool kerberos_rule_apply(const struct kerberos_rule *r, const struct slice v[PARTS_MAX],
                                 struct regex_matcher *m, struct bytes *to)
 {
     struct bytes name;
-    bool found;
 
     bytes_init(&name, to->heap);
     for (size_t i = 0; i < r->format.len; i++) {
-        uint8_t c = r->format.p[i];
+        if (r->format.p[i] == '$') {
+            const struct slice part = v[r->format.p[++i] - '0'];
 
-        if (c == '$')
-            bytes_add(&name, v[r->format.p[i + 1] - '0'].p, v[r->format.p[i + 1] - '0'].len);
-        else
-            bytes_add(&name, &c, 1);
-        i += c == '$';
+            bytes_add(&name, part.p, part.len);
+        } else {
+            bytes_add(&name, &r->format.p[i], 1);
+        }
     }
-    found = !r->match || regex_matches(m, r->match, bytes_slice(&name));
+
+    const bool found = !r->match || regex_matches(m, r->match, bytes_slice(&name));
+
     if (found && r->from)
         replace_matches(r, name.len ? bytes_slice(&name) : SLICE(""), m, to);
     else if (found)
@@ -335,9 +366,9 @@ bool kerberos_rules_apply(const struct kerberos_rules *r, struct slice principal
     for (int i = 0; i < r->n && names && !found; i++) {
         const struct kerberos_rule *rule = &r->v[i];
 
-        if (rule->names == names)
+        if (rule->names == names) {
             found = kerberos_rule_apply(rule, v, m, to);
-        else if (rule->names == 0 && slice_eq(v[0], realm)) {
+        } else if (rule->names == 0 && slice_eq(v[0], realm)) { /* DEFAULT */
             bytes_add(to, v[1].p, v[1].len);
             found = true;
         }
@@ -346,6 +377,10 @@ bool kerberos_rules_apply(const struct kerberos_rules *r, struct slice principal
     }
     found = found && !regex_gave_up(m);
     regex_matcher_drop(m);
-    return found && to->len > from && !memchr(to->p + from, '/', to->len - from) &&
-           !memchr(to->p + from, '@', to->len - from);
+    if (!found || to->len == from)
+        return false;
+
+    const struct slice user = slice_of(to->p + from, to->len - from);
+
+    return !has_byte(user, '/') && !has_byte(user, '@');
 }

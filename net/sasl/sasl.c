@@ -22,7 +22,7 @@ struct sasl_rules {
     struct arena arena;
     bool enabled[SASL_MECHANISMS];
     uint8_t secret[SASL_SECRET]; /* for credential_invent() */
-    struct jaas plain;           /* its options user_NAME="password" */
+    struct jaas plain;           /* PLAIN's login module, with an option user_NAME="password" for each user */
     struct jwt_rules *tokens;
     struct kerberos_login kerberos;
     struct kerberos_rules *principals;
@@ -72,6 +72,7 @@ enum err sasl_module_read(const struct security_settings *settings, enum sasl_me
     const char *text = sasl_setting(settings, m, "sasl.jaas.config");
     char reason[200];
 
+    /* On a listener, the JAAS file comes before a sasl.jaas.config that isn't for this mechanism alone. */
     if (!text || (settings->listener && !mechanism_setting(settings, m, "sasl.jaas.config"))) {
         if (!jaas_file_find(&settings->jaas, settings->listener, mechanisms[m].module, a, out, why, why_size))
             return E_INVALID_CONFIG;
@@ -81,44 +82,43 @@ enum err sasl_module_read(const struct security_settings *settings, enum sasl_me
     if (!jaas_parse(text, a, out, reason, sizeof(reason)))
         return error_because(E_INVALID_CONFIG, why, why_size, "sasl.jaas.config for %s: %s",
                              mechanisms[m].name, reason);
-    if (jaas_is_module(out, mechanisms[m].module) ||
-        m == SASL_OAUTHBEARER) /* which needs only options of TLS */
+    /* OAUTHBEARER accepts any class, because it needs only the module's options for TLS. */
+    if (jaas_is_module(out, mechanisms[m].module) || m == SASL_OAUTHBEARER)
         return E_OK;
     return error_because(E_INVALID_CONFIG, why, why_size, "sasl.jaas.config for %s names %s, not %s",
                          mechanisms[m].name, out->module, mechanisms[m].module);
 }
 
-/* Adds to the message about a missing login module that the JAAS file doesn't have it either. */
+/* Completes the message in `why` about a missing login module: if there is a JAAS file, the module may also
+ * go there. */
 static enum err report_missing_module(const struct security_settings *settings, char *why, size_t why_size)
 {
-    size_t len = strlen(why);
-
-    if (settings->jaas.path)
-        (void)snprintf(why + len, why_size - len, " Or add this login module to the section %s of %s",
-                       settings->listener ? "KafkaServer" : "KafkaClient", settings->jaas.path);
-    return E_INVALID_CONFIG;
+    if (!settings->jaas.path)
+        return E_INVALID_CONFIG;
+    return error_because(E_INVALID_CONFIG, why, why_size,
+                         "%s Or add this login module to the section %s of %s", why,
+                         settings->listener ? "KafkaServer" : "KafkaClient", settings->jaas.path);
 }
 
-/* The service name, the first part of the servers' principals, is in sasl.kerberos.service.name or in the
- * login module. */
+/* Reads the service name, which is the first part of the servers' principals. The name is in
+ * sasl.kerberos.service.name or in the login module. If it is in both, they must agree. */
 static enum err service_read(const struct security_settings *settings, const struct jaas *module,
                              const char **out, char *why, size_t why_size)
 {
-    const char *set = sasl_setting(settings, SASL_GSSAPI, "sasl.kerberos.service.name"),
-               *option = jaas_option(module, "serviceName");
+    const char *set = sasl_setting(settings, SASL_GSSAPI, "sasl.kerberos.service.name");
+    const char *option = jaas_option(module, "serviceName");
 
     *out = set ? set : option;
-    if (*out && (!option || strcmp(option, *out) == 0))
-        return E_OK;
-    if (*out)
-        (void)snprintf(why, why_size,
-                       "sasl.kerberos.service.name is %s, but serviceName in sasl.jaas.config is %s", set,
-                       option);
-    else
-        (void)snprintf(why, why_size,
-                       "GSSAPI needs sasl.kerberos.service.name, the first part of the brokers' principals: "
-                       "kafka for kafka/HOST@REALM");
-    return E_INVALID_CONFIG;
+    if (!*out)
+        return error_because(
+            E_INVALID_CONFIG, why, why_size,
+            "GSSAPI needs sasl.kerberos.service.name, the first part of the brokers' principals: "
+            "kafka for kafka/HOST@REALM");
+    if (set && option && strcmp(set, option) != 0)
+        return error_because(E_INVALID_CONFIG, why, why_size,
+                             "sasl.kerberos.service.name is %s, but serviceName in sasl.jaas.config is %s",
+                             set, option);
+    return E_OK;
 }
 
 static const char kerberos_form[] =
@@ -163,12 +163,12 @@ static enum err kerberos_enable(struct sasl_rules *r, const struct security_sett
                               why, why_size, &r->principals);
 }
 
+/* Enables one mechanism of sasl.enabled.mechanisms, and reads the settings that the mechanism needs. */
 static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
                                  const struct security_settings *settings, struct slice key_set, char *why,
                                  size_t why_size)
 {
     enum sasl_mechanism m;
-    enum err err;
 
     if (!sasl_find(name, &m))
         return error_because(E_INVALID_CONFIG, why, why_size, "sasl.enabled.mechanisms: %.*s isn't supported",
@@ -182,7 +182,9 @@ static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
         return kerberos_enable(r, settings, why, why_size);
     if (m != SASL_PLAIN) /* SCRAM's users are in the metadata */
         return E_OK;
-    err = sasl_module_read(settings, m, &r->arena, &r->plain, why, why_size);
+
+    const enum err err = sasl_module_read(settings, m, &r->arena, &r->plain, why, why_size);
+
     if (err || r->plain.module)
         return err;
     (void)snprintf(
@@ -218,11 +220,11 @@ enum err sasl_rules_new(struct heap *h, const struct security_settings *settings
 
 void sasl_rules_drop(struct sasl_rules *r)
 {
-    struct heap *h;
-
     if (!r)
         return;
-    h = r->arena.heap;
+
+    struct heap *h = r->arena.heap;
+
     jwt_rules_drop(r->tokens);
     kerberos_rules_drop(r->principals);
     arena_drop(&r->arena);
@@ -234,17 +236,18 @@ bool sasl_is_enabled(const struct sasl_rules *r, enum sasl_mechanism m)
     return r->enabled[m];
 }
 
-/* NULL: there is no such user. */
+/* Returns the user's password for PLAIN, or NULL if there is no such user. If a user occurs twice, the last
+ * password counts. */
 static const char *find_plain_password(const struct sasl_rules *r, struct slice user)
 {
     const char *password = NULL;
 
-    for (int i = 0; i < r->plain.n && user.len; i++) {
-        const struct jaas_option *o = &r->plain.v[i];
-
-        if (strncmp(o->name, "user_", 5) == 0 && slice_eq(user, SLICE(o->name + 5))) /* the last one counts */
-            password = o->value;
-    }
+    if (user.len == 0)
+        return NULL;
+    each (option, r->plain)
+        if (strncmp(option->name, "user_", strlen("user_")) == 0 &&
+            slice_is(user, option->name + strlen("user_")))
+            password = option->value;
     return password;
 }
 
@@ -290,8 +293,10 @@ enum err sasl_login_read(const struct security_settings *settings, const char *m
     }
     if (out->mechanism == SASL_GSSAPI) {
         err = kerberos_read(settings, a, &out->kerberos, &out->service, why, why_size);
-        if (err || out->kerberos.has_tickets || (out->kerberos.keytab && out->kerberos.principal))
+        if (err)
             return err;
+        if (out->kerberos.has_tickets || (out->kerberos.keytab && out->kerberos.principal))
+            return E_OK;
         return error_because(E_INVALID_CONFIG, why, why_size,
                              "sasl.jaas.config for GSSAPI must be: %s Or with useTicketCache=true",
                              kerberos_form);
@@ -316,37 +321,32 @@ static const char plain_refused[] = "Authentication failed: Invalid username or 
 
 static enum err verify_plain_login(struct sasl_server *s, struct slice token, struct sasl_result *out)
 {
-    uint8_t *one = token.len ? memchr(token.p, 0, token.len) : NULL;
-    uint8_t *two = one ? memchr(one + 1, 0, token.len - (size_t)(one + 1 - token.p)) : NULL;
-    struct slice as, user, password;
-    enum err err = E_SASL_AUTHENTICATION_FAILED;
+    struct slice password = token;
+    struct slice as, user;
 
     out->why = plain_refused;
-    if (!two)
-        return err;
-    as = slice_of(token.p, (size_t)(one - token.p));
-    user = slice_of(one + 1, (size_t)(two - one - 1));
-    password = slice_of(two + 1, token.len - (size_t)(two + 1 - token.p));
-    if (sasl_is_plain_password(s->rules, user, password))
-        err = E_OK;
-    if (!err && as.len && !slice_eq(as, user)) {
+    if (!slice_cut(&password, 0, &as) || !slice_cut(&password, 0, &user) || !password.p)
+        return E_SASL_AUTHENTICATION_FAILED;
+    out->user = arena_copy(s->arena, user);
+    if (!sasl_is_plain_password(s->rules, user, password))
+        return E_SASL_AUTHENTICATION_FAILED;
+    if (as.len && !slice_eq(as, user)) {
         out->why =
             "Authentication failed: Client requested an authorization id that is different from username";
-        err = E_SASL_AUTHENTICATION_FAILED;
+        return E_SASL_AUTHENTICATION_FAILED;
     }
-    out->done = !err;
-    out->user = arena_copy(s->arena, user);
-    return err;
+    out->done = true;
+    return E_OK;
 }
 
 /* ---- SCRAM ---- */
 
-/* A client's message is a name, a nonce and a proof: about 200 bytes. The exchange keeps several copies of
- * it. */
+/* The longest message of a client. A usual message is a name, a nonce and a proof, of about 200 bytes. The
+ * limit matters because the login keeps several copies of the message. */
 enum { SCRAM_MESSAGE_MAX = 4096 };
 
-/* Makes up a credential for a user who doesn't exist, so that a client can't find out which users exist. It
- * is the same each time, and no password matches it. */
+/* Makes up a credential for a user who doesn't exist, so that a client can't find out which users exist. The
+ * credential is the same each time, and no password matches it. */
 static void credential_invent(struct sasl_server *s, struct slice user, struct scram_credential *out)
 {
     enum digest d = s->scram.digest;
@@ -360,36 +360,29 @@ static void credential_invent(struct sasl_server *s, struct slice user, struct s
                                  s->arena);
 }
 
-/* No password is stretched for an unknown token, because anybody can name one. The shorter time reveals
- * nothing: ids can't be guessed. */
+/* Returns true if the client logs in with a delegation token that exists. No password is stretched for an
+ * unknown token, because anybody can name one. The shorter time reveals nothing, because the ids of tokens
+ * can't be guessed. */
 static bool has_delegation_token(const struct sasl_server *s)
 {
     return s->scram.by_token && !s->unknown;
 }
 
-static enum err process_scram_message(struct sasl_server *s, struct slice token, const struct sasl_world *w,
-                                      struct sasl_result *out)
+static enum digest scram_digest(enum sasl_mechanism m)
+{
+    return m == SASL_SCRAM_SHA_512 ? DIGEST_SHA512 : DIGEST_SHA256;
+}
+
+/* Handles the client's first message: looks up the user or the delegation token, and responds with the
+ * challenge. An unknown user gets a challenge too. */
+static enum err challenge_scram_client(struct sasl_server *s, struct slice token, const struct sasl_world *w,
+                                       struct sasl_result *out)
 {
     struct scram_credential c;
     uint8_t random[SCRAM_NONCE];
-    enum err err;
 
-    if (token.len > SCRAM_MESSAGE_MAX)
-        return E_SASL_AUTHENTICATION_FAILED;
-    if (s->step++ > 0) {
-        if (has_delegation_token(s))
-            scram_set_token(&s->scram, slice_of(s->delegated.hmac, sizeof(s->delegated.hmac)));
-        err = scram_verify(&s->scram, token, &out->token);
-        if (!err && s->unknown)
-            err = E_SASL_AUTHENTICATION_FAILED;
-        out->done = !err;
-        out->user = s->scram.by_token && !err ? s->delegated.owner : s->user;
-        return err ? E_SASL_AUTHENTICATION_FAILED : E_OK;
-    }
-    s->scram = (struct scram){.arena = s->arena,
-                              .digest = s->mechanism == SASL_SCRAM_SHA_512 ? DIGEST_SHA512 : DIGEST_SHA256};
-    err = scram_parse_client_first(&s->scram, token, &s->user);
-    if (err)
+    s->scram = (struct scram){.arena = s->arena, .digest = scram_digest(s->mechanism)};
+    if (scram_parse_client_first(&s->scram, token, &s->user) != E_OK)
         return E_SASL_AUTHENTICATION_FAILED;
     if (s->scram.by_token) {
         s->unknown = !w->delegation_token || !w->delegation_token(w->arg, s->user, &s->delegated);
@@ -397,11 +390,36 @@ static enum err process_scram_message(struct sasl_server *s, struct slice token,
     } else {
         s->unknown = !w->scram(w->arg, s->mechanism, s->user, &c);
     }
-    if (s->unknown || s->scram.by_token) /* a token has no stored salt */
+    if (s->unknown || s->scram.by_token) /* A delegation token has no stored salt. */
         credential_invent(s, s->user, &c);
     w->random(w->arg, random, sizeof(random));
     out->token = scram_challenge(&s->scram, &c, random);
     return E_OK;
+}
+
+/* Handles the client's final message, which has the proof. A client with a delegation token logs in as the
+ * token's owner. */
+static enum err verify_scram_proof(struct sasl_server *s, struct slice token, struct sasl_result *out)
+{
+    if (has_delegation_token(s))
+        scram_set_token(&s->scram, slice_of(s->delegated.hmac, sizeof(s->delegated.hmac)));
+    out->user = s->user;
+    if (scram_verify(&s->scram, token, &out->token) != E_OK || s->unknown)
+        return E_SASL_AUTHENTICATION_FAILED;
+    out->done = true;
+    if (s->scram.by_token)
+        out->user = s->delegated.owner;
+    return E_OK;
+}
+
+static enum err process_scram_message(struct sasl_server *s, struct slice token, const struct sasl_world *w,
+                                      struct sasl_result *out)
+{
+    if (token.len > SCRAM_MESSAGE_MAX)
+        return E_SASL_AUTHENTICATION_FAILED;
+    if (s->step++ == 0)
+        return challenge_scram_client(s, token, w, out);
+    return verify_scram_proof(s, token, out);
 }
 
 /* ---- OAUTHBEARER (RFC 7628): n,a=USER,\1auth=Bearer TOKEN\1\1 ---- */
@@ -409,17 +427,21 @@ static enum err process_scram_message(struct sasl_server *s, struct slice token,
 static struct slice extract_bearer_token(struct slice message)
 {
     static const char begin[] = "\1auth=Bearer ";
-    uint8_t *at = memmem(message.p, message.len, begin, sizeof(begin) - 1), *end;
-    struct slice rest;
+    const uint8_t *at = memmem(message.p, message.len, begin, sizeof(begin) - 1);
 
     if (!at)
         return SLICE_NULL;
     at += sizeof(begin) - 1;
-    rest = slice_of(at, message.len - (size_t)(at - message.p));
-    end = rest.len ? memchr(rest.p, 1, rest.len) : NULL;
-    return end ? slice_of(rest.p, (size_t)(end - rest.p)) : SLICE_NULL;
+
+    struct slice rest = slice_of(at, message.len - (size_t)(at - message.p));
+    struct slice token;
+
+    slice_cut(&rest, 1, &token);
+    return rest.p ? token : SLICE_NULL; /* The byte 1 must end the token. */
 }
 
+/* A refused token doesn't fail the login at once. RFC 7628 has the server send an error as a token, which the
+ * client acknowledges. */
 static enum err process_oauth_message(struct sasl_server *s, struct slice token, const struct sasl_world *w,
                                       struct sasl_result *out)
 {
@@ -477,15 +499,18 @@ enum err sasl_server_step(struct sasl_server *s, struct slice token, const struc
         return process_kerberos_token(s, token, w, out);
     if (s->mechanism == SASL_OAUTHBEARER)
         return process_oauth_message(s, token, w, out);
-    return s->mechanism == SASL_PLAIN ? verify_plain_login(s, token, out)
-                                      : process_scram_message(s, token, w, out);
+    if (s->mechanism == SASL_PLAIN)
+        return verify_plain_login(s, token, out);
+    return process_scram_message(s, token, w, out);
 }
 
 /* ---- The client's side ---- */
 
+/* Returns a zero byte, the user, a zero byte, and the password. The authorization id in front is empty. */
 static struct slice build_plain_token(const struct sasl_client *c)
 {
-    size_t user = strlen(c->login->user), password = strlen(c->login->password);
+    const size_t user = strlen(c->login->user);
+    const size_t password = strlen(c->login->password);
     struct slice out = slice_of(arena_alloc(c->arena, user + password + 2), user + password + 2);
 
     memcpy(out.p + 1, c->login->user, user);
@@ -524,10 +549,8 @@ enum err sasl_client_step(struct sasl_client *c, struct slice token, const uint8
         return E_OK;
     }
     if (step == 0) {
-        c->scram = (struct scram){.arena = c->arena,
-                                  .by_token = c->login->by_token,
-                                  .digest = c->login->mechanism == SASL_SCRAM_SHA_512 ? DIGEST_SHA512
-                                                                                      : DIGEST_SHA256};
+        c->scram = (struct scram){
+            .arena = c->arena, .by_token = c->login->by_token, .digest = scram_digest(c->login->mechanism)};
         *out = scram_begin(&c->scram, SLICE(c->login->user), random);
         return E_OK;
     }

@@ -1,34 +1,36 @@
 #include "net/sasl/scram.h"
 #include "base/text/text.h"
 
-/* "biws" is "n,," in base64: the client uses no channel binding. */
+/* The header with which a client says that it uses no channel binding. The final message repeats it in
+ * base64, as "biws". */
 static const char no_binding[] = "n,,";
 
 static struct slice encode_base64(struct arena *a, struct slice in)
 {
     struct bytes b;
-    struct slice out;
 
     bytes_init(&b, a->heap);
     base64_add(&b, in);
-    out = arena_copy(a, bytes_slice(&b));
+
+    const struct slice out = arena_copy(a, bytes_slice(&b));
+
     bytes_drop(&b);
     return out;
 }
 
-/* Takes the attribute `name`, as in n=value, off a message.
- * False: the next attribute is another one, or there is none. */
+/* Takes the attribute `name`, as in n=value, and the comma behind it off a message. Returns false if the
+ * message doesn't continue with that attribute. */
 static bool take_attribute(struct slice *rest, char name, struct slice *value)
 {
-    uint8_t *end;
-    size_t len;
-
     if (rest->len < 2 || rest->p[0] != (uint8_t)name || rest->p[1] != '=')
         return false;
-    end = memchr(rest->p, ',', rest->len);
-    len = end ? (size_t)(end - rest->p) : rest->len;
+
+    const uint8_t *comma = memchr(rest->p, ',', rest->len);
+    const size_t len = comma ? (size_t)(comma - rest->p) : rest->len;
+    const size_t taken = comma ? len + 1 : len;
+
     *value = slice_of(rest->p + 2, len - 2);
-    *rest = end ? slice_of(end + 1, rest->len - len - 1) : slice_of(rest->p + len, 0);
+    *rest = slice_of(rest->p + taken, rest->len - taken);
     return true;
 }
 
@@ -53,9 +55,11 @@ static bool name_decode(struct arena *a, struct slice in, struct slice *out)
         uint8_t c = in.p[i];
 
         if (c == '=') {
-            if (in.len - i >= 3 && memcmp(in.p + i, "=2C", 3) == 0)
+            const struct slice rest = slice_of(in.p + i, in.len - i);
+
+            if (slice_starts_with(rest, "=2C"))
                 c = ',';
-            else if (!(in.len - i >= 3 && memcmp(in.p + i, "=3D", 3) == 0))
+            else if (!slice_starts_with(rest, "=3D"))
                 return false;
             i += 2;
         }
@@ -69,17 +73,19 @@ static struct slice name_encode(struct arena *a, struct slice in)
     struct slice out = slice_of(arena_alloc(a, 3 * in.len + 1), 0);
 
     for (size_t i = 0; i < in.len; i++) {
-        const char *code = in.p[i] == ',' ? "=2C" : in.p[i] == '=' ? "=3D" : NULL;
-
-        memcpy(out.p + out.len, code ? code : (char *)in.p + i, code ? 3 : 1);
-        out.len += code ? 3 : 1;
+        if (in.p[i] == ',' || in.p[i] == '=') {
+            memcpy(out.p + out.len, in.p[i] == ',' ? "=2C" : "=3D", 3);
+            out.len += 3;
+        } else {
+            out.p[out.len++] = in.p[i];
+        }
     }
     return out;
 }
 
 static struct slice nonce_make(struct arena *a, const uint8_t *random)
 {
-    return encode_base64(a, slice_of(random, SCRAM_NONCE)); /* has no comma */
+    return encode_base64(a, slice_of(random, SCRAM_NONCE)); /* A nonce must have no comma. */
 }
 
 struct scram_credential scram_credential_make(enum digest d, struct slice salted, struct slice salt,
@@ -95,14 +101,16 @@ struct scram_credential scram_credential_make(enum digest d, struct slice salted
                                      .iterations = iterations};
 }
 
-/* The text that both sides sign. */
+/* Returns the text that both sides sign: the first two messages, and the client's final message without its
+ * proof. */
 static struct slice signed_text(const struct scram *s, struct slice client_final)
 {
     return SLICE(arena_printf(s->arena, "%.*s,%.*s,%.*s", STR(s->client_first), STR(s->server_first),
                               STR(client_final)));
 }
 
-/* The message without its last attribute, the proof. */
+/* Returns the client's final message without its last attribute, the proof. Returns a null slice if there is
+ * no proof. */
 static struct slice without_proof(struct slice client_final)
 {
     for (size_t i = client_final.len; i > 2; i--)
@@ -113,37 +121,45 @@ static struct slice without_proof(struct slice client_final)
 
 /* ---- The server ---- */
 
+/* Returns true if the extensions, which are separated by commas, have tokenauth=true. */
 static bool has_token_extension(struct slice extensions)
 {
     static const char name[] = "tokenauth=";
     const size_t name_len = sizeof(name) - 1;
+    struct slice one;
 
-    for (size_t from = 0, to = 0; to <= extensions.len; to++) {
-        if (to < extensions.len && extensions.p[to] != ',')
-            continue;
-        if (to - from > name_len && memcmp(extensions.p + from, name, name_len) == 0)
-            return slice_is_true(slice_of(extensions.p + from + name_len, to - from - name_len));
-        from = to + 1;
-    }
+    while (slice_cut(&extensions, ',', &one))
+        if (one.len > name_len && slice_starts_with(one, name))
+            return slice_is_true(slice_of(one.p + name_len, one.len - name_len));
     return false;
 }
 
+/* The message is "n,[a=AUTHORIZATION_ID],n=USER,r=NONCE[,EXTENSIONS]". A client that could use channel
+ * binding, but thinks that the server can't, begins with y in place of n. */
 enum err scram_parse_client_first(struct scram *s, struct slice client_first, struct slice *user)
 {
-    struct slice rest = client_first, name, other = SLICE_NULL, as = SLICE_NULL;
+    struct slice rest = client_first;
+    struct slice escaped_user;
+    struct slice escaped_as = SLICE_NULL;
+    struct slice as = SLICE_NULL;
 
-    if (rest.len < 3 || memchr(rest.p, 0, rest.len) || (rest.p[0] != 'n' && rest.p[0] != 'y') ||
-        rest.p[1] != ',')
+    if (rest.len < 3 || memchr(rest.p, 0, rest.len))
+        return E_MALFORMED;
+    if (!slice_starts_with(rest, "n,") && !slice_starts_with(rest, "y,"))
         return E_MALFORMED;
     rest = slice_of(rest.p + 2, rest.len - 2);
-    if (!take_attribute(&rest, 'a', &other)) {
-        if (rest.len == 0 || rest.p[0] != ',')
+    if (!take_attribute(&rest, 'a', &escaped_as)) {
+        if (!slice_starts_with(rest, ","))
             return E_MALFORMED;
         rest = slice_of(rest.p + 1, rest.len - 1);
     }
     s->client_first = arena_copy(s->arena, rest);
-    if (!take_attribute(&rest, 'n', &name) || !take_attribute(&rest, 'r', &s->nonce) || s->nonce.len == 0 ||
-        !name_decode(s->arena, name, user) || (other.p && !name_decode(s->arena, other, &as)))
+    if (!take_attribute(&rest, 'n', &escaped_user) || !take_attribute(&rest, 'r', &s->nonce) ||
+        s->nonce.len == 0)
+        return E_MALFORMED;
+    if (!name_decode(s->arena, escaped_user, user))
+        return E_MALFORMED;
+    if (escaped_as.p && !name_decode(s->arena, escaped_as, &as))
         return E_MALFORMED;
     s->nonce = arena_copy(s->arena, s->nonce);
     s->by_token = has_token_extension(rest);
@@ -153,7 +169,8 @@ enum err scram_parse_client_first(struct scram *s, struct slice client_first, st
 
 struct slice scram_challenge(struct scram *s, const struct scram_credential *c, const uint8_t *random)
 {
-    struct slice ours = nonce_make(s->arena, random), salt = encode_base64(s->arena, c->salt);
+    const struct slice ours = nonce_make(s->arena, random);
+    const struct slice salt = encode_base64(s->arena, c->salt);
 
     s->credential = (struct scram_credential){.salt = arena_copy(s->arena, c->salt),
                                               .stored_key = arena_copy(s->arena, c->stored_key),
@@ -175,33 +192,62 @@ void scram_set_token(struct scram *s, struct slice hmac)
                                s->arena);
 }
 
+/* Returns true if the client's final nonce ends with the server's. librdkafka 2.0 repeats the client's part
+ * of the nonce in front, and Kafka accepts that too. */
+static bool is_right_nonce(const struct scram *s, struct slice nonce)
+{
+    return nonce.len >= s->nonce.len &&
+           memcmp(nonce.p + nonce.len - s->nonce.len, s->nonce.p, s->nonce.len) == 0;
+}
+
+/* The proof is ClientKey XOR HMAC(StoredKey, text). So the server can recover ClientKey, whose digest must be
+ * StoredKey. */
+static bool is_right_proof(const struct scram *s, struct slice text, struct slice proof)
+{
+    uint8_t client_key[DIGEST_MAX];
+    uint8_t stored_key[DIGEST_MAX];
+
+    hmac_make(s->digest, s->credential.stored_key, text, client_key);
+    for (size_t i = 0; i < proof.len; i++)
+        client_key[i] ^= proof.p[i];
+    digest_make(s->digest, slice_of(client_key, proof.len), stored_key);
+    return secret_eq(slice_of(stored_key, proof.len), s->credential.stored_key);
+}
+
 enum err scram_verify(struct scram *s, struct slice client_final, struct slice *server_final)
 {
-    struct slice rest = client_final, binding, nonce, proof, of, signature;
-    uint8_t client[DIGEST_MAX], server[DIGEST_MAX], stored[DIGEST_MAX];
-    size_t len = digest_len(s->digest);
+    const size_t len = digest_len(s->digest);
+    struct slice rest = client_final;
+    struct slice binding, nonce;
 
-    if (client_final.len == 0 || memchr(client_final.p, 0, client_final.len) ||
-        !take_attribute(&rest, 'c', &binding) || !take_attribute(&rest, 'r', &nonce) ||
-        !(of = without_proof(client_final)).p)
+    if (client_final.len == 0 || memchr(client_final.p, 0, client_final.len))
         return E_MALFORMED;
-    proof = base64_read(s->arena, slice_of(client_final.p + of.len + 3, client_final.len - of.len - 3));
+    if (!take_attribute(&rest, 'c', &binding) || !take_attribute(&rest, 'r', &nonce))
+        return E_MALFORMED;
+
+    const struct slice head = without_proof(client_final);
+
+    if (!head.p)
+        return E_MALFORMED;
+
+    const size_t proof_at = head.len + strlen(",p=");
+    const struct slice proof =
+        base64_read(s->arena, slice_of(client_final.p + proof_at, client_final.len - proof_at));
+
     if (!proof.p || proof.len != len || !base64_read(s->arena, binding).p)
         return E_MALFORMED;
-    /* librdkafka 2.0 repeats the client's part of the nonce in front. Kafka accepts that, too. */
-    if (nonce.len < s->nonce.len ||
-        memcmp(nonce.p + nonce.len - s->nonce.len, s->nonce.p, s->nonce.len) != 0 ||
-        s->credential.stored_key.len != len)
+    if (!is_right_nonce(s, nonce) || s->credential.stored_key.len != len)
         return E_SASL_AUTHENTICATION_FAILED;
-    of = signed_text(s, of);
-    hmac_make(s->digest, s->credential.stored_key, of, client);
-    for (size_t i = 0; i < len; i++)
-        client[i] ^= proof.p[i];
-    digest_make(s->digest, slice_of(client, len), stored);
-    if (!secret_eq(slice_of(stored, len), s->credential.stored_key))
+
+    const struct slice text = signed_text(s, head);
+    uint8_t server_signature[DIGEST_MAX];
+
+    if (!is_right_proof(s, text, proof))
         return E_SASL_AUTHENTICATION_FAILED;
-    hmac_make(s->digest, s->credential.server_key, of, server);
-    signature = encode_base64(s->arena, slice_of(server, len));
+    hmac_make(s->digest, s->credential.server_key, text, server_signature);
+
+    const struct slice signature = encode_base64(s->arena, slice_of(server_signature, len));
+
     *server_final = SLICE(arena_printf(s->arena, "v=%.*s", STR(signature)));
     return E_OK;
 }
@@ -218,35 +264,58 @@ struct slice scram_begin(struct scram *s, struct slice user, const uint8_t *rand
     return SLICE(arena_printf(s->arena, "%s%.*s", no_binding, STR(s->client_first)));
 }
 
+/* Returns the client's proof for `text` in base64, and notes the signature with which the server must
+ * respond. `salted` is the stretched password. The names are those of RFC 5802. */
+static struct slice make_proof(struct scram *s, struct slice salted, struct slice text)
+{
+    const size_t len = digest_len(s->digest);
+    uint8_t client_key[DIGEST_MAX], stored_key[DIGEST_MAX], server_key[DIGEST_MAX];
+    uint8_t proof[DIGEST_MAX], server_signature[DIGEST_MAX];
+
+    hmac_make(s->digest, salted, SLICE("Client Key"), client_key);
+    digest_make(s->digest, slice_of(client_key, len), stored_key);
+    hmac_make(s->digest, slice_of(stored_key, len), text, proof);
+    for (size_t i = 0; i < len; i++)
+        proof[i] ^= client_key[i];
+
+    const struct slice encoded = encode_base64(s->arena, slice_of(proof, len));
+
+    hmac_make(s->digest, salted, SLICE("Server Key"), server_key);
+    hmac_make(s->digest, slice_of(server_key, len), text, server_signature);
+    s->signature = arena_copy(s->arena, slice_of(server_signature, len));
+    return encoded;
+}
+
 enum err scram_prove(struct scram *s, struct slice server_first, struct slice password,
                      struct slice *client_final)
 {
-    struct slice rest = server_first, nonce, salt, iterations, of, proof;
-    uint8_t salted[DIGEST_MAX], key[DIGEST_MAX], stored[DIGEST_MAX], server[DIGEST_MAX];
-    size_t len = digest_len(s->digest);
-    int n;
+    struct slice rest = server_first;
+    struct slice nonce, salt_text, iterations_text;
+    uint8_t salted[DIGEST_MAX];
+    int iterations;
 
-    if (!take_attribute(&rest, 'r', &nonce) || !take_attribute(&rest, 's', &salt) ||
-        !take_attribute(&rest, 'i', &iterations) || !parse_iterations(iterations, &n) ||
-        !(salt = base64_read(s->arena, salt)).p)
+    if (!take_attribute(&rest, 'r', &nonce) || !take_attribute(&rest, 's', &salt_text))
         return E_MALFORMED;
-    if (nonce.len <= s->nonce.len || memcmp(nonce.p, s->nonce.p, s->nonce.len) != 0 ||
-        n < SCRAM_ITERATIONS_MIN || n > SCRAM_ITERATIONS_MAX)
+    if (!take_attribute(&rest, 'i', &iterations_text) || !parse_iterations(iterations_text, &iterations))
+        return E_MALFORMED;
+
+    const struct slice salt = base64_read(s->arena, salt_text);
+
+    if (!salt.p)
+        return E_MALFORMED;
+    /* The server's nonce must extend the client's. */
+    if (nonce.len <= s->nonce.len || memcmp(nonce.p, s->nonce.p, s->nonce.len) != 0)
+        return E_SASL_AUTHENTICATION_FAILED;
+    /* Too few iterations would let a false server guess the password, and too many would block a thread. */
+    if (iterations < SCRAM_ITERATIONS_MIN || iterations > SCRAM_ITERATIONS_MAX)
         return E_SASL_AUTHENTICATION_FAILED;
     s->server_first = arena_copy(s->arena, server_first);
-    password_stretch(s->digest, password, salt, n, salted);
-    hmac_make(s->digest, slice_of(salted, len), SLICE("Client Key"), key);
-    digest_make(s->digest, slice_of(key, len), stored);
-    hmac_make(s->digest, slice_of(salted, len), SLICE("Server Key"), server);
-    *client_final = SLICE(arena_printf(s->arena, "c=biws,r=%.*s", STR(nonce)));
-    of = signed_text(s, *client_final);
-    hmac_make(s->digest, slice_of(stored, len), of, stored);
-    for (size_t i = 0; i < len; i++)
-        key[i] ^= stored[i];
-    proof = encode_base64(s->arena, slice_of(key, len));
-    hmac_make(s->digest, slice_of(server, len), of, server);
-    s->signature = arena_copy(s->arena, slice_of(server, len));
-    *client_final = SLICE(arena_printf(s->arena, "%.*s,p=%.*s", STR(*client_final), STR(proof)));
+    password_stretch(s->digest, password, salt, iterations, salted);
+
+    const struct slice head = SLICE(arena_printf(s->arena, "c=biws,r=%.*s", STR(nonce)));
+    const struct slice proof = make_proof(s, slice_of(salted, digest_len(s->digest)), signed_text(s, head));
+
+    *client_final = SLICE(arena_printf(s->arena, "%.*s,p=%.*s", STR(head), STR(proof)));
     return E_OK;
 }
 

@@ -147,6 +147,7 @@ static void add_keepers(const struct ledger *l, struct account *a, struct entry 
 {
     a->restarted &= a->state.isr;
     nodes &= ~a->restarted;
+    nodes &= a->state.replicas; /* the last ISR may have a replica that a move has removed since */
     if (!e->forged_on)
         e->keepers |= e->holders & (a->state.isr ?: a->last_isr & ~bad_disks_nodes(l->disks)) & nodes;
     e->was_replicated |= __builtin_popcount(e->keepers) > 1;

@@ -10,6 +10,9 @@
  * 3. A follower whose fetch is refused applies the metadata too. Meanwhile, the new leader briefly holds the
  *    requests of producers that have already come to it.
  *
+ * A follower also waits in this way if only the leader epoch changes, as at the end of a move. Otherwise a leader that learns
+ * of the new epoch late would refuse the follower's fetches, and so could not hand over in the next epoch.
+ *
  * A replica may learn of any change late, so this delay needs no rule in replication.h and no help from the
  * controller. It is the same for a controlled shutdown, a preferred election and a reassignment. And the old
  * leader takes records until the change has committed, however slow the controllers' disks are. */
@@ -62,14 +65,23 @@ static bool has_replica_on_kafka(const struct image *image, const struct partiti
     return false;
 }
 
-/* Returns true if the metadata `ip` replaces the partition's leader, and that leader can finish its epoch. */
+/* A leader has nothing to wait for if it leads the next epoch too. */
+static bool ends_epoch(const struct partition *p, const struct image_partition *ip)
+{
+    if (p->rep.role == ROLE_NONE || ip->leader < 0)
+        return false;
+    if (p->rep.role == ROLE_LEADER)
+        return ip->leader != p->rep.self;
+    return ip->leader != p->rep.leader || ip->leader_epoch > p->rep.leader_epoch;
+}
+
+/* Returns true if the metadata `ip` ends the replica's leader epoch, and the leader can finish that epoch. */
 static bool is_planned_change(const struct partitions *ps, const struct partition *p,
                               const struct image_partition *ip)
 {
     const struct image *image = ps->owner->image;
-    const bool has_new_leader = p->rep.role != ROLE_NONE && ip->leader >= 0 && ip->leader != p->rep.leader;
 
-    return has_new_leader && leaves_by_plan(image, ip, p->rep.leader) && !has_replica_on_kafka(image, p);
+    return ends_epoch(p, ip) && leaves_by_plan(image, ip, p->rep.leader) && !has_replica_on_kafka(image, p);
 }
 
 /* The partition of a coordinator needs no handover. The coordinator starts and stops with the metadata, and

@@ -73,14 +73,19 @@ int16_t three_nodes_delete_records(struct three_nodes *w, int i, int64_t before)
     return out->topics.v[0].partitions.v[0].error_code;
 }
 
-int16_t three_nodes_reassign(struct three_nodes *w, int32_t partition, struct ids brokers)
+int16_t three_nodes_reassign_at(struct three_nodes *w, int i, int32_t partition, struct ids brokers)
 {
-    const void *in = WIRE_BUILD(&w->requests[0], AlterPartitionReassignments, .topic = "t",
+    const void *in = WIRE_BUILD(&w->requests[i], AlterPartitionReassignments, .topic = "t",
                                 .partition = partition, .brokers = brokers);
-    const struct AlterPartitionReassignmentsResponse *out = three_nodes_request(w, 0, in);
+    const struct AlterPartitionReassignmentsResponse *out = three_nodes_request(w, i, in);
 
     CHECK_EQ(out->error_code, 0);
     return out->responses.v[0].partitions.v[0].error_code;
+}
+
+int16_t three_nodes_reassign(struct three_nodes *w, int32_t partition, struct ids brokers)
+{
+    return three_nodes_reassign_at(w, 0, partition, brokers);
 }
 
 int64_t three_nodes_replica_size(const struct three_nodes *w, int i, int32_t partition)

@@ -19,6 +19,8 @@ enum err three_nodes_produce_error(const struct three_nodes *w, int i);
 int16_t three_nodes_delete_records(struct three_nodes *w, int i, int64_t before);
 /* Requests the reassignment of t's partition to these brokers (1 to 3). Without brokers, cancels it. Returns the error code. */
 int16_t three_nodes_reassign(struct three_nodes *w, int32_t partition, struct ids brokers);
+/* The same, but the request goes to the node with the index `i`. */
+int16_t three_nodes_reassign_at(struct three_nodes *w, int i, int32_t partition, struct ids brokers);
 /* The size of the first segment of t's partition on node i. -1: the node has no such file. */
 int64_t three_nodes_replica_size(const struct three_nodes *w, int i, int32_t partition);
 /* Waits until the reassignment of t's partition has ended. */

@@ -191,6 +191,31 @@ TEST(handover, the_old_leader_may_learn_of_it_late)
     end(&w);
 }
 
+/* The end of a move raises the leader epoch, and a change of leader often follows at once. If the old leader learns of both changes
+ * late, the new leader still gets its records. */
+TEST(handover, the_old_leader_may_miss_an_epoch_of_its_own)
+{
+    static const int32_t three_replicas[] = {NEW_ID, OLD_ID, N};
+    struct world w;
+
+    begin(&w);
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){three_replicas, 3}), 0);
+    three_nodes_run(&w.nodes, 2000);
+    CHECK(three_nodes_leader(&w.nodes) != OLD);
+    sim_partition_port(w.nodes.sim, OLD_ID, N, WEIR_NODE_CONTROL_PORT);
+    CHECK_EQ(three_nodes_reassign_at(&w.nodes, NEW, 0, (struct ids){three_replicas, 2}), 0);
+    three_nodes_run(&w.nodes, 20);
+    elect_preferred_leader(&w);
+    three_nodes_run(&w.nodes, LAG_MS);
+    send_record(&w, PRODUCER, 1);
+    check_response(&w, PRODUCER, 50, E_OK);
+    sim_partition_port(w.nodes.sim, OLD_ID, N, 0);
+    three_nodes_run(&w.nodes, LAG_MS);
+    send_record(&w, NEW, 1);
+    check_next_offset(&w, 50, 2);
+    end(&w);
+}
+
 /* With followers that keep up, the partition takes records again within milliseconds. */
 TEST(handover, an_idle_partition_changes_at_once)
 {

@@ -124,6 +124,32 @@ static bool admit_batches(struct misdirected_batches *m, struct heap *heap, cons
     return true;
 }
 
+/* Returns true if the segment's earlier directory had another topic id than the present directory of that name has. */
+static bool is_of_deleted_topic(const struct file_fault *f, const char *segment)
+{
+    const char *path = arena_printf(f->arena, "%s/partition.metadata", parent_of(f->arena, segment));
+    const struct slice id = stored_file_read(f->s, f->arena, f->node, path);
+
+    for (int i = 0; i < f->earlier->n; i++)
+        if (strcmp(f->earlier->v[i].path, path) == 0)
+            return id.len > 0 && !slice_eq(id, f->earlier->v[i].bytes);
+    return false;
+}
+
+/* A topic that was deleted and created again is another log, and its batches fit. A node that runs doesn't read the topic id again. */
+static bool puts_back_other_log(const struct file_fault *f)
+{
+    if (f->kind != FILE_FAULT_put_back || !sim_up(f->s, f->node))
+        return false;
+    for (int i = 0; i < f->earlier->n; i++) {
+        const char *path = f->earlier->v[i].path;
+
+        if (path_ends_with(path, ".log") && file_fault_hits(f, path) && is_of_deleted_topic(f, path))
+            return true;
+    }
+    return false;
+}
+
 bool misdirected_admit(struct misdirected_batches *m, struct heap *heap, const struct file_fault *f)
 {
     const struct stored_files segments = misdirected_find(m, f->s, f->arena, f->node);
@@ -131,5 +157,7 @@ bool misdirected_admit(struct misdirected_batches *m, struct heap *heap, const s
     for (int i = 0; i < segments.n; i++)
         if (uncovers(f, segments.v[i].path))
             return false;
+    if (puts_back_other_log(f))
+        return false;
     return !brings_other_log(f) || admit_batches(m, heap, f);
 }

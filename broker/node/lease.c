@@ -25,8 +25,14 @@ void lease_renew(struct lease *lease, const struct lease_grant *grant, int64_t n
     atomic_store(&lease->end_ms, end_ms);
     lease->granted_end_ms = end_ms;
     lease->length_ms = grant->length_ms;
-    if (has_lost_patience(lease))
-        lease->missed_ms = 0;
+    lease->missed_ms = 0;
+}
+
+void lease_refuse(struct lease *lease)
+{
+    if (has_lost_patience(lease)) /* ends the lease that the broker has granted itself */
+        atomic_store(&lease->end_ms, lease->granted_end_ms);
+    lease->missed_ms = 0;
 }
 
 bool lease_tick(struct lease *lease, int64_t now_ms)

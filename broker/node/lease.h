@@ -10,8 +10,9 @@
  *    from the time at which the heartbeat was sent, so a late response grants nothing.
  * 2. If the previous lease had ended, the broker may have been fenced and unfenced in between. So the new
  *    lease holds only on a loop whose metadata is as new as the controller's was at the grant.
- * 3. If records have needed a lease for LEASE_PATIENCE_MS in which the process ran, the broker goes on
- *    without a lease, as Kafka does without a controller. That lasts until the next grant, or the next pause.
+ * 3. If records have needed a lease for LEASE_PATIENCE_MS in which the process ran and no controller granted or
+ *    refused one, the broker goes on without a lease, as Kafka does without a controller. That lasts until the
+ *    next grant or refusal, or the next pause.
  * 4. A broker that was never granted a lease needs none. Either it is the only voter, or its controllers run
  *    Kafka, or it sends no fast heartbeats and so has a session as long as Kafka's.
  *
@@ -44,6 +45,8 @@ struct lease_grant {
 
 void lease_init(struct lease *lease);
 void lease_renew(struct lease *lease, const struct lease_grant *grant, int64_t now_ms);
+/* Call this if the active controller has refused a lease, because it has fenced this broker or is about to. */
+void lease_refuse(struct lease *lease);
 /* Call this at each interval of the fast heartbeats. Returns true if the broker has just begun to go on
  * without a lease (rule 3). */
 bool lease_tick(struct lease *lease, int64_t now_ms);

@@ -66,6 +66,7 @@ response
     # weir's own, and only for its brokers: how much memory the active controller lets the metadata take.
     MetadataMaxBytes  int64  0+  tag=0x7000
     # weir's own, for a heartbeat with HeartbeatIntervalMs: the broker won't be fenced within this time (broker/node/lease.h). 0: no promise.
+    # -1: the active controller has fenced the broker, or is about to.
     LeaseMs           int32  0+  tag=0x7001
     # With LeaseMs: the offset of the voter's committed metadata.
     MetadataOffset    int64  0+  tag=0x7002

@@ -244,8 +244,10 @@ int64_t broker_liveness_lease_ms(const struct broker_liveness *w, int32_t id, in
     const struct known_broker *b = broker_find_epoch(w, id, epoch);
     const bool may_promise = w->leads || id == active_controller;
 
-    if (!may_promise || !b || b->fencing || image_broker(w->image, id)->reg.fenced)
+    if (!may_promise)
         return 0;
+    if (!b || b->fencing || image_broker(w->image, id)->reg.fenced)
+        return w->leads ? -1 : 0;
     return liveness_session_ms(&b->evidence, &w->rules);
 }
 

@@ -159,6 +159,8 @@ static void renew_lease(const struct heartbeat *h)
 
     if (grant.length_ms > 0)
         lease_renew(&node->lease, &grant, io_clock(node->io) / NS_PER_MS);
+    else if (grant.length_ms < 0)
+        lease_refuse(&node->lease);
 }
 
 /* A refused connection shows that the voter is dead. E_UNSUPPORTED_VERSION shows that it is alive, and runs

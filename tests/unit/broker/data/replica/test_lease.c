@@ -85,6 +85,22 @@ TEST_EACH(lease, a_leader_without_a_network_refuses_what_has_waited, CONTROLS)
     three_nodes_drop(&w.nodes);
 }
 
+/* A replaced leader whose slow disk keeps it from learning of its successor doesn't go on alone, because the controller answers. */
+TEST(lease, a_replaced_leader_waits_for_its_metadata)
+{
+    struct world w;
+
+    begin(&w, false);
+    pause_with_a_waiting_record(&w);
+    sim_disk_hang(w.nodes.sim, LEADER_ID, "/meta", false);
+    sim_pause(w.nodes.sim, LEADER_ID, false);
+    CHECK(!responds_within(&w, 2 * LEASE_PATIENCE_MS) || three_nodes_produce_error(&w.nodes, LEADER) != E_OK);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, LEADER, TR_lease_not_renewed), 0);
+    sim_disk_hang(w.nodes.sim, LEADER_ID, NULL, false);
+    three_nodes_run(&w.nodes, PAUSE_MS);
+    three_nodes_drop(&w.nodes);
+}
+
 /* While the controller answers, acks=1 doesn't wait for the followers. */
 TEST_EACH(lease, a_confirmed_leader_acknowledges_alone, CONTROLS)
 {

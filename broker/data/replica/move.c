@@ -75,9 +75,10 @@ struct traffic partition_traffic(struct partition *p)
     return traffic_meter_read(&p->move.meter, partitions_now_ms(p->all));
 }
 
+/* In a leader epoch that has ended, the controller admits no replica to the ISR any more. */
 bool move_is_joining(const struct partition *p)
 {
-    return p->move.is_joining;
+    return p->move.is_joining && p->handover.state != HANDOVER_WAITING;
 }
 
 /* A new replica's log begins at the end of the tiered records. So if the bucket has lost some of these

@@ -429,5 +429,5 @@ void move_count_traffic(struct partition *p, size_t bytes);
  * leader may have the only copy of some tiered records (replica_hooks.delays_move). Call it before the leader
  * proposes an ISR. */
 void move_bar_new_replicas(struct partition *p);
-/* Returns true if the partition is being reassigned, and this replica isn't in the ISR. */
+/* Returns true if the partition is being reassigned, and this replica's next fetch may let it join the ISR. */
 bool move_is_joining(const struct partition *p);

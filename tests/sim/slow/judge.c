@@ -36,7 +36,8 @@ struct term {
     int leader;
     int64_t from_ns, until_ns;
     enum term_end end;
-    uint32_t isr; /* the last one */
+    uint32_t isr, adding;              /* the last ones */
+    int64_t added_ns[BROKERS_MAX + 1]; /* until when a move was adding that broker's replica; 0: none was */
 };
 
 /* What the judge knows of one node. */
@@ -172,6 +173,9 @@ static void follow_leader(struct judge *j, const struct image *image, int partit
     struct term *last = j->terms[partition].n > 0 ? &j->terms[partition].v[j->terms[partition].n - 1] : NULL;
     const int64_t now = sim_now(j->w->s);
 
+    for (int node = 1; last && node <= j->w->n; node++)
+        if (last->adding & NODE_BIT(node))
+            last->added_ns[node] = now;
     if (last && last->leader != p->leader && last->leader > 0) {
         last->until_ns = now;
         last->end = find_term_end(j, image, last->leader);
@@ -182,6 +186,7 @@ static void follow_leader(struct judge *j, const struct image *image, int partit
         *last = (struct term){.leader = p->leader, .from_ns = now, .until_ns = NEVER};
     }
     last->isr = node_set_of(partition_isr(p));
+    last->adding = node_set_of(partition_adding(p));
 }
 
 /* The fencing of an absent broker may be committed only when the broker is back. */
@@ -428,9 +433,15 @@ static struct sim_range handover_time(const struct judge *j, const struct term *
     return (struct sim_range){t->until_ns - margin_ns, t->until_ns + margin_ns};
 }
 
+/* A replica that a move adds syncs its copy before it joins the ISR, and may be in the middle of another such sync when it has joined. */
+static bool is_replica_new(const struct judge *j, const struct term *t, int node)
+{
+    return t->added_ns[node] > 0 && t->until_ns - t->added_ns[node] < 4 * slow_judge_step_ns(j->w);
+}
+
 /* Returns how long a record may need to be committed, because this replica is slow. A follower needs two round trips. With log.durable,
  * the leader and then the follower may each wait for two syncs. And a follower needs as many to store the epoch of a new leader, or
- * to learn the newest metadata from a new controller. */
+ * to learn the newest metadata from a new controller, or to sync a new replica. */
 static int64_t catch_up_ns(const struct judge *j, const struct term *t, int node)
 {
     const struct slowness *slow = &j->w->of_node[node];
@@ -440,8 +451,9 @@ static int64_t catch_up_ns(const struct judge *j, const struct term *t, int node
     const bool is_leader_new = t->until_ns - t->from_ns < 4 * slow_judge_step_ns(j->w);
     const bool is_controller_new =
         overlaps_any(j->vacancies.v, j->vacancies.n, handover_time(j, t).min, t->until_ns);
+    const bool has_other_syncs = is_leader_new || is_controller_new || is_replica_new(j, t, node);
 
-    return 4 * queue_ns + 4 * slow->sync_ns * (j->w->is_durable + (is_leader_new || is_controller_new));
+    return 4 * queue_ns + 4 * slow->sync_ns * (j->w->is_durable + has_other_syncs);
 }
 
 static bool lets_followers_catch_up(const struct judge *j, const struct term *t, int node)
@@ -453,7 +465,7 @@ static bool lets_followers_catch_up(const struct judge *j, const struct term *t,
 
     if (a && !is_stopping_leader) /* the replicas may wait for that node, or fetch their metadata from it */
         return false;
-    if (!(t->isr & NODE_BIT(node)))
+    if (!(t->isr & NODE_BIT(node)) && !is_replica_new(j, t, node))
         return true;
     return !overlaps_any(n->busy.v, n->busy.n, time.min, time.max) &&
            catch_up_ns(j, t, node) < HANDOVER_WAIT_MS * NS_PER_MS;

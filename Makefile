@@ -14,6 +14,13 @@ BIN := $(B)$(if $(filter linux,$(SYSTEM)),,/$(SYSTEM))
 GEN := build/gen
 BUILD = $(MAKE) --silent --no-print-directory -j$$(nproc)
 
+# weir is written in C23, and developed with GCC 16. If cc is too old for C23, as Debian 12's is, Debian's newest clang takes its place.
+STANDARD := -std=gnu23
+CLANG := clang-22
+ifeq ($(origin CC),default)
+CC := $(shell cc $(STANDARD) -E -x c /dev/null >/dev/null 2>&1 && echo cc || echo $(CLANG))
+endif
+
 # The libraries, by their names in pkg-config. Kerberos and libcurl aren't linked: they are loaded when they are needed.
 PKG_CONFIG ?= pkg-config
 MODULES := libuv libzstd liblz4 snappy zlib libisal libxxhash libprotobuf-c libpcre2-8 libssl libcrypto
@@ -30,11 +37,12 @@ HTTP_CFLAGS := $(if $(LLHTTP_LIBS),-DHAVE_LLHTTP $(call pkg_config,--cflags libl
 HTTP_LIBS := $(or $(LLHTTP_LIBS),-lhttp_parser)
 include deploy/libraft.mk
 
-REQUIRE = CC='$(CC)' CPPFLAGS='$(CPPFLAGS)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.sh $(ALL_MODULES) $(DATA_MODULES)
+REQUIRE = CC='$(CC)' STANDARD=$(STANDARD) CPPFLAGS='$(CPPFLAGS)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.sh $(ALL_MODULES) $(DATA_MODULES)
 INSTALL := deploy/packages.sh
 DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config lemon libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
 	zlib1g-dev libisal-dev libprotobuf-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
-	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev libhttp-parser-dev libnghttp2-dev libcurl4-openssl-dev
+	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev libhttp-parser-dev libnghttp2-dev libcurl4-openssl-dev \
+	$(filter $(CLANG),$(CC))
 # Empty if the system has everything, from whatever source.
 BUILD_PACKAGES = $(shell $(REQUIRE) 2>/dev/null || echo $(DEBIAN_PACKAGES))
 
@@ -57,7 +65,7 @@ LDFLAGS.tsan := -fsanitize=thread
 CODE_FLAGS := $(or $(CFLAGS.$(V)),$(CFLAGS.opt)) -fno-common -pthread -ffunction-sections -fdata-sections \
 	$(HARDEN) $(CPPFLAGS) $(CFLAGS)
 INCLUDES := -I. -isystem $(GEN) $(patsubst -I%,-isystem %,$(RAFT_CFLAGS) $(HTTP_CFLAGS) $(call pkg_config,--cflags $(ALL_MODULES)))
-ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE $(INCLUDES) $(WARN) $(WERROR) $(CODE_FLAGS)
+ALL_CFLAGS := $(STANDARD) -D_GNU_SOURCE $(INCLUDES) $(WARN) $(WERROR) $(CODE_FLAGS)
 # Without --exclude-libs, a shared library that has a function of the same name as ours would call ours: sasl_client_step().
 LINKER_FLAGS := -Wl,--gc-sections -Wl,-z,relro,-z,now -Wl,--exclude-libs,libweir.a
 ALL_LDFLAGS := $(LDFLAGS.$(V)) -pthread $(LINKER_FLAGS) $(CFLAGS) $(LDFLAGS)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 /* Writes to stderr without io.h, because nothing else can be trusted any more. */
-_Noreturn void check_failed(const char *file, int line, const char *what)
+[[noreturn]] void check_failed(const char *file, int line, const char *what)
 {
     fprintf(stderr, "%s:%d: assertion failed: %s\n", file, line, what);
     abort();

@@ -3,4 +3,4 @@
 
 #define ASSERT(cond) (__builtin_expect(!(cond), 0) ? check_failed(__FILE__, __LINE__, #cond) : (void)0)
 
-_Noreturn void check_failed(const char *file, int line, const char *what);
+[[noreturn]] void check_failed(const char *file, int line, const char *what);

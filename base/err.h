@@ -6,7 +6,6 @@
  * the client gets the Kafka code in the error's row. The rows from UNKNOWN_SERVER_ERROR on are Kafka's
  * errors, with Kafka's names. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 /* clang-format off */
@@ -172,22 +171,16 @@
     X(GROUP_DELETION_FAILED,                  134, "group deletion failed")                            \
     X(STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED, 135, "streams topology description update failed")   \
     X(CONTROLLER_ID_NOT_REGISTERED,           136, "controller id not registered")
-/* clang-format on */
 
-/* ERR_USED makes clang reject code that ignores a returned `enum err` (in `make tidy`). The macro is empty
- * for gcc, which supports this attribute only on functions. */
-#ifdef __clang__
-#define ERR_USED __attribute__((warn_unused_result))
-#else
-#define ERR_USED
-#endif
-
-enum ERR_USED err {
+/* The compiler warns about code that ignores a returned error. Where ignoring one is right, cast the call to
+ * void. */
+enum [[nodiscard]] err {
 #define ERR_ENUM(name, wire, text) E_##name,
     ERR_MAP(ERR_ENUM)
 #undef ERR_ENUM
-        ERR_COUNT
+    ERR_COUNT
 };
+/* clang-format on */
 
 int16_t err_wire(enum err err); /* Returns the Kafka error code that a client gets for `err`. */
 /* Returns the error for a Kafka error code, or E_UNKNOWN_SERVER_ERROR if the code is unknown. */

@@ -15,7 +15,7 @@
 enum { STRIPES = 16, STRIPE_SHIFT = 18 };
 
 struct stripe {
-    _Alignas(64) _Atomic int64_t bytes;
+    alignas(64) _Atomic int64_t bytes;
 };
 
 struct heap {
@@ -282,7 +282,7 @@ struct arena_chunk {
     struct arena_chunk *older;
     size_t capacity;
     size_t used;
-    _Alignas(ALIGN) uint8_t bytes[];
+    alignas(ALIGN) uint8_t bytes[];
 };
 
 void arena_init(struct arena *a, struct heap *h, size_t max)

@@ -10,7 +10,7 @@
 #include "base/words.h"
 #include <stdarg.h>
 #include <stdatomic.h>
-#include <stdbool.h>
+#include <stdckdint.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -49,7 +49,7 @@ static inline size_t array_bytes(size_t n, size_t element_bytes)
 {
     size_t bytes;
 
-    return __builtin_mul_overflow(n, element_bytes, &bytes) ? SIZE_MAX : bytes;
+    return ckd_mul(&bytes, n, element_bytes) ? SIZE_MAX : bytes;
 }
 
 /* Allocate `n` zeroed elements, as heap_alloc() and arena_alloc() do, and return a pointer of the right type.
@@ -58,9 +58,9 @@ static inline size_t array_bytes(size_t n, size_t element_bytes)
  *     int32_t *ids = heap_array(heap, int32_t, n);
  *     out->topics.v = arena_array(arena, *out->topics.v, n); */
 #define heap_array(heap, element, n)                                                                         \
-    ((__typeof__(element) *)heap_alloc(heap, array_bytes((size_t)(n), sizeof(element))))
+    ((typeof(element) *)heap_alloc(heap, array_bytes((size_t)(n), sizeof(element))))
 #define arena_array(arena, element, n)                                                                       \
-    ((__typeof__(element) *)arena_alloc(arena, array_bytes((size_t)(n), sizeof(element))))
+    ((typeof(element) *)arena_alloc(arena, array_bytes((size_t)(n), sizeof(element))))
 
 struct heap;
 /* Creates a heap. A `tracked` heap keeps a list of its allocations, so that heap_drop() can free those that

@@ -11,7 +11,6 @@
 #pragma once
 #include "base/err.h"
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { WHY_BYTES_MAX = 8192 }; /* No more bytes of a buffer are used, however large the buffer is. */
@@ -28,7 +27,7 @@ void reason_vformat(char *why, size_t why_size, const char *format, va_list argu
  * parameter. This is for a function that does more than record a reason, such as setting a status. */
 #define FORMAT_ARGUMENTS(array, format)                                                                      \
     do {                                                                                                     \
-        _Static_assert(sizeof(array) > sizeof(char *) && sizeof(array) <= WHY_BYTES_MAX, "needs an array");  \
+        static_assert(sizeof(array) > sizeof(char *) && sizeof(array) <= WHY_BYTES_MAX, "needs an array");   \
         va_list arguments_;                                                                                  \
         va_start(arguments_, format);                                                                        \
         reason_vformat(array, sizeof(array), format, arguments_);                                            \

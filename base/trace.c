@@ -15,7 +15,7 @@ enum logger {
         LOGGER_COUNT,
     AS_ROOT = UINT8_MAX /* a level that means: inherit the root logger's level */
 };
-_Static_assert((int)LOGGER_root == (int)TRACE_ROOT, "the root comes first");
+static_assert((int)LOGGER_root == (int)TRACE_ROOT, "the root comes first");
 
 static const char *const logger_names[LOGGER_COUNT] = {
 #define LOGGER_NAME(name) [LOGGER_##name] = #name,

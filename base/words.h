@@ -33,15 +33,15 @@ static inline int64_t divide_rounding_up(int64_t n, int64_t size)
 /* C can't declare the index and the item in one `for`, so an inner loop, which runs once, declares the item.
  * `break` leaves that inner loop with item_open_ still set, which ends the outer loop too. */
 #define EACH_INDEX(item, vector, element)                                                                    \
-    for (__typeof__((vector).n + 0) item##_index_ = 0, item##_open_ = 0;                                     \
+    for (typeof((vector).n + 0) item##_index_ = 0, item##_open_ = 0;                                         \
          !item##_open_ && item##_index_ < (vector).n && (item##_open_ = 1); item##_index_++)                 \
-        for (__auto_type item = element; item##_open_; item##_open_ = 0)
+        for (auto item = element; item##_open_; item##_open_ = 0)
 
 /* The variables get a number, so that min(a, max(b, c)) shadows none. CHOOSE() expands that number first. */
 #define CHOOSE(a, beats, b, number) CHOOSE_NUMBERED(a, beats, b, number)
 #define CHOOSE_NUMBERED(a, beats, b, number)                                                                 \
     ({                                                                                                       \
-        const __typeof__((a) + (b)) first_##number = (a), second_##number = (b);                             \
+        const typeof((a) + (b)) first_##number = (a), second_##number = (b);                                 \
         if (0)                                                                                               \
             (void)((a)beats(b)); /* only for the compiler's check of the signs */                            \
         first_##number beats second_##number ? first_##number : second_##number;                             \

@@ -7,6 +7,7 @@
 #include "metadata/broker_health.h"
 #include "proto/lag_codes.h"
 #include "proto/schema/NodeStatus.h"
+#include <stdckdint.h>
 
 /* ---- brokers and disks ---- */
 
@@ -300,7 +301,7 @@ static void repairs_check(struct examination *x)
                 n++;
             }
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
-        if (b->replicas_in_repair > 0 && !__builtin_add_overflow(n, b->replicas_in_repair, &n))
+        if (b->replicas_in_repair > 0 && !ckd_add(&n, n, b->replicas_in_repair))
             SUBJECT_PRINTF(x, &s, "on broker %d", b->id);
         if (b->unverified_replicas > 0)
             SUBJECT_PRINTF(x, &unverified, "%d", b->id);

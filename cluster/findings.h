@@ -1,7 +1,7 @@
 /* The table of all problems ("findings") that a cluster can have, from findings.def. The status page, `weir
  * status` and the alert rules all take their severities, thresholds and texts from this table. */
 #pragma once
-#include <stdbool.h>
+#include <stdckdint.h>
 #include <stdint.h>
 
 /* The severity of a problem. The numbers are also the exit codes of `weir status`, because Nagios and similar
@@ -35,7 +35,7 @@ static inline bool is_under_replicated(int in_sync, int replicas, int adding)
  * node has supplied, because such counts may be arbitrarily large. */
 static inline int64_t count_add(int64_t a, int64_t b)
 {
-    return __builtin_add_overflow(a, b, &a) ? INT64_MAX : a;
+    return ckd_add(&a, a, b) ? INT64_MAX : a;
 }
 
 /* Returns how full a disk is, in percent, rounded up. Returns 0 if the sizes are unknown. */

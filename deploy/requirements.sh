@@ -1,12 +1,16 @@
 #!/bin/sh
 # requirements.sh MODULE...: fails and names what is missing, unless the system has the programs that build weir,
-# an HTTP parser, and these modules of pkg-config. The Makefile sets CC, CPPFLAGS, AR and PKG_CONFIG.
+# an HTTP parser, and these modules of pkg-config. The Makefile sets CC, STANDARD, CPPFLAGS, AR and PKG_CONFIG.
 set -u
 
 programs=
 for program in "${CC%% *}" "${AR%% *}" "${PKG_CONFIG%% *}" python3 protoc-c lemon; do
     command -v "$program" >/dev/null || programs="$programs $program"
 done
+if command -v "${CC%% *}" >/dev/null && ! $CC "$STANDARD" -E -x c /dev/null >/dev/null 2>&1; then
+    echo "weir can't be built, because $CC doesn't know C23. Set CC to GCC 16 or to clang 22." >&2
+    exit 1
+fi
 
 libraries=
 for module in "$@"; do

@@ -444,7 +444,7 @@ static enum err write_manifest(struct log *log, int64_t generation, struct slice
     if (!err)
         err = manifest_install(io, dir, generation);
     if (err)
-        (void)!path_remove(io, path);
+        (void)path_remove(io, path);
     else
         err = dir_sync(io, dir);
     if (!err)

@@ -397,7 +397,7 @@ int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes)
         return 0;
     cold_begin(log);
     /* Errors are ignored here, because the read that follows reports a failing disk. */
-    (void)!cold_end(log, check_batches(log_segment_at(log, offset), offset, max_bytes), &cold);
+    (void)cold_end(log, check_batches(log_segment_at(log, offset), offset, max_bytes), &cold);
     log_range_drop(&cold);
     return (int64_t)log->env->cold.peeked;
 }

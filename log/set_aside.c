@@ -92,7 +92,7 @@ enum err set_range_aside(const struct set_aside_origin *from, const struct log_r
     if (!err)
         err = dir_sync(io, from->dir);
     if (err) {
-        (void)!path_remove(io, partial);
+        (void)path_remove(io, partial);
     } else if (is_committed) {
         COVER(committed_records_are_set_aside);
         TRACE(io, log_set_aside_committed, from->partition, (long long)range->base_offset, path);

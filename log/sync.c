@@ -18,6 +18,7 @@
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
 #include "log/unwritten.h"
+#include <stdckdint.h>
 
 enum {
     FILES_AT_ONCE = 1024,       /* the most files in one call of file_sync() */
@@ -372,7 +373,7 @@ static enum err discard_manifest(const struct log_sync *sync, const struct sync_
     char *path = manifest_temporary_path(sync->heap, part->dir, part->tip.generation);
 
     if (part->manifest.len > 0)
-        (void)!path_remove(sync->io, path);
+        (void)path_remove(sync->io, path);
     heap_free(sync->heap, path);
     return E_OK;
 }
@@ -437,7 +438,7 @@ void log_sync_run(struct log_sync *sync)
     if (!err)
         err = in_each_directory(sync, remove_old_manifests);
     if (err)
-        (void)!in_each_directory(sync, discard_manifest);
+        (void)in_each_directory(sync, discard_manifest);
     sync->err = err;
 }
 
@@ -582,8 +583,7 @@ int64_t log_sync_due(const struct log *log)
         return INT64_MAX;
     if (log->first_name_unsynced && log->segments_n > 0 && log_roll_is_near(log))
         return 0; /* at once, so that the roll needn't wait: see log_roll() */
-    if (log->config->flush_ms == INT64_MAX ||
-        __builtin_add_overflow(log->unsynced_ms, log->config->flush_ms, &due))
+    if (log->config->flush_ms == INT64_MAX || ckd_add(&due, log->unsynced_ms, log->config->flush_ms))
         return INT64_MAX;
     return due;
 }

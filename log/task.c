@@ -119,7 +119,7 @@ enum err log_task_advance(struct log_task *task, int64_t now_ms)
     if (task->needs_reindex && log->env->config.never_wait)
         (void)log->env->config.needs_reindex(log->env->config.arg, log);
     else if (task->needs_reindex)
-        (void)!log_reindex(log);
+        (void)log_reindex(log);
     if (err && err != E_CANCELED && err != E_NOMEM)
         err = log_handle_error(log, err, task->doing);
     log_assert_valid(log);

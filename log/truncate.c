@@ -284,7 +284,7 @@ void log_truncate_unsynced(struct log *log)
     for (uint32_t i = 0; i < log->segments_n; i++)
         segment_files_close(log->segments[i]); /* a descriptor whose sync has failed can't be written to */
     if (log_unsynced(log))
-        (void)!log_truncate(log, log->synced);
+        (void)log_truncate(log, log->synced);
     log->dir->offline = true;
 }
 

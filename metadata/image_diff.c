@@ -137,8 +137,8 @@ bool image_records_next(struct image_records *w, struct meta_record *out)
 
 /* ---- comparing ---- */
 
-_Static_assert(offsetof(struct endpoint, name) == 0 && offsetof(struct feature_range, name) == 0,
-               "compare_slices() sorts them by name");
+static_assert(offsetof(struct endpoint, name) == 0 && offsetof(struct feature_range, name) == 0,
+              "compare_slices() sorts them by name");
 
 static const void *sorted_copy(struct arena *a, const void *v, int n, size_t size,
                                int (*compare)(const void *, const void *))

@@ -7,7 +7,6 @@
  *     written_by_kafka    Kafka was the last to write this log, directory or record
  *     from_kafka          Kafka has used this directory or cluster at some time, and may come back to it */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct ApiVersionsResponse;

@@ -1,7 +1,6 @@
 /* Kafka's rules for names of topics. Pure. */
 #pragma once
 #include "base/mem.h"
-#include <stdbool.h>
 
 #define REGISTRY_TOPIC "_schemas"
 

@@ -12,12 +12,13 @@
 #include "proto/order.h"
 #include "proto/varint.h"
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 /* Only this many bytes of a key, a value or a header are looked at: enough for a reference to a schema. */
 enum { SCHEMA_PREFIX = SCHEMA_GUID_BYTES };
-_Static_assert(sizeof(VALUE_SCHEMA_HEADER) - 1 <= SCHEMA_PREFIX,
-               "a header's name is compared within its prefix");
+static_assert(sizeof(VALUE_SCHEMA_HEADER) - 1 <= SCHEMA_PREFIX,
+              "a header's name is compared within its prefix");
 
 struct walk {
     const uint8_t *p;
@@ -384,7 +385,7 @@ static bool is_timestamp_in_range(const struct batch_rules *r, int64_t timestamp
 {
     int64_t age;
 
-    if (__builtin_sub_overflow(r->now_ms, timestamp, &age))
+    if (ckd_sub(&age, r->now_ms, timestamp))
         return false;
     return age <= r->before_max_ms && (age >= 0 || age >= -r->after_max_ms);
 }

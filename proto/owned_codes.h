@@ -1,7 +1,6 @@
 /* The codes and limits of ListOwned and RemoveOwned. These APIs of weir list and remove the items that one
  * user owns, such as groups, transactional ids and topics. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum owned_kind { OWNED_GROUPS, OWNED_TRANSACTIONAL_IDS, OWNED_TOPICS, OWNED_SETTINGS, OWNED_KINDS };

@@ -286,7 +286,7 @@ void metadata_snapshot_end(struct metadata_snapshot_writer *w)
     bytes_drop(&w->out);
     if (w->file) {
         file_unref(w->file);
-        (void)!path_remove(w->io, path); /* if this fails, the next start removes the file */
+        (void)path_remove(w->io, path); /* if this fails, the next start removes the file */
     }
     w->file = NULL;
     heap_free(io_heap(w->io), path);

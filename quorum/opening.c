@@ -51,7 +51,7 @@ static enum err check_records(struct quorum_files *d, const struct entries *log)
 
         arena_reset(&a);
         if (err)
-            (void)!quorum_files_record_error(
+            (void)quorum_files_record_error(
                 d, err,
                 arena_printf(&a, "reading the batch at offset %lld, which is damaged or from a newer version",
                              (long long)entries_offset(log, log->first + i)));

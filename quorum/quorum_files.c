@@ -160,7 +160,7 @@ void quorum_files_sync_end(struct quorum_files *d)
     if (!save_stored_batches(d, true) && d->reached > 0)
         err = end_file_write(d, d->reached, true);
     /* A full disk is no error here, because the log still reaches the older offset in the file. */
-    (void)!quorum_files_record_error(d, err == E_FULL ? E_OK : err, "syncing " END_FILE);
+    (void)quorum_files_record_error(d, err == E_FULL ? E_OK : err, "syncing " END_FILE);
 }
 
 /* ---- the entries of the log ---- */
@@ -824,7 +824,7 @@ static void check_snapshot_if_read_often(struct quorum_files *d)
     const bool is_missing = err == E_NOENT || err == E_SNAPSHOT_NOT_FOUND;
 
     if (is_damaged || is_missing)
-        (void)!quorum_files_record_error(d, err, "reading the newest snapshot for another node");
+        (void)quorum_files_record_error(d, err, "reading the newest snapshot for another node");
 }
 
 void quorum_files_read(struct quorum_files *d, struct quorum_read *r)
@@ -850,7 +850,7 @@ void quorum_files_read(struct quorum_files *d, struct quorum_read *r)
         bytes_drop(&r->batches);
     }
     if (r->err == E_KAFKA_STORAGE_ERROR || r->err == E_CORRUPT_MESSAGE)
-        (void)!quorum_files_record_error(d, r->err, "reading the metadata log");
+        (void)quorum_files_record_error(d, r->err, "reading the metadata log");
 }
 
 /* ---- closing ---- */
@@ -870,10 +870,10 @@ enum err quorum_files_close(struct quorum_files *d)
         const bool has_end_to_record = end > 0 || d->reached > 0;
 
         if (!quorum_files_record_error(d, log_close(log), "closing the metadata log") && has_end_to_record)
-            (void)!save_log_end_offset(d, end); /* an error is in d->err */
+            (void)save_log_end_offset(d, end); /* an error is in d->err */
     }
     if (d->stored.file)
-        (void)!save_stored_batches(d, true);
+        (void)save_stored_batches(d, true);
     stored_batches_drop(&d->stored);
     if (d->end_file)
         file_unref(d->end_file);

@@ -32,7 +32,7 @@ static void make_spare_file(struct io *io, const char *dir, const char *spare)
     char blanks[STATE_MAX];
 
     memset(blanks, ' ', sizeof(blanks));
-    (void)!whole_file_write(io, path, slice_of(blanks, sizeof(blanks)), false);
+    (void)whole_file_write(io, path, slice_of(blanks, sizeof(blanks)), false);
     heap_free(io_heap(io), path);
 }
 

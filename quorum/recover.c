@@ -58,7 +58,7 @@ static void append_batch(struct appender *appender)
     arena_init(&a, io_heap(d->io), SIZE_MAX);
     batches_write_data(&at, bytes_slice(&appender->values), appender->ends, appender->n, &a, &batch);
     stamp_log_batches(bytes_slice(&batch), d->settings->cluster_id);
-    (void)!quorum_files_record_error(d, quorum_files_append(d, bytes_slice(&batch)), "raising the epochs");
+    (void)quorum_files_record_error(d, quorum_files_append(d, bytes_slice(&batch)), "raising the epochs");
     arena_drop(&a);
     bytes_drop(&batch);
     appender->values.len = appender->n = 0;
@@ -143,8 +143,8 @@ static struct image *replay_log(struct quorum_files *d, const struct opened *o)
     each (entry, o->disk.log) {
         if (d->err)
             break;
-        (void)!quorum_files_record_error(d, image_replay_batch(draft, &d->free_list, entry->batch, &a, why),
-                                         why);
+        (void)quorum_files_record_error(d, image_replay_batch(draft, &d->free_list, entry->batch, &a, why),
+                                        why);
         arena_reset(&a);
     }
     arena_drop(&a);
@@ -166,7 +166,7 @@ static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, in
     if (!d->err)
         append_raised_numbers(d, draft, epoch, (struct ids){lost, n_lost});
     image_unref(draft, &d->free_list);
-    (void)!quorum_files_sync(d);
+    (void)quorum_files_sync(d);
 }
 
 /* ---- the new quorum ---- */
@@ -209,8 +209,8 @@ static void write_snapshot(struct quorum_files *d, struct opened *o, struct vote
 
     image_seal(image);
     while (more)
-        (void)!quorum_files_snapshot_step(d, (struct snapshot_id){log_end(d->log), image->epoch}, image,
-                                          &voters, &more);
+        (void)quorum_files_snapshot_step(d, (struct snapshot_id){log_end(d->log), image->epoch}, image,
+                                         &voters, &more);
     image_unref(image, &d->free_list);
 }
 
@@ -226,8 +226,8 @@ static void rewrite(struct quorum_files *d, struct opened *o, struct recovery *o
     out->epoch += RECOVER_EPOCHS;
     now.epoch = out->epoch;
     if (!quorum_files_write_state(d, &now) && !out->alone)
-        (void)!quorum_files_record_error(d, quorum_files_append_voters(d, &v, now.epoch, io_wall_ms(d->io)),
-                                         "writing the configuration");
+        (void)quorum_files_record_error(d, quorum_files_append_voters(d, &v, now.epoch, io_wall_ms(d->io)),
+                                        "writing the configuration");
     if (!d->err)
         skip_lost_numbers(d, o, now.epoch, &out->voters);
     if (!d->err && !out->alone)
@@ -272,7 +272,7 @@ static enum err end_takeover_alone(struct io *io, const struct quorum_settings *
     }
     if (!err && confirmed)
         err = lead_and_finish_takeover(&l);
-    (void)!quorum_files_record_error(&l.files, err, "ending the takeover from Kafka");
+    (void)quorum_files_record_error(&l.files, err, "ending the takeover from Kafka");
     err = takeover_log_close(&l);
     memcpy(out->what, l.files.what, sizeof(out->what));
     return err;
@@ -292,7 +292,7 @@ static enum err inspect_and_rewrite(struct io *io, const struct quorum_settings 
         const enum err takeover_err = end_takeover_alone(io, settings, gives_up_voters, out);
 
         if (takeover_err || !gives_up_voters) {
-            (void)!quorum_files_close(&d); /* nothing was opened */
+            (void)quorum_files_close(&d); /* nothing was opened */
             return takeover_err;
         }
     }
@@ -307,7 +307,7 @@ static enum err inspect_and_rewrite(struct io *io, const struct quorum_settings 
     const bool should_rewrite = gives_up_voters || d.lacks || out->alone;
 
     if (!err && has_nothing_to_recover)
-        (void)!quorum_files_record_error(&d, E_INVALID_REQUEST, "looking for other voters");
+        (void)quorum_files_record_error(&d, E_INVALID_REQUEST, "looking for other voters");
     else if (!err && should_rewrite)
         rewrite(&d, &o, out);
     opened_drop(&o, &d.free_list);

@@ -128,7 +128,7 @@ static void record_removal(struct storage *s)
     now.removed_index = s->changes.removed_by;
     now.founder = false;
     if (!quorum_files_truncate(&s->files, s->changes.delivered))
-        (void)!quorum_files_write_state(&s->files, &now); /* an error is in files.err */
+        (void)quorum_files_write_state(&s->files, &now); /* an error is in files.err */
 }
 
 /* Makes the requested changes to the open files, then closes the files and opens them again. A step that
@@ -143,7 +143,7 @@ static void apply_changes_and_reopen(struct msg *msg)
     if (s->changes.install.offset > 0 && !quorum_files_install(&s->files, s->changes.install))
         TRACE(s->env->io, quorum_installed, (long long)s->changes.install.offset, s->changes.install.epoch);
     if (s->changes.takeover.n_without > 0)
-        (void)!quorum_files_record_error(
+        (void)quorum_files_record_error(
             &s->files, kafka_state_permit(s->env->io, s->files.path, s->state.epoch, &s->changes.takeover),
             "writing " KAFKA_STATE_FILE);
     if (quorum_files_close(&s->files))
@@ -162,7 +162,7 @@ static void open_log_dir(struct storage *s)
 
     s->unopened = err == E_FULL && !s->ending;
     if (s->unopened) {
-        (void)!quorum_files_close(&s->files);
+        (void)quorum_files_close(&s->files);
         s->files.err = E_OK;
         set_disk_full(s, true);
         return;
@@ -314,7 +314,7 @@ static void write_and_sync_queue(struct storage *s)
     if (has_appended_any && !sync_writes(s))
         return_writes(s, unwritten, E_OK);
     if (has_unwritten && s->ending)
-        (void)!quorum_files_record_error(&s->files, E_FULL, "waiting for disk space for the metadata log");
+        (void)quorum_files_record_error(&s->files, E_FULL, "waiting for disk space for the metadata log");
     s->working = has_unwritten && !s->files.err; /* without an error, only a full disk leaves writes over */
     if (!s->files.err)
         set_disk_full(s, s->working);
@@ -470,7 +470,7 @@ static void write_fetched_snapshot_piece(struct msg *msg)
 
     p->err = metadata_snapshot_part_write(s->env->io, s->files.path, p->id, p->at, p->size, p->bytes);
     if (p->err && !may_succeed_with_next_fetch(p->err)) {
-        (void)!quorum_files_record_error(&s->files, p->err, "writing a fetched snapshot");
+        (void)quorum_files_record_error(&s->files, p->err, "writing a fetched snapshot");
         report_failure(s);
     }
     if (!p->err && p->last)
@@ -586,7 +586,7 @@ static void close_files(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, stop);
 
-    (void)!quorum_files_close(&s->files); /* an error is in files.err */
+    (void)quorum_files_close(&s->files); /* an error is in files.err */
     report_failure(s);
     loop_return(msg);
 }

@@ -35,7 +35,7 @@ static void refuse_feature(struct quorum_files *d, const struct image_feature *f
 
     snprintf(what, sizeof(what), "the cluster has %.*s=%d, which this version of weir doesn't know",
              STR(f->name), f->level);
-    (void)!quorum_files_record_error(d, E_UNSUPPORTED_VERSION, what);
+    (void)quorum_files_record_error(d, E_UNSUPPORTED_VERSION, what);
 }
 
 /* Stores the permission in Kafka's open log, unless that log can't be taken over. An error is in
@@ -48,15 +48,15 @@ static void permit_open_log(struct takeover_log *log)
     const bool may_be_new_disk = d->settings->fixed || d->settings->joins;
 
     if (is_empty && log->voters.n == 1) {
-        (void)!quorum_files_record_error(d, E_NOENT, "looking for the only voter's metadata log");
+        (void)quorum_files_record_error(d, E_NOENT, "looking for the only voter's metadata log");
     } else if (is_empty && may_be_new_disk) {
         /* An empty disk takes no part in the takeover, and only keeps Kafka's epoch (rule 3). */
-        (void)!quorum_files_record_error(d, kafka_state_write(d->io, d->path, log->epoch),
-                                         "writing " KAFKA_STATE_FILE);
+        (void)quorum_files_record_error(d, kafka_state_write(d->io, d->path, log->epoch),
+                                        "writing " KAFKA_STATE_FILE);
     } else if (unsupported) {
         refuse_feature(d, unsupported);
     } else {
-        (void)!takeover_log_store_epoch(log, log->epoch); /* which writes log->permission too */
+        (void)takeover_log_store_epoch(log, log->epoch); /* which writes log->permission too */
     }
 }
 
@@ -194,7 +194,7 @@ static bool advance_takeover(struct takeover *t)
             break;
         case ELECTION_WON:
             TRACE(t->env->io, takeover_leads, e->own.epoch, (long long)e->own.end.offset);
-            (void)!takeover_log_begin_epoch(&t->log);
+            (void)takeover_log_begin_epoch(&t->log);
             break;
         case ELECTION_COMMITTED:
             finish_as_leader(t);
@@ -233,7 +233,7 @@ void takeover_stop(struct takeover *t)
         return;
     t->running = false;
     timer_stop(&t->ticker);
-    (void)!takeover_log_close(&t->log); /* everything has been synced before */
+    (void)takeover_log_close(&t->log); /* everything has been synced before */
 }
 
 /* ---- sending ---- */

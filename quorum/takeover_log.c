@@ -95,8 +95,8 @@ static enum err replay_entries(struct takeover_log *l, int from)
             voters = entry_voters(e, l->entries.heap);
         if (e->kind == ENTRY_VOTERS || entry_kafka_voters(e, l->entries.heap, &voters))
             set_voters(l, &voters);
-        (void)!quorum_files_record_error(d, image_replay_batch(l->draft, &d->free_list, e->batch, &a, why),
-                                         why);
+        (void)quorum_files_record_error(d, image_replay_batch(l->draft, &d->free_list, e->batch, &a, why),
+                                        why);
         arena_reset(&a);
     }
     arena_drop(&a);
@@ -122,7 +122,7 @@ enum err takeover_log_open(struct takeover_log *l, struct io *io, const struct q
     if (quorum_files_record_error(d, kafka_state_read(io, d->path, &l->epoch, &l->permission),
                                   "reading " KAFKA_STATE_FILE))
         return d->err;
-    (void)!quorum_files_load(d, &no_voters, &image, &state); /* an error is in d->err */
+    (void)quorum_files_load(d, &no_voters, &image, &state); /* an error is in d->err */
     if (image) {
         l->draft = image_draft(image, &d->free_list);
         image_unref(image, &d->free_list);

@@ -14,7 +14,7 @@
 extern const struct test_row __start_weir_tests[] __attribute__((weak)),
     __stop_weir_tests[] __attribute__((weak));
 
-_Noreturn void test_fail(const char *file, int line, const char *fmt, ...)
+[[noreturn]] void test_fail(const char *file, int line, const char *fmt, ...)
 {
     va_list ap;
     fflush(stdout);

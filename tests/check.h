@@ -5,7 +5,6 @@
  * TEST_LONG and TEST_LONG_EACH are for tests that compute for a second or more. `make test` leaves those out, and .ci/run runs them.
  * No test skips itself. The group `root` needs root, and runs only with a pattern that begins with "root/". */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
@@ -31,13 +30,13 @@ struct test_row {
     static void fn(int row_number __attribute__((unused)))
 
 #define TEST_ROWS_(g, nm, fn, rows, long_)                                                                   \
-    static void fn##_body(const __typeof__((rows)[0]) *row);                                                 \
+    static void fn##_body(const typeof((rows)[0]) *row);                                                     \
     static void fn(int row_number)                                                                           \
     {                                                                                                        \
         fn##_body(&(rows)[row_number]);                                                                      \
     }                                                                                                        \
     TEST_REGISTER_(g, nm, fn, (int)(sizeof(rows) / sizeof((rows)[0])), long_)                                \
-    static void fn##_body(const __typeof__((rows)[0]) *row)
+    static void fn##_body(const typeof((rows)[0]) *row)
 
 #define TEST(g, nm)                 TEST_ONCE_(g, nm, test_##g##_##nm, false)
 #define TEST_LONG(g, nm)            TEST_ONCE_(g, nm, test_##g##_##nm, true)
@@ -65,7 +64,7 @@ struct test_row {
             test_fail(__FILE__, __LINE__, "%s is %s", #e, err_name(e_));                                     \
     } while (0)
 
-_Noreturn void test_fail(const char *file, int line, const char *fmt, ...)
+[[noreturn]] void test_fail(const char *file, int line, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* Fails if a step takes quadratic time: for n it may take 64 times as long as for n / 16, and slack_ms more. step() returns the

@@ -4,12 +4,13 @@
 TEST_PACKAGES := python3-pytest python3-pytest-xdist python3-pytest-timeout python3-confluent-kafka python3-yaml \
 	kcat procps openssl tzdata
 unless_found = $(if $(shell command -v $(1)),,$(2))
-CI_PACKAGES = git curl gpg gpg-agent clang clang-format spin iproute2 e2fsprogs xfsprogs mount krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit \
+CI_PACKAGES = git curl gpg gpg-agent clang-format spin iproute2 e2fsprogs xfsprogs mount krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit \
 	python3-venv $(DEB_PACKAGES) mmdebstrap systemd-container chromium chromium-driver $(call unless_found,prometheus,prometheus) \
 	$(call unless_found,javac,default-jdk-headless) $(call unless_found,mvn,maven) \
 	$(call unless_found,go,golang-go) $(call unless_found,node,nodejs) $(call unless_found,npm,npm)
 ENGINE_PACKAGES = iptables slirp4netns $(call unless_found,runc,runc)
-SOAK_PACKAGES = libclang-rt-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user qemu-user-static $(ENGINE_PACKAGES)
+CLANG_RUNTIME := $(CLANG:clang-%=libclang-rt-%-dev)
+SOAK_PACKAGES = $(CLANG) $(CLANG_RUNTIME) gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user qemu-user-static $(ENGINE_PACKAGES)
 
 # $(call pytest,PROCESSES,MARKERS) PATHS. Of these tests, ONLY=word selects some by name, and EXCEPT=marker leaves some out.
 PYTEST := /usr/bin/python3 -m pytest
@@ -61,6 +62,7 @@ mutants: test-build ## takes terms out of conditions, by chance, and reports tho
 
 QUICK = $(if $(LONG),,-q)
 unit: ## the unit tests with sanitizers (LONG=yes; ONLY=log: a folder or file of tests/unit, or else a part of a test's name)
+	@$(INSTALL) $(if $(filter $(CLANG),$(CC)),$(CLANG_RUNTIME))
 ifdef ONLY
 	@$(BUILD) V=asan chosen-unit-tests
 else
@@ -130,7 +132,7 @@ tsan-build:
 # Every tests/fuzz/fuzz_NAME.c is built twice: as it is, and with its planted bug.
 FUZZ := $(patsubst tests/fuzz/fuzz_%.c,%,$(wildcard tests/fuzz/fuzz_*.c))
 fuzz-build:
-	@$(BUILD) V=fuzz CC=clang WERROR= $(foreach name,$(FUZZ),build/fuzz/fuzz_$(name) build/fuzz/canary_$(name))
+	@$(BUILD) V=fuzz CC=$(CLANG) WERROR= $(foreach name,$(FUZZ),build/fuzz/fuzz_$(name) build/fuzz/canary_$(name))
 
 # `make unit ONLY=…` compiles the chosen files of tests, and the code that their folder of tests/unit needs. A folder without a row here
 # needs all code, because some of its tests run whole nodes.

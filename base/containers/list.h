@@ -2,7 +2,6 @@
  * head is a `struct list` too. After list_init() or list_remove(), a node points to itself. So list_empty()
  * on a node tells whether the node is on no list. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 #define container_of(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))

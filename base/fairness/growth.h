@@ -20,7 +20,6 @@
  * 5. The last 1/32 of the limit is reserved for super users. For a super user, rule 4 limits only the
  *    creation of items. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 enum user_rank {

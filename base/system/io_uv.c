@@ -149,7 +149,7 @@ static int connect_notify_socket(void)
 }
 
 /* Writes directly to stderr, because the log's thread may have failed to start too. */
-_Noreturn void start_failed(const char *what, int error)
+[[noreturn]] void start_failed(const char *what, int error)
 {
     const char *advice = "";
 

@@ -25,7 +25,7 @@ enum {
     X(multi_init) X(multi_add_handle) X(multi_perform) X(multi_poll) X(multi_info_read) X(multi_remove_handle) X(multi_cleanup)
 /* clang-format on */
 
-#define FIELD(name) __typeof__(curl_##name) *name;
+#define FIELD(name) typeof(curl_##name) *name;
 static struct {
     pthread_once_t once;
     char why[HTTP_WHY_MAX]; /* why the library can't be loaded, or empty if it is loaded */
@@ -47,7 +47,7 @@ static void load_library(void)
         return;
     }
 #define FIND(name)                                                                                           \
-    lib.name = (__typeof__(lib.name))dlsym(so, "curl_" #name);                                               \
+    lib.name = (typeof(lib.name))dlsym(so, "curl_" #name);                                                   \
     if (!lib.name)                                                                                           \
         fail(lib.why, "libcurl lacks curl_" #name);
     FUNCTIONS(FIND)
@@ -282,7 +282,7 @@ static void set_session_options(struct transfer *t)
 
 static void set_options(struct transfer *t)
 {
-    _Static_assert(HTTP_WHY_MAX >= CURL_ERROR_SIZE, "libcurl writes its message there");
+    static_assert(HTTP_WHY_MAX >= CURL_ERROR_SIZE, "libcurl writes its message there");
     struct http_call *call = t->call;
 
     add_header(t, "Accept", call->accept ? call->accept : "*/*");

@@ -186,7 +186,7 @@ int64_t loop_run_shared_turn(struct loop *loop, int64_t now);
 
 /* Ends the process with an error message, because the system has refused a resource without which the process
  * can't start. */
-_Noreturn void start_failed(const char *what, int error);
+[[noreturn]] void start_failed(const char *what, int error);
 /* Runs fn(arg) on a new detached thread. This is for rare and slow system calls. Returns false if the system
  * can't create a thread. */
 bool run_in_background(void *(*fn)(void *), void *arg);

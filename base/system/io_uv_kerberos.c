@@ -24,7 +24,7 @@
     X(gss_unwrap)                                                                                            \
     X(gss_wrap)
 
-#define FIELD(name) __typeof__(name) *name;
+#define FIELD(name) typeof(name) *name;
 static struct {
     pthread_once_t once;
     /* The logins of this process as a client share their tickets, so only one login at a time may fetch
@@ -57,7 +57,7 @@ static void load_gssapi_library(void)
         return;
     }
 #define FIND(name)                                                                                           \
-    lib.name = (__typeof__(name) *)dlsym(so, #name);                                                         \
+    lib.name = (typeof(name) *)dlsym(so, #name);                                                             \
     if (!lib.name)                                                                                           \
         (void)snprintf(lib.why, sizeof(lib.why), "the Kerberos library lacks %s", #name);
     FUNCTIONS(FIND)

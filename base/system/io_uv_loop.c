@@ -12,7 +12,7 @@ enum {
     MESSAGES_NS = 200000         /* See run_posted_messages(). */
 };
 
-static _Thread_local struct loop *current;
+static thread_local struct loop *current;
 
 struct loop *loop_current(void)
 {
@@ -353,7 +353,7 @@ static void loop_end(struct loop *loop)
  * thread has used since the last sample. */
 static void charge_cpu_time(struct loop *loop, int64_t turn_ns)
 {
-    static _Thread_local int64_t turns_ns, charged_ns;
+    static thread_local int64_t turns_ns, charged_ns;
 
     turns_ns += turn_ns;
     if (turns_ns < NS_PER_MS)

@@ -4,7 +4,7 @@
 
 enum { STACK_BYTES = 8 << 20 };
 
-_Static_assert(sizeof(uv_sem_t) <= sizeof(struct system_semaphore), "libuv's semaphore must fit");
+static_assert(sizeof(uv_sem_t) <= sizeof(struct system_semaphore), "libuv's semaphore must fit");
 
 int system_start_thread(pthread_t *thread, void *(*run)(void *), void *arg)
 {

@@ -3,7 +3,6 @@
  * has only 512 KiB. */
 #pragma once
 #include <pthread.h>
-#include <stdbool.h>
 
 /* Starts a thread like pthread_create(), but with a stack of 8 MiB. Returns 0, or an errno value after an
  * error. */

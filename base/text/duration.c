@@ -1,4 +1,5 @@
 #include "base/text/duration.h"
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,6 +58,6 @@ bool duration_parse_short(const char *text, int64_t *ms)
     const long long n = strtoll(text, &unit, 10);
     for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
         if (strcmp(unit, units[i].unit) == 0)
-            return !__builtin_mul_overflow(n, units[i].ms, ms);
+            return !ckd_mul(ms, n, units[i].ms);
     return false;
 }

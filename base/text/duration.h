@@ -1,6 +1,5 @@
 /* Parses durations that are written in settings and on the command line. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Parses an ISO 8601 duration as Java does: P2D, PT1H30M, PT0.5S, -PT5M. */

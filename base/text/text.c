@@ -1,5 +1,6 @@
 #include "base/text/text.h"
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -64,8 +65,7 @@ bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out)
     for (; i < s.len; i++) {
         if (s.p[i] < '0' || s.p[i] > '9')
             return false;
-        if (__builtin_mul_overflow(n, 10u, &n) || __builtin_add_overflow(n, (uint64_t)(s.p[i] - '0'), &n) ||
-            n > limit)
+        if (ckd_mul(&n, n, 10u) || ckd_add(&n, n, (uint64_t)(s.p[i] - '0')) || n > limit)
             return false;
     }
     *out = minus ? (int64_t)(0 - n) : (int64_t)n;

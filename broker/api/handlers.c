@@ -61,8 +61,8 @@ const struct handler *handler_next(const struct handler *h)
 }
 
 #define X(name, on, traits, function) +(((traits)&FORWARDED) != 0)
-_Static_assert(0
+static_assert(0
 #include "broker/api/handlers.def"
-                   <= FORWARDED_APIS_MAX,
-               "FORWARDED_APIS_MAX is too small");
+                  <= FORWARDED_APIS_MAX,
+              "FORWARDED_APIS_MAX is too small");
 #undef X

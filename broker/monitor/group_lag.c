@@ -4,6 +4,7 @@
 #include "broker/monitor/lag_verdict.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/group/group.h"
+#include <stdckdint.h>
 
 enum { PIECE_OFFSETS = 1000 };
 /* One step on a serving loop does as much work as copying STEP_COST offsets. A piece itself costs about as
@@ -245,7 +246,7 @@ static void add_piece_lag(const struct piece *p, struct group_numbers *g, int64_
         g->moved_ms = max(c->moved_ms, g->moved_ms);
         if (end <= c->offset)
             continue;
-        if (__builtin_add_overflow(g->lag, end - c->offset, &g->lag))
+        if (ckd_add(&g->lag, g->lag, end - c->offset))
             g->lag = INT64_MAX;
         lag_add_partition(g, c, p->ages ? p->ages[i] : NULL, wall_ms);
     }

@@ -29,7 +29,7 @@ static void run_probe(struct pool_job *job)
     struct io *io = p->of->node->io;
 
     if (p->dir.path)
-        (void)!path_space(io, p->dir.path, &p->dir.free, &p->dir.bytes);
+        (void)path_space(io, p->dir.path, &p->dir.free, &p->dir.bytes);
     else
         process_read(io, &p->of->process);
 }

@@ -6,7 +6,6 @@
  * The function is pure. In a zeroed struct, the problem is absent. Times are milliseconds of one monotonic
  * clock. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

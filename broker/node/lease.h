@@ -20,7 +20,6 @@
  * Times: milliseconds of one monotonic clock. */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { LEASE_PATIENCE_MS = 5000 };

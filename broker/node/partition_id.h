@@ -11,7 +11,7 @@ struct partition_id {
     struct uuid topic_id;
     int32_t index;
 };
-_Static_assert(sizeof(struct partition_id) == 20, "no padding, so that its bytes can be the key of a map");
+static_assert(sizeof(struct partition_id) == 20, "no padding, so that its bytes can be the key of a map");
 
 static inline struct partition_id partition_id_of(const struct image_topic *topic, int32_t index)
 {

@@ -1,7 +1,6 @@
 /* Writes a change to the audit log explicitly. That is needed for changes whose ACL operation isn't one that
  * creates, alters or deletes. All other changes are logged by authorize() (request.h). */
 #pragma once
-#include <stdbool.h>
 
 struct caller_identity;
 struct request;

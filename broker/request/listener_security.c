@@ -158,7 +158,7 @@ static void add_setting_and_file(void *arg, const char *name, const char *value)
 
     bytes_printf(&in->all, "%s=%s\n", name, value);
     if (path && *path)
-        (void)!key_file_read(in->io, path, &in->all); /* if it can't be read, that is a change too */
+        (void)key_file_read(in->io, path, &in->all); /* if it can't be read, that is a change too */
 }
 
 void listener_security_digest(struct io *io, const struct config *c, const char *listener,
@@ -172,7 +172,7 @@ void listener_security_digest(struct io *io, const struct config *c, const char 
     arena_init(&a, io_heap(io), SIZE_MAX);
     jaas = jaas_file_path(config_java_options(c), &a);
     if (jaas)
-        (void)!key_file_read(io, jaas, &in.all);
+        (void)key_file_read(io, jaas, &in.all);
     arena_drop(&a);
     config_each_security_setting(c, listener, add_setting_and_file, &in);
     memset(to, 0, DIGEST_MAX);

@@ -320,7 +320,7 @@ static enum err credentials_read(struct server *s)
  * doesn't stop the start. */
 static enum err open_bucket(struct server *s, const char *folder)
 {
-    _Static_assert(sizeof(s->log_dirs.why) >= BUCKET_WHY_MAX, "bucket_open() writes its message there");
+    static_assert(sizeof(s->log_dirs.why) >= BUCKET_WHY_MAX, "bucket_open() writes its message there");
     struct node *n = &s->node;
     const char *url = config_str(n->config, C_bucket_url);
 

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "bucket/format/encoding.h"
 #include "proto/order.h"
+#include <stdckdint.h>
 #include <stdlib.h>
 
 enum { PARTITION_BYTES = 76 + OBJECT_REF_BYTES, POINTS_MAX = 1 << 20 };
@@ -141,8 +142,8 @@ static void decode_point(struct decoder *d, void *out)
         struct point_partition *p = &point->partitions.v[i];
 
         decode_partition(d, p);
-        decode_require(d, i == 0 || compare_partitions(p - 1, p) < 0);       /* for point_find_partition() */
-        decode_require(d, !__builtin_add_overflow(bytes, p->bytes, &bytes)); /* readers add these up */
+        decode_require(d, i == 0 || compare_partitions(p - 1, p) < 0); /* for point_find_partition() */
+        decode_require(d, !ckd_add(&bytes, bytes, p->bytes));          /* readers add these up */
     }
     decode_vector(d, &point->pages, PAGE_SUMMARY_BYTES);
     each (page, point->pages)

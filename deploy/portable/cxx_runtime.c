@@ -1,7 +1,6 @@
 /* Linked only into the portable programs: the few functions of a C++ runtime that snappy needs. The Itanium C++ ABI
  * defines their names and meanings, on Linux and on macOS. */
 #include "base/check.h"
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 

@@ -1,5 +1,6 @@
 #include "log/clean/batch.h"
 #include "log/producers/marker.h"
+#include <stdckdint.h>
 
 enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache *codecs,
                          const struct batch_view *v, int64_t from, size_t record_max, int64_t *end)
@@ -104,8 +105,7 @@ static int64_t new_delete_horizon(const struct clean_rules *rules)
 {
     int64_t horizon_ms;
 
-    return __builtin_add_overflow(rules->now_ms, rules->delete_retention_ms, &horizon_ms) ? INT64_MAX
-                                                                                          : horizon_ms;
+    return ckd_add(&horizon_ms, rules->now_ms, rules->delete_retention_ms) ? INT64_MAX : horizon_ms;
 }
 
 /* Appends to `out` a batch with the records of `v` that are kept, and sets *records to their number. It

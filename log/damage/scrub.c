@@ -115,7 +115,7 @@ static enum err begin_stretch(struct log_task *task, enum err err)
         scrub->aborts = take_abort_check(s, rest.first);
         abort_check_note_producers(scrub->aborts, log, rest);
     }
-    (void)!segment_tail_write(s); /* the view needs the index rows from memory, which may lead past damage */
+    (void)segment_tail_write(s); /* the view needs the index rows from memory, which may lead past damage */
     scrub->active = s == log_active(log);
     scrub->is_first = scrub->next == log->start;
     if (scrub->is_first)
@@ -541,7 +541,7 @@ static void adopt_row(struct log_scrub *scrub, struct segment *s)
 
     if (seen->size < s->size && s->size - seen->size <= COLD_SCAN_MAX) {
         cold_begin(s->log);
-        (void)!cold_end(s->log, segment_scan_to(s, seen, INT64_MAX), &cold);
+        (void)cold_end(s->log, segment_scan_to(s, seen, INT64_MAX), &cold);
         log_range_drop(&cold);
     }
     scrub->is_partial = seen->size < s->size;

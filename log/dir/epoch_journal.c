@@ -241,7 +241,7 @@ static enum err switch_files(struct epoch_journal *j, struct epoch_journal_filte
 
     const enum err err = write_block(j, &next, bytes_slice(&next.entries));
     if (err == E_IO) /* the file may have a bad sector, and a new file gets other sectors */
-        (void)!path_remove(j->io, j->paths[next.number]);
+        (void)path_remove(j->io, j->paths[next.number]);
     if (!err)
         j->current = next;
     j->must_switch =

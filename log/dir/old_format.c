@@ -152,7 +152,7 @@ enum err log_dir_find_old_formats(struct io *io, const char *dir, old_format_cb 
     struct search s = {.io = io, .dir = dir, .visit = visit, .arg = arg};
 
     checkpoint_init(&s.log_starts, io_heap(io), 0);
-    (void)!checkpoint_load(&s.log_starts, io, dir, CHECKPOINT_LOG_START); /* it only shortens the search */
+    (void)checkpoint_load(&s.log_starts, io, dir, CHECKPOINT_LOG_START); /* it only shortens the search */
 
     const enum err err = log_dir_list(io, dir, check_partition, &s);
     checkpoint_drop(&s.log_starts);

@@ -143,7 +143,7 @@ void log_removals_step(struct io *io, struct list *due)
     struct removal *r = removal_of(due->next);
     if (r->has_files) { /* later steps remove the files one by one, and then the empty directory */
         r->has_files = false;
-        (void)!dir_list(io, r->path, queue_file_removal, &(struct emptying){io_heap(io), r});
+        (void)dir_list(io, r->path, queue_file_removal, &(struct emptying){io_heap(io), r});
         return;
     }
 
@@ -174,7 +174,7 @@ static void remove_records(void *arg, const char *name, bool is_dir)
     char *path = path_join(io_heap(log->io), log->path, name);
 
     if (strstr(name, ".log"))
-        (void)!path_remove(log->io, path);
+        (void)path_remove(log->io, path);
     heap_free(io_heap(log->io), path);
 }
 

@@ -100,6 +100,6 @@ void log_reserve_touch(struct io *io, const char *dir)
         file_unref(f);
     }
     if (err)
-        (void)!dir_sync(io, dir);
+        (void)dir_sync(io, dir);
     heap_free(io_heap(io), path);
 }

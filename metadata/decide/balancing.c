@@ -9,7 +9,7 @@
 
 /* Each finished move and each step of the plan writes at most two records. The two settings and the
  * unregistration add one record each. */
-_Static_assert(2 * (OWN_MOVES_MAX + BALANCING_STEPS_MAX) + 3 <= CTL_BATCH_MAX, "a round fits into one batch");
+static_assert(2 * (OWN_MOVES_MAX + BALANCING_STEPS_MAX) + 3 <= CTL_BATCH_MAX, "a round fits into one batch");
 
 /* Returns true if the broker can be unregistered: it is listed as leaving, is fenced, and has no replica. The
  * search for a replica works in steps. If o->more is set afterwards, the answer isn't known yet. */

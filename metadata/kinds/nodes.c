@@ -7,7 +7,7 @@
  * measures. */
 static const struct endpoint *pack_endpoints(struct packer *p, const struct endpoint *v, int32_t n)
 {
-    struct endpoint *copy = pack(p, v, (size_t)n * sizeof(*copy), _Alignof(struct endpoint));
+    struct endpoint *copy = pack(p, v, (size_t)n * sizeof(*copy), alignof(struct endpoint));
 
     for (int32_t i = 0; i < n; i++) {
         const struct slice name = pack_slice(p, v[i].name);
@@ -24,7 +24,7 @@ static const struct endpoint *pack_endpoints(struct packer *p, const struct endp
 /* Like pack_endpoints(), for the features that a node supports. */
 static const struct feature_range *pack_features(struct packer *p, const struct feature_range *v, int32_t n)
 {
-    struct feature_range *copy = pack(p, v, (size_t)n * sizeof(*copy), _Alignof(struct feature_range));
+    struct feature_range *copy = pack(p, v, (size_t)n * sizeof(*copy), alignof(struct feature_range));
 
     for (int32_t i = 0; i < n; i++) {
         struct slice name = pack_slice(p, v[i].name);

@@ -9,7 +9,7 @@ static struct DelegationTokenRecord token_pack(struct packer *p, const struct De
     struct DelegationTokenRecord copy = *r;
 
     copy.renewers.v =
-        pack(p, r->renewers.v, (size_t)r->renewers.n * sizeof(struct slice), _Alignof(struct slice));
+        pack(p, r->renewers.v, (size_t)r->renewers.n * sizeof(struct slice), alignof(struct slice));
     for (int i = 0; i < r->renewers.n; i++) {
         struct slice renewer = pack_slice(p, r->renewers.v[i]);
 

@@ -10,7 +10,7 @@
 #include "schema/schema.h"
 #include "schema/work.h"
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "floats and durations are copied as they are");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "floats and durations are copied as they are");
 
 enum {
     /* The longest name, in bytes. With this limit, comparing two names costs at most one step, which is the

@@ -4,6 +4,7 @@
 #include <float.h>
 #include <inttypes.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 enum { TOKEN_STEPS = 3, REAL_STEPS = 30 };
@@ -419,8 +420,7 @@ bool pb_integer_read(const char *text, int base, enum pb_type type, uint64_t *ou
     do {
         const int digit = hex_digit((uint8_t)*text);
 
-        if (digit < 0 || digit >= base || __builtin_mul_overflow(value, base, &value) ||
-            __builtin_add_overflow(value, digit, &value))
+        if (digit < 0 || digit >= base || ckd_mul(&value, value, base) || ckd_add(&value, value, digit))
             return false;
     } while (*++text);
     *out = is_negative ? -value : value;

@@ -3,6 +3,7 @@
 #include "sql/expression/compiled.h"
 #include "sql/types/decimal.h"
 #include <math.h>
+#include <stdckdint.h>
 
 enum { QUOTIENT_SCALE_MIN = 6, QUOTIENT_SCALE_MAX = 24 };
 
@@ -12,9 +13,9 @@ static bool calculate_integer(enum sql_node_kind kind, int64_t x, int64_t y, int
 {
     switch (kind) {
     case SQL_NODE_ADD:
-        return !__builtin_add_overflow(x, y, out);
+        return !ckd_add(out, x, y);
     case SQL_NODE_SUBTRACT:
-        return !__builtin_sub_overflow(x, y, out);
+        return !ckd_sub(out, x, y);
     case SQL_NODE_DIVIDE:
         if (y == 0 || (x == INT64_MIN && y == -1))
             return false;
@@ -24,7 +25,7 @@ static bool calculate_integer(enum sql_node_kind kind, int64_t x, int64_t y, int
         *out = y == 0 || y == -1 ? 0 : x % y;
         return y != 0;
     default: /* a product, or the minus sign */
-        return !__builtin_mul_overflow(x, kind == SQL_NODE_NEGATE ? -1 : y, out);
+        return !ckd_mul(out, x, kind == SQL_NODE_NEGATE ? -1 : y);
     }
 }
 

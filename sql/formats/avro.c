@@ -11,6 +11,7 @@
 #include "sql/formats/format.h"
 #include "sql/types/decimal.h"
 #include <math.h>
+#include <stdckdint.h>
 
 #define CONNECT_TYPE(name) "\"connect.version\":1,\"connect.name\":\"org.apache.kafka.connect.data." name "\""
 
@@ -621,7 +622,7 @@ static bool write_scalar(struct sql_coding *c, const struct avro_type *t, const 
         const int64_t units_per_ms = counts_ms ? time_unit_of(t).units_per_ms : 0;
         int64_t n;
 
-        if (!sql_kind_is_counted(v->kind) || __builtin_mul_overflow(v->integer, units_per_ms ?: 1, &n))
+        if (!sql_kind_is_counted(v->kind) || ckd_mul(&n, v->integer, units_per_ms ?: 1))
             return false;
         avro_add_long(c->out, n);
         return t->kind == AVRO_LONG || n == (int32_t)n;

@@ -7,6 +7,7 @@
 #include "base/libc.h"
 #include "sql/functions/builtin.h"
 #include <math.h>
+#include <stdckdint.h>
 
 enum { VERSION = 1 };
 
@@ -130,7 +131,7 @@ static __int128 exact_total(struct sum sum)
 
 static void add_exact(struct sql_computation *c, struct sum *sum, __int128 term)
 {
-    if (__builtin_add_overflow(exact_total(*sum), term, &term))
+    if (ckd_add(&term, exact_total(*sum), term))
         sql_give_error(c, "the sum has more than %d digits", SQL_DECIMAL_DIGITS);
     sum->low = (uint64_t)term;
     sum->high = (uint64_t)(term >> 64);

@@ -16,7 +16,7 @@ struct join {
 
 #define SWAP(x, y)                                                                                           \
     ({                                                                                                       \
-        __typeof__(x) old_ = (x);                                                                            \
+        typeof(x) old_ = (x);                                                                                \
         (x) = (y);                                                                                           \
         (y) = old_;                                                                                          \
     })

@@ -4,6 +4,7 @@
 #include "base/text/text.h"
 #include "sql/types/calendar.h"
 #include "sql/types/decimal.h"
+#include <stdckdint.h>
 #include <strings.h>
 
 #define FROM(kind) (1u << SQL_##kind)
@@ -89,8 +90,7 @@ static bool cast_to_integer(struct sql_value value, int64_t *out)
         *out = (int64_t)value.real;
         return true;
     case SQL_DECIMAL:
-        return sql_decimal_rescale(&value, 0, SQL_ROUND_DOWN, &value) &&
-               !__builtin_add_overflow(value.unscaled, 0, out);
+        return sql_decimal_rescale(&value, 0, SQL_ROUND_DOWN, &value) && !ckd_add(out, value.unscaled, 0);
     default:
         *out = value.integer;
         return true;
@@ -115,7 +115,7 @@ static bool cast_number_or_time(struct sql_value value, const struct sql_type *t
         out->integer = sql_timestamp_time(value.integer);
         return true;
     case SQL_TIMESTAMP:
-        return !__builtin_mul_overflow(value.integer, value.kind == SQL_DATE ? SQL_DAY_MS : 1, &out->integer);
+        return !ckd_mul(&out->integer, value.integer, value.kind == SQL_DATE ? SQL_DAY_MS : 1);
     default:
         return sql_kind_is_number(to->kind) && cast_to_integer(value, &out->integer);
     }

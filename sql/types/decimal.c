@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -91,8 +92,7 @@ bool sql_decimal_rescale(const struct sql_value *x, int scale, enum sql_rounding
     if (more == 0 || number == 0)
         return make_decimal(number, scale, out);
     if (more > 0)
-        return more <= SQL_DECIMAL_DIGITS &&
-               !__builtin_mul_overflow(number, (__int128)power_of_ten((int)more), &number) &&
+        return more <= SQL_DECIMAL_DIGITS && !ckd_mul(&number, number, (__int128)power_of_ten((int)more)) &&
                make_decimal(number, scale, out);
 
     /* If more digits are dropped than a number has, any huge unit rounds the same. */
@@ -137,7 +137,7 @@ bool sql_decimal_add(const struct sql_value *x, const struct sql_value *y, struc
     struct sql_value v[2];
     __int128 sum;
 
-    return align_scales(x, y, v) && !__builtin_add_overflow(v[0].unscaled, v[1].unscaled, &sum) &&
+    return align_scales(x, y, v) && !ckd_add(&sum, v[0].unscaled, v[1].unscaled) &&
            make_decimal(sum, v[0].scale, out);
 }
 
@@ -150,7 +150,7 @@ bool sql_decimal_multiply(const struct sql_value *x, const struct sql_value *y, 
 {
     __int128 product;
 
-    return !__builtin_mul_overflow(unscaled_of(x), unscaled_of(y), &product) &&
+    return !ckd_mul(&product, unscaled_of(x), unscaled_of(y)) &&
            make_decimal(product, scale_of(x) + scale_of(y), out);
 }
 

@@ -14,7 +14,6 @@
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,7 +50,7 @@ static int64_t now_ns(void)
 int poll(struct pollfd *fds, nfds_t n, int ms)
 {
     enum { NAP_NS = 250 * 1000 };
-    static _Thread_local bool spins;
+    static thread_local bool spins;
     const struct timespec timeout = {ms / 1000, ms == 0 && spins ? NAP_NS : ms % 1000 * (NS_PER_S / 1000)};
     const int ready = ppoll(fds, n, ms < 0 ? NULL : &timeout, NULL);
 

@@ -6,7 +6,6 @@
  * bytes at ERROR_AT. Prints the number of responses, and fails at the first that has an error. */
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -33,7 +33,7 @@ static void append_record(struct registry_world *w, struct slice line)
     struct slice key = SLICE_NULL;
 
     slice_cut(&line, '\t', &key);
-    (void)!registry_world_append(
+    (void)registry_world_append(
         w, (struct logged_record){.key = key, .value = line.len > 0 ? line : SLICE_NULL});
 #ifdef FUZZ_CANARY
     REQUEST(w, LIST, .with_text = true);

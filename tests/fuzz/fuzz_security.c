@@ -81,7 +81,7 @@ static void plain(struct slice in, struct arena *a)
 
     ASSERT(sasl_rules_new(a->heap, &settings, secret, SLICE_NULL, why, sizeof(why), &rules) == E_OK);
     s.rules = rules;
-    (void)!sasl_server_step(&s, in, NULL, &out);
+    (void)sasl_server_step(&s, in, NULL, &out);
     sasl_rules_drop(rules);
 }
 

@@ -5,7 +5,6 @@
 #include <limits.h>
 #include <linux/aio_abi.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

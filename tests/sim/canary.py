@@ -5,7 +5,7 @@ import shlex
 from collections import namedtuple
 from pathlib import Path
 
-from harness import ROOT
+from harness import CLANG, ROOT
 from harness.process import run
 from sim.seeds import rows
 
@@ -20,7 +20,7 @@ def expecting_a_crash():
 
 def command_of_make(variant, target, changed):
     """The command by which make would rebuild the target after a change to one file, without its -o option."""
-    settings = [f"V={variant}", "WERROR=", *(["CC=clang"] if variant == "fuzz" else [])]
+    settings = [f"V={variant}", "WERROR=", *([f"CC={CLANG}"] if variant == "fuzz" else [])]
     plan = run("make", "-n", *settings, "-W", changed, target, cwd=ROOT, env={**os.environ, "MAKEFLAGS": ""}, timeout=None).stdout
     before, after = re.search(rf"^(?:echo .*?; )?(.*) -o {re.escape(target)}( .*|)$", plan, re.M).groups()
     return shlex.split(before + after)

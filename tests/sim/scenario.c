@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-_Noreturn void sim_check_failed(const char *file, int line, const char *what, const char *fmt, ...)
+[[noreturn]] void sim_check_failed(const char *file, int line, const char *what, const char *fmt, ...)
 {
     va_list ap;
 

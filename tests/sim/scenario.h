@@ -4,7 +4,7 @@
 #include "sim.h"
 
 #define SIM_CHECK(cond, ...) ((cond) ? (void)0 : sim_check_failed(__FILE__, __LINE__, #cond, __VA_ARGS__))
-_Noreturn void sim_check_failed(const char *file, int line, const char *what, const char *fmt, ...)
+[[noreturn]] void sim_check_failed(const char *file, int line, const char *what, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
 uint64_t sim_seed(const struct sim *s);

@@ -2,7 +2,6 @@
 import os
 import re
 import subprocess
-import tempfile
 
 from harness import ROOT
 from harness.cache import pypi_environment
@@ -406,28 +405,6 @@ def check_globals(objects):
     for p, name, section, size in symbols(objects):
         if size > 0 and re.match(r"\.(data(?!\.rel\.ro)|bss|tdata|tbss)\b|\*COM\*", section) and not p.startswith("base/system/"):
             yield f"{p}.o has a writable global, {name}"
-
-
-# Reading these headers again for each file would take most of clang's time.
-PRECOMPILED = ("base/trace.h", "stdio.h", "stdlib.h", "string.h")
-
-
-def check_ignored(root, files):
-    """An `enum err` that nobody looks at: clang knows the attribute on the type (base/err.h), gcc doesn't."""
-    wanted = [p for p in files if p.endswith(".c") and p.split("/")[0] in PRODUCT]
-    clang = ["clang", "-std=gnu11", "-D_GNU_SOURCE", "-I.", "-isystem", "build/gen", "-isystem", "build/raft-0.22.1/include",
-             "-Wno-everything"]
-    with tempfile.TemporaryDirectory() as directory:
-        with open(f"{directory}/common.h", "w") as header:
-            header.writelines(f"#if __has_include(<{name}>)\n#include <{name}>\n#endif\n" for name in PRECOMPILED)
-        subprocess.run([*clang, header.name, "-o", f"{directory}/common.pch"], cwd=root, check=True)
-        clang += ["-include-pch", f"{directory}/common.pch", "-fsyntax-only", "-Werror=unused-result"]
-        for i in range(0, len(wanted), 50):
-            first, *others = wanted[i:i + 50]
-            same_process = [word for p in others for word in ("-Xclang", p)]  # otherwise clang starts one for each file
-            done = subprocess.run([*clang, first, *same_process], cwd=root, capture_output=True, text=True, errors="replace")
-            if done.returncode:
-                yield from [s for s in done.stderr.splitlines() if "error:" in s] or [done.stderr]
 
 
 def check_settings(root, files):

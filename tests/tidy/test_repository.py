@@ -15,7 +15,6 @@ def fail_for(violations):
 
 
 @pytest.mark.parametrize("rule", [
-    pytest.param(rules.check_ignored, marks=pytest.mark.needs("clang")),
     pytest.param(rules.check_format, marks=pytest.mark.needs("clang-format")),
     rules.check_order, rules.check_walls, rules.check_seams, rules.check_systems, rules.check_owners, rules.check_words, rules.check_lengths,
     rules.check_dead, rules.check_output_format, rules.check_settings, rules.check_node_calls,

@@ -4,7 +4,6 @@ import pytest
 from harness.process import run
 from tidy import rules
 
-ERR = "enum __attribute__((warn_unused_result)) err { E_OK };\nenum err f(void);\n"
 OWNED = """struct log_job {
     int shared;
     /* ---- jobs.c's own ---- */
@@ -121,10 +120,6 @@ CASES = [
     (rules.check_dead, {"tests/conftest.py": "", "tests/a/test_b.py": "def test_c(x):", "tests/a/recorded/b/c.txt": "",
                         "tests/a/recorded/b/c-1.diff": "", "tests/a/recorded/b/d.txt": "", "tests/a/recorded/e/c.txt": ""},
      ["b/d.txt is the recording of no test", "e/c.txt is the recording of no test"]),
-    (rules.check_ignored, {"log/a.c": ERR + "void g(void) { f(); }\n", "log/b.c": ERR + "int g(void) { return f() != E_OK; }\n",
-                           "log/c.c": ERR + "void g(void) { f(); }\n"}, ["log/a.c:3", "log/c.c:3"]),
-    (rules.check_ignored, {"log/a.c": ERR + "int g(void) { return f() != E_OK; }\n", "log/b.c": ERR + "void g(void) { f(); }\n"},
-     ["log/b.c:3"]),
     (rules.check_format, {"a.c": "int   x;\n", "b.c": "int x;\n"}, ["a.c isn't"]),
 ]
 

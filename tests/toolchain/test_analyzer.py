@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import ROOT
+from harness import CLANG, ROOT
 from harness.process import run
 from tidy.rules import PRODUCT
 
@@ -24,7 +24,7 @@ ANALYZE = [
 # How many steps the analyzer takes from each function. Its time is nearly proportional to this number, and clang's default is 225,000.
 MAX_NODES = 5000
 
-pytestmark = [pytest.mark.soak, pytest.mark.needs("clang"), pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.soak, pytest.mark.needs(CLANG), pytest.mark.timeout(3600)]
 
 
 @pytest.fixture(scope="module")
@@ -42,7 +42,7 @@ def analyze(source, flags):
     """Returns the findings as text, which is empty if there are none."""
     model = [] if source == ALLOCATOR else ["-include", MODEL]
     options = f"max-nodes={MAX_NODES}" + (f",silence-checkers={SILENCED[source]}" if source in SILENCED else "")
-    return run("clang", *flags, *ANALYZE, *model, "-Xclang", "-analyzer-config", "-Xclang", options, source, cwd=ROOT, timeout=None).stderr
+    return run(CLANG, *flags, *ANALYZE, *model, "-Xclang", "-analyzer-config", "-Xclang", options, source, cwd=ROOT, timeout=None).stderr
 
 
 @pytest.mark.parametrize("folder", PRODUCT)

@@ -6,7 +6,7 @@ import re
 import pytest
 
 from deploy import debian
-from harness import BUILD, ROOT
+from harness import BUILD, CLANG, ROOT
 from harness.cache import cached
 from harness.node import Node
 from harness.process import run
@@ -17,7 +17,7 @@ TARGET = "aarch64-linux-gnu"
 SLICES = 20  # the unit tests take an hour of processor time under qemu, and `make soak` can continue after each slice
 
 pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.timeout(3600),
-              pytest.mark.needs("mmdebstrap", f"{TARGET}-gcc", "qemu-aarch64")]
+              pytest.mark.needs("mmdebstrap", CLANG, f"{TARGET}-gcc", "qemu-aarch64")]
 
 
 @pytest.fixture(scope="module")
@@ -40,8 +40,8 @@ def qemu(sysroot):
     """Builds everything without a warning, and returns the command that runs a program for arm64."""
     env = {**os.environ, "PKG_CONFIG_SYSROOT_DIR": str(sysroot),
            "PKG_CONFIG_LIBDIR": f"{sysroot}/usr/lib/{TARGET}/pkgconfig:{sysroot}/usr/share/pkgconfig"}
-    run("flock", f"{BIN}.lock", "make", "V=arm64", f"CC={TARGET}-gcc --sysroot={sysroot}", f"AR={TARGET}-ar", "WERROR=-Werror",
-        "test-build", cwd=ROOT, env=env, timeout=None)
+    run("flock", f"{BIN}.lock", "make", "V=arm64", f"CC={CLANG} --target={TARGET} --sysroot={sysroot}", f"AR={TARGET}-ar",
+        "WERROR=-Werror", "test-build", cwd=ROOT, env=env, timeout=None)
     return ["qemu-aarch64", "-cpu", "cortex-a72", "-L", sysroot]
 
 

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from harness import ROOT
+from harness import CLANG, ROOT
 from harness.process import run
 
 pytestmark = pytest.mark.no_sanitizer
@@ -44,6 +44,17 @@ def test_compiler_and_flags_of_the_environment_are_used_and_override_ours():
         assert [word for word in command if word.startswith("-O")][-1] == "-O3"
         assert [word for word in command if "_FORTIFY_SOURCE" in word] == ["-D_FORTIFY_SOURCE=3"]
     assert plan.link[0] == "my-cc" and "-Lmine" in plan.link
+
+
+def test_clang_takes_the_place_of_a_cc_that_lacks_c23(tmp_path):
+    """So `make run` needs only Debian's packages, although the gcc of Debian 12 is too old."""
+    (tmp_path / "cc").symlink_to("/bin/false")
+    assert Plan().ours[0] == "cc"
+    assert Plan(PATH=f"{tmp_path}:{os.environ['PATH']}").ours[0] == CLANG
+
+
+def test_a_chosen_compiler_that_lacks_c23_is_refused():
+    assert "doesn't know C23" in make("requirements", CC="false", code=2).stderr
 
 
 def test_warnings_are_errors_only_in_ci():

@@ -3,7 +3,6 @@
  * Loop: any. Memory: allocates nothing. */
 #pragma once
 #include "base/text/duration.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Parses a date such as 2026-11-21T10:15:02.123Z, 2026-11-21T10:15 or 2026-11-21 (midnight) into ms since

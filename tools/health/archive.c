@@ -17,7 +17,7 @@ struct tar_header {
     char magic_and_version[8];
     char unused[247];
 };
-_Static_assert(sizeof(struct tar_header) == BLOCK, "a header fills one block");
+static_assert(sizeof(struct tar_header) == BLOCK, "a header fills one block");
 
 void archive_init(struct archive *a, struct heap *h, int64_t now_s)
 {

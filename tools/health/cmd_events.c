@@ -10,6 +10,7 @@
 #include "tools/cli/moment.h"
 #include "tools/cli/screen.h"
 #include "tools/client/missing_nodes.h"
+#include <stdckdint.h>
 #include <stdlib.h>
 
 /* clang-format off */
@@ -230,7 +231,7 @@ static void add_repetition(struct arena *a, node_event *sum, const node_event *e
     sum->names.v = names;
     sum->names.n = n;
     sum->last_ms = max(e->last_ms, sum->last_ms);
-    if (__builtin_add_overflow(sum->count, e->count, &sum->count))
+    if (ckd_add(&sum->count, sum->count, e->count))
         sum->count = INT64_MAX;
 }
 

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 enum { FIRST_PORT = 10000, BLOCKS = 80, BLOCK_PORTS = 125 };
-_Static_assert(4 * LAB_NODES_MAX < BLOCK_PORTS, "a block has four ports for each node, and the last one");
+static_assert(4 * LAB_NODES_MAX < BLOCK_PORTS, "a block has four ports for each node, and the last one");
 
 uint16_t lab_reserve_ports(struct tool *t)
 {

@@ -1,6 +1,5 @@
 /* Finds free ports on 127.0.0.1. */
 #pragma once
-#include <stdbool.h>
 
 enum { REGISTRY_PORT = 8081 }; /* where clients expect a schema registry */
 

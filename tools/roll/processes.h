@@ -2,7 +2,6 @@
  * Loop: one thread, which outlives the children of process_start_self(). */
 #pragma once
 #include "base/system/system.h"
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Starts argv[0] in a session of its own, so that the new process outlives this process. Its output is

@@ -39,7 +39,7 @@ static bool may_describe(const struct request *r, const struct slice *topics, in
     ({                                                                                                       \
         bool may_ = true;                                                                                    \
         for (int32_t i_ = 0; may_ && (topology) && i_ < (topology)->subtopologies.n; i_++) {                 \
-            __auto_type sub_ = &(topology)->subtopologies.v[i_];                                             \
+            auto sub_ = &(topology)->subtopologies.v[i_];                                                    \
             may_ = may_describe(r, sub_->source_topics.v, sub_->source_topics.n) &&                          \
                    may_describe(r, sub_->repartition_sink_topics.v, sub_->repartition_sink_topics.n);        \
             for (int32_t j_ = 0; may_ && j_ < sub_->repartition_source_topics.n; j_++)                       \

@@ -47,7 +47,7 @@ struct fetch_terms {
     bool is_malformed;
     uint8_t ip[16]; /* the client's address, because ACLs may name hosts */
 };
-_Static_assert(sizeof(struct fetch_terms) == 48, "no padding, so that its bytes can be compared");
+static_assert(sizeof(struct fetch_terms) == 48, "no padding, so that its bytes can be compared");
 
 struct fetch_session {
     int32_t id; /* 0 if the struct only serves one request without a session; it is then not in the cache */

@@ -24,8 +24,8 @@ enum { FETCH_RECORDS_MAX = 10000 };
 #define ADD_NAMED_PARTITIONS(q, in)                                                                          \
     for (int t_ = 0; t_ < (in)->topics.n; t_++) {                                                            \
         for (int i_ = 0; i_ < (in)->topics.v[t_].partitions.n; i_++) {                                       \
-            __auto_type p_ = &(in)->topics.v[t_].partitions.v[i_];                                           \
-            __auto_type from_ = p_->acknowledgement_batches.v;                                               \
+            auto p_ = &(in)->topics.v[t_].partitions.v[i_];                                                  \
+            auto from_ = p_->acknowledgement_batches.v;                                                      \
             int n_ = p_->acknowledgement_batches.n;                                                          \
             struct ack_batch *to_ =                                                                          \
                 share_request_add(q, (in)->topics.v[t_].topic_id, p_->partition_index, n_);                  \

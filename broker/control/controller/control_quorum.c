@@ -434,7 +434,7 @@ static void transport_start(struct control *c, const struct config_voter *voters
                                            .received = on_message,
                                            .dead = on_voter_dead,
                                            .alive = on_voter_alive,
-                                           .unreachable = on_voter_unreachable,
+                                           .hello_failed = on_voter_unreachable,
                                            .arg = c};
     const struct formatted *f = c->settings.formatted;
 

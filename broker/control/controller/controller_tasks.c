@@ -348,8 +348,8 @@ void track_broker_connection(struct request *r, int32_t broker, int64_t epoch, b
 
 /* ---- closing connections, so that a live broker reconnects ---- */
 
-_Static_assert((int)LIVENESS_RECONNECT_MS >= 2 * (int)LIVENESS_RECONNECT_DELAY_MS,
-               "a live broker has reconnected by then");
+static_assert((int)LIVENESS_RECONNECT_MS >= 2 * (int)LIVENESS_RECONNECT_DELAY_MS,
+              "a live broker has reconnected by then");
 
 /* A message from the control loop to a loop with connections: close this broker's liveness connections. */
 struct close_connections {

@@ -9,8 +9,8 @@
 #include "proto/schema/BrokerHeartbeat.h"
 
 enum { CALL_MS = 2000 };
-_Static_assert((int)LIVENESS_VOTERS_MAX <= (int)RAFT_PEERS_MAX,
-               "control.dead has space for all voters that are reported dead");
+static_assert((int)LIVENESS_VOTERS_MAX <= (int)RAFT_PEERS_MAX,
+              "control.dead has space for all voters that are reported dead");
 
 /* A connection to one voter. It belongs to net[0]. */
 struct voter_connection {

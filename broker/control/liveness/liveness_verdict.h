@@ -8,7 +8,6 @@
  * *Full* heartbeats carry a broker's state. A broker that also sends the frequent *fast* heartbeats
  * (liveness_client.h) has a shorter session. All times are on one monotonic clock. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

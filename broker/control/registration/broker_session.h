@@ -35,7 +35,6 @@
 #pragma once
 #include "base/err.h"
 #include "metadata/program.h"
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -63,8 +63,8 @@ static void on_peer_event(struct msg *msg)
         l->ops.alive(l->ops.arg, p->node);
     if (t->event == EVENT_DEAD && !l->stopping)
         l->ops.dead(l->ops.arg, p->node);
-    if (t->event == EVENT_UNREACHABLE && !l->stopping && l->ops.unreachable)
-        l->ops.unreachable(l->ops.arg, p->node, t->err);
+    if (t->event == EVENT_UNREACHABLE && !l->stopping && l->ops.hello_failed)
+        l->ops.hello_failed(l->ops.arg, p->node, t->err);
     heap_free(l->node->heap, t);
 }
 

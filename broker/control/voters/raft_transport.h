@@ -52,7 +52,7 @@ struct raft_transport_ops {
     void (*alive)(void *arg, int32_t node); /* called when `node` has accepted this node's RaftHello */
     /* Called when a RaftHello request to `node` has failed. Pass the arguments on to
      * quorum_node_unreachable(). May be NULL. */
-    void (*unreachable)(void *arg, int32_t node, enum err why);
+    void (*hello_failed)(void *arg, int32_t node, enum err why);
     void *arg;
 };
 

@@ -289,7 +289,7 @@ static void free_space_for_truncation(struct partitions *ps, struct partition *p
     const int64_t start = min(work->start, work->step.offset);
 
     if (work->err == E_FULL && work->step.action == FOLLOW_TRUNCATE)
-        (void)!follow_offsets(ps, p, start, start);
+        (void)follow_offsets(ps, p, start, start);
 }
 
 /* Returns E_OK if the log can take `bytes` now. E_FULL makes the fetcher ask for the records again after a
@@ -419,7 +419,7 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     /* The follower deletes old records before it writes anything, so that a full disk gets space. An error
      * doesn't matter here, because apply_records() follows the offsets again. */
     if (step.action != FOLLOW_WAIT)
-        (void)!follow_leader_offsets(ps, p);
+        (void)follow_leader_offsets(ps, p);
     if (must_store_epoch(p, in)) {
         *work = (struct follower_work){.kind = WORK_STORE_EPOCH, .precedes_append = true};
         return E_OK;

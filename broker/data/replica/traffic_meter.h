@@ -8,7 +8,6 @@
  * Always: if the traffic repeats itself in each window, a full window gives the same result at any time of
  *         the day. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { TRAFFIC_STEPS = 6 };

@@ -16,7 +16,6 @@
  * 4. Rules 2 and 3 don't apply to a log whose own backlog is far below the average, because other logs have
  *    caused the excess. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { BLOCK_BYTES = 256 << 10 }; /* a log with this much unwritten data is worth a write to the disk */

@@ -265,7 +265,7 @@ static enum err run_load(struct exclusive_job *job, struct log *log)
     if (must_sync(log))
         err = log_sync(&log, 1, LOG_SYNC_DATA);
     if (!err && l->use == FOR_APPENDING)
-        (void)!log_prepare_appends(log);
+        (void)log_prepare_appends(log);
     if (!err && l->backlog) /* no request waits for this log, so it needs no open files */
         err = log_release_files(log);
     return err;

@@ -72,7 +72,7 @@ static void check_partition(struct store *st, struct stored_partition *s)
     retention_check(st->retention, o);
     log_producers_expire(o->log, io_wall_ms(st->io));
     if (!o->appended)
-        (void)!log_release_files(o->log); /* a failed directory is reported by itself */
+        (void)log_release_files(o->log); /* a failed directory is reported by itself */
     o->appended = false;
 }
 

@@ -232,8 +232,8 @@ static void write_checkpoint(struct pool_job *job)
     struct scrubber *sc = container_of(job, struct scrubber, job);
     char name[CHECKPOINT_NAME_SIZE];
 
-    (void)!whole_file_replace(sc->store->io, sc->saving_in, checkpoint_name(sc, name),
-                              bytes_slice(&sc->saving));
+    (void)whole_file_replace(sc->store->io, sc->saving_in, checkpoint_name(sc, name),
+                             bytes_slice(&sc->saving));
     bytes_drop(&sc->saving);
 }
 

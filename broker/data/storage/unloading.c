@@ -296,7 +296,7 @@ static enum err unload_logs(struct write_job *write)
     const enum err err = log_finish(closing, n);
 
     while (n > 0)
-        (void)!log_release_files(closing[--n]);
+        (void)log_release_files(closing[--n]);
     return err;
 }
 

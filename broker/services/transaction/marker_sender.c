@@ -22,8 +22,8 @@ struct ending_partition {
     struct ending_partition **slot; /* the marker's place in a request that is in flight, or NULL */
 };
 
-_Static_assert(sizeof(struct ending_partition) <= TRANSACTION_MARKER_BYTES,
-               "a transaction reserves this memory");
+static_assert(sizeof(struct ending_partition) <= TRANSACTION_MARKER_BYTES,
+              "a transaction reserves this memory");
 
 /* The unwritten markers of one user for one partition. A queue exists only while it has markers. */
 struct marker_queue {

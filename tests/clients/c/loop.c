@@ -1,7 +1,6 @@
 /* Consumes numbers, doubles them and produces them, in transactions: loop BOOTSTRAP FROM TO. After an error or a rebalance it begins
  * anew. */
 #include <librdkafka/rdkafka.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,6 @@
  * stacks are as small as those of real loops, so a stack overflow in the product fails the test.
  * One thread: fiber_enter() runs a fiber until it leaves; fibers don't nest. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 struct fiber;

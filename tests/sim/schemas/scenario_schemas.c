@@ -76,7 +76,7 @@ static void search_segment(void *arg, const char *path, bool is_dir, int64_t siz
     struct search *search = arg;
     size_t len;
 
-    _Static_assert(PURGED_SUBJECT == 999, "the name above");
+    static_assert(PURGED_SUBJECT == 999, "the name above");
     if (is_dir || strcmp(path + strlen(path) - 4, ".log") != 0 || size == 0)
         return;
     void *bytes = heap_alloc(search->w->judge.heap, (size_t)size);

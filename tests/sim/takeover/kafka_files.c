@@ -27,7 +27,7 @@ static struct bytes new_bytes(const struct kafka_controller *c)
 /* Replaces the file durably, and frees the bytes. */
 static void put_file(const struct kafka_controller *c, const char *path, struct bytes *content)
 {
-    (void)!sim_file_remove(c->kafka->s, c->id, path);
+    (void)sim_file_remove(c->kafka->s, c->id, path);
     ASSERT(sim_file_put(c->kafka->s, c->id, path, content->len ? (const char *)content->p : "",
                         content->len) == E_OK);
     bytes_drop(content);

@@ -89,7 +89,7 @@ static void voter_down(struct world *w)
 {
     w->voters[2].caught_up_ms = 1;
 }
-static void unreachable(struct world *w)
+static void broker_unreachable(struct world *w)
 {
     w->brokers[2].silent = true;
 }
@@ -313,7 +313,8 @@ static const struct {
     {disk_very_full, VERDICT_CRITICAL, "/d of broker 2 (99 %)", "retention"},
     {no_controller, VERDICT_CRITICAL, "no controller is active", "controller.quorum.voters"},
     {voter_down, VERDICT_WARNING, "controller 3 is behind or down", "start controller 3"},
-    {unreachable, VERDICT_WARNING, "broker 3 (h:0) can't be reached from here", "advertised.listeners"},
+    {broker_unreachable, VERDICT_WARNING, "broker 3 (h:0) can't be reached from here",
+     "advertised.listeners"},
     {throttle_left, VERDICT_WARNING, "is still set on broker 2",
      "--broker 2 --delete-config leader.replication.throttled.rate"},
     {throttled_move, VERDICT_OK, NULL, NULL},
@@ -391,7 +392,7 @@ TEST(diagnosis, worst_problem_is_first)
     struct world *w = world_new();
 
     replica_out_of_sync(w);
-    unreachable(w);
+    broker_unreachable(w);
     disk_failed(w);
     struct diagnosis d = diagnose(&w->arena, &w->view, "");
     CHECK_EQ(d.n, 3);

@@ -33,7 +33,7 @@ static void note_broker_read(const struct config *c, enum config_id id)
         watch.reads++;
 }
 
-#define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
+#define WRAP(name) typeof(name) __real_##name, __wrap_##name
 #define WRAP_ACCESSOR(type, name)                                                                            \
     WRAP(name);                                                                                              \
     type __wrap_##name(const struct config *c, enum config_id id)                                            \

@@ -61,7 +61,7 @@ static void flip_each_checkpoint_bit(struct loop *loop, void *arg)
 
         CHECK_OK(sim_file_flip(sim_of(io), 1, "d/" CHECKPOINT_HW, bit / 8, (uint8_t)(1 << bit % 8)));
         checkpoint_init(&c, io_heap(io), 1);
-        (void)!checkpoint_load(&c, io, "d", CHECKPOINT_HW);
+        (void)checkpoint_load(&c, io, "d", CHECKPOINT_HW);
         first = checkpoint_get(&c, SLICE("t"), 0);
         second = checkpoint_get(&c, SLICE("t"), 1);
         CHECK((first == 1000 || first == -1) && (second == 7 || second == -1));

@@ -106,10 +106,10 @@ static void store_through_a_fault(struct world *w)
     sim_fail_at(w->sim, 1, 1 + (int64_t)sim_below(w->sim, 30),
                 (enum sim_fault)sim_below(w->sim, SIM_FULL + 1));
     for (int i = 0; i < 10; i++) {
-        (void)!store(w, (int)sim_below(w->sim, PARTITIONS / 2), PARTITIONS / 2,
-                     w->stored[PARTITIONS / 2 - 1] + 1);
+        (void)store(w, (int)sim_below(w->sim, PARTITIONS / 2), PARTITIONS / 2,
+                    w->stored[PARTITIONS / 2 - 1] + 1);
         if (sim_below(w->sim, 10) == 0)
-            (void)!epoch_journal_maintain(w->journal, PARTITIONS);
+            (void)epoch_journal_maintain(w->journal, PARTITIONS);
     }
     sim_fail_at(w->sim, 1, 0, SIM_EIO);
 }

@@ -412,7 +412,7 @@ static void expire_all_on_full_disk(struct run *r, struct log_world *w)
     run_append_until(r, BATCHES);
     sim_disk_limit(r->sim, 1, 0);
     w->config.retention_bytes = 0;
-    (void)!log_apply_retention(w->log, WORLD_T0, log_end(w->log), &removed);
+    (void)log_apply_retention(w->log, WORLD_T0, log_end(w->log), &removed);
     CHECK_EQ(w->log->segments_n, 1);
 }
 

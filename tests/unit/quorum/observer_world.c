@@ -291,7 +291,7 @@ static bool carry_fetch(struct observer_world *w)
     w->reported_leader = view.leader;
     w->reported_epoch = view.epoch;
     if (up(w))
-        (void)!sim_call(w->voter.sim, w->io, LOOP_DISK, response_run, &a);
+        (void)sim_call(w->voter.sim, w->io, LOOP_DISK, response_run, &a);
     free(c.bytes);
     return true;
 }
@@ -315,7 +315,7 @@ static void carry_piece(struct observer_world *w)
     read_from_voter(w, &c);
     w->piece_pending = false;
     if (up(w))
-        (void)!sim_call(w->voter.sim, w->io, LOOP_DISK, piece_run, &a);
+        (void)sim_call(w->voter.sim, w->io, LOOP_DISK, piece_run, &a);
     free(c.bytes);
 }
 
@@ -404,12 +404,12 @@ static void free_run(struct loop *loop, void *arg)
 
 bool oworld_stop(struct observer_world *w)
 {
-    (void)!sim_call(w->voter.sim, w->io, LOOP_DISK, stop_run, w);
+    (void)sim_call(w->voter.sim, w->io, LOOP_DISK, stop_run, w);
     CHECK(sim_run(w->voter.sim, stopped, w, BOUND_NS));
     if (!up(w))
         return false;
     CHECK(sim_call(w->voter.sim, w->io, LOOP_DISK, free_run, w));
-    (void)!sim_run(w->voter.sim, NULL, NULL, 1000000);
+    (void)sim_run(w->voter.sim, NULL, NULL, 1000000);
     sim_exit(w->voter.sim, OBSERVER_NODE);
     return true;
 }

@@ -225,7 +225,7 @@ static void submit_run(struct loop *loop, void *arg)
 void qworld_submit(struct quorum_world *w, int n)
 {
     struct submission s = {w, n};
-    (void)!sim_call(w->sim, w->io, LOOP_DISK, submit_run, &s); /* qworld_settle() notices a crash */
+    (void)sim_call(w->sim, w->io, LOOP_DISK, submit_run, &s); /* qworld_settle() notices a crash */
 }
 
 static bool settled(void *arg)
@@ -256,7 +256,7 @@ static bool held(void *arg)
 void qworld_snapshot_begin(struct quorum_world *w)
 {
     w->held = w->released = 0;
-    (void)!sim_call(w->sim, w->io, LOOP_DISK, snapshot_run, w);
+    (void)sim_call(w->sim, w->io, LOOP_DISK, snapshot_run, w);
 }
 
 bool qworld_snapshot(struct quorum_world *w)
@@ -301,13 +301,13 @@ static void free_run(struct loop *loop, void *arg)
 
 bool qworld_stop(struct quorum_world *w)
 {
-    (void)!sim_call(w->sim, w->io, LOOP_DISK, stop_run, w);
+    (void)sim_call(w->sim, w->io, LOOP_DISK, stop_run, w);
     CHECK(sim_run(w->sim, stopped, w, BOUND_NS));
     if (!sim_up(w->sim, WORLD_NODE))
         return false;
     CHECK(sim_call(w->sim, w->io, LOOP_DISK, free_run, w));
-    (void)!sim_run(w->sim, NULL, NULL, 1000000); /* the loop ends */
-    sim_exit(w->sim, WORLD_NODE);                /* asserts that the heap is empty */
+    (void)sim_run(w->sim, NULL, NULL, 1000000); /* the loop ends */
+    sim_exit(w->sim, WORLD_NODE);               /* asserts that the heap is empty */
     return true;
 }
 

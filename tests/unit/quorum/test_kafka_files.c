@@ -79,7 +79,7 @@ TEST(kafka_files, a_broker_leaves_kafkas_metadata_log_untouched)
     CHECK_EQ(oworld_topics(&w), 30);
     oworld_begin(&w);
     CHECK(oworld_start(&w));
-    (void)!sim_run(w.voter.sim, NULL, NULL, NS_PER_S);
+    (void)sim_run(w.voter.sim, NULL, NULL, NS_PER_S);
     CHECK(w.fetch_pending && w.offset > 30);
     CHECK(check_kafka_files(w.voter.sim, OBSERVER_NODE, OBSERVER_LOG) > 0);
     oworld_drop(&w);

@@ -95,7 +95,7 @@ TEST(observer, stored_metadata_is_reported_only_after_catching_up)
     oworld_begin(&w);
     oworld_write(&w, 20);
     CHECK(oworld_start(&w));
-    (void)!sim_run(w.voter.sim, NULL, NULL, 1000000000);
+    (void)sim_run(w.voter.sim, NULL, NULL, 1000000000);
     CHECK_EQ(w.loaded, 0);
     CHECK(w.offset > 20); /* it doesn't fetch again what it has */
     caught_up(&w);
@@ -480,7 +480,7 @@ TEST(observer, submitting_an_entry_fails)
     CHECK(oworld_start(&w));
     caught_up(&w);
     CHECK(sim_call(w.voter.sim, w.io, LOOP_DISK, submit_run, &s));
-    (void)!sim_run(w.voter.sim, NULL, NULL, 1000000);
+    (void)sim_run(w.voter.sim, NULL, NULL, 1000000);
     CHECK(s.over);
     oworld_drop(&w);
 }

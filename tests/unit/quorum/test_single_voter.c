@@ -152,7 +152,7 @@ TEST(single_voter, no_snapshot_without_new_entries)
     int64_t calls = sim_file_calls(w.sim, WORLD_NODE);
 
     qworld_snapshot_begin(&w);
-    (void)!sim_run(w.sim, NULL, NULL, 100000000);
+    (void)sim_run(w.sim, NULL, NULL, 100000000);
     CHECK(qworld_settle(&w));
     CHECK_EQ(sim_file_calls(w.sim, WORLD_NODE), calls);
     world_end(&w);
@@ -238,7 +238,7 @@ TEST(single_voter, history_stays_as_long_as_retention_says)
     CHECK(qworld_start(&w));
     three_snapshots(&w);
     CHECK_EQ(quorum_view(w.quorum).log_start, 0);
-    (void)!sim_run(w.sim, NULL, NULL, 61000000000);
+    (void)sim_run(w.sim, NULL, NULL, 61000000000);
     qworld_submit(&w, 1);
     CHECK(qworld_settle(&w));
     CHECK(qworld_snapshot(&w));
@@ -380,7 +380,7 @@ static void fill_disk(struct quorum_world *w)
     sim_disk_limit(w->sim, WORLD_NODE, 0);
     for (int i = 0; i < 3; i++) {
         qworld_submit(w, 20);
-        (void)!sim_run(w->sim, NULL, NULL, 3000000000);
+        (void)sim_run(w->sim, NULL, NULL, 3000000000);
     }
     CHECK(w->in_flight > 0 && w->in_flight <= 60);
     CHECK_EQ(w->errors + w->failures, 0);
@@ -455,7 +455,7 @@ TEST(single_voter, a_stop_does_not_wait_for_disk_space)
         if (end_waits) {
             CHECK(sim_call(w.sim, w.io, LOOP_DISK, end_waits_run, &w));
             CHECK(qworld_settle(&w));
-            (void)!sim_run(w.sim, NULL, NULL, 1000000);
+            (void)sim_run(w.sim, NULL, NULL, 1000000);
             CHECK_EQ(w.failed, E_FULL);
             CHECK_EQ(w.errors, waiting);
             CHECK_EQ(quorum_view(w.quorum).leader, -1);
@@ -488,7 +488,7 @@ TEST(single_voter, a_postponed_snapshot_is_written_later)
     CHECK_EQ(files(&w).checkpoints + files(&w).temporary, 0);
     CHECK_EQ(trace_count(io_trace(w.io), TR_metadata_snapshot_postponed), 1);
     sim_disk_limit(w.sim, WORLD_NODE, -1);
-    (void)!sim_run(w.sim, NULL, NULL, 61000000000);
+    (void)sim_run(w.sim, NULL, NULL, 61000000000);
     CHECK_EQ(files(&w).checkpoints, 1);
     CHECK(quorum_view(w.quorum).snapshot > w.committed->offset);
     world_end(&w);
@@ -507,7 +507,7 @@ TEST(single_voter, a_stop_waits_for_submitted_entries)
         qworld_submit(&w, 30);
         CHECK(qworld_settle(&w));
         qworld_snapshot_begin(&w);
-        (void)!sim_run(w.sim, NULL, NULL, (int64_t)(seed - 20) * 5000);
+        (void)sim_run(w.sim, NULL, NULL, (int64_t)(seed - 20) * 5000);
         qworld_submit(&w, 30);
         CHECK(qworld_stop(&w));
         CHECK_EQ(w.acknowledged, 60);

@@ -66,7 +66,7 @@ static bool run_with_fault(const struct sweep_row *row, int64_t nth)
     sim_fail_at(w.sim, WORLD_NODE, nth, row->fault);
     injected = !run_operation(&w, row->op) || sim_file_calls(w.sim, WORLD_NODE) - calls >= nth;
     if (sim_up(w.sim, WORLD_NODE)) {
-        (void)!sim_run(w.sim, NULL, NULL, 1000000); /* `failed` is called after the commits are reported */
+        (void)sim_run(w.sim, NULL, NULL, 1000000); /* `failed` is called after the commits are reported */
         CHECK(w.errors == 0 || w.failures == 1);
     }
     sim_fail_at(w.sim, WORLD_NODE, 0, row->fault);

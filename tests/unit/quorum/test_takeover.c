@@ -69,8 +69,8 @@ static void report_addresses(struct vworld *w, enum err of_stopped)
 {
     for (int i = 1; i <= VWORLD_NODES; i++)
         if (vnode_up(&w->nodes[i]))
-            (void)!sim_call(w->sim, w->nodes[i].io, LOOP_DISK, addresses_run,
-                            &(struct addresses){&w->nodes[i], of_stopped});
+            (void)sim_call(w->sim, w->nodes[i].io, LOOP_DISK, addresses_run,
+                           &(struct addresses){&w->nodes[i], of_stopped});
 }
 
 static void start_after_kafka(struct vworld *w, int i, int without)

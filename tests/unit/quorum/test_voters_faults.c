@@ -90,7 +90,7 @@ static bool run_with_fault(const struct sweep_row *row, int64_t nth)
     u.change.directory_id = w.nodes[2].settings.directory_id;
     calls = sim_file_calls(w.sim, row->node);
     sim_fail_at(w.sim, row->node, nth, row->fault);
-    (void)!sim_call(w.sim, w.nodes[1].io, LOOP_DISK, change_run, &u);
+    (void)sim_call(w.sim, w.nodes[1].io, LOOP_DISK, change_run, &u);
     (void)vworld_until(&w, is_over, &u);
     injected = sim_file_calls(w.sim, row->node) - calls >= nth;
     sim_fail_at(w.sim, row->node, 0, row->fault);
@@ -133,7 +133,7 @@ TEST(voters_faults, a_stop_during_a_start)
     for (int i = 0; i < STEPS; i++) {
         vworld_stop(&w, 1);
         vworld_start(&w, 1);
-        (void)!sim_run(w.sim, NULL, NULL, (int64_t)i * STEP_NS);
+        (void)sim_run(w.sim, NULL, NULL, (int64_t)i * STEP_NS);
         running += w.nodes[1].committed != NULL;
     }
     CHECK(running > 0 && running < STEPS);

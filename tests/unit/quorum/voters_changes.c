@@ -42,7 +42,7 @@ enum err vworld_change(struct vworld *w, enum quorum_change_kind kind, int node,
     a->change.kind = kind;
     a->change.node = node;
     a->change.directory_id = w->nodes[node].settings.directory_id;
-    (void)!sim_call(w->sim, a->node->io, LOOP_DISK, change_run, a);
+    (void)sim_call(w->sim, a->node->io, LOOP_DISK, change_run, a);
     CHECK(vworld_until(w, change_over, a));
     err = a->done ? a->err : E_NOT_CONTROLLER;
     if (why)

@@ -281,7 +281,7 @@ void vworld_start(struct vworld *w, int i)
     fresh.run_id = ++w->runs;
     memset(w->met[i], 0, sizeof(w->met[i]));
     *n = fresh;
-    (void)!sim_call(w->sim, n->io, LOOP_DISK, start_run, n); /* a crash is noticed later */
+    (void)sim_call(w->sim, n->io, LOOP_DISK, start_run, n); /* a crash is noticed later */
 }
 
 /* ---- the simulated network ---- */
@@ -332,7 +332,7 @@ static void deliver_hellos(struct vworld *w)
             if (i == k || !connected(w, g.to, g.from) || w->met[i][k] == g.from->run_id)
                 continue;
             w->met[i][k] = g.from->run_id;
-            (void)!sim_call(w->sim, g.to->io, LOOP_DISK, greet_run, &g);
+            (void)sim_call(w->sim, g.to->io, LOOP_DISK, greet_run, &g);
         }
 }
 
@@ -344,7 +344,7 @@ static void deliver_messages(struct vworld *w)
 
         list_remove(&l->link);
         if (vnode_up(d.node) && vnode_up(&w->nodes[l->from]) && !is_cut(w, l->from, l->to))
-            (void)!sim_call(w->sim, d.node->io, LOOP_DISK, deliver_run, &d);
+            (void)sim_call(w->sim, d.node->io, LOOP_DISK, deliver_run, &d);
         free(l);
     }
 }
@@ -386,7 +386,7 @@ static void bytes_run(struct loop *loop, void *arg)
         memcpy(c->bytes, c->read.batches.p, c->len);
     bytes_drop(&c->read.batches);
     if (c->read.range.len > 0)
-        (void)!file_read(c->read.range.file, c->read.range.at, c->bytes, c->read.range.len, &c->len);
+        (void)file_read(c->read.range.file, c->read.range.at, c->bytes, c->read.range.len, &c->len);
     log_range_drop(&c->read.range);
 }
 
@@ -445,7 +445,7 @@ static void serve_fetch(struct vworld *w, struct vnode *from, struct vnode *n, b
                                   .is_snapshot = piece,
                                   .snapshot = n->piece};
     if (transfer_read(w, &c) && vnode_up(n))
-        (void)!sim_call(w->sim, n->io, LOOP_DISK, piece ? piece_run : fetched_run, &c);
+        (void)sim_call(w->sim, n->io, LOOP_DISK, piece ? piece_run : fetched_run, &c);
     free(c.bytes);
 }
 
@@ -481,7 +481,7 @@ static bool has_messages(void *arg)
 
 static void run_step(struct vworld *w)
 {
-    (void)!sim_run(w->sim, has_messages, w, STEP_NS);
+    (void)sim_run(w->sim, has_messages, w, STEP_NS);
     if (!w->no_hellos)
         deliver_hellos(w);
     deliver_messages(w);
@@ -556,10 +556,10 @@ void vworld_stop(struct vworld *w, int i)
     struct vnode *n = &w->nodes[i];
 
     if (vnode_up(n))
-        (void)!sim_call(w->sim, n->io, LOOP_DISK, stop_run, n);
+        (void)sim_call(w->sim, n->io, LOOP_DISK, stop_run, n);
     CHECK(sim_run(w->sim, is_stopped, n, 5000000000));
     if (vnode_up(n) && sim_call(w->sim, n->io, LOOP_DISK, free_run, n)) {
-        (void)!sim_run(w->sim, NULL, NULL, 1000000);
+        (void)sim_run(w->sim, NULL, NULL, 1000000);
         sim_exit(w->sim, i);
     }
     n->io = NULL;
@@ -678,7 +678,7 @@ static void submit_run(struct loop *loop, void *arg)
 void vworld_submit(struct vworld *w, struct vnode *n, int topics)
 {
     for (int i = 0; i < topics; i++)
-        (void)!sim_call(w->sim, n->io, LOOP_DISK, submit_run, n);
+        (void)sim_call(w->sim, n->io, LOOP_DISK, submit_run, n);
 }
 
 static bool has_leader(struct vworld *w, void *arg)

@@ -231,7 +231,7 @@ TEST(sim, same_seed_same_trace)
 /* Each of these misuses must abort the process. */
 static void misuse_file_on_net(struct loop *loop, void *arg)
 {
-    (void)!dir_make(arg, "/d");
+    (void)dir_make(arg, "/d");
 }
 
 static void misuse_sock_on_disk(struct loop *loop, void *arg)
@@ -239,7 +239,7 @@ static void misuse_sock_on_disk(struct loop *loop, void *arg)
     struct listener l = {0};
     struct addr at = sim_addr(1, 0);
 
-    (void)!sock_listen(loop, &l, &at);
+    (void)sock_listen(loop, &l, &at);
 }
 
 static void misuse_post_twice(struct loop *loop, void *arg)

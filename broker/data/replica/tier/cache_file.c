@@ -86,13 +86,13 @@ static void remove_if_cached(void *arg, const char *name, bool is_dir)
         return;
     char *path = path_join(io_heap(l->io), l->dir, name);
 
-    (void)!path_remove(l->io, path);
+    (void)path_remove(l->io, path);
     heap_free(io_heap(l->io), path);
 }
 
 void cache_files_remove(struct io *io, const char *dir)
 {
-    (void)!dir_list(io, dir, remove_if_cached, &(struct listing){io, dir});
+    (void)dir_list(io, dir, remove_if_cached, &(struct listing){io, dir});
 }
 
 /* ---- reading ---- */

@@ -592,7 +592,7 @@ static void follow_start(struct partition *p, const struct image_tier *tier)
     const bool is_due = start > log_start(p->log) || has_outdated_past(p, tier, start);
 
     if (is_due && partition_agrees_with_leader(p) && partitions_is_image_current(p->all))
-        (void)!store_delete_records(p->all->store, p->open, start); /* the next check tries again */
+        (void)store_delete_records(p->all->store, p->open, start); /* the next check tries again */
 }
 
 static bool is_held_back(const struct partition *p)

@@ -33,7 +33,7 @@ static const struct {
     [P_VALUE] = {"value", A_TEXT, NULL},
     [P_VERBOSE] = {"verbose", A_FLAG, NULL},
 };
-_Static_assert(sizeof(PARAMETERS) / sizeof(*PARAMETERS) == REST_PARAMETERS, "each parameter has a row");
+static_assert(sizeof(PARAMETERS) / sizeof(*PARAMETERS) == REST_PARAMETERS, "each parameter has a row");
 
 static bool is_named(enum rest_parameter p, struct slice name)
 {

@@ -12,11 +12,11 @@
 #define HAS_LAYOUT_OF_BATCH(type)                                                                            \
     (sizeof(struct type) == sizeof(struct share_batch) &&                                                    \
      offsetof(struct type, delivery_count) == offsetof(struct share_batch, delivery_count))
-_Static_assert(HAS_LAYOUT_OF_BATCH(WriteShareGroupStateRequest_StateBatch) &&
-                   HAS_LAYOUT_OF_BATCH(ReadShareGroupStateResponse_StateBatch) &&
-                   HAS_LAYOUT_OF_BATCH(ShareSnapshotValue_StateBatch) &&
-                   HAS_LAYOUT_OF_BATCH(ShareUpdateValue_StateBatch),
-               "arrays of batches are shared with the generated structs");
+static_assert(HAS_LAYOUT_OF_BATCH(WriteShareGroupStateRequest_StateBatch) &&
+                  HAS_LAYOUT_OF_BATCH(ReadShareGroupStateResponse_StateBatch) &&
+                  HAS_LAYOUT_OF_BATCH(ShareSnapshotValue_StateBatch) &&
+                  HAS_LAYOUT_OF_BATCH(ShareUpdateValue_StateBatch),
+              "arrays of batches are shared with the generated structs");
 
 /* The name that each field of struct share_entry has in Kafka's messages and records. */
 static const struct entry_field {

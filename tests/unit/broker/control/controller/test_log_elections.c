@@ -326,8 +326,8 @@ static int64_t start_with_a_fork(struct three_nodes *w, int n_replicas, const ch
 
 static void remove_journal(struct three_nodes *w, int i)
 {
-    (void)!sim_file_remove(w->sim, i + 1, "/meta/weir-epoch-journal.0");
-    (void)!sim_file_remove(w->sim, i + 1, "/meta/weir-epoch-journal.1");
+    (void)sim_file_remove(w->sim, i + 1, "/meta/weir-epoch-journal.0");
+    (void)sim_file_remove(w->sim, i + 1, "/meta/weir-epoch-journal.1");
 }
 
 /* A power cut leaves a record only on the bad disk, which has lost its journal. That of the other witness still confirms it. */

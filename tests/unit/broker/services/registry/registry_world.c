@@ -20,7 +20,7 @@ static void load(struct registry_world *w)
 {
     w->core = registry_new(w->core_heap, (uint64_t)w->log.n, w->accounts, w->memory_max);
     for (int i = 0; i < w->log.n; i++)
-        (void)!registry_replay(w->core, w->log.v[i].key, w->log.v[i].value, w->log.v[i].owner);
+        (void)registry_replay(w->core, w->log.v[i].key, w->log.v[i].value, w->log.v[i].owner);
 }
 
 static void unload(struct registry_world *w)

@@ -121,7 +121,7 @@ TEST_EACH(registry_records, inherited_topic, topics)
 
         registry_world_init(&w);
         for (int i = 0; row->records[i][0]; i++)
-            (void)!append(&w, row->records[i][0], row->records[i][1]);
+            (void)append(&w, row->records[i][0], row->records[i][1]);
         CHECK_STR(registry_world_versions(&w), row->versions);
         CHECK_EQ(REQUEST(&w, TAKE_OVER), 0);
         CHECK_STR(registry_world_versions(&w), row->versions);

@@ -497,8 +497,8 @@ static void ask_as_other_user(struct msg *msg)
     const struct span_content *block;
 
     for (int64_t offset = 0; offset < call->at; offset++)
-        (void)!tier_cache_find_block(first_partition(call->world), &(struct read_terms){.user = 7}, offset,
-                                     &block);
+        (void)tier_cache_find_block(first_partition(call->world), &(struct read_terms){.user = 7}, offset,
+                                    &block);
 }
 
 /* A user who asks for more blocks than the cache holds, and reads none, doesn't make another one wait. */

@@ -1,6 +1,9 @@
 #include "broker/node/lease.h"
 
-enum { ANY_METADATA = -1 };
+enum {
+    ANY_METADATA = -1,
+    METADATA_DELAY_MS = 500 /* rule 5: a loop has one to two times as long to get the controller's metadata */
+};
 
 void lease_init(struct lease *lease)
 {
@@ -20,8 +23,13 @@ void lease_renew(struct lease *lease, const struct lease_grant *grant, int64_t n
 
     if (end_ms <= now_ms || end_ms <= lease->granted_end_ms)
         return;
-    if (now_ms >= lease->granted_end_ms)
+    if (now_ms >= lease->granted_end_ms) {
         atomic_store(&lease->metadata_offset, grant->metadata_offset);
+        lease->earlier = *grant;
+    } else if (grant->asked_ms - lease->earlier.asked_ms >= METADATA_DELAY_MS) {
+        atomic_store(&lease->metadata_offset, lease->earlier.metadata_offset);
+        lease->earlier = *grant;
+    }
     atomic_store(&lease->end_ms, end_ms);
     lease->granted_end_ms = end_ms;
     lease->length_ms = grant->length_ms;

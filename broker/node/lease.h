@@ -15,6 +15,9 @@
  *    next grant or refusal, or the next pause.
  * 4. A broker that was never granted a lease needs none. Either it is the only voter, or its controllers run
  *    Kafka, or it sends no fast heartbeats and so has a session as long as Kafka's.
+ * 5. The controller may also move a partition's leadership by plan, and the followers wait for the old leader
+ *    only for a while (data/replica/handover.c). So the lease holds only on a loop whose metadata is as new as
+ *    the controller's was about a second ago.
  *
  * Loop:  lease_holds() runs on any loop. The other functions run on the loop that sends the heartbeats.
  * Times: milliseconds of one monotonic clock. */
@@ -24,22 +27,23 @@
 
 enum { LEASE_PATIENCE_MS = 5000 };
 
-struct lease {
-    /* Shared with the serving loops. */
-    _Atomic int64_t end_ms;
-    _Atomic int64_t metadata_offset; /* rule 2: the lease holds only with an image that has this offset */
-    atomic_bool was_missed;          /* lease_holds() has returned false since the last tick */
-
-    int64_t length_ms;      /* of the last grant; 0 if there was none */
-    int64_t granted_end_ms; /* of the last grant; under rule 3, `end_ms` is later */
-    int64_t ticked_ms;
-    int64_t missed_ms; /* for how long records have needed a lease without a break */
-};
-
 struct lease_grant {
     int64_t asked_ms; /* when the heartbeat was sent */
     int64_t length_ms;
     int64_t metadata_offset;
+};
+
+struct lease {
+    /* Shared with the serving loops. */
+    _Atomic int64_t end_ms;
+    _Atomic int64_t metadata_offset; /* rules 2 and 5: the oldest image with which the lease holds */
+    atomic_bool was_missed;          /* lease_holds() has returned false since the last tick */
+
+    int64_t length_ms;          /* of the last grant; 0 if there was none */
+    int64_t granted_end_ms;     /* of the last grant; under rule 3, `end_ms` is later */
+    struct lease_grant earlier; /* rule 5: the grant whose metadata is demanded next */
+    int64_t ticked_ms;
+    int64_t missed_ms; /* for how long records have needed a lease without a break */
 };
 
 void lease_init(struct lease *lease);

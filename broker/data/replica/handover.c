@@ -22,11 +22,12 @@
 #include "metadata/topic_name.h"
 
 enum {
-    /* How long the old leader waits for its followers. The partition takes no records meanwhile. */
-    LEADER_WAIT_MS = 1000,
-    /* How long a follower waits for the old leader. That leader may get the metadata a second later than the
-     * follower, if its disk is slow. */
-    FOLLOWER_WAIT_MS = 2 * LEADER_WAIT_MS,
+    /* How long the old leader waits for its followers. The partition takes no records meanwhile. This is twice
+     * a broker's session, so a follower that stalls either catches up, or is fenced and can't become leader. */
+    LEADER_WAIT_MS = 2400,
+    /* How long a follower waits for the old leader. A leader that gets the metadata much later than the
+     * follower has stopped acknowledging records alone by then (rule 5 of broker/node/lease.h). */
+    FOLLOWER_WAIT_MS = 3000,
     /* How long the new leader holds producers. A held request delays the producer's other partitions too, so
      * a longer wait would cost more than a refusal, after which producers back off for 100 ms. */
     HOLD_PRODUCERS_MS = 100,
@@ -91,12 +92,40 @@ static bool has_coordinator(const struct image_topic *topic)
     return topic_is_internal(topic->name) || slice_eq(topic->name, SLICE(REGISTRY_TOPIC));
 }
 
+/* Returns the leader's followers that the controller has fenced. Bit i stands for p->rep.followers[i]. */
+static uint64_t find_fenced_followers(const struct partitions *ps, const struct partition *p)
+{
+    uint64_t fenced = 0;
+
+    for (int i = 0; i < p->rep.n; i++) {
+        const struct image_broker *broker = image_broker(ps->owner->image, p->rep.followers[i].id);
+
+        if (!broker || broker->reg.fenced)
+            fenced |= UINT64_C(1) << i;
+    }
+    return fenced;
+}
+
+/* Returns true if the old leader has refused this follower's epoch, but may still lead in the next one. For
+ * example, a move ends and raises the epoch from 5 to 6, and then another broker leads from epoch 7 on. A
+ * follower that is still in epoch 5 has to finish epoch 6 too. The follower's metadata no longer says who led
+ * that epoch, so the follower just tries: any broker but the epoch's leader refuses the fetch. */
+static bool may_lead_next_epoch(const struct partition *p, const struct image_partition *ip)
+{
+    const bool skips_an_epoch = ip->leader != p->rep.leader && ip->leader_epoch > p->rep.leader_epoch + 1;
+
+    return p->rep.role == ROLE_FOLLOWER && skips_an_epoch && fetchers_is_epoch_fenced(p);
+}
+
 /* Returns true if waiting would bring no further record from the old leader to its followers. */
 static bool is_epoch_finished(const struct partitions *ps, const struct partition *p)
 {
     if (p->rep.role == ROLE_LEADER)
-        return log_is_offline(p->log) || replication_is_drained(&p->rep, log_end(p->log));
-    return ps->handovers.is_stopping || fetchers_is_failing(p);
+        return log_is_offline(p->log) ||
+               replication_is_drained(&p->rep, log_end(p->log), find_fenced_followers(ps, p));
+    if (ps->handovers.is_stopping)
+        return true;
+    return fetchers_is_failing(p) && !may_lead_next_epoch(p, partition_in_image(ps, p));
 }
 
 static void begin_handover(struct partitions *ps, struct partition *p)
@@ -131,6 +160,12 @@ bool handover_refuses_appends(const struct partition *p)
     return p->handover.state == HANDOVER_WAITING || stops_with_followers;
 }
 
+bool handover_awaits_followers(const struct partition *p)
+{
+    return p->rep.leader_epoch > 0 &&
+           replication_awaits_first_fetch(&p->rep, FOLLOWER_WAIT_MS, partitions_now_ms(p->all));
+}
+
 bool handovers_are_waiting(const struct partitions *ps)
 {
     return !list_empty(&ps->handovers.waiting);
@@ -162,6 +197,13 @@ static bool has_reason_to_wait(const struct partitions *ps, const struct partiti
     return changes_leader && !is_epoch_finished(ps, p);
 }
 
+static void follow_into_next_epoch(struct partitions *ps, struct partition *p)
+{
+    COVER(follower_finishes_a_skipped_epoch);
+    replication_follow_next_epoch(&p->rep);
+    fetchers_update(ps->fetchers, p);
+}
+
 /* Applies the metadata that the replica has delayed. That may free `p`. */
 static void end_handover(struct partitions *ps, struct partition *p)
 {
@@ -190,6 +232,8 @@ void handovers_check(struct partitions *ps)
         const bool would_wait = has_reason_to_wait(ps, p);
 
         if (would_wait && now < p->handover.deadline) {
+            if (may_lead_next_epoch(p, partition_in_image(ps, p)))
+                follow_into_next_epoch(ps, p);
             list_remove(&p->handover.link);
             list_add(&all->waiting, &p->handover.link);
             continue;

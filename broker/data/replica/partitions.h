@@ -219,7 +219,7 @@ struct hw_wait {
  * earlier waits. */
 void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw_wait *w);
 /* Returns true if this leader may acknowledge records that no follower has yet, as acks=1 allows. That needs
- * the broker's lease (node/lease.h), and the metadata must name no successor. */
+ * the broker's lease (node/lease.h), and no change of leader may be under way. */
 bool partition_may_acknowledge_alone(const struct partition *p);
 /* Like partition_wait_for_hw(), but the wait also succeeds once partition_may_acknowledge_alone() is true.
  * The wait needs no deadline, because the broker soon goes on without a lease. */

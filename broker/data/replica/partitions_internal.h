@@ -314,6 +314,9 @@ bool handover_delays_metadata(struct partitions *ps, struct partition *p, const 
                               const struct image_partition *ip);
 /* Returns true if this leader is finishing its epoch, and so takes no further records. */
 bool handover_refuses_appends(const struct partition *p);
+/* Returns true if a follower in the ISR may still be finishing the epoch before this leader's. That follower
+ * could be the next leader, without having fetched a single record from this one. */
+bool handover_awaits_followers(const struct partition *p);
 bool handovers_are_waiting(const struct partitions *ps);
 /* Returns true if this replica will lead as soon as the old leader has finished its epoch. */
 bool handover_holds_producers(const struct partition *p);

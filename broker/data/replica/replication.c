@@ -137,14 +137,31 @@ bool replication_has_committed(const struct replication *r, int32_t leader_epoch
     return leader_epoch == r->led_epoch && offset < r->led_hw;
 }
 
-bool replication_is_drained(const struct replication *r, int64_t log_end)
+bool replication_is_drained(const struct replication *r, int64_t log_end, uint64_t fenced)
 {
+    bool is_hw_stopped = !replication_enough(r); /* by rule 5, or by a fenced follower */
+
     if (r->hw >= log_end)
         return true;
-    for (const struct replica *f = r->followers; f < r->followers + r->n; f++)
-        if (may_be_in_isr(f) && f->end < log_end)
+    for (int i = 0; i < r->n; i++) {
+        const struct replica *f = &r->followers[i];
+
+        if (f->end >= log_end || !(may_be_in_isr(f) || is_witness_outside_isr(f)))
+            continue;
+        if (!(fenced >> i & 1))
             return false;
-    return !replication_enough(r); /* rule 5 stops the high watermark for good */
+        is_hw_stopped = true;
+    }
+    return is_hw_stopped;
+}
+
+bool replication_awaits_first_fetch(const struct replication *r, int64_t wait_ms, int64_t now_ms)
+{
+    /* Before a follower's first fetch, caught_up_ms is the beginning of the epoch: see new_follower(). */
+    for (const struct replica *f = r->followers; f < r->followers + r->n; f++)
+        if (f->in_isr && f->broker_epoch < 0 && now_ms - f->caught_up_ms < wait_ms)
+            return true;
+    return false;
 }
 
 /* Raises a leader's high watermark as far as rules 2, 5 and 9 allow. Returns true if it has risen. */
@@ -188,8 +205,9 @@ static void update_follower(const struct replication *r, struct replica *f, cons
         f->probation_ms = f->retry_ms = 0;
         f->refusals = 0;
     }
-    /* A restarted follower has to catch up again: its disk may be full now. */
-    if (f->image_epoch != now->image_epoch && !now->in_isr) {
+    /* A follower that has restarted or was fenced has to catch up again before the high watermark waits for it.
+     * Its disk may be full now, or its machine overloaded. */
+    if ((f->image_epoch != now->image_epoch || !now->active) && !now->in_isr) {
         if (f->end >= 0)
             COVER(restarted_follower_catches_up_again);
         f->caught_up_ms = LONG_AGO_MS;
@@ -289,6 +307,12 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     r->min_isr = min(s->min_isr, s->n + 1);
     (void)hw_advance(r, now_ms);
     return changed;
+}
+
+void replication_follow_next_epoch(struct replication *r)
+{
+    ASSERT(r->role == ROLE_FOLLOWER);
+    r->leader_epoch++;
 }
 
 void replication_on_epoch_stored(struct replication *r)

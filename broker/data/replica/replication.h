@@ -155,6 +155,8 @@ bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms)
 /* Notes that the leader has stored on its disk where its leader epoch begins. The high watermark stands still
  * until then, and may rise with the next append or follower fetch. */
 void replication_on_epoch_stored(struct replication *r);
+/* Makes a follower assume that its leader also leads the next leader epoch, which the metadata has passed. */
+void replication_follow_next_epoch(struct replication *r);
 /* Notes that the follower `f` fetches from `offset`, and so has all records before that offset. Returns true
  * if the high watermark has risen. */
 bool replication_on_follower_fetch(struct replication *r, struct replica *f, int64_t broker_epoch,
@@ -216,8 +218,11 @@ bool replication_commits_alone(const struct replication *r, int64_t now_ms);
  * seen that record commit. The broker needn't lead any more. */
 bool replication_has_committed(const struct replication *r, int32_t leader_epoch, int64_t offset);
 /* Returns true if this leader's followers have all records before `log_end`, and the high watermark has risen
- * as far as it can. A successor from the ISR then has every record that this leader has acknowledged. */
-bool replication_is_drained(const struct replication *r, int64_t log_end);
+ * as far as it can. A successor from the ISR then has every record that this leader has acknowledged.
+ * Fenced followers don't count, because none of them can be elected. Bit i of `fenced` is for followers[i]. */
+bool replication_is_drained(const struct replication *r, int64_t log_end, uint64_t fenced);
+/* Returns true if this leader's epoch is younger than `wait_ms`, and a follower in the ISR hasn't fetched in it. */
+bool replication_awaits_first_fetch(const struct replication *r, int64_t wait_ms, int64_t now_ms);
 /* Returns true if the ISR has at least min.insync.replicas members, as acks=all requires. This is checked
  * before an append, and again when the high watermark has passed the appended records. */
 static inline bool replication_enough(const struct replication *r)

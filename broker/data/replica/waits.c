@@ -107,8 +107,9 @@ bool partition_may_acknowledge_alone(const struct partition *p)
 
     if (p->rep.n == 0) /* no other replica can lead */
         return true;
-    return !handover_refuses_appends(p) &&
-           lease_holds(&owner->node->lease, owner->image->offset, io_clock(owner->node->io) / NS_PER_MS);
+    if (handover_refuses_appends(p) || handover_awaits_followers(p))
+        return false;
+    return lease_holds(&owner->node->lease, owner->image->offset, io_clock(owner->node->io) / NS_PER_MS);
 }
 
 void partition_wait_for_lease(struct partitions *ps, struct partition *p, struct hw_wait *w)

@@ -6,6 +6,7 @@ enum {
     HANDOVER_WAIT_MS = 900, /* a leader waits at least this long for its followers */
     BUSY_MS = 400,          /* so much work may keep a replica from a handover's wait */
     RETRANSMIT_MS = 200,    /* what TCP adds at least for a segment that a full queue has dropped */
+    WRITE_STEPS = 8,        /* in a new epoch, leader and followers store that epoch, and then the record */
     QUIET_MS = 10000        /* longer than the timeouts that could begin another round of changes */
 };
 static const int64_t NEVER = SIM_FOREVER;
@@ -101,7 +102,6 @@ int64_t slow_judge_gap_ns(const struct world *w)
         ELECTION_STEPS =
             4 * 8, /* four attempts, in which the candidate and then a voter store epoch and vote */
         COMMIT_STEPS = 2 * 4, /* the new controller's first record, and the fencing */
-        WRITE_STEPS = 8       /* leader and followers store the leader epoch, and then the record */
     };
 
     return FAST_MS * NS_PER_MS + (ELECTION_STEPS + COMMIT_STEPS + WRITE_STEPS) * slow_judge_step_ns(w) +
@@ -448,7 +448,7 @@ static int64_t catch_up_ns(const struct judge *j, const struct term *t, int node
     const bool may_drop = j->w->ballast_bytes > 0 && slow->link.bytes_per_s > 0;
     const int64_t queue_ns =
         may_drop ? slow->link.queue_ns + RETRANSMIT_MS * NS_PER_MS : slow->link.standing_ns;
-    const bool is_leader_new = t->until_ns - t->from_ns < 4 * slow_judge_step_ns(j->w);
+    const bool is_leader_new = t->until_ns - t->from_ns < WRITE_STEPS * slow_judge_step_ns(j->w);
     const bool is_controller_new =
         overlaps_any(j->vacancies.v, j->vacancies.n, handover_time(j, t).min, t->until_ns);
     const bool has_other_syncs = is_leader_new || is_controller_new || is_replica_new(j, t, node);

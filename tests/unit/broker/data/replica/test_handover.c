@@ -36,6 +36,15 @@ static void begin(struct world *w)
     three_nodes_run(&w->nodes, 1000);
 }
 
+static const int32_t THREE_REPLICAS[] = {NEW_ID, OLD_ID, N};
+
+static void begin_with_three_replicas(struct world *w)
+{
+    begin(w);
+    CHECK_EQ(three_nodes_reassign(&w->nodes, 0, (struct ids){THREE_REPLICAS, 3}), 0);
+    three_nodes_run(&w->nodes, 2000);
+}
+
 static void end(struct world *w)
 {
     sim_heal(w->nodes.sim);
@@ -84,12 +93,17 @@ static void write_ahead_of_follower(struct world *w, int16_t acks)
     three_nodes_run(&w->nodes, 10);
 }
 
-static void elect_preferred_leader(struct world *w)
+static void elect_preferred_leader_at(struct world *w, int node)
 {
-    const struct ElectLeadersResponse *out =
-        three_nodes_request(&w->nodes, NEW, WIRE_BUILD(&w->nodes.requests[NEW], ElectLeaders, .topic = NULL));
+    const struct ElectLeadersResponse *out = three_nodes_request(
+        &w->nodes, node, WIRE_BUILD(&w->nodes.requests[node], ElectLeaders, .topic = NULL));
 
     CHECK_EQ(out->replica_election_results.v->partition_result.v->error_code, 0);
+}
+
+static void elect_preferred_leader(struct world *w)
+{
+    elect_preferred_leader_at(w, NEW);
 }
 
 static void reassign_old_leader_away(struct world *w)
@@ -126,7 +140,7 @@ TEST_EACH(handover, the_new_leader_has_every_record, CHANGES)
     end(&w);
 }
 
-/* A follower that doesn't catch up delays the change of leader by two seconds at most. */
+/* A follower that doesn't catch up delays the change of leader by three seconds at most. */
 TEST_EACH(handover, the_wait_is_bounded, CHANGES)
 {
     struct world w;
@@ -134,9 +148,10 @@ TEST_EACH(handover, the_wait_is_bounded, CHANGES)
     begin(&w);
     write_ahead_of_follower(&w, row->acks);
     row->begin(&w);
-    three_nodes_run(&w.nodes, 2050);
+    three_nodes_run(&w.nodes, 3050);
+    hold_replication(&w, false);
     send_record(&w, NEW, 1);
-    check_next_offset(&w, 50, 1);
+    check_next_offset(&w, 1000, 1);
     check_response(&w, PRODUCER, 0, row->acks == 1 ? E_OK : E_NOT_LEADER_OR_FOLLOWER);
     end(&w);
 }
@@ -195,15 +210,12 @@ TEST(handover, the_old_leader_may_learn_of_it_late)
  * late, the new leader still gets its records. */
 TEST(handover, the_old_leader_may_miss_an_epoch_of_its_own)
 {
-    static const int32_t three_replicas[] = {NEW_ID, OLD_ID, N};
     struct world w;
 
-    begin(&w);
-    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){three_replicas, 3}), 0);
-    three_nodes_run(&w.nodes, 2000);
+    begin_with_three_replicas(&w);
     CHECK(three_nodes_leader(&w.nodes) != OLD);
     sim_partition_port(w.nodes.sim, OLD_ID, N, WEIR_NODE_CONTROL_PORT);
-    CHECK_EQ(three_nodes_reassign_at(&w.nodes, NEW, 0, (struct ids){three_replicas, 2}), 0);
+    CHECK_EQ(three_nodes_reassign_at(&w.nodes, NEW, 0, (struct ids){THREE_REPLICAS, 2}), 0);
     three_nodes_run(&w.nodes, 20);
     elect_preferred_leader(&w);
     three_nodes_run(&w.nodes, LAG_MS);
@@ -213,6 +225,80 @@ TEST(handover, the_old_leader_may_miss_an_epoch_of_its_own)
     three_nodes_run(&w.nodes, LAG_MS);
     send_record(&w, NEW, 1);
     check_next_offset(&w, 50, 2);
+    end(&w);
+}
+
+/* The same two changes, but the new leader fetches nothing between them. The new leader still gets the records of the epoch in between. */
+TEST(handover, the_new_leader_may_miss_an_epoch_of_the_old_one)
+{
+    struct world w;
+
+    begin_with_three_replicas(&w);
+    hold_replication(&w, true);
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){THREE_REPLICAS, 2}), 0);
+    three_nodes_run(&w.nodes, 20);
+    send_record(&w, PRODUCER, 1);
+    three_nodes_run(&w.nodes, 20);
+    elect_preferred_leader_at(&w, OLD);
+    three_nodes_run(&w.nodes, 20);
+    hold_replication(&w, false);
+    check_response(&w, PRODUCER, LAG_MS, E_OK);
+    three_nodes_run(&w.nodes, LAG_MS);
+    send_record(&w, NEW, 1);
+    check_next_offset(&w, 50, 2);
+    end(&w);
+}
+
+/* A follower that hasn't fetched in a new epoch may be the next leader. So acks=1 waits for that follower, but for three seconds at most. */
+TEST(handover, a_new_epoch_waits_for_its_followers)
+{
+    struct world w;
+
+    begin_with_three_replicas(&w);
+    hold_replication(&w, true);
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){THREE_REPLICAS, 2}), 0);
+    three_nodes_run(&w.nodes, 20);
+    send_record(&w, PRODUCER, 1);
+    CHECK(!sim_run(w.nodes.sim, three_nodes_has_response, &w.nodes.responded[PRODUCER], 2500 * NS_PER_MS));
+    check_response(&w, PRODUCER, 600, E_OK);
+    hold_replication(&w, false);
+    end(&w);
+}
+
+/* A new leader that stalls, but too briefly to be fenced, still gets every record. */
+TEST(handover, the_new_leader_may_stall)
+{
+    struct world w;
+
+    begin(&w);
+    write_ahead_of_follower(&w, 1);
+    sim_pause(w.nodes.sim, NEW_ID, true);
+    elect_preferred_leader_at(&w, OLD);
+    hold_replication(&w, false);
+    three_nodes_run(&w.nodes, 1100);
+    sim_pause(w.nodes.sim, NEW_ID, false);
+    check_response(&w, PRODUCER, 0, E_OK);
+    three_nodes_run(&w.nodes, LAG_MS);
+    send_record(&w, NEW, 1);
+    check_next_offset(&w, 50, 3);
+    end(&w);
+}
+
+/* Nobody waits for a follower that has died. */
+TEST(handover, a_dead_follower_is_not_awaited)
+{
+    struct world w;
+
+    begin_with_three_replicas(&w);
+    sim_partition_port(w.nodes.sim, N, N, WEIR_NODE_PORT);
+    three_nodes_produce(&w.nodes, OLD, w.topic, 0, 1);
+    elect_preferred_leader(&w);
+    weir_node_crash(w.nodes.v[N - 1], SIM_PROCESS);
+    sim_partition_port(w.nodes.sim, N, N, 0);
+    three_nodes_run(&w.nodes, 1000);
+    send_record(&w, NEW, 1);
+    check_next_offset(&w, 50, 2);
+    weir_node_start(w.nodes.v[N - 1]);
     end(&w);
 }
 

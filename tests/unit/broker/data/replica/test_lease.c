@@ -85,20 +85,41 @@ TEST_EACH(lease, a_leader_without_a_network_refuses_what_has_waited, CONTROLS)
     three_nodes_drop(&w.nodes);
 }
 
-/* A replaced leader whose slow disk keeps it from learning of its successor doesn't go on alone, because the controller answers. */
-TEST(lease, a_replaced_leader_waits_for_its_metadata)
-{
-    struct world w;
+/* With a slow disk, a replaced leader may need long to learn of its successor. It doesn't go on alone while the controller answers,
+ * whether the controller refuses the lease or grants a lease that needs newer metadata. */
+static const bool GRANTS[] = {false, true};
 
-    begin(&w, false);
-    pause_with_a_waiting_record(&w);
-    sim_disk_hang(w.nodes.sim, LEADER_ID, "/meta", false);
-    sim_pause(w.nodes.sim, LEADER_ID, false);
-    CHECK(!responds_within(&w, 2 * LEASE_PATIENCE_MS) || three_nodes_produce_error(&w.nodes, LEADER) != E_OK);
-    CHECK_EQ(three_nodes_log_count(&w.nodes, LEADER, TR_lease_not_renewed), 0);
-    sim_disk_hang(w.nodes.sim, LEADER_ID, NULL, false);
-    three_nodes_run(&w.nodes, PAUSE_MS);
-    three_nodes_drop(&w.nodes);
+TEST_EACH(lease, a_broker_that_the_controller_answers_stays_patient, GRANTS)
+{
+    struct lease lease;
+
+    lease_init(&lease);
+    lease_renew(&lease, &(struct lease_grant){.asked_ms = 0, .length_ms = 1200, .metadata_offset = 10}, 1);
+    for (int64_t ms = PAUSE_MS; ms < PAUSE_MS + 2 * LEASE_PATIENCE_MS; ms += 200) {
+        CHECK(!lease_holds(&lease, 10, ms));
+        CHECK(!lease_tick(&lease, ms));
+        if (*row)
+            lease_renew(&lease,
+                        &(struct lease_grant){.asked_ms = ms, .length_ms = 1200, .metadata_offset = 20}, ms);
+        else
+            lease_refuse(&lease);
+    }
+}
+
+/* A leader whose metadata lags may have been replaced by plan, so it waits for its followers. */
+TEST(lease, a_lease_needs_metadata_that_is_a_second_old_at_most)
+{
+    struct lease lease;
+
+    lease_init(&lease);
+    lease_renew(&lease, &(struct lease_grant){.asked_ms = 0, .length_ms = 1200, .metadata_offset = 10}, 1);
+    for (int64_t ms = 200; ms <= 1200; ms += 200) {
+        CHECK(lease_holds(&lease, 10, ms));
+        lease_renew(&lease, &(struct lease_grant){.asked_ms = ms, .length_ms = 1200, .metadata_offset = 11},
+                    ms);
+    }
+    CHECK(!lease_holds(&lease, 10, 1200));
+    CHECK(lease_holds(&lease, 11, 1200));
 }
 
 /* While the controller answers, acks=1 doesn't wait for the followers. */

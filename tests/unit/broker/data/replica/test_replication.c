@@ -205,6 +205,25 @@ TEST(replication, a_restarted_follower_has_to_catch_up_again)
     fixture_drop(&w);
 }
 
+/* A follower that was fenced may come back overloaded. That it had caught up before doesn't hold back the high watermark. */
+TEST(replication, a_fenced_follower_has_to_catch_up_again)
+{
+    struct fixture w;
+
+    fixture_init(&w);
+    follower_fetch(&w, 2, 10);
+    follower_fetch(&w, 3, 10);
+    w.replicas[1].in_isr = w.replicas[1].active = false;
+    apply_image(&w);
+    set_log_end(&w, 11);
+    w.replicas[1].active = true;
+    apply_image(&w);
+    follower_fetch(&w, 3, 10);
+    follower_fetch(&w, 2, 11);
+    CHECK_EQ(w.r.hw, 11);
+    fixture_drop(&w);
+}
+
 /* Returns how long the removed follower stays one fetch behind before the high watermark waits for it, so that it can be proposed. */
 static int64_t ms_until_proposed(int64_t ms_between_fetches)
 {

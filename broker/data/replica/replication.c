@@ -17,6 +17,7 @@ void replication_init(struct replication *r, int32_t self, int64_t end, int64_t 
 {
     *r = (struct replication){.self = self,
                               .leader = -1,
+                              .previous_leader = -1,
                               .leader_epoch = -1,
                               .partition_epoch = -1,
                               .led_epoch = -1,
@@ -157,10 +158,13 @@ bool replication_is_drained(const struct replication *r, int64_t log_end, uint64
 
 bool replication_awaits_first_fetch(const struct replication *r, int64_t wait_ms, int64_t now_ms)
 {
-    /* Before a follower's first fetch, caught_up_ms is the beginning of the epoch: see new_follower(). */
-    for (const struct replica *f = r->followers; f < r->followers + r->n; f++)
-        if (f->in_isr && f->broker_epoch < 0 && now_ms - f->caught_up_ms < wait_ms)
+    for (const struct replica *f = r->followers; f < r->followers + r->n; f++) {
+        const bool is_missing = f->in_isr && f->broker_epoch < 0 && f->id != r->previous_leader;
+
+        /* Before a follower's first fetch, caught_up_ms is the beginning of the epoch: see new_follower(). */
+        if (is_missing && now_ms - f->caught_up_ms < wait_ms)
             return true;
+    }
     return false;
 }
 
@@ -301,6 +305,8 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     r->tiered_end = s->tiered_end;
     r->owes_epoch = s->owes_epoch && role == ROLE_LEADER && s->n > 0;
     r->role = role;
+    if (s->leader != r->leader)
+        r->previous_leader = r->leader;
     r->leader = s->leader;
     r->leader_epoch = s->leader_epoch;
     r->partition_epoch = s->partition_epoch;

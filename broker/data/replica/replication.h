@@ -95,6 +95,7 @@ struct replication {
     enum partition_role role;
     int32_t self;
     int32_t leader;
+    int32_t previous_leader; /* the broker that led before `leader`; -1 if that is unknown */
     int32_t leader_epoch;
     int32_t partition_epoch;
     int64_t epoch_start; /* the log end offset when this broker became leader */
@@ -221,7 +222,8 @@ bool replication_has_committed(const struct replication *r, int32_t leader_epoch
  * as far as it can. A successor from the ISR then has every record that this leader has acknowledged.
  * Fenced followers don't count, because none of them can be elected. Bit i of `fenced` is for followers[i]. */
 bool replication_is_drained(const struct replication *r, int64_t log_end, uint64_t fenced);
-/* Returns true if this leader's epoch is younger than `wait_ms`, and a follower in the ISR hasn't fetched in it. */
+/* Returns true if this leader's epoch is younger than `wait_ms`, and a follower in the ISR hasn't fetched in it.
+ * The previous leader doesn't count, because it may have lost its place for being unreachable. */
 bool replication_awaits_first_fetch(const struct replication *r, int64_t wait_ms, int64_t now_ms);
 /* Returns true if the ISR has at least min.insync.replicas members, as acks=all requires. This is checked
  * before an append, and again when the high watermark has passed the appended records. */

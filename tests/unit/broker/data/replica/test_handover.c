@@ -149,9 +149,8 @@ TEST_EACH(handover, the_wait_is_bounded, CHANGES)
     write_ahead_of_follower(&w, row->acks);
     row->begin(&w);
     three_nodes_run(&w.nodes, 3050);
-    hold_replication(&w, false);
     send_record(&w, NEW, 1);
-    check_next_offset(&w, 1000, 1);
+    check_next_offset(&w, 50, 1);
     check_response(&w, PRODUCER, 0, row->acks == 1 ? E_OK : E_NOT_LEADER_OR_FOLLOWER);
     end(&w);
 }

@@ -214,7 +214,7 @@ static void back_off(struct partitions *ps, struct partition *p, enum err err)
     leave_stream(p);
     if (f->failures < INT8_MAX)
         f->failures++;
-    f->is_epoch_fenced = err == E_FENCED_LEADER_EPOCH;
+    f->last_error = (int16_t)err;
     f->retry.fire = on_retry_due;
     timer_set(ps->owner->loop, &f->retry, loop_now(ps->owner->loop) + ms * NS_PER_MS);
 }
@@ -913,11 +913,13 @@ bool fetchers_is_failing(const struct partition *p)
     return f->stream && f->stream->failed;
 }
 
-bool fetchers_is_epoch_fenced(const struct partition *p)
+enum err fetchers_last_refusal(const struct partition *p)
 {
     const struct following *f = &p->following;
 
-    return f->leader && f->failures > 0 && f->is_epoch_fenced;
+    if (!f->leader || f->failures == 0 || leader_watch_is_unreachable(&f->leader->watch))
+        return E_OK;
+    return f->last_error;
 }
 
 void fetchers_forget(struct partition *p)

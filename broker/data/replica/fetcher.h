@@ -59,8 +59,8 @@ struct following {
     /* The partition's fetch offset in the last Fetch request that named it on its current connection
      * (stream); -1 if no such request was sent. */
     int64_t sent_offset;
-    int8_t failures;      /* the errors since the last good response */
-    bool is_epoch_fenced; /* true if the last of those errors was FENCED_LEADER_EPOCH */
+    int8_t failures;    /* the errors since the last good response */
+    int16_t last_error; /* the last of those errors, an enum err */
     /* True once the partition has had a response without an error on its current connection (stream). The
      * partition may then move to the leader's steady stream, which has the fetch session and waits for new
      * records. */
@@ -80,8 +80,8 @@ void fetchers_report_sync(struct partition *p);
 /* Returns true if the partition isn't fetched, if its leader is unreachable, or if the last attempt to fetch
  * it has failed. A request that this broker has cancelled itself isn't a failure. */
 bool fetchers_is_failing(const struct partition *p);
-/* Returns true if the leader has refused the last fetch because it is in a later leader epoch. */
-bool fetchers_is_epoch_fenced(const struct partition *p);
+/* Returns the error of the last fetch, or E_OK if that fetch has succeeded or the leader is unreachable. */
+enum err fetchers_last_refusal(const struct partition *p);
 /* Stops fetching a partition for good. Must be called before the partition is freed. */
 void fetchers_forget(struct partition *p);
 /* Stops sending requests and starting jobs. Completes `call` when the connections have closed. */

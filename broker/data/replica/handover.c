@@ -114,7 +114,8 @@ static bool may_lead_next_epoch(const struct partition *p, const struct image_pa
 {
     const bool skips_an_epoch = ip->leader != p->rep.leader && ip->leader_epoch > p->rep.leader_epoch + 1;
 
-    return p->rep.role == ROLE_FOLLOWER && skips_an_epoch && fetchers_is_epoch_fenced(p);
+    return p->rep.role == ROLE_FOLLOWER && skips_an_epoch &&
+           fetchers_last_refusal(p) == E_FENCED_LEADER_EPOCH;
 }
 
 /* Returns true if waiting would bring no further record from the old leader to its followers. */
@@ -125,6 +126,8 @@ static bool is_epoch_finished(const struct partitions *ps, const struct partitio
                replication_is_drained(&p->rep, log_end(p->log), find_fenced_followers(ps, p));
     if (ps->handovers.is_stopping)
         return true;
+    if (fetchers_last_refusal(p) == E_UNKNOWN_LEADER_EPOCH) /* the leader hasn't even begun this epoch */
+        return false;
     return fetchers_is_failing(p) && !may_lead_next_epoch(p, partition_in_image(ps, p));
 }
 
@@ -146,6 +149,9 @@ bool handover_delays_metadata(struct partitions *ps, struct partition *p, const 
 {
     const bool is_due = p->handover.state == HANDOVER_NONE && is_planned_change(ps, p, ip);
 
+    /* The old leader may have refused the last fetch before its own epoch had begun, so ask once more. */
+    if (is_due && fetchers_last_refusal(p) == E_NOT_LEADER_OR_FOLLOWER && !partition_agrees_with_leader(p))
+        fetchers_update(ps->fetchers, p);
     if (is_due && !has_coordinator(topic) && !is_epoch_finished(ps, p))
         begin_handover(ps, p);
     return p->handover.state == HANDOVER_WAITING;

@@ -479,6 +479,15 @@ static bool was_handed_over_in_time(const struct judge *j, const struct term *t)
     return t->end == TERM_HANDED_OVER;
 }
 
+/* A follower may never hear of a term that ends within moments, and the term's leader then can't commit its last records. They aren't
+ * lost, but their producers get an error (docs/limitations.md). */
+static bool must_acknowledge_all(const struct judge *j, const struct term *t)
+{
+    const int64_t settling_ns = HANDOVER_WAIT_MS * NS_PER_MS + WRITE_STEPS * slow_judge_step_ns(j->w);
+
+    return was_handed_over_in_time(j, t) && t->until_ns - t->from_ns >= settling_ns;
+}
+
 static bool may_go_on_alone(const struct judge *j, const struct write *r, const struct absence *stall)
 {
     return r->ended_ns >= stall->until_ns + ALONE_AFTER_MS * NS_PER_MS &&
@@ -513,7 +522,7 @@ static void check_record(const struct judge *j, int32_t number, int partition)
     const struct term *t = find_term(j, r, partition);
 
     if (acknowledged_at < 0) {
-        SIM_CHECK(!was_handed_over_in_time(j, t) || r->ended_ns < handover_time(j, t).min,
+        SIM_CHECK(!must_acknowledge_all(j, t) || r->ended_ns < handover_time(j, t).min,
                   "write %d to partition %d with acks=%d would be stored twice: broker %d stored it in a "
                   "planned handover, but didn't "
                   "acknowledge it. Sent at %lld ms, handed over at %lld ms",

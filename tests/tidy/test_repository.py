@@ -19,7 +19,7 @@ def fail_for(violations):
     rules.check_order, rules.check_walls, rules.check_seams, rules.check_systems, rules.check_owners, rules.check_words, rules.check_lengths,
     rules.check_dead, rules.check_output_format, rules.check_settings, rules.check_node_calls,
     rules.check_log_door, rules.check_setting_reads, rules.check_log_jobs, rules.check_loop_calls, rules.check_node_fields,
-    rules.check_torn_declarations, rules.check_python])
+    rules.check_conditionals, rules.check_torn_declarations, rules.check_python])
 def test_sources(rule):
     """No file that git tracks, or would add, violates a source rule of rules.py."""
     fail_for(rule(ROOT, rules.tracked(ROOT)))

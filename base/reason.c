@@ -11,7 +11,7 @@ void reason_vformat(char *why, size_t why_size, const char *format, va_list argu
         return;
     text[0] = '\0'; /* in case vsnprintf() fails */
     vsnprintf(text, min(why_size, sizeof(text)), format, arguments);
-    strcpy(why, text);
+    memcpy(why, text, strlen(text) + 1);
 }
 
 bool fail_because(char *why, size_t why_size, const char *format, ...)

@@ -133,7 +133,7 @@ OBJECTS = [
                                       "{ return f(gettime)(0, 0); }", ["calls clock_gettime"]),
     (rules.check_outside, "log/b", "#include <stdlib.h>\nvoid *f(int n) { return malloc(n); }", ["calls malloc"]),
     (rules.check_outside, "base/mem", "#include <stdlib.h>\nvoid *f(int n) { return malloc(n); }", []),
-    (rules.check_outside, "base/c", "#include <string.h>\nint f(char *s) { return strlen(s) + g(s); }\n"
+    (rules.check_outside, "base/c", "#include <string.h>\nint g(char *);\nint f(char *s) { return strlen(s) + g(s); }\n"
                                     "int g(char *s) { return memcmp(s, s + 1, *s); }", []),
     (rules.check_outside, "base/system/io_uv_x", "int uv_fs_open(void);\nint f(void) { return uv_fs_open(); }", ["uv_fs_open"]),
     (rules.check_outside, "base/system/io_uv_y", "int open(void);\nint f(void) { return open(); }", []),

@@ -159,6 +159,11 @@ bool handover_delays_metadata(struct partitions *ps, struct partition *p, const 
 
 /* ---- while a replica waits ---- */
 
+bool handover_is_waiting(const struct partition *p)
+{
+    return p->handover.state == HANDOVER_WAITING;
+}
+
 bool handover_refuses_appends(const struct partition *p)
 {
     const bool stops_with_followers = p->all->handovers.is_stopping && p->rep.n > 0;

@@ -78,7 +78,7 @@ struct traffic partition_traffic(struct partition *p)
 /* In a leader epoch that has ended, the controller admits no replica to the ISR any more. */
 bool move_is_joining(const struct partition *p)
 {
-    return p->move.is_joining && p->handover.state != HANDOVER_WAITING;
+    return p->move.is_joining && !handover_is_waiting(p);
 }
 
 /* A new replica's log begins at the end of the tiered records. So if the bucket has lost some of these

@@ -312,6 +312,7 @@ void handovers_init(struct partitions *ps);
  * epoch. handover.c calls partition_apply_or_remove() when the wait is over. */
 bool handover_delays_metadata(struct partitions *ps, struct partition *p, const struct image_topic *topic,
                               const struct image_partition *ip);
+bool handover_is_waiting(const struct partition *p); /* true while the replica delays such metadata */
 /* Returns true if this leader is finishing its epoch, and so takes no further records. */
 bool handover_refuses_appends(const struct partition *p);
 /* Returns true if a follower in the ISR may still be finishing the epoch before this leader's. That follower

@@ -125,6 +125,7 @@ static void resolve_non_broker_default(struct config *c, enum config_id id)
 void config_resolve(struct config *c)
 {
     unknown_deduplicate(c);
+    /* Settings for a single listener have no row, so they are among the unknown entries. */
     each (entry, c->unknown)
         entry->shown = config_normalize_security_override(SLICE(entry->name), SLICE(entry->value), &c->arena);
     /* The broker's settings come first, because the other settings take their defaults from them. */

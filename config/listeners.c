@@ -375,7 +375,8 @@ static void read_listener_limits(struct config *c)
                 apply_listener_limit(c, setting);
 }
 
-/* Parses controller.quorum.voters. Each element has been checked to be id@host:port. */
+/* Parses controller.quorum.voters. A node that is the only voter never connects to that address, so it may
+ * leave out the host, or name port 0 to get any free port. */
 static bool read_voters(struct config *c, char *why, size_t why_size)
 {
     struct config_list texts = config_list(c, C_controller_quorum_voters);

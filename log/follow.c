@@ -39,7 +39,8 @@ static enum follow_verdict compare_logs(const struct follow_source *s, int64_t o
 
 /* True if the answer `a` would make the replica remove records because of offsets that an unverified source
  * has read from its disk. The source withholds such an answer (follow.h, invariant 5). */
-static bool rests_on_the_disk(const struct follow_source *s, const struct follow_answer *a, int64_t offset)
+static bool relies_on_unverified_log(const struct follow_source *s, const struct follow_answer *a,
+                                     int64_t offset)
 {
     if (a->verdict == FOLLOW_DIVERGES)
         return a->diverging.end <= s->unverified_end;
@@ -73,7 +74,7 @@ struct follow_answer follow_answer(const struct follow_source *source, int64_t o
 
     ASSERT(source->confirmed_start <= source->log.start && source->log.start <= source->log.end);
     a.verdict = compare_logs(source, offset, last_epoch, &a.diverging);
-    if (rests_on_the_disk(source, &a, offset)) {
+    if (relies_on_unverified_log(source, &a, offset)) {
         COVER(follower_waits_for_an_unverified_leader);
         a.verdict = FOLLOW_WITHHELD;
     }

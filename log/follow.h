@@ -63,7 +63,7 @@ enum follow_verdict {
     FOLLOW_MATCHES,
     FOLLOW_DIVERGES,
     FOLLOW_OUT_OF_RANGE,
-    FOLLOW_WITHHELD,
+    FOLLOW_WITHHELD, /* the source has no answer that it can vouch for yet (invariant 5) */
     /* The replica needs records that only the bucket has. follow_answer.start is then the start of the
      * source's local log, and is no reason to delete records. */
     FOLLOW_OFFLOADED

@@ -69,9 +69,11 @@ static void on_socket_closed(struct sock *s, enum err why)
     timer_stop(&probe->timer);
     list_remove(&probe->link);
     const bool may_have_moved = probe->refused && !k->closing && host_may_move(SLICE(probe->host));
+    const struct addr tried = probe->at;
 
+    /* If the last seen address refuses too, it is the tried one in the next call, and the probe ends. */
     if (may_have_moved && seen_addresses_find_other(k->node->seen_addresses, probe->node, loop_now(k->net),
-                                                    &probe->at, 1, probe->at.ip))
+                                                    &tried, 1, probe->at.ip))
         dial_address(probe);
     else
         loop_return(&probe->msg);

@@ -65,8 +65,8 @@ struct clean {
     /* The "group": the view's segments that become one. */
     uint32_t group_first;
     uint32_t group_n;
-    struct segment *fresh; /* the group's compacted copy; NULL between groups */
-    int64_t fresh_synced;  /* the bytes of `fresh` that are synced */
+    struct segment *copy; /* the group's compacted copy; NULL between groups */
+    int64_t copy_synced;  /* the bytes of `copy` that are synced */
     struct log_swap swap;
     struct bytes out; /* the compacted batches of the current step, which are written together */
 };
@@ -441,9 +441,9 @@ static enum err begin_group(struct clean *c)
     c->rules.upto = log_batches_end(view, c->group_first + c->group_n - 1);
     c->progress.segments_before += c->group_n;
     c->progress.segments_after++;
-    c->fresh_synced = 0;
+    c->copy_synced = 0;
     c->purges.group_offset = c->purges.awaited_offset = 0;
-    return clean_swap_begin(view, view->segments[c->segment]->base, &c->fresh);
+    return clean_swap_begin(view, view->segments[c->segment]->base, &c->copy);
 }
 
 /* Gives the new segment the .txnindex row of `marker`, if that marker has aborted its producer's last batch.
@@ -459,7 +459,7 @@ static enum err keep_last_aborted_row(struct clean *c, const struct batch_view *
     const struct aborted *a = clean_txns_find_aborted(&c->txns, p->id, producer_last_offset(p));
     if (!a || a->last != marker->last_offset)
         return E_OK;
-    return aborted_add(c->fresh, a);
+    return aborted_add(c->copy, a);
 }
 
 /* Decides whether the batch `v`, whose purge is due, may lose its tombstones or its marker now. Returns false
@@ -519,14 +519,14 @@ static enum err write_copied_batches(struct clean *c)
         headers[n++] = v;
     ASSERT(rest.len == 0);
 
-    const enum err err = segment_append(c->fresh, &all, 1, headers, n);
+    const enum err err = segment_append(c->copy, &all, 1, headers, n);
     heap_free(c->heap, headers);
     c->progress.bytes_written += (int64_t)all.len;
     c->out.len = 0;
-    if (err || c->fresh->size - c->fresh_synced < UNSYNCED_BYTES_MAX)
+    if (err || c->copy->size - c->copy_synced < UNSYNCED_BYTES_MAX)
         return err;
-    c->fresh_synced = c->fresh->size;
-    return segment_sync(c->fresh);
+    c->copy_synced = c->copy->size;
+    return segment_sync(c->copy);
 }
 
 /* One step of the copy phase. After the group's last segment, the swap is next. */
@@ -535,7 +535,7 @@ static enum err copy_next_batches(struct log_task *task)
     struct clean *c = clean_of(task);
     enum err err = E_OK;
 
-    if (!c->fresh)
+    if (!c->copy) /* the previous group of segments is done */
         err = begin_group(c);
     if (!err)
         err = visit_next_batches(c, copy_batch);
@@ -552,8 +552,8 @@ static enum err copy_next_batches(struct log_task *task)
 static enum err swap_group(struct clean *c)
 {
     c->swap = (struct log_swap){
-        .bases = {c->fresh->base, log_segment_end(c->task.view, c->group_first + c->group_n - 1)},
-        .fresh = &c->fresh,
+        .bases = {c->copy->base, log_segment_end(c->task.view, c->group_first + c->group_n - 1)},
+        .fresh = &c->copy,
         .fresh_n = 1,
         .switched = mark_compacted,
         .then = on_group_swapped};
@@ -575,7 +575,7 @@ static enum err on_group_swapped(struct log_task *task, enum err err)
 {
     struct clean *c = clean_of(task);
 
-    c->fresh = NULL;                 /* the swap owns that segment, even after an error */
+    c->copy = NULL;                  /* the swap owns that segment, even after an error */
     c->segment = c->group_first + 1; /* the group has become one segment of the view */
     c->phase = c->swap.bases.end >= c->map_end ? DONE : COPY;
     return choose_next_step(task, err);
@@ -596,8 +596,8 @@ static enum err release(struct log_task *task)
 {
     struct clean *c = clean_of(task);
 
-    if (c->fresh)
-        clean_swap_discard(c->fresh);
+    if (c->copy)
+        clean_swap_discard(c->copy);
     clean_map_drop(&c->map);
     return E_OK;
 }

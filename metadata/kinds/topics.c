@@ -359,7 +359,8 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
         p->last_elr = c->last_elr;
     if (c->replicas.n >= 0)
         p->replicas = c->replicas;
-    /* A record that omits the directories keeps the old ones, unless the number of replicas changes. */
+    /* A record that omits the directories has one zero in `dirs` for each new replica. The old directories
+     * then stay, unless the number of replicas changes. */
     const bool keeps_dirs = c->omits_dirs && c->dirs.n == p->dirs.n;
 
     if (c->dirs.n >= 0 && !keeps_dirs)

@@ -302,9 +302,10 @@ static bool supply_call(struct once_block *b, const struct sql_node *node, enum 
     return supply_slot(b, slot, out);
 }
 
-/* Sets *out for the nodes that the compiler can't handle alone: aliases of items, calls that need a step,
- * keys of GROUP BY, and subqueries. Leaves *out unset for any other node. May change b->clause, which
- * once_supply() restores. */
+/* Sets *out for the nodes that the compiler can't handle alone: aliases of items, calls whose value an
+ * earlier step of the query computes (such as aggregates), keys of GROUP BY, and subqueries. Leaves *out
+ * unset for any other node. Returns false after an error. May change b->clause, which once_supply()
+ * restores. */
 static bool supply_node(struct once_block *b, const struct sql_node *node, const struct sql_expression **out)
 {
     const struct sql_function *function =
@@ -314,7 +315,7 @@ static bool supply_node(struct once_block *b, const struct sql_node *node, const
     if (b->clause.has_aliases && !once_find_alias(b, node, &item))
         return false;
     if (item >= 0) {
-        b->clause.has_aliases = false;
+        b->clause.has_aliases = false; /* in `a + 1 AS a`, the inner `a` is the column */
         *out = sql_compile(&b->scope, b->items.v[item].value, b->at.error);
         return *out;
     }
@@ -322,7 +323,7 @@ static bool supply_node(struct once_block *b, const struct sql_node *node, const
         (node->over || function->kind == SQL_FUNCTION_AGGREGATE || function->kind == SQL_FUNCTION_TABLE))
         return supply_call(b, node, function->kind, out);
     if (b->clause.is_grouped && supply_slot(b, find_known(b, node), out))
-        return true;
+        return true; /* the node is a key of GROUP BY */
     if (b->clause.is_grouped && node->kind == SQL_NODE_COLUMN) {
         const struct sql_scope_column *column = sql_scope_find(&b->scope, node, b->at.error);
 

@@ -83,7 +83,8 @@ static void add_group_name(const struct tool *t, struct bytes *list, struct slic
 }
 
 /* Finds the groups to delete, and asks the user to confirm. With `with_topics`, the groups' internal topics
- * are chosen too. Returns false if nothing may be deleted. */
+ * are chosen too. Returns false if nothing may be deleted. The commands for share and streams groups
+ * delete only groups of their own type, and so need the list of all groups. `consumer-groups` deletes any. */
 static bool prepare_deletion(struct tool *t, bool with_topics, struct groups *g)
 {
     listed_groups listed = {0};

@@ -313,11 +313,13 @@ static void records_read_all(struct check *k, const char *which)
         if (!produce_and_fetch_once(k, false))
             return;
         const int64_t now = session_now(k->t);
+        /* Acknowledged records that don't arrive within MISSING_MS count as missing, which is no timeout. */
+        const bool awaits_acked = now - progress_at < MISSING_MS * NS_PER_MS;
         int64_t after = 0;
+
         are_all_read = true;
         for (int i = 0; i < k->n; i++) {
-            are_all_read =
-                are_all_read && is_read_to_end(&k->partitions[i], now - progress_at < MISSING_MS * NS_PER_MS);
+            are_all_read = are_all_read && is_read_to_end(&k->partitions[i], awaits_acked);
             after += k->partitions[i].offset;
         }
         if (after > before)

@@ -461,7 +461,8 @@ static void respond_with_results(struct altering *x)
 }
 
 /* Warns of the first change that was made but has no effect. One line is enough for a request, which may have
- * thousands. */
+ * thousands. The broker that the client has asked writes the line, and not the controller to which that
+ * broker has forwarded ("embedded") the request. */
 static void warn_of_ignored_change(const struct altering *x)
 {
     if (x->validate_only || request_is_embedded(x->r))

@@ -36,7 +36,8 @@ static bool filter_matches(const struct slice *filter, int32_t n, const char *wo
     return n == 0;
 }
 
-/* Reduces a filter to the entries that are the name or a state of a group type. */
+/* Reduces a filter to the entries that are the name or a state of a group type. Each group is compared with
+ * the filter, so a client's list of a million entries would otherwise hold up the loop. */
 static void filter_shorten(struct arena *a, struct slice **filter, int32_t *n)
 {
     VECTOR(struct slice) words = {0};

@@ -589,6 +589,8 @@ static enum err add_leaving_member(const struct modern_group *mg, struct slice i
     return E_OK;
 }
 
+/* Removes the members that a LeaveGroup of the classic protocol names. From version 3 on, the request has a
+ * list of members, which may name one member twice. */
 void mixed_leave(struct step *s, struct group *g, struct step_request *r)
 {
     const struct LeaveGroupRequest *in = r->in;
@@ -613,7 +615,7 @@ void mixed_leave(struct step *s, struct group *g, struct step_request *r)
         list[n++] = m;
     map_drop(&gone);
     if (n > 0) {
-        membership_note_leave(s, g, list[0]);
+        membership_note_leave(s, g, list[0]); /* a rebalance has one reason, so one member is named */
         consumer_remove(s, g, list, n);
     }
     group_respond_committed(s, r);

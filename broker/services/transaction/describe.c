@@ -132,6 +132,7 @@ void transactions_describe(struct step *s, struct step_request *r)
     const struct DescribeTransactionsRequest *in = r->in;
     struct DescribeTransactionsResponse *out = r->out;
 
+    /* This fills the response with one "not found" for each id. The loop corrects the ids that exist. */
     transaction_refuse(r, E_TRANSACTIONAL_ID_NOT_FOUND);
     for (int32_t i = 0; i < in->transactional_ids.n; i++) {
         const struct transaction *t = transaction_find(s->ts, in->transactional_ids.v[i]);

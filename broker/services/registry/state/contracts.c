@@ -114,8 +114,10 @@ static struct contract inherit(const struct registry_step *s, const struct furth
     const struct contract overrides =
         contract_read(a, settings->v[SETTING_OVERRIDE_METADATA], settings->v[SETTING_OVERRIDE_RULES]);
 
-    if (!own.metadata.is_given || !own.rules.is_given)
-        own.flaw = own.flaw ?: before.flaw;
+    /* `flaw` names a member that weir couldn't read. Inheriting a part without that member would drop the
+     * member silently, so the flaw is inherited too. */
+    if (!own.flaw && (!own.metadata.is_given || !own.rules.is_given))
+        own.flaw = before.flaw;
     own.metadata = own.metadata.is_given ? own.metadata : before.metadata;
     own.rules = own.rules.is_given ? own.rules : before.rules;
     own = contract_merge(a, &defaults, &own);

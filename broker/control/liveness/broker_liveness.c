@@ -233,8 +233,7 @@ void broker_liveness_fast_heartbeat(struct broker_liveness *w, const struct Brok
 
     if (!b)
         return;
-    b->evidence.heard_ms = running_ms(w, now_ms);
-    b->evidence.interval_ms = in->heartbeat_interval_ms;
+    liveness_note_fast_heartbeat(&b->evidence, in->heartbeat_interval_ms, running_ms(w, now_ms));
     b->silent = false;
 }
 

@@ -10,10 +10,26 @@ int64_t liveness_session_ms(const struct liveness_evidence *l, const struct live
     return max(missed_ms, rules->session_min_ms);
 }
 
+void liveness_note_fast_heartbeat(struct liveness_evidence *l, int32_t interval_ms, int64_t now_ms)
+{
+    if (l->interval_ms > 0 && now_ms - l->heard_ms > 2 * (int64_t)l->interval_ms)
+        l->lossy_until_ms = now_ms + LIVENESS_LOSSY_MS;
+    l->heard_ms = now_ms;
+    l->interval_ms = interval_ms;
+}
+
+/* Returns for how long the broker may be silent. The broker's lease is never longer than its plain session. */
+static int64_t tolerated_silence_ms(const struct liveness_evidence *l, const struct liveness_rules *rules)
+{
+    const int64_t session_ms = liveness_session_ms(l, rules);
+
+    return l->heard_ms < l->lossy_until_ms ? min(2 * session_ms, rules->session_ms) : session_ms;
+}
+
 struct liveness_result liveness_evaluate(const struct liveness_evidence *l,
                                          const struct liveness_rules *rules, int64_t now_ms)
 {
-    const int64_t session_ms = liveness_session_ms(l, rules);
+    const int64_t session_ms = tolerated_silence_ms(l, rules);
     const int64_t session_ends = l->heard_ms + session_ms;
     /* A heartbeat after the close shows that the broker has connected again. */
     const bool closed = l->closed_ms >= 0 && l->closed_ms >= l->heard_ms;

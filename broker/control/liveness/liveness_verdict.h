@@ -16,6 +16,9 @@ enum {
     /* A broker that sends fast heartbeats (frequent ones that only say that its process runs) loses its
      * session after missing this many of them in a row. */
     LIVENESS_MISSED_MAX = 5,
+    /* A fast heartbeat that comes after two missed ones shows that the broker's link loses packets, and that TCP
+     * may soon need longer to repeat one. So the broker's short session is doubled for this long. */
+    LIVENESS_LOSSY_MS = 10000,
     /* For how long after a broker's last full heartbeat its fast heartbeats alone keep the broker alive. If
      * the broker's session timeout is longer, that timeout applies instead. A full heartbeat carries the
      * broker's state, and a fast heartbeat only says that the process runs. The limit exists because fast
@@ -34,6 +37,7 @@ struct liveness_evidence {
     /* The interval of the broker's fast heartbeats, which only say that its process runs. 0 if the broker
      * sends no such heartbeats. */
     int32_t interval_ms;
+    int64_t lossy_until_ms; /* see LIVENESS_LOSSY_MS */
 };
 
 struct liveness_rules {
@@ -49,6 +53,9 @@ struct liveness_rules {
  * LIVENESS_MISSED_MAX times the interval of those heartbeats, but at least rules->session_min_ms and at most
  * rules->session_ms. */
 int64_t liveness_session_ms(const struct liveness_evidence *l, const struct liveness_rules *rules);
+
+/* Updates the evidence for a fast heartbeat that has arrived now, and that names this interval. */
+void liveness_note_fast_heartbeat(struct liveness_evidence *l, int32_t interval_ms, int64_t now_ms);
 
 enum liveness_verdict {
     LIVENESS_ALIVE,

@@ -516,6 +516,13 @@ int health_count_cuts(const struct broker_health *all, int32_t broker)
     return b ? b->n_reported : 0;
 }
 
+bool health_is_blamed(const struct broker_health *all, int32_t broker)
+{
+    const struct broker_report *b = find_report(all, broker);
+
+    return b && b->is_blamed && b->n_accepted > 0;
+}
+
 enum cut_wait health_cut_wait(const struct broker_health *all, int32_t broker)
 {
     const struct broker_report *b = find_report(all, broker);

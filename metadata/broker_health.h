@@ -123,6 +123,8 @@ bool health_has_cut(const struct broker_health *all, int32_t follower, int32_t l
  * and those that others make about it. Cuts that aren't accepted count too, so that an election which has to
  * take place anyway avoids the broker. */
 int health_count_cuts(const struct broker_health *all, int32_t broker);
+/* Returns true if the broker is blamed for a cut that is accepted, and so may lose its leaderships. */
+bool health_is_blamed(const struct broker_health *all, int32_t broker);
 
 /* Why a cut isn't accepted. BrokerHeartbeat and NodeStatus carry these numbers. */
 enum cut_wait { CUT_WAIT_NONE = 0, CUT_WAIT_BUDGET = 1, CUT_WAIT_MOST_ACCUSED = 2 };

@@ -284,7 +284,8 @@ static void after_event(struct sim_watcher *watcher)
         }
         if (image->offset > j->offset)
             follow_newest_image(j, image);
-        if (image->offset != j->nodes[node].offset)
+        /* A loop that is busy skips all images but the newest (broker/node/publisher.c). */
+        if (image->offset != j->nodes[node].offset && sim_now(j->w->s) > j->nodes[node].works_until_ns)
             charge_for_image(j, node, image);
     }
     follow_vacancy(j, has_controller);

@@ -21,10 +21,10 @@ docs: ## write the references of settings, commands, metrics and SQL functions, 
 
 MKDOCS ?= build/site-venv/bin/mkdocs
 SITE ?= build/site
-site: $(MKDOCS) ## the documents as a web site, in build/site; a broken link fails it (needs python3-venv and PyPI)
+site: $(MKDOCS) ## the documents as a web site, in build/site; a broken link fails it (needs the Python of .python-version, and PyPI)
 	$(MKDOCS) build --config-file deploy/site/mkdocs.yml --site-dir $(abspath $(SITE))
-build/site-venv/bin/mkdocs: deploy/site/requirements.txt
-	python3 -m venv --clear build/site-venv
+build/site-venv/bin/mkdocs: deploy/site/requirements.txt .python-version
+	python$$(cat .python-version) -m venv --clear build/site-venv
 	build/site-venv/bin/pip install --quiet --disable-pip-version-check --requirement $< || { rm -f $@; false; }
 
 PREFIX ?= /usr/local

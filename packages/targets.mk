@@ -17,7 +17,7 @@ build/host: build/licenses
 	@rm -rf $@ && mkdir -p $@/bin && cp $(BIN)/weir $(BIN)/weir-console $@/bin && cp -R build/licenses $@
 
 packages-test: ## install the files of build/packages into empty projects, and run their tests (PLATFORM: this machine's; ONLY=word)
-	python3 -m venv build/packages-test
+	python$$(cat .python-version) -m venv --clear build/packages-test
 	build/packages-test/bin/pip install -q --disable-pip-version-check pytest pytest-timeout pytest-xdist
 	CI=true PACKAGES_PLATFORM='$(CHOSEN_PLATFORMS)' build/packages-test/bin/python -m pytest -q --noconftest -p harness.verdict \
 		tests/packages/test_fixtures.py $(if $(ONLY),-k '$(ONLY)')

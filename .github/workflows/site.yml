@@ -18,6 +18,9 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - run: make site
       - uses: actions/upload-pages-artifact@v4
         with:

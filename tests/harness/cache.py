@@ -1,13 +1,13 @@
 """What tests download or compile once, and keep in build/cache."""
 import fcntl
+import functools
 import hashlib
 import shutil
-import sys
 from pathlib import Path
 
 import pytest
 
-from harness import BUILD
+from harness import BUILD, ROOT
 from harness.process import run
 
 
@@ -29,12 +29,22 @@ def cached(name, sources, make):
     return directory
 
 
+@functools.cache
+def project_python():
+    """Returns the path of the Python that .python-version names. The tests themselves run on Debian's, which is older."""
+    name = "python" + (ROOT / ".python-version").read_text().strip()
+    if not shutil.which(name):
+        pytest.skip(f"needs {name}")
+    # A version manager's stand-in for the program may work only inside the repository.
+    return run(name, "-c", "import sys; print(sys.executable)", cwd=ROOT).stdout.strip()
+
+
 def pypi_environment(name, packages):
     """Returns the directory of a virtual environment that has these packages from PyPI. Its programs are in bin/."""
     def install(directory):
-        run(sys.executable, "-m", "venv", directory, timeout=800)
+        run(project_python(), "-m", "venv", directory, timeout=800)
         run(directory / "bin/pip", "install", "-q", "--disable-pip-version-check", "--no-compile", *packages, timeout=800)
-    return cached(name, packages, install)
+    return cached(name, [project_python(), *packages], install)
 
 
 def conda_install(prefix, packages):

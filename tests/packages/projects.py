@@ -6,13 +6,12 @@ import os
 import re
 import runpy
 import shutil
-import sys
 import zipfile
 from pathlib import Path
 
 from clients import toolchain
 from harness import BIN, BUILD, ROOT, documents, kafka
-from harness.cache import cached, pypi_environment
+from harness.cache import cached, project_python, pypi_environment
 from harness.process import run
 
 PROGRAMS = Path(__file__).with_name("programs")
@@ -34,7 +33,7 @@ def with_names(source):
 
 def wrap(kind, out, *folders):
     env = {**os.environ, "JUNIT_CLASS_PATH": kafka.class_path("junit")} if kind == "jar" else None
-    run(sys.executable, "-B", ROOT / "packages/wrap.py", kind, out, *folders, env=env)
+    run(project_python(), "-B", ROOT / "packages/wrap.py", kind, out, *folders, env=env)
 
 
 def usual_build(kind):
@@ -72,7 +71,7 @@ class ThisMachine:
     def python(self):
         """An interpreter, and a directory with pip, pytest and confluent-kafka for it."""
         [libraries] = pypi_environment("pytest", PYPI).glob("lib/*/site-packages")
-        return sys.executable, libraries
+        return project_python(), libraries
 
 
 class Project:

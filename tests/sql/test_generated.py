@@ -76,14 +76,15 @@ def find_difference(probe, kind, query, expected):
 def test_queries_agree_with_duckdb(kind, seed, count, tmp_path):
     """Each query that DuckDB can run gives the same rows in weir. More than count / 2 of the queries have rows."""
     generate, differences, refusals, with_rows = getattr(Grammar(f"{kind} {seed}"), kind), [], [], 0
-    with Probe() as probe, duck.connect() as judge:
+    judge = duck.Database()
+    with Probe() as probe:
         load(probe, judge, tmp_path, random.Random(f"{kind} {seed}"))
         for number, query in enumerate(generate() for _ in range(2 * count)):
             if number >= count and with_rows > count / 2:
                 break
             try:
-                expected = judge.execute(for_duckdb(query)).fetchall()
-            except Exception as refusal:
+                expected = judge.execute(for_duckdb(query))
+            except duck.Refusal as refusal:
                 refusals.append(str(refusal))
                 continue
             with_rows += bool(expected)

@@ -106,10 +106,10 @@ def compare(seed, judge, queries):
                 judge.execute(f"INSERT INTO {name} VALUES (?, ?, ?)", row)
         for _ in range(queries):
             sql = f"WITH w AS (SELECT b AS a, 1 AS b, c FROM r WHERE a > 0) {generator.select(generator.randrange(3), [])}"
-            assert Counter(map(tuple, probe.sql(sql).rows)) == Counter(judge.execute(sql).fetchall()), sql
+            assert Counter(map(tuple, probe.sql(sql).rows)) == Counter(judge.execute(sql)), sql
 
 
 @pytest.mark.asan
 @pytest.mark.parametrize("seed", range(3))
 def test_generated_queries_give_the_same_rows(seed):
-    compare(seed, duck.connect(), queries=100)
+    compare(seed, duck.Database(), queries=100)

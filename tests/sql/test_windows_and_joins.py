@@ -56,7 +56,7 @@ def generate(seed):
 
 @pytest.fixture(scope="module", params=[1, 2, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(3, 20))])
 def data(request):
-    records, database = generate(request.param), duck.connect()
+    records, database = generate(request.param), duck.Database()
     for name, kind in SOURCES.items():
         rows = [(key, (value or {}).get("g"), (value or {}).get("v"), time, value is not None) for source, key, value, time in records if source == name]
         database.execute(f"CREATE TABLE {name}_records AS FROM (VALUES {str(rows)[1:-1].replace('None', 'NULL')}) r(k, g, v, time, is_row)")
@@ -68,7 +68,7 @@ def data(request):
 def test_the_final_result_is_duckdbs(data, name, kind, ours, theirs):
     """The persistent query is restarted several times, and its topic is read by a one-time query."""
     seed, records, database = data
-    expected = Counter(database.execute(theirs or ours).fetchall())
+    expected = Counter(database.execute(theirs or ours))
     once, _, emit = ours.partition(" EMIT ")
 
     def check(rows):

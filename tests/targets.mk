@@ -1,13 +1,11 @@
 # The targets that test. Each exits with an error if a test has failed, or if none has passed.
 
-# `make test` needs the first list, .ci/run the first two, and `make soak` all three. Java, Go and Node.js may come from elsewhere.
+# `make test` needs the first list, .ci/run the first two, and `make soak` all three. languages.sh names what doesn't come from Debian.
 TEST_PACKAGES := python3-pytest python3-pytest-xdist python3-pytest-timeout python3-confluent-kafka python3-yaml \
 	kcat procps openssl tzdata
 unless_found = $(if $(shell command -v $(1)),,$(2))
 CI_PACKAGES = git curl gpg gpg-agent clang-format spin iproute2 e2fsprogs xfsprogs mount krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit \
-	python3-venv $(DEB_PACKAGES) mmdebstrap systemd-container chromium chromium-driver $(call unless_found,prometheus,prometheus) \
-	$(call unless_found,javac,default-jdk-headless) $(call unless_found,mvn,maven) \
-	$(call unless_found,go,golang-go) $(call unless_found,node,nodejs) $(call unless_found,npm,npm)
+	$(DEB_PACKAGES) mmdebstrap systemd-container chromium chromium-driver $(call unless_found,prometheus,prometheus)
 ENGINE_PACKAGES = iptables slirp4netns $(call unless_found,runc,runc)
 CLANG_RUNTIME := $(CLANG:clang-%=libclang-rt-%-dev)
 SOAK_PACKAGES = $(CLANG) $(CLANG_RUNTIME) gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user qemu-user-static $(ENGINE_PACKAGES)
@@ -107,7 +105,8 @@ image-test: packages integration-build image
 	@$(INSTALL) $(ENGINE_PACKAGES)
 	$(call pytest,0,root) $(patsubst %,tests/deploy/test_%.py,image compose testcontainers)
 
-packages: ## install what .ci/run needs
+packages: ## install the Debian packages that .ci/run needs, and check the versions of the other languages
+	@tests/languages.sh
 	@$(INSTALL) $(BUILD_PACKAGES) $(TEST_PACKAGES) $(CI_PACKAGES)
 
 fmt: ## format every source as `make tidy` wants it

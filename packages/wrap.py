@@ -147,7 +147,7 @@ def make_jar(out, folders):
     common = {"META-INF/MANIFEST.MF": b"Manifest-Version: 1.0\nAutomatic-Module-Name: weir.junit\n", **read_notices("META-INF/")}
     with tempfile.TemporaryDirectory() as name:
         work = Path(name)
-        arguments = ["--release", "11", "-encoding", "UTF-8", "-Xdoclint:all,-missing", "-cp", junit_class_path(shutil.copy(pom, work)),
+        arguments = ["--release", "25", "-Xdoclint:all,-missing", "-cp", junit_class_path(shutil.copy(pom, work)),
                      *(HERE / "java" / path for path in sources)]
         subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", work / "classes", *arguments], check=True)
         write_zip(out / f"{jar_stem()}.jar", {**common, **read_tree(work / "classes"), **programs})

@@ -1,3 +1,3 @@
 module weir.invalid/packages/go
 
-go 1.21
+go 1.27

@@ -15,9 +15,9 @@
     <license><name>Apache-2.0</name><url>https://www.apache.org/licenses/LICENSE-2.0</url></license>
   </licenses>
   <dependencies>
-    <!-- The oldest version that the extension is meant for. The application's own version is the one that runs. -->
+    <!-- The version that the extension is compiled with. The application's own version is the one that runs. -->
     <dependency>
-      <groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter-api</artifactId><version>5.8.2</version><scope>provided</scope>
+      <groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter-api</artifactId><version>6.1.3</version><scope>provided</scope>
     </dependency>
   </dependencies>
 </project>

@@ -15,22 +15,16 @@ from packages.test_fixtures import LOG
 pytestmark = [pytest.mark.soak, pytest.mark.no_sanitizer]
 
 HERE = Path(__file__).parent
-SPRING_BOOTS = {"3.5.6": ("org.springframework.kafka", "spring-kafka"),  # with JUnit 5
-                "4.0.0": ("org.springframework.boot", "spring-boot-starter-kafka")}  # with JUnit 6
 SUBCLASS = "class LaterShopTest extends ShopTest {}"
 
 
 @pytest.mark.java
-@pytest.mark.xdist_group("spring")
-@pytest.mark.parametrize("version", SPRING_BOOTS)
-def test_the_example_for_spring_boot_passes_also_in_a_second_class_that_gets_the_same_context(version, tmp_path):
+def test_the_example_for_spring_boot_passes_also_in_a_second_class_that_gets_the_same_context(tmp_path):
     """Maven installs the jar by the document's command, into a repository of this test's own."""
     options = f"-XX:TieredStopAtLevel=1 -Dmaven.repo.local={BUILD}/cache/spring-repository"
     env = {**os.environ, "MAVEN_OPTS": options}
     run("sh", "-c", example("JUnit", "sh").replace("$HOME/weir/build/packages", str(usual_build("jar"))), cwd=tmp_path, env=env, timeout=800)
-    pom = (HERE / "spring/pom.xml").read_text().replace("BOOT_VERSION", version).replace("WEIR_DEPENDENCY", example("JUnit", "xml"))
-    kafka = "<groupId>{}</groupId><artifactId>{}</artifactId>".format(*SPRING_BOOTS[version])
-    (tmp_path / "pom.xml").write_text(pom.replace("KAFKA_DEPENDENCY", kafka))
+    (tmp_path / "pom.xml").write_text((HERE / "spring/pom.xml").read_text().replace("WEIR_DEPENDENCY", example("JUnit", "xml")))
     for folder in "src/test/java", "tmp":
         (tmp_path / folder).mkdir(parents=True)
     (tmp_path / "src/test/java/ShopTest.java").write_text(example("Spring Boot", "java"))

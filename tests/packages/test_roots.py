@@ -20,6 +20,7 @@ from packages.projects import LANGUAGES, NAMING, PYPI, wrap
 pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.java]
 
 FOLDERS = [BUILD / "portable/linux-amd64", BUILD / "portable/linux-arm64"]
+PYTHON_VERSION = (ROOT / ".python-version").read_text().strip()
 WHEEL_BYTES_MAX = 15_000_000
 
 
@@ -39,7 +40,7 @@ class Root:
 
     def enter(self, root, directory, path, preparation="true"):
         jars = f"{kafka.class_path('clients-newest')}:{kafka.class_path('junit')}".split(":")
-        self.libraries = cached(f"pytest-{self.cpu}", [PYPI, self.python_version], self.download_libraries)
+        self.libraries = cached(f"pytest-{self.cpu}", [PYPI, PYTHON_VERSION], self.download_libraries)
         for shared in {directory, self.libraries, toolchain.node_project(), *map(packages, ["wheel", "npm", "jar"]),
                        *(Path(jar).parent for jar in jars)}:
             run("mount", "--bind", "--mkdir", shared, f"{root}{shared}")
@@ -49,7 +50,7 @@ class Root:
 
     def download_libraries(self, directory):
         run(pypi_environment("pytest", PYPI) / "bin/pip", "install", "--target", directory, "--no-compile", "--only-binary=:all:",
-            f"--platform=manylinux_2_28_{self.cpu}", f"--python-version={self.python_version}", "pip", *PYPI, timeout=800)
+            f"--platform=manylinux_2_28_{self.cpu}", f"--python-version={PYTHON_VERSION}", "pip", *PYPI, timeout=800)
 
     def wheel(self):
         return wheel(self.cpu)
@@ -61,10 +62,10 @@ class Root:
 class OldGlibc(Root):
     """glibc 2.28, with the runtimes of conda-forge."""
 
-    cpu, python_version, go_env = "x86_64", "3.12", {}
+    cpu, go_env = "x86_64", {}
 
     def __init__(self, tmp_path):
-        names = [f"python={self.python_version}", "nodejs=22", "openjdk=17", "coreutils"]
+        names = [f"python={PYTHON_VERSION}", "nodejs=26", "openjdk=25", "coreutils"]
         runtimes = cached("old-runtimes", names, lambda directory: conda_install(directory / "env", names)) / "env"
         linux = OldLinux(tmp_path, "amd64")
         linux.share(runtimes)
@@ -75,24 +76,27 @@ class OldGlibc(Root):
 
 
 class Arm64(Root):
-    """Debian 13, because conda-forge lacks runtimes for arm64. The kernel passes each program to qemu. That registration belongs to the
-    command's own user namespace, which needs Linux 6.7. npm is this machine's, because it is only JavaScript."""
+    """Debian 13 with conda-forge's Python. Neither has a Node.js 26 for arm64 that we can get, so Debian's older one starts the program.
+    The kernel passes each program to qemu. That registration belongs to the command's own user namespace, which needs Linux 6.7.
+    npm is this machine's, because it is only JavaScript."""
 
-    cpu, python_version, go_env = "aarch64", "3.13", {"GOARCH": "arm64"}
+    cpu, go_env = "aarch64", {"GOARCH": "arm64"}
 
     def __init__(self, tmp_path):
         assert tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 7)
-        names = ["base-files", "dash", "coreutils", "python3", "nodejs", "openjdk-21-jre-headless"]
+        names = ["base-files", "dash", "coreutils", "nodejs", "openjdk-25-jre-headless"]
         system = cached("arm64-runtimes", names, lambda root: debian.bootstrap(root, "trixie", "extract", names, "--architectures=arm64"))
+        conda_names = ["--platform=linux-aarch64", f"python={PYTHON_VERSION}"]
+        python = cached("arm64-python", conda_names, lambda directory: conda_install(directory / "env", conda_names)) / "env"
         network.isolate(own_network=False)
         root, npm = debian.overlay(system, tmp_path / "system"), Path(shutil.which("npm")).resolve()
-        for shared in "/proc", "/dev", npm.parents[1]:
+        for shared in "/proc", "/dev", npm.parents[1], python:
             run("mount", "--bind", "--mkdir", shared, f"{root}{shared}")
         (root / "usr/bin/npm").symlink_to(npm)
         rule = Path("/usr/lib/binfmt.d/qemu-aarch64.conf").read_text().strip()
         self.dir = tmp_path / "shared"
         self.dir.mkdir()
-        self.enter(root, self.dir, "/usr/lib/jvm/java-21-openjdk-arm64/bin",
+        self.enter(root, self.dir, f"{python}/bin:/usr/lib/jvm/java-25-openjdk-arm64/bin",
                    f"mount -t binfmt_misc none /proc/sys/fs/binfmt_misc && printf %s {shlex.quote(rule)} >/proc/sys/fs/binfmt_misc/register")
 
 

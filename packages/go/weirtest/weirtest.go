@@ -10,10 +10,12 @@
 package weirtest
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -48,10 +50,7 @@ func Set(name string, value any) Option { return Option{fmt.Sprintf("--set=%s=%v
 // The nodes and their files go when the test ends, and also if its process is killed.
 func Start(t testing.TB, options ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, program: os.Getenv("WEIR")}
-	if c.program == "" {
-		c.program = "weir"
-	}
+	c := &Cluster{t: t, program: cmp.Or(os.Getenv("WEIR"), "weir")}
 	command := exec.Command(c.program, "lab", "run", "--json")
 	for _, option := range options {
 		command.Args = append(command.Args, option.flag)
@@ -104,7 +103,7 @@ func (c *Cluster) Log() string { c.t.Helper(); return c.lab("log") }
 
 func (c *Cluster) lab(words ...string) string {
 	c.t.Helper()
-	arguments := append(append([]string{"lab"}, words...), "--dir", c.dir)
+	arguments := slices.Concat([]string{"lab"}, words, []string{"--dir", c.dir})
 	output, err := exec.Command(c.program, arguments...).CombinedOutput()
 	if err != nil {
 		c.t.Fatalf("weirtest: %v\n%s", err, output)

@@ -9,14 +9,12 @@
 
 The environment variable WEIR names a program to run in place of the one in this package.
 """
-from __future__ import annotations
-
 import json
 import os
 import subprocess
 from collections.abc import Generator, Iterator, Mapping
 from importlib.metadata import distribution
-from typing import Any
+from typing import Self
 
 import pytest
 
@@ -89,7 +87,7 @@ class Weir:
             if self._process.returncode > 0:
                 raise WeirError(errors)
 
-    def __enter__(self) -> Weir:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *exception: object) -> None:
@@ -116,13 +114,14 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "weir(nodes=1, settings={}): the cluster that the fixture `weir` starts")
 
 
-@pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport() -> Generator[None, Any, None]:
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Adds the logs of all running clusters to the report of a failure."""
-    report = (yield).get_result()
+    report = yield
     for cluster in _running if report.failed else ():
         try:
             log = cluster.log()
         except WeirError as error:  # an exception in this hook would end the whole session
             log = str(error)
         report.sections.append((f"weir at {cluster.bootstrap_servers}", log))
+    return report

@@ -31,7 +31,7 @@ class Promises {
                 assertEquals(200, ((HttpURLConnection) URI.create(url + "/schemas/types").toURL().openConnection()).getResponseCode());
             }
             weir.kill(2);
-            assertEquals(List.of(true, false, true), Stream.of(brokers).map(Promises::isListening).collect(Collectors.toList()));
+            assertEquals(List.of(true, false, true), Stream.of(brokers).map(Promises::isListening).toList());
             weir.restart(2);
             assertTrue(isListening(brokers[1]));
             weir.pause(3);

@@ -1,17 +1,18 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- An application with Spring Boot. test_frameworks.py fills in the words in capitals. -->
+<!-- An application with Spring Boot. test_frameworks.py fills in the word in capitals. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>
-    <groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-parent</artifactId><version>BOOT_VERSION</version>
+    <groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-parent</artifactId><version>4.2.1</version>
     <relativePath/>
   </parent>
   <groupId>shop</groupId>
   <artifactId>shop</artifactId>
   <version>1</version>
+  <properties><java.version>25</java.version></properties>
   <dependencies>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-test</artifactId></dependency>
-    <dependency>KAFKA_DEPENDENCY</dependency>
+    <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-kafka</artifactId></dependency>
     WEIR_DEPENDENCY
   </dependencies>
 </project>

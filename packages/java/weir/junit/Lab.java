@@ -2,10 +2,8 @@ package weir.junit;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.InputStreamReader;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -31,7 +29,7 @@ final class Lab {
         builder.command().addAll(flags);
         builder.environment().put("TMPDIR", System.getProperty("java.io.tmpdir"));
         process = builder.start();
-        ready = new BufferedReader(new InputStreamReader(process.getInputStream(), UTF_8)).readLine();
+        ready = process.inputReader(UTF_8).readLine();
         if (ready == null) {
             throw new IllegalStateException(read(process.getErrorStream()));
         }

@@ -61,10 +61,10 @@ class Requests {
         if (node.isNull()) {
             return null;
         }
-        if (type instanceof ParameterizedType) {
+        if (type instanceof ParameterizedType generic) {
             List<Object> list = new ArrayList<>();
             for (JsonNode each : node) {
-                list.add(value(((ParameterizedType) type).getActualTypeArguments()[0], each));
+                list.add(value(generic.getActualTypeArguments()[0], each));
             }
             return list;
         }
@@ -182,8 +182,8 @@ class Requests {
         Class<?> type = response.getClass();
         ObjectNode json = (ObjectNode) Class.forName(type.getName() + "JsonConverter")
             .getMethod("write", type, short.class, boolean.class).invoke(null, response, version, false);
-        if (response instanceof FetchResponseData) {
-            addBatches((FetchResponseData) response, json);
+        if (response instanceof FetchResponseData fetched) {
+            addBatches(fetched, json);
         }
         nameErrors(json);
         return bytes.hasRemaining() ? json.put("bytesLeftOver", bytes.remaining()) : json;

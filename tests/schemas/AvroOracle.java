@@ -156,28 +156,25 @@ public class AvroOracle {
 
     static Object plain(Object value) {
         var members = new HashMap<String, Object>();
-        if (value instanceof Float || value instanceof Double)
-            return shortest((Number) value);
-        if (value == null || value instanceof Number || value instanceof Boolean)
-            return value;
-        if (value instanceof List<?> list)
-            return list.stream().map(AvroOracle::plain).toList();
-        if (value instanceof ByteBuffer bytes)
-            return StandardCharsets.ISO_8859_1.decode(bytes).toString();
-        if (value instanceof GenericFixed fixed)
-            return plain(ByteBuffer.wrap(fixed.bytes()));
-        if (value instanceof LocalDateTime time)
-            return time.toLocalDate() + "T" + plain(time.toLocalTime());
-        if (value instanceof LocalTime time)
-            return time + (time.getSecond() + time.getNano() == 0 ? ":00" : "");
-        if (value instanceof TimePeriod period)
-            return Map.of("months", period.getMonths(), "days", period.getDays(), "milliseconds", period.getMillis());
-        if (value instanceof GenericRecord record)
-            record.getSchema().getFields().forEach(field -> members.put(field.name(), plain(record.get(field.pos()))));
-        else if (value instanceof Map<?, ?> map)
-            map.forEach((key, item) -> members.put(key.toString(), plain(item)));
-        else
-            return value.toString();
-        return members;
+        return switch (value) {
+            case null -> null;
+            case Float _, Double _ -> shortest((Number) value);
+            case Number _, Boolean _ -> value;
+            case List<?> list -> list.stream().map(AvroOracle::plain).toList();
+            case ByteBuffer bytes -> StandardCharsets.ISO_8859_1.decode(bytes).toString();
+            case GenericFixed fixed -> plain(ByteBuffer.wrap(fixed.bytes()));
+            case LocalDateTime time -> time.toLocalDate() + "T" + plain(time.toLocalTime());
+            case LocalTime time -> time + (time.getSecond() + time.getNano() == 0 ? ":00" : "");
+            case TimePeriod period -> Map.of("months", period.getMonths(), "days", period.getDays(), "milliseconds", period.getMillis());
+            case GenericRecord record -> {
+                record.getSchema().getFields().forEach(field -> members.put(field.name(), plain(record.get(field.pos()))));
+                yield members;
+            }
+            case Map<?, ?> map -> {
+                map.forEach((key, item) -> members.put(key.toString(), plain(item)));
+                yield members;
+            }
+            default -> value.toString();
+        };
     }
 }

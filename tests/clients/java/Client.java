@@ -129,7 +129,7 @@ class Client {
             }
             producer.flush();
         }
-        say(name, sent.get(0).get().offset(), sent.get(sent.size() - 1).get().offset());
+        say(name, sent.getFirst().get().offset(), sent.getLast().get().offset());
     }
 
     void read(String fields, String topic, long from) throws Exception {

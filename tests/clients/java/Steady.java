@@ -1,7 +1,6 @@
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -14,7 +13,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 class Steady {
     static void read(Map<String, Object> settings, String topic, int partitions) {
         KafkaConsumer<String, String> consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
-        consumer.assign(IntStream.range(0, partitions).mapToObj(p -> new TopicPartition(topic, p)).collect(Collectors.toList()));
+        consumer.assign(IntStream.range(0, partitions).mapToObj(p -> new TopicPartition(topic, p)).toList());
         consumer.seekToBeginning(consumer.assignment());
         for (;;)
             consumer.poll(Duration.ofSeconds(1)).forEach(r -> System.out.println("read " + r.partition() + " " + r.value()));

@@ -74,7 +74,7 @@ func load(path string) []Record {
 		}
 		r := Record{Time: when, Key: raw(s[1]), Value: raw(s[2])}
 		if s[3] != "" {
-			for _, h := range strings.Split(s[3], ",") {
+			for h := range strings.SplitSeq(s[3], ",") {
 				name, value, _ := strings.Cut(h, "=")
 				r.Headers = append(r.Headers, Header{name, raw(value)})
 			}
@@ -142,7 +142,7 @@ func ends(l Library, name, topic string) error {
 func Run(l Library, prefix, codecs, path string) {
 	records := load(path)
 	var topics []string
-	for _, c := range strings.Split(codecs, ",") {
+	for c := range strings.SplitSeq(codecs, ",") {
 		topics = append(topics, prefix+"-"+c, prefix+"-idem-"+c)
 	}
 	slices.Sort(topics)
@@ -153,7 +153,7 @@ func Run(l Library, prefix, codecs, path string) {
 			fmt.Printf("create\t%s\n", t)
 		}
 	}
-	for _, c := range strings.Split(codecs, ",") {
+	for c := range strings.SplitSeq(codecs, ",") {
 		topic, idem := prefix+"-"+c, prefix+"-idem-"+c
 		check("produce-"+c, produce(l, "produce-"+c, c, topic, false, records))
 		check("idem-"+c, produce(l, "idem-"+c, c, idem, true, records))

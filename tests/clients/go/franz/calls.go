@@ -41,7 +41,7 @@ func (c *calls) produce(topic string, count int, more ...kgo.Opt) (any, error) {
 	}
 	defer p.Close()
 	next, lock := map[int32]int64{}, sync.Mutex{}
-	for i := 0; i < count; i++ {
+	for i := range count {
 		r := &kgo.Record{Topic: topic, Value: make([]byte, 4000), Timestamp: c.now.Add(time.Duration(i) * time.Millisecond)}
 		if topic == c.a {
 			r.Partition = int32(i % 3)
@@ -94,10 +94,8 @@ func (c *calls) startEarly() (any, error) {
 func (c *calls) atOnce(ctx context.Context) (any, error) {
 	var wait sync.WaitGroup
 	failed := make(chan error, 200)
-	for i := 0; i < 200; i++ {
-		wait.Add(1)
-		go func() {
-			defer wait.Done()
+	for i := range 200 {
+		wait.Go(func() {
 			var err error
 			switch i % 4 {
 			case 0:
@@ -112,7 +110,7 @@ func (c *calls) atOnce(ctx context.Context) (any, error) {
 			if err != nil {
 				failed <- err
 			}
-		}()
+		})
 	}
 	wait.Wait()
 	return len(failed), nil
@@ -151,8 +149,6 @@ func (c *calls) own(found kadm.TopicDetails, err error) (kadm.TopicDetails, erro
 	return found, err
 }
 
-func text(s string) *string { return &s }
-
 func alter(op kadm.IncrementalOp, name, value string) []kadm.AlterConfig {
 	return []kadm.AlterConfig{{Op: op, Name: name, Value: &value}}
 }
@@ -163,7 +159,7 @@ func (c *calls) run() {
 	parts := kadm.TopicsSet{a: {0: {}, 1: {}}}
 
 	call("create", "", func() (any, error) {
-		return admin.CreateTopics(ctx, 3, 1, map[string]*string{"retention.ms": text("-1")}, a)
+		return admin.CreateTopics(ctx, 3, 1, map[string]*string{"retention.ms": new("-1")}, a)
 	})
 	call("create with defaults", "", func() (any, error) { return admin.CreateTopics(ctx, -1, -1, nil, b) })
 	call("create again", "", func() (any, error) { return admin.CreateTopics(ctx, 3, 1, nil, a) })

@@ -40,7 +40,7 @@ func (c *calls) produce(topic string, count int, acks sarama.RequiredAcks) (any,
 		return nil, err
 	}
 	go func() {
-		for i := 0; i < count; i++ {
+		for i := range count {
 			m := &sarama.ProducerMessage{Topic: topic, Value: sarama.ByteEncoder(make([]byte, 4000)),
 				Timestamp: c.now.Add(time.Duration(i) * time.Millisecond)}
 			if topic == c.a {
@@ -50,7 +50,7 @@ func (c *calls) produce(topic string, count int, acks sarama.RequiredAcks) (any,
 		}
 	}()
 	defer p.AsyncClose()
-	for done := 0; done < count; done++ {
+	for done := range count {
 		select {
 		case <-p.Successes():
 		case e := <-p.Errors():
@@ -79,7 +79,7 @@ func (c *calls) startEarly() (any, error) {
 		}
 		return err
 	}
-	for p := int32(0); p < 3; p++ {
+	for p := range int32(3) {
 		if err := read(c.a, p); err != nil {
 			return nil, err
 		}
@@ -109,7 +109,7 @@ func (c *calls) startEarly() (any, error) {
 // Many requests of several kinds before the first answer.
 func (c *calls) atOnce() (any, error) {
 	asked := make(chan error)
-	for i := 0; i < 200; i++ {
+	for i := range 200 {
 		go func() {
 			var err error
 			switch i % 4 {
@@ -126,7 +126,7 @@ func (c *calls) atOnce() (any, error) {
 		}()
 	}
 	failed := 0
-	for i := 0; i < 200; i++ {
+	for range 200 {
 		if <-asked != nil {
 			failed++
 		}

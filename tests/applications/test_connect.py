@@ -31,7 +31,7 @@ pytestmark = [pytest.mark.soak, pytest.mark.java]
 
 class Worker(Process):
     def __init__(self, directory, cluster):
-        jars = kafka.class_path(f"connect-{kafka.CONNECT_VERSION}")
+        jars = kafka.class_path(f"connect-{kafka.VERSION}")
         super().__init__(directory, kafka.java(jars, "org.apache.kafka.connect.cli.ConnectDistributed", "worker.properties"),
                          {"LOG4J_LEVEL": "INFO"})
         self.address = f"127.0.0.1:{free_port()}"

@@ -30,7 +30,7 @@ def expected_rows(visits):
 def test_each_window_is_written_once(cluster, tmp_path, rounds):
     """A Flink job writes each window's result exactly once, although each broker is killed and the job dies between a checkpoint and its
     commit. The next job resumes from that checkpoint and commits the prepared transactions."""
-    command = [*kafka.java_program("flink-2.2.1", Path(__file__).with_name("Visits.java")), cluster.bootstrap]
+    command = [*kafka.java_program("flink-2.3.0", Path(__file__).with_name("Visits.java")), cluster.bootstrap]
     for topic in ("visits", "counted"):
         clients.create_topic(cluster, topic, replicas=3)
     job, output, visits = Process(tmp_path / "job", command), TopicReader(cluster, "counted", 1), []
@@ -111,7 +111,7 @@ def test_an_exported_query_gives_the_same_rows_on_flink(node, tmp_path):
     scripts = [node.weir("sql", "--flink", statement).stdout for statement in statements]
     node.weir("sql", "".join(statements))
     Process(tmp_path / "server", [WEIR, "sql", "server", "--bootstrap-server", node.bootstrap, "--port", 0, "--state-dir", "."]).start()
-    java = kafka.java_program("flink-2.2.1", Path(__file__).with_name("Statements.java"), lambda *words: kafka.java(*words, heap="2g"))
+    java = kafka.java_program("flink-2.3.0", Path(__file__).with_name("Statements.java"), lambda *words: kafka.java(*words, heap="2g"))
     job = Process(tmp_path / "job", [*java, *scripts]).start()
     until("Flink runs", lambda: "all scripts have started" in job.output() or 'thread "main"' in job.output(), seconds=600)
     assert "all scripts have started" in job.output()

@@ -23,7 +23,7 @@ def follow(page, node, directory):
 
 
 def test_the_connect_guide_copies_a_file_through_a_topic(node, tmp_path):
-    release = kafka.stand_in_release(tmp_path / "kafka", f"connect-{kafka.CONNECT_VERSION}")
+    release = kafka.stand_in_release(tmp_path / "kafka", f"connect-{kafka.VERSION}")
     follow(read_page("connect.md", node, release).replace(":8083", f":{free_port()}"), node, tmp_path)
 
 

@@ -45,7 +45,7 @@ class Reader:
     """Follows the page. The weir cluster needs no login, so its client.properties has only the protocol."""
 
     def __init__(self, directory, hosted_address, authority, cluster):
-        release = kafka.stand_in_release(directory / "release", f"connect-{kafka.CONNECT_VERSION}")
+        release = kafka.stand_in_release(directory / "release", f"connect-{kafka.VERSION}")
         self.page = (ROOT / "docs/from-hosted-kafka.md").read_text().replace("/opt/kafka", str(release))
         self.page = self.page.replace("kafka.example:9092", hosted_address).replace("weir.example:9092", cluster.bootstrap)
         self.terminal = Terminal(directory, self.page, cluster, {"LOG4J_LEVEL": "INFO"}, kafka.program.stop_code)

@@ -16,8 +16,8 @@ from harness.process import Process, run
 pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.no_sanitizer, NEEDS]
 
 HERE = Path(__file__).parent / "testcontainers"
-PYPI = ["testcontainers==4.15.0", "packaging"]  # the first imports the second without asking for it
-NPM = "@testcontainers/kafka@11.14.0"
+PYPI = ["testcontainers==4.16.0", "packaging"]  # the first imports the second without asking for it
+NPM = "@testcontainers/kafka@12.2.0"
 # Ryuk removes forgotten containers, and would come from a registry. The others say that the engine is here, even if we are in a container.
 VARIABLES = {"TESTCONTAINERS_RYUK_DISABLED": "true", "TESTCONTAINERS_HOST_OVERRIDE": "localhost",
              "TESTCONTAINERS_CONNECTION_MODE": "docker_host"}

@@ -22,7 +22,6 @@ from harness.process import Process, run
 VERSION = "4.4.0"
 SERVER = f"server-{VERSION}"
 OLDER_VERSIONS = ["3.9.1", "4.3.1"]
-CONNECT_VERSION = "4.3.1"  # the newest for which we can get the jars of both MirrorMaker and the file connector
 POM = Path(__file__).with_name("pom.xml")
 SHORT_LIVED = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]  # such a JVM takes half the processor time to start
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from harness.cache import pypi_environment
 
-PYPI = ["avro==1.12.2", "fastavro==1.15.0", "grpcio-tools==1.86.1", "protobuf==7.37.1", "googleapis-common-protos==1.76.0",
+PYPI = ["avro==1.12.2", "fastavro==1.16.0", "grpcio-tools==1.86.1", "protobuf==7.37.1", "googleapis-common-protos==1.76.1",
         "jsonschema==4.26.0", "confluent-kafka[avro,protobuf,json,schemaregistry]==2.16.2"]
 
 

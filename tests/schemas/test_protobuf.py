@@ -14,7 +14,7 @@ from schemas import oracles
 from schemas.probe import CANONICAL, NORMALIZED, SERIALIZED, probe
 from schemas.protobuf_files import SHARED, generate
 
-NPM = ["@bufbuild/protobuf@2.17.0", "protobufjs@7.6.6"]
+NPM = ["@bufbuild/protobuf@2.17.0", "protobufjs@8.8.1"]
 BATCHES = [pytest.param(range(n, n + 50), id=str(n), marks=[pytest.mark.soak] * (n > 0)) for n in range(0, 1000, 50)]
 BASE = {"lib/base.proto": {"text": SHARED["lib/base.proto"]}}
 IMPORTS = {**BASE, "lib/all.proto": {"text": SHARED["lib/all.proto"], "imports": BASE}}

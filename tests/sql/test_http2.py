@@ -13,7 +13,7 @@ from harness.process import run
 from harness.wait import LIMIT, until
 from sql.rest import Caller, Server, insert
 
-PYPI = ["ksqldb==1.0.1", "httpx==0.28.1", "h2==4.2.0"]
+PYPI = ["ksqldb==1.0.1", "httpx==0.29.0", "h2==4.4.1"]
 
 
 @pytest.fixture(scope="module")

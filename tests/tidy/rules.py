@@ -7,7 +7,7 @@ from harness import ROOT
 from harness.cache import pypi_environment
 
 FUNCTION_MAX, FILE_MAX, COLUMNS = 70, 1000, 110
-RUFF = "ruff==0.17.8"
+RUFF = "ruff==0.17.9"
 
 # The parts of each folder, from the lowest to the highest. A part includes only from itself and from those before it. Parts that are joined
 # by | stand side by side: neither includes the other. A dot stands for the files that lie directly in the folder.

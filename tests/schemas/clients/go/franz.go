@@ -7,11 +7,10 @@ import (
 	"crypto/x509"
 	"net/http"
 	"os"
-	"strings"
 
+	"github.com/bufbuild/protocompile"
 	"github.com/hamba/avro/v2"
-	"github.com/jhump/protoreflect/desc/protoparse"
-	"github.com/santhosh-tekuri/jsonschema/v5"
+	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -50,14 +49,15 @@ func (s fetchedSchema) parseAvro() avro.Schema {
 }
 
 func (s fetchedSchema) parseMessages() protoreflect.MessageDescriptors {
-	files := protoparse.FileContentsFromMap(map[string]string{"main.proto": s.text, s.importName: s.importedText})
-	return must(protoparse.Parser{Accessor: files}.ParseFiles("main.proto"))[0].UnwrapFile().Messages()
+	files := protocompile.SourceAccessorFromMap(map[string]string{"main.proto": s.text, s.importName: s.importedText})
+	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: files})}
+	return must(compiler.Compile(ctx, "main.proto"))[0].Messages()
 }
 
 func (s fetchedSchema) validateJSON(text []byte) []byte {
 	compiler := jsonschema.NewCompiler()
-	check(compiler.AddResource(s.importName, strings.NewReader(s.importedText)))
-	check(compiler.AddResource("main.json", strings.NewReader(s.text)))
+	check(compiler.AddResource(s.importName, parseObject([]byte(s.importedText))))
+	check(compiler.AddResource("main.json", parseObject([]byte(s.text))))
 	check(must(compiler.Compile("main.json")).Validate(parseObject(text)))
 	return text
 }

@@ -1,23 +1,12 @@
 """DuckDB, from PyPI, as the judge of queries. It runs in a process of its own, because it is installed for another Python than the tests'."""
 import pickle
 import subprocess
+from pathlib import Path
 
 from harness.cache import pypi_environment
 from harness.cleanup import at_end
 
 PYPI = ["duckdb==2.0.1"]
-SERVER = """
-import duckdb, pickle, sys
-database = duckdb.connect(config={"threads": 1})
-while sys.stdin.buffer.peek():
-    sql, parameters = pickle.load(sys.stdin.buffer)
-    try:
-        answer = database.execute(sql, parameters).fetchall(), None
-    except Exception as refusal:
-        answer = None, str(refusal)
-    pickle.dump(answer, sys.stdout.buffer, protocol=5)
-    sys.stdout.flush()
-"""
 
 
 class Refusal(Exception):
@@ -28,8 +17,8 @@ class Database:
     """An empty database in memory. It ends with the test or the fixture that has made it."""
 
     def __init__(self):
-        self._process = subprocess.Popen([pypi_environment("duckdb", PYPI) / "bin/python", "-c", SERVER], stdin=subprocess.PIPE,
-                                         stdout=subprocess.PIPE)
+        command = [pypi_environment("duckdb", PYPI) / "bin/python", "-P", Path(__file__).with_name("duck_oracle.py")]
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         at_end(self._process.communicate)
         at_end(self._process.kill)
 

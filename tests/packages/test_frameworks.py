@@ -58,7 +58,8 @@ def test_another_runner_shows_the_log_only_after_a_failure(runners, name, comman
 
 
 def test_typescript_accepts_the_declarations(runners):
-    runners.run("node", "node_modules/typescript/bin/tsc", "--strict", "--noEmit", "--skipLibCheck", "--module", "nodenext", "types.mts")
+    runners.run("node", "node_modules/typescript/bin/tsc", "--strict", "--noEmit", "--skipLibCheck", "--module", "nodenext",
+                "--types", "node", "types.mts")
 
 
 def test_mypy_accepts_the_type_hints(tmp_path):

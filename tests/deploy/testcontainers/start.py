@@ -1,7 +1,7 @@
 import signal
 import sys
 
-from testcontainers.kafka import KafkaContainer
+from testcontainers.community.kafka import KafkaContainer
 
 kafka = KafkaContainer(sys.argv[-1])
 with kafka.with_kraft() if "--kraft" in sys.argv else kafka:

@@ -20,7 +20,7 @@ from pathlib import Path
 import recipes
 from libraries import LIBRARIES, ROOT
 
-ZIG_VERSION = "0.15.2"
+ZIG_VERSION = "0.17.1"
 JOBS = os.cpu_count()
 HARDEN = "-fstack-protector-strong -D_FORTIFY_SOURCE=2"
 
@@ -76,11 +76,15 @@ def build_arithmetic(platform, prefix):
     if archive.exists() and work.exists():
         return
     shutil.copytree(zig.parent / "lib/compiler_rt", work / "compiler_rt", dirs_exist_ok=True)
-    imports = re.findall(r'_ = @import\("compiler_rt/\w*t[if]\w*\.zig"\);', (zig.parent / "lib/compiler_rt.zig").read_text())
-    (work / "arithmetic.zig").write_text(f'pub const panic = @import("compiler_rt/common.zig").panic;\ncomptime {{ {" ".join(imports)} }}\n')
+    # The runtime exports each function through its symbol(), which gets one more condition.
+    is_arithmetic = 'std.mem.startsWith(u8, name, "__") and (std.mem.find(u8, name, "ti") != null or std.mem.find(u8, name, "tf") != null)'
+    runtime, changes = re.subn(r"if \(!builtin\.is_test\) @export", f"@setEvalBranchQuota(1_000_000); if (comptime {is_arithmetic}) @export",
+                               (zig.parent / "lib/compiler_rt.zig").read_text())
+    assert changes == 1, "this version of zig exports the functions of its runtime in another way"
+    (work / "compiler_rt.zig").write_text(runtime)
     archive.parent.mkdir(exist_ok=True)
     subprocess.run([zig, "build-lib", "-target", f"{platform.cpu}-{platform.system}", "-OReleaseFast", "-fPIC", "-fstrip", "-fno-builtin",
-                    "-ffunction-sections", "-fno-compiler-rt", f"-femit-bin={archive}", "arithmetic.zig"], cwd=work, check=True)
+                    "-ffunction-sections", "-fno-compiler-rt", f"-femit-bin={archive}", "compiler_rt.zig"], cwd=work, check=True)
 
 
 def write_module(prefix, name, version, *fields):

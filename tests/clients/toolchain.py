@@ -12,7 +12,6 @@ from harness.cache import cached, pypi_environment
 from harness.process import run
 
 HERE = Path(__file__).parent
-# lz4 has no wheel for Python 3.15, so pip compiles it.
 PYPI = ["confluent-kafka==2.16.2", "kafka-python==3.0.13", "aiokafka==0.15.0", "lz4==4.4.5", "zstandard==0.26.0", "python-snappy==0.7.3"]
 BUILD_S = 800
 

@@ -159,8 +159,14 @@ static enum term_end find_term_end(const struct judge *j, const struct image *im
     const int64_t now = sim_now(j->w->s);
     const struct absence *a = find_absence(j, leader, now, now);
     const bool is_stopping = a && a->kind == ABSENCE_STOP;
+    /* The fencing for an earlier stall may be committed just after the stop has begun. */
+    const struct absence *before =
+        is_stopping ? find_absence(j, leader, now - slow_judge_gap_ns(j->w), a->from_ns - 1) : NULL;
+    const bool has_stalled = before && before->kind == ABSENCE_STALL;
+    const bool leaves_by_plan =
+        is_stopping && (!has_stalled || image_broker(image, leader)->reg.in_controlled_shutdown);
 
-    if (!is_stopping && !broker_is_unfenced(image, leader))
+    if (!leaves_by_plan && !broker_is_unfenced(image, leader))
         return TERM_FENCED;
     if (!is_stopping && j->gave_way_ns > now - NS_PER_S - 4 * slow_judge_step_ns(j->w))
         return TERM_GAVE_WAY;

@@ -83,7 +83,7 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     if (records_may_be_lost(read->partition, part->offset, !read->reader->is_broker))
         return E_CORRUPT_MESSAGE;
     if (read->reader->is_broker && partition_withholds_offset(read->partition, part->offset))
-        return E_REPLICA_NOT_AVAILABLE;
+        return E_OFFSET_NOT_AVAILABLE; /* unlike FOLLOW_WITHHELD, this says that the leader epochs agree */
     partition_check_if_refetched(read->owner->partitions, read->partition, read->reader->kind->watches,
                                  part->offset);
     const enum err err = records_try_find(read->partition, read->reader->user, part->offset, &limits, &range);

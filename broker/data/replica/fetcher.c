@@ -192,6 +192,7 @@ static bool is_stale_metadata_error(enum err err)
     case E_UNKNOWN_TOPIC_ID:
     case E_UNKNOWN_TOPIC_OR_PARTITION:
     case E_REPLICA_NOT_AVAILABLE:
+    case E_OFFSET_NOT_AVAILABLE:
     case E_INCONSISTENT_TOPIC_ID:
         return true;
     default:

@@ -339,14 +339,14 @@ static bool must_store_epoch(const struct partition *p, const struct FetchRespon
     return in->has_reached_epoch || epochs_latest(log_epochs(p->log)) == p->rep.leader_epoch;
 }
 
-/* Returns true if the leader's response to a probe shows no difference in the leader epochs. Three errors
- * count as well. The leader compares the logs before it meets damage. And if the leader has deleted or
+/* Returns true if the leader's response to a probe shows no difference in the leader epochs. Four errors
+ * count as well. The leader compares the logs before it meets damage, or withholds a gap in its log. And if the leader has deleted or
  * offloaded the offset, there is nothing left to compare. */
 static bool passes_probe(const struct FetchResponse_PartitionData *in, enum err err)
 {
     if (!err)
         return in->diverging_epoch.epoch < 0;
-    return err == E_CORRUPT_MESSAGE || err == E_OFFSET_OUT_OF_RANGE ||
+    return err == E_CORRUPT_MESSAGE || err == E_OFFSET_NOT_AVAILABLE || err == E_OFFSET_OUT_OF_RANGE ||
            err == E_OFFSET_MOVED_TO_TIERED_STORAGE;
 }
 

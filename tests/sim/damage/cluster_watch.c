@@ -53,6 +53,7 @@ static void read_image(struct cluster_watch *v, const struct image *image)
         if (topic)
             p->topic_id = topic->id;
         p->is_leader_witness = now && is_leader_witness(now);
+        p->witnesses = now ? node_set_of(partition_last_elr(now)) : 0;
         p->state = (struct partition_state){0};
         if (now)
             p->state =

@@ -24,6 +24,7 @@ struct viewed_partition {
     char folder[40]; /* such as "/orders-0" */
     struct partition_state state;
     bool is_leader_witness; /* metadata/election/witnesses.h */
+    uint32_t witnesses;
 };
 
 struct cluster_watch {

@@ -391,8 +391,12 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
     tally_add(TALLY_outages_finished_moves, removed != 0);
     if (now.leader > 0 && a->state.replicas && (a->state.leader <= 0 || joined & NODE_BIT(now.leader)))
         assess_election(l, a, now.leader);
-    if (now.leader <= 0 && a->state.leader > 0)
+    if (now.leader <= 0 && a->state.leader > 0) {
         a->leaderless_ns = sim_now(l->s);
+        /* One image may bring both an ISR of the leader alone, and the loss of that leader. */
+        if (l->rules.min_isr == 1 && a->partition->witnesses == NODE_BIT(a->state.leader))
+            a->synced_isr = a->partition->witnesses;
+    }
     if (now.leader > 0 && __builtin_popcount(now.isr) >= l->rules.min_isr) {
         a->replicas[now.leader].led_isr = a->last_isr = now.isr;
         a->replicas[now.leader].is_overruled = false;

@@ -206,7 +206,7 @@ TEST(handover, the_old_leader_may_learn_of_it_late)
 }
 
 /* The end of a move raises the leader epoch, and a change of leader often follows at once. If the old leader learns of both changes
- * late, the new leader still gets its records. */
+ * late, its followers go on fetching, so it commits records, and the new leader has them. */
 TEST(handover, the_old_leader_may_miss_an_epoch_of_its_own)
 {
     struct world w;
@@ -218,7 +218,7 @@ TEST(handover, the_old_leader_may_miss_an_epoch_of_its_own)
     three_nodes_run(&w.nodes, 20);
     elect_preferred_leader(&w);
     three_nodes_run(&w.nodes, LAG_MS);
-    send_record(&w, PRODUCER, 1);
+    send_record(&w, PRODUCER, ACKS_ALL);
     check_response(&w, PRODUCER, 50, E_OK);
     sim_partition_port(w.nodes.sim, OLD_ID, N, 0);
     three_nodes_run(&w.nodes, LAG_MS);

@@ -17,13 +17,14 @@ async function main(port, name) {
     assert.equal((await client.query(`SELECT missing FROM ${name};`)).error.error_code, 40001);
 
     // The first three rows leave the server together. The fourth is inserted while the query runs.
-    const seen = [];
+    const seen = [], calls = [];
     const pushed = await client.streamQuery(`SELECT n FROM ${name} EMIT CHANGES;`, ({ rows, metadata }) => {
         seen.push(...(rows || []).map((row) => row.N));
-        if (seen.length === 3) client.insertInto(name, { k: "d", n: 4 });
-        if (seen.length === 4) client.terminatePushQuery(metadata.queryId);
+        if (seen.length === 3) calls.push(client.insertInto(name, { k: "d", n: 4 }));
+        if (seen.length === 4) calls.push(client.terminatePushQuery(metadata.queryId));
     }, { properties: { "auto.offset.reset": "earliest" } });
     assert.deepEqual([pushed.status, seen], [200, [1, 2, 3, 4]]);
+    await Promise.all(calls); // the query may get the row before the insert's response is there, and disconnect() would cut that off
     await client.disconnect();
 }
 

@@ -249,7 +249,8 @@ static void note_fast_heartbeat(struct msg *call)
     broker_liveness_fast_heartbeat(t->liveness, in, now_ms(t));
     out->lease_ms = (int32_t)broker_liveness_lease_ms(t->liveness, in->broker_id, in->broker_epoch,
                                                       control_quorum_view(control).leader);
-    /* A broker that seems cut off may be replaced without a handover. If it stays, it goes on alone. */
+    /* A broker that seems cut off may lose its leaderships without a handover, so it gets no lease. 0 is no
+     * refusal: a broker that stays leader goes on without a lease after LEASE_PATIENCE_MS. */
     if (out->lease_ms > 0 && health_is_blamed(give_way_health(t->give_way), in->broker_id))
         out->lease_ms = 0;
     if (out->lease_ms > 0)

@@ -82,7 +82,8 @@ void broker_liveness_disconnected(struct broker_liveness *w, int32_t id, int64_t
 void broker_liveness_fast_heartbeat(struct broker_liveness *w, const struct BrokerHeartbeatRequest *in,
                                     int64_t now_ms);
 /* Returns for how long after its last heartbeat the broker won't be fenced (node/lease.h), or 0 if this voter
- * can't promise that. The active controller returns -1 for a broker that it doesn't take for alive. `active_controller` is the node that this voter takes for the active controller, or -1.
+ * can't promise that. The active controller returns -1 for a broker that is unknown, fenced or being fenced.
+ * `active_controller` is the node that this voter takes for the active controller, or -1.
  *
  * The active controller makes that promise to the other brokers. The broker in its own process could be
  * fenced only by the next active controller. So the other voters make the promise to that broker, for as long

@@ -60,7 +60,7 @@ struct following {
      * (stream); -1 if no such request was sent. */
     int64_t sent_offset;
     int8_t failures;    /* the errors since the last good response */
-    int16_t last_error; /* the last of those errors, an enum err */
+    int16_t last_error; /* the newest error, as an enum err; valid only while `failures` is above 0 */
     /* True once the partition has had a response without an error on its current connection (stream). The
      * partition may then move to the leader's steady stream, which has the fetch session and waits for new
      * records. */

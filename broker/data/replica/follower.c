@@ -340,8 +340,8 @@ static bool must_store_epoch(const struct partition *p, const struct FetchRespon
 }
 
 /* Returns true if the leader's response to a probe shows no difference in the leader epochs. Four errors
- * count as well. The leader compares the logs before it meets damage, or withholds a gap in its log. And if the leader has deleted or
- * offloaded the offset, there is nothing left to compare. */
+ * count as well. The leader reports damage, or a gap that it withholds, only after it has found no
+ * difference. And if the leader has deleted or offloaded the offset, there is nothing left to compare. */
 static bool passes_probe(const struct FetchResponse_PartitionData *in, enum err err)
 {
     if (!err)

@@ -20,8 +20,14 @@ struct slice {
     size_t len;
 };
 
-#define SLICE(str) ((struct slice){.p = (uint8_t *)(str), .len = strlen(str)})
-#define SLICE_NULL ((struct slice){0})
+static inline struct slice slice_of_text(const char *text)
+{
+    return (struct slice){.p = (uint8_t *)text, .len = strlen(text)};
+}
+
+/* The slice of a text, without its NUL. The text is evaluated once, and &SLICE("a") is a list of one slice. */
+#define SLICE(text) ((struct slice[]){slice_of_text(text)}[0])
+#define SLICE_NULL  ((struct slice){0})
 
 /* The two arguments with which "%.*s" prints a slice: printf("topic %.*s", STR(name)). STR_HEAD() prints at
  * most `limit` bytes, for text that a client has chosen. Both evaluate the slice twice. */

@@ -93,21 +93,33 @@ const char *setting_shown(struct settings s, enum config_id id, struct arena *a)
     return config_print(config_row(id), has_own ? &own : &s.config->value[id], a);
 }
 
-/* Returns true if `item` is an element of the list. Searching the text is much faster than splitting a long
- * list for each partition of a topic. A match may be only a part of an element, as 1:2 is of 11:2, so the
- * whole element around each match is compared. */
-static bool list_has(struct slice list, struct slice item)
+/* Returns true if the element "partition:broker" has these numbers. As in Kafka, 01:2 is the same as 1:2. */
+static bool is_replica(struct slice element, int32_t partition, int32_t broker)
+{
+    struct slice rest = slice_trim(element);
+    struct slice first;
+    int64_t n;
+
+    return slice_cut(&rest, ':', &first) && slice_int(first, partition, partition, &n) &&
+           slice_int(rest, broker, broker, &n);
+}
+
+/* Searching the text is much faster than splitting a long list for each partition of a topic. A search for
+ * "1:" also finds 11:2, so the whole element around each match is parsed. */
+static bool list_has_replica(struct slice list, int32_t partition, int32_t broker)
 {
     const uint8_t *end = list.p + list.len;
     const uint8_t *at = list.p;
+    char wanted[16];
+    const int len = snprintf(wanted, sizeof(wanted), "%d:", partition);
 
-    while ((at = memmem(at, (size_t)(end - at), item.p, item.len))) {
+    while ((at = memmem(at, (size_t)(end - at), wanted, (size_t)len))) {
         const uint8_t *comma = memrchr(list.p, ',', (size_t)(at - list.p));
         const uint8_t *from = comma ? comma + 1 : list.p;
         struct slice rest = slice_of(from, (size_t)(end - from));
-        struct slice one;
+        struct slice element;
 
-        if (slice_cut(&rest, ',', &one) && slice_eq(slice_trim(one), item))
+        if (slice_cut(&rest, ',', &element) && is_replica(element, partition, broker))
             return true;
         if (!rest.p)
             break;
@@ -116,13 +128,13 @@ static bool list_has(struct slice list, struct slice item)
     return false;
 }
 
-/* The list is "*" or "partition:broker,…". It isn't parsed here, because it was validated when it was set. */
+/* The list was validated when it was set, so it is "partition:broker,…", or a "*" that stands alone. */
 bool setting_names_replica(struct settings s, enum config_id id, int32_t partition, int32_t broker)
 {
     const struct slice list = own_text(s, id);
-    char pair[32];
-    int n = snprintf(pair, sizeof(pair), "%d:%d", partition, broker);
 
     ASSERT(config_row(id)->rules & THROTTLED);
-    return list.p && (list_has(list, SLICE("*")) || list_has(list, slice_of(pair, (size_t)n)));
+    if (!list.p)
+        return false;
+    return memchr(list.p, '*', list.len) || list_has_replica(list, partition, broker);
 }

@@ -457,3 +457,23 @@ TEST(config, directories_have_one_spelling)
     CHECK_EQ(config_find_log_dir(c, SLICE("/b")), -1);
     heap_drop(w.heap);
 }
+
+static bool is_throttled(const char *list, int32_t partition, int32_t broker)
+{
+    const struct config_entry own = {SLICE("leader.replication.throttled.replicas"), SLICE(list)};
+
+    return setting_names_replica(settings_of_entries(NULL, &own, 1), T_leader_replication_throttled_replicas,
+                                 partition, broker);
+}
+
+/* A list of throttled replicas names a replica by its numbers, as in Kafka, so leading zeros make no difference. */
+TEST(config, throttled_replicas_are_compared_as_numbers)
+{
+    CHECK(is_throttled("01:2", 1, 2));
+    CHECK(is_throttled("1:3, 1:002 ,4:2", 1, 2));
+    CHECK(is_throttled("00:0", 0, 0));
+    CHECK(is_throttled(" * ", 1, 2));
+    CHECK(!is_throttled("11:2,101:2,1:20,1:12,1:1,2:1,", 1, 2));
+    CHECK(!is_throttled("10:0,0:1", 0, 0));
+    CHECK(!is_throttled("", 0, 0));
+}

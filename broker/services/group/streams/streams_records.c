@@ -210,6 +210,8 @@ static void apply_member(struct modern_group *mg, struct modern_member *m,
     if (message_copy(&m->streams->arena, type, v, type, &m->streams->stored))
         proto_defaults(type, &m->streams->stored);
     membership_set_instance_id(mg, m, v->instance_id);
+    membership_set_text(mg, &m->client_id, v->client_id);
+    membership_set_text(mg, &m->client_host, v->client_host);
     m->rebalance_timeout_ms = v->rebalance_timeout_ms;
 }
 

@@ -127,8 +127,12 @@ static void finish_step(struct group_world *w)
     list_each (it, &fx->responses_committed)
         request_of(it)->committed = true;
     take_responses(w, &fx->responses_committed);
-    if (fx->events.n > 0)
-        (void)snprintf(w->last_event, sizeof(w->last_event), "%s", fx->events.v[fx->events.n - 1].text);
+    each (event, fx->events) {
+        const struct slice member = event->n_names > 0 ? event->names[0] : SLICE("");
+
+        (void)snprintf(w->last_event, sizeof(w->last_event), "%s", event->text);
+        (void)snprintf(w->last_event_member, sizeof(w->last_event_member), "%.*s", STR(member));
+    }
 }
 
 static void tick(struct group_world *w)

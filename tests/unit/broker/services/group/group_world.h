@@ -46,7 +46,8 @@ struct group_world {
     uint32_t ids;
     struct list requests; /* requests that have their response */
     int sent, responded;
-    char last_event[EVENT_TEXT_BYTES]; /* its text */
+    char last_event[EVENT_TEXT_BYTES];        /* its text */
+    char last_event_member[EVENT_TEXT_BYTES]; /* the member that it names; empty if it names none */
 };
 
 void group_world_init(struct group_world *w);

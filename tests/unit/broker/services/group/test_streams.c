@@ -649,3 +649,23 @@ TEST(streams_group, client_tags_are_a_map)
     CHECK(n_records > 0 && app.w.log_n == n_records);
     group_world_drop(&app.w);
 }
+
+/* The event of a rebalance names the client of the member that has joined, left or fallen silent. */
+TEST(streams_group, events_name_the_client)
+{
+    struct application app;
+
+    application_init(&app, 2);
+    settle(&app, 2);
+    CHECK(strstr(app.w.last_event, "a member joined"));
+    CHECK_STR(app.w.last_event_member, "client client at 127.0.0.1");
+    app.threads[1].epoch = -1;
+    CHECK_OK(beat(&app, &app.threads[1]));
+    CHECK(strstr(app.w.last_event, "a member left"));
+    CHECK_STR(app.w.last_event_member, "client client at 127.0.0.1");
+    group_world_failover(&app.w);
+    group_world_run(&app.w, 2 * SESSION_MS);
+    CHECK(strstr(app.w.last_event, "has no members any more"));
+    CHECK_STR(app.w.last_event_member, "client client at 127.0.0.1");
+    group_world_drop(&app.w);
+}

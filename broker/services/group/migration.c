@@ -109,6 +109,19 @@ static struct slice write_assignment(const struct step *s, struct arena *a, stru
 
 /* ---- To the new protocol ---- */
 
+static const struct refusal HAS_CUSTOM_DATA = {
+    E_GROUP_ID_NOT_FOUND,
+    "The group uses the classic protocol, and can't be upgraded: a member's subscription or assignment is "
+    "malformed, or has the user data of a custom assignor. Switch its members to one of Kafka's assignors "
+    "first."};
+static const struct refusal SHARES_A_PARTITION = {
+    E_GROUP_ID_NOT_FOUND, "The group uses the classic protocol, and can't be upgraded: its assignor has "
+                          "given a partition to two members. "
+                          "Switch its members to one of Kafka's assignors first."};
+static const struct refusal HAS_TOO_MANY_TOPICS = {
+    E_GROUP_ID_NOT_FOUND, "The group uses the classic protocol, and can't be upgraded: its members subscribe "
+                          "to more topics than a group of the new protocol may have."};
+
 bool migration_may_upgrade(const struct groups *gs, const struct group *g)
 {
     if (!gs->config.upgrade || g->type != &classic_type)
@@ -143,39 +156,40 @@ static bool to_consumer_member(struct step *s, const struct group *g, struct sli
 }
 
 /* Adds the records that convert a classic group. The members keep their partitions and their generation.
- * Returns false if a subscription or an assignment can't be read, or if there are too many topics for a
- * consumer group. */
-static bool record_upgrade(struct step *s, struct group *g)
+ * After a refusal, the caller must discard the records. */
+static struct refusal record_upgrade(struct step *s, struct group *g)
 {
     struct slice protocol = group_choose_protocol(g);
     size_t weight = 0;
     size_t subscriptions = 0;
     struct map lists; /* the distinct subscriptions so far; members that share one add its weight only once */
-    bool ok = true;
+    struct refusal why = NO_REFUSAL;
 
     map_init(&lists, s->gs->heap, s->gs->seed);
     map_each (struct member, m, &g->classic.members) {
         struct modern_member converted;
-        ok = to_consumer_member(s, g, protocol, m, &converted);
-        if (ok) {
-            if (!map_put(&lists, topic_names_key(&s->fx->arena, &converted.own), m))
-                weight += topic_names_weight(&converted.own);
-            subscriptions += (size_t)converted.own.n;
-            ok = limits_allow_topics(NULL, weight, subscriptions);
-        }
-        if (!ok)
+        if (!to_consumer_member(s, g, protocol, m, &converted)) {
+            why = HAS_CUSTOM_DATA;
             break;
+        }
+        if (!map_put(&lists, topic_names_key(&s->fx->arena, &converted.own), m))
+            weight += topic_names_weight(&converted.own);
+        subscriptions += (size_t)converted.own.n;
+        if (!limits_allow_topics(NULL, weight, subscriptions)) {
+            why = HAS_TOO_MANY_TOPICS;
+            break;
+        }
         consumer_record_member(s, g->id, &converted);
         consumer_record_target(s, g->id, converted.id, converted.assigned);
         consumer_record_current(s, g->id, &converted);
     }
     map_drop(&lists);
-    if (!ok)
-        return false;
+    if (why.err)
+        return why;
     /* The generation becomes the group's epoch. The joining member's heartbeat then begins the next epoch. */
     consumer_record_group(s, g->id, g->classic.generation, 0);
     membership_record_target_epoch(s, &consumer_type, g->id, g->classic.generation, 0);
-    return true;
+    return NO_REFUSAL;
 }
 
 /* A classic group's leader may give a partition to several members. Kafka can't load a consumer group like
@@ -188,25 +202,16 @@ static bool has_shared_partition(const struct modern_group *mg)
     return false;
 }
 
-static const struct refusal HAS_CUSTOM_DATA = {
-    E_GROUP_ID_NOT_FOUND,
-    "The group uses the classic protocol, and can't be upgraded: a member's subscription or assignment is "
-    "malformed, or has the user data of a custom assignor. Switch its members to one of Kafka's assignors "
-    "first."};
-static const struct refusal SHARES_A_PARTITION = {
-    E_GROUP_ID_NOT_FOUND, "The group uses the classic protocol, and can't be upgraded: its assignor has "
-                          "given a partition to two members. "
-                          "Switch its members to one of Kafka's assignors first."};
-
 void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
 {
     struct step_effects *fx = s->fx;
 
     classic_record_end(s, g);
     const int32_t first = fx->records.n;
-    if (!record_upgrade(s, g)) {
+    const struct refusal why = record_upgrade(s, g);
+    if (why.err) {
         fx->records.n = 0;
-        consumer_refuse_heartbeat(s, r, HAS_CUSTOM_DATA);
+        consumer_refuse_heartbeat(s, r, why);
         return;
     }
     /* The real group changes only after the append. So apply the records to a temporary group, and decide the

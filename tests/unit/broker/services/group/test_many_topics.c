@@ -2,6 +2,8 @@
 #include "broker/services/group/group_internal.h"
 #include "group_world.h"
 #include "proto/schema/ConsumerGroupHeartbeat.h"
+#include "proto/schema/ConsumerProtocolSubscription.h"
+#include "proto/schema/JoinGroup.h"
 
 static struct slice name_of(struct arena *a, const char *prefix, int i)
 {
@@ -9,7 +11,8 @@ static struct slice name_of(struct arena *a, const char *prefix, int i)
 }
 
 /* The member subscribes to n topics, from number `first` on. With n == 0 it leaves. */
-static int16_t subscribe(struct group_world *w, int member, int first, int n)
+static const struct ConsumerGroupHeartbeatResponse *send_subscription(struct group_world *w, int member,
+                                                                      int first, int n)
 {
     struct ConsumerGroupHeartbeatRequest *in = proto_new(&ConsumerGroupHeartbeatRequest_type, &w->arena, 1);
 
@@ -22,8 +25,12 @@ static int16_t subscribe(struct group_world *w, int member, int first, int n)
     in->subscribed_topic_names.n = n;
     for (int i = 0; i < n; i++)
         in->subscribed_topic_names.v[i] = name_of(&w->arena, "t", first + i);
-    return GROUP_OUT(group_world_send(w, API_ConsumerGroupHeartbeat, 1, in), ConsumerGroupHeartbeat)
-        ->error_code;
+    return GROUP_OUT(group_world_send(w, API_ConsumerGroupHeartbeat, 1, in), ConsumerGroupHeartbeat);
+}
+
+static int16_t subscribe(struct group_world *w, int member, int first, int n)
+{
+    return send_subscription(w, member, first, n)->error_code;
 }
 
 /* The total size of a group's distinct subscriptions is limited. Members with identical subscriptions count once. */
@@ -42,6 +49,49 @@ TEST(group_topics, distinct_subscriptions_are_limited)
     CHECK_EQ(subscribe(&w, 3, 4 * N, N), 0);
     CHECK_EQ(subscribe(&w, 3, 0, 0), 0);
     CHECK_EQ(subscribe(&w, 4, 1, N), 0);
+    group_world_drop(&w);
+}
+
+/* A new member of the classic protocol joins with n topics, from number `first` on. */
+static void join_classic(struct group_world *w, int first, int n)
+{
+    struct JoinGroupRequest *in = proto_new(&JoinGroupRequest_type, &w->arena, 1);
+    struct ConsumerProtocolSubscription subscription;
+    struct bytes b;
+
+    proto_defaults(&ConsumerProtocolSubscription_type, &subscription);
+    subscription.topics.v = arena_array(&w->arena, struct slice, n);
+    subscription.topics.n = n;
+    for (int i = 0; i < n; i++)
+        subscription.topics.v[i] = name_of(&w->arena, "t", first + i);
+    bytes_init(&b, w->heap);
+    bytes_add(&b, "\0\0", 2); /* the subscription's version */
+    CHECK_OK(proto_encode(&ConsumerProtocolSubscription_type, 0, &subscription, &b, NULL));
+    in->group_id = SLICE("g");
+    in->protocol_type = SLICE("consumer");
+    in->session_timeout_ms = in->rebalance_timeout_ms = 10000;
+    PROTO_ARRAY_NEW(&w->arena, JoinGroupRequest_JoinGroupRequestProtocol, in->protocols, 1);
+    in->protocols.v[0].name = SLICE("range");
+    in->protocols.v[0].metadata = arena_copy(&w->arena, bytes_slice(&b));
+    bytes_drop(&b);
+    (void)group_world_send(w, API_JoinGroup, 3, in);
+}
+
+/* If a classic group has too many topics for the new protocol, the refusal of its upgrade says so, and doesn't blame the assignor. */
+TEST(group_topics, a_refused_upgrade_names_the_limit_on_topics)
+{
+    enum { N = 40000, MEMBERS = 5 };
+    struct group_world w;
+
+    group_world_init(&w);
+    w.config.upgrade = true;
+    groups_configure(w.groups, &w.config);
+    for (int i = 0; i < MEMBERS; i++)
+        join_classic(&w, i * N, N);
+    const struct ConsumerGroupHeartbeatResponse *out = send_subscription(&w, MEMBERS, 0, 1);
+    CHECK_EQ(out->error_code, err_wire(E_GROUP_ID_NOT_FOUND));
+    CHECK(strstr(arena_str(&w.arena, out->error_message), "subscribe to more topics"));
+    CHECK_EQ(group_find(w.groups, SLICE("g"))->classic.members.count, MEMBERS);
     group_world_drop(&w);
 }
 

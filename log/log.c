@@ -235,6 +235,7 @@ void log_abandon(struct log *log)
 {
     struct heap *h = log->env->heap;
 
+    ASSERT(log->syncs_n == 0); /* log_sync_end() would use the freed log */
     log_clear(log);
     log_leave_owner(log);
     list_remove(&log->link);

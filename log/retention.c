@@ -192,6 +192,7 @@ int log_retention_used(const struct log *log, int64_t offset, int64_t now_ms)
     const struct segment *s = log_segment_at(log, max(offset, log->start));
     int64_t later_bytes = 0;
 
+    ASSERT(!c->tiered); /* the local segments say nothing about the retention of a tiered log */
     if (!c->cleanup_delete || !s)
         return 0;
     /* retention.bytes deletes a segment when the later segments alone reach the limit. */

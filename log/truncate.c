@@ -518,6 +518,7 @@ enum err log_rename(struct log *log, const char *name)
     char *to = path_join(env->heap, log->dir->path, name);
     enum err err = log_unavailable(log);
 
+    ASSERT(log->syncs_n == 0); /* a sync would go on using the old paths */
     for (uint32_t i = 0; i < log->segments_n; i++)
         segment_files_close(log->segments[i]);
     if (!err && log->dir_exists)

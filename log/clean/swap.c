@@ -62,6 +62,7 @@ static enum err on_segments_installed(struct log_task *task, enum err err);
 enum err log_task_swap(struct log_task *task, struct log_swap *swap)
 {
     ASSERT(swap->fresh_n > 0);
+    ASSERT(swap->fresh[0]->log == task->view);
     task->swap = swap;
     return log_task_continue(task, seal_segments, switch_segments);
 }

@@ -137,7 +137,9 @@ struct repair *repair_new(struct log *log, const struct repair_order *order)
 
     ASSERT(order->offsets.first < order->offsets.end);
     ASSERT(order->method != REPAIR_COPY || order->n_sources == 1);
+    ASSERT(order->method == REPAIR_COPY || !order->accepts_kafka);
     ASSERT(order->method == REPAIR_MATCH || !order->prefers_sources);
+    ASSERT(order->method == REPAIR_FILL || !order->accepts_diverged);
     ASSERT(order->method == REPAIR_FILL || range_is_empty(order->skip));
     *r = (struct repair){.heap = log->env->heap, .order = *order, .lacking_end = INT64_MAX};
     bytes_init(&r->batch, r->heap);

@@ -102,6 +102,7 @@ void snapshots_on_written(struct snapshots *s, bool good)
 {
     struct image *image = s->held;
 
+    ASSERT(s->held && s->fetch.state == FETCH_NONE); /* one snapshot is written or fetched at a time */
     s->held = NULL;
     s->postponed = !good;
     s->due_ns = good ? 0 : loop_now(s->env->control) + (int64_t)POSTPONE_MS * NS_PER_MS;
@@ -197,6 +198,8 @@ static void on_piece_written(struct msg *call)
     struct storage_piece *p = container_of(call, struct storage_piece, call);
     struct snapshots *s = container_of(p, struct snapshots, fetch.piece);
 
+    ASSERT(s->fetch.state == FETCH_WRITING || s->fetch.state == FETCH_CANCELLED);
+    ASSERT(!s->held);
     p->at += (int64_t)p->bytes.len;
     heap_free(s->env->heap, p->bytes.p);
     const bool has_become_useless = p->last && !is_snapshot_needed(s, s->fetch.index, p->id);

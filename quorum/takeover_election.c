@@ -168,6 +168,7 @@ void election_postpone(struct takeover_election *e, int64_t now_ms)
 
 void election_resign(struct takeover_election *e, int64_t now_ms)
 {
+    ASSERT(e->own.leads);
     enter_epoch(e, e->own.epoch, false);
     e->attempts = ATTEMPTS_MAX;
     election_postpone(e, now_ms);
@@ -175,6 +176,7 @@ void election_resign(struct takeover_election *e, int64_t now_ms)
 
 static void vote_for(struct takeover_election *e, int32_t node, int64_t now_ms)
 {
+    ASSERT(e->may_vote && e->own.voted < 0); /* rule 2 */
     e->own.voted = node;
     e->may_vote = false;
     election_postpone(e, now_ms);

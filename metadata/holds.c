@@ -1,4 +1,5 @@
 #include "metadata/holds.h"
+#include "base/check.h"
 #include "base/text/text.h"
 #include "metadata/balancing.h"
 #include "proto/records/ConfigRecord.h"
@@ -134,6 +135,7 @@ static void begin_hold(struct hold_changes *c, struct hold h)
         if (c->holds.v[i].kind != HOLD_BROKER || c->holds.n - i >= HOLDS_MAX)
             vector_remove(&c->holds, i, 1);
     *vector_add(c->out->work, &c->holds) = (struct hold){.kind = HOLD_ALL_TOPICS, .begin_ms = h.begin_ms};
+    ASSERT(c->holds.n <= HOLDS_MAX);
 }
 
 static struct broker_share *find_or_add_share(struct hold_changes *c, int32_t broker)

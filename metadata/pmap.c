@@ -294,6 +294,7 @@ void pmap_put(struct pmap *m, struct free_list *fl, struct pval *v)
     struct slice key = m->kind->key(v);
     struct pnode **at = &m->root;
 
+    ASSERT(v->refs > 0); /* the map takes over one of the references */
     m->bytes += value_size(m, v);
     make_root_insertable(m, fl, key);
     for (;;) {

@@ -85,6 +85,9 @@ void replay_tier(struct image *i, struct free_list *fl, const struct meta_record
     const struct TierRecord *from = &r->tier;
     struct image_tier *t = heap_alloc(fl->heap, sizeof(*t) + from->catalog.len);
 
+    /* refuse_tier() has checked invariants 2 and 3 of tiers.h. */
+    ASSERT(0 <= from->start && from->start <= from->end);
+    ASSERT((from->catalog.len > 0) == (from->start < from->end));
     *t = (struct image_tier){.ref.refs = 1,
                              .topic = from->topic_id,
                              .index = from->partition_id,

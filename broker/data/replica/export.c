@@ -161,6 +161,8 @@ static enum err read_next(struct batch_export *e)
  * list the aborted transactions, and its range is then replaced. */
 static enum err start_read(struct batch_export *e, const struct partition *p)
 {
+    ASSERT(log_is_verified(p->log) || e->has_own_checksum); /* invariant 2 */
+
     const struct stretch *s = &e->survey.of;
     const int64_t left = s->after.size - e->survey.seen.size;
     struct log_range *range = &e->reader.range;

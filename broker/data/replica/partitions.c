@@ -275,6 +275,8 @@ struct partitions *partitions_new(struct serving_loop *owner)
 void partitions_attach(struct partitions *ps, const struct replica_hooks *hooks)
 {
     ASSERT(ps->hooks.n < HOOKS_MAX);
+    each_value (attached, ps->hooks)
+        ASSERT(!attached->retention_end || !hooks->retention_end); /* only the first would be asked */
     ps->hooks.v[ps->hooks.n++] = hooks;
 }
 

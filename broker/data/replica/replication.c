@@ -182,6 +182,7 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
     to = max(to, tiered);
     if (to <= r->hw)
         return false;
+    ASSERT(to <= r->end); /* rule 1 */
     r->hw = to;
     return true;
 }

@@ -178,6 +178,7 @@ static void begin_checkpoint(struct timer *t)
     const bool is_regular = d->due && d->due <= loop_now(d->all->first->loop);
 
     ASSERT(!d->running && !d->stopped);
+    ASSERT(!is_regular || (d->is_started && !d->started)); /* rule 2 of log_storage.h */
     if (is_regular)
         d->due = 0;
     d->running = true;

@@ -38,6 +38,7 @@ struct tier_plan partition_plan_tier(const struct partition *p)
                                      .last_stable = partition_last_stable(p),
                                      .now_ms = io_wall_ms(p->all->io)};
 
+    ASSERT(!log_is_lent(p->log)); /* a lent log shows no segments */
     if (facts.tier)
         log_list_extents(p->log, facts.tier->end, p->all->heap, &segments);
 

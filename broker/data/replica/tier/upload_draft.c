@@ -186,6 +186,7 @@ enum err tier_draft_rewind(struct tier_draft *d, struct bucket_call *c, int64_t 
 
 void tier_draft_begin_run(struct tier_draft *d)
 {
+    ASSERT(d->n_undecided == 0); /* the run before has found all its markers */
     pack_begin_run(d->pack, d->catalog.topic, d->catalog.partition, 0, d->catalog.end);
 }
 

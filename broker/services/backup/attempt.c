@@ -1,5 +1,6 @@
 /* The stages of an attempt, in the order in which they run. attempt.h has the picture. A stage that must wait
  * sets a->stage to its successor, and returns what owner.c has to provide first. */
+#include "base/check.h"
 #include "base/trace.h"
 #include "broker/services/backup/attempt_internal.h"
 #include "config/topic_config.h"
@@ -96,6 +97,7 @@ static void fill_survey(const struct attempt *a, struct attempt_leader *leader, 
 static enum attempt_need send_step(struct attempt *a, enum cut_step step,
                                    enum attempt_need (*then)(struct attempt *a))
 {
+    ASSERT(step != CUT_HOLD || !has_problem(a)); /* invariant 1 */
     each (leader, a->leaders) {
         attempt_reset_call(leader, API_BackupCut, CUT_TIMEOUT_MS);
         /* A broker that has failed may still hold its commits and removals, so it gets CUT_END. */
@@ -383,6 +385,8 @@ static bool write_to_bucket(struct attempt *a, enum object_kind kind)
                                   .metadata = a->metadata,
                                   .deadline = a->began_ns + attempt_grace_ms(a) / 2 * NS_PER_MS};
 
+    /* A point has confirmed metadata, and is partial only where that is allowed. */
+    ASSERT(kind == OBJECT_DRAFT || (a->is_cut_confirmed && !must_give_up(a)));
     if (draft_publish(a->draft, &a->bucket, &p) == E_OK)
         return true;
     /* The bucket's error replaces any earlier problem, because the uploads are now forgotten. */

@@ -6,8 +6,8 @@
 enum {
     REFUSED_BACKOFF_MS = 500, /* rule 7: the first back-off after a refusal, which doubles */
     REFUSED_BACKOFF_MAX_MS = 4000,
-    PROBATION_LAG_SHARE = 100, /* rule 6 */
-    CONFIRMING_FETCHES = 2     /* see replication_confirm_end() */
+    PROBATION_LAG_SHARE = 10, /* rule 6 */
+    CONFIRMING_FETCHES = 2    /* see replication_confirm_end() */
 };
 
 /* A time that is longer ago than any lag limit, and that can be subtracted without an overflow. */

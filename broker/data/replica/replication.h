@@ -31,9 +31,9 @@
  *    its epoch.
  * 6. A follower that the controller has removed from the ISR, or refused to add, is probably unhealthy
  *    (metadata/decide/change.h). After a back-off, the high watermark waits for such a follower to join only
- *    if the follower's lag is less than 1/100 of the time since the back-off ended. For example, one second
- *    after the back-off, the lag must be below 10 ms. So a quick follower soon joins a busy leader, and a
- *    slow follower seldom holds up writes.
+ *    if the follower's lag is less than a tenth of the time since the back-off ended. For example, a
+ *    follower that lags by 2 s is awaited from 20 s after the back-off on. So a follower that the controller
+ *    keeps refusing seldom holds up writes, and a follower that is only slow is back within a minute.
  * 7. A change that the controller has refused is proposed again after a back-off that doubles, or when the
  *    partition has changed.
  * 8. A follower that the controller has taken out of the ISR stays a witness until the leader has proposed an

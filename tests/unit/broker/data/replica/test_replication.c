@@ -247,10 +247,16 @@ TEST(replication, a_removed_follower_can_join_a_busy_leader_later)
     CHECK(ms_until_proposed(10) < 5000);
 }
 
-/* A removed follower whose disk takes seconds doesn't hold up the writes again for a long time. */
+/* A removed follower whose disk takes seconds holds up the writes for less than a tenth of the time. */
 TEST(replication, a_slow_follower_seldom_holds_back_the_high_watermark)
 {
-    CHECK(ms_until_proposed(5000) > 100 * 5000);
+    CHECK(ms_until_proposed(5000) > 10 * 5000);
+}
+
+/* With log.durable and slow syncs, a healthy follower needs two seconds for each fetch. It is back in the ISR within a minute. */
+TEST(replication, a_slow_follower_joins_a_busy_leader_within_a_minute)
+{
+    CHECK(ms_until_proposed(2000) < 60000);
 }
 
 /* A refused follower is proposed less and less often, and holds back nothing in between. */

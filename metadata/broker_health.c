@@ -523,6 +523,13 @@ bool health_is_blamed(const struct broker_health *all, int32_t broker)
     return b && b->is_blamed && b->n_accepted > 0;
 }
 
+bool health_is_busy(const struct broker_health *all, int32_t broker)
+{
+    const struct broker_report *b = all ? find_broker(all, broker) : NULL;
+
+    return b && b->is_busy;
+}
+
 enum cut_wait health_cut_wait(const struct broker_health *all, int32_t broker)
 {
     const struct broker_report *b = find_report(all, broker);

@@ -6,7 +6,7 @@
  *
  * A broker that has had too much work to answer fetches says so itself. While such a broker reports that it
  * is *busy*, new reports that it doesn't answer are ignored. Moving its partitions would only add to that
- * work.
+ * work. For the same reason, the controller's own preferred elections give a busy broker no partitions.
  *
  * A *cut* is one broker's report that it can't fetch from another broker. A cut doesn't say which of the two
  * brokers is at fault. So the broker that takes part in more cuts is blamed, and on a tie the broker that
@@ -125,6 +125,7 @@ bool health_has_cut(const struct broker_health *all, int32_t follower, int32_t l
 int health_count_cuts(const struct broker_health *all, int32_t broker);
 /* Returns true if the broker is blamed for a cut that is accepted, and so may lose its leaderships. */
 bool health_is_blamed(const struct broker_health *all, int32_t broker);
+bool health_is_busy(const struct broker_health *all, int32_t broker);
 
 /* Why a cut isn't accepted. BrokerHeartbeat and NodeStatus carry these numbers. */
 enum cut_wait { CUT_WAIT_NONE = 0, CUT_WAIT_BUDGET = 1, CUT_WAIT_MOST_ACCUSED = 2 };

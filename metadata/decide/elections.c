@@ -277,22 +277,25 @@ static bool out_of_balance(const struct elections *s, const struct image_partiti
            (int64_t)share->missed * 100 > (int64_t)percent * share->preferred;
 }
 
-/* Returns true if the partition's preferred leader has registered too recently to get its partitions back. */
-static bool prefers_new_broker(const struct image *tip, const struct image_partition *p,
-                               const struct balance *b)
+/* Returns true if the partition's preferred leader isn't to get its partitions back yet. Either that broker has
+ * only just registered, or it is busy, and would begin to lead long after the old leader has stopped. */
+static bool is_preferred_leader_unready(const struct changer *c, const struct image_partition *p,
+                                        const struct balance *b)
 {
-    const struct image_broker *preferred = image_broker(tip, partition_replicas(p).v[0]);
+    const int32_t id = partition_replicas(p).v[0];
+    const struct image_broker *preferred = image_broker(c->tip, id);
+    const bool is_new = b->new_from_epoch > 0 && preferred && preferred->reg.epoch >= b->new_from_epoch;
 
-    return b->new_from_epoch > 0 && preferred && preferred->reg.epoch >= b->new_from_epoch;
+    return is_new || health_is_busy(c->out->rules->health, id);
 }
 
 /* Returns true if the controller is to try an election of this type in the partition. */
-static bool is_election_due(const struct elections *s, const struct image *tip,
+static bool is_election_due(const struct elections *s, const struct changer *c,
                             const struct image_partition *p, const struct balance *b, enum election type)
 {
     if (type != ELECT_PREFERRED)
         return p->leader == NOBODY;
-    return out_of_balance(s, p, b->percent) && !prefers_new_broker(tip, p, b);
+    return out_of_balance(s, p, b->percent) && !is_preferred_leader_unready(c, p, b);
 }
 
 /* Continues to elect preferred leaders, or unclean leaders, where such an election is due. After b->max new
@@ -302,7 +305,7 @@ static void elect_up_to_limit(struct elections *s, struct changer *c, const stru
 {
     walk_resume(&s->electing, c->tip, c->out);
     for (const struct image_partition *p; (p = walk_next(&s->electing));) {
-        if (!is_election_due(s, c->tip, p, b, type))
+        if (!is_election_due(s, c, p, b, type))
             continue;
         changer_set_topic(c, s->electing.topic);
         if (type == ELECT_UNCLEAN && !c->unclean_allowed)

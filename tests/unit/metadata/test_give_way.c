@@ -16,8 +16,8 @@ static void start(struct cluster *c, const char *min_isr)
     cluster_set(c, CONFIG_BROKER, "", SETTING_MIN_ISR, min_isr);
 }
 
-/* A heartbeat with a report of one letter for each problem: Full, Hanging, Damaged (t-0), Blocks a follower (of t-0), Unverified.
- * A digit is an unreachable leader. */
+/* A heartbeat with a report of one letter for each problem: Full, Hanging, Damaged (t-0), Blocks a follower (of t-0), Unverified,
+ * Overworked (busy). A digit is an unreachable leader. */
 static void report(struct cluster *c, int32_t id, const char *what)
 {
     struct uuid dir = image_broker(ctl_image(c->w.c), id)->reg.dirs.v[0];
@@ -36,6 +36,7 @@ static void report(struct cluster *c, int32_t id, const char *what)
         beat.hanging_log_dirs.n += *what == 'H';
         beat.damaged_replicas.n += *what == 'D' || *what == 'B';
         beat.unverified_replicas.n += *what == 'U';
+        beat.busy |= *what == 'O';
         if (*what >= '1' && *what <= '9')
             leaders[beat.unreachable_leaders.n++] = *what - '0';
     }
@@ -598,5 +599,21 @@ TEST(give_way, the_pause_outlasts_the_accusations)
     c.now_ms += 10000;
     accuse(&c, "4");
     CHECK(cluster_give_way(&c).leaders > 800);
+    cluster_stop(&c);
+}
+
+/* A busy broker would leave its partitions without a leader that answers, so it gets them back only when it is no longer busy. */
+TEST(give_way, a_busy_broker_gets_its_partitions_back_later)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    report(&c, 1, "F");
+    CHECK_STR(give_way(&c), "1 2 3/2 3 L2 E1");
+    report(&c, 1, "O");
+    CHECK_OK(cluster_propose(&c, "231"));
+    CHECK_EQ(elect_preferred_leaders(&c), 0);
+    report(&c, 1, "");
+    CHECK_EQ(elect_preferred_leaders(&c), 1);
     cluster_stop(&c);
 }

@@ -36,6 +36,13 @@ void control_submit(struct control *c, struct ctl_request *r)
     control_schedule_turn(c);
 }
 
+static void on_observer_fetch(void *arg, int32_t node)
+{
+    const struct control *c = arg;
+
+    controller_tasks_note_message(c->tasks, node);
+}
+
 static void on_submit(void *arg, struct ctl_request *r)
 {
     control_submit(arg, r);
@@ -166,7 +173,7 @@ struct control *control_start(struct node *node, const struct control_settings *
     c->channel = controller_channel_new(node, c->loop);
     c->forwarding = controller_channel_new(node, c->loop);
     c->liveness = liveness_client_new(node, c->loop, &liveness_ops);
-    c->observers = observers_new(node, c->loop);
+    c->observers = observers_new(node, c->loop, on_observer_fetch, c);
     c->tasks = controller_tasks_new(node, c->loop, &tasks_ops);
     c->rules.health = controller_tasks_health(c->tasks);
     c->rules.logs = controller_tasks_logs(c->tasks);

@@ -283,6 +283,7 @@ static bool on_message(void *arg, int32_t node, struct slice bytes)
 {
     const struct control *c = arg;
 
+    controller_tasks_note_message(c->tasks, node);
     return quorum_deliver(c->quorum, node, bytes);
 }
 

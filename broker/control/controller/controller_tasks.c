@@ -202,6 +202,11 @@ void controller_tasks_set_own_epoch(struct controller_tasks *t, int64_t epoch)
     broker_liveness_set_own_epoch(t->liveness, epoch);
 }
 
+void controller_tasks_note_message(struct controller_tasks *t, int32_t node)
+{
+    broker_liveness_other_message(t->liveness, node, now_ms(t));
+}
+
 void controller_tasks_before_decision(struct controller_tasks *t, const struct control_call *call)
 {
     if (call->handler->key == API_BrokerRegistration) {

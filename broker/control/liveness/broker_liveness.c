@@ -237,6 +237,14 @@ void broker_liveness_fast_heartbeat(struct broker_liveness *w, const struct Brok
     b->silent = false;
 }
 
+void broker_liveness_other_message(struct broker_liveness *w, int32_t id, int64_t now_ms)
+{
+    struct known_broker *b = broker_find(w, id);
+
+    if (b)
+        liveness_note_message(&b->evidence, running_ms(w, now_ms));
+}
+
 int64_t broker_liveness_lease_ms(const struct broker_liveness *w, int32_t id, int64_t epoch,
                                  int32_t active_controller)
 {

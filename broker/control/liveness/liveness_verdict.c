@@ -10,10 +10,17 @@ int64_t liveness_session_ms(const struct liveness_evidence *l, const struct live
     return max(missed_ms, rules->session_min_ms);
 }
 
+void liveness_note_message(struct liveness_evidence *l, int64_t now_ms)
+{
+    const bool are_heartbeats_late = l->interval_ms > 0 && now_ms - l->heard_ms > 2 * (int64_t)l->interval_ms;
+
+    if (are_heartbeats_late)
+        l->lossy_until_ms = now_ms + LIVENESS_LOSSY_MS;
+}
+
 void liveness_note_fast_heartbeat(struct liveness_evidence *l, int32_t interval_ms, int64_t now_ms)
 {
-    if (l->interval_ms > 0 && now_ms - l->heard_ms > 2 * (int64_t)l->interval_ms)
-        l->lossy_until_ms = now_ms + LIVENESS_LOSSY_MS;
+    liveness_note_message(l, now_ms);
     l->heard_ms = now_ms;
     l->interval_ms = interval_ms;
 }

@@ -16,8 +16,8 @@ enum {
     /* A broker that sends fast heartbeats (frequent ones that only say that its process runs) loses its
      * session after missing this many of them in a row. */
     LIVENESS_MISSED_MAX = 5,
-    /* A fast heartbeat that comes after two missed ones shows that the broker's link loses packets, and that TCP
-     * may soon need longer to repeat one. So the broker's short session is doubled for this long. */
+    /* If a message of a broker arrives while two of its fast heartbeats are missing, the broker's link loses
+     * packets, and TCP may need long to repeat one. So the broker's short session is doubled for this long. */
     LIVENESS_LOSSY_MS = 10000,
     /* For how long after a broker's last full heartbeat its fast heartbeats alone keep the broker alive. If
      * the broker's session timeout is longer, that timeout applies instead. A full heartbeat carries the
@@ -54,6 +54,9 @@ struct liveness_rules {
  * rules->session_ms. */
 int64_t liveness_session_ms(const struct liveness_evidence *l, const struct liveness_rules *rules);
 
+/* Updates the evidence for any message from the broker's node that has arrived now. The message may come from a
+ * newer process, so it only lengthens the session, and is no heartbeat. */
+void liveness_note_message(struct liveness_evidence *l, int64_t now_ms);
 /* Updates the evidence for a fast heartbeat that has arrived now, and that names this interval. */
 void liveness_note_fast_heartbeat(struct liveness_evidence *l, int32_t interval_ms, int64_t now_ms);
 

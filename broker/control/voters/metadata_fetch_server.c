@@ -10,6 +10,8 @@ struct known {
 struct observers {
     struct node *node;
     struct loop *control;
+    void (*on_fetch)(void *arg, int32_t node);
+    void *arg;
     struct quorum *quorum; /* NULL: not open yet */
     struct list waiting;   /* struct observer_fetch */
     int n_reading;
@@ -50,6 +52,7 @@ static bool record_observer_progress(struct observers *f, const struct observer_
 {
     if (x->replica < 0) /* a tool, and no node */
         return false;
+    f->on_fetch(f->arg, x->replica);
     if (f->quorum)
         quorum_note_directory(f->quorum, x->replica, &x->directory, DIRECTORY_FROM_FETCH);
     struct known *k = observer_find(f, x);
@@ -256,12 +259,15 @@ void observers_wake(struct observers *f)
 
 /* ---- start and stop ---- */
 
-struct observers *observers_new(struct node *node, struct loop *control)
+struct observers *observers_new(struct node *node, struct loop *control,
+                                void (*on_fetch)(void *arg, int32_t node), void *arg)
 {
     struct observers *f = heap_alloc(node->heap, sizeof(*f));
 
     f->node = node;
     f->control = control;
+    f->on_fetch = on_fetch;
+    f->arg = arg;
     list_init(&f->waiting);
     return f;
 }

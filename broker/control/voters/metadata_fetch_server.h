@@ -50,7 +50,9 @@ struct observer_fetch {
 };
 
 struct observers;
-struct observers *observers_new(struct node *node, struct loop *control);
+/* on_fetch() runs whenever a node's fetch arrives. */
+struct observers *observers_new(struct node *node, struct loop *control,
+                                void (*on_fetch)(void *arg, int32_t node), void *arg);
 /* Begins to answer observers' Fetch requests from the metadata log of the quorum `q`. Fetches that arrive
  * earlier wait until this call. */
 void observers_open(struct observers *f, struct quorum *q);

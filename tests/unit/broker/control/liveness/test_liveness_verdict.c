@@ -60,6 +60,20 @@ TEST(liveness_verdict, a_lossy_link_doubles_the_session_for_a_while)
     CHECK_EQ(liveness_evaluate(&evidence, &rules, 11600).check_at_ms, 12800);
 }
 
+/* A broker whose other messages still arrive while its heartbeats are late gets two sessions. A message from just before a machine
+ * has vanished doesn't delay the fencing. */
+TEST(liveness_verdict, other_messages_show_that_heartbeats_are_only_late)
+{
+    const struct liveness_rules rules = {.grace_ms = 250, .session_ms = 9000, .session_min_ms = 1200};
+    struct liveness_evidence evidence = {.closed_ms = -1, .refused_ms = -1};
+
+    liveness_note_fast_heartbeat(&evidence, 200, 1000);
+    liveness_note_message(&evidence, 1200);
+    CHECK_EQ(liveness_evaluate(&evidence, &rules, 1200).check_at_ms, 2200);
+    liveness_note_message(&evidence, 2100);
+    CHECK_EQ(liveness_evaluate(&evidence, &rules, 2200).check_at_ms, 3400);
+}
+
 /* Only the end of a shortened session names the setting that makes it longer. */
 TEST(liveness_verdict, says_that_a_session_was_shortened)
 {

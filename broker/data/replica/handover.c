@@ -22,9 +22,10 @@
 #include "metadata/topic_name.h"
 
 enum {
-    /* How long the old leader waits for its followers. The partition takes no records meanwhile. This is twice
-     * a broker's session, so a follower that stalls either catches up, or is fenced and can't become leader. */
-    LEADER_WAIT_MS = 2400,
+    /* How long the old leader waits for its followers. The partition takes no records meanwhile. A broker is
+     * fenced after 2.4 s of silence at most, so a follower that stalls either has time to catch up, or is
+     * fenced and can't become leader. */
+    LEADER_WAIT_MS = 2800,
     /* How long a follower waits for the old leader. A leader that gets the metadata much later than the
      * follower has stopped acknowledging records alone by then (rule 5 of broker/node/lease.h). */
     FOLLOWER_WAIT_MS = 3000,

@@ -821,6 +821,40 @@ TEST_EACH(unverified_logs, an_unexplained_gap_replaces_no_records, emptied_leade
     three_nodes_drop(&w);
 }
 
+/* A follower that has crashed and lost its epoch journal checks its leader epochs with the leader. An epoch begins within a gap of the
+ * leader's log. The follower doesn't wait until the leader serves that gap, because the leader waits for the follower to fill the gap. */
+TEST(unverified_logs, a_gap_keeps_no_follower_from_checking_its_epochs)
+{
+    struct three_nodes w;
+
+    three_nodes_init(&w, 1);
+    const struct uuid topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+
+    three_nodes_set(&w, "segment.ms", "1000");
+    three_nodes_set(&w, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(&w, "cleanup.policy", "compact");
+    produce_record(&w, topic, "first", SLICE("v"));
+    CHECK_EQ(three_nodes_reassign(&w, 0, (struct ids){(int32_t[]){1, 2}, 2}), 0);
+    three_nodes_wait_reassigned(&w, 0);
+    three_nodes_run(&w, 1000);
+    produce_record(&w, topic, "second", SLICE("v"));
+    produce_record(&w, topic, "third", SLICE("v"));
+    weir_node_crash(w.v[1], SIM_PROCESS);
+    produce_record(&w, topic, "fourth", SLICE("v")); /* the longer log gets node 0 elected */
+    three_nodes_stop(&w, 0);
+    three_nodes_stop(&w, 2);
+    const int64_t size = stored_bytes(&w, 0);
+
+    CHECK_OK(sim_file_cut(w.sim, 1, SEGMENT(1), 0));
+    CHECK_OK(sim_file_remove(w.sim, 2, "/meta/weir-epoch-journal.0"));
+    CHECK_OK(sim_file_remove(w.sim, 2, "/meta/weir-epoch-journal.1"));
+    three_nodes_remove_files(&w, 1, "recovery-point");
+    start_without_manifests(&w);
+    for (int i = 0; i < 2; i++)
+        check_whole_and_verified(&w, i, size, i == 0);
+    three_nodes_drop(&w);
+}
+
 /* An unverified follower serves no consumer until its leader has found that their logs don't diverge. */
 TEST(unverified_logs, a_follower_serves_no_consumer_before_it_agrees)
 {

@@ -222,8 +222,8 @@ void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw
  * the broker's lease (node/lease.h), and no change of leader may be under way. */
 bool partition_may_acknowledge_alone(const struct partition *p);
 /* Like partition_wait_for_hw(), but the wait also succeeds once partition_may_acknowledge_alone() is true.
- * The wait has no deadline. Without a controller, the broker soon goes on without a lease. With a controller,
- * the wait lasts until the ISR has the records, or this broker has the controller's metadata. */
+ * Without a controller, the broker soon goes on without a lease, so a deadline of less than 10 s is put off.
+ * With a controller, the wait lasts until the ISR has the records, or this broker has the newest metadata. */
 void partition_wait_for_lease(struct partitions *ps, struct partition *p, struct hw_wait *w);
 /* Calls w->done when all live replicas have deleted the records before w->last_offset. */
 void partition_wait_deleted(struct partitions *ps, struct partition *p, struct hw_wait *w);

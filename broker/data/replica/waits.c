@@ -5,7 +5,12 @@
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
 
-enum { LEASE_CHECK_MS = 10 }; /* how often a request that waits for the broker's lease checks that lease */
+enum {
+    LEASE_CHECK_MS = 10, /* how often a request that waits for the broker's lease checks that lease */
+    /* Kafka ignores the timeout of a request with acks=1, so a client may name any. The wait must outlast the
+     * time after which a broker without a controller goes on alone. */
+    LEASE_WAIT_MIN_MS = 2 * LEASE_PATIENCE_MS
+};
 
 static void wait_end(struct hw_wait *w, enum err err)
 {
@@ -18,37 +23,49 @@ static void wait_end(struct hw_wait *w, enum err err)
 
 /* ---- timeouts ---- */
 
-/* Ends the waits that have timed out, and sets the timer to the earliest deadline of the others. For a wait
- * that ends with the lease, the deadline is only the time of the next check. */
+static bool has_got_lease(const struct hw_wait *w)
+{
+    return w->lease_for && partition_may_acknowledge_alone(w->lease_for);
+}
+
+/* Returns when the timer has to look at the wait again. */
+static int64_t next_check(const struct partitions *ps, const struct hw_wait *w)
+{
+    if (!w->lease_for)
+        return w->deadline;
+    return min(w->deadline, loop_now(ps->owner->loop) + LEASE_CHECK_MS * NS_PER_MS);
+}
+
+/* Ends the waits that have timed out or have got their lease, and sets the timer for the others. */
 static void waits_expire(struct timer *t)
 {
     struct partitions *ps = container_of(t, struct partitions, waits.timer);
     const int64_t now = loop_now(ps->owner->loop);
     int64_t next = INT64_MAX;
-    struct list expired;
+    struct list expired, confirmed;
+    struct hw_wait *w;
 
     list_init(&expired);
+    list_init(&confirmed);
     list_each_safe (it, &ps->waits.all) {
-        struct hw_wait *w = container_of(it, struct hw_wait, all);
+        w = container_of(it, struct hw_wait, all);
+        const bool is_confirmed = has_got_lease(w);
 
-        if (w->lease_for && !partition_may_acknowledge_alone(w->lease_for))
-            w->deadline = now + LEASE_CHECK_MS * NS_PER_MS;
-        if (w->deadline > now) {
-            next = min(w->deadline, next);
+        if (!is_confirmed && w->deadline > now) {
+            next = min(next_check(ps, w), next);
             continue;
         }
         list_remove(it);
-        list_add(&expired, it);
+        list_add(is_confirmed ? &confirmed : &expired, it);
     }
     ps->waits.timer_due = next;
     if (next != INT64_MAX)
         timer_set(ps->owner->loop, t, next);
     /* The waits end only now, because their callbacks may begin or end other waits. */
-    while (!list_empty(&expired)) {
-        struct hw_wait *w = list_first(&expired, struct hw_wait, all);
-
-        wait_end(w, w->lease_for ? E_OK : E_REQUEST_TIMED_OUT);
-    }
+    while ((w = list_first(&confirmed, struct hw_wait, all)))
+        wait_end(w, E_OK);
+    while ((w = list_first(&expired, struct hw_wait, all)))
+        wait_end(w, E_REQUEST_TIMED_OUT);
 }
 
 static void timeout_start(struct partitions *ps, struct hw_wait *w)
@@ -56,9 +73,9 @@ static void timeout_start(struct partitions *ps, struct hw_wait *w)
     if (ps->stopping) /* nothing commits any more, so the wait times out at once */
         w->deadline = loop_now(ps->owner->loop);
     list_add(&ps->waits.all, &w->all);
-    if (w->deadline < ps->waits.timer_due) {
-        ps->waits.timer_due = w->deadline;
-        timer_set(ps->owner->loop, &ps->waits.timer, w->deadline);
+    if (next_check(ps, w) < ps->waits.timer_due) {
+        ps->waits.timer_due = next_check(ps, w);
+        timer_set(ps->owner->loop, &ps->waits.timer, ps->waits.timer_due);
     }
 }
 
@@ -116,7 +133,7 @@ void partition_wait_for_lease(struct partitions *ps, struct partition *p, struct
 {
     COVER(leader_waits_for_its_lease);
     w->lease_for = ps->stopping ? NULL : p; /* on a broker that stops, every wait times out at once */
-    w->deadline = loop_now(ps->owner->loop) + LEASE_CHECK_MS * NS_PER_MS;
+    w->deadline = max(w->deadline, loop_now(ps->owner->loop) + LEASE_WAIT_MIN_MS * NS_PER_MS);
     partition_wait_for_hw(ps, p, w);
 }
 

@@ -1,5 +1,7 @@
 /* Tests on whole nodes that a leader which may have been replaced acknowledges no record with acks=1 alone. */
 #include "base/trace.h"
+#include "broker/control/controller/controller_tasks.h"
+#include "metadata/broker_health.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { LEADER = 0, LEADER_ID = LEADER + 1, PAUSE_MS = 3000, PROMPT_MS = 50 };
@@ -168,6 +170,55 @@ TEST(lease, the_followers_confirm_the_leader)
     three_nodes_run(&w.nodes, PAUSE_MS);
     send_record(&w);
     check_response(&w, PROMPT_MS, E_OK);
+    three_nodes_drop(&w.nodes);
+}
+
+/* A leader that was replaced, and whose hanging disk keeps it from learning that, can't confirm a record. The producer's request then times out. */
+TEST(lease, the_wait_for_a_lease_ends_with_the_request_timeout)
+{
+    enum { TIMEOUT_MS = 15000 };
+    struct world w;
+
+    begin(&w, false);
+    three_nodes_run(&w.nodes, 1000);
+    sim_disk_hang(w.nodes.sim, LEADER_ID, "/meta", true);
+    CHECK_EQ(three_nodes_reassign_at(&w.nodes, LEADER + 1, 0, (struct ids){(int32_t[]){2, 3}, 2}), 0);
+    three_nodes_run(&w.nodes, 5000);
+    struct ProduceRequest *in = three_nodes_produce_in(&w.nodes, LEADER, w.topic, 0, 1, 1);
+
+    in->timeout_ms = TIMEOUT_MS;
+    three_nodes_send(&w.nodes, LEADER, in);
+    CHECK(!responds_within(&w, TIMEOUT_MS - 100));
+    check_response(&w, 200, E_REQUEST_TIMED_OUT);
+    sim_disk_hang(w.nodes.sim, LEADER_ID, NULL, false);
+    three_nodes_drop(&w.nodes);
+}
+
+static bool is_leader_blamed(void *arg)
+{
+    struct world *w = arg;
+    struct control *active = w->nodes.v[three_nodes_leader(&w->nodes)]->node->control;
+
+    return health_is_blamed(controller_tasks_health(control_tasks(active)), LEADER_ID);
+}
+
+/* A leader that the controller is about to replace as cut off gets no lease, however long slow disks delay that change. */
+TEST(lease, a_leader_that_seems_cut_off_acknowledges_nothing_alone)
+{
+    const struct sim_range slow_syncs = {1500 * NS_PER_MS, 1500 * NS_PER_MS};
+    struct world w;
+
+    begin(&w, false);
+    for (int id = 1; id <= N; id++)
+        sim_disk_speed(w.nodes.sim, id, &slow_syncs);
+    sim_partition_port(w.nodes.sim, LEADER_ID, N, WEIR_NODE_PORT);
+    CHECK(sim_run(w.nodes.sim, is_leader_blamed, &w, 10 * NS_PER_S));
+    three_nodes_run(&w.nodes, 1300);
+    send_record(&w);
+    CHECK(!responds_within(&w, 1000));
+    for (int id = 1; id <= N; id++)
+        sim_disk_speed(w.nodes.sim, id, &(struct sim_range){0});
+    CHECK(responds_within(&w, 30000));
     three_nodes_drop(&w.nodes);
 }
 

@@ -42,6 +42,17 @@ static const struct log_config *settings_read(struct store *st, struct open_log 
     return o->own_config;
 }
 
+/* Returns how many logs of the directory's backlog are loaded at a time. After a crash, a load waits for about
+ * ten reads and syncs in a row, and hardly computes. On a slow disk, two loads at a time would keep thousands
+ * of replicas out of their ISRs for half an hour. */
+static int backlog_loads_max(const struct store_dir *dir)
+{
+    enum { RECOVERIES_PER_THREAD = 4 };
+    const int64_t threads = config_int(dir->store->owner->config, C_num_recovery_threads_per_data_dir);
+
+    return (int)min(dir->past.clean ? threads : threads * RECOVERIES_PER_THREAD, INT32_MAX);
+}
+
 void store_configure_defaults(struct store *st)
 {
     const struct config *c = st->owner->config;
@@ -49,8 +60,7 @@ void store_configure_defaults(struct store *st)
     topic_log_config(c, st->owner->image, SLICE(""), &st->defaults);
     log_env_set_producer_expiration(st->env, config_int(c, C_producer_id_expiration_ms));
     for (int i = 0; i < st->n_dirs; i++)
-        pool_queue_resize(&st->dirs[i].queues[DIR_BACKLOG],
-                          (int)config_int(c, C_num_recovery_threads_per_data_dir));
+        pool_queue_resize(&st->dirs[i].queues[DIR_BACKLOG], backlog_loads_max(&st->dirs[i]));
     cleaner_configure(st->cleaner);
     scrubber_configure(st->scrubber);
 }
@@ -354,14 +364,13 @@ bool store_load_files_later(struct store *st, const struct stored_partition *s)
     return topic && image_partition(topic, s->index) && store_load_later(st, topic, s->index);
 }
 
-/* Starts the next loads from the directory's backlog, until num.recovery.threads.per.data.dir of them run. A
+/* Starts the next loads from the directory's backlog, until backlog_loads_max() of them run. A
  * partition that the metadata no longer has is skipped. */
 static void start_backlog(struct store_dir *dir)
 {
     struct store *st = dir->store;
 
-    while (dir->n_from_backlog < config_int(st->owner->config, C_num_recovery_threads_per_data_dir) &&
-           !list_empty(&dir->backlog)) {
+    while (dir->n_from_backlog < backlog_loads_max(dir) && !list_empty(&dir->backlog)) {
         struct stored_partition *s = list_first(&dir->backlog, struct stored_partition, backlog);
         const struct image_topic *topic = image_topic_by_name(st->owner->image, s->topic);
 

@@ -71,8 +71,8 @@ bool store_try_load(struct store *st, const struct image_topic *topic, int32_t i
  * `call`, which may be NULL, whether the load has succeeded or not. */
 void store_prepare(struct store *st, const struct image_topic *topic, int32_t index, enum partition_use use,
                    struct msg *call);
-/* Loads the partition in the background, where each directory loads num.recovery.threads.per.data.dir
- * partitions at a time. Returns false if there is no load to wait for. */
+/* Loads the partition in the background, where each directory loads only a few partitions at a time
+ * (num.recovery.threads.per.data.dir). Returns false if there is no load to wait for. */
 bool store_load_later(struct store *st, const struct image_topic *topic, int32_t index);
 /* Completes `call` when none of the store's partitions is being loaded. */
 void store_await_loads(struct store *st, struct msg *call);

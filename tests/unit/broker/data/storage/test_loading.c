@@ -150,6 +150,26 @@ TEST(loading, a_request_overtakes_the_scan)
     node_world_drop(w);
 }
 
+static bool is_backlog_empty(void *arg)
+{
+    return list_empty(&store_of(arg)->dirs[0].backlog);
+}
+
+/* After a power cut, the logs wait for a slow disk side by side. Each of the 100 logs needs 0.7 s here. */
+TEST(loading, a_slow_disk_recovers_many_logs_at_once)
+{
+    struct node_world *w = begin(1, 1);
+
+    fill_topic(w, 100);
+    restart(w);
+    node_world_crash(w, SIM_POWER);
+    sim_disk_slow(w->sim, 1, "/data/0", 100 * NS_PER_MS, SIM_FOREVER);
+    node_world_start(w);
+    CHECK(!is_backlog_empty(w));
+    CHECK(sim_run(w->sim, is_backlog_empty, w, 15 * NS_PER_S));
+    node_world_drop(w);
+}
+
 struct pipelined {
     struct node_world *w;
     const void *in[2];

@@ -14,6 +14,7 @@
  * 5. A manifest gets its name only when all that it describes is on disk, names included.
  * 6. An error that concerns only one log's files ends the sync for that log alone. */
 #include "base/check.h"
+#include "base/dirs_sync.h"
 #include "base/whole_file.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
@@ -330,15 +331,49 @@ static enum err rename_epochs_file(const struct log_sync *sync, const struct syn
     return err == E_NOENT ? E_OK : err;
 }
 
-/* Syncs the partition's directory. If that directory has vanished, a sync of the log directory shows whether
- * the disk still works. */
-static enum err sync_names(const struct log_sync *sync, const struct sync_part *part)
+/* Syncs the directories of `n` logs together. Returns an error that concerns all logs. */
+static enum err sync_directories_of(const struct log_sync *sync, struct sync_part *const *parts, int n)
 {
-    const enum err err = dir_sync(sync->io, part->dir);
+    const char *paths[DIRS_SYNC_MAX];
+    enum err errs[DIRS_SYNC_MAX];
+    enum err err = E_OK;
 
-    if (err == E_NOENT && !part->is_metadata)
-        return dir_sync(sync->io, sync->log_dir);
+    for (int i = 0; i < n; i++)
+        paths[i] = parts[i]->dir;
+    dirs_sync(sync->io, paths, n, errs);
+    for (int i = 0; i < n && !err; i++) {
+        /* If a partition's directory has vanished, a sync of the log directory shows whether the disk still
+         * works. */
+        if (errs[i] == E_NOENT && !parts[i]->is_metadata)
+            errs[i] = dir_sync(sync->io, sync->log_dir);
+        err = confine_error(parts[i], errs[i]);
+    }
     return err;
+}
+
+enum changed_names { ANY_NAME, MANIFEST_NAME };
+
+/* Syncs the directory of each log in which such a name has changed, and that has had no error yet. Stops at an
+ * error that concerns all logs. */
+static enum err sync_directories(const struct log_sync *sync, enum changed_names changed)
+{
+    struct sync_part *parts[DIRS_SYNC_MAX];
+    int n = 0;
+
+    each (part, sync->parts) {
+        const bool has_changed = changed == ANY_NAME ? part->dir != NULL : part->manifest.len > 0;
+
+        if (has_changed && !part->err)
+            parts[n++] = part;
+        if (n < DIRS_SYNC_MAX)
+            continue;
+
+        const enum err err = sync_directories_of(sync, parts, n);
+        if (err)
+            return err;
+        n = 0;
+    }
+    return n > 0 ? sync_directories_of(sync, parts, n) : E_OK;
 }
 
 /* Gives the new manifest its real name. If the disk has lost the temporary file, that is no error, because
@@ -350,13 +385,6 @@ static enum err install_manifest(const struct log_sync *sync, const struct sync_
 
     const enum err err = manifest_install(sync->io, part->dir, part->tip.generation);
     return err == E_NOENT ? E_OK : err;
-}
-
-static enum err sync_manifest_name(const struct log_sync *sync, const struct sync_part *part)
-{
-    if (part->manifest.len == 0)
-        return E_OK;
-    return sync_names(sync, part);
 }
 
 static enum err remove_old_manifests(const struct log_sync *sync, const struct sync_part *part)
@@ -424,7 +452,7 @@ void log_sync_run(struct log_sync *sync)
     if (!err && !small_files_err)
         small_files_err = in_each_directory(sync, rename_epochs_file);
     if (!err)
-        err = in_each_directory(sync, sync_names);
+        err = sync_directories(sync, ANY_NAME);
     if (!err && sync->syncs_log_dir)
         err = dir_sync(sync->io, sync->log_dir);
     if (!err)
@@ -434,7 +462,7 @@ void log_sync_run(struct log_sync *sync)
     if (!err)
         err = in_each_directory(sync, install_manifest);
     if (!err)
-        err = in_each_directory(sync, sync_manifest_name);
+        err = sync_directories(sync, MANIFEST_NAME);
     if (!err)
         err = in_each_directory(sync, remove_old_manifests);
     if (err)

@@ -1,5 +1,6 @@
 /* Files, directories and the lookup of host names. Most of these calls may block, so NET loops don't make
  * them. */
+#include "base/dirs_sync.h"
 #include "base/system/io_uv_system.h"
 #include <dirent.h>
 #include <errno.h>
@@ -283,7 +284,7 @@ static enum err sync_together(struct file *const *v, int n)
         begin_sync_turn(files[i]);
         fds[i] = files[i]->fd;
     }
-    sync_descriptors(fds, n, errs);
+    sync_descriptors(fds, n, OF_FILES, errs);
     for (int i = 0; i < n; i++) {
         if (!errs[i])
             errs[i] = write_backs_check(files[i]->io, fds[i]);
@@ -399,6 +400,31 @@ enum err dir_sync(struct io *io, const char *path)
     enum err err = err_of_sync(err_of_syscall(fsync(fd)));
     close(fd);
     return err;
+}
+
+void dirs_sync(struct io *io, const char *const *paths, int n, enum err *errs)
+{
+    int fds[DIRS_SYNC_MAX];
+    int n_open = 0;
+
+    ASSERT(n <= DIRS_SYNC_MAX);
+    assert_may_block();
+    while (n >= SYNC_TOGETHER_FROM && n_open < n) {
+        fds[n_open] = open(paths[n_open], O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fds[n_open] < 0)
+            break;
+        n_open++;
+    }
+    sync_descriptors(fds, n_open, OF_DIRECTORIES, errs);
+    for (int i = 0; i < n_open; i++) {
+        errs[i] = err_of_sync(errs[i]);
+        close(fds[i]);
+    }
+    /* The next directory gets an attempt of its own, because it may only have lacked a descriptor. */
+    if (n_open < n) {
+        errs[n_open] = dir_sync(io, paths[n_open]);
+        dirs_sync(io, paths + n_open + 1, n - n_open - 1, errs + n_open + 1);
+    }
 }
 
 enum err path_move(struct io *io, const char *from, const char *to)

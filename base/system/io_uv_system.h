@@ -53,10 +53,11 @@ void scheduler_drop(struct scheduler *s, struct heap *heap);
 
 /* ---- files ---- */
 
-/* sync_descriptors() syncs the data of each descriptor, concurrently if the kernel can do that. errs[i] gets
- * the result for fds[i]. */
+/* sync_descriptors() syncs each descriptor, concurrently if the kernel can do that. errs[i] gets the result
+ * for fds[i]. Of a file only the data is synced, and of a directory everything. */
 enum { SYNCS_AT_ONCE = 256 };
-void sync_descriptors(const int *fds, int n, enum err *errs);
+enum descriptor_kind { OF_FILES, OF_DIRECTORIES };
+void sync_descriptors(const int *fds, int n, enum descriptor_kind kind, enum err *errs);
 /* Hints to the kernel to start writing this range of the file to the disk. The call doesn't wait, and doesn't
  * consume a write error that a later call should report. A `len` of 0 means up to the end of the file. */
 void range_start_writing(int fd, int64_t at, int64_t len);

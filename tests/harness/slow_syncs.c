@@ -60,9 +60,13 @@ int sync_file_range(int fd, off64_t at, off64_t len, unsigned flags)
 /* Syncs that are submitted together run at the same time, so they share one delay. */
 static void delay_submitted_syncs(struct iocb **requests, long n)
 {
-    for (long i = 0; i < n; i++)
-        if (requests[i]->aio_lio_opcode == IOCB_CMD_FDSYNC && delay_if_slow((int)requests[i]->aio_fildes))
+    for (long i = 0; i < n; i++) {
+        const int opcode = requests[i]->aio_lio_opcode;
+        const bool is_sync = opcode == IOCB_CMD_FDSYNC || opcode == IOCB_CMD_FSYNC;
+
+        if (is_sync && delay_if_slow((int)requests[i]->aio_fildes))
             return;
+    }
 }
 
 /* weir syncs several files at once with io_submit(), which the C library offers only through syscall(). */

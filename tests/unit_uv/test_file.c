@@ -1,6 +1,8 @@
+#include "base/dirs_sync.h"
 #include "world.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <sched.h>
@@ -268,6 +270,28 @@ TEST(file, directories_are_listed_and_removed)
     CHECK_EQ(path_remove(io, at("d")), E_NOENT);
     CHECK_EQ(path_move(io, at("d"), at("e")), E_NOENT);
     CHECK_EQ(dir_sync(io, at("d")), E_NOENT);
+    io_uv_drop(io);
+}
+
+/* dirs_sync() has a result for each directory, so a missing one doesn't hide the others. */
+TEST(file, each_synced_directory_has_its_own_result)
+{
+    enum { MISSING = 20 };
+    char present[PATH_MAX], missing[PATH_MAX];
+    const char *paths[DIRS_SYNC_MAX];
+    enum err errs[DIRS_SYNC_MAX];
+
+    io = io_uv_new();
+    snprintf(present, sizeof(present), "%s", at("present"));
+    snprintf(missing, sizeof(missing), "%s", at("missing"));
+    CHECK_OK(dir_make(io, present));
+    for (int i = 0; i < DIRS_SYNC_MAX; i++) {
+        paths[i] = i == MISSING ? missing : present;
+        errs[i] = E_IO;
+    }
+    dirs_sync(io, paths, DIRS_SYNC_MAX, errs);
+    for (int i = 0; i < DIRS_SYNC_MAX; i++)
+        CHECK_EQ(errs[i], i == MISSING ? E_NOENT : E_OK);
     io_uv_drop(io);
 }
 

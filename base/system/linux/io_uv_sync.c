@@ -43,23 +43,25 @@ static bool use_context(struct loop *loop)
     return true;
 }
 
-static enum err end_sync(int fd, int error)
+static enum err end_sync(int fd, enum descriptor_kind kind, int error)
 {
-    if (error)
+    if (error && kind == OF_FILES)
         mark_failed_write(fd);
     return err_of_errno(error);
 }
 
 /* Submits the syncs, and waits for them. Returns for how many of the first descriptors the kernel has
  * accepted a sync. The caller must sync the remaining descriptors. */
-static int sync_asynchronously(struct loop *loop, const int *fds, int n, enum err *errs)
+static int sync_asynchronously(struct loop *loop, const int *fds, int n, enum descriptor_kind kind,
+                               enum err *errs)
 {
+    const uint16_t opcode = kind == OF_FILES ? IOCB_CMD_FDSYNC : IOCB_CMD_FSYNC;
     struct iocb requests[SYNCS_AT_ONCE], *pointers[SYNCS_AT_ONCE];
     struct io_event events[SYNCS_AT_ONCE];
 
     for (int i = 0; i < n; i++) {
-        requests[i] = (struct iocb){
-            .aio_data = (uint64_t)i, .aio_lio_opcode = IOCB_CMD_FDSYNC, .aio_fildes = (uint32_t)fds[i]};
+        requests[i] =
+            (struct iocb){.aio_data = (uint64_t)i, .aio_lio_opcode = opcode, .aio_fildes = (uint32_t)fds[i]};
         pointers[i] = &requests[i];
     }
 
@@ -70,19 +72,22 @@ static int sync_asynchronously(struct loop *loop, const int *fds, int n, enum er
 
         ASSERT(got >= 0 || errno == EINTR);
         for (long i = 0; i < got; i++, left--)
-            errs[events[i].data] = end_sync(fds[events[i].data], (int)-events[i].res);
+            errs[events[i].data] = end_sync(fds[events[i].data], kind, (int)-events[i].res);
     }
     return accepted < 0 ? 0 : (int)accepted;
 }
 
-void sync_descriptors(const int *fds, int n, enum err *errs)
+void sync_descriptors(const int *fds, int n, enum descriptor_kind kind, enum err *errs)
 {
     struct loop *loop = loop_current();
     int done = 0;
 
     ASSERT(n <= SYNCS_AT_ONCE);
     if (n > 1 && loop && use_context(loop))
-        done = sync_asynchronously(loop, fds, n, errs);
-    for (int i = done; i < n; i++)
-        errs[i] = end_sync(fds[i], fdatasync(fds[i]) == 0 ? 0 : errno);
+        done = sync_asynchronously(loop, fds, n, kind, errs);
+    for (int i = done; i < n; i++) {
+        const int result = kind == OF_FILES ? fdatasync(fds[i]) : fsync(fds[i]);
+
+        errs[i] = end_sync(fds[i], kind, result == 0 ? 0 : errno);
+    }
 }

@@ -201,7 +201,7 @@ void scheduler_drop(struct scheduler *s, struct heap *heap)
 
 /* ---- files ---- */
 
-void sync_descriptors(const int *fds, int n, enum err *errs)
+void sync_descriptors(const int *fds, int n, enum descriptor_kind kind, enum err *errs)
 {
     for (int i = 0; i < n; i++)
         errs[i] = fsync(fds[i]) == 0 ? E_OK : err_of_errno(errno);

@@ -1,5 +1,6 @@
 /* Implements the file calls of base/io.h on disk.c. Each call is counted, may fail on demand or at random, and takes virtual time. It
  * takes effect at the end of that time, after whatever other loops did meanwhile. */
+#include "base/dirs_sync.h"
 #include "sim_impl.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -516,6 +517,31 @@ enum err dir_sync(struct io *io, const char *path)
     if (!outcome.err)
         disk_sync_dir(disk_of(io), dir);
     return call_end(io, outcome, outcome.err);
+}
+
+/* The directories share one wait. A crash in that wait leaves a random part of them synced. */
+void dirs_sync(struct io *io, const char *const *paths, int n, enum err *errs)
+{
+    const struct host *h = host_of(io);
+    const char *slowest = paths[0];
+
+    ASSERT(n > 0 && n <= DIRS_SYNC_MAX);
+    for (int i = 0; i < n; i++)
+        if (is_below(paths[i], h->slow.below) || is_below(paths[i], h->hang.below))
+            slowest = paths[i];
+    const struct outcome outcome = blocking_call_on(io, slowest, "dirsync", COST_DISK);
+
+    for (int i = 0; i < n; i++) {
+        struct inode *dir = disk_find(disk_of(io), paths[i]);
+        const bool is_too_late = outcome.crash && n > 1 && sim_below(io->s, 2);
+
+        errs[i] = is_below(paths[i], h->broken) ? E_IO : outcome.err;
+        if (!errs[i] && !dir)
+            errs[i] = E_NOENT;
+        if (!errs[i] && !is_too_late)
+            disk_sync_dir(disk_of(io), dir);
+    }
+    (void)call_end(io, outcome, errs[0]);
 }
 
 enum err path_move(struct io *io, const char *from, const char *to)

@@ -8,7 +8,9 @@
  * 2. An opening log stays until its partition is deleted or the broker stops. Only this file and unloading.c
  *    see it.
  * 3. Loads that no request waits for stay in their directory's backlog, and only a few of them are in the
- *    pool at a time. A request takes its partition out of the backlog. */
+ *    pool at a time. A request takes its partition out of the backlog.
+ * 4. After a kill, each log with log.durable needs a sync before it is served. Such a load joins its
+ *    directory's group commit (flush.c), and then runs again. So many logs share their waits for the disk. */
 #include "broker/data/storage/store_internal.h"
 #include "config/topic_config.h"
 
@@ -20,6 +22,9 @@ struct load {
     bool counted;              /* this load counts in store.n_loading */
     struct store_dir *backlog; /* the directory from whose backlog this load came, or NULL */
     struct msg *call;          /* the call of store_prepare(); may be NULL */
+    bool syncs_alone;          /* the job syncs the log itself, instead of leaving that to a group commit */
+    bool has_given_up_turn;    /* the load no longer counts in backlog->n_from_backlog */
+    struct msg flushed;
 };
 
 static struct load *start_load(struct store *st, struct open_log *o, enum dir_work queue);
@@ -246,6 +251,7 @@ static struct load *start_load(struct store *st, struct open_log *o, enum dir_wo
         (struct exclusive_job){.queue = queue, .begin = begin_load, .work = run_load, .done = on_load_done};
     l->store = st;
     l->counted = !o->user;
+    l->syncs_alone = o->user != NULL;
     if (l->counted)
         count_loads(st, 1);
     exclusive_job_start(&l->job, o);
@@ -272,7 +278,7 @@ static enum err run_load(struct exclusive_job *job, struct log *log)
     const struct load *l = container_of(job, struct load, job);
     enum err err = E_OK;
 
-    if (must_sync(log))
+    if (l->syncs_alone && must_sync(log))
         err = log_sync(&log, 1, LOG_SYNC_DATA);
     if (!err && l->use == FOR_APPENDING)
         (void)log_prepare_appends(log);
@@ -296,8 +302,8 @@ static bool lower_recovery_point(struct store *st, const struct open_log *o)
 }
 
 /* Gives a loaded log to its replica, or notes that the load has failed. Returns false if the job has to run
- * again first: to wait for a checkpoint with the lowered recovery point, or because log.durable was set
- * meanwhile. */
+ * again first: to wait for a checkpoint with the lowered recovery point, or because the log needs a
+ * sync. */
 static bool end_opening(struct store *st, struct open_log *o, enum err err)
 {
     const struct stored_partition *s = o->stored;
@@ -316,6 +322,42 @@ static bool end_opening(struct store *st, struct open_log *o, enum err err)
     return true;
 }
 
+/* Lets the next load of the backlog begin, if this load came from there. */
+static void give_up_backlog_turn(struct load *l)
+{
+    struct store_dir *dir = l->backlog;
+
+    if (!dir || l->has_given_up_turn)
+        return;
+    l->has_given_up_turn = true;
+    dir->n_from_backlog--;
+    start_backlog(dir);
+}
+
+static void on_log_flushed(struct msg *call)
+{
+    struct load *l = container_of(call, struct load, flushed);
+
+    exclusive_job_start(&l->job, l->job.open);
+}
+
+/* Runs the load's job again, after a group commit if the log needs a sync (rule 4). If that commit fails, the
+ * job's own sync reports the error. A log keeps files open until its sync, so the job also syncs the log itself
+ * if descriptors are short. */
+static void repeat_load(struct load *l, struct open_log *o)
+{
+    struct store *st = l->store;
+    const bool may_share_sync = !l->syncs_alone && !store_lacks_files(st, o, log_files_awaiting_sync(o->log));
+
+    l->syncs_alone = true;
+    if (!may_share_sync || !must_sync(o->log)) {
+        exclusive_job_start(&l->job, o);
+        return;
+    }
+    store_flush(st, o, call_begin(st->owner->loop, &l->flushed, on_log_flushed));
+    give_up_backlog_turn(l);
+}
+
 static void on_load_done(struct exclusive_job *job, enum err err)
 {
     struct load *l = container_of(job, struct load, job);
@@ -325,15 +367,12 @@ static void on_load_done(struct exclusive_job *job, enum err err)
     const bool was_opening = err != E_CANCELED && o->stored->opening == o;
 
     if (was_opening && !end_opening(st, o, err)) {
-        exclusive_job_start(job, o);
+        repeat_load(l, o);
         return;
     }
     if (l->call)
         loop_return(l->call);
-    if (l->backlog) {
-        l->backlog->n_from_backlog--;
-        start_backlog(l->backlog);
-    }
+    give_up_backlog_turn(l);
     if (l->counted)
         count_loads(st, -1);
     heap_free(st->heap, l);

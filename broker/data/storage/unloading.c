@@ -13,7 +13,10 @@
 
 enum {
     REMOVALS_PER_JOB = 1024,
-    CLOSING_JOBS = 4, /* at a time, for each loop and directory */
+    /* How many jobs close the logs of one directory at a time. The descriptors decide between the two. With
+     * the most, 4,096 logs of each directory wait for the disk together. */
+    CLOSING_JOBS_MIN = 8,
+    CLOSING_JOBS_MAX = 64,
     /* Descriptors for each log that is being closed. It needs fewer, which leaves some for the logs that are
      * still open. */
     FILES_PER_CLOSING = 16,
@@ -121,10 +124,27 @@ void store_set_aside(struct store *st, const struct image_topic *topic, int32_t 
     remove_partition(st, topic, index, SET_ASIDE, note);
 }
 
+/* Returns how many logs of one directory all loops together may close at a time, within the process's file
+ * descriptors. */
+static int closing_logs_max(const struct store *st)
+{
+    return io_files_max(st->io) / FILES_PER_CLOSING / st->n_dirs;
+}
+
+/* Returns how many jobs of all loops may close the logs of one directory at a time. */
+static int closing_jobs_max(const struct store *st)
+{
+    return min(max(closing_logs_max(st) / FINISH_MAX, CLOSING_JOBS_MIN), CLOSING_JOBS_MAX);
+}
+
 void store_close(struct store *st, struct msg *call)
 {
     ASSERT(st->stopping);
     st->closed = call;
+    /* Each job waits for about ten syncs in a row. So the jobs run side by side, or the stop would take longer
+     * with each further job. */
+    for (int i = 0; i < st->n_dirs; i++)
+        pool_queue_resize(&st->dirs[i].queues[DIR_SYNC], closing_jobs_max(st));
     map_each (struct stored_partition, s, &st->partitions)
         if (stored_log(s))
             unload(st, stored_log(s), CLOSE);
@@ -202,14 +222,13 @@ static void schedule_jobs(struct store_dir *dir)
     loop_post(dir->store->owner->loop, &dir->start_unloading, start_jobs);
 }
 
-/* Returns how many logs one job may take. At the stop, all jobs of all loops and directories together must
+/* Returns how many logs one job may take. At the stop, the running jobs of all loops and directories together must
  * stay within the process's file descriptors. */
 static int logs_per_job(const struct store *st)
 {
     if (!st->closed)
         return REMOVALS_PER_JOB;
-    const int affordable =
-        io_files_max(st->io) / FILES_PER_CLOSING / CLOSING_JOBS / st->n_dirs / st->owner->node->serving->n;
+    const int affordable = closing_logs_max(st) / closing_jobs_max(st);
 
     return min(max(affordable, 1), FINISH_MAX);
 }
@@ -219,7 +238,7 @@ static void start_jobs(struct msg *msg)
 {
     struct store_dir *dir = container_of(msg, struct store_dir, start_unloading);
     struct store *st = dir->store;
-    const int jobs_max = st->closed ? CLOSING_JOBS : 1;
+    const int jobs_max = st->closed ? closing_jobs_max(st) : 1;
 
     dir->unloading_posted = false;
     while (!list_empty(&dir->unloading) && dir->n_unload_jobs < jobs_max) {

@@ -129,3 +129,53 @@ TEST(flush, slow_directory_delays_no_other)
     node_run(w, MINUTES_MS);
     end(w);
 }
+
+struct broker_size {
+    const char *loops;
+    int partitions;
+};
+static const struct broker_size BROKER_SIZES[] = {
+    {"num.serving.threads=1", 100}, {"num.serving.threads=1", 2500}, {"num.serving.threads=16", 2500}};
+
+/* A clean stop waits for the same few syncs in a row, however many logs have changed. */
+TEST_LONG_EACH(flush, a_stop_takes_no_longer_with_more_partitions, BROKER_SIZES)
+{
+    enum { SYNCS_IN_A_ROW_MAX = 55 };
+    struct node_world *w = node_world_new(1, 1, &row->loops, 1);
+
+    CHECK_EQ(node_topic(w, "t", row->partitions, NULL, 0), 0);
+    for (int i = 0; i < row->partitions; i++)
+        CHECK_EQ(node_produce(w, "t", i, &RECORD)->error_code, 0);
+    sim_disk_speed(w->sim, 1, &(struct sim_range){QUICK_MS * NS_PER_MS, QUICK_MS * NS_PER_MS});
+    const int64_t began = sim_now(w->sim);
+
+    node_world_stop(w);
+    const int64_t syncs = (sim_now(w->sim) - began) / (QUICK_MS * NS_PER_MS);
+
+    CHECK(syncs <= SYNCS_IN_A_ROW_MAX);
+    node_world_drop(w);
+}
+
+/* After a kill, logs with log.durable share the syncs that they need before they are served. */
+TEST(flush, durable_logs_share_their_syncs_after_a_kill)
+{
+    enum { PARTITIONS = 200 };
+    static const struct node_setting durable[] = {{"log.durable", "true"}};
+    struct node_world *w = begin(1);
+
+    CHECK_EQ(node_topic(w, "t", PARTITIONS, durable, 1), 0);
+    for (int i = 0; i < PARTITIONS; i++)
+        CHECK_EQ(node_produce(w, "t", i, &RECORD)->error_code, 0);
+    node_world_crash(w, SIM_PROCESS);
+    node_world_start(w);
+    sim_disk_speed(w->sim, 1, &(struct sim_range){QUICK_MS * NS_PER_MS, QUICK_MS * NS_PER_MS});
+    node_send(w, 0, 12, WIRE_BUILD(&w->requests[0], Fetch, .topic = "t", .partitions = PARTITIONS));
+    const struct FetchResponse *out = node_wait(w, 0, 30 * QUICK_MS);
+
+    CHECK_EQ(out->responses.v[0].partitions.n, PARTITIONS);
+    each (partition, out->responses.v[0].partitions)
+        CHECK_EQ(partition->high_watermark, 1);
+    for (int i = 0; i < PARTITIONS; i++)
+        CHECK_EQ(log_synced(find_partition(w, "t", i)->log), 1);
+    end(w);
+}

@@ -55,10 +55,13 @@ enum {
      * ms to 3.2 s. */
     DOUBLINGS_MAX = 3,
     /* A new voter catches up in turns. In each turn, it copies what the leader's log had when that turn
-     * began. At first, a turn may take CATCH_UP_MS, and the voter must reach the end of the growing log
-     * within CATCH_UP_TURNS. */
-    CATCH_UP_MS = 5000,
-    CATCH_UP_TURNS = 10
+     * began. The voter must reach the end of the growing log within CATCH_UP_TURNS. */
+    CATCH_UP_TURNS = 80,
+    /* How long a turn may take. In its first turn, a new voter reopens its files with about 15 syncs, and
+     * responds to nothing. That takes 8 s if a sync takes 500 ms. */
+    CATCH_UP_MS = 40000,
+    /* The same for a node that doesn't seem to run, which would only block other changes of the voters. */
+    CATCH_UP_IF_ABSENT_MS = 5000
 };
 
 /* ---- the library's memory ---- */
@@ -172,6 +175,12 @@ int core_catch_up_status(const struct core *c, int32_t server)
     int status;
 
     return raft_catch_up(&c->raft, (raft_id)server, &status) ? RAFT_CATCH_UP_ABORTED : status;
+}
+
+void core_limit_catch_up(struct core *c, bool is_voter_running)
+{
+    raft_set_max_catch_up_round_duration(&c->raft, is_voter_running ? CATCH_UP_MS : CATCH_UP_IF_ABSENT_MS);
+    raft_set_max_catch_up_rounds(&c->raft, CATCH_UP_TURNS);
 }
 
 struct snapshot_id core_position_after(const struct core *c, uint64_t index)
@@ -339,24 +348,6 @@ static bool prepare_submit_batch_call(struct core *c, struct call *call, struct 
                                                .batch = heap_copy(c->heap, batch)});
 }
 
-/* Sets how long the next new voter may take to catch up. Call this before the configuration changes. A new
- * voter with a slow disk needs many seconds to reopen its files, and would be dropped again and again. So
- * each time that a new voter was too late, the next one gets twice as long, until a new voter has caught
- * up. */
-static void adapt_catch_up_limits(struct core *c)
-{
-    each (voter, c->voters.now) {
-        if (voter->role == VOTER_VOTES)
-            continue;
-        if (core_catch_up_status(c, voter->server_id) != RAFT_CATCH_UP_ABORTED)
-            c->late_voters = 0;
-        else if (c->late_voters < DOUBLINGS_MAX)
-            c->late_voters++;
-    }
-    raft_set_max_catch_up_round_duration(&c->raft, (unsigned)CATCH_UP_MS << c->late_voters);
-    raft_set_max_catch_up_rounds(&c->raft, (unsigned)CATCH_UP_TURNS << c->late_voters);
-}
-
 /* Fills `call` so that the Raft library appends a new set of voters. Always returns true: there is a call to
  * make. */
 static bool prepare_submit_voters_call(struct core *c, struct call *call, const struct voters *next)
@@ -365,7 +356,6 @@ static bool prepare_submit_voters_call(struct core *c, struct call *call, const 
 
     ASSERT(core_may_configure(c));
     ASSERT(voters_index_by_server(next, c->server_id) >= 0); /* rule 6c */
-    adapt_catch_up_limits(c);
     return prepare_submit_call(c, call, &e);
 }
 

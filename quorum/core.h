@@ -131,7 +131,6 @@ struct core {
     int32_t led;
     uint64_t barrier;
     struct core_election election;
-    int late_voters; /* how often in a row this leader has dropped a new voter that didn't catch up in time */
     const struct core_event *event;
     struct core_now now;
     unsigned at; /* the next of the event's entries to pass to the library */
@@ -186,6 +185,8 @@ bool core_is_transferring(const struct core *c);
 /* Returns how far a new voter has got with copying the log, as one of the raft library's RAFT_CATCH_UP_…
  * values. */
 int core_catch_up_status(const struct core *c, int32_t server);
+/* Sets how long a new voter may take to catch up. That also applies to a voter that is catching up now. */
+void core_limit_catch_up(struct core *c, bool is_voter_running);
 /* Returns the offset after the last record of entry `index`, and the entry's epoch. The offset is -1 if the
  * entry isn't in memory. */
 struct snapshot_id core_position_after(const struct core *c, uint64_t index);

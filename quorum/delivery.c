@@ -204,8 +204,10 @@ void delivery_report_leader(struct delivery *d, int32_t leader, int32_t epoch, i
     d->leader = leader;
     d->epoch = epoch;
     d->leads = leads;
-    if (leader >= 0)
+    if (leader >= 0) {
         d->leader_epoch = epoch;
+        d->last_leader = leader;
+    }
     if (led)
         delivery_stop_leading(d);
     d->env->ops.leader(d->env->ops.arg, leader, epoch, leads, next_offset);

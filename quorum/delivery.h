@@ -29,6 +29,7 @@ struct delivery {
     int32_t leader, epoch;
     bool leads;            /* the rest of the node was told that this node leads the quorum */
     int32_t leader_epoch;  /* the last reported epoch that had a leader, or -1 */
+    int32_t last_leader;   /* the leader of `leader_epoch` */
     struct msg *submitted; /* the oldest struct quorum_entry that waits for its commit, or NULL */
     /* The requests of quorum_confirm() that wait for the voters to confirm that this node still leads. */
     struct list confirms;

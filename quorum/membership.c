@@ -26,6 +26,16 @@ static int find_joining_voter(const struct voters *v)
     return -1;
 }
 
+bool membership_is_new_voter_running(const struct membership *m)
+{
+    const struct voters *v = &m->core->voters.now;
+    const int at = find_joining_voter(v);
+
+    if (at < 0 || m->peers->v[at].dead)
+        return false;
+    return uuid_eq(peers_directory(m->peers, v->v[at].node), v->v[at].directory_id);
+}
+
 /* True during a change that has several steps, or that a client has requested. */
 static bool is_changing(const struct membership *m)
 {
@@ -291,14 +301,16 @@ void membership_raise_version(struct membership *m)
 void membership_end_change(struct membership *m, enum err err)
 {
     struct quorum_change *c = m->change;
+    /* A leader that is to be removed hands over, and its successor gets the request. Nothing has failed. */
+    const bool is_handed_over = m->transfers && err == E_NOT_CONTROLLER;
 
     m->transfers = m->postponed = false;
     m->change = NULL;
     if (!c)
         return;
-    if (err)
+    if (err && !is_handed_over)
         TRACE(m->env->io, quorum_change_failed, c->node, err_text(err));
-    else
+    if (!err)
         TRACE(m->env->io, quorum_changed, voters_count_voting(&m->core->voters.now), c->node);
     c->done(c, err); /* may free `c` */
 }

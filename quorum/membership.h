@@ -61,6 +61,9 @@ const struct core_event *membership_hand_over(struct membership *m, bool fails);
 /* Ends the client's change of the voters, if there is one, with the result `err`. Also ends a transfer of the
  * leadership. */
 void membership_end_change(struct membership *m, enum err err);
+/* Returns true if a voter is being added, its node has reported that voter's directory, and its process isn't
+ * known to have ended. */
+bool membership_is_new_voter_running(const struct membership *m);
 void membership_raise_version(struct membership *m);
 void membership_directory_reported(struct membership *m, int32_t node);
 /* Returns true if this server should believe another node that says that this server was removed from the

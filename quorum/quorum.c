@@ -549,6 +549,7 @@ static void do_periodic_voter_checks(struct quorum *q)
     const bool disk_fails = disk_hangs || q->storage.space.is_full;
 
     peers_tick(&q->peers);
+    core_limit_catch_up(&q->core, membership_is_new_voter_running(&q->membership));
     /* The library requests no votes if this server isn't in the newest configuration, so this server would
      * never learn of its removal. */
     if (voters_index_by_server(&q->core.voters.now, q->core.server_id) < 0 &&
@@ -580,6 +581,23 @@ static void on_periodic_tick(struct timer *timer)
 
 /* ---- messages from other nodes ---- */
 
+/* Makes this node an observer, because the configuration at the index `removed_by` has removed it.
+ *
+ * A removed voter gets no appends, so it has told the broker that there is no leader. But the leader has only
+ * stopped writing to this node. The broker must go on sending its heartbeats there, or it would be fenced while
+ * a slow disk reopens the files. */
+static void become_observer(struct quorum *q, int64_t removed_by)
+{
+    const struct delivery *d = &q->delivery;
+    /* A voter never reports an older epoch than before. */
+    const bool knows_leader_of_epoch = d->leader_epoch >= 0 && d->leader_epoch == d->epoch;
+
+    TRACE(q->env.io, quorum_removed);
+    if (knows_leader_of_epoch && d->last_leader != q->env.settings.node_id)
+        report_leader(q, d->last_leader, d->leader_epoch, false, false);
+    reopen_storage(q, (struct storage_changes){.removed_by = removed_by});
+}
+
 /* Handles a valid message from the controller `node`. The core gets the messages of the Raft algorithm,
  * except the offer of a snapshot. */
 static void handle_message(struct quorum *q, int32_t node, struct received *in)
@@ -596,10 +614,8 @@ static void handle_message(struct quorum *q, int32_t node, struct received *in)
             reopen_storage(q, changes);
         break;
     case QUORUM__MESSAGE__KIND_REMOVED:
-        if (membership_accepts_removal(&q->membership, m->epoch, (uint64_t)m->removed->voters_index)) {
-            TRACE(q->env.io, quorum_removed);
-            reopen_storage(q, (struct storage_changes){.removed_by = m->removed->voters_index});
-        }
+        if (membership_accepts_removal(&q->membership, m->epoch, (uint64_t)m->removed->voters_index))
+            become_observer(q, m->removed->voters_index);
         break;
     case QUORUM__MESSAGE__KIND_INSTALL_SNAPSHOT:
         if (m->epoch == core_epoch(&q->core))

@@ -365,7 +365,7 @@ TEST(voter_disk_replace, the_new_disk_is_not_added_while_another_voter_is_down)
     vworld_start(&w, gone);
     CHECK(vworld_until(&w, at_stage, (void *)&out));
     vworld_crash(&w, gone, SIM_POWER);
-    vworld_run(&w, 3000000000);
+    vworld_run(&w, 38000000000); /* the new disk has 40 s to catch up, and is then removed again */
     vworld_crash(&w, down, SIM_POWER);
     vworld_run(&w, 3000000000);
     vworld_start(&w, gone);

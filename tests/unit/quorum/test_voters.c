@@ -675,6 +675,7 @@ TEST(voters, a_voter_that_is_removed_twice_learns_it)
     w.isolated[ADDED] = false;
     CHECK(vworld_until(&w, knows_its_removal, NULL));
     w.isolated[ADDED] = true;
+    vworld_run(&w, 35000000000); /* a silent voter may only be slow, so it has 40 s to catch up */
     CHECK(vworld_until(&w, change_ended, &p));
     CHECK_EQ(p.err, E_REQUEST_TIMED_OUT);
     CHECK(!was_removed(&w, NULL));

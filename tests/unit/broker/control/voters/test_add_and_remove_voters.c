@@ -247,6 +247,41 @@ TEST(raft_voters, a_quorum_grows_and_its_leader_is_removed)
     }
 }
 
+static void set_sync_ms(struct voting *w, int id, int64_t ms)
+{
+    sim_disk_speed(w->sim, id, &(struct sim_range){ms * NS_PER_MS, ms * NS_PER_MS});
+}
+
+static int64_t count_on_all_nodes(const struct voting *w, enum trace_id id)
+{
+    return log_count(w->v[0], id) + log_count(w->v[1], id) + log_count(w->v[2], id);
+}
+
+static const int slow_syncs_ms[] = {300, 500};
+
+/* With slow disks, voters are added and removed at the first attempt, nothing is logged as failed, and no broker is fenced. */
+TEST_EACH(raft_voters, voters_change_while_syncs_are_slow, slow_syncs_ms)
+{
+    struct voting w;
+
+    voting_init(&w, 60, NULL);
+    for (int id = 1; id <= N; id++)
+        start(&w, id);
+    for (int id = 1; id <= N; id++)
+        set_sync_ms(&w, id, *row);
+    dial(&w, 1, WEIR_NODE_PORT);
+    for (int id = 2; id <= N; id++)
+        CHECK_EQ(add_voter(&w, add_in(&w, id)), 0);
+    CHECK(wait_for_quorum(&w, 3, 3, false));
+    CHECK_EQ(remove_voter(&w, 3, directory_of(3)), 0);
+    CHECK(wait_for_quorum(&w, 3, 2, true));
+    CHECK_EQ(remove_voter(&w, 1, directory_of(1)), 0);
+    CHECK(wait_for_quorum(&w, 1, 1, true));
+    CHECK_EQ(count_on_all_nodes(&w, TR_broker_fenced), 0);
+    CHECK_EQ(count_on_all_nodes(&w, TR_quorum_change_failed), 0);
+    voting_drop(&w);
+}
+
 static void start_three_voters(struct voting *w, uint64_t seed)
 {
     voting_init(w, seed, NULL);
@@ -257,6 +292,20 @@ static void start_three_voters(struct voting *w, uint64_t seed)
         CHECK_EQ(add_voter(w, add_in(w, id)), 0);
     for (int id = 1; id <= N; id++)
         CHECK(wait_for_quorum(w, id, N, false));
+}
+
+/* The broker of a removed voter goes on with its heartbeats, however long its disk needs to make the node an observer. */
+TEST(raft_voters, the_broker_of_a_removed_voter_is_not_fenced)
+{
+    struct voting w;
+
+    start_three_voters(&w, 61);
+    set_sync_ms(&w, 3, 1500);
+    CHECK_EQ(remove_voter(&w, 3, directory_of(3)), 0);
+    (void)sim_run(w.sim, NULL, NULL, 30 * NS_PER_S);
+    CHECK(wait_for_quorum(&w, 3, 2, true));
+    CHECK_EQ(count_on_all_nodes(&w, TR_broker_fenced), 0);
+    voting_drop(&w);
 }
 
 /* A broker responds to the addition and the removal of its own node, so a client needs the address of no other broker. */

@@ -258,7 +258,7 @@ static bool do_all_vote(void *arg)
 
 static const int slow_syncs_ms[] = {500, 1000};
 
-/* A voter with a new disk gets its vote back, although its disk needs longer than the first attempt lasts. */
+/* A voter with a new disk gets its vote back at the first attempt, although its disk is slow. */
 TEST_EACH(slow_voters, a_new_voter_with_a_slow_disk_is_added, slow_syncs_ms)
 {
     struct cluster t;
@@ -273,7 +273,7 @@ TEST_EACH(slow_voters, a_new_voter_with_a_slow_disk_is_added, slow_syncs_ms)
         set_sync_ms(&t, i, *row);
     weir_node_start(t.nodes[replaced]);
     CHECK(sim_run(t.sim, do_all_vote, &t, 60 * NS_PER_S));
-    CHECK(log_count(&t, controller(&t), TR_voter_late) <= 2);
+    CHECK_EQ(log_count(&t, controller(&t), TR_voter_late), 0);
     cluster_drop(&t);
 }
 

@@ -1,4 +1,5 @@
 #include "broker/data/replica/leader_watch.h"
+#include "base/call.h"
 #include "base/version.h"
 #include "broker/data/replica/shared_probes.h"
 #include "broker/node/reports.h"
@@ -6,6 +7,9 @@
 
 /* A leader is unreachable after this much silence beyond replica.fetch.wait.max.ms. */
 enum { UNREACHABLE_MS = 2000 + LEADER_CHECK_MS };
+/* The end of that silence must come after a controller has accepted a heartbeat. A leader that has stalled
+ * together with the controller has this long to respond. */
+enum { WITNESSED_MS = 2 * LEADER_CHECK_MS };
 
 static int64_t now_ms(const struct leader_watch *w)
 {
@@ -72,9 +76,38 @@ static bool take_probe_result(struct leader_watch *w)
     return answered;
 }
 
+static int64_t silence_max_ms(const struct leader_watch *w)
+{
+    return config_int(w->owner->config, C_replica_fetch_wait_max_ms) + UNREACHABLE_MS;
+}
+
 bool leader_watch_is_unreachable(const struct leader_watch *w)
 {
-    return w->silent_ms >= config_int(w->owner->config, C_replica_fetch_wait_max_ms) + UNREACHABLE_MS;
+    return w->silent_ms >= silence_max_ms(w);
+}
+
+static void on_heartbeat_accepted(struct msg *call)
+{
+    struct leader_watch *w = container_of(call, struct leader_watch, heartbeat);
+
+    w->witness = w->heartbeat_err ? WITNESS_NONE : WITNESS_FOUND;
+}
+
+/* Counts the silence since a controller has accepted a heartbeat. Asks for that heartbeat just in time, so that
+ * a working controller doesn't delay the report. */
+static void count_witnessed_silence(struct leader_watch *w)
+{
+    if (w->silent_ms < silence_max_ms(w) - WITNESSED_MS) {
+        w->witnessed_ms = 0;
+        if (w->witness == WITNESS_FOUND)
+            w->witness = WITNESS_NONE;
+    } else if (w->witness == WITNESS_FOUND) {
+        w->witnessed_ms += LEADER_CHECK_MS;
+    } else if (w->witness == WITNESS_NONE) {
+        w->witness = WITNESS_AWAITED;
+        report_await_health(w->owner->node, &w->heartbeat_err,
+                            call_begin(w->owner->loop, &w->heartbeat, on_heartbeat_accepted));
+    }
 }
 
 bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, int64_t late_ms,
@@ -94,7 +127,8 @@ bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, in
         w->silent_ms = 0;
     else
         w->silent_ms += LEADER_CHECK_MS;
-    observe(w, leader_watch_is_unreachable(w));
+    count_witnessed_silence(w);
+    observe(w, leader_watch_is_unreachable(w) && w->witnessed_ms >= WITNESSED_MS);
 
     const bool needs_probe = w->silent_ms > wait_ms && progress != FETCH_FAILING && !w->probing;
 

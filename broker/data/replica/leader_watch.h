@@ -13,8 +13,15 @@
  * A loop that didn't run can't tell whether the leader was silent. So waits are measured by counting checks
  * and not by the clock, and the count begins again when the loop has missed a whole check.
  *
+ * Only silence that a controller could have seen too is reported. A controller fences a leader that has
+ * stalled. But if most voters have stalled, as two of three nodes, there is no controller. When those nodes
+ * continue, a report about both would put the blame on this broker, which is the only one that has kept
+ * running. So the leader must stay silent for a second after a controller has accepted one of this broker's
+ * heartbeats.
+ *
  * Loop:   the serving loop that fetches.
- * Memory: the watch must stay valid until the channel for the probes has stopped. */
+ * Memory: the watch must stay valid until the channel for the probes has stopped, and the control loop
+ *         has ended the waits of report_await_health(). */
 #pragma once
 #include "broker/node/health_problem.h"
 #include "broker/peer/channel.h"
@@ -37,6 +44,11 @@ struct leader_watch { /* only leader_watch.c uses the fields */
     struct health_problem unreachable;
     int64_t checked_ms; /* the time of the last check */
     bool probing, probe_answered;
+    /* Whether a controller has accepted a heartbeat during the present silence. */
+    enum { WITNESS_NONE, WITNESS_AWAITED, WITNESS_FOUND } witness;
+    int64_t witnessed_ms; /* the part of silent_ms since then */
+    struct msg heartbeat;
+    enum err heartbeat_err;
     struct arena arena;
     struct node_call probe;
 };

@@ -398,6 +398,33 @@ TEST(sick_node, a_starved_follower_accuses_nobody)
     three_nodes_drop(&w.nodes);
 }
 
+struct stall {
+    bool of_controller; /* the active controller is one of the two nodes that stall */
+    int64_t ms;
+};
+static const struct stall STALLS[] = {{true, 3500},  {false, 3500}, {true, 8000},
+                                      {false, 8000}, {true, 40000}, {false, 40000}};
+
+/* If two of three nodes stall, the third reports neither of them, and stays unfenced and in its ISRs. */
+TEST_EACH(sick_node, the_only_node_that_has_not_stalled_is_not_blamed, STALLS)
+{
+    struct world w;
+
+    world_init_busy(&w);
+    const int healthy = row->of_controller ? w.sick : w.witness;
+
+    for (int i = 0; i < N; i++)
+        sim_pause(w.nodes.sim, i + 1, i != healthy);
+    three_nodes_run(&w.nodes, row->ms);
+    for (int i = 0; i < N; i++)
+        sim_pause(w.nodes.sim, i + 1, false);
+    three_nodes_run(&w.nodes, 12000);
+    CHECK_EQ(count_log_lines(&w, TR_replicas_gave_way), 0);
+    CHECK_EQ(count_log_lines(&w, TR_leader_unreachable), 0);
+    CHECK_EQ(count_log_lines(&w, TR_broker_fenced), 0);
+    three_nodes_drop(&w.nodes);
+}
+
 /* If no broker can fetch from any other, the controller moves nothing, and a broker's status says why. */
 TEST(sick_node, nothing_moves_if_all_brokers_seem_cut_off)
 {

@@ -64,7 +64,7 @@ def test_one_voter_of_three_does_not_lead(cluster):
     create_topics(leader, "with-two")
     leader.kill()
     for dead in (leader, follower):
-        until(f"node {dead.id} is known to be dead", lambda: f"controller {dead.id} is dead" in survivor.output()[start:])
+        until(f"node {dead.id} is known to be dead", lambda: f"controller {dead.id} has stopped" in survivor.output()[start:])
     watch("one voter of three leads", 2, lambda: not describe_quorum(survivor))
     cluster.start()
     wait_for_topics([cluster.wait_voters_caught_up()], ["before", "with-two"])

@@ -8,8 +8,10 @@ import pytest
 
 from harness import clients, wire
 from harness.certificates import Authority
+from harness.cluster import Cluster
 from harness.load import PARTITIONS, Load, end_and_check
-from harness.node import Node
+from harness.node import BROKER, COMBINED, Node
+from real.controllers import STEADY_LEADER, others
 from real.messages import frame
 from real.monitored import add_tls_listeners
 from real.single_records import large_value, produce, read_values
@@ -96,3 +98,21 @@ def test_a_stop_resets_new_connections_over_tls_too(tmp_path):
         for c in silent, young:
             with pytest.raises(ConnectionResetError):
                 socket.socket.recv(c.sock, 1)
+
+
+def test_a_clean_stop_alarms_no_other_node(tmp_path):
+    """While each node in turn stops and starts under load, the other nodes log no warning, and call nobody dead."""
+    cluster = Cluster(tmp_path, (COMBINED, COMBINED, COMBINED, BROKER), [STEADY_LEADER]).start()
+    clients.create_topic(cluster, "t", PARTITIONS, replicas=3)
+    load = Load(cluster, "t", "load", True).start()
+    active = cluster.wait_voters_caught_up()
+    for stopped in (active, *others(cluster.nodes, active)):
+        load.wait_acked()
+        starts = {node: len(node.output()) for node in others(cluster.nodes, stopped)}
+        stopped.stop()
+        load.wait_acked()
+        stopped.start()
+        clients.wait_in_sync(cluster, "t")
+        lines = [line for node, start in starts.items() for line in node.output()[start:].splitlines()]
+        assert not [line for line in lines if re.search(r" (WARN|ERROR) |\bdead\b", line)]
+    end_and_check(cluster, load)

@@ -142,22 +142,23 @@ static void start_test(struct runner *r, const struct test_row *t, int i)
     }
 }
 
-/* unit [-l] [-j] [-q | -s] [-t] [PATTERN]: runs the tests whose group/name contains the pattern. -l only lists them, -j runs one test on each
- * core, -q leaves out the long tests, -s leaves out all others, and -t prints the processor time of each test.
+/* unit [-l] [-j] [-q | -s] [-t] [-x] [PATTERN]: runs the tests whose group/name contains the pattern, or with -x equals it. -l only lists
+ * them, -j runs one test on each core, -q leaves out the long tests, -s leaves out all others, and -t prints the processor time of each test.
  * Exits with 1 if a test failed, and with 5 if none matches. */
 int main(int argc, char **argv)
 {
     struct runner r = {.max_running = 1};
-    bool list = false, quick = false, slow = false, matched = false;
+    bool list = false, quick = false, slow = false, exact = false, matched = false;
     int left_out = 0;
     const char *pattern;
 
-    for (int flag; (flag = getopt(argc, argv, "ljqst")) != -1;) {
+    for (int flag; (flag = getopt(argc, argv, "ljqstx")) != -1;) {
         if (flag == '?')
             return EXIT_USAGE;
         list |= flag == 'l';
         quick |= flag == 'q';
         slow |= flag == 's';
+        exact |= flag == 'x';
         r.shows_times |= flag == 't';
         if (flag == 'j')
             r.max_running = (int)MIN(sysconf(_SC_NPROCESSORS_ONLN), JOBS_MAX);
@@ -168,7 +169,7 @@ int main(int argc, char **argv)
         snprintf(name, sizeof(name), "%s/%s", t->group, t->name);
         if (!strstr(name, pattern) || (strcmp(t->group, "root") == 0 && strncmp(pattern, "root/", 5) != 0))
             continue;
-        if (slow && !t->is_long)
+        if ((slow && !t->is_long) || (exact && strcmp(name, pattern) != 0))
             continue;
         matched = true;
         if (quick && t->is_long)

@@ -52,9 +52,9 @@ $(addprefix $(B)/,$(MEASURED)): $(B)/tests/coverage/counters.o
 $(addprefix $(B)/,$(MEASURED)): private ALL_LDFLAGS += --coverage -fuse-ld=bfd -Wl,-T,tests/coverage/counters.ld -Wl,--wrap=__gcov_exit
 endif
 
-mutants: test-build ## takes terms out of conditions, by chance, and reports those that no quick test notices (COUNT=20, SEED=n, ONLY=folder)
+mutants: test-build ## takes terms out of conditions, by chance, and reports those that no quick test notices (COUNT=100, SEED=n, ONLY=folder or file:line, TESTS=regex)
 	@$(INSTALL) $(TEST_PACKAGES)
-	cd tests && V=$(V) /usr/bin/python3 -m mutants.run $(or $(COUNT),20) $(or $(SEED),$$(date +%s)) $(ONLY)
+	cd tests && V=$(V) /usr/bin/python3 -m mutants.run $(or $(COUNT),100) $(or $(SEED),$$(date +%s)) '$(TESTS)' $(ONLY)
 
 # The other steps of .ci/run.
 

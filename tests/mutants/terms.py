@@ -1,4 +1,4 @@
-"""Finds the terms of the conditions in a C file, and takes one term out.
+"""Finds the terms of the conditions in a C file, and puts switches around them.
 
 A condition is what an `if` or a `while` tests, what a function returns, or the value of a `bool` variable. A term is an operand of && or ||.
 Assertions don't count: no test that passes can notice a weaker assertion."""
@@ -9,6 +9,7 @@ NOT_CODE = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|^#(?
 CONDITION = re.compile(r"\b(?:if|while) \(|\breturn\b|\bbool \w+ =(?!=)")
 TOKEN = re.compile(r"&&|\|\||[][(){}?;,]")
 ASSIGNMENT = re.compile(r"(?<![=!<>])=(?!=)")
+EFFECT = re.compile(r"[\w)\]]\(|\+\+|--")
 NEUTRAL = {"&&": "1", "||": "0"}
 
 
@@ -16,16 +17,12 @@ class Term(NamedTuple):
     start: int
     end: int
     neutral: str  # the constant with which the term never decides its condition
+    line: int
+    text: str
 
-    def line(self, source):
-        return source.count("\n", 0, self.start) + 1
-
-    def text(self, source):
-        return " ".join(source[self.start:self.end].split())
-
-    def taken_out_of(self, source):
-        """The source without this term. All lines keep their numbers."""
-        return source[:self.start] + self.neutral + "\n" * source.count("\n", self.start, self.end) + source[self.end:]
+    def may_have_effect(self):
+        """If so, a test may notice that the term is gone although the term never decides."""
+        return bool(EFFECT.search(self.text))
 
 
 def split_expression(code, start):
@@ -51,7 +48,7 @@ def terms_of_expression(code, start):
         operand = code[first:last]
         first, last = last - len(operand.lstrip()), first + len(operand.rstrip())
         if operator and not ASSIGNMENT.search(operand):  # without its assignment, the code would read a variable that has no value
-            yield Term(first, last, NEUTRAL[operator])
+            yield first, last, NEUTRAL[operator]
         if group := re.match(r"!?\(", code[first:last]):
             yield from terms_of_expression(code, first + group.end())
 
@@ -59,4 +56,14 @@ def terms_of_expression(code, start):
 def find_terms(source):
     """Returns all terms of a file. A group in parentheses is a term, and so is each of the group's own terms."""
     code = NOT_CODE.sub(lambda found: ("_" if found[0][0] in "\"'" else " ") * len(found[0]), source)
-    return [term for head in CONDITION.finditer(code) for term in terms_of_expression(code, head.end())]
+    return [Term(start, end, neutral, line=source.count("\n", 0, start) + 1, text=" ".join(source[start:end].split()))
+            for head in CONDITION.finditer(code) for start, end, neutral in terms_of_expression(code, head.end())]
+
+
+def with_switches(source, terms):
+    """Returns the source with a switch around each of the terms, which is a map from their numbers. All lines keep their numbers."""
+    insertions = [(term.start, f"MUTANT_TERM({number}, {term.neutral}, ") for number, term in terms.items()]
+    insertions += [(term.end, ")") for term in terms.values()]
+    for at, text in sorted(insertions, reverse=True):
+        source = source[:at] + text + source[at:]
+    return source

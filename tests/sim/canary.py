@@ -36,11 +36,12 @@ def compile_in_place_of(file, text, variant, directory):
     return changed
 
 
-def link_with(changed, variant, program, directory):
-    """Links a copy of build/VARIANT/PROGRAM in the directory, with the changed object. It only reads the build."""
+def link_with(objects, variant, program, directory):
+    """Links a copy of build/VARIANT/PROGRAM in the directory, with the changed objects. It only reads the build."""
     library = f"build/{variant}/libweir.a"
     linker = command_of_make(variant, f"build/{variant}/{program}", library)
-    linker.insert(linker.index(library), changed)  # what this object defines isn't taken from the library
+    at = linker.index(library)
+    linker[at:at] = objects  # what these objects define isn't taken from the library
     run(*linker, "-o", directory / program, cwd=ROOT, timeout=None)
     return directory / program
 
@@ -49,4 +50,4 @@ def build_with_bug(canary, variant, program, directory):
     """Returns a copy of build/VARIANT/PROGRAM that has the canary's bug."""
     lines = (ROOT / canary.file).read_text().split("\n")
     lines[lines.index(canary.line)] = canary.replacement
-    return link_with(compile_in_place_of(canary.file, "\n".join(lines), variant, directory), variant, program, directory)
+    return link_with([compile_in_place_of(canary.file, "\n".join(lines), variant, directory)], variant, program, directory)

@@ -144,7 +144,7 @@ WITHOUT_PROMPT = {
     "make docs": "it changes the sources; test_documents.py runs its generator",
     "make fmt": "it changes the sources",
     "make coverage": "it repeats the tests of `make test` without optimization, only to measure them",
-    "make mutants": "it repeats the quick tests for each term; tests/mutants/test_terms.py checks which terms it takes out",
+    "make mutants": "it repeats the quick tests without the drawn terms; tests/mutants/test_terms.py checks which terms it takes out",
     "make help": "it only prints lines of the makefiles",
     **dict.fromkeys(["make bench", "make bench-metadata"], "it needs a quiet machine for many minutes"),
     "docker": "it needs a container engine; tests/deploy/test_image.py does the same in `make soak`",

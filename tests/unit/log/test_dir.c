@@ -1,6 +1,7 @@
 /* Checkpoints and the small files at the top of a log directory. */
 #include "log/dir/checkpoint.h"
 #include "log/dir/dir.h"
+#include "log/dir/stray.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 #include "tests/unit/log/log_world.h"
@@ -80,6 +81,29 @@ TEST(log_dir, checkpoints_round_trip)
 TEST(log_dir, a_damaged_checkpoint_is_not_believed)
 {
     on_disk_loop(flip_each_checkpoint_bit);
+}
+
+static void load_odd_checkpoints(struct loop *loop, void *arg)
+{
+    static const char *const texts[] = {"1\n1\nt 0 1000\n",        "0\n1\nt 0 10x0\n", "0\n1\nt 0x 1000\n",
+                                        "0\n1\nt 0 -1000\n",       "0\n1\nt 0 \n",     "0\n2\nt 0 1000\n",
+                                        "0\n1\nt 0 1000\nt 1 7\n", "0\n1x\nt 0 1000\n"};
+    struct io *io = arg;
+
+    for (size_t i = 0; i < sizeof(texts) / sizeof(*texts); i++) {
+        struct checkpoint c;
+
+        CHECK_OK(sim_file_put(sim_of(io), 1, "d/" CHECKPOINT_HW, texts[i], strlen(texts[i])));
+        checkpoint_init(&c, io_heap(io), 1);
+        CHECK_EQ(checkpoint_load(&c, io, "d", CHECKPOINT_HW), E_MALFORMED);
+        checkpoint_drop(&c);
+    }
+}
+
+/* Kafka's checkpoints have no checksum. One of another version, or with a damaged number or count, is refused and not misread. */
+TEST(log_dir, a_malformed_checkpoint_of_kafka_is_refused)
+{
+    on_disk_loop(load_odd_checkpoints);
 }
 
 static void small_files(struct loop *loop, void *arg)
@@ -244,4 +268,11 @@ TEST(log_dir, appends_resume_although_the_clock_went_back)
     (void)sim_run(r.sim, NULL, NULL, 2000000000);
     CHECK(sim_call(r.sim, r.io, LOOP_DISK, append_again, &r));
     sim_drop(r.sim);
+}
+
+/* A later version may store a cause in a stray's name that this version doesn't know. Such a stray counts as unexplained. */
+TEST(log_dir, an_unknown_cause_explains_no_stray)
+{
+    CHECK_EQ(stray_note_of("t-0.77656972010000000000000007abcdef-stray").cause, STRAY_MOVED);
+    CHECK_EQ(stray_note_of("t-0.776569727f0000000000000007abcdef-stray").cause, STRAY_UNEXPLAINED);
 }

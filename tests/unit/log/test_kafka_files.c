@@ -197,6 +197,30 @@ TEST(kafka_files, a_segment_after_unsaved_epochs_has_an_index)
     on_disk_loop(roll_in_new_epoch);
 }
 
+static void roll_while_epochs_are_saved(struct run *r)
+{
+    struct log_world *w = &r->w;
+
+    start_and_fill(r, 1);
+    w->terms++;
+    CHECK_OK(world_append(w));
+
+    struct log_sync *sync = log_sync_begin(r->io, LOG_SYNC_ALL);
+
+    log_sync_add(sync, w->log);
+    CHECK_OK(log_roll(w->log, log_end(w->log), WORLD_T0));
+    CHECK_EQ(sim_file_size(r->sim, 1, path_of(r, log_end(w->log), ".index")), 0);
+    log_sync_run(sync);
+    CHECK_OK(log_sync_end(sync));
+    world_drop(w);
+}
+
+/* Leader epochs count as unsaved until the sync that saves them has ended. */
+TEST(kafka_files, a_segment_during_the_saving_of_epochs_has_an_index)
+{
+    on_disk_loop(roll_while_epochs_are_saved);
+}
+
 static void roll_where_kafka_has_run(struct run *r)
 {
     struct log_world *w = &r->w;
@@ -255,4 +279,18 @@ static void flip_magic_bytes(struct run *r)
 TEST(kafka_files, damage_is_no_old_format)
 {
     on_disk_loop(flip_magic_bytes);
+}
+
+/* A producer chooses most bytes of its batch. It can't make the batch pass for a message in an old format, which would keep followers
+ * from copying the batch. */
+TEST(kafka_files, a_batch_of_the_current_format_is_never_an_old_message)
+{
+    enum { LENGTH_AT = 8, KEY_LENGTH_AT = BATCH_MAGIC_AT + 2, VALUE_AT = KEY_LENGTH_AT + 8 };
+    uint8_t bytes[100] = {0};
+
+    put_be32(bytes + LENGTH_AT, sizeof(bytes) - LENGTH_AT - 4);
+    put_be32(bytes + VALUE_AT - 4, sizeof(bytes) - VALUE_AT);
+    CHECK(is_old_format(slice_of(bytes, sizeof(bytes))));
+    bytes[BATCH_MAGIC_AT] = 2;
+    CHECK(!is_old_format(slice_of(bytes, sizeof(bytes))));
 }

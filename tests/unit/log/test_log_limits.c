@@ -479,3 +479,52 @@ TEST(log_limits, a_truncation_restarts_a_timestamp_search)
 {
     in_world(truncate_during_search);
 }
+
+static void end_many_transactions_where_kafka_has_run(struct loop *loop, void *arg)
+{
+    struct log_world *w = arg;
+
+    CHECK_OK(sim_file_put(sim_of(w->io), 1, WORLD_DIR "/weir-from-kafka", "", 0));
+    w->config.segment_index_bytes = 4; /* asks for a roll after each batch */
+    CHECK_OK(world_start(w, w->io));
+    CHECK_OK(append_to(w->log, (struct one){.producer_id = -1, .value_len = 4096}));
+    for (int id = 0; id < 100; id++)
+        transaction_abort(w->log, id);
+    CHECK_EQ(w->log->segments_n, 1);
+    world_drop(w);
+}
+
+/* One request can cause thousands of markers. Even where Kafka has run, they roll no segment that has room. */
+TEST(log_limits, markers_roll_only_a_full_segment)
+{
+    in_world(end_many_transactions_where_kafka_has_run);
+}
+
+static void expire_undated_segment(struct loop *loop, void *arg)
+{
+    enum { OLD_MS = 1000, NEW_MS = 9000 };
+    struct log_world *w = arg;
+    int removed;
+
+    w->config.retention_ms = 1000;
+    CHECK_OK(world_start(w, w->io));
+    append(w, -1, OLD_MS);
+    append(w, -1, NEW_MS);
+    for (int i = 0; i < 2; i++) {
+        CHECK_OK(log_roll(w->log, log_end(w->log), 0));
+        append(w, -1, OLD_MS);
+    }
+    CHECK_OK(world_stop(w));
+    world_remove_manifest(w);
+    CHECK_OK(world_start(w, w->io));
+    log_note_damage(w->log, (struct offset_range){0, 1});
+    CHECK_OK(log_apply_retention(w->log, NEW_MS, log_end(w->log), &removed));
+    CHECK_EQ(removed, 0);
+    world_drop(w);
+}
+
+/* Producers choose the timestamps. So a damaged segment without a manifest keeps its unexpired records, even if the next one has expired. */
+TEST(log_limits, a_damaged_segment_does_not_expire_with_the_next)
+{
+    in_world(expire_undated_segment);
+}

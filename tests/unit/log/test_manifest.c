@@ -1,8 +1,11 @@
 /* Opening a log against its manifest, whatever has become of its files. test_missing.c has lost segments, and test_log_faults.c crashes. */
+#include "base/compression/codec.h"
 #include "base/whole_file.h"
 #include "log/damage/damage.h"
 #include "log/damage/scrub.h"
+#include "log/retention.h"
 #include "log/sync.h"
+#include "proto/bigend.h"
 #include "tests/unit/log/manifest_world.h"
 #include <stdlib.h>
 
@@ -127,6 +130,87 @@ static void spoil_manifest(struct run *r, struct log_world *w)
 TEST(manifest, a_bad_manifest_leaves_the_log_unverified)
 {
     run_variants(spoil_manifest, MANIFEST_FAULTS);
+}
+
+static void forbid_manifest(struct run *r, struct log_world *w)
+{
+    run_checkpoint_at(r, BATCHES);
+    sim_disk_forbid(r->sim, 1, run_manifest_path(r));
+    world_drop(w);
+    CHECK(world_start(w, w->io) != E_OK);
+    sim_disk_forbid(r->sim, 1, NULL);
+    world_kill_and_start(w);
+    world_check_whole(w, true);
+}
+
+/* A manifest that can't be opened for the moment isn't damaged. Once the operator has mended its rights, the log is verified. */
+TEST(manifest, a_forbidden_manifest_is_kept)
+{
+    run_variants(forbid_manifest, 1);
+}
+
+static void put_back_expired_segment(struct run *r, struct log_world *w)
+{
+    uint8_t old[FILE_MAX];
+    size_t len;
+    int removed;
+
+    run_checkpoint_at(r, BATCHES);
+    CHECK_OK(sim_file_read(r->sim, 1, run_path_of(r, 0, ".log"), 0, old, sizeof(old), &len));
+    w->config.retention_bytes = 3000;
+    CHECK_OK(log_apply_retention(w->log, WORLD_T0, log_end(w->log), &removed));
+    run_checkpoint_at(r, BATCHES);
+
+    const int64_t start = log_start(w->log);
+
+    CHECK(start > 0);
+    CHECK_OK(sim_file_put(r->sim, 1, run_path_of(r, 0, ".log"), old, len));
+    world_kill_and_start(w);
+    CHECK_EQ(log_start(w->log), start);
+    CHECK_EQ(sim_file_size(r->sim, 1, run_path_of(r, 0, ".log")), -1);
+    for (int state = 0; state < SET_ASIDE_STATES; state++)
+        CHECK(!world_has_set_aside(w, state));
+    world_check_whole(w, true);
+}
+
+/* A power cut may bring back the file of an expired segment. The file goes again, and no copy of its records is kept. */
+TEST(manifest, an_expired_segment_that_comes_back_is_removed)
+{
+    run_variants(put_back_expired_segment, 1);
+}
+
+static void append_to_manifest(struct run *r, struct log_world *w)
+{
+    uint8_t file[FILE_MAX] = {0};
+    size_t len;
+
+    run_checkpoint_at(r, BATCHES);
+    CHECK_OK(sim_file_read(r->sim, 1, run_manifest_path(r), 0, file, sizeof(file), &len));
+    put_be32(file + len, crc32c(0, file, len)); /* the old checksum becomes an unknown field */
+
+    struct manifest m;
+
+    CHECK(!manifest_decode(io_heap(w->io), slice_of(file, len + 4), &m));
+    manifest_drop(&m);
+}
+
+/* A manifest with a field that this version doesn't know isn't believed in part, although its checksum is right. */
+TEST(manifest, an_unknown_field_is_refused)
+{
+    run_variants(append_to_manifest, 1);
+}
+
+static void ask_unused_log_for_retention(struct run *r, struct log_world *w)
+{
+    w->config.retention_ms = 1;
+    CHECK_EQ(log_retention_used(w->log, 0, WORLD_T0), 0);
+    CHECK(!log_manifest_is_due(w->log));
+}
+
+/* A partition that has never had a record needs no manifest, and its readers are in no danger from retention. */
+TEST(manifest, an_unused_log_has_nothing_to_keep)
+{
+    run_variants(ask_unused_log_for_retention, 1);
 }
 
 static void spoil_small_file(struct run *r, struct log_world *w)

@@ -1,6 +1,7 @@
 /* Opening a log that has batches beyond its manifest. */
 #include "base/whole_file.h"
 #include "log/damage/scrub.h"
+#include "log/dir/stray.h"
 #include "log/sync.h"
 #include "tests/unit/log/manifest_world.h"
 #include <stdio.h>
@@ -468,4 +469,43 @@ static void hide_last_batch(struct run *r, struct log_world *w)
 TEST(manifest, a_hidden_end_is_set_aside)
 {
     run_variants(hide_last_batch, 1);
+}
+
+static void ask_for_made_up_epochs(struct run *r, struct log_world *w)
+{
+    w->replicated = true;
+    w->config.segment_bytes = 1 << 20;
+    run_append_until(r, 2);
+    w->terms++;
+    run_checkpoint_at(r, 4);
+    w->terms++;
+    run_append_until(r, 6);
+    world_kill_and_start(w);
+    CHECK_EQ(log_made_up_from(w->log, w->epoch[3]), w->base[4]);
+    CHECK_EQ(log_made_up_from(w->log, w->epoch[0]), log_end(w->log));
+}
+
+/* A new leader drops batches of an epoch that the metadata doesn't know, but none that the manifest covers. Then the metadata may be what
+ * is wrong. */
+TEST(manifest, an_epoch_that_it_covers_is_not_made_up)
+{
+    run_variants(ask_for_made_up_epochs, 1);
+}
+
+static void find_cut_in_damaged_stray(struct run *r, struct log_world *w)
+{
+    struct stray_cut cut;
+
+    w->config.segment_bytes = 1 << 20;
+    run_checkpoint_at(r, BATCHES);
+    run_flip(r, BATCHES - 1, BATCH_HEAD + 1, 1);
+    CHECK_OK(stray_find_cut(w->io, WORLD_DIR, WORLD_LOG, INT64_MAX, &cut));
+    CHECK_EQ(cut.batch.last_offset + 1, w->base[BATCHES - 1]);
+    CHECK(cut.bytes_after > 0);
+}
+
+/* A damaged batch in a stray directory is no failure of the disk. The examination sees the batches before it, and that more bytes follow. */
+TEST(manifest, a_damaged_stray_can_be_examined)
+{
+    run_variants(find_cut_in_damaged_stray, 1);
 }

@@ -296,3 +296,23 @@ TEST(snapshot_files, snapshots_are_deleted_by_offset)
 {
     in_sim(delete_by_offset);
 }
+
+static void decode_future_transaction(struct loop *loop, void *arg)
+{
+    struct producers p = make_producers(arg, 1), back = make_producers(arg, 0);
+    struct bytes file = {.heap = io_heap(arg)};
+
+    p.rows[0].txn_first = p.end;
+    snapshot_encode(&p, &file);
+    CHECK_EQ(snapshot_decode_at(&back, bytes_slice(&file), p.end), E_MALFORMED);
+    CHECK_EQ(back.n, 0);
+    bytes_drop(&file);
+    producers_drop(&p);
+    producers_drop(&back);
+}
+
+/* A snapshot whose open transaction begins beyond the snapshot's offset belongs to another log. No marker would end that transaction. */
+TEST(snapshot_files, a_transaction_beyond_the_snapshot_is_refused)
+{
+    in_sim(decode_future_transaction);
+}

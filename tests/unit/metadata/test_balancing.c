@@ -217,6 +217,42 @@ TEST(balancing, the_same_target_makes_it_the_operators)
     cluster_stop(&c);
 }
 
+/* An operator who reassigns one partition doesn't take over the balancer's move of another partition of that topic. */
+TEST(balancing, the_operator_takes_over_only_the_named_partition)
+{
+    struct CreatePartitionsResponse grown = {0};
+    struct AlterPartitionReassignmentsResponse out = {0};
+    struct cluster c;
+
+    start_moving(&c);
+    cluster_call(&c, decide_create_partitions,
+                 BUILD_REQUEST(&c.w.arena, CreatePartitions, .topic = "t", .partitions = 2), &grown, 3);
+
+    const struct ids to = step_to(&c, "1235", -1, -1).replicas;
+    struct AlterPartitionReassignmentsRequest *in =
+        BUILD_REQUEST(&c.w.arena, AlterPartitionReassignments, .topic = "t", .brokers = to);
+
+    in->topics.v[0].partitions.v[0].partition_index = 1;
+    cluster_call(&c, decide_alter_reassignments, in, &out, 0);
+    CHECK_EQ(out.responses.v[0].partitions.v[0].error_code, 0);
+    CHECK(is_own(&c));
+    cluster_stop(&c);
+}
+
+/* Only the balancer's moves wait for a flawless new replica. An operator's move ends, because two whole replicas stay. */
+TEST(balancing, the_operators_move_does_not_wait_for_a_cut)
+{
+    struct cluster c;
+
+    start(&c);
+    CHECK_EQ(reassign_as_operator(&c, "243"), 0);
+    (void)cluster_beat(&c, 1, &(struct BrokerHeartbeatRequest){.unreachable_leaders = {(int32_t[]){3}, 1}});
+    (void)cluster_beat(&c, 4, &(struct BrokerHeartbeatRequest){.unreachable_leaders = {(int32_t[]){2}, 1}});
+    (void)cluster_propose(&c, "1234");
+    CHECK_EQ(cluster_part(&c, "t", 0)->replicas.n, 3);
+    cluster_stop(&c);
+}
+
 /* A partition that is added during a move has as many replicas as the others will have. */
 TEST(balancing, a_move_gives_new_partitions_no_extra_replica)
 {

@@ -329,6 +329,24 @@ TEST(give_way, verified_replicas_are_elected_first)
     cluster_stop(&c);
 }
 
+/* Kafka's brokers never report a replica as unverified. So that they don't get all leaderships during a migration, the order of the
+ * replicas decides there. */
+TEST(give_way, a_replica_on_kafka_is_not_preferred_to_an_unverified_one)
+{
+    struct cluster c;
+
+    cluster_start(&c);
+    c.kafka_broker = 3;
+    for (int i = 1; i <= 3; i++)
+        cluster_join(&c, i, NULL);
+    cluster_place(&c, "t", 3, ONE_TWO_THREE);
+    CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 1, 1), 0);
+    report(&c, 2, "U");
+    CHECK(cluster_fence(&c, 1));
+    CHECK_EQ(cluster_part(&c, "t", 0)->leader, 2);
+    cluster_stop(&c);
+}
+
 static const char *const NOT_WHOLE[] = {"D", "U"};
 
 static void reassign(struct cluster *c, int32_t *replicas, int n)

@@ -269,6 +269,22 @@ TEST(moves, throttles_end_with_the_last_move)
     cluster_stop(&c);
 }
 
+/* A throttle that was set only for the followers ends with the last reassignment too, but not before. */
+TEST(moves, a_throttle_of_followers_alone_ends_with_the_last_move)
+{
+    static const char follower[] = "follower.replication.throttled.replicas";
+    static const int32_t to[] = {4, 2, 3}, all[] = {1, 2, 3, 4};
+    struct cluster c;
+
+    start_six_brokers(&c);
+    cluster_set(&c, CONFIG_TOPIC, "t", follower, "0:4");
+    CHECK_EQ(reassign(&c, "t", 0, 3, to, true)->error_code, 0);
+    CHECK(image_config(ctl_image(c.w.c), CONFIG_TOPIC, SLICE("t"), follower).p);
+    CHECK_EQ(report_isr(&c, "t", 4, all), E_NEW_LEADER_ELECTED);
+    CHECK(!image_config(ctl_image(c.w.c), CONFIG_TOPIC, SLICE("t"), follower).p);
+    cluster_stop(&c);
+}
+
 /* If no original replica is in sync, cancelling a reassignment could lose records. It is refused unless the topic allows unclean
  * elections. */
 TEST(moves, cancelled_uncleanly_where_the_topic_allows)

@@ -1,6 +1,8 @@
 /* The controller's part of `weir restore`. */
 #include "meta_world.h"
+#include "metadata/topic_name.h"
 #include "proto/restore_codes.h"
+#include "proto/schema/AlterConfigs.h"
 #include "proto/schema/RestoreMetadata.h"
 #include <math.h>
 
@@ -118,5 +120,56 @@ TEST(restore, no_other_record_gets_into_the_metadata)
     ctl_world_start(&w);
     for (size_t i = 0; i < sizeof(refused) / sizeof(*refused); i++)
         CHECK(send_record(&w, RESTORE_OPENING, refused[i]).error_code == err_wire(E_INVALID_REQUEST));
+    ctl_world_stop(&w);
+}
+
+static void change_topic(struct ctl_world *w, const char *name, int8_t action)
+{
+    struct RestoreMetadataRequest_Topic topic = {
+        .name = SLICE(name), .num_partitions = 1, .replication_factor = 1};
+    const struct RestoreMetadataRequest in = {.point = SLICE("p"), .action = action, .topics = {&topic, 1}};
+    struct RestoreMetadataResponse out = {0};
+
+    if (action != RESTORE_CREATE)
+        topic.topic_id = image_topic_by_name(ctl_image(w->c), topic.name)->id;
+    ctl_world_call(w, decide_restore, &in, &out, 0);
+    CHECK_EQ(out.error_code, 0);
+}
+
+static bool is_closed(struct ctl_world *w, const char *topic)
+{
+    return image_config(ctl_image(w->c), CONFIG_TOPIC, SLICE(topic), SETTING_RESTORE_POINT).p;
+}
+
+/* A client that replaces all settings of a topic doesn't open that topic in the middle of its restore. */
+TEST(restore, alter_configs_opens_no_topic)
+{
+    struct AlterConfigsRequest_AlterableConfig setting = {SLICE(SETTING_MIN_ISR), SLICE("1")};
+    struct AlterConfigsRequest_AlterConfigsResource topic = {CONFIG_TOPIC, SLICE("t"), {&setting, 1}};
+    struct AlterConfigsResponse out = {0};
+    struct ctl_world w;
+
+    ctl_world_start(&w);
+    ctl_world_broker(&w, 1, NULL);
+    change_topic(&w, "t", RESTORE_CREATE);
+    ctl_world_call(&w, decide_alter_configs, &(struct AlterConfigsRequest){.resources = {&topic, 1}}, &out,
+                   2);
+    CHECK_EQ(out.responses.v[0].error_code, 0);
+    CHECK(is_closed(&w, "t"));
+    ctl_world_stop(&w);
+}
+
+/* A restore closes the registry's empty topic in order to replace it. If a schema has come meanwhile, the topic opens again. */
+TEST(restore, the_closed_topic_of_the_registry_opens_again)
+{
+    struct ctl_world w;
+
+    ctl_world_start(&w);
+    ctl_world_broker(&w, 1, NULL);
+    CHECK_EQ(ctl_world_topic(&w, REGISTRY_TOPIC, 1, 1)->error_code, 0);
+    change_topic(&w, REGISTRY_TOPIC, RESTORE_CLOSE);
+    CHECK(is_closed(&w, REGISTRY_TOPIC));
+    change_topic(&w, REGISTRY_TOPIC, RESTORE_OPEN);
+    CHECK(!is_closed(&w, REGISTRY_TOPIC));
     ctl_world_stop(&w);
 }

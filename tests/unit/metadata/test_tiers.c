@@ -184,6 +184,18 @@ TEST(tiers, turning_it_off_removes_the_tiers)
     ctl_world_stop(&w);
 }
 
+/* An operator who spells "true" in another way doesn't turn tiering off, so the tiered records stay. */
+TEST(tiers, turning_it_on_again_keeps_the_tiers)
+{
+    struct ctl_world w;
+
+    start(&w, 1);
+    CHECK_OK(alter(&w, LEADER, swap(&w, "", "a", 0, 10)));
+    CHECK_STR(set(&w, SETTING_TIERED, "true"), "");
+    CHECK_STR(tier(&w), "0-10a");
+    ctl_world_stop(&w);
+}
+
 /* Tiered topics exist only at weir.version 2, and the refusal says what raising it means. */
 TEST(tiers, they_need_their_level)
 {

@@ -132,6 +132,23 @@ TEST(core, a_late_refusal_is_ignored)
     end(&w);
 }
 
+/* A leader that is handing over begins no change of the voters. The raft library would refuse the change. */
+TEST(core, a_leader_that_hands_over_changes_no_voters)
+{
+    struct core_world w;
+
+    begin(&w);
+    w.now.ms = core_deadline(&w.core);
+    run_event(&w, &(struct core_event){.type = CORE_TIMEOUT});
+    receive(&w, vote(true, (raft_term)core_epoch(&w.core) + 1));
+    receive(&w, vote(false, (raft_term)core_epoch(&w.core)));
+    receive(&w, append_result(OTHER, (raft_term)core_epoch(&w.core), 0, 2)); /* the barrier */
+    CHECK(core_may_configure(&w.core));
+    run_event(&w, &(struct core_event){.type = CORE_TRANSFER, .server = OTHER});
+    CHECK(!core_may_configure(&w.core));
+    end(&w);
+}
+
 /* A vote that arrives while this server isn't a candidate is dropped before it reaches the Raft library (rule 7 in core.c). */
 TEST(core, only_a_candidate_counts_votes)
 {

@@ -85,6 +85,44 @@ TEST(bootstrap, stores_the_initial_features)
     sim_drop(sim);
 }
 
+static void write_as_a_later_kafka(struct loop *loop, void *arg)
+{
+    const struct initial_features unknown = initial_features_of(METADATA_VERSION + 1);
+    struct fixture *k = arg;
+
+    CHECK_OK(dir_make(k->io, DIR));
+    CHECK_OK(bootstrap_write(k->io, DIR, &unknown, &(struct initial_users){0}));
+    CHECK_OK(path_move(k->io, DIR "/weir-bootstrap.checkpoint", DIR "/bootstrap.checkpoint"));
+}
+
+/* Only in weir's own file is an unknown metadata.version lowered. A disk that a later Kafka has formatted is refused. */
+TEST(bootstrap, an_unknown_version_of_kafka_is_refused)
+{
+    struct sim *sim = sim_new(1);
+    struct fixture k = {.io = sim_node(sim, 1)};
+
+    CHECK(sim_call(sim, k.io, LOOP_DISK, write_as_a_later_kafka, &k));
+    CHECK(sim_call(sim, k.io, LOOP_DISK, read_again, &k));
+    CHECK_EQ(k.err, E_MALFORMED);
+    sim_drop(sim);
+}
+
+/* A file that is cut off is refused. Otherwise a new cluster could begin with other features, or without its first users. */
+TEST(bootstrap, a_cut_file_is_refused)
+{
+    struct sim *sim = sim_new(1);
+    struct fixture k = {.io = sim_node(sim, 1)};
+
+    CHECK(sim_call(sim, k.io, LOOP_DISK, write_and_read, &k));
+    for (int64_t size = sim_file_size(sim, 1, DIR "/weir-bootstrap.checkpoint") - 1; size >= 0; size--) {
+        CHECK_OK(sim_file_cut(sim, 1, DIR "/weir-bootstrap.checkpoint", size));
+        k.features = initial_features_of(METADATA_VERSION);
+        CHECK(sim_call(sim, k.io, LOOP_DISK, read_again, &k));
+        CHECK_EQ(k.err, E_MALFORMED);
+    }
+    sim_drop(sim);
+}
+
 /* ---- three nodes that start for the first time ---- */
 
 enum { N = 3 };

@@ -2,6 +2,7 @@
  * to read. */
 #include "metadata/voters.h"
 #include "proto/batch.h"
+#include "quorum/entries.h"
 #include "quorum/quorum_state.h"
 #include "quorum/stored_batches.h"
 #include "tests/unit/quorum/quorum_world.h"
@@ -250,4 +251,58 @@ TEST(quorum_state, every_flipped_bit_is_seen)
         CHECK_EQ(quorum_state_decode(slice_of(b.p, len), &back), E_CORRUPT_MESSAGE);
     bytes_drop(&b);
     heap_drop(h);
+}
+
+static void read_too_many_voters(struct loop *loop, void *arg)
+{
+    struct io *io = arg;
+
+    for (int n = VOTERS_MAX; n <= VOTERS_MAX + 1; n++) {
+        struct bytes text = {.heap = io_heap(io)};
+        struct {
+            struct takeover_permission permission;
+            int32_t spare; /* takes an overflow, so that the check below sees it */
+        } out;
+        int32_t epoch;
+
+        bytes_printf(&text, "{\"leaderEpoch\":6,\"currentVoters\":[");
+        for (int id = 1; id <= n; id++)
+            bytes_printf(&text, "{\"voterId\":%d}%s", id, id < n ? "," : "]}");
+        CHECK_OK(sim_file_put(sim_of(io), 1, "d/quorum-state", text.p, text.len));
+        CHECK_EQ(kafka_state_read(io, "d", &epoch, &out.permission) == E_OK, n == VOTERS_MAX);
+        bytes_drop(&text);
+    }
+}
+
+/* Kafka's quorum-state is refused if it names more voters than weir can have. */
+TEST(quorum_state, too_many_voters_of_kafka_are_refused)
+{
+    struct sim *sim = sim_new(1);
+    struct io *io = sim_node(sim, 1);
+
+    CHECK(sim_call(sim, io, LOOP_DISK, read_too_many_voters, io));
+    sim_drop(sim);
+}
+
+/* A configuration that names one node twice would give that node two votes. */
+TEST(quorum_state, a_node_is_only_one_voter)
+{
+    struct heap *heap = heap_new(true);
+    struct voters v = {
+        .n = 2,
+        .kraft_version = 1,
+        .v = {{.server_id = 1, .directory_id = {{1}}}, {.server_id = 2, .directory_id = {{2}}}}};
+    struct arena a;
+
+    arena_init(&a, heap, SIZE_MAX);
+    for (v.v[1].node = 0; v.v[1].node <= 1; v.v[1].node++) {
+        struct bytes batch = {.heap = heap};
+        struct entries log;
+
+        voters_write_batch(&(struct batch_place){.epoch = 1}, &v, &a, &batch);
+        entries_init(&log, heap);
+        CHECK_EQ(entries_read(&log, bytes_slice(&batch), 0),
+                 v.v[1].node == v.v[0].node ? E_MALFORMED : E_EOF);
+    }
+    heap_drop(heap);
 }

@@ -376,6 +376,36 @@ TEST_EACH(observer, a_deposed_leader_is_ignored, stale)
     }
 }
 
+static void diverge_in_the_epoch_of_the_log(struct observer_world *w, struct quorum_fetched *f)
+{
+    f->diverges = true;
+    f->batches = SLICE_NULL;
+    w->tamper = NULL;
+}
+
+static void announce_newer_leader(struct observer_world *w, struct quorum_fetched *f)
+{
+    f->epoch++;
+    f->batches = SLICE_NULL;
+    w->tamper = diverge_in_the_epoch_of_the_log;
+}
+
+/* A leader also counts as deposed if the observer has only heard of its successor, and has no entry of the new epoch yet. */
+TEST(observer, a_leader_is_deposed_before_its_successor_has_written)
+{
+    struct observer_world w;
+
+    oworld_init(&w, 10);
+    oworld_write(&w, 5);
+    CHECK(oworld_start(&w));
+    caught_up(&w);
+    w.tamper = announce_newer_leader;
+    oworld_write(&w, 5);
+    CHECK(oworld_follow(&w));
+    CHECK(!w.failed && !w.tamper);
+    oworld_drop(&w);
+}
+
 static void last_offset_of_all(struct observer_world *w, struct quorum_fetched *f)
 {
     f->snapshot = (struct snapshot_id){INT64_MAX, f->epoch};

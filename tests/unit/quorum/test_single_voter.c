@@ -1,5 +1,6 @@
 /* A quorum of one voter: entries that it reported as committed survive every stop and crash. */
 #include "base/trace.h"
+#include "proto/batch.h"
 #include "tests/unit/quorum/quorum_world.h"
 #include <stdlib.h>
 
@@ -285,6 +286,47 @@ TEST(single_voter, a_damaged_snapshot_is_skipped)
     CHECK_EQ(w.acknowledged, 180);
     CHECK_EQ(trace_count(io_trace(w.io), TR_metadata_snapshot_damaged), 1);
     CHECK_EQ(files(&w).checkpoints, 1);
+    world_end(&w);
+}
+
+static void spoil_magic_byte(struct sim *sim, const char *path)
+{
+    CHECK_OK(sim_file_flip(sim, WORLD_NODE, path, BATCH_MAGIC_AT, 3));
+}
+
+/* As a misdirected write does, this leaves valid batches where they don't belong. */
+static void repeat_batches(struct sim *sim, const char *path)
+{
+    static uint8_t bytes[1 << 17];
+    size_t len;
+
+    CHECK_OK(sim_file_read(sim, WORLD_NODE, path, 0, bytes, sizeof(bytes) / 2, &len));
+    memcpy(bytes + len, bytes, len);
+    CHECK_OK(sim_file_put(sim, WORLD_NODE, path, bytes, 2 * len));
+}
+
+static void (*const UNCHECKED_DAMAGE[])(struct sim *sim, const char *path) = {spoil_magic_byte,
+                                                                              repeat_batches};
+
+/* The voter also loads the previous snapshot if the newest one has damage that no checksum covers. */
+TEST_EACH(single_voter, a_malformed_snapshot_is_skipped, UNCHECKED_DAMAGE)
+{
+    struct quorum_world w;
+
+    qworld_init(&w, 9);
+    w.settings.retention_bytes = 1000;
+    w.settings.segment_bytes = 2000;
+    CHECK(qworld_start(&w));
+    three_snapshots(&w);
+    CHECK(qworld_stop(&w));
+
+    const struct found f = files(&w);
+
+    (*row)(w.sim, f.newest);
+    w.io = sim_node(w.sim, WORLD_NODE);
+    CHECK(qworld_start(&w) && qworld_up(&w));
+    qworld_verify(&w);
+    CHECK_EQ(trace_count(io_trace(w.io), TR_metadata_snapshot_damaged), 1);
     world_end(&w);
 }
 

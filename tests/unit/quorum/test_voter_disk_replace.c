@@ -436,6 +436,33 @@ TEST(voter_disk_replace, a_dynamic_quorum_waits_for_the_operator)
     vworld_drop(&w);
 }
 
+/* A node that has another disk than the configuration names isn't that voter, whichever server id its messages give. */
+TEST(voter_disk_replace, a_node_with_another_disk_cannot_speak_for_the_voter)
+{
+    struct vworld w;
+
+    begin(&w, 3, 170);
+    CHECK_OK(vworld_change(&w, QUORUM_UPGRADE, 1, 3, NULL));
+
+    const int gone = follower(&w, 3, 1);
+
+    crash_and_empty_disk(&w, gone, SIM_PROCESS);
+    vworld_start(&w, gone);
+    vworld_run(&w, 3 * NS_PER_S);
+
+    const struct vnode *leader = vworld_leader(&w);
+    const int32_t epoch = leader->epoch;
+    Quorum__Message response = MESSAGE_APPEND_RESULT();
+
+    response.epoch = epoch + 1;
+    response.sender = gone + 1;
+    response.receiver = leader->id + 1;
+    vworld_send(&w, gone, leader->id, &response.base);
+    vworld_run(&w, 3 * NS_PER_S);
+    CHECK_EQ(vworld_leader(&w)->epoch, epoch);
+    vworld_drop(&w);
+}
+
 /* Voter A's disk is replaced while voter B can't reach A. When B later becomes leader, it doesn't remove A for a second disk
  * replacement. */
 TEST(voter_disk_replace, a_replaced_disk_is_not_replaced_again)

@@ -244,6 +244,39 @@ TEST(voters, concurrent_changes_are_refused)
     vworld_drop(&w);
 }
 
+/* A request to add a voter with a negative node id is refused, and writes no configuration that no node could read. */
+TEST(voters, a_negative_node_id_is_refused)
+{
+    struct vworld w;
+
+    vworld_init(&w, 1, 1);
+    vworld_write(&w, 1);
+
+    struct posted p = {.node = vworld_leader(&w),
+                       .change = {.kind = QUORUM_ADD, .node = -1, .directory_id = {{7}}}};
+
+    CHECK(sim_call(w.sim, p.node->io, LOOP_DISK, post_run, &p));
+    vworld_run(&w, NS_PER_S);
+    CHECK(p.done);
+    CHECK_EQ(p.err, E_INVALID_REQUEST);
+    vworld_drop(&w);
+}
+
+/* Fixed voters that were formatted with each other's directory ids can tell an emptied disk. So a majority of them begins the log. */
+TEST(voters, formatted_voters_begin_without_the_third)
+{
+    struct vworld w;
+
+    vworld_init_fixed(&w, 3, 1);
+    for (int i = 1; i <= 2; i++) {
+        for (int k = 1; k <= 3; k++)
+            w.nodes[i].settings.voter_directories[k - 1] = w.nodes[k].settings.directory_id;
+        vworld_start(&w, i);
+    }
+    vworld_write(&w, 1);
+    vworld_drop(&w);
+}
+
 /* If the leader crashes while it adds a voter that is down, the next leader removes the half-added voter again. A single voter does the
  * same after its own restart. */
 TEST(voters, a_half_added_voter_that_is_down_is_removed)

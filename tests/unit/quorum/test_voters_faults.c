@@ -196,6 +196,27 @@ TEST(voters_faults, a_log_that_cannot_be_read_has_failed)
     vworld_drop(&w);
 }
 
+/* A voter on a full disk still votes, even if there is no room for the file that closes the epoch to Kafka. */
+TEST(voters_faults, a_voter_on_a_full_disk_votes)
+{
+    struct vworld w;
+
+    vworld_init(&w, 3, 1);
+    vworld_write(&w, 3);
+
+    const int old_leader = vworld_leader(&w)->id;
+
+    for (int i = 1; i <= 3; i++) {
+        CHECK_OK(sim_file_remove(w.sim, i, VOTERS_DIR "/__cluster_metadata-0/weir-kafka-state.next"));
+        sim_disk_limit(w.sim, i, sim_disk_used(w.sim, i));
+    }
+    vworld_crash(&w, old_leader, SIM_PROCESS);
+    CHECK(vworld_leader(&w)->id != old_leader);
+    for (int i = 1; i <= 3; i++)
+        sim_disk_limit(w.sim, i, -1);
+    vworld_drop(&w);
+}
+
 /* Reads from the node at `offset` again and again, until the node's log begins later. */
 struct reader {
     struct reading reading;

@@ -301,6 +301,42 @@ TEST(fetch, a_kafka_follower_gets_at_most_segment_bytes)
     three_nodes_drop(&w);
 }
 
+static int32_t find_replica_for_rack(struct three_nodes *w, struct uuid topic, const char *rack)
+{
+    struct FetchRequest *in = WIRE_BUILD(&w->requests[0], Fetch, .topic_id = topic);
+
+    in->rack_id = SLICE(rack);
+
+    const struct FetchResponse *out = three_nodes_request(w, 0, in);
+
+    return out->responses.v[0].partitions.v[0].preferred_read_replica;
+}
+
+/* A consumer is sent to the follower in its rack only while that follower is in sync. */
+TEST(fetch, a_consumer_is_not_sent_to_a_dead_follower)
+{
+    static const char *const racks[N] = {"broker.rack=a", "broker.rack=b", "broker.rack=c"};
+    struct three_nodes w;
+
+    three_nodes_init_each(&w, 1, racks);
+    three_nodes_stop(&w, 0);
+    weir_node_set(w.v[0], "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector");
+    weir_node_start(w.v[0]);
+    three_nodes_run(&w, 5000);
+    three_nodes_dial(&w);
+
+    const struct uuid topic = three_nodes_topic(&w, 1, N, "retention.ms", "-1");
+
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    CHECK_EQ(find_replica_for_rack(&w, topic, "b"), 2);
+    weir_node_crash(w.v[1], SIM_PROCESS);
+    three_nodes_run(&w, 5000);
+    CHECK_EQ(find_replica_for_rack(&w, topic, "b"), -1);
+    weir_node_start(w.v[1]);
+    three_nodes_run(&w, 5000);
+    three_nodes_drop(&w);
+}
+
 /* As a rule, a follower's fetch doesn't end just to bring it the high watermark. */
 TEST(fetch, the_high_watermark_waits_for_the_next_response)
 {

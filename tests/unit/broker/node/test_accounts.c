@@ -9,6 +9,7 @@
 #include "tests/unit/broker/services/group/group_client.h"
 #include "tests/unit/broker/services/transaction/transaction_world.h"
 #include "tests/unit/broker/support/node_world.h"
+#include "tests/unit/broker/support/transaction_requests.h"
 
 enum { LIMIT = 1 << 20 };
 
@@ -358,6 +359,22 @@ TEST(accounts, all_ids_can_be_listed)
     groups = node_request(w, 0, 5, node_in(w, 0, API_ListGroups));
     ids = node_request(w, 1, 0, node_in(w, 1, API_ListTransactions));
     CHECK(groups && groups->groups.n == n_groups && ids && ids->transaction_states.n == n_ids);
+    node_world_drop(w);
+}
+
+/* A user who can create no more transactional ids still works with those that it has. */
+TEST(accounts, a_full_list_stops_no_existing_transactional_id)
+{
+    struct node_world *w = node_with_logins();
+    const struct InitProducerIdResponse *out =
+        node_request(w, 0, INIT_VERSION, txn_init_request(&w->requests[0], 60000));
+    const struct txn_producer p = {out->producer_id, out->producer_epoch};
+
+    CHECK_EQ(node_topic(w, "own", 1, NULL, 0), 0);
+    for (int len = 1024; len > 0; len /= 32)
+        for (int n = 0; add_transactional_id(w, n, len) == 0; n++)
+            CHECK(n < 2000);
+    CHECK_EQ(txn_add_error(node_request(w, 0, ADD_VERSION, txn_add_request(&w->requests[0], p, "own"))), 0);
     node_world_drop(w);
 }
 

@@ -142,3 +142,25 @@ TEST(owned_items, only_an_idle_transactional_id_of_that_user_is_removed)
     CHECK_EQ(add_partition(&w, "id", p, 0), err_wire(E_INVALID_PRODUCER_ID_MAPPING));
     transaction_world_drop(&w);
 }
+
+/* A user's transactional ids come in small pages too, however many there are. */
+TEST(owned_items, pages_have_each_transactional_id_once)
+{
+    struct owned_page page = {0};
+    struct transaction_world w;
+    int listed = 0;
+
+    transaction_world_init(&w, 2);
+    transaction_world_log_in(&w, "eve");
+    for (int i = 0; i < 1000; i++)
+        CHECK_EQ(init_producer(&w, arena_printf(&w.arena, "%01000d", i), NEW_PRODUCER).error, 0);
+    do {
+        page = (struct owned_page){.user = SLICE("eve"), .at = page.at};
+        w.next_out = &page;
+        (void)transaction_world_send(&w, API_ListOwned, 0, NULL);
+        CHECK(page.items.n <= OWNED_PAGE_BYTES / 1000);
+        listed += page.items.n;
+    } while (owned_page_is_full(&page));
+    CHECK_EQ(listed, 1000);
+    transaction_world_drop(&w);
+}

@@ -354,6 +354,7 @@ static const struct {
     {LIST, {404, REFUSAL("NoSuchKey")}, E_IO, "404"},
     {LIST, {200, "<ListBucketResult>" LAST}, E_IO, "format"},
     {LIST, {200, PAGE(LAST "<Contents></Content>")}, E_IO, "format"},
+    {LIST, {200, PAGE(LAST) REFUSAL("InternalError")}, E_IO, "format"},
     {LIST, {200, PAGE("")}, E_IO, "malformed"},
     {LIST, {200, PAGE("<IsTruncated>true</IsTruncated>")}, E_IO, "malformed"},
     {LIST, {200, PAGE("<NextContinuationToken>same</NextContinuationToken>")}, E_IO, "malformed"},
@@ -532,5 +533,24 @@ TEST(bucket_store, renews_its_key)
 
     SCRIPT({400, REFUSAL("ExpiredToken")}, {200, ISSUED("third")}, {206, "x"});
     CHECK(RUN(GET, "a") == E_OK && text_contains(&w.requests, "Credential=third/"));
+    end();
+}
+
+/* A key from the settings can't be renewed, so a refusal is reported after one request. */
+TEST(bucket_store, repeats_no_refusal_of_a_fixed_key)
+{
+    begin(S3);
+    SCRIPT({403, REFUSAL("AccessDenied")}, {206, "x"});
+    CHECK_EQ(RUN(GET, "a"), E_ACCESS);
+    end();
+}
+
+/* If the check can't read its object back, the operator gets the server's own reason. */
+TEST(bucket_store, check_names_a_refused_read)
+{
+    begin(S3);
+    SCRIPT({200, ""}, {403, REFUSAL("AccessDenied")}, {204, ""});
+    CHECK_EQ(RUN(TRY), E_ACCESS);
+    CHECK(strstr(w.call.why, "AccessDenied"));
     end();
 }

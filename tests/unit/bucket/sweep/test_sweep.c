@@ -636,6 +636,15 @@ BUCKET_TEST(bucket_sweep, deleted_records_stay_deleted)
     CHECK_EQ(find_for_start(3, true).start, 3);
 }
 
+/* An older catalog that ends before the tier's start isn't joined to the tier, because the offsets between them would be a hole. */
+BUCKET_TEST(bucket_sweep, joins_no_tiers_with_a_hole_between)
+{
+    create_topic();
+    (void)write_catalog(0, 2, "v");
+    (void)write_catalog(3, 9, "v");
+    CHECK_EQ(find_for_start(3, true).start, 3);
+}
+
 /* A shorter catalog in other packs is listed only if its records differ. */
 BUCKET_TEST(bucket_sweep, finds_a_fork)
 {

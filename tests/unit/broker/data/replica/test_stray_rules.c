@@ -122,6 +122,19 @@ TEST(stray_rules, retention_and_compaction_excuse_the_leader)
                  c.answer.may_be_compacted = true);
 }
 
+/* An empty batch of the leader that stands for compacted offsets covers the stray's batch. An empty batch with a timestamp is another
+ * producer's batch. */
+TEST(stray_rules, a_placeholder_of_compaction_excuses_the_leader)
+{
+    struct stray_case compacted = confirmed();
+
+    compacted.answer.may_be_compacted = true;
+    compacted.answer.batch = batch_at(85, 3);
+    compacted.answer.batch.count = 0;
+    CHECK_KEPT(STRAY_DIFFERS, compacted, c.answer.batch.max_timestamp = 1);
+    CHECK_ACTION(STRAY_REMOVE, compacted, c.answer.batch.max_timestamp = -1);
+}
+
 /* A tail needs no operator, unless it was committed, is long, or the leader should have it. */
 TEST(stray_rules, only_an_uncommitted_tail_is_set_aside)
 {

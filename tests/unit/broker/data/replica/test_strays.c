@@ -145,6 +145,26 @@ TEST(strays, a_stray_waits_for_a_full_isr)
     cluster_drop(&c);
 }
 
+/* A stray whose files can't be read isn't taken for empty. It stays until they can. */
+TEST(strays, an_unreadable_stray_waits)
+{
+    struct cluster c;
+
+    cluster_init(&c, 3);
+    kill_and_move_away(&c);
+    kill_node(&c, 2);
+    start_node(&c, 0);
+    kill_node(&c, 0);
+    sim_disk_forbid(c.nodes.sim, 1, find_files(&c, "-stray/00000000000000000000.log").v[0].path);
+    weir_node_start(c.nodes.v[2]);
+    start_node(&c, 0);
+    CHECK(request_strays(&c, NULL)->strays.v[0].is_waiting);
+    sim_disk_forbid(c.nodes.sim, 1, NULL);
+    three_nodes_run(&c.nodes, 2 * RETRY_MS);
+    CHECK_EQ(find_files(&c, "/t-0").n, 0);
+    cluster_drop(&c);
+}
+
 /* If the partition comes back and this broker leads it, a follower confirms the stray. The new replica stays. */
 TEST(strays, a_partition_may_come_back_first)
 {

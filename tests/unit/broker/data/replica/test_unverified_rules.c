@@ -173,3 +173,17 @@ TEST(unverified_rules, the_start_falls_to_the_highest_of_the_others)
     w.c.expired_ms = w.others[0].newest_ms + 1;
     CHECK_EQ(action(&w), UNVERIFIED_ACCEPT_START);
 }
+
+/* A replica that was away for so long that all its records have expired brings none of them back. */
+TEST(unverified_rules, expired_records_of_a_lagging_replica_stay_deleted)
+{
+    struct world w;
+
+    init(&w, DOUBT_NO_MANIFEST, DOUBT_NO_MANIFEST, DOUBT_NO_MANIFEST);
+    w.c.is_start_unconfirmed = true;
+    w.replicas.own.start = 50;
+    w.others[0].end = w.others[1].end = 40;
+    CHECK_EQ(unverified_decide(&w.c).missing.end, 50);
+    w.c.expired_ms = w.others[0].newest_ms + 1;
+    CHECK_EQ(action(&w), UNVERIFIED_ACCEPT_START);
+}

@@ -231,6 +231,51 @@ TEST(backup_owner, dead_owner_holds_commits_briefly)
     end(&w);
 }
 
+/* A hold delays only commits. A producer that starts meanwhile gets its response at once. */
+TEST(backup_owner, a_hold_delays_no_other_request)
+{
+    struct world w;
+
+    begin(&w, "transaction.state.log.replication.factor=1");
+
+    const char *id = arena_str(&w.nodes.requests[0].arena, begin_transaction(&w)->transactional_id);
+    struct InitProducerIdRequest *in = wire_in(&w.nodes.requests[1], API_InitProducerId);
+
+    in->transactional_id = SLICE(id);
+    in->transaction_timeout_ms = 60000;
+    await_step(&w, CUT_GROUPS);
+    sim_pause(w.nodes.sim, OWNER, true);
+    three_nodes_run(&w.nodes, 10);
+    three_nodes_send(&w.nodes, 1, in);
+    CHECK(sim_run(w.nodes.sim, three_nodes_has_response, &w.nodes.responded[1], 300 * NS_PER_MS));
+    sim_pause(w.nodes.sim, OWNER, false);
+    end(&w);
+}
+
+/* A point uploads only the records that are new since the last point, also after a change of the leader and the owner. */
+TEST(backup_owner, a_point_continues_the_chain)
+{
+    struct world w;
+
+    begin(&w, NULL);
+
+    const struct uuid topic = three_nodes_topic(&w.nodes, 1, N, "retention.ms", "-1");
+
+    for (int i = 0; i < 3; i++) {
+        three_nodes_produce(&w.nodes, 0, topic, 0, 1);
+        three_nodes_run(&w.nodes, SETTLE_MS);
+        await_point(&w, OWNER);
+    }
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 0, TR_backup_new_base), 0);
+    three_nodes_stop(&w.nodes, 0);
+    await_point(&w, OTHER);
+    await_point(&w, OTHER);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 1, TR_backup_new_base), 0);
+    weir_node_start(w.nodes.v[0]);
+    await_point(&w, OWNER);
+    end(&w);
+}
+
 /* The owner's last point has the same bytes as the only segment. */
 static void compare_point_with_log(struct loop *loop, void *arg)
 {

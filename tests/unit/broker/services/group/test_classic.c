@@ -129,6 +129,22 @@ TEST_EACH(group, invalid_join_is_refused, refused)
     group_world_drop(&w);
 }
 
+/* A member without any protocol can't found a group, because the group could never choose one. */
+TEST(group, join_without_protocols_is_refused)
+{
+    const struct JoinGroupRequest in = {.group_id = SLICE("g"),
+                                        .member_id = SLICE(""),
+                                        .protocol_type = SLICE("consumer"),
+                                        .session_timeout_ms = 10000,
+                                        .rebalance_timeout_ms = 10000};
+    struct group_world w;
+
+    group_world_init(&w);
+    CHECK_EQ(GROUP_OUT(group_world_send(&w, API_JoinGroup, 9, &in), JoinGroup)->error_code,
+             err_wire(E_INCONSISTENT_GROUP_PROTOCOL));
+    group_world_drop(&w);
+}
+
 /* A full group refuses new members and keeps the ones it has. */
 TEST(group, size_is_limited)
 {

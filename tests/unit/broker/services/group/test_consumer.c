@@ -326,6 +326,29 @@ TEST_EACH(consumer_group, invalid_heartbeat_is_refused, refused)
     group_world_drop(&w);
 }
 
+/* A client of version 0 joins without a member id, and gets one from the coordinator. Later versions must bring their own. */
+TEST(consumer_group, only_version_0_joins_without_a_member_id)
+{
+    struct slice topic = SLICE("a");
+    const struct ConsumerGroupHeartbeatRequest in = {.group_id = SLICE("g"),
+                                                     .member_id = SLICE(""),
+                                                     .rebalance_timeout_ms = 10000,
+                                                     .subscribed_topic_names = {&topic, 1}};
+    struct group_world w;
+
+    group_world_init(&w);
+    CHECK_EQ(GROUP_OUT(group_world_send(&w, API_ConsumerGroupHeartbeat, 1, &in), ConsumerGroupHeartbeat)
+                 ->error_code,
+             err_wire(E_INVALID_REQUEST));
+
+    const struct ConsumerGroupHeartbeatResponse *out =
+        GROUP_OUT(group_world_send(&w, API_ConsumerGroupHeartbeat, 0, &in), ConsumerGroupHeartbeat);
+
+    CHECK_EQ(out->error_code, 0);
+    CHECK(out->member_id.len > 0);
+    group_world_drop(&w);
+}
+
 /* ---- Offsets ---- */
 
 static int16_t commit(struct group_world *w, const char *member, int32_t epoch, int32_t partition)

@@ -225,6 +225,9 @@ struct transaction_request *transaction_world_send(struct transaction_world *w, 
                                  .in = in,
                                  .out = proto_new(out, &a->arena, 1),
                                  .arena = &a->arena};
+    if (w->next_out)
+        a->r.out = w->next_out;
+    w->next_out = NULL;
     a->sender = w->sender;
     w->sent++;
     request(w, a);

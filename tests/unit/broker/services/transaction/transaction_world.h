@@ -42,7 +42,8 @@ struct transaction_world {
     int64_t producer_ids;
     struct list requests; /* requests that have their response */
     int sent, responded;
-    void *sender; /* the test's tag for the next requests */
+    void *sender;   /* the test's tag for the next requests */
+    void *next_out; /* the next request's response, as a handler has prepared it; NULL: defaults */
     void (*on_response)(struct transaction_world *w, struct transaction_request *a);
     /* Called when a transaction needs its markers. `loading`: the previous coordinator had prepared it. */
     void (*on_end)(struct transaction_world *w, const struct pending_end *e, bool loading);

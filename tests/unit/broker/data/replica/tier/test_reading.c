@@ -398,6 +398,19 @@ TEST(tier_reading, damage_in_the_bucket_is_reported_and_not_skipped)
     end(&w);
 }
 
+/* A reader of later records, which are whole, doesn't end the report of the damaged ones. */
+TEST(tier_reading, other_records_do_not_end_the_report)
+{
+    struct world w;
+
+    begin_with_blocks(&w, 2, NULL);
+    flip_packs(&w);
+    check_fetches_stay_empty(&w);
+    CHECK_EQ(fetch_from(&w, PER_BLOCK), PER_BLOCK);
+    CHECK(strstr(problem(&w), "offsets 0 to 3 of t-0"));
+    end(&w);
+}
+
 /* So they do if the broker has the wrong bucket, or none. */
 TEST(tier_reading, a_broker_without_the_objects_lets_readers_wait)
 {

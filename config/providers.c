@@ -232,6 +232,11 @@ struct config_verdict config_judge_provider(const struct properties *settings, c
 
 /* ---- references ---- */
 
+static bool has_colon(struct slice text)
+{
+    return memchr(text.p, ':', text.len) != NULL;
+}
+
 /* Finds the first reference in `text`. A ${…} without a colon is no reference. Each byte is read only a few
  * times, because a client may have chosen the text. */
 static bool find_reference(struct slice text, struct reference *out)
@@ -242,12 +247,15 @@ static bool find_reference(struct slice text, struct reference *out)
 
         if (!end)
             return false;
-        *out = (struct reference){.all = slice_of(begin, (size_t)(end + 1 - begin)),
-                                  .key = slice_of(begin + 2, (size_t)(end - begin - 2)),
-                                  .path = SLICE("")};
-        if (slice_cut(&out->key, ':', &out->provider) && out->key.p) {
-            if (memchr(out->key.p, ':', out->key.len))
-                (void)slice_cut(&out->key, ':', &out->path);
+        struct slice rest =
+            slice_of(begin + 2, (size_t)(end - begin - 2)); /* provider:key or provider:path:key */
+
+        if (has_colon(rest)) {
+            *out = (struct reference){.all = slice_of(begin, (size_t)(end + 1 - begin)), .path = SLICE("")};
+            (void)slice_cut(&rest, ':', &out->provider);
+            if (has_colon(rest))
+                (void)slice_cut(&rest, ':', &out->path);
+            out->key = rest;
             return true;
         }
         text = slice_of(end + 1, text.len - (size_t)(end + 1 - text.p));

@@ -23,10 +23,14 @@ void lease_renew(struct lease *lease, const struct lease_grant *grant, int64_t n
 
     if (end_ms <= now_ms || end_ms <= lease->granted_end_ms)
         return;
-    if (now_ms >= lease->granted_end_ms) {
+
+    const bool had_ended = now_ms >= lease->granted_end_ms;
+    const bool is_earlier_metadata_due = grant->asked_ms - lease->earlier.asked_ms >= METADATA_DELAY_MS;
+
+    if (had_ended) { /* rule 2: the loops need this grant's metadata at once */
         atomic_store(&lease->metadata_offset, grant->metadata_offset);
         lease->earlier = *grant;
-    } else if (grant->asked_ms - lease->earlier.asked_ms >= METADATA_DELAY_MS) {
+    } else if (is_earlier_metadata_due) { /* rule 5: this grant's metadata is demanded the next time */
         atomic_store(&lease->metadata_offset, lease->earlier.metadata_offset);
         lease->earlier = *grant;
     }

@@ -325,7 +325,9 @@ static void remove_idle(struct walk *w)
     const char *owner =
         w->user.p ? arena_printf(&t->arena, "user %s", flag_text(&t->flags, "user")) : "the common account";
 
-    walk_pages(w, OWNED_TRANSACTIONAL_IDS, count_page);
+    const enum owned_kind last_kind = OWNED_TRANSACTIONAL_IDS; /* a walk begins with the groups */
+
+    walk_pages(w, last_kind, count_page);
     if (t->ended)
         return;
     const int64_t idle = w->idle[OWNED_GROUPS] + w->idle[OWNED_TRANSACTIONAL_IDS];
@@ -336,7 +338,7 @@ static void remove_idle(struct walk *w)
                             "ids must be restarted.",
                             counts_text(t, w->idle), owner))
             return;
-        walk_pages(w, OWNED_TRANSACTIONAL_IDS, remove_page);
+        walk_pages(w, last_kind, remove_page);
     }
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "removedGroups", w->removed[OWNED_GROUPS]);

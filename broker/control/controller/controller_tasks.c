@@ -290,13 +290,15 @@ struct broker_connection {
     bool dedicated; /* the broker keeps this connection only to show that it is alive */
 };
 
+enum connection_event { CONNECTION_OPENED, CONNECTION_CLOSED };
+
 /* A message from the connection's loop to the control loop: a broker's connection has opened or closed. */
 struct connection_change {
     struct msg msg;
     struct node *node;
     int32_t id;
     int64_t epoch;
-    bool opened;
+    enum connection_event event;
 };
 
 static void apply_connection_change(struct msg *msg)
@@ -304,7 +306,7 @@ static void apply_connection_change(struct msg *msg)
     struct connection_change *n = container_of(msg, struct connection_change, msg);
     struct controller_tasks *t = control_tasks(n->node->control);
 
-    if (n->opened) {
+    if (n->event == CONNECTION_OPENED) {
         broker_liveness_connected(t->liveness, n->id, n->epoch);
     } else {
         broker_liveness_disconnected(t->liveness, n->id, n->epoch, now_ms(t));
@@ -313,11 +315,11 @@ static void apply_connection_change(struct msg *msg)
     heap_free(n->node->heap, n);
 }
 
-static void connection_change_post(const struct broker_connection *l, bool opened)
+static void connection_change_post(const struct broker_connection *l, enum connection_event event)
 {
     struct connection_change *n = heap_alloc(l->node->heap, sizeof(*n));
 
-    *n = (struct connection_change){.node = l->node, .id = l->id, .epoch = l->epoch, .opened = opened};
+    *n = (struct connection_change){.node = l->node, .id = l->id, .epoch = l->epoch, .event = event};
     loop_post(control_loop(l->node->control), &n->msg, apply_connection_change);
 }
 
@@ -326,33 +328,37 @@ static void on_broker_connection_closed(struct conn_binding *binding)
     struct broker_connection *l = container_of(binding, struct broker_connection, binding);
 
     list_remove(&l->link);
-    connection_change_post(l, false);
+    connection_change_post(l, CONNECTION_CLOSED);
     heap_free(l->node->heap, l);
 }
 
 void track_broker_connection(struct request *r, int32_t broker, int64_t epoch, bool dedicated)
 {
-    struct conn_binding *binding = request_binding(r, on_broker_connection_closed);
-    struct broker_connection *l = binding ? container_of(binding, struct broker_connection, binding) : NULL;
-
-    const bool has_other_binding = !l && r->conn && request_is_bound(r);
-    const bool is_tracked = l && l->id == broker && l->epoch == epoch;
-
-    if (!r->conn || has_other_binding || is_tracked)
+    if (!r->conn) /* the connection has closed meanwhile */
         return;
-    if (l) { /* the connection now belongs to another broker epoch */
-        connection_change_post(l, false);
+    struct conn_binding *binding = request_binding(r, on_broker_connection_closed);
+    struct broker_connection *tracked =
+        binding ? container_of(binding, struct broker_connection, binding) : NULL;
+
+    /* Only one object can be told of a connection's end, such as a Raft stream. Brokers send no heartbeats on
+     * such a connection, so it needn't count. */
+    if (!tracked && request_is_bound(r))
+        return;
+    if (tracked && tracked->id == broker && tracked->epoch == epoch)
+        return;
+    if (tracked) { /* the connection now belongs to another broker epoch */
+        connection_change_post(tracked, CONNECTION_CLOSED);
     } else {
-        l = heap_alloc(r->net->node->heap, sizeof(*l));
-        l->binding.cut = on_broker_connection_closed;
-        l->node = r->net->node;
-        l->dedicated = dedicated;
-        list_add(&r->net->broker_connections, &l->link);
-        request_bind_connection(r, &l->binding);
+        tracked = heap_alloc(r->net->node->heap, sizeof(*tracked));
+        tracked->binding.cut = on_broker_connection_closed;
+        tracked->node = r->net->node;
+        tracked->dedicated = dedicated;
+        list_add(&r->net->broker_connections, &tracked->link);
+        request_bind_connection(r, &tracked->binding);
     }
-    l->id = broker;
-    l->epoch = epoch;
-    connection_change_post(l, true);
+    tracked->id = broker;
+    tracked->epoch = epoch;
+    connection_change_post(tracked, CONNECTION_OPENED);
 }
 
 /* ---- closing connections, so that a live broker reconnects ---- */

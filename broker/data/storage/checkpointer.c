@@ -32,9 +32,9 @@ struct dir_checkpoint {
     bool is_requested; /* checkpointer_request() was called since the last checkpoint began */
     atomic_bool is_request_posted;
     struct msg request;
-    bool written_by_kafka; /* the files are still Kafka's, so log_dir_take_from_kafka() is due */
-    struct msg *started;   /* the call of checkpointer_start(), while it waits for mark_recovered() */
-    struct msg *stopped;   /* the call of checkpointer_stop(), while it waits for the running checkpoint */
+    bool written_by_kafka;  /* the files are still Kafka's, so log_dir_take_from_kafka() is due */
+    struct msg *start_call; /* the call of checkpointer_start(), while it waits for mark_recovered() */
+    struct msg *stopped;    /* the call of checkpointer_stop(), while it waits for the running checkpoint */
 
     struct write_job sync;      /* sync.pool.call is the message that travels between the loops */
     struct serving_loop *owner; /* the loop that is visited */
@@ -94,6 +94,8 @@ static void visit_next_loop(struct dir_checkpoint *d, msg_fn visit, msg_fn then)
 
 /* ---- on the first serving loop: when a checkpoint begins ---- */
 
+/* Where a directory must first be marked as recovered, `call` waits for that. schedule_next() then begins with
+ * mark_recovered(). */
 void checkpointer_start(struct checkpointer *c, struct msg *call)
 {
     struct call_group *g = call_group_new(c->node->heap, c->first->loop, call);
@@ -103,7 +105,7 @@ void checkpointer_start(struct checkpointer *c, struct msg *call)
 
         d->is_started = true;
         if (d->dir != METADATA_DIR && log_dirs_must_recover(c->dirs))
-            d->started = call_group_add(g, NULL);
+            d->start_call = call_group_add(g, NULL);
         if (!d->running)
             schedule_next(d);
     }
@@ -138,10 +140,10 @@ static void schedule_next(struct dir_checkpoint *d)
             config_int(first->config, C_log_flush_start_offset_checkpoint_interval_ms));
 
     timer_stop(&d->timer);
-    d->running = d->started != NULL; /* mark_recovered() uses the checkpoint's job */
+    d->running = d->start_call != NULL; /* mark_recovered() uses the checkpoint's job */
     if (d->is_started && !d->due)
         d->due = loop_now(first->loop) + interval_ms * NS_PER_MS;
-    if (d->started)
+    if (d->start_call)
         pool_call(first->loop, d->queue, &d->sync.pool, mark_recovered, on_marked_recovered);
     else if (d->stopped)
         loop_return(d->stopped);
@@ -165,8 +167,8 @@ static void on_marked_recovered(struct msg *call)
 {
     struct dir_checkpoint *d = checkpoint_of(call);
 
-    loop_return(d->started);
-    d->started = NULL;
+    loop_return(d->start_call);
+    d->start_call = NULL;
     schedule_next(d);
 }
 
@@ -178,7 +180,7 @@ static void begin_checkpoint(struct timer *t)
     const bool is_regular = d->due && d->due <= loop_now(d->all->first->loop);
 
     ASSERT(!d->running && !d->stopped);
-    ASSERT(!is_regular || (d->is_started && !d->started)); /* rule 2 of log_storage.h */
+    ASSERT(!is_regular || (d->is_started && !d->start_call)); /* rule 2 of log_storage.h */
     if (is_regular)
         d->due = 0;
     d->running = true;

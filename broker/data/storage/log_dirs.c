@@ -597,7 +597,7 @@ static void checkpoints_open(struct search *s)
 }
 
 /* Adds a replica whose folder is gone, although MANIFEST_CHECKPOINT says that its log ended at `end`. Loading
- * the replica then takes those records for lost. add_if_lost() may miss such a replica, because a recovery
+ * the replica then takes those records for lost. add_if_folder_is_gone() may miss such a replica, because a recovery
  * point is at most the high watermark, which a follower learns late. After a clean stop, that replica's empty
  * log could win an election alone. */
 static void add_if_only_tip_is_left(const struct search *s, const struct image_topic *t, int32_t index,
@@ -725,7 +725,8 @@ enum { MISSING_MAX = 16 }; /* the most missing directories that are logged */
 
 /* Returns true if the partition is offline because its directory isn't in log.dirs. A partition that another
  * broker leads isn't offline, because it is copied from that broker. */
-static bool is_missing(const struct search *s, const struct image_topic *t, const struct image_partition *p)
+static bool is_log_dir_gone(const struct search *s, const struct image_topic *t,
+                            const struct image_partition *p)
 {
     const struct store *st = store_for_partition(s, t->name, partition_index(p));
 
@@ -755,7 +756,8 @@ static void count_missing_partition(struct missing_dir v[MISSING_MAX], int *n, s
  * takes its records for lost. After a crash, the row may instead be that of a deleted replica, which has been
  * assigned to this broker again. Such a replica isn't in sync yet, so after a crash only a replica that may
  * lead is added. */
-static void add_if_lost(const struct search *s, const struct image_topic *t, const struct image_partition *p)
+static void add_if_folder_is_gone(const struct search *s, const struct image_topic *t,
+                                  const struct image_partition *p)
 {
     const int32_t self = s->node->id;
     const int32_t index = partition_index(p);
@@ -782,8 +784,9 @@ static void add_if_lost(const struct search *s, const struct image_topic *t, con
     }
 }
 
-/* Goes through all partitions of the metadata. Adds the replicas whose own folder is gone, and logs the log
- * directories that are gone. */
+/* Looks for the replicas that the metadata gives this broker, and that no disk has. If only a replica's folder
+ * is gone, the replica is added to the store, so that it counts as damaged and not as new. If a whole log
+ * directory is gone, that is logged once for all its replicas. */
 static void find_missing_dirs(struct search *s)
 {
     struct image_topics topics = image_topics_from(s->image, SLICE_NULL);
@@ -797,8 +800,8 @@ static void find_missing_dirs(struct search *s)
         const struct image_partition *p;
 
         while ((p = image_partitions_next(&w))) {
-            add_if_lost(s, t, p);
-            if (is_missing(s, t, p))
+            add_if_folder_is_gone(s, t, p);
+            if (is_log_dir_gone(s, t, p))
                 count_missing_partition(missing, &n, partition_dir_of(p, s->node->id), t->name,
                                         partition_index(p));
         }

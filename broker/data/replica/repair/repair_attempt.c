@@ -293,7 +293,7 @@ static enum err prepare_log(struct exclusive_job *job, struct log *log)
     return E_OK;
 }
 
-/* Starts the task that writes the new segments. The job before it has ended any other task on the log. If
+/* Starts the task that writes the new segments. The preparing job has canceled the log's other tasks. If
  * another task has begun since, the next attempt tries again. */
 static void on_log_prepared(struct exclusive_job *job, enum err err)
 {
@@ -307,16 +307,17 @@ static void on_log_prepared(struct exclusive_job *job, enum err err)
         return;
     }
     r->rewrite = repair_new(p->log, &r->order);
-    r->supplier = p->rep.self;
+    r->supplier = p->rep.self; /* until another replica sends batches */
     r->generation = -1;
     r->throttled_bytes = 0;
     /* A compacted log is copied in one rewrite, which may take longer than the time between two expired
      * segments. So retention must wait, or it would interrupt the copy each time. */
-    attempt_start_task(
-        r, (struct store_task){.task = repair_task(r->rewrite),
-                               .pause_ns = pause_rewrite,
-                               .done = on_rewrite_done,
-                               .delays_retention = r->order.method == REPAIR_COPY && r->order.accepts_gaps});
+    const bool copies_compacted_log = r->order.method == REPAIR_COPY && r->order.accepts_gaps;
+
+    attempt_start_task(r, (struct store_task){.task = repair_task(r->rewrite),
+                                              .pause_ns = pause_rewrite,
+                                              .done = on_rewrite_done,
+                                              .delays_retention = copies_compacted_log});
 }
 
 /* ---- step 4: write the new segments ---- */

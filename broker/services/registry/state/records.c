@@ -353,6 +353,8 @@ static bool replay_ownership(struct replay *r)
     return true;
 }
 
+/* Applies a record of _schemas. Returns false if weir doesn't understand the record: it is malformed, has an
+ * unknown type, or belongs to a context. Another registry's NOOP is understood, and changes nothing. */
 static bool replay_by_type(struct replay *r)
 {
     static const struct {

@@ -359,7 +359,9 @@ static void part_append(struct shard *shard, struct produce_part *part)
     part->out->base_offset = a.base_offset;
     part->out->log_append_time_ms = part->batch.rules.append_time ? a.max_timestamp : -1;
     part->out->log_start_offset = partition_start(p);
-    if (!part->must_flush)
+    if (part->must_flush)
+        partition_announce_wait(p, &part->hw);
+    else
         await_replicas(shard, part, p);
 }
 
@@ -415,8 +417,8 @@ static bool is_committed(const struct partition *p, const struct produce_part *p
     return replication_has_committed(partition_replication(p), part->leader_epoch, part->last_offset);
 }
 
-/* Checks that the log still has the batch after the wait for the flush. If the leader epoch has changed
- * meanwhile, another leader may have overwritten the records, unless they had committed. */
+/* Checks that the log still has the batch, if the partition has ended its waits during the flush. If the leader
+ * epoch has changed too, another leader may have overwritten the records, unless they had committed. */
 static enum err check_not_overwritten(const struct partition *p, const struct produce_part *part)
 {
     const struct replication *r = p ? partition_replication(p) : NULL;
@@ -440,7 +442,7 @@ static void on_shard_flushed(struct msg *call)
             continue;
         struct partition *p = partition_find_loaded(shard->owner->partitions, &it->id);
 
-        it->err = check_not_overwritten(p, part);
+        it->err = hw_wait_withdraw(&part->hw) ? E_OK : check_not_overwritten(p, part);
         if (!it->err && partition_synced(p) <= part->last_offset)
             it->err = E_KAFKA_STORAGE_ERROR;
         if (!it->err)

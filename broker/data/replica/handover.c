@@ -47,7 +47,9 @@ static bool leaves_by_plan(const struct image *image, const struct image_partiti
 {
     const struct image_broker *broker = image_broker(image, old_leader);
     const bool stays_in_sync = ids_has(partition_isr(ip), old_leader);
-    const bool was_reassigned = !ids_has(partition_replicas(ip), old_leader);
+    /* The next reassignment may already be adding the old leader again. */
+    const bool was_reassigned =
+        !ids_has(partition_replicas(ip), old_leader) || ids_has(partition_adding(ip), old_leader);
 
     if (!broker)
         return false;
@@ -119,12 +121,20 @@ static bool may_lead_next_epoch(const struct partition *p, const struct image_pa
            fetchers_last_refusal(p) == E_FENCED_LEADER_EPOCH;
 }
 
+/* Returns true if the followers have the leader's last records, and the producers have their results. */
+static bool has_leader_finished(const struct partitions *ps, const struct partition *p)
+{
+    if (log_is_offline(p->log))
+        return true;
+    return !waits_are_announced(p) &&
+           replication_is_drained(&p->rep, log_end(p->log), find_fenced_followers(ps, p));
+}
+
 /* Returns true if waiting would bring no further record from the old leader to its followers. */
 static bool is_epoch_finished(const struct partitions *ps, const struct partition *p)
 {
     if (p->rep.role == ROLE_LEADER)
-        return log_is_offline(p->log) ||
-               replication_is_drained(&p->rep, log_end(p->log), find_fenced_followers(ps, p));
+        return has_leader_finished(ps, p);
     if (ps->handovers.is_stopping)
         return true;
     if (fetchers_last_refusal(p) == E_UNKNOWN_LEADER_EPOCH) /* the leader hasn't even begun this epoch */
@@ -143,6 +153,10 @@ static void begin_handover(struct partitions *ps, struct partition *p)
     if (list_empty(&ps->handovers.waiting))
         timer_set(loop, &ps->handovers.check, loop_now(loop) + CHECK_MS * NS_PER_MS);
     list_add(&ps->handovers.waiting, &p->handover.link);
+    if (p->rep.role == ROLE_LEADER) {
+        replication_begin_handover(&p->rep);
+        partition_advance_hw(ps, p);
+    }
 }
 
 bool handover_delays_metadata(struct partitions *ps, struct partition *p, const struct image_topic *topic,

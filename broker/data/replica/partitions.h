@@ -218,6 +218,13 @@ struct hw_wait {
 /* Calls w->done when the high watermark has passed w->last_offset, and also the offsets of the partition's
  * earlier waits. */
 void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw_wait *w);
+/* Notes that a request has appended records, and looks at the partition again only after a flush. A planned
+ * change of leader waits for that, because it may remove the replica, and with it the knowledge that the
+ * records were committed. */
+void partition_announce_wait(struct partition *p, struct hw_wait *w);
+/* Call it after that flush, whatever has become of the partition. Returns true if this broker has led the
+ * partition all the time, in however many leader epochs. */
+bool hw_wait_withdraw(struct hw_wait *w);
 /* Returns true if this leader may acknowledge records that no follower has yet, as acks=1 allows. That needs
  * the broker's lease (node/lease.h), and no change of leader may be under way. */
 bool partition_may_acknowledge_alone(const struct partition *p);

@@ -47,6 +47,7 @@ struct partition_waits {
     /* The waits for the high watermark, in order of arrival (struct hw_wait.link). */
     struct list for_hw;
     struct list for_deletion; /* the waits for the followers to delete records (struct hw_wait.link) */
+    struct list after_flush; /* the waits that are announced, and begin after a flush (struct hw_wait.link) */
 };
 struct loop_waits {
     /* ---- waits.c's own ---- */
@@ -367,6 +368,7 @@ void waits_init_partition(struct partition *p);
  * have `ends_below_min_isr` set. Call it when the ISR or min.insync.replicas has changed. */
 void waits_isr_changed(struct partition *p);
 void waits_hw_rose(struct partition *p);
+bool waits_are_announced(const struct partition *p); /* see partition_announce_wait() */
 void waits_follower_fetched(struct partition *p);
 /* Fails all requests that wait on the partition with `err`: those that wait for the followers, and those that
  * wait for a transaction coordinator's confirmation (transaction_gate.h). */

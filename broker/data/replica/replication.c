@@ -114,6 +114,8 @@ static bool hw_waits_for(const struct replication *r, const struct replica *f, i
 {
     if (f->in_isr || f->proposed || is_witness_outside_isr(f))
         return true;
+    if (r->is_handing_over)
+        return false;
     return may_join_isr(f) && !is_on_probation(f, now_ms) && is_caught_up(r, f, now_ms);
 }
 
@@ -302,6 +304,7 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
         r->epoch_start = s->log_end;
     if (new_epoch)
         r->end_asked = INT64_MAX;
+    r->is_handing_over = false;
     r->in_isr = s->in_isr;
     r->tiered_end = s->tiered_end;
     r->owes_epoch = s->owes_epoch && role == ROLE_LEADER && s->n > 0;
@@ -314,6 +317,12 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     r->min_isr = min(s->min_isr, s->n + 1);
     (void)hw_advance(r, now_ms);
     return changed;
+}
+
+void replication_begin_handover(struct replication *r)
+{
+    ASSERT(r->role == ROLE_LEADER);
+    r->is_handing_over = true;
 }
 
 void replication_follow_next_epoch(struct replication *r)

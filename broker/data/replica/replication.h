@@ -112,6 +112,7 @@ struct replication {
     int64_t end_asked, end_asked_ms;
     bool in_isr;
     bool owes_epoch;
+    bool is_handing_over; /* see replication_begin_handover() */
     /* True if this broker's writes of the epoch journal, the file that stores where leader epochs begin, are
      * stuck. The caller sets this field before replication_propose_isr(). */
     bool cannot_store_epoch;
@@ -156,6 +157,9 @@ bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms)
 /* Notes that the leader has stored on its disk where its leader epoch begins. The high watermark stands still
  * until then, and may rise with the next append or follower fetch. */
 void replication_on_epoch_stored(struct replication *r);
+/* Notes that the metadata has ended this leader's epoch. No follower can join the ISR in that epoch any more, so
+ * the high watermark stops waiting for those that were about to, until the next replication_apply_state(). */
+void replication_begin_handover(struct replication *r);
 /* Makes a follower assume that its leader also leads the next leader epoch, which the metadata has passed. */
 void replication_follow_next_epoch(struct replication *r);
 /* Notes that the follower `f` fetches from `offset`, and so has all records before that offset. Returns true

@@ -114,6 +114,26 @@ void waits_isr_changed(struct partition *p)
     }
 }
 
+/* ---- before a wait begins ---- */
+
+void partition_announce_wait(struct partition *p, struct hw_wait *w)
+{
+    list_add(&p->waits.after_flush, &w->link);
+}
+
+bool hw_wait_withdraw(struct hw_wait *w)
+{
+    const bool is_announced = !list_empty(&w->link); /* otherwise waits_end() has run */
+
+    list_remove(&w->link);
+    return is_announced;
+}
+
+bool waits_are_announced(const struct partition *p)
+{
+    return !list_empty(&p->waits.after_flush);
+}
+
 /* ---- for the lease ---- */
 
 /* The lease is checked with the real clock. The loop's own clock stands still during a callback, and the
@@ -174,6 +194,7 @@ void waits_init_partition(struct partition *p)
 {
     list_init(&p->waits.for_hw);
     list_init(&p->waits.for_deletion);
+    list_init(&p->waits.after_flush);
 }
 
 void waits_end(struct partition *p, enum err err)
@@ -184,6 +205,8 @@ void waits_end(struct partition *p, enum err err)
         wait_end(list_first(&p->waits.for_hw, struct hw_wait, link), err);
     while (!list_empty(&p->waits.for_deletion))
         wait_end(list_first(&p->waits.for_deletion, struct hw_wait, link), err);
+    while (waits_are_announced(p))
+        (void)hw_wait_withdraw(list_first(&p->waits.after_flush, struct hw_wait, link));
 }
 
 void waits_stop(struct partitions *ps)

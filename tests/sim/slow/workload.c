@@ -43,6 +43,9 @@ static void write_to_all_partitions(struct writer *x)
 
         if (react(c->s, IN_PRODUCE, p->error_code) == REACT_NONE)
             slow_judge_acknowledged(j, number, p->index, p->base_offset);
+        else
+            sim_note(c->s, "WRITE %d: node %d answers %d for partition %d", number, x->node, p->error_code,
+                     p->index);
     }
     slow_judge_end_request(j, number);
 }

@@ -1,6 +1,7 @@
 /* Tests on whole nodes that a planned change of leader loses no record, and fails no record that is stored. */
 #include "proto/schema/DeleteTopics.h"
 #include "proto/schema/ElectLeaders.h"
+#include "tests/sim/clients/produce_request.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 /* The nodes' indexes. The client's connection PRODUCER leads to the old leader, because the one with that node's index is
@@ -341,6 +342,69 @@ TEST(handover, the_reassigned_leader_is_deleted_afterwards)
     hold_replication(&w, false);
     three_nodes_run(&w.nodes, LAG_MS);
     CHECK_EQ(three_nodes_replica_size(&w.nodes, OLD, 0), -1);
+    end(&w);
+}
+
+/* A request with log.durable waits for the syncs of all its partitions. If one partition is reassigned away meanwhile, its record still
+ * gets a success. */
+TEST(handover, a_reassigned_leader_awaits_the_syncs_of_a_request)
+{
+    const char *const settings[] = {"num.serving.threads=1", "log.durable=true"};
+    const struct batch_record record = {.value = SLICE("v")};
+    struct world w;
+
+    three_nodes_init_with(&w.nodes, 1, settings, 2);
+    three_nodes_stop(&w.nodes, OLD);
+    weir_node_dir(w.nodes.v[OLD], "/data/1", 0x30);
+    weir_node_set(w.nodes.v[OLD], "log.dirs=/data/0,/data/1");
+    weir_node_start(w.nodes.v[OLD]);
+    three_nodes_run(&w.nodes, 3000);
+    three_nodes_dial(&w.nodes);
+    w.topic = three_nodes_topic(&w.nodes, 2, 2, "min.insync.replicas", "1");
+    three_nodes_produce(&w.nodes, OLD, w.topic, 0, 1);
+    three_nodes_produce(&w.nodes, OLD, w.topic, 1, 1);
+    CHECK(three_nodes_replica_size(&w.nodes, OLD, 0) > 0); /* so t-0 is in /data/0, and t-1 in /data/1 */
+    sim_disk_slow(w.nodes.sim, OLD_ID, "/data/1", LAG_MS * NS_PER_MS, SIM_FOREVER);
+    struct wire_request *request = &w.nodes.requests[OLD];
+    struct ProduceRequest *in = three_nodes_produce_in(&w.nodes, OLD, w.topic, 0, ACKS_ALL, 1);
+
+    wire_produce_add(request, in, SLICE(""), 1, wire_batch(&request->arena, NULL, &record, 1));
+    in->timeout_ms = 30000;
+    three_nodes_send(&w.nodes, OLD, in);
+    three_nodes_run(&w.nodes, 20);
+    CHECK_EQ(three_nodes_reassign_at(&w.nodes, NEW, 0, (struct ids){&(int32_t){NEW_ID}, 1}), 0);
+    check_response(&w, OLD, 3 * LAG_MS, E_OK);
+    end(&w);
+}
+
+/* The end of a move raises the leader epoch, though the leader stays. A record that is being synced meanwhile gets a success. */
+TEST(handover, a_new_epoch_of_the_same_leader_fails_no_durable_record)
+{
+    struct world w;
+
+    begin_with_three_replicas(&w);
+    three_nodes_set(&w.nodes, "log.durable", "true");
+    three_nodes_run(&w.nodes, 1000);
+    sim_disk_slow(w.nodes.sim, OLD_ID, "/data/0", LAG_MS * NS_PER_MS, SIM_FOREVER);
+    send_record(&w, PRODUCER, ACKS_ALL);
+    three_nodes_run(&w.nodes, 10);
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){THREE_REPLICAS, 2}), 0);
+    check_response(&w, PRODUCER, 10 * LAG_MS, E_OK);
+    end(&w);
+}
+
+/* A handover goes on if the next reassignment adds the old leader again. */
+TEST(handover, the_reassigned_leader_may_be_added_again_meanwhile)
+{
+    struct world w;
+
+    begin(&w);
+    write_ahead_of_follower(&w, ACKS_ALL);
+    reassign_old_leader_away(&w);
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){THREE_REPLICAS, 2}), 0);
+    three_nodes_run(&w.nodes, LAG_MS);
+    hold_replication(&w, false);
+    check_response(&w, PRODUCER, 500, E_OK);
     end(&w);
 }
 

@@ -241,6 +241,27 @@ static int64_t ms_until_proposed(int64_t ms_between_fetches)
     return waited_ms;
 }
 
+/* A follower that was about to join the ISR, and has stalled, doesn't keep a leader that hands over from committing its last records. */
+TEST(replication, a_handover_waits_for_no_follower_outside_the_isr)
+{
+    struct fixture w;
+
+    fixture_init(&w);
+    w.replicas[1].in_isr = false;
+    w.state.leader_epoch++;
+    w.replicas[1].image_epoch++;
+    apply_image(&w);
+    w.now_ms += LAG_MS;
+    follower_fetch(&w, 3, 10);
+    set_log_end(&w, 20);
+    follower_fetch(&w, 2, 20);
+    CHECK_EQ(w.r.hw, 10);
+    replication_begin_handover(&w.r);
+    set_log_end(&w, 20);
+    CHECK(replication_is_drained(&w.r, 20, 0));
+    fixture_drop(&w);
+}
+
 /* A removed follower that is quick again can soon join a busy leader. */
 TEST(replication, a_removed_follower_can_join_a_busy_leader_later)
 {

@@ -42,9 +42,16 @@ void lease_renew(struct lease *lease, const struct lease_grant *grant, int64_t n
 
 void lease_refuse(struct lease *lease)
 {
-    if (has_lost_patience(lease)) /* ends the lease that the broker has granted itself */
-        atomic_store(&lease->end_ms, lease->granted_end_ms);
+    if (lease->length_ms == 0) /* rule 4 */
+        return;
+    atomic_store(&lease->end_ms, 0);
+    lease->granted_end_ms = 0;
     lease->missed_ms = 0;
+}
+
+void lease_suspend(struct lease *lease, int64_t now_ms)
+{
+    atomic_store(&lease->suspended_until_ms, now_ms + LEASE_SUSPENSION_MS);
 }
 
 bool lease_tick(struct lease *lease, int64_t now_ms)
@@ -62,6 +69,7 @@ bool lease_tick(struct lease *lease, int64_t now_ms)
     if (!has_lost_patience(lease))
         return false;
     /* The broker grants itself one lease after another, so that it still notices a pause. */
+    atomic_store(&lease->suspended_until_ms, 0);
     atomic_store(&lease->metadata_offset, ANY_METADATA);
     atomic_store(&lease->end_ms, now_ms + lease->length_ms);
     return !had_lost_patience;
@@ -69,7 +77,10 @@ bool lease_tick(struct lease *lease, int64_t now_ms)
 
 bool lease_holds(struct lease *lease, int64_t image_offset, int64_t now_ms)
 {
-    if (now_ms < atomic_load(&lease->end_ms) && image_offset >= atomic_load(&lease->metadata_offset))
+    const bool is_running =
+        now_ms >= atomic_load(&lease->suspended_until_ms) && now_ms < atomic_load(&lease->end_ms);
+
+    if (is_running && image_offset >= atomic_load(&lease->metadata_offset))
         return true;
     atomic_store(&lease->was_missed, true);
     return false;

@@ -18,14 +18,17 @@
  * 5. The controller may also move a partition's leadership by plan, and the followers wait for the old leader
  *    only for a while (data/replica/handover.c). So the lease holds only on a loop whose metadata is as new as
  *    the controller's was about a second ago.
+ * 6. The controller replaces a leader that reports a bad disk or damage without a handover, and that disk may
+ *    delay the leader's metadata. So such a report suspends the lease for LEASE_SUSPENSION_MS, by when rule 5
+ *    applies. The suspension doesn't outlast the patience of rule 3.
  *
- * Loop:  lease_holds() runs on any loop. The other functions run on the loop that sends the heartbeats.
+ * Loop:  lease_holds() and lease_suspend() run on any loop. The other functions run on the loop that sends the heartbeats.
  * Times: milliseconds of one monotonic clock. */
 #pragma once
 #include <stdatomic.h>
 #include <stdint.h>
 
-enum { LEASE_PATIENCE_MS = 5000 };
+enum { LEASE_PATIENCE_MS = 5000, LEASE_SUSPENSION_MS = 8000 };
 
 struct lease_grant {
     int64_t asked_ms; /* when the heartbeat was sent */
@@ -36,8 +39,9 @@ struct lease_grant {
 struct lease {
     /* Shared with the serving loops. */
     _Atomic int64_t end_ms;
-    _Atomic int64_t metadata_offset; /* rules 2 and 5: the oldest image with which the lease holds */
-    atomic_bool was_missed;          /* lease_holds() has returned false since the last tick */
+    _Atomic int64_t metadata_offset;    /* rules 2 and 5: the oldest image with which the lease holds */
+    _Atomic int64_t suspended_until_ms; /* rule 6 */
+    atomic_bool was_missed;             /* lease_holds() has returned false since the last tick */
 
     int64_t length_ms;          /* of the last grant; 0 if there was none */
     int64_t granted_end_ms;     /* of the last grant; under rule 3, `end_ms` is later */
@@ -50,6 +54,8 @@ void lease_init(struct lease *lease);
 void lease_renew(struct lease *lease, const struct lease_grant *grant, int64_t now_ms);
 /* Call this if the active controller has refused a lease, because it has fenced this broker or is about to. */
 void lease_refuse(struct lease *lease);
+/* Call this before the controller can hear of a problem for which it may move leaders (rule 6). */
+void lease_suspend(struct lease *lease, int64_t now_ms);
 /* Call this at each interval of the fast heartbeats. Returns true if the broker has just begun to go on
  * without a lease (rule 3). */
 bool lease_tick(struct lease *lease, int64_t now_ms);

@@ -21,6 +21,12 @@ static void post_report(const struct report_inbox *inbox, struct report *report)
     loop_post(inbox->loop, &report->call, inbox->receive);
 }
 
+/* The controller may answer a report by replacing this broker as a leader, without a handover. */
+static void expect_other_leaders(struct node *node)
+{
+    lease_suspend(&node->lease, io_clock(node->io) / NS_PER_MS);
+}
+
 static void report_directory(struct node *node, struct directory_report content)
 {
     struct directory_report *r = heap_alloc(node->heap, sizeof(*r));
@@ -41,6 +47,7 @@ void report_directory_failed(struct node *node, struct uuid dir)
 
 void report_resignation(struct node *node, struct partition_id partition, struct uuid dir)
 {
+    expect_other_leaders(node);
     report_directory(
         node, (struct directory_report){.dir = dir, .partition = partition, .step = RESIGNATION_LOSE_DIR});
 }
@@ -66,6 +73,8 @@ static void report_problem(struct node *node, struct health_report content)
 
 void report_directory_health(struct node *node, struct directory_health health)
 {
+    if (health.full || health.hanging || health.blocked)
+        expect_other_leaders(node);
     report_problem(node, (struct health_report){.about = ABOUT_DIRECTORY, .directory = health});
 }
 
@@ -81,6 +90,8 @@ void report_leader_health(struct node *node, struct leader_health health)
 
 void report_replica_damage(struct node *node, struct partition_id partition, enum replica_damage damage)
 {
+    if (damage >= REPLICA_DAMAGED)
+        expect_other_leaders(node);
     report_problem(node, (struct health_report){.about = ABOUT_REPLICA, .replica = {partition, damage}});
 }
 

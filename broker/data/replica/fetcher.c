@@ -911,7 +911,8 @@ bool fetchers_is_failing(const struct partition *p)
 
     if (!f->leader || f->failures > 0 || leader_watch_is_unreachable(&f->leader->watch))
         return true;
-    return f->stream && f->stream->failed;
+    /* One failure may be a connection that was reset, and the next attempt follows within milliseconds. */
+    return f->stream && f->stream->failed && f->stream->backoff.failures > 1;
 }
 
 enum err fetchers_last_refusal(const struct partition *p)

@@ -77,8 +77,8 @@ void fetchers_update(struct fetchers *f, struct partition *p);
 /* Puts the partition into the next Fetch request even if it has nothing new, so that the leader learns how
  * far this replica has synced its compacted log. */
 void fetchers_report_sync(struct partition *p);
-/* Returns true if the partition isn't fetched, if its leader is unreachable, or if the last attempt to fetch
- * it has failed. A request that this broker has cancelled itself isn't a failure. */
+/* Returns true if the partition isn't fetched, if its leader is unreachable, if the leader has refused the
+ * partition, or if the last two requests have failed. A request that this broker has cancelled itself isn't a failure. */
 bool fetchers_is_failing(const struct partition *p);
 /* Returns the error of the last fetch, or E_OK if that fetch has succeeded or the leader is unreachable. */
 enum err fetchers_last_refusal(const struct partition *p);

@@ -284,6 +284,23 @@ TEST(handover, the_new_leader_may_stall)
     end(&w);
 }
 
+/* A follower whose connection is reset during the handover connects again, and gets the last records. */
+TEST(handover, a_reset_connection_does_not_end_it)
+{
+    struct world w;
+
+    begin(&w);
+    write_ahead_of_follower(&w, 1);
+    elect_preferred_leader(&w);
+    three_nodes_run(&w.nodes, 20);
+    sim_reset(w.nodes.sim, OLD_ID, NEW_ID);
+    hold_replication(&w, false);
+    three_nodes_run(&w.nodes, LAG_MS);
+    send_record(&w, NEW, 1);
+    check_next_offset(&w, 50, 3);
+    end(&w);
+}
+
 /* Nobody waits for a follower that has died. */
 TEST(handover, a_dead_follower_is_not_awaited)
 {

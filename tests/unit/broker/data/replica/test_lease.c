@@ -222,6 +222,66 @@ TEST(lease, a_leader_that_seems_cut_off_acknowledges_nothing_alone)
     three_nodes_drop(&w.nodes);
 }
 
+/* Sends one batch after the other for that long, or until the leader has refused one. Raises *end to the end of those that it has
+ * acknowledged. */
+static void produce_for(struct world *w, int64_t ms, int64_t *end)
+{
+    enum { RECORDS = 100, EVERY_MS = 10 };
+
+    for (int64_t passed = 0; passed < ms; passed += EVERY_MS) {
+        if (w->nodes.responded[LEADER]) {
+            const struct ProduceResponse *out = w->nodes.requests[LEADER].out;
+
+            if (three_nodes_produce_error(&w->nodes, LEADER) != E_OK)
+                break;
+            *end = out->responses.v->partition_responses.v->base_offset + RECORDS;
+            three_nodes_send(&w->nodes, LEADER,
+                             three_nodes_produce_in(&w->nodes, LEADER, w->topic, 0, 1, RECORDS));
+        }
+        three_nodes_run(&w->nodes, EVERY_MS);
+    }
+}
+
+static const struct {
+    int64_t ms;
+    bool of_all_calls; /* also of writes into the page cache, which block the serving loop */
+} DISK_STALLS[] = {{4000, false}, {8000, false}, {3700, true}, {4500, true}};
+
+/* A leader whose only disk stalls is replaced without a handover, and learns of that late. Its successor has all that it has acknowledged. */
+TEST_EACH(lease, a_leader_whose_disk_stalls_loses_no_record, DISK_STALLS)
+{
+    struct world w;
+    int64_t acknowledged_end = 0;
+
+    begin(&w, false);
+    produce_for(&w, 1000, &acknowledged_end);
+    sim_disk_hang(w.nodes.sim, LEADER_ID, "/", row->of_all_calls);
+    produce_for(&w, row->ms, &acknowledged_end);
+    sim_disk_hang(w.nodes.sim, LEADER_ID, NULL, false);
+    produce_for(&w, 4000, &acknowledged_end);
+    CHECK(responds_within(&w, 1000));
+    const struct image *image = control_image(weir_node_control(w.nodes.v[LEADER + 1]));
+    const int successor = image_partition(image_topic_by_id(image, w.topic), 0)->leader - 1;
+
+    CHECK(successor != LEADER);
+    three_nodes_produce(&w.nodes, successor, w.topic, 0, 1);
+    const struct ProduceResponse *out = w.nodes.requests[successor].out;
+
+    CHECK(out->responses.v->partition_responses.v->base_offset >= acknowledged_end);
+    three_nodes_drop(&w.nodes);
+}
+
+/* The controller fences a broker at once if it reports no state, although its lease still runs. */
+TEST(lease, a_refusal_ends_a_running_lease)
+{
+    struct lease lease;
+
+    lease_init(&lease);
+    lease_renew(&lease, &(struct lease_grant){.asked_ms = 0, .length_ms = 1200, .metadata_offset = 10}, 1);
+    lease_refuse(&lease);
+    CHECK(!lease_holds(&lease, 10, 200));
+}
+
 static void lose_the_other_nodes(struct world *w)
 {
     for (int i = LEADER + 1; i < N; i++)

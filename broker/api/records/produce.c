@@ -47,7 +47,8 @@ struct produce_part {
     struct produce_batch batch;
     struct produce_transaction *transaction; /* NULL unless the batch must be verified */
     int64_t last_offset;
-    int32_t leader_epoch; /* the epoch in which the batch was appended */
+    int32_t
+        leader_epoch; /* the epoch in which the batch was appended, or a later one of the same leadership */
     bool must_flush;
     struct hw_wait hw;
     struct shard *shard;
@@ -417,8 +418,8 @@ static bool is_committed(const struct partition *p, const struct produce_part *p
     return replication_has_committed(partition_replication(p), part->leader_epoch, part->last_offset);
 }
 
-/* Checks that the log still has the batch, if the partition has ended its waits during the flush. If the leader
- * epoch has changed too, another leader may have overwritten the records, unless they had committed. */
+/* Checks that the log still has the batch after the wait for the flush. If the leader epoch has changed
+ * meanwhile, another leader may have overwritten the records, unless they had committed. */
 static enum err check_not_overwritten(const struct partition *p, const struct produce_part *part)
 {
     const struct replication *r = p ? partition_replication(p) : NULL;
@@ -442,7 +443,10 @@ static void on_shard_flushed(struct msg *call)
             continue;
         struct partition *p = partition_find_loaded(shard->owner->partitions, &it->id);
 
-        it->err = hw_wait_withdraw(&part->hw) ? E_OK : check_not_overwritten(p, part);
+        /* A leader keeps its records if only its epoch rises, as at the end of a reassignment. */
+        if (hw_wait_withdraw(&part->hw))
+            part->leader_epoch = partition_replication(p)->leader_epoch;
+        it->err = check_not_overwritten(p, part);
         if (!it->err && partition_synced(p) <= part->last_offset)
             it->err = E_KAFKA_STORAGE_ERROR;
         if (!it->err)

@@ -406,7 +406,7 @@ TEST(handover, a_new_epoch_of_the_same_leader_fails_no_durable_record)
     send_record(&w, PRODUCER, ACKS_ALL);
     three_nodes_run(&w.nodes, 10);
     CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){THREE_REPLICAS, 2}), 0);
-    check_response(&w, PRODUCER, 10 * LAG_MS, E_OK);
+    check_response(&w, PRODUCER, 3 * LAG_MS, E_OK);
     end(&w);
 }
 

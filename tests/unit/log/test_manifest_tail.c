@@ -1,5 +1,6 @@
 /* Opening a log that has batches beyond its manifest. */
 #include "base/whole_file.h"
+#include "log/damage/gaps.h"
 #include "log/damage/scrub.h"
 #include "log/dir/stray.h"
 #include "log/sync.h"
@@ -490,6 +491,27 @@ static void ask_for_made_up_epochs(struct run *r, struct log_world *w)
 TEST(manifest, an_epoch_that_it_covers_is_not_made_up)
 {
     run_variants(ask_for_made_up_epochs, 1);
+}
+
+static void lose_segment_of_compacted_log(struct run *r, struct log_world *w)
+{
+    run_checkpoint_at(r, BATCHES);
+
+    const int64_t lost = w->log->segments[1]->base;
+
+    w->config.cleanup_compact = true;
+    world_remove_manifest(w);
+    CHECK_OK(sim_file_remove(r->sim, 1, run_path_of(r, lost, ".log")));
+    world_kill_and_start(w);
+    CHECK(log_may_have_lost(w->log, lost, true));
+    CHECK(!log_may_have_lost(w->log, lost, false));
+}
+
+/* Without a manifest, a gap in a compacted log passes for the work of compaction. But while a better log is about to be copied, no reader
+ * skips the gap. */
+TEST(manifest, a_gap_is_not_skipped_while_a_copy_is_awaited)
+{
+    run_variants(lose_segment_of_compacted_log, 1);
 }
 
 static void find_cut_in_damaged_stray(struct run *r, struct log_world *w)

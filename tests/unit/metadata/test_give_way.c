@@ -371,6 +371,19 @@ TEST_EACH(give_way, a_move_waits_for_whole_replicas, NOT_WHOLE)
     cluster_stop(&c);
 }
 
+/* If two whole replicas stay, a third one that is unverified holds up no reassignment. */
+TEST(give_way, two_whole_replicas_are_enough_for_a_move)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    reassign(&c, (int32_t[]){1, 2, 4}, 3);
+    report(&c, 2, "U");
+    CHECK_OK(cluster_propose(&c, "1234"));
+    CHECK(!ids_has(cluster_part(&c, "t", 0)->replicas, 3));
+    cluster_stop(&c);
+}
+
 /* A reassignment waits for an unverified new replica, even if the two others that stay report nothing. */
 TEST(give_way, a_move_waits_until_the_new_replica_is_verified)
 {

@@ -144,6 +144,21 @@ TEST(tiers, a_late_request_is_refused)
     ctl_world_stop(&w);
 }
 
+/* A size that would overflow the sums of a topic's bytes doesn't get into the metadata. */
+TEST(tiers, an_absurd_size_is_refused)
+{
+    struct ctl_world w;
+
+    start(&w, 1);
+
+    change c = swap(&w, "", "a", 0, 10);
+
+    c.bytes = INT64_MAX;
+    CHECK(alter(&w, LEADER, c) != E_OK);
+    CHECK_STR(tier(&w), "none");
+    ctl_world_stop(&w);
+}
+
 /* Of two swaps of one catalog in a request, one succeeds. */
 TEST(tiers, a_partition_changes_once_in_a_request)
 {

@@ -342,7 +342,7 @@ int64_t node_offset(struct node_world *w, const char *topic, int partition, int6
 {
     const void *in = WIRE_BUILD(&w->requests[0], ListOffsets, .topic = topic, .partition = partition,
                                 .timestamp = timestamp);
-    const struct ListOffsetsResponse *out = node_request(w, 0, 8, in);
+    const struct ListOffsetsResponse *out = node_request(w, 0, 9, in);
 
     CHECK_EQ(out->topics.n, 1);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);

@@ -135,6 +135,13 @@ TEST(stray_rules, a_placeholder_of_compaction_excuses_the_leader)
     CHECK_ACTION(STRAY_REMOVE, compacted, c.answer.batch.max_timestamp = -1);
 }
 
+/* Compaction never changes a batch's producer. So a leader's batch of another producer doesn't excuse the removal of the stray. */
+TEST(stray_rules, compaction_explains_no_other_producer)
+{
+    CHECK_KEPT(STRAY_DIFFERS, confirmed(), c.answer.batch.crc++, c.answer.batch.count = 2,
+               c.answer.may_be_compacted = true, c.answer.batch.producer_id++);
+}
+
 /* A tail needs no operator, unless it was committed, is long, or the leader should have it. */
 TEST(stray_rules, only_an_uncommitted_tail_is_set_aside)
 {

@@ -187,3 +187,29 @@ TEST(unverified_rules, expired_records_of_a_lagging_replica_stay_deleted)
     w.c.expired_ms = w.others[0].newest_ms + 1;
     CHECK_EQ(action(&w), UNVERIFIED_ACCEPT_START);
 }
+
+/* A replica that hasn't answered doesn't show that the records before the start were deleted on purpose. The log waits for it. */
+TEST(unverified_rules, a_silent_replica_confirms_no_start)
+{
+    struct world w;
+
+    init(&w, DOUBT_NO_MANIFEST, DOUBT_NO_MANIFEST, DOUBT_NO_MANIFEST);
+    w.c.is_start_unconfirmed = true;
+    w.replicas.own.start = 50;
+    for (int i = 0; i < 2; i++)
+        w.others[i] = (struct replica_facts){.id = 2 + i, .is_running = true, .agrees = true, .start = -1};
+    CHECK_EQ(action(&w), UNVERIFIED_WAIT);
+}
+
+/* A leader doesn't call the gap at its end missing while the followers' logs are still being compared with its own. */
+TEST(unverified_rules, a_final_gap_waits_for_the_followers)
+{
+    struct world w;
+
+    init(&w, DOUBT_NO_MANIFEST, DOUBT_NO_MANIFEST, DOUBT_NO_MANIFEST);
+    w.c.final_gap = (struct offset_range){90, END};
+    w.others[0].end = w.others[1].end = 90;
+    CHECK_EQ(unverified_decide(&w.c).missing.first, 90);
+    w.replicas.awaits_agreement = true;
+    CHECK_EQ(action(&w), UNVERIFIED_WAIT);
+}

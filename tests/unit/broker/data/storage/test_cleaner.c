@@ -98,6 +98,16 @@ TEST(cleaner, loops_take_turns)
     node_world_drop(w);
 }
 
+/* With log.cleaner.enable=false, no record is compacted away. */
+TEST(cleaner, can_be_turned_off)
+{
+    struct node_world *w = world(1, "log.cleaner.enable=false");
+
+    node_run(w, 3 * BACKOFF_MS);
+    CHECK(!has_compacted(w));
+    node_world_drop(w);
+}
+
 static bool is_deleted(void *arg)
 {
     return count(arg, TR_partition_deleted) > 0;

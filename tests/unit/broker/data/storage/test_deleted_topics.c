@@ -265,3 +265,25 @@ TEST_LONG(deleted_topics, running_node_deletes_what_a_snapshot_of_its_leader_lac
     CHECK_EQ(segments_after_snapshot(&w), 0);
     three_nodes_drop(&w);
 }
+
+/* A follower that may be elected crashes, and loses the partition's directory. That isn't taken for a deletion: the follower knows that it
+ * lacks records. */
+TEST(deleted_topics, a_lost_directory_of_an_eligible_replica_is_damage)
+{
+    struct three_nodes w;
+
+    three_nodes_init(&w, 1);
+
+    const struct uuid topic = three_nodes_topic(&w, 1, N, "min.insync.replicas", "3");
+
+    three_nodes_set(&w, "retention.ms", "-1");
+    three_nodes_produce(&w, 0, topic, 0, 3);
+    three_nodes_run(&w, 65000); /* a checkpoint */
+    weir_node_crash(w.v[DOWN], SIM_PROCESS);
+    CHECK_OK(sim_file_remove(w.sim, DOWN + 1, "/data/0/t-0"));
+    three_nodes_run(&w, 2000);
+    start_node(&w, DOWN);
+    three_nodes_run(&w, 5000);
+    CHECK(three_nodes_log_count(&w, DOWN, TR_log_offsets_missing) > 0);
+    three_nodes_drop(&w);
+}

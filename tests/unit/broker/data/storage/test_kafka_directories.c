@@ -164,3 +164,14 @@ TEST_EACH(kafka_directories, an_old_message_after_newer_batches_stops_the_start,
     CHECK(strstr(w->whole->text, "t-0 has messages in format 1"));
     node_world_drop(w);
 }
+
+/* A batch with a damaged magic byte is no old message, and doesn't keep the node from starting. */
+TEST(kafka_directories, a_damaged_magic_byte_stops_no_start)
+{
+    struct node_world *w = stopped_node(1);
+
+    CHECK_OK(sim_file_flip(w->sim, 1, SEGMENT, BATCH_MAGIC_AT, 3));
+    put_text(w, "/data/0/" CHECKPOINT_CLEANER, "");
+    CHECK(node_world_try(w));
+    node_world_drop(w);
+}

@@ -125,6 +125,30 @@ TEST(consumer_group, topics_are_found_by_regular_expression)
     group_world_drop(&w);
 }
 
+/* Members with the same regular expression may also name different topics. When the expression matches a new topic, no member gets a topic
+ * that only another one has named. */
+TEST(consumer_group, a_shared_expression_mixes_no_subscriptions)
+{
+    struct group_client c[3] = {{.id = "one", .regex = "c"},
+                                {.id = "two", .regex = "c", .topics = 1},
+                                {.id = "three", .regex = "c", .topics = 2}};
+    struct group_world w;
+    int searches = 0;
+
+    group_world_init(&w);
+    w.config.topics_matching = matching;
+    w.config.arg = &searches;
+    groups_configure(w.groups, &w.config);
+    group_world_topic(&w, "a", 1);
+    group_world_topic(&w, "b", 1);
+    group_clients_run(&w, c, 3, 4);
+    group_world_topic(&w, "c", 3);
+    group_clients_run(&w, c, 3, 5);
+    CHECK(c[1].has[0][0]);
+    CHECK(c[2].has[1][0]);
+    group_world_drop(&w);
+}
+
 /* A member may subscribe with a regular expression that matches no topic. It gets no partitions. */
 TEST(consumer_group, an_expression_may_match_no_topic)
 {

@@ -614,6 +614,20 @@ TEST(tier_reading, searches_cover_the_bucket_and_the_log)
     end(&w);
 }
 
+/* Once all tiered records are deleted, ListOffsets names no latest tiered offset. */
+TEST(tier_reading, an_emptied_tier_has_no_latest_offset)
+{
+    enum { LATEST_TIERED = -5 };
+    struct world w;
+
+    begin_with_blocks(&w, 1, NULL);
+    CHECK_EQ(node_offset(w.node, "t", 0, LATEST_TIERED), PER_BLOCK - 1);
+    (void)node_delete_records(w.node, "t", 0, PER_BLOCK);
+    node_run(w.node, 1500);
+    CHECK_EQ(node_offset(w.node, "t", 0, LATEST_TIERED), -1);
+    end(&w);
+}
+
 /* Appends a record of a transaction, two blocks of other records, and the marker. */
 static void produce_around_aborted(struct world *w)
 {

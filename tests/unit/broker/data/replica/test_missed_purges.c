@@ -361,6 +361,38 @@ TEST_LONG_EACH(missed_purges, a_new_replica_needs_no_earlier_tombstones, limits)
     three_nodes_drop(&w.nodes);
 }
 
+static bool is_in_doubt(void *arg)
+{
+    const struct partition *p = find_replica(arg, 2);
+
+    return p && !partition_is_verified(p);
+}
+
+/* A leader that has lost its manifest takes its log's end for its purge offset. A follower that is behind that offset fetches no gap, so it
+ * has missed no tombstone, and its log stays verified. */
+TEST(missed_purges, a_follower_that_fetches_no_gap_stays_verified)
+{
+    struct world w;
+
+    BEGIN(&w, N, NULL);
+    for (int i = 0; i < 3; i++)
+        produce(&w, "changed", SLICE("v"), false);
+    three_nodes_stop(&w.nodes, 2);
+    produce(&w, "last", SLICE("v"), false);
+    weir_node_crash(w.nodes.v[0], SIM_PROCESS);
+    weir_node_crash(w.nodes.v[1], SIM_PROCESS);
+    for (int i = 0; i < 2; i++) {
+        three_nodes_remove_files(&w.nodes, i, "weir-manifest");
+        weir_node_start(w.nodes.v[i]);
+    }
+    run(&w, WAIT_MS);
+    CHECK_EQ(partition_purged_below(find_replica(&w, 0)), 4);
+    weir_node_start(w.nodes.v[2]);
+    CHECK(!sim_run(w.nodes.sim, is_in_doubt, &w, WAIT_MS * NS_PER_MS));
+    CHECK_EQ(partition_end(find_replica(&w, 2)), 4);
+    three_nodes_drop(&w.nodes);
+}
+
 /* No replica purges a tombstone while the bucket is down, so the backup needs a new base only if the wait has
  * reached its limit. */
 TEST_LONG_EACH(missed_purges, purges_wait_for_the_backup, limits)

@@ -741,6 +741,28 @@ TEST(local_tier, unhealed_loss_keeps_the_last_copy)
     end(&w);
 }
 
+/* A full bucket has lost a pack, so a move waits. The move goes on waiting when retention finds the earlier packs intact, because the old
+ * replica still has the last copy of the lost records. */
+TEST(local_tier, intact_packs_do_not_end_the_loss_of_another)
+{
+    char key[KEY_MAX];
+    struct world w;
+
+    begin(&w, 1);
+    s3_server_remove(w.server, find_pack(&w, TIERED - PER_RUN, key));
+    s3_server_limit(w.server, 0);
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(int32_t[]){2}, 1}), 0);
+    three_nodes_run(&w.nodes, SETTLE_MS);
+    set(&w, "local.retention.bytes", "2500");
+    three_nodes_run(&w.nodes, RETRIES_MS);
+    CHECK_EQ(partition_local_start(replica(&w, 0)), PER_RUN);
+    s3_server_limit(w.server, -1);
+    three_nodes_run(&w.nodes, RETRIES_MS);
+    three_nodes_dial(&w.nodes);
+    check_bucket_serves(&w, 0, TIERED);
+    end(&w);
+}
+
 static void count_request(void *count, int node, enum s3_action action, const char *key, struct slice content)
 {
     ++*(int *)count;

@@ -43,7 +43,11 @@ enum err vworld_change(struct vworld *w, enum quorum_change_kind kind, int node,
     a->change.node = node;
     a->change.directory_id = w->nodes[node].settings.directory_id;
     (void)sim_call(w->sim, a->node->io, LOOP_DISK, change_run, a);
-    CHECK(vworld_until(w, change_over, a));
+    if (!vworld_until(w, change_over,
+                      a)) { /* a new voter has 40 s to catch up, which outlasts one such wait */
+        CHECK_EQ(kind, QUORUM_ADD);
+        CHECK(vworld_until(w, change_over, a));
+    }
     err = a->done ? a->err : E_NOT_CONTROLLER;
     if (why)
         memcpy(why, a->change.why, QUORUM_WHY_MAX);

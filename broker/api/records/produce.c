@@ -47,8 +47,8 @@ struct produce_part {
     struct produce_batch batch;
     struct produce_transaction *transaction; /* NULL unless the batch must be verified */
     int64_t last_offset;
-    int32_t
-        leader_epoch; /* the epoch in which the batch was appended, or a later one of the same leadership */
+    /* The epoch in which the batch was appended, or a later epoch if this broker has led ever since. */
+    int32_t leader_epoch;
     bool must_flush;
     struct hw_wait hw;
     struct shard *shard;

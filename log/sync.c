@@ -14,7 +14,6 @@
  * 5. A manifest gets its name only when all that it describes is on disk, names included.
  * 6. An error that concerns only one log's files ends the sync for that log alone. */
 #include "base/check.h"
-#include "base/dirs_sync.h"
 #include "base/whole_file.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"

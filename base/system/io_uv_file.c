@@ -1,6 +1,5 @@
 /* Files, directories and the lookup of host names. Most of these calls may block, so NET loops don't make
  * them. */
-#include "base/dirs_sync.h"
 #include "base/system/io_uv_system.h"
 #include <dirent.h>
 #include <errno.h>

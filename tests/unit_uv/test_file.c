@@ -1,4 +1,3 @@
-#include "base/dirs_sync.h"
 #include "world.h"
 #include <errno.h>
 #include <fcntl.h>

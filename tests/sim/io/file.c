@@ -1,6 +1,5 @@
 /* Implements the file calls of base/io.h on disk.c. Each call is counted, may fail on demand or at random, and takes virtual time. It
  * takes effect at the end of that time, after whatever other loops did meanwhile. */
-#include "base/dirs_sync.h"
 #include "sim_impl.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -294,3 +294,64 @@ TEST(kafka_files, a_batch_of_the_current_format_is_never_an_old_message)
     bytes[BATCH_MAGIC_AT] = 2;
     CHECK(!is_old_format(slice_of(bytes, sizeof(bytes))));
 }
+
+static void delete_both_partitions(void *arg, const char *partition, int format)
+{
+    const struct run *r = arg;
+
+    CHECK_OK(sim_file_remove(r->sim, 1, WORLD_DIR "/t-0"));
+    CHECK_OK(sim_file_remove(r->sim, 1, WORLD_DIR "/t-1"));
+}
+
+static void search_while_topic_is_deleted(struct run *r)
+{
+    enum { LENGTH_AT = 8, VALUE_AT = BATCH_MAGIC_AT + 10 };
+    uint8_t old[100] = {0};
+
+    put_be32(old + LENGTH_AT, sizeof(old) - LENGTH_AT - 4);
+    put_be32(old + VALUE_AT - 4, sizeof(old) - VALUE_AT);
+    CHECK_OK(sim_file_put(r->sim, 1, WORLD_DIR "/t-0/00000000000000000000.log", old, sizeof(old)));
+    CHECK_OK(sim_file_put(r->sim, 1, WORLD_DIR "/t-1/00000000000000000000.log", old, sizeof(old)));
+    CHECK_OK(log_dir_find_old_formats(r->io, WORLD_DIR, delete_both_partitions, r));
+    CHECK_EQ(sim_file_size(r->sim, 1, WORLD_DIR "/t-1/00000000000000000000.log"), -1);
+}
+
+/* The check before a migration runs beside Kafka. It doesn't fail if Kafka deletes a topic during the search for old messages. */
+TEST(kafka_files, a_deletion_does_not_fail_the_search_for_old_messages)
+{
+    on_disk_loop(search_while_topic_is_deleted);
+}
+
+static void read_with_each_call_failing(struct run *r)
+{
+    struct log_world *w = &r->w;
+    bool has_failed = true;
+
+    w->config.segment_bytes = 1 << 20;
+    start_and_fill(r, 20);
+    CHECK_OK(world_stop(w));
+    for (int nth = 1; has_failed; nth++) {
+        struct log_range range;
+
+        world_remove_manifest(w);
+        CHECK_OK(world_start(w, r->io));
+
+        const struct log_limits all = {
+            .up_to = log_end(w->log), .max_bytes = INT32_MAX, .checks_header = true};
+        const int64_t calls = sim_file_calls(r->sim, 1);
+        sim_fail_at(r->sim, 1, nth, SIM_EIO);
+        const enum err err = log_read(w->log, 0, &all, &range);
+        sim_fail_at(r->sim, 1, 0, SIM_EIO);
+        has_failed = sim_file_calls(r->sim, 1) - calls >= nth;
+        CHECK_EQ(err != E_OK, has_failed);
+        log_range_drop(&range);
+        world_drop(w);
+    }
+}
+
+/* A read from a log without a manifest fails if one of its file calls does. It doesn't repeat that call, which on a dead disk would never
+ * end. */
+TEST(kafka_files, a_read_before_the_scan_reports_each_disk_error)
+{
+    on_disk_loop(read_with_each_call_failing);
+}

@@ -531,3 +531,51 @@ TEST(manifest, a_damaged_stray_can_be_examined)
 {
     run_variants(find_cut_in_damaged_stray, 1);
 }
+
+static void plant_misnamed_segment(struct run *r, struct log_world *w)
+{
+    struct bytes foreign;
+
+    run_checkpoint_at(r, 1);
+    run_append_until(r, 4);
+    CHECK_EQ(r->segment[3], 0);
+    world_batch(io_heap(w->io), 0, 100, &foreign);
+    CHECK_OK(sim_file_put(r->sim, 1, run_path_of(r, w->base[2], ".log"), foreign.p, foreign.len));
+    bytes_drop(&foreign);
+    world_kill_and_start(w);
+    world_check_whole(w, true);
+}
+
+/* The disk has given a file with other offsets the name of a segment. That file displaces none of the log's newest records. */
+TEST(manifest, a_misnamed_segment_displaces_no_records)
+{
+    run_variants(plant_misnamed_segment, 1);
+}
+
+static void tear_append_after_gap(struct run *r, struct log_world *w)
+{
+    enum { AFTER_GAP = 100 };
+    struct bytes file, kept, torn;
+
+    w->config.cleanup_compact = true;
+    run_checkpoint_at(r, 1);
+    world_drop(w);
+    world_remove_manifest(w);
+    world_batch(io_heap(w->io), 0, 0, &file);
+    world_batch(io_heap(w->io), 0, AFTER_GAP, &kept);
+    world_batch(io_heap(w->io), 0, AFTER_GAP + 1, &torn);
+    bytes_add(&file, kept.p, kept.len);
+    bytes_add(&file, torn.p, torn.len - 1);
+    CHECK_OK(sim_file_put(r->sim, 1, run_path_of(r, 0, ".log"), file.p, file.len));
+    CHECK_OK(world_start(w, w->io));
+    CHECK_EQ(log_end(w->log), AFTER_GAP + 1);
+    bytes_drop(&file);
+    bytes_drop(&kept);
+    bytes_drop(&torn);
+}
+
+/* The only replica of a compacted log has no manifest, and ends with a gap, a batch and a torn append. It loses only the torn append. */
+TEST(manifest, a_torn_append_spares_the_batch_after_a_gap)
+{
+    run_variants(tear_append_after_gap, 1);
+}

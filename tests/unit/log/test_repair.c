@@ -782,3 +782,21 @@ TEST(repair, replaces_a_later_epoch_before_the_damage)
 {
     run(end_a_segment_with_a_later_epoch, 1, false);
 }
+
+static void give_up_what_the_source_misplaces(struct repair_world *w)
+{
+    for (int key = 1; key <= 3; key++)
+        repair_world_put(w, &key, 1);
+    w->skip = repair_world_damage(w, 0, 1);
+    w->tamper = lower_the_offset;
+    CHECK_OK(repair_world_repair(w, 0));
+    w->values[2] = -1;
+    repair_world_check(w, 0);
+}
+
+/* The operator gives up an offset, and the only source answers with a batch that ends before that offset. The repair still succeeds, and
+ * keeps all other records. */
+TEST(repair, a_source_with_an_earlier_batch_prevents_no_skip)
+{
+    run(give_up_what_the_source_misplaces, 7, false);
+}

@@ -107,3 +107,34 @@ TEST(repair, damage_that_a_pass_finds_is_never_skipped)
 
     CHECK(sweep_run(&c, SIM_CRASH_PROCESS, 1) > 50);
 }
+
+static void prepare_lost_batch(struct sweep *s)
+{
+    struct repair_world *w = &world;
+
+    repair_world_init(w, s->sim, 14, false);
+    CHECK_OK(repair_world_open(w, s->io, false));
+    for (int key = 1; key <= 3; key++)
+        repair_world_put(w, &key, 1);
+    for (int i = 0; i < 2; i++)
+        w->skip = repair_world_damage(w, i, 1);
+    w->values[2] = -1;
+    repair_world_close(w);
+}
+
+static void finish_skip(struct sweep *s)
+{
+    CHECK_OK(repair_world_open(&world, s->io, false));
+    scan_if_unverified(world.logs[0]);
+    CHECK_OK(repair_world_repair(&world, 0));
+    repair_world_check(&world, 0);
+    repair_world_close(&world);
+}
+
+/* The operator gives up one batch. Whichever file call of that repair fails, all other records stay. */
+TEST(repair, a_failed_file_call_gives_up_no_further_records)
+{
+    const struct sweep_case c = {prepare_lost_batch, open_and_repair, finish_skip, NULL};
+
+    CHECK(sweep_run(&c, SIM_EIO, 1) > 50);
+}

@@ -626,3 +626,30 @@ TEST(scrub, finds_surplus_rows_in_the_active_segment)
 {
     run(scrub_surplus_rows);
 }
+
+static void scan_stranger_before_gap(struct run *r)
+{
+    enum { STRANGER = 77, GAP = 10 };
+    struct log_append a = {.origin = LOG_FROM_LEADER};
+    const int64_t before_gap = log_active(r->w.log)->base;
+    const int64_t after_gap = log_end(r->w.log) + GAP;
+    struct bytes batch;
+
+    r->w.config.cleanup_compact = true;
+    CHECK_OK(log_roll(r->w.log, after_gap, WORLD_T0));
+    world_batch(io_heap(r->w.io), BATCHES, after_gap, &batch);
+    a.bytes = bytes_slice(&batch);
+    CHECK_OK(log_append(r->w.log, &a));
+    bytes_drop(&batch);
+    start_with_stranger(r, STRANGER, before_gap);
+    CHECK(producers_get(&r->w.log->producers, STRANGER));
+    (void)scrub_log(r, INT32_MAX);
+    CHECK(!producers_get(&r->w.log->producers, STRANGER));
+}
+
+/* A wrong snapshot names a batch that its producer has never written, so the log would drop that producer's next batch as a retry. The
+ * scan notices that even if compaction has removed the end of the batch's segment. */
+TEST(scrub, a_compacted_end_hides_no_misdirected_snapshot)
+{
+    run(scan_stranger_before_gap);
+}

@@ -399,3 +399,51 @@ TEST(lost_end, a_power_cut_hides_no_loss_of_older_entries)
         qworld_drop(&w);
     }
 }
+
+struct loading {
+    struct io *io;
+    struct quorum_settings settings;
+    enum err err;
+};
+
+/* Loads the log, and leaves it open, as a process does that is then killed. */
+static void load_files(struct loop *loop, void *arg)
+{
+    struct loading *l = arg;
+    struct quorum_files files;
+    struct quorum_state state;
+    struct image *image;
+
+    quorum_files_init(&files, l->io, &l->settings);
+    l->err = quorum_files_load(&files, &(struct voters){0}, &image, &state);
+}
+
+static enum err load_and_kill(struct vworld *w, int node, bool observes)
+{
+    struct loading l = {.io = sim_node(w->sim, node), .settings = w->nodes[node].settings};
+
+    l.settings.observes = observes;
+    l.settings.joins = false;
+    CHECK(sim_call(w->sim, l.io, LOOP_DISK, load_files, &l));
+    sim_crash(w->sim, node, SIM_PROCESS);
+    return l.err;
+}
+
+/* An observer has lost its whole log, starts with an empty one, and is killed. The operator then gives the node the controller's role. The
+ * node has never acknowledged the lost entries, so their loss doesn't stop that start. */
+TEST(lost_end, what_an_observer_has_lost_is_not_required_later)
+{
+    struct segments s = {.what = ALL};
+    struct vworld w;
+
+    vworld_init(&w, 3, 53);
+    vworld_start(&w, 4);
+    vworld_write(&w, 5);
+    vworld_agree(&w);
+    vworld_stop(&w, 4);
+    sim_files(w.sim, 4, VOTERS_DIR, segment_seen, &s);
+    lose(w.sim, 4, &s);
+    CHECK_OK(load_and_kill(&w, 4, true));
+    CHECK_OK(load_and_kill(&w, 4, false));
+    vworld_drop(&w);
+}

@@ -740,3 +740,45 @@ TEST(voters, a_change_waits_for_the_leaders_own_configuration)
     CHECK_OK(vworld_change(&w, QUORUM_ADD, ADDED, 1, NULL));
     vworld_drop(&w);
 }
+
+static bool is_append(struct vworld *w, int from, int to, struct slice bytes)
+{
+    return vworld_read(w, bytes)->kind_case == QUORUM__MESSAGE__KIND_APPEND;
+}
+
+static bool has_first_disk_stalled(struct vworld *w, void *arg)
+{
+    return trace_count(io_trace(w->nodes[1].io), TR_metadata_disk_stalled) > 0;
+}
+
+/* The only voter restarts while a second voter is being added, and its disk then stalls. The new node has the longer log, but can't lead
+ * yet. So the voter hands over to nobody, and completes the addition when its disk responds. */
+TEST(voters, a_leader_does_not_hand_over_to_a_node_that_is_being_added)
+{
+    const int64_t stall_ns = 25 * NS_PER_S;
+    struct posted p;
+    struct vworld w;
+
+    vworld_init(&w, 1, 34);
+    vworld_write(&w, 10);
+    vworld_start(&w, 2);
+    vworld_agree(&w);
+    w.loses = is_append;
+    post(&w, &p, &w.nodes[1], QUORUM_ADD, 2);
+    vworld_run(&w, NS_PER_S);
+    CHECK(not_voting_yet(&w, &(int){1}));
+    vworld_crash(&w, 1, SIM_PROCESS);
+    w.loses = NULL;
+    sim_disk_slow(w.sim, 1, VOTERS_DIR "/__cluster_metadata-0/00000000000000000000.log", stall_ns,
+                  SIM_FOREVER);
+    vworld_start(&w, 1);
+    vworld_run(&w, stall_ns); /* the start's own sync */
+    CHECK(vworld_until(&w, has_first_disk_stalled, NULL));
+    sim_disk_slow(w.sim, 1, NULL, 0, 0);
+    vworld_run(&w, stall_ns);
+    CHECK_EQ(trace_count(io_trace(w.nodes[1].io), TR_quorum_hands_over), 0);
+    vworld_write(&w, 1);
+    vworld_agree(&w);
+    CHECK_EQ(vworld_voters(&w), 1 << 1 | 1 << 2);
+    vworld_drop(&w);
+}

@@ -437,3 +437,36 @@ TEST(replica_repair, a_leader_that_is_elected_again_reports_its_loss)
     CHECK(fetch_error(&c, BATCHES - 1) == E_CORRUPT_MESSAGE);
     three_nodes_drop(&c.nodes);
 }
+
+static bool is_last_node_verified(struct cluster *c)
+{
+    const struct ScrubResponse *out =
+        three_nodes_request(&c->nodes, N - 1, wire_in(&c->nodes.requests[N - 1], API_Scrub));
+
+    return out->unverified_replicas == 0;
+}
+
+/* A replica has lost its manifest, and has the same records as Kafka's replicas, but in two segments instead of one. It is verified
+ * without a copy. */
+TEST(replica_repair, other_segment_borders_than_kafkas_need_no_copy)
+{
+    struct cluster c;
+    int n_disguised = 0;
+
+    cluster_init(&c, 1, N);
+    sim_tap_set(c.nodes.sim, disguise_as_kafka, &n_disguised);
+    weir_node_crash(c.nodes.v[N - 1], SIM_PROCESS);
+    three_nodes_remove_files(&c.nodes, N - 1, "weir-manifest");
+
+    const size_t border = c.len / BATCHES * 2;
+    CHECK_OK(sim_file_cut(c.nodes.sim, N, SEGMENT, (int64_t)border));
+    CHECK_OK(sim_file_put(c.nodes.sim, N, "/data/0/t-0/00000000000000000002.log", c.good + border,
+                          c.len - border));
+    weir_node_start(c.nodes.v[N - 1]);
+    three_nodes_run(&c.nodes, WAIT_MS);
+    three_nodes_dial(&c.nodes);
+    CHECK(n_disguised > 0);
+    CHECK(is_last_node_verified(&c));
+    CHECK_EQ(three_nodes_log_count(&c.nodes, N - 1, TR_log_copied), 0);
+    three_nodes_drop(&c.nodes);
+}

@@ -423,3 +423,26 @@ TEST_EACH(loading, missing_partition_directory_is_damage, loses_tips)
     CHECK(damage->n == 1 && damage->v[0].first == 0 && damage->v[0].end == 3);
     node_world_drop(w);
 }
+
+/* A topic is created again and deleted again, while a slow disk holds up the deletion of the first topic of that name. The requests that
+ * wait for the two topics fail, and a third topic is empty. */
+TEST(loading, a_topic_is_deleted_while_it_waits_for_its_name)
+{
+    struct node_world *w = begin(1, 1);
+
+    fill_topic(w, 1);
+    restart(w);
+    slow_down(w, "/data/0/t-0", 3000);
+    for (int wire = 1; wire <= 2; wire++) {
+        send_produce(w, wire, 0);
+        node_run(w, 10);
+        CHECK(!node_has_response(w, wire));
+        CHECK_EQ(node_delete_topic(w, "t"), 0);
+        CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    }
+    for (int wire = 1; wire <= 2; wire++)
+        CHECK_EQ(await_produce(w, wire, 5000)->error_code, err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    CHECK_EQ(node_produce(w, "t", 0, &ONE)->base_offset, 0);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_partition_stray), 0);
+    node_world_drop(w);
+}

@@ -159,3 +159,18 @@ TEST(offline_replicas, long_names_limit_the_partitions)
     CHECK_EQ(out->results.v[0].error_code, err_wire(E_INVALID_PARTITIONS));
     node_world_drop(w);
 }
+
+/* The later checkpoints of the directory leave an offline replica out, so they log no further errors. */
+TEST(offline_replicas, fail_no_later_checkpoint)
+{
+    struct node_world *w = begin();
+
+    sim_disk_forbid(w->sim, 1, "/data/0/t-1/");
+    node_run(w, CHECKPOINT_MS);
+    check_only_partition_1_is_offline(w);
+
+    const int64_t failures = trace_count(io_trace(w->whole->io), TR_sync_failed);
+    node_run(w, CHECKPOINT_MS);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_sync_failed), failures);
+    node_world_drop(w);
+}

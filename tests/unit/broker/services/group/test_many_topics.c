@@ -197,3 +197,22 @@ TEST(group_topics, offsets_of_a_deleted_topic_are_found_without_a_scan)
     CHECK_EQ(group_world_committed(&w, "c", "u", 0), 1);
     group_world_drop(&w);
 }
+
+/* A group may have been stored with more subscriptions than the limit allows. Its members can still change their subscriptions, unless they
+ * add topics. Millions of real subscriptions would take seconds, so the test only raises their count. */
+TEST(group_topics, a_group_above_the_limit_may_shrink)
+{
+    enum { OF_OTHER_MEMBERS = 10000000 };
+    struct group_world w;
+
+    group_world_init(&w);
+    CHECK_EQ(subscribe(&w, 0, 0, 3), 0);
+
+    struct modern_group *mg = group_find(w.groups, SLICE("g"))->modern;
+    mg->subscriptions += OF_OTHER_MEMBERS;
+    CHECK_EQ(subscribe(&w, 0, 0, 4), err_wire(E_GROUP_MAX_SIZE_REACHED));
+    CHECK_EQ(subscribe(&w, 0, 1, 3), 0);
+    CHECK_EQ(subscribe(&w, 0, 1, 2), 0);
+    mg->subscriptions -= OF_OTHER_MEMBERS;
+    group_world_drop(&w);
+}

@@ -29,6 +29,9 @@ enum {
     /* How long a follower waits for the old leader. A leader that gets the metadata much later than the
      * follower has stopped acknowledging records alone by then (rule 5 of broker/node/lease.h). */
     FOLLOWER_WAIT_MS = 3000,
+    /* Both waits are this many times as long if a follower must sync its log before each fetch. On a slow disk,
+     * one such fetch may wait for six syncs in a row. */
+    SYNCING_WAIT_FACTOR = 3,
     /* How long the new leader holds producers. A held request delays the producer's other partitions too, so
      * a longer wait would cost more than a refusal, after which producers back off for 100 ms. */
     HOLD_PRODUCERS_MS = 100,
@@ -142,14 +145,23 @@ static bool is_epoch_finished(const struct partitions *ps, const struct partitio
     return fetchers_is_failing(p) && !may_lead_next_epoch(p, partition_in_image(ps, p));
 }
 
+/* Followers sync before they fetch with log.durable, and while a reassignment is adding them. */
+static int longest_wait_ms(const struct partition *p)
+{
+    const bool do_followers_sync = log_settings(p->log)->durable || p->move.adds_replicas;
+    const int wait_ms = p->rep.role == ROLE_LEADER ? LEADER_WAIT_MS : FOLLOWER_WAIT_MS;
+
+    return do_followers_sync ? SYNCING_WAIT_FACTOR * wait_ms : wait_ms;
+}
+
 static void begin_handover(struct partitions *ps, struct partition *p)
 {
     struct loop *loop = ps->owner->loop;
-    const int64_t wait_ms = p->rep.role == ROLE_LEADER ? LEADER_WAIT_MS : FOLLOWER_WAIT_MS;
 
     ASSERT(p->handover.state == HANDOVER_NONE);
     p->handover.state = HANDOVER_WAITING;
-    p->handover.deadline = loop_now(loop) + wait_ms * NS_PER_MS;
+    p->handover.began = loop_now(loop);
+    p->handover.deadline = p->handover.began + longest_wait_ms(p) * NS_PER_MS;
     if (list_empty(&ps->handovers.waiting))
         timer_set(loop, &ps->handovers.check, loop_now(loop) + CHECK_MS * NS_PER_MS);
     list_add(&ps->handovers.waiting, &p->handover.link);
@@ -201,9 +213,7 @@ bool handover_holds_producers(const struct partition *p)
 {
     if (p->handover.state != HANDOVER_WAITING || p->rep.role != ROLE_FOLLOWER)
         return false;
-    const int64_t began = p->handover.deadline - FOLLOWER_WAIT_MS * NS_PER_MS;
-
-    if (loop_now(p->all->owner->loop) - began >= HOLD_PRODUCERS_MS * NS_PER_MS)
+    if (loop_now(p->all->owner->loop) - p->handover.began >= HOLD_PRODUCERS_MS * NS_PER_MS)
         return false;
     const struct image_partition *ip = partition_in_image(p->all, p);
 
@@ -265,7 +275,7 @@ void handovers_check(struct partitions *ps)
             continue;
         }
         if (would_wait && p->rep.role == ROLE_LEADER && n_late++ == 0)
-            TRACE(ps->io, handover_timed_out, log_name(p->log), LEADER_WAIT_MS);
+            TRACE(ps->io, handover_timed_out, log_name(p->log), longest_wait_ms(p));
         end_handover(ps, p);
     }
     if (!list_empty(&all->waiting)) {

@@ -23,6 +23,7 @@ void move_apply_metadata(struct partition *p, const struct image_topic *topic,
 
     partition_record(topic, ip, &record);
     m->is_joining = r->adding.n + r->removing.n > 0 && !ids_has(r->isr, p->rep.self);
+    m->adds_replicas = r->adding.n > 0;
     m->is_leaving = ids_has(r->removing, p->rep.self);
     m->target = own_move_find(p->all->owner->image, r) ? r->adding.v[0] : -1;
     m->is_throttled = m->target >= 0 && !ids_has(r->isr, m->target);

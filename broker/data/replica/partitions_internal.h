@@ -63,8 +63,8 @@ struct partition_handover {
         HANDOVER_WAITING, /* the replica keeps its role, although the metadata may name another leader */
         HANDOVER_ENDING   /* the replica is applying that metadata */
     } state;
-    struct list link; /* in loop_handovers.waiting */
-    int64_t deadline; /* of the wait, by the loop's clock */
+    struct list link;        /* in loop_handovers.waiting */
+    int64_t began, deadline; /* of the wait, by the loop's clock */
 };
 struct loop_handovers {
     /* ---- handover.c's own ---- */
@@ -145,6 +145,7 @@ struct loop_follower {
 
 struct partition_move {
     /* ---- move.c's own ---- */
+    bool adds_replicas; /* a reassignment is adding replicas to the partition */
     /* The leader's log end when this broker learned of the balancer's move. Only the records before it are
      * throttled. INT64_MAX if not known yet. */
     int64_t backlog_end;

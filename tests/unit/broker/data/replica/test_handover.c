@@ -410,6 +410,25 @@ TEST(handover, a_new_epoch_of_the_same_leader_fails_no_durable_record)
     end(&w);
 }
 
+/* With log.durable, a follower syncs before each fetch. If its disk needs four seconds for that, the follower still gets every record. */
+TEST(handover, the_wait_outlasts_a_followers_slow_syncs)
+{
+    struct world w;
+
+    begin(&w);
+    three_nodes_set(&w.nodes, "log.durable", "true");
+    three_nodes_run(&w.nodes, 1000);
+    sim_disk_slow(w.nodes.sim, NEW_ID, "/data/0", 2 * NS_PER_S, SIM_FOREVER);
+    three_nodes_produce(&w.nodes, OLD, w.topic, 0, 1);
+    three_nodes_run(&w.nodes, 10);
+    send_record(&w, PRODUCER, ACKS_ALL);
+    three_nodes_run(&w.nodes, 10);
+    elect_preferred_leader(&w);
+    check_response(&w, PRODUCER, 5000, E_OK);
+    sim_disk_slow(w.nodes.sim, NEW_ID, NULL, 0, 0);
+    end(&w);
+}
+
 /* A handover goes on if the next reassignment adds the old leader again. */
 TEST(handover, the_reassigned_leader_may_be_added_again_meanwhile)
 {

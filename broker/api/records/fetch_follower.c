@@ -112,12 +112,12 @@ static enum err compare_logs(const struct fetch_read *read)
 }
 
 /* Drops records that no stored checksum confirms, as in a damaged segment, so that the follower waits while
- * the repair makes progress. Once the repair stalls, it may need this follower. Producers wait for a member
+ * the repair may still replace them. A repair that has stalled may need this follower. Producers wait for a member
  * of the ISR, so nothing is withheld from such a member. */
 static void withhold_during_repair(const struct fetch_read *read, const struct replica *follower)
 {
     if (read->part->records->range.is_unchecked && !follower->in_isr &&
-        partition_is_repairing(read->partition))
+        partition_may_repair_offset(read->partition, read->part->offset))
         fetch_part_drop_records(read->part, read->owner->node->heap, read->found);
 }
 

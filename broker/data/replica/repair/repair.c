@@ -15,6 +15,9 @@ enum {
     /* A leader whose damage blocks a follower gives up its leadership. But it is elected again if it may have
      * the last copy of later records, and then stays for this long. */
     REELECTED_MS = 30000,
+    /* For this many failed attempts, about 25 s, a damaged leader waits for the intact replica with the longest
+     * log to catch up. That replica may be unable to, and the leader then needs its other followers. */
+    LONGEST_SOURCE_ATTEMPTS = 9,
     /* After a costly attempt, the back-off may grow to this multiple of the attempt's duration. */
     COSTLY_ATTEMPT_FACTOR = 10
 };
@@ -30,7 +33,8 @@ struct damaged_replica {
     struct backoff backoff;
     struct attempt_options next; /* for the next attempt */
     int64_t deposed_ms;          /* when this damage has last cost the replica its leadership; 0 if never */
-    bool has_stalled; /* a whole attempt has brought no progress, and nothing has changed since it began */
+    bool has_stalled;   /* a whole attempt has brought no progress, and nothing has changed since it began */
+    int64_t intact_end; /* from the last attempt that has found one (struct attempt_result) */
     enum repair_obstacle logged; /* the obstacle that the operator was last told of */
 
     /* For an unverified log. */
@@ -232,6 +236,8 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     d->status.state = state;
     d->next.is_retry &= !result->was_interrupted;
     d->has_stalled = d->next.is_retry && !result->has_progressed;
+    if (result->intact_end > 0)
+        d->intact_end = result->intact_end;
     note_unverified_result(d, result);
     note_waiting(d, result);
     if (result->has_progressed)
@@ -479,6 +485,16 @@ bool partition_is_repairing(const struct partition *p)
     const bool has_stalled = d && d->has_stalled;
 
     return is_damaged(p) && !has_stalled;
+}
+
+bool partition_may_repair_offset(const struct partition *p, int64_t offset)
+{
+    const struct damaged_replica *d = damaged_of(p);
+    const bool awaits_longest_source = d && d->backoff.failures <= LONGEST_SOURCE_ATTEMPTS;
+
+    if (partition_is_repairing(p))
+        return true;
+    return is_damaged(p) && awaits_longest_source && offset < d->intact_end;
 }
 
 /* Damage among uncommitted records stops read_committed consumers too. But the next leader may truncate those

@@ -31,6 +31,10 @@ struct repairer;
  * true, no other replica treats these records as lost for good. An attempt never waits for another replica's
  * repair, so two replicas never wait for each other. */
 bool partition_is_repairing(const struct partition *p);
+/* Returns true while the repair may still replace the batch at `offset` of a damaged segment. That also holds
+ * for a stalled repair if an intact replica has the offset: the repair may go on once that replica has caught up.
+ * The intact replica with the longest log needs no such offset, so it never waits for itself. */
+bool partition_may_repair_offset(const struct partition *p, int64_t offset);
 /* Turns the error of a read into the error for a consumer. Damage normally becomes E_KAFKA_STORAGE_ERROR,
  * after which clients retry and find the next leader. E_CORRUPT_MESSAGE reaches the application, so a
  * consumer gets it only if committed records are damaged, and no repair is possible. */

@@ -258,8 +258,11 @@ static void try_next_rewrite(struct repair_attempt *r)
         return;
     }
     r->result.may_succeed_later |= repair_may_succeed_later(&r->repair, &r->tries);
-    for (int i = 0; i < r->repair.n_others; i++)
-        r->result.has_repairing_source |= r->others[i].is_repairing;
+    for (const struct replica_facts *other = r->others; other < r->others + r->repair.n_others; other++) {
+        r->result.has_repairing_source |= other->is_repairing;
+        if (other->has_answered && !other->is_damaged && !replica_runs_kafka(other))
+            r->result.intact_end = max(r->result.intact_end, other->end);
+    }
     if (p && r->options.n_failed >= AGREEMENT_ATTEMPTS && !r->result.obstacle)
         r->result.obstacle = OBSTACLE_NO_SOURCE;
     repair_next_segment(r, r->repair.offsets.end);

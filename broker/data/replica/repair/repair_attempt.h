@@ -56,6 +56,8 @@ struct attempt_result {
     bool has_progressed;
     bool was_costly; /* true if a try to rewrite a segment has failed */
     enum repair_obstacle obstacle;
+    /* The end of the longest log among the other replicas that report no damage; 0 if none does. */
+    int64_t intact_end;
     /* The remaining fields apply only to an unverified log, which no manifest proves complete. */
     /* New values for the fields of the same names in struct attempt_options, for the next attempt; 0 if they
      * haven't changed. */

@@ -253,6 +253,25 @@ TEST(unchecked_batches, a_lagging_follower_gets_the_committed_batches)
     check_all_have_and_drop(&c, good);
 }
 
+/* The longest log has misdirected batches in place of its last two, of which only one has another copy. The follower that lacks that batch
+ * gets it from the intact replica's copy, and not from the leader's disk. */
+TEST(unchecked_batches, the_shortest_replica_waits_for_the_intact_copy)
+{
+    struct cluster c;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 2);
+    stop_nodes(&c, "2");
+    produce(&c, 1);
+    stop_nodes(&c, "1");
+    produce(&c, 1);
+    stop_nodes(&c, "0");
+    put_misdirected_batches(&c, 2, 4);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
+    start_nodes(&c, "012");
+    check_all_have_and_drop(&c, digest_files(&c, 1, FOLDER));
+}
+
 /* A disk has the files from before a truncation, and one right segment from after it. The record before that segment is replaced. */
 TEST(unchecked_batches, a_later_epoch_hides_no_fork)
 {

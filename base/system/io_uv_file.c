@@ -16,7 +16,6 @@
 #include <unistd.h>
 
 enum { SLOW_CLOSE_BYTES = 8 * 1024 * 1024 }; /* See close_in_background(). */
-enum { SYNC_TOGETHER_FROM = 8 };             /* Fewer files aren't worth the cost of linux/io_uv_sync.c. */
 enum { IOV_AT_ONCE = 64, FTW_FDS = 16 };
 
 enum err err_of_errno(int error)
@@ -267,6 +266,23 @@ static int compare_descriptors(const void *a, const void *b)
     return (*x)->fd - (*y)->fd;
 }
 
+enum { SYNC_TOGETHER_FROM = 8, SLOW_SYNC_MS = 20, SLOWNESS_LASTS_MS = 10000 };
+
+/* A few files on a fast disk aren't worth the cost of linux/io_uv_sync.c. But while a sync takes 500 ms, seven
+ * files would need 3.5 s one after the other. */
+static bool is_worth_syncing_together(struct io *io, int n)
+{
+    return n >= SYNC_TOGETHER_FROM || (n > 1 && io_clock(io) < atomic_load(&io->syncs_are_slow_until));
+}
+
+static void note_sync_time(struct io *io, int64_t began)
+{
+    const int64_t now = io_clock(io);
+
+    if (now - began >= SLOW_SYNC_MS * NS_PER_MS)
+        atomic_store(&io->syncs_are_slow_until, now + SLOWNESS_LASTS_MS * NS_PER_MS);
+}
+
 /* Syncs at most SYNCS_AT_ONCE files, and returns the first error. All threads take the files' turns in the
  * order of the descriptors, so they can't deadlock. */
 static enum err sync_together(struct file *const *v, int n)
@@ -283,7 +299,10 @@ static enum err sync_together(struct file *const *v, int n)
         begin_sync_turn(files[i]);
         fds[i] = files[i]->fd;
     }
+    const int64_t began = io_clock(v[0]->io);
+
     sync_descriptors(fds, n, OF_FILES, errs);
+    note_sync_time(v[0]->io, began);
     for (int i = 0; i < n; i++) {
         if (!errs[i])
             errs[i] = write_backs_check(files[i]->io, fds[i]);
@@ -300,17 +319,18 @@ static enum err sync_together(struct file *const *v, int n)
  * files. */
 enum err file_sync(struct file *const *v, int n)
 {
-    const int step = n < SYNC_TOGETHER_FROM ? 1 : SYNCS_AT_ONCE;
     enum err first = E_OK;
 
     assert_may_block();
     for (int i = 0; i < n && n > 1; i++)
         range_start_writing(v[i]->fd, 0, 0); /* the sync reports the errors */
-    for (int i = 0; i < n; i += step) {
-        const enum err err = sync_together(v + i, min(n - i, step));
+    for (int done = 0; done < n;) {
+        const int count = is_worth_syncing_together(v[0]->io, n) ? min(n - done, SYNCS_AT_ONCE) : 1;
+        const enum err err = sync_together(v + done, count);
 
         if (!first)
             first = err;
+        done += count;
     }
     return first;
 }
@@ -408,7 +428,7 @@ void dirs_sync(struct io *io, const char *const *paths, int n, enum err *errs)
 
     ASSERT(n <= DIRS_SYNC_MAX);
     assert_may_block();
-    while (n >= SYNC_TOGETHER_FROM && n_open < n) {
+    while (n_open < n && is_worth_syncing_together(io, n)) {
         fds[n_open] = open(paths[n_open], O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fds[n_open] < 0)
             break;

@@ -52,8 +52,9 @@ struct io {
     struct trace *trace;
     struct log_writer log;
     struct write_backs write_backs;
-    pthread_mutex_t pool_lock; /* the mutex behind io_lock() */
-    pthread_mutex_t lock;      /* protects the fields below */
+    _Atomic int64_t syncs_are_slow_until; /* by io_clock(); see is_worth_syncing_together() */
+    pthread_mutex_t pool_lock;            /* the mutex behind io_lock() */
+    pthread_mutex_t lock;                 /* protects the fields below */
     struct list loops;
     /* Assigns the serving loops (the event loops that serve clients) to threads. NULL until the first serving
      * loop starts. */

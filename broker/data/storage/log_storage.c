@@ -32,10 +32,12 @@ static void on_checkpointer_started(struct msg *call);
  * second, and so on. */
 static struct pool_queue *queues_new(const struct node *node, int n_dirs)
 {
+    /* Each serving loop has one group commit at a time, which shouldn't wait for those of other loops. */
+    enum { SYNCS_AT_ONCE = 32 };
     const int jobs_at_once[DIR_WORK_KINDS] = {
-        [DIR_SYNC] = 8,       [DIR_READ] = 8,      [DIR_OPEN] = 4,
-        [DIR_CREATE] = 2,     [DIR_BACKLOG] = 1, /* until store_configure_defaults() */
-        [DIR_WRITE_BACK] = 1, [DIR_BACKGROUND] = 4};
+        [DIR_SYNC] = SYNCS_AT_ONCE, [DIR_READ] = 8,      [DIR_OPEN] = 4,
+        [DIR_CREATE] = 2,           [DIR_BACKLOG] = 1, /* until store_configure_defaults() */
+        [DIR_WRITE_BACK] = 1,       [DIR_BACKGROUND] = 4};
     struct pool_queue *queues = heap_array(node->heap, *queues, n_dirs * DIR_WORK_KINDS);
 
     for (int i = 0; i < n_dirs * DIR_WORK_KINDS; i++)

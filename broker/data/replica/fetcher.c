@@ -69,6 +69,7 @@ struct leader {
     int32_t id;
     struct fetch_stream streams[STREAM_KINDS];
     struct leader_watch watch;
+    bool has_responded; /* since the last check of `watch` */
 };
 
 struct fetchers {
@@ -637,6 +638,7 @@ static void on_response(struct node_call *call)
         return;
     }
     s->failed = !out && is_leader_at_fault(s, call->err);
+    s->leader->has_responded |= out != NULL;
     if (call->err == E_MESSAGE_TOO_LARGE)
         TRACE(s->ps->io, follower_response_too_large, s->leader->id, (long long)call->records_max);
     if (out && !out->error_code) {
@@ -816,6 +818,7 @@ static bool check_leader(struct fetchers *f, struct leader *l, int64_t late_ms)
             channel_cancel(f->channels[kind], l->id);
         progress = max(of_stream[kind], progress);
     }
+    l->has_responded = false;
     if (leader_watch_check(&l->watch, progress, late_ms, f->probes))
         for (int kind = 0; kind < STREAM_KINDS; kind++)
             if (of_stream[kind] == FETCH_WAITING)
@@ -905,11 +908,17 @@ void fetchers_report_sync(struct partition *p)
         move_to_end(&s->changed, p);
 }
 
+/* The watch learns of a response only at its next check. A handover must not pass over the leader until then. */
+static bool is_leader_silent(const struct leader *l)
+{
+    return leader_watch_is_unreachable(&l->watch) && !l->has_responded;
+}
+
 bool fetchers_is_failing(const struct partition *p)
 {
     const struct following *f = &p->following;
 
-    if (!f->leader || f->failures > 0 || leader_watch_is_unreachable(&f->leader->watch))
+    if (!f->leader || f->failures > 0 || is_leader_silent(f->leader))
         return true;
     /* One failure may be a connection that was reset, and the next attempt follows within milliseconds. */
     return f->stream && f->stream->failed && f->stream->backoff.failures > 1;
@@ -919,7 +928,7 @@ enum err fetchers_last_refusal(const struct partition *p)
 {
     const struct following *f = &p->following;
 
-    if (!f->leader || f->failures == 0 || leader_watch_is_unreachable(&f->leader->watch))
+    if (!f->leader || f->failures == 0 || is_leader_silent(f->leader))
         return E_OK;
     return f->last_error;
 }

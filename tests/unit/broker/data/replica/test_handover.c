@@ -1,6 +1,7 @@
 /* Tests on whole nodes that a planned change of leader loses no record, and fails no record that is stored. */
 #include "proto/schema/DeleteTopics.h"
 #include "proto/schema/ElectLeaders.h"
+#include "tests/sim/bottlenecks.h"
 #include "tests/sim/clients/produce_request.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
@@ -298,6 +299,27 @@ TEST(handover, a_reset_connection_does_not_end_it)
     three_nodes_run(&w.nodes, LAG_MS);
     send_record(&w, NEW, 1);
     check_next_offset(&w, 50, 3);
+    end(&w);
+}
+
+/* A leader that was silent for seconds, and has just answered again, is awaited like any other. */
+TEST(handover, a_leader_that_answers_again_is_awaited)
+{
+    struct world w;
+
+    begin(&w);
+    sim_processor(w.nodes.sim, OLD_ID, 1);
+    sim_processor_add_work(w.nodes.sim, OLD_ID, 5 * NS_PER_S);
+    three_nodes_run(&w.nodes, 1000);
+    send_record(&w, PRODUCER, ACKS_ALL);
+    check_response(&w, PRODUCER, 6000, E_OK);
+    write_ahead_of_follower(&w, 1);
+    elect_preferred_leader(&w);
+    three_nodes_run(&w.nodes, 20);
+    hold_replication(&w, false);
+    three_nodes_run(&w.nodes, LAG_MS);
+    send_record(&w, NEW, 1);
+    check_next_offset(&w, 50, 4);
     end(&w);
 }
 

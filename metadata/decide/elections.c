@@ -295,7 +295,12 @@ static bool is_election_due(const struct elections *s, const struct changer *c,
 {
     if (type != ELECT_PREFERRED)
         return p->leader == NOBODY;
-    return out_of_balance(s, p, b->percent) && !is_preferred_leader_unready(c, p, b);
+
+    /* A leader commits nothing that a witness lacks (election/witnesses.h). Until the leader has released a
+     * witness that has left the ISR, it would have to refuse the records that wait. */
+    const bool awaits_release = partition_last_elr(p).n > 0;
+
+    return out_of_balance(s, p, b->percent) && !awaits_release && !is_preferred_leader_unready(c, p, b);
 }
 
 /* Continues to elect preferred leaders, or unclean leaders, where such an election is due. After b->max new

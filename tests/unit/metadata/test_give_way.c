@@ -648,3 +648,21 @@ TEST(give_way, a_busy_broker_gets_its_partitions_back_later)
     CHECK_EQ(elect_preferred_leaders(&c), 1);
     cluster_stop(&c);
 }
+
+/* Records may wait for a follower that has just left the ISR. The leader stays until it can commit them without that follower. */
+TEST(give_way, a_preferred_election_waits_until_the_leader_can_commit)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    report(&c, 1, "F");
+    CHECK_STR(give_way(&c), "1 2 3/2 3 L2 E1");
+    report(&c, 1, "");
+    CHECK_OK(cluster_propose(&c, "231"));
+    report(&c, 3, "F");
+    (void)cluster_give_way(&c);
+    CHECK_EQ(elect_preferred_leaders(&c), 0);
+    CHECK_OK(cluster_propose(&c, "21"));
+    CHECK_EQ(elect_preferred_leaders(&c), 1);
+    cluster_stop(&c);
+}

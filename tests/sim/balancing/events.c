@@ -70,7 +70,18 @@ static uint32_t find_isr_members(struct world *w, int size)
     return nodes;
 }
 
-/* That is a bad disk too, so it waits for its turn. The turn ends when the broker is in no ISR. */
+/* Returns true if the metadata still counts the broker's disk as a copy of some partition's committed records. */
+static bool is_counted_as_copy(struct world *w, int broker)
+{
+    const struct placement all = balancing_partitions(w, &w->arena);
+
+    for (int i = 0; i < all.n; i++)
+        if (ids_has(all.v[i].state.last_elr, broker))
+            return true;
+    return find_isr_members(w, w->n) & NODE_BIT(broker);
+}
+
+/* That is a bad disk too, so it waits for its turn. The turn ends when no partition counts on that disk. */
 bool events_lose_broker(struct world *w)
 {
     const uint32_t fit = (find_dispensable(w) | w->leaving) & balancing_present(w) & ~VOTERS;
@@ -83,9 +94,7 @@ bool events_lose_broker(struct world *w)
     events_heal(w);
     remove_machine(w, w->lost);
     /* Its last heartbeat and fetch may still be on their way, and bring it back into an ISR. */
-    for (int i = 0;
-         i == 0 || broker_is_unfenced(w->image, w->lost) || find_isr_members(w, w->n) & NODE_BIT(w->lost);
-         i++) {
+    for (int i = 0; i == 0 || broker_is_unfenced(w->image, w->lost) || is_counted_as_copy(w, w->lost); i++) {
         SIM_CHECK(i < 400, "the partitions don't get over the loss of broker %d", w->lost);
         balancing_start_nodes(w);
         balancing_run(w, 250);

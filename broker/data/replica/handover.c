@@ -124,10 +124,13 @@ static bool may_lead_next_epoch(const struct partition *p, const struct image_pa
            fetchers_last_refusal(p) == E_FENCED_LEADER_EPOCH;
 }
 
-/* Returns true if the followers have the leader's last records, and the producers have their results. */
+/* Returns true if the followers have the leader's last records, and the producers have their results. A leader
+ * whose disk keeps it from committing anything has nothing to wait for. */
 static bool has_leader_finished(const struct partitions *ps, const struct partition *p)
 {
-    if (log_is_offline(p->log))
+    const bool cannot_commit = p->rep.owes_epoch && store_is_journal_blocked(ps->store);
+
+    if (log_is_offline(p->log) || cannot_commit)
         return true;
     return !waits_are_announced(p) &&
            replication_is_drained(&p->rep, log_end(p->log), find_fenced_followers(ps, p));
@@ -148,7 +151,7 @@ static bool is_epoch_finished(const struct partitions *ps, const struct partitio
 /* Followers sync before they fetch with log.durable, and while a reassignment is adding them. */
 static int longest_wait_ms(const struct partition *p)
 {
-    const bool do_followers_sync = log_settings(p->log)->durable || p->move.adds_replicas;
+    const bool do_followers_sync = log_settings(p->log)->durable || move_adds_replicas(p);
     const int wait_ms = p->rep.role == ROLE_LEADER ? LEADER_WAIT_MS : FOLLOWER_WAIT_MS;
 
     return do_followers_sync ? SYNCING_WAIT_FACTOR * wait_ms : wait_ms;

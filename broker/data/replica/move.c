@@ -76,6 +76,11 @@ struct traffic partition_traffic(struct partition *p)
     return traffic_meter_read(&p->move.meter, partitions_now_ms(p->all));
 }
 
+bool move_adds_replicas(const struct partition *p)
+{
+    return p->move.adds_replicas;
+}
+
 /* In a leader epoch that has ended, the controller admits no replica to the ISR any more. */
 bool move_is_joining(const struct partition *p)
 {

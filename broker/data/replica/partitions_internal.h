@@ -145,12 +145,11 @@ struct loop_follower {
 
 struct partition_move {
     /* ---- move.c's own ---- */
-    bool adds_replicas; /* a reassignment is adding replicas to the partition */
     /* The leader's log end when this broker learned of the balancer's move. Only the records before it are
      * throttled. INT64_MAX if not known yet. */
     int64_t backlog_end;
     int32_t target; /* the broker to which the balancer moves a replica; -1 if there is no such move */
-    bool is_throttled, is_joining, is_leaving;
+    bool is_throttled, is_joining, is_leaving, adds_replicas;
     struct traffic_meter meter;
 };
 
@@ -438,3 +437,5 @@ void move_count_traffic(struct partition *p, size_t bytes);
 void move_bar_new_replicas(struct partition *p);
 /* Returns true if the partition is being reassigned, and this replica's next fetch may let it join the ISR. */
 bool move_is_joining(const struct partition *p);
+/* Returns true if a reassignment is adding replicas to the partition, on whichever broker. */
+bool move_adds_replicas(const struct partition *p);

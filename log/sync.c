@@ -333,7 +333,7 @@ static enum err rename_epochs_file(const struct log_sync *sync, const struct syn
 /* Syncs the directories of `n` logs together. Returns an error that concerns all logs. */
 static enum err sync_directories_of(const struct log_sync *sync, struct sync_part *const *parts, int n)
 {
-    const char *paths[DIRS_SYNC_MAX];
+    const char *paths[DIRS_SYNC_MAX] = {};
     enum err errs[DIRS_SYNC_MAX];
     enum err err = E_OK;
 

@@ -175,6 +175,19 @@ static bool is_of_unknown_topic(struct ledger *l, int node, const char *segment)
            stored_files_list(l->s, &l->scratch, node, dir, MANIFEST_PREFIX).n == 0;
 }
 
+/* True for a .log.swap file whose old segment is still there. A power cut may remove that file, and the log is as whole as before. */
+static bool is_swap_beside_old_segment(const struct stored_files *files, const char *path)
+{
+    if (!path_ends_with(path, ".log.swap"))
+        return false;
+
+    const size_t old_len = strlen(path) - strlen(".swap");
+    for (int i = 0; i < files->n; i++)
+        if (strlen(files->v[i].path) == old_len && strncmp(files->v[i].path, path, old_len) == 0)
+            return true;
+    return false;
+}
+
 /* Call it after the node's other files. A copy from a less compacted replica brings records that the node's log no longer has. */
 static void see_unfinished_file(struct ledger *l, struct account *a, int node, const char *path,
                                 uint32_t forged_on)
@@ -228,6 +241,9 @@ void ledger_see_replica(struct ledger *l, struct account *a, int node, bool afte
         if (path_ends_with(path, ".cleaned")) {
             if (ledger_is_segment(path) && is_intact(l, node))
                 *vector_add(&l->scratch, &unfinished) = path;
+        } else if (ledger_is_segment(path) && is_intact(l, node) &&
+                   is_swap_beside_old_segment(&files, path)) {
+            *vector_add(&l->scratch, &unfinished) = path;
         } else if (ledger_is_segment(path)) {
             see_file(l, a, node, path, may_have_strays ? find_next_base(&files, i) : INT64_MAX, forged_on);
         }

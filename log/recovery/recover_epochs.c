@@ -83,32 +83,42 @@ static enum err load_synced_epochs(struct recovery *r, struct epochs *saved)
 struct found_epochs {
     struct epochs epochs;
     bool is_confirmed; /* the file or a second batch has the latest of the epochs too */
+    /* The epoch that a contradicted file has for the log's first batch. -1 if the file has none, or if no
+     * other replica could supply that batch. */
+    int32_t first_saved;
 };
 
 /* Adds the batch's leader epoch to the found_epochs `arg`, if it is a new one. Epochs never fall, and no CRC
  * covers them. So an epoch that only a single batch has is dropped again if the next batch has a lower
- * one. */
+ * one. If the dropped epoch was the first, no earlier epoch shows that its batch is damaged. So the lower
+ * epoch then begins at that batch, if the file agrees. */
 static enum err add_epoch(struct log *log, const struct batch_view *v, void *arg)
 {
     struct found_epochs *found = arg;
     struct epochs *e = &found->epochs;
+    int64_t start = v->base_offset;
 
-    if (!found->is_confirmed && v->leader_epoch < epochs_latest(e))
+    if (!found->is_confirmed && v->leader_epoch < epochs_latest(e)) {
+        if (e->n == 1 && v->leader_epoch == found->first_saved)
+            start = e->v[0].start;
         e->n--;
+    }
     found->is_confirmed = v->leader_epoch <= epochs_latest(e);
     if (!found->is_confirmed)
-        (void)epochs_assign(e, v->leader_epoch, v->base_offset);
+        (void)epochs_assign(e, v->leader_epoch, start);
     return E_OK;
 }
 
 enum err recovery_adopt_epochs(struct recovery *r)
 {
     struct log *log = r->log;
-    struct found_epochs found = {.epochs.heap = log->env->heap, .is_confirmed = true};
+    struct found_epochs found = {.epochs.heap = log->env->heap, .is_confirmed = true, .first_saved = -1};
     int64_t from = log->recovered;
     enum err err = load_synced_epochs(r, &found.epochs);
     const bool is_malformed = err == E_MALFORMED;
 
+    if (is_malformed && log->opening->is_replicated)
+        found.first_saved = epochs_at(&found.epochs, log->start);
     if (err == E_NOENT || is_malformed) { /* read the epochs from all batches */
         found.epochs.n = 0;
         from = 0;

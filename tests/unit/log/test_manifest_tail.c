@@ -451,6 +451,29 @@ TEST(manifest, an_empty_batch_refutes_no_saved_epoch)
     run_variants(raise_epoch_of_empty_batch, 1);
 }
 
+static void raise_epoch_of_first_batch(struct run *r, struct log_world *w)
+{
+    struct log_scrub scrub;
+
+    run_checkpoint_at(r, 3);
+    world_remove_manifest(w);
+    run_flip(r, 0, EPOCH_AT + 3, 0x40);
+    w->replicated = r->variant;
+    world_kill_and_start(w);
+    log_scrub_init(&scrub, w->log, 0, INT32_MAX);
+    CHECK_OK(log_task_run(&scrub.task, WORLD_T0));
+    vector_drop(io_heap(w->io), &scrub.damage);
+    CHECK_EQ(ranges_contain(log_damage(w->log), 0), w->replicated);
+    CHECK(!ranges_contain(log_damage(w->log), w->base[1]));
+}
+
+/* A replica without a manifest finds a wrong epoch in its first batch, so that the intact replicas don't copy that batch. A single
+ * replica has no other copy, and keeps serving the batch's records. */
+TEST(manifest, a_wrong_first_epoch_is_found_without_it)
+{
+    run_variants(raise_epoch_of_first_batch, 2);
+}
+
 static void hide_last_batch(struct run *r, struct log_world *w)
 {
     run_checkpoint_at(r, 2);

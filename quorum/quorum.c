@@ -583,9 +583,9 @@ static void on_periodic_tick(struct timer *timer)
 
 /* Makes this node an observer, because the configuration at the index `removed_by` has removed it.
  *
- * A removed voter gets no appends, so it has told the broker that there is no leader. But the leader has only
- * stopped writing to this node. The broker must go on sending its heartbeats there, or it would be fenced while
- * a slow disk reopens the files. */
+ * The leader sends no appends to a removed voter, so this node may have reported that the quorum has no
+ * leader. This function reports the last leader again. Otherwise this node's broker would send no heartbeats
+ * until the files are reopened, and on a slow disk the broker would be fenced meanwhile. */
 static void become_observer(struct quorum *q, int64_t removed_by)
 {
     const struct delivery *d = &q->delivery;

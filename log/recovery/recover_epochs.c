@@ -83,15 +83,15 @@ static enum err load_synced_epochs(struct recovery *r, struct epochs *saved)
 struct found_epochs {
     struct epochs epochs;
     bool is_confirmed; /* the file or a second batch has the latest of the epochs too */
-    /* The epoch that a contradicted file has for the log's first batch. -1 if the file has none, or if no
-     * other replica could supply that batch. */
+    /* The epoch that leader-epoch-checkpoint has for the log's first batch. It is set only if the batches
+     * contradict that file, and the partition has other replicas. Otherwise -1. */
     int32_t first_saved;
 };
 
 /* Adds the batch's leader epoch to the found_epochs `arg`, if it is a new one. Epochs never fall, and no CRC
  * covers them. So an epoch that only a single batch has is dropped again if the next batch has a lower
- * one. If the dropped epoch was the first, no earlier epoch shows that its batch is damaged. So the lower
- * epoch then begins at that batch, if the file agrees. */
+ * one. The batch with the dropped epoch must then count as damaged. For example, if the batches have the
+ * epochs 64, 0, 0, and the file begins with epoch 0, then epoch 0 begins at the first batch. */
 static enum err add_epoch(struct log *log, const struct batch_view *v, void *arg)
 {
     struct found_epochs *found = arg;

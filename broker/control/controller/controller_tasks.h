@@ -34,8 +34,8 @@ const struct reported_logs *controller_tasks_logs(const struct controller_tasks 
 /* Stores the broker epoch with which the broker in this same process has registered, so that the controller
  * doesn't check whether that broker is alive. */
 void controller_tasks_set_own_epoch(struct controller_tasks *o, int64_t epoch);
-/* Notes that a Raft message or a fetch of the metadata has come from `node`. If the heartbeats of that node's
- * broker are late, they are only held up on their way, and the broker gets longer. */
+/* Notes that a Raft message or a fetch of the metadata has come from `node`. That node is alive, so if its
+ * broker's heartbeats are late, the controller waits twice as long before it fences the broker. */
 void controller_tasks_note_message(struct controller_tasks *o, int32_t node);
 /* Completes call->in with data that the metadata doesn't have, just before the controller decides the
  * request. A broker's registration or heartbeat gets what this controller knows of that broker's connections

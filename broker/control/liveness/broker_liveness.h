@@ -81,7 +81,8 @@ void broker_liveness_connected(struct broker_liveness *w, int32_t id, int64_t ep
 void broker_liveness_disconnected(struct broker_liveness *w, int32_t id, int64_t epoch, int64_t now_ms);
 void broker_liveness_fast_heartbeat(struct broker_liveness *w, const struct BrokerHeartbeatRequest *in,
                                     int64_t now_ms);
-/* Notes that a Raft message or a fetch of the metadata has come from the node `id` (see LIVENESS_LOSSY_MS). */
+/* Notes that a Raft message or a fetch of the metadata has come from the node `id`. If that node's fast
+ * heartbeats are overdue, its broker's short session is doubled for LIVENESS_LOSSY_MS. */
 void broker_liveness_other_message(struct broker_liveness *w, int32_t id, int64_t now_ms);
 /* Returns for how long after its last heartbeat the broker won't be fenced (node/lease.h), or 0 if this voter
  * can't promise that. The active controller returns -1 for a broker that is unknown, fenced or being fenced.

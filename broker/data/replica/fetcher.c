@@ -908,7 +908,8 @@ void fetchers_report_sync(struct partition *p)
         move_to_end(&s->changed, p);
 }
 
-/* The watch learns of a response only at its next check. A handover must not pass over the leader until then. */
+/* `watch` learns of a response only at its next check. Until then, `has_responded` keeps a handover from
+ * treating the leader as unreachable. */
 static bool is_leader_silent(const struct leader *l)
 {
     return leader_watch_is_unreachable(&l->watch) && !l->has_responded;

@@ -7,8 +7,8 @@
 
 /* A leader is unreachable after this much silence beyond replica.fetch.wait.max.ms. */
 enum { UNREACHABLE_MS = 2000 + LEADER_CHECK_MS };
-/* The end of that silence must come after a controller has accepted a heartbeat. A leader that has stalled
- * together with the controller has this long to respond. */
+/* A silent leader is reported only if it stays silent for this long after a controller has accepted a
+ * heartbeat of this broker. So a leader that has stalled together with the controller has time to respond. */
 enum { WITNESSED_MS = 2 * LEADER_CHECK_MS };
 
 static int64_t now_ms(const struct leader_watch *w)

@@ -46,7 +46,7 @@ struct leader_watch { /* only leader_watch.c uses the fields */
     bool probing, probe_answered;
     /* Whether a controller has accepted a heartbeat during the present silence. */
     enum { WITNESS_NONE, WITNESS_AWAITED, WITNESS_FOUND } witness;
-    int64_t witnessed_ms; /* the part of silent_ms since then */
+    int64_t witnessed_ms; /* how long the leader has stayed silent since that heartbeat was accepted */
     struct msg heartbeat;
     enum err heartbeat_err;
     struct arena arena;

@@ -322,7 +322,8 @@ static bool end_opening(struct store *st, struct open_log *o, enum err err)
     return true;
 }
 
-/* Lets the next load of the backlog begin, if this load came from there. */
+/* Only a few loads from a directory's backlog run at a time (rule 3). If `l` is one of them, it stops
+ * counting, and the backlog's next load begins. */
 static void give_up_backlog_turn(struct load *l)
 {
     struct store_dir *dir = l->backlog;

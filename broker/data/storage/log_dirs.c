@@ -784,9 +784,9 @@ static void add_if_folder_is_gone(const struct search *s, const struct image_top
     }
 }
 
-/* Looks for the replicas that the metadata gives this broker, and that no disk has. If only a replica's folder
- * is gone, the replica is added to the store, so that it counts as damaged and not as new. If a whole log
- * directory is gone, that is logged once for all its replicas. */
+/* Looks for the replicas that the metadata gives this broker, and that no disk has. A replica whose folder is
+ * gone is added to the store, so that the broker repairs the replica instead of creating an empty one. A
+ * missing log directory gets one log line for all its replicas. */
 static void find_missing_dirs(struct search *s)
 {
     struct image_topics topics = image_topics_from(s->image, SLICE_NULL);

@@ -13,8 +13,8 @@
 
 enum {
     REMOVALS_PER_JOB = 1024,
-    /* How many jobs close the logs of one directory at a time. The descriptors decide between the two. With
-     * the most, 4,096 logs of each directory wait for the disk together. */
+    /* How many jobs close the logs of one directory at a time. The limit on open files picks a number in this
+     * range. With the maximum, 4,096 logs of each directory wait for the disk together. */
     CLOSING_JOBS_MIN = 8,
     CLOSING_JOBS_MAX = 64,
     /* Descriptors for each log that is being closed. It needs fewer, which leaves some for the logs that are

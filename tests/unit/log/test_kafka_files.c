@@ -215,7 +215,7 @@ static void roll_while_epochs_are_saved(struct run *r)
     world_drop(w);
 }
 
-/* Leader epochs count as unsaved until the sync that saves them has ended. */
+/* A segment that begins while leader-epoch-checkpoint is still being synced gets an index, as if that sync hadn't begun. */
 TEST(kafka_files, a_segment_during_the_saving_of_epochs_has_an_index)
 {
     on_disk_loop(roll_while_epochs_are_saved);

@@ -796,7 +796,7 @@ static void give_up_what_the_source_misplaces(struct repair_world *w)
 
 /* The operator gives up an offset, and the only source answers with a batch that ends before that offset. The repair still succeeds, and
  * keeps all other records. */
-TEST(repair, a_source_with_an_earlier_batch_prevents_no_skip)
+TEST(repair, a_lost_offset_is_given_up_despite_an_earlier_batch)
 {
     run(give_up_what_the_source_misplaces, 7, false);
 }

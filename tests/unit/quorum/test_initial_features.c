@@ -107,7 +107,7 @@ TEST(bootstrap, an_unknown_version_of_kafka_is_refused)
     sim_drop(sim);
 }
 
-/* A file that is cut off is refused. Otherwise a new cluster could begin with other features, or without its first users. */
+/* A truncated bootstrap file is refused. Otherwise a new cluster could begin with other features, or without its first users. */
 TEST(bootstrap, a_cut_file_is_refused)
 {
     struct sim *sim = sim_new(1);

@@ -399,7 +399,7 @@ TEST(sick_node, a_starved_follower_accuses_nobody)
 }
 
 struct stall {
-    bool of_controller; /* the active controller is one of the two nodes that stall */
+    bool includes_controller; /* the active controller is one of the two nodes that stall */
     int64_t ms;
 };
 static const struct stall STALLS[] = {{true, 3500},  {false, 3500}, {true, 8000},
@@ -411,7 +411,7 @@ TEST_EACH(sick_node, the_only_node_that_has_not_stalled_is_not_blamed, STALLS)
     struct world w;
 
     world_init_busy(&w);
-    const int healthy = row->of_controller ? w.sick : w.witness;
+    const int healthy = row->includes_controller ? w.sick : w.witness;
 
     for (int i = 0; i < N; i++)
         sim_pause(w.nodes.sim, i + 1, i != healthy);

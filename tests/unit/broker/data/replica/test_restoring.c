@@ -54,7 +54,7 @@ static bool restore(struct world *w, int64_t start, int64_t offset)
     return out->partitions.v[0].is_complete;
 }
 
-/* The topic t is compacted, and has a segment for each batch. */
+/* Starts a broker with the compacted topic "t". Its indexes are so small that each batch begins a new segment. */
 static struct world begin(void)
 {
     static const char *const sets[] = {"log.cleaner.backoff.ms=500", "log.cleanup.policy=compact",

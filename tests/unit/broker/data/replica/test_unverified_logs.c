@@ -823,7 +823,7 @@ TEST_EACH(unverified_logs, an_unexplained_gap_replaces_no_records, emptied_leade
 
 /* A follower that has crashed and lost its epoch journal checks its leader epochs with the leader. An epoch begins within a gap of the
  * leader's log. The follower doesn't wait until the leader serves that gap, because the leader waits for the follower to fill the gap. */
-TEST(unverified_logs, a_gap_keeps_no_follower_from_checking_its_epochs)
+TEST(unverified_logs, a_follower_checks_its_epochs_despite_the_leaders_gap)
 {
     struct three_nodes w;
 

@@ -426,7 +426,7 @@ TEST_EACH(loading, missing_partition_directory_is_damage, loses_tips)
 
 /* A topic is created again and deleted again, while a slow disk holds up the deletion of the first topic of that name. The requests that
  * wait for the two topics fail, and a third topic is empty. */
-TEST(loading, a_topic_is_deleted_while_it_waits_for_its_name)
+TEST(loading, a_recreated_topic_is_deleted_during_the_first_deletion)
 {
     struct node_world *w = begin(1, 1);
 

@@ -741,8 +741,8 @@ TEST(local_tier, unhealed_loss_keeps_the_last_copy)
     end(&w);
 }
 
-/* A full bucket has lost a pack, so a move waits. The move goes on waiting when retention finds the earlier packs intact, because the old
- * replica still has the last copy of the lost records. */
+/* The bucket has lost a pack, and is too full for a new upload. Only the old replica has the pack's records, so a reassignment must not
+ * remove that replica. That stays so when retention finds the earlier packs intact. */
 TEST(local_tier, intact_packs_do_not_end_the_loss_of_another)
 {
     char key[KEY_MAX];

@@ -47,10 +47,8 @@ bool directory_is_online(const struct image_broker *b, struct uuid dir)
 
 /* ---- settings of a topic ---- */
 
-/* Returns a topic's setting from the first source that has it: the topic, this node's dynamic settings, the
- * default of all brokers, this node's static settings, Kafka's default. */
-static struct slice topic_setting(const struct image *tip, const struct ctl_rules *rules, struct slice topic,
-                                  const char *name)
+struct slice topic_setting(const struct image *tip, const struct ctl_rules *rules, struct slice topic,
+                           const char *name)
 {
     char id[16];
     int len = snprintf(id, sizeof(id), "%d", rules->node_id);

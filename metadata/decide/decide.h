@@ -31,6 +31,14 @@ bool record_fits(struct ctl_out *o, const struct meta_record *r);
 
 /* Checks a topic's name. Returns E_OK, or E_INVALID_TOPIC_EXCEPTION with Kafka's reason. */
 struct api_error check_topic_name(struct ctl_out *o, struct slice name);
+/* Returns a topic's setting from the first source that has it: the topic, this node's dynamic settings, the
+ * default of all brokers, this node's static settings, Kafka's default. */
+struct slice topic_setting(const struct image *tip, const struct ctl_rules *rules, struct slice topic,
+                           const char *name);
+/* Returns E_TOPIC_DELETION_DISABLED if deletion.protection.enable forbids to delete the topic. The message
+ * says how to lift the protection. Every decision that removes a topic must call this function first. */
+struct api_error check_deletion_protection(const struct image *tip, struct ctl_out *o,
+                                           const struct image_topic *t);
 /* One change of a setting. A null `value` removes the setting. check_configs() checks that a resource's
  * settings would be valid after `n` such changes. */
 struct config_change {

@@ -1,11 +1,16 @@
 /* Decides DeleteTopics with Kafka's rules and messages. */
 #include "base/check.h"
+#include "base/text/text.h"
 #include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
+#include "proto/restore_codes.h"
 #include "proto/schema/DeleteTopics.h"
 #include <stdlib.h>
 
-enum { STRICT_SINCE = 5 }; /* the first version whose clients know THROTTLING_QUOTA_EXCEEDED */
+#define SETTING_PROTECTION "deletion.protection.enable"
+
+enum { DISABLED_SINCE = 3 }; /* the first version whose clients know TOPIC_DELETION_DISABLED */
+enum { STRICT_SINCE = 5 };   /* the first version whose clients know THROTTLING_QUOTA_EXCEEDED */
 /* Counting or handling this many entries of the request costs as much as one record. */
 enum { COUNTED_PER_COST = 16, HANDLED_PER_COST = 8 };
 
@@ -20,6 +25,42 @@ struct delete_state {
     int at;      /* the next entry to handle */
 };
 
+/* Returns true for the topics that weir's own commands create and delete by themselves: the test topic of
+ * `weir check`, and the state of SQL queries. SQL's catalog is never deleted that way. */
+static bool is_working_topic(struct slice name)
+{
+    const size_t tail = min(name.len, strlen("-catalog"));
+    const bool is_catalog = slice_is(slice_of(name.p + name.len - tail, tail), "-catalog");
+
+    return slice_starts_with(name, "weir-check-") || (slice_starts_with(name, "_weir-sql-") && !is_catalog);
+}
+
+struct api_error check_deletion_protection(const struct image *tip, struct ctl_out *o,
+                                           const struct image_topic *t)
+{
+    const bool is_by_default = !image_config(tip, CONFIG_TOPIC, t->name, SETTING_PROTECTION).p;
+    /* No client has written to a topic that a restore is still filling, and deleting such a topic is the way
+     * to give the restore up. */
+    const bool is_being_restored = image_config(tip, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT).len > 0;
+
+    if (is_being_restored || (is_by_default && is_working_topic(t->name)))
+        return API_OK;
+    if (!slice_is_true(topic_setting(tip, o->rules, t->name, SETTING_PROTECTION)))
+        return API_OK;
+    return api_error(o, E_TOPIC_DELETION_DISABLED,
+                     "Topic %.*s is protected by %s " SETTING_PROTECTION ". To lift the protection, run "
+                     "`weir configs --alter --topic %.*s --add-config " SETTING_PROTECTION "=false`.",
+                     STR(t->name), is_by_default ? "the cluster's default for" : "its setting", STR(t->name));
+}
+
+/* Replaces the error code with one that the request's version knows. */
+static struct api_error for_version(const struct ctl_out *o, struct api_error e)
+{
+    if (e.err == E_TOPIC_DELETION_DISABLED && o->version < DISABLED_SINCE)
+        e.err = E_INVALID_REQUEST;
+    return e;
+}
+
 static void add_delete_result(struct DeleteTopicsResponse *resp, struct slice name, struct uuid id,
                               struct api_error e)
 {
@@ -30,12 +71,15 @@ static void add_delete_result(struct DeleteTopicsResponse *resp, struct slice na
     api_error_set(e, &result->error_code, &result->error_message);
 }
 
-/* Writes the record that removes the topic, unless the client's quota is used up. Adds the result to the
- * response. */
-static void delete_topic(const struct image_topic *t, struct DeleteTopicsResponse *resp, struct ctl_out *o)
+/* Writes the record that removes the topic, unless the topic is protected or the client's quota is used up.
+ * Adds the result to the response. */
+static void delete_topic(const struct image *tip, const struct image_topic *t,
+                         struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
-    const struct api_error e = spend_mutations(o, STRICT_SINCE, t->partitions.count);
+    struct api_error e = for_version(o, check_deletion_protection(tip, o, t));
 
+    if (!e.err)
+        e = spend_mutations(o, STRICT_SINCE, t->partitions.count);
     if (!e.err) {
         ctl_emit(o, RECORD_REMOVE_TOPIC, false)->remove_topic.topic_id = t->id;
         o->cost++; /* replay also removes the topic's names and settings */
@@ -65,7 +109,7 @@ static void delete_by_id(const struct image *tip, const struct uuid *id, struct 
     else if (!t)
         add_delete_result(resp, SLICE_NULL, *id, api_error_plain(E_UNKNOWN_TOPIC_ID));
     else if (!is_named_once(s, t->name))
-        delete_topic(t, resp, o);
+        delete_topic(tip, t, resp, o);
     *count = -*count;
 }
 
@@ -89,7 +133,7 @@ static void delete_by_name(const struct image *tip, struct slice name, struct de
                           api_error(o, E_INVALID_REQUEST,
                                     "The provided topic name maps to an ID that was already supplied."));
     else
-        delete_topic(t, resp, o);
+        delete_topic(tip, t, resp, o);
     *count = -*count;
 }
 
@@ -174,11 +218,10 @@ void decide_delete_topics(const struct image *tip, const void *in, void *out, st
     if (!s)
         s = delete_begin(req, resp, o);
     if (!o->rules->delete_topics) {
-        /* Clients know TOPIC_DELETION_DISABLED only from version 3 on. */
-        const enum err err = o->version < 3 ? E_INVALID_REQUEST : E_TOPIC_DELETION_DISABLED;
+        const struct api_error e = api_error(
+            o, E_TOPIC_DELETION_DISABLED, "No topic can be deleted, because delete.topic.enable is false.");
 
-        refuse_all(req, resp,
-                   api_error(o, err, "No topic can be deleted, because delete.topic.enable is false."));
+        refuse_all(req, resp, for_version(o, e));
         return;
     }
     /* All entries are counted first, because a duplicate also keeps the first entry from being deleted. */

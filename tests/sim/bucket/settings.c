@@ -31,6 +31,7 @@ static enum setting_use find_use(enum config_id id)
                                                [T_preallocate] = BARS_WRITERS,
                                                [T_internal_segment_bytes] = BARS_WRITERS,
                                                [T_cleanup_policy] = NOT_DRAWN,
+                                               [T_deletion_protection_enable] = NOT_DRAWN,
                                                [T_log_durable] = NOT_DRAWN,
                                                [T_remote_log_delete_on_disable] = NOT_DRAWN,
                                                [T_remote_storage_enable] = NOT_DRAWN,

@@ -61,6 +61,13 @@ static void scrub(struct world *w)
     (void)node_request(w->node, 0, -1, in);
 }
 
+/* Before the change, the topic "t" must stay, because the change is made to it. */
+static void delete_topic(struct world *w)
+{
+    if (w->round > 0)
+        (void)node_request(w->node, 0, -1, WIRE_BUILD(&w->node->requests[0], DeleteTopics, .topic = "t"));
+}
+
 static void add_directory(struct world *w)
 {
     node_world_stop(w->node);
@@ -343,6 +350,7 @@ static const struct work {
     {"_balancer_", begin_balancing, await_periodic_work, "balancer.interval.ms=1000"},
     {"C_restore_", NULL, ask_for_restore, NULL},
     {"_alter_log_dirs_", add_directory, move_to_other_directory, NULL},
+    {"_deletion_protection_", NULL, delete_topic, NULL},
     {"_throttled_rate", replicate, move_away_and_back, NULL},
     {"C_num_replica_fetchers", replicate, move_away_and_back, NULL},
     {"_leader_election_", replicate, move_away_and_back, NULL},

@@ -3,6 +3,7 @@
 #include "metadata/topic_name.h"
 #include "proto/restore_codes.h"
 #include "proto/schema/AlterConfigs.h"
+#include "proto/schema/DeleteTopics.h"
 #include "proto/schema/RestoreMetadata.h"
 #include <math.h>
 
@@ -171,5 +172,30 @@ TEST(restore, the_closed_topic_of_the_registry_opens_again)
     CHECK(is_closed(&w, REGISTRY_TOPIC));
     change_topic(&w, REGISTRY_TOPIC, RESTORE_OPEN);
     CHECK(!is_closed(&w, REGISTRY_TOPIC));
+    ctl_world_stop(&w);
+}
+
+/* The protection from deletion keeps no restore from replacing the registry's empty topic, or from being given up. */
+TEST(restore, a_closed_topic_is_not_protected_from_deletion)
+{
+    struct DeleteTopicsRequest_DeleteTopicState topic = {.name = SLICE(REGISTRY_TOPIC)};
+    struct AlterConfigsRequest_AlterableConfig setting = {SLICE("deletion.protection.enable"), SLICE("true")};
+    struct AlterConfigsRequest_AlterConfigsResource resource = {CONFIG_TOPIC, topic.name, {&setting, 1}};
+    struct ctl_world w;
+
+    ctl_world_start(&w);
+    ctl_world_broker(&w, 1, NULL);
+    CHECK_EQ(ctl_world_topic(&w, REGISTRY_TOPIC, 1, 1)->error_code, 0);
+    ctl_world_call(&w, decide_alter_configs, &(struct AlterConfigsRequest){.resources = {&resource, 1}},
+                   &(struct AlterConfigsResponse){0}, 2);
+    for (int is_closed = 0; is_closed <= 1; is_closed++) {
+        struct DeleteTopicsResponse out = {0};
+
+        if (is_closed)
+            change_topic(&w, REGISTRY_TOPIC, RESTORE_CLOSE);
+        ctl_world_call(&w, decide_delete_topics, &(struct DeleteTopicsRequest){.topics = {&topic, 1}}, &out,
+                       6);
+        CHECK_EQ(out.responses.v[0].error_code, is_closed ? 0 : 73);
+    }
     ctl_world_stop(&w);
 }

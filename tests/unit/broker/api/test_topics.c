@@ -1,4 +1,5 @@
 /* Tests CreateTopics, DeleteTopics, CreatePartitions and automatic topic creation on a whole node. */
+#include "base/text/text.h"
 #include "proto/schema/CreatePartitions.h"
 #include "proto/schema/CreateTopics.h"
 #include "proto/schema/DeleteTopics.h"
@@ -116,6 +117,71 @@ TEST(api_topics, disabled_deletion_is_refused)
     }
     CHECK_EQ(topic_metadata(w, 0, 13, "t", false)->error_code, 0);
     node_world_drop(w);
+}
+
+#define PROTECTION "deletion.protection.enable"
+
+static const struct DeleteTopicsResponse_DeletableTopicResult *try_to_delete(struct node_world *w,
+                                                                             const char *topic)
+{
+    const struct DeleteTopicsResponse *out =
+        node_request(w, 0, -1, WIRE_BUILD(&w->requests[0], DeleteTopics, .topic = topic));
+
+    CHECK_EQ(out->responses.n, 1);
+    return out->responses.v;
+}
+
+/* No version of DeleteTopics deletes a protected topic, by name or by id, until the protection is lifted as the message says. */
+TEST(api_topics, a_protected_topic_is_not_deleted)
+{
+    struct node_world *w = node_world_new(5, 1, NULL, 0);
+    const struct DeleteTopicsResponse *out;
+
+    CHECK_EQ(node_topic(w, "t", 1, &(struct node_setting){PROTECTION, "true"}, 1), 0);
+    for (int version = 1; version <= 6; version++) {
+        out = node_request(w, 0, version,
+                           WIRE_BUILD(&w->requests[0], DeleteTopics, .topic = "t", .version = version));
+        CHECK_EQ(out->responses.v[0].error_code, version < 3 ? 42 : 73);
+    }
+    const struct uuid id = topic_metadata(w, 0, 13, "t", false)->topic_id;
+    out = node_request(w, 0, -1, WIRE_BUILD(&w->requests[0], DeleteTopics, .topic_id = id));
+    CHECK_EQ(out->responses.v[0].error_code, 73);
+    CHECK(slice_is(out->responses.v[0].error_message,
+                   "Topic t is protected by its setting " PROTECTION ". To lift the protection, run "
+                   "`weir configs --alter --topic t --add-config " PROTECTION "=false`."));
+    CHECK_EQ(node_alter(w, 0, CONFIG_TOPIC, "t", PROTECTION, "false"), 0);
+    CHECK_EQ(try_to_delete(w, "t")->error_code, 0);
+    node_world_drop(w);
+}
+
+/* The cluster's default, from the file or set at run time, protects all topics except those that opt out, and those that weir's own
+ * commands clean up. */
+TEST(api_topics, the_default_protects_all_but_working_topics)
+{
+    static const char *const sets[] = {PROTECTION "=true"};
+
+    for (int is_in_file = 0; is_in_file <= 1; is_in_file++) {
+        struct node_world *w = node_world_new(5, 1, sets, is_in_file);
+        const struct {
+            const char *topic, *setting;
+            int error;
+        } cases[] = {{"t", NULL, 73},
+                     {"app-store-changelog", "false", 0},
+                     {"weir-check-a", NULL, 0},
+                     {"weir-check-b", "true", 73},
+                     {"_weir-sql-default-CTAS_1-0000000a", NULL, 0},
+                     {"_weir-sql-default-catalog", NULL, 73}};
+
+        if (!is_in_file)
+            CHECK_EQ(node_alter(w, 0, CONFIG_BROKER, "", PROTECTION, "true"), 0);
+        for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+            const struct node_setting own = {PROTECTION, cases[i].setting};
+
+            CHECK_EQ(node_topic(w, cases[i].topic, 1, &own, cases[i].setting ? 1 : 0), 0);
+            CHECK_EQ(try_to_delete(w, cases[i].topic)->error_code, cases[i].error);
+        }
+        node_world_drop(w);
+    }
 }
 
 /* Every version of CreateTopics creates a topic. The response has the settings from version 5 on, and the topic id from version 7 on. */
